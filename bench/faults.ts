@@ -1,11 +1,12 @@
 /**
- * `npm run bench -- faults --in DIR`: plants faults in a copy of the sources, one at a time, and runs the tests in the
- * folder of the changed file. DIR is a clone with its own `node_modules`. A run that was stopped continues.
+ * `npm run bench -- faults --in DIR` plants faults in a copy of the sources, one at a time, and names a quick test
+ * that finds each. DIR is a clone with its own `node_modules`. A stopped run continues.
  */
-import { spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { appendFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { parseArgs } from 'node:util';
+import { parseArgs, stripVTControlCharacters } from 'node:util';
 
 /** How many faults each package gets. */
 const counts: Readonly<Record<string, number>> = {
@@ -32,7 +33,7 @@ const changes: Readonly<Record<string, string>> = {
   '+': '-',
 };
 /** Some faults make a test run for ever. */
-const testMs = 240_000;
+const testMs = 180_000;
 
 interface Fault {
   readonly file: string;
@@ -87,34 +88,53 @@ function faultsOf(name: string, count: number): Fault[] {
   return Array.from({ length: count }, () => places.splice(Math.floor(random() * places.length), 1)[0]!);
 }
 
-/** Whether the tests in the folder of this file pass. */
-function passes(file: string): boolean {
-  const words = ['vitest', 'run', '--bail=1', '--passWithNoTests', `${dirname(file)}/`];
-  return spawnSync('npx', words, { cwd: directory, timeout: testMs, stdio: 'ignore' }).status === 0;
+/** Runs the quick tests that match `filter`. Resolves with the first failure, or undefined if they pass. */
+async function firstFailure(filter: string): Promise<string | undefined> {
+  const child = spawn('npx', ['vitest', 'run', '--bail=1', '--passWithNoTests', filter], {
+    cwd: directory,
+    // A process group of its own, so that workers in an endless loop can be killed too.
+    detached: true,
+    stdio: ['ignore', 'ignore', 'pipe'],
+  });
+  const kill = () => process.kill(-child.pid!, 'SIGKILL');
+  const timer = setTimeout(kill, testMs);
+  process.once('exit', kill);
+  let output = '';
+  child.stderr.on('data', (chunk) => (output += chunk));
+  const [status] = await once(child, 'close');
+  clearTimeout(timer);
+  process.off('exit', kill);
+  if (status === 0) return undefined;
+  if (status === null) return `${filter} timed out`;
+  return /FAIL +(.*)/.exec(stripVTControlCharacters(output))?.[1] ?? `${filter} exited with ${status}`;
 }
 
-const plant = (text: string, { at, from }: Fault): string =>
-  text.slice(0, at) + changes[from] + text.slice(at + from.length);
-
-const known = existsSync(results) ? readFileSync(results, 'utf8').trim().split('\n') : [];
-let missed = 0;
-for (const fault of Object.entries(counts).flatMap(([name, count]) => faultsOf(name, count))) {
-  const { file, at } = fault;
+/** Plants the fault, runs the file's own test and then its folder's tests, and restores the file. */
+async function testThatFinds({ file, at, from }: Fault): Promise<string | undefined> {
   const path = join(directory, file);
   const text = readFileSync(path, 'utf8');
-  const before = known.find((each) => each.includes(`"file":"${file}","at":${at},`));
-  let isFound = before?.includes('"isFound":true') === true;
-  if (before === undefined) {
-    writeFileSync(path, plant(text, fault));
-    isFound = !passes(file);
-    writeFileSync(path, text);
-    appendFileSync(results, `${JSON.stringify({ ...fault, isFound })}\n`);
-  }
-  if (!isFound) missed += 1;
-  const line = text.slice(text.lastIndexOf('\n', at) + 1, text.indexOf('\n', at)).trim();
-  console.log(`${isFound ? 'found ' : 'missed'} ${file}:${text.slice(0, at).split('\n').length}  ${line}`);
+  const restore = () => writeFileSync(path, text);
+  process.once('exit', restore);
+  writeFileSync(path, text.slice(0, at) + changes[from] + text.slice(at + from.length));
+  const failure =
+    (await firstFailure(file.replace(/\.ts$/, '.test.ts'))) ?? (await firstFailure(`${dirname(file)}/`));
+  process.off('exit', restore);
+  restore();
+  return failure;
 }
 
-console.log(
-  `${missed} were missed. Plant each alone to see whether other tests find it: some make a test run for ever.`,
-);
+process.on('SIGINT', () => process.exit(130));
+const lines = existsSync(results) ? readFileSync(results, 'utf8').trim().split('\n') : [];
+const known = lines.map((line) => JSON.parse(line) as Fault & { foundBy?: string });
+let missed = 0;
+for (const fault of Object.entries(counts).flatMap(([name, count]) => faultsOf(name, count))) {
+  const { file, at, from } = fault;
+  const before = known.find((each) => each.file === file && each.at === at);
+  const foundBy = before === undefined ? await testThatFinds(fault) : before.foundBy;
+  if (before === undefined) appendFileSync(results, `${JSON.stringify({ ...fault, foundBy })}\n`);
+  if (foundBy === undefined) missed += 1;
+  const line = readFileSync(join(directory, file), 'utf8').slice(0, at).split('\n').length;
+  console.log(`${file}:${line} (${from} became ${changes[from]}): ${foundBy ?? 'missed'}`);
+}
+
+console.log(`The tests of their own folders missed ${missed} faults. Run the whole suite against these.`);
