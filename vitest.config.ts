@@ -11,6 +11,7 @@ export default defineConfig({
     exclude: ['**/node_modules/**', '**/dist/**', ...(runsAll ? [] : ['**/*.long.test.ts'])],
     // Builds what `skep` runs from, before many processes want it at once.
     globalSetup: 'cli/src/testing/bundle.ts',
+    setupFiles: 'test/compare-bytes.ts',
     testTimeout: 60_000,
     hookTimeout: 60_000,
     // Many quick tests wait for processes and timers, so there may be more at a time than processors.
