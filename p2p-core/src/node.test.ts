@@ -253,6 +253,20 @@ describe('a seed and a leech', () => {
     socket.destroy();
   });
 
+  test('closes a connection whose torrent is removed during the handshake', async () => {
+    const metainfo = await makeContent({ 'a.bin': 100_000 });
+    const node = await makeNode();
+    const torrent = await seed(node, metainfo);
+    const socket = connect(node.listen.port, '127.0.0.1');
+    const supports = { extensions: false, fast: false, dht: false };
+    const { infoHash } = metainfo.info;
+    socket.write(encodeHandshake({ infoHash, peerId: new Uint8Array(20), supports }).subarray(0, 48));
+    await once(socket, 'data');
+    await node.remove(torrent);
+    socket.write(new Uint8Array(20).fill(7));
+    await once(socket.resume(), 'end');
+  });
+
   test('a port in use is told', async () => {
     const node = await makeNode();
     await expect(makeNode({ listen: addressOf(node) })).rejects.toMatchObject({ code: 'address-in-use' });

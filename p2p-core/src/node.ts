@@ -301,7 +301,8 @@ class TorrentNode implements Node {
       supports: this.#supports,
       isServed: (infoHash) => this.torrents.has(toHex(infoHash)),
       welcome: (ready, handshake) => {
-        const session = this.torrents.get(toHex(handshake.infoHash))!.welcome(ready, handshake);
+        const torrent = this.torrents.get(toHex(handshake.infoHash));
+        const session = torrent?.welcome(ready, handshake) ?? 'The torrent was removed during the handshake.';
         if (typeof session !== 'string') this.#strangers.delete(ready);
         return session;
       },
