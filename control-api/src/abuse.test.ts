@@ -156,3 +156,26 @@ it('a torrent of very many files is refused before it takes long', async () => {
     problem: { code: 'bad-metainfo', detail: expect.stringContaining('100000 files') },
   });
 });
+
+function postReport(body: unknown) {
+  const headers = { authorization: `Bearer ${peer.token}` };
+  const init = { method: 'POST', headers, body: JSON.stringify(body) };
+  const request = new Request('http://10.9.9.9/v1/clusters/bees/reports', init);
+  return world.api.handler(request, { host: '127.0.0.1', port: 1 });
+}
+
+it('validates only a few invalid reports of one machine, even if they arrive together', async () => {
+  const responses = await Promise.all(Array.from({ length: 200 }, () => postReport({})));
+  expect(responses.filter(({ status }) => status !== 429).length).toBeLessThan(20);
+  await leader.report();
+});
+
+it('does not list the errors of a large invalid report', async () => {
+  const problem = await (await postReport({ torrents: Array(5_000).fill(0) })).json();
+  expect(problem).toMatchObject({ code: 'bad-request' });
+  expect(problem).not.toHaveProperty('issues');
+});
+
+it('rejects a value that makes the validator throw as a bad request', async () => {
+  expect((await postReport({ revision: { length: { toString: 1 } } })).status).toBe(400);
+});

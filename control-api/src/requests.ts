@@ -1,6 +1,6 @@
 /** Reads what callers send: bodies within limits, every part checked against the endpoint's schemas. */
 import type { Endpoint } from '@skep/contract';
-import type * as z from 'zod';
+import * as z from 'zod';
 import { ProblemError } from './problems.ts';
 
 /** The parts of a request as their schemas say; a part that the endpoint does not have is undefined. */
@@ -12,15 +12,20 @@ export interface ParsedRequest {
 
 export interface BodyLimits {
   readonly maxBodyBytes: number;
-  readonly onBytes?: ((bytes: number) => void) | undefined;
+  /** Charges the caller for work, measured in bytes. Throws if the caller has used up its allowance. */
+  readonly charge?: ((bytes: number) => void) | undefined;
   /** Fields of one object, and objects and lists of the whole body. @default no limit */
   readonly most?: { readonly fields: number; readonly objects: number } | undefined;
 }
 
+/** Listing errors takes much longer than accepting a valid body, and a correct agent sends no invalid ones. */
+const invalidBodyCostBytes = 2_000_000;
+/** Errors of an agent's body are listed only up to this length. A megabyte can have half a million of them. */
+const maxExplainedBytes = 2_048;
 const openBrace = 0x7b;
 const openBracket = 0x5b;
 
-/** `onBytes` hears of each part of the body. Rejects ProblemError `bad-request` with all that is wrong, or `too-large`. */
+/** Rejects ProblemError `bad-request` with all that is wrong, or `too-large`. */
 export async function parseRequest(
   endpoint: Endpoint,
   request: Request,
@@ -31,8 +36,26 @@ export async function parseRequest(
   return {
     params: endpoint.params && checked('path', endpoint.params, params),
     query: endpoint.query && checked('query', endpoint.query, query),
-    body: endpoint.body && checked('body', endpoint.body, await readJson(request, limits)),
+    body: endpoint.body && parseBody(endpoint.body, await readBody(request, limits), limits),
   };
+}
+
+function parseBody(schema: z.ZodType, bytes: Uint8Array, limits: BodyLimits): unknown {
+  // Other requests may have used up the allowance while this body arrived.
+  limits.charge?.(0);
+  const invalid = () =>
+    new ProblemError({ code: 'bad-request', detail: 'The body is invalid. See /docs for its schema.' });
+  try {
+    const value = parseJson(bytes, limits);
+    const isTooLongToExplain = limits.most !== undefined && bytes.length > maxExplainedBytes;
+    // Unlike `safeParse`, `validate` stops at the first error.
+    if (isTooLongToExplain && !z.validate(schema, value)) throw invalid();
+    return checked('body', schema, value);
+  } catch (error) {
+    limits.charge?.(invalidBodyCostBytes);
+    // Zod throws for some values, such as an object whose `length` cannot become a number.
+    throw error instanceof TypeError ? invalid() : error;
+  }
 }
 
 function checked(part: string, schema: z.ZodType, value: unknown): unknown {
@@ -50,9 +73,7 @@ function checked(part: string, schema: z.ZodType, value: unknown): unknown {
   });
 }
 
-async function readJson(request: Request, limits: BodyLimits): Promise<unknown> {
-  const bytes = await readBody(request, limits);
-  const { most } = limits;
+function parseJson(bytes: Uint8Array, { most }: BodyLimits): unknown {
   if (most !== undefined && countObjects(bytes) > most.objects)
     throw new ProblemError({
       code: 'bad-request',
@@ -93,7 +114,7 @@ function hasLargerObject(value: unknown, mostFields: number): boolean {
 /** Counts while reading: what a caller says of the length is only believed if it is too much. */
 async function readBody(
   request: Request,
-  { maxBodyBytes: maxBytes, onBytes }: BodyLimits,
+  { maxBodyBytes: maxBytes, charge }: BodyLimits,
 ): Promise<Uint8Array> {
   const tooLarge = () =>
     new ProblemError({
@@ -113,7 +134,7 @@ async function readBody(
     });
     if (done) break;
     length += value.length;
-    onBytes?.(value.length);
+    charge?.(value.length);
     if (length > maxBytes) {
       await reader.cancel();
       throw tooLarge();

@@ -91,7 +91,7 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
       const act = async (): Promise<Response> => {
         spend(requestCost);
         const maxBodyBytes = bodyBytes[name] ?? defaultBodyBytes;
-        const limits = { maxBodyBytes, onBytes: spend, most: machine && mostOfAgents };
+        const limits = { maxBodyBytes, charge: spend, most: machine && mostOfAgents };
         const parsed = await parseRequest(endpoint, request, params, limits);
         const answer = await handler({ ...parsed, machine, request } as unknown as Call);
         return respond(endpoint, answer);

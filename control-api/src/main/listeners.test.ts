@@ -1,19 +1,13 @@
-import { createNodeHost } from '@skep/p2p-core/host/node';
+import { SimWorld } from '@skep/sim';
 import { expect, it } from 'vitest';
 import { Listeners } from './listeners.ts';
 
-it('who asks too much is refused late, and so asks less', async () => {
-  const host = createNodeHost();
-  let asked = 0;
-  const listeners = new Listeners(host, async () => {
-    asked += 1;
-    return new Response(null, { status: 429, headers: { 'retry-after': '1' } });
-  });
-  const { port } = await listeners.listen({ host: '127.0.0.1', port: 0 });
-  const begunMs = performance.now();
-  for (let ask = 0; ask < 2; ask++) await fetch(`http://127.0.0.1:${port}/`);
-  expect(asked).toBe(2);
-  expect(performance.now() - begunMs).toBeGreaterThan(1_900);
-  await listeners.close();
-  await host.close();
+it('delays refusals, but leaves half of the connections to other clients', async () => {
+  const world = new SimWorld({ seed: 1 });
+  const host = world.createHost({ address: '10.0.0.1' });
+  const refuse = async () => new Response(null, { status: 429, headers: { 'retry-after': '20' } });
+  await world.complete(new Listeners(host, refuse).listen({ host: '10.0.0.1', port: 80 }));
+  const ask = () => host.http.fetch('http://10.0.0.1/', { timeoutMs: 60_000 }).then(() => host.clock.now());
+  const answeredMs = await world.complete(Promise.all(Array.from({ length: 2_100 }, ask)));
+  expect(answeredMs.filter((ms) => ms >= 20_000)).toHaveLength(2_048);
 });

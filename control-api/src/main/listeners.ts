@@ -22,6 +22,8 @@ export interface Door {
 const everywhere = new Set(['0.0.0.0', '::']);
 /** A machine that asked too much learns that only when it may ask again. So it asks less, however many connections it has. */
 const longestRefusalMs = 30_000;
+/** A delayed refusal occupies one of the server's 4,096 connections. Refusals beyond this number are sent at once. */
+const maxDelayedRefusals = 2_048;
 
 export class Listeners {
   readonly #host: Host;
@@ -29,6 +31,7 @@ export class Listeners {
   readonly #servers = new Set<HttpServer>();
   readonly #door: Door | undefined;
   #main: Address | undefined;
+  #delayedRefusals = 0;
 
   constructor(host: Host, handler: HttpHandler, door?: Door) {
     this.#host = host;
@@ -83,7 +86,11 @@ export class Listeners {
     const handler: HttpHandler = async (request, from) => {
       const response = await (door?.handler ?? this.#handler)(request, from);
       const waitMs = Math.min(longestRefusalMs, Number(response.headers.get('retry-after')) * 1_000);
-      if (waitMs > 0) await sleep(this.#host.clock, waitMs, request.signal).catch(() => undefined);
+      if (waitMs > 0 && this.#delayedRefusals < maxDelayedRefusals) {
+        this.#delayedRefusals += 1;
+        await sleep(this.#host.clock, waitMs, request.signal).catch(() => undefined);
+        this.#delayedRefusals -= 1;
+      }
       return response;
     };
     const server = await this.#host.http.serve(address, handler, options);
