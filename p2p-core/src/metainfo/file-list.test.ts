@@ -113,3 +113,8 @@ describe('links', () => {
     expect(info.links.map((each) => each.path)).toEqual(['set/d (1)', 'set/a (1)']);
   });
 });
+
+test('a link follows its target when the target is renamed', () => {
+  const { links } = infoOf([file('a\0b'), file('a_b'), link('first', 'a\0b'), link('second', 'a_b')]);
+  expect(links.map(({ target }) => target)).toEqual(['set/a_b', 'set/a_b (1)']);
+});

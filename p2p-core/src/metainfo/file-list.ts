@@ -69,22 +69,29 @@ function singleFile(info: BencodeDict, name: string): FileList {
 
 function severalFiles(entries: readonly Entry[], name: string, warnings: string[]): FileList {
   const root = safeComponent(name, 'linux');
+  const stored = entries.filter((entry) => !isPadding(entry));
   const paths = safePaths(
     name,
-    entries.filter((entry) => !isPadding(entry)).map((entry) => entry.path),
+    stored.map((entry) => entry.path),
     'linux',
   );
+  // Links name their targets as the torrent does, but a target may have another name on disk.
+  const pathsOnDisk = new Map<string | undefined, string>();
+  for (const [index, entry] of (stored.some(isLink) ? stored : []).entries()) {
+    const named = resolveNames([root], entry.path);
+    if (named !== undefined && !pathsOnDisk.has(named)) pathsOnDisk.set(named, paths[index]!);
+  }
   const files: TorrentFile[] = [];
   const candidates: LinkCandidate[] = [];
   let next = 0;
   for (const entry of entries) {
-    const { length, attributes, target } = entry;
+    const { length, attributes } = entry;
     if (isPadding(entry)) {
       files.push({ path: `${root}/.pad/${length}`, length, isPadding: true });
       continue;
     }
     const path = paths[next++]!;
-    if (isLink(entry)) candidates.push({ path, targets: possibleTargets(root, path, target) });
+    if (isLink(entry)) candidates.push({ path, targets: possibleTargets(root, entry, pathsOnDisk) });
     else files.push({ path, length, ...(attributes.includes('x') ? { isExecutable: true } : {}) });
   }
   const { links, leftOut } = soundLinks(files, candidates);
@@ -94,10 +101,17 @@ function severalFiles(entries: readonly Entry[], name: string, warnings: string[
 }
 
 /** BEP 47 wants targets relative to the torrent's folder. libtorrent writes them relative to the link. */
-function possibleTargets(root: string, path: string, target: readonly string[]): LinkCandidate['targets'] {
+function possibleTargets(
+  root: string,
+  { path, target }: Entry,
+  pathsOnDisk: ReadonlyMap<string | undefined, string>,
+): LinkCandidate['targets'] {
   if (target.length === 0) return [];
-  const names = target.map((name) => (['', '.', '..'].includes(name) ? name : safeComponent(name, 'linux')));
-  return [resolveNames([root], names), resolveNames(path.split('/').slice(0, -1), names)];
+  const isName = (name: string) => !['', '.', '..'].includes(name);
+  const safe = (name: string) => (isName(name) ? safeComponent(name, 'linux') : name);
+  return [target, [...path.filter(isName).slice(0, -1), ...target]].map(
+    (names) => pathsOnDisk.get(resolveNames([root], names)) ?? resolveNames([root], names.map(safe)),
+  );
 }
 
 const isLink = (entry: Entry): boolean => entry.attributes.includes('l');

@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, readdir, rename, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { openBelow } from './paths.ts';
+import { linkBelow, openBelow } from './paths.ts';
 
 test('no file is made behind a link that takes the place of a folder after its check', async () => {
   const scratch = await mkdtemp(join(tmpdir(), 'skep-paths-'));
@@ -18,4 +18,16 @@ test('no file is made behind a link that takes the place of a folder after its c
     await expect(openBelow(root, 'sub/b', mode, checked)).rejects.toMatchObject({ code: 'unsafe-path' });
   expect(await readdir(outside)).toEqual([]);
   await rm(scratch, { recursive: true });
+});
+
+test('refuses a link that a linked folder would redirect', async () => {
+  const root = await mkdtemp(join(tmpdir(), 'skep-paths-'));
+  await mkdir(join(root, 'set/x'), { recursive: true });
+  await symlink('..', join(root, 'set/x/y'));
+  await expect(linkBelow(root, { path: 'set/x/y/up', target: 'set/a' })).rejects.toMatchObject({
+    code: 'unsafe-path',
+  });
+  await linkBelow(root, { path: 'set/x/y/beside', target: 'set/x/y/a' });
+  expect((await readdir(join(root, 'set'))).sort()).toEqual(['beside', 'x']);
+  await rm(root, { recursive: true });
 });

@@ -204,6 +204,13 @@ export async function linkBelow(
     const directory = await enterParent(root, path, 'write', new Map());
     const link = join(directory, path.slice(path.lastIndexOf('/') + 1));
     const text = relativeTarget({ path, target });
+    // Below a linked folder, `..` leads to another place than the path suggests.
+    const up = text.split('/').filter((name) => name === '..');
+    if (join(directory, ...up) !== (await fs.realpath(join(root, folderOf(path), ...up))))
+      throw new HostError(
+        'unsafe-path',
+        `Cannot create the link ${path}, because a folder above it is a link. Remove that link, or choose another folder.`,
+      );
     if ((await fs.readlink(link).catch(() => undefined)) !== text) await fs.symlink(text, link);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
