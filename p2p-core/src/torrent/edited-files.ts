@@ -62,40 +62,6 @@ export async function editedFiles(
   return edited;
 }
 
-/**
- * Those of the `differing` files that lack nothing but data: where they differ from the torrent, they are too short or hold only
- * zeros. They are unfinished downloads, perhaps of another program, or of Skep before they were moved. `places` are those of all
- * files: where a wrong piece lies in several, another one may be the cause.
- */
-export async function begunFiles(
-  hasher: PieceHasher,
-  { places, differing }: { readonly places: readonly FilePlace[]; readonly differing: readonly FilePlace[] },
-  files: FilesNow,
-  { have, pieceLength }: Pick<Pieces, 'have' | 'pieceLength'>,
-): Promise<ReadonlySet<number>> {
-  const seen = new Set<number>();
-  const shared = new Set<number>();
-  for (const { firstPiece, endPiece } of places)
-    for (const piece of new Set(firstPiece === endPiece ? [] : [firstPiece, endPiece - 1]))
-      (seen.has(piece) ? shared : seen).add(piece);
-  const begun = new Set<number>();
-  for (const { index, start, length, firstPiece, endPiece } of differing) {
-    const { sizeBytes = 0 } = files[index] ?? {};
-    let isBegun = sizeBytes <= length;
-    let lacksData = sizeBytes < length;
-    for (let piece = firstPiece; isBegun && piece < endPiece; piece++) {
-      const begin = Math.max(piece * pieceLength, start);
-      const end = Math.min((piece + 1) * pieceLength, start + sizeBytes);
-      if (have.has(piece) || end <= begin) continue;
-      const isZero = await hasher.isZero(begin, end - begin);
-      isBegun = isZero || shared.has(piece);
-      lacksData ||= isZero;
-    }
-    if (isBegun && lacksData) begun.add(index);
-  }
-  return begun;
-}
-
 /** Looks from the end on, because a kill cuts a piece there. `start` is where the file begins. */
 async function hasZeroSector(
   hasher: PieceHasher,

@@ -38,6 +38,18 @@ async function expectCopy(metainfo: Metainfo) {
   expect(await digests(metainfo, got)).toEqual(await digests(metainfo, wanted));
 }
 
+/** Starts a peer that has only the first pieces of `a.bin`. A download from it never completes. */
+async function partialPeer(metainfo: Metainfo, pieceCount: number): Promise<Address> {
+  const contentRoot = join(swarm.scratch, 'partial');
+  const bytes = await readFile(original('content/a.bin'));
+  await mkdir(join(contentRoot, 'content'), { recursive: true });
+  await writeFile(join(contentRoot, 'content/a.bin'), bytes.fill(0, pieceCount * metainfo.info.pieceLength));
+  const node = await swarm.makeNode();
+  const torrent = await download(node, metainfo, { contentRoot, overwrite: true });
+  await torrent.waitFor(({ state }) => state === 'downloading');
+  return node.listen;
+}
+
 describe('files that were there before', () => {
   test('a file that differs is not touched unless the caller allows it', async () => {
     const metainfo = await swarm.makeContent({ 'a.bin': 200_000 });
@@ -429,15 +441,12 @@ test.each(['zeros', 'other data', 'a note and zeros'])(
     const metainfo = await swarm.makeContent({ 'a.bin': 600_000 });
     const seeder = await swarm.makeNode();
     await swarm.seed(seeder, metainfo);
-    const run = async (until: (status: TorrentStatus) => boolean, downloadBytesPerSecond?: number) => {
+    const run = async (until: (status: TorrentStatus) => boolean, peer = seeder.listen) => {
       const node = await swarm.makeNode({ dataDirectory: join(swarm.scratch, 'state') });
-      const limit = downloadBytesPerSecond === undefined ? {} : { downloadBytesPerSecond };
-      const options = { peers: [seeder.listen], ...limit };
-      const torrent = await download(node, metainfo, options);
+      const torrent = await download(node, metainfo, { peers: [peer] });
       await torrent.waitFor(until).finally(() => node.close());
     };
-    // So slowly that it is stopped before it is complete.
-    await run(({ pieces }) => pieces.have >= 5, 50_000);
+    await run(({ pieces }) => pieces.have >= 5, await partialPeer(metainfo, 5));
     // As a loss of power may leave it, or as a user that copies a file over it.
     const now = what === 'other data' ? randomBytes(600_000) : Buffer.alloc(600_000);
     if (what === 'a note and zeros') now.write('my own note', 300_000);
@@ -456,19 +465,14 @@ test('another file in the place of a killed download is refused before its zeros
   const metainfo = await swarm.makeContent({ 'a.bin': 600_000 });
   const seeder = await swarm.makeNode();
   await swarm.seed(seeder, metainfo);
-  const run = async (
-    state: string,
-    until: (status: TorrentStatus) => boolean,
-    downloadBytesPerSecond?: number,
-  ) => {
+  const run = async (state: string, until: (status: TorrentStatus) => boolean, peer = seeder.listen) => {
     const node = await swarm.makeNode({ dataDirectory: join(swarm.scratch, state) });
-    const limit = downloadBytesPerSecond === undefined ? {} : { downloadBytesPerSecond };
-    const torrent = await download(node, metainfo, { peers: [seeder.listen], ...limit });
+    const torrent = await download(node, metainfo, { peers: [peer] });
     await torrent.waitFor(until);
     await cp(join(swarm.scratch, state), join(swarm.scratch, 'killed'), { recursive: true, force: false });
     return node;
   };
-  const node = await run('state', ({ pieces }) => pieces.have >= 5, 50_000);
+  const node = await run('state', ({ pieces }) => pieces.have >= 5, await partialPeer(metainfo, 5));
   await node.close();
   const mine = randomBytes(600_000).fill(0, 0, 500_000);
   await writeFile(copy('content/a.bin'), mine, { flag: 'r+' });
@@ -505,18 +509,22 @@ test.each([
       await truncate(join(to, 'content/a.bin'), 299_000);
     },
   ],
-])('a stopped download that was %s to another folder continues there', async (_, put) => {
+])('a stopped download that was %s to another folder continues only with overwrite', async (_, put) => {
   const metainfo = await swarm.makeContent({ 'a.bin': 300_000, 'b.bin': 400, 'c.bin': 300_000 });
   const seeder = await swarm.makeNode();
   await swarm.seed(seeder, metainfo);
   const first = await swarm.makeNode({ dataDirectory: join(swarm.scratch, 'state') });
-  const slow = await download(first, metainfo, { peers: [seeder.listen], downloadBytesPerSecond: 50_000 });
-  await slow.waitFor(({ pieces }) => pieces.have >= 3);
+  const begun = await download(first, metainfo, { peers: [await partialPeer(metainfo, 3)] });
+  await begun.waitFor(({ pieces }) => pieces.have >= 3);
   await first.close();
   await put(copy(''), join(swarm.scratch, 'other'));
   const second = await swarm.makeNode({ dataDirectory: join(swarm.scratch, 'other-state') });
   const contentRoot = join(swarm.scratch, 'other');
-  const torrent = await download(second, metainfo, { peers: [seeder.listen], contentRoot });
+  const options = { peers: [seeder.listen], contentRoot };
+  const refused = await download(second, metainfo, options);
+  await expect(refused.waitFor(isDone)).rejects.toMatchObject({ code: 'content-exists' });
+  await second.remove(refused);
+  const torrent = await download(second, metainfo, { ...options, overwrite: true });
   await torrent.waitFor(isDone);
   expect(torrent.status().downloadedBytesThisRun).toBeLessThan(600_400);
   expect(await digests(metainfo, contentRoot)).toEqual(await digests(metainfo, join(swarm.scratch, 'seed')));
@@ -526,17 +534,14 @@ test.each([0, 5])('what a user writes into a stopped download with %i pieces is 
   const metainfo = await swarm.makeContent({ 'a.bin': 600_000 });
   const seeder = await swarm.makeNode();
   await swarm.seed(seeder, metainfo);
-  const run = async (peers: readonly Address[], until: (status: TorrentStatus) => boolean, rate?: number) => {
+  const run = async (peers: readonly Address[], until: (status: TorrentStatus) => boolean) => {
     const node = await swarm.makeNode({ dataDirectory: join(swarm.scratch, 'state') });
-    const limit = rate === undefined ? {} : { downloadBytesPerSecond: rate };
-    const torrent = await download(node, metainfo, { peers, ...limit });
+    const torrent = await download(node, metainfo, { peers });
     await torrent.waitFor(until).finally(() => node.close());
   };
   await run(
-    pieces === 0 ? [] : [seeder.listen],
+    [await partialPeer(metainfo, pieces)],
     (status) => status.state === 'downloading' && status.pieces.have >= pieces,
-    // So slowly that it is stopped before it is complete.
-    50_000,
   );
   // The user has the file from elsewhere and has changed its end.
   const mine = await readFile(original('content/a.bin'));
@@ -547,26 +552,30 @@ test.each([0, 5])('what a user writes into a stopped download with %i pieces is 
   expect((await readFile(copy('content/a.bin'))).equals(mine)).toBe(true);
 });
 
-test('of two downloads of one file that start together, one gives way', async () => {
-  const folder = await swarm.makeContent({ 'a.bin': 600_000 });
-  const other = join(swarm.scratch, 'other/a.bin');
-  await mkdir(join(swarm.scratch, 'other'));
-  await writeFile(other, randomBytes(600_000));
-  const single = await createMetainfo(swarm.makeHost(), other);
-  const seeder = await swarm.makeNode();
-  await swarm.seed(seeder, folder);
-  await swarm.seed(seeder, single, { contentRoot: join(swarm.scratch, 'other') });
-  await mkdir(copy('content'), { recursive: true });
-  const peers = [seeder.listen];
-  const torrents = [
-    await download(await swarm.makeNode(), folder, { peers }),
-    await download(await swarm.makeNode(), single, { peers, contentRoot: copy('content') }),
-  ];
-  const ends = await Promise.allSettled(torrents.map((torrent) => torrent.waitFor(isDone)));
-  expect(ends.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
-  const winner = ends[0]!.status === 'fulfilled' ? original('content/a.bin') : other;
-  expect((await readFile(copy('content/a.bin'))).equals(await readFile(winner))).toBe(true);
-});
+test.each(['together', 'one after the other'])(
+  'of two downloads of one file that start %s, one gives way',
+  async (start) => {
+    const folder = await swarm.makeContent({ 'a.bin': 600_000 });
+    const other = join(swarm.scratch, 'other/a.bin');
+    await mkdir(join(swarm.scratch, 'other'));
+    await writeFile(other, randomBytes(600_000));
+    const single = await createMetainfo(swarm.makeHost(), other);
+    const seeder = await swarm.makeNode();
+    await swarm.seed(seeder, folder);
+    await swarm.seed(seeder, single, { contentRoot: join(swarm.scratch, 'other') });
+    await mkdir(copy('content'), { recursive: true });
+    const peers = [seeder.listen];
+    const first = await download(await swarm.makeNode(), folder);
+    if (start !== 'together') await first.waitFor(({ state }) => state === 'downloading');
+    const second = await download(await swarm.makeNode(), single, { peers, contentRoot: copy('content') });
+    await Promise.allSettled([second.waitFor(isDone)]);
+    first.addPeers(peers);
+    const ends = await Promise.allSettled([first, second].map((torrent) => torrent.waitFor(isDone)));
+    expect(ends.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
+    const winner = ends[0]!.status === 'fulfilled' ? original('content/a.bin') : other;
+    expect((await readFile(copy('content/a.bin'))).equals(await readFile(winner))).toBe(true);
+  },
+);
 
 /** A node that awaits `onLast` once it has stored the last piece. */
 async function nodeWithHook(metainfo: Metainfo, onLast: () => Promise<void>): Promise<Node> {

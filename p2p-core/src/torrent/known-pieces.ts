@@ -100,8 +100,7 @@ export interface ForeignFile {
 /**
  * Sorts the existing files that are neither complete nor Skep's own, after the pieces in `hashed` were hashed.
  *
- * A file is Skep's own if the resume state lists it, and if it is still the same file or a part of it is right. So are those
- * that are `begun` (see `begunFiles`). `foreign`
+ * A file is Skep's own if the resume state lists it, and if it is still the same file or a part of it is right. `foreign`
  * files differ from the torrent. `unproven` ones may be right: their other pieces are, and they share the rest with files that
  * are not complete. `changed` ones are Skep's own and differ from what the resume state recorded. Either Skep was writing to
  * them when it stopped, or another program has written to them since.
@@ -111,7 +110,6 @@ export function sortFiles(
   files: FilesNow,
   pieces: { readonly have: Bitfield; readonly hashed: ReadonlySet<number>; readonly pieceLength: number },
   recorded: RecordedFiles | undefined,
-  begun: ReadonlySet<number> = new Set(),
 ): { foreign: ForeignFile[]; unproven: FilePlace[]; changed: FilePlace[] } {
   const differing: { place: FilePlace; wrong: readonly number[]; matchingBytes: number }[] = [];
   const unproven: FilePlace[] = [];
@@ -142,7 +140,7 @@ export function sortFiles(
     // Skep never makes a file longer than the torrent says.
     const mayBeCut = now.sizeBytes === length || now.sizeBytes % BLOCK_BYTES === 0;
     const isOwn = identity !== undefined && now.sizeBytes <= length && (mayBeCut || matchingBytes > 0);
-    if (begun.has(index) || (isOwn && (isSameFile || matchingBytes > 0))) changed.push(place);
+    if (isOwn && (isSameFile || matchingBytes > 0)) changed.push(place);
     else if (isWrong) differing.push({ place, wrong, matchingBytes });
     else unproven.push(place);
   }

@@ -4,7 +4,7 @@
 import { type Content, type Host, HostError, type PieceBuffer, type Protection } from '../host/host.ts';
 import { Bitfield } from './bitfield.ts';
 import { lookAtLinks, statFiles } from './disk-look.ts';
-import { begunFiles, editedFiles } from './edited-files.ts';
+import { editedFiles } from './edited-files.ts';
 import type { FilePlace } from './file-places.ts';
 import {
   type FilesNow,
@@ -150,15 +150,7 @@ export class PieceStore {
       ...this.#recorded,
       identities: identitiesBeforeEdits(this.#places, this.#files, this.#recorded),
     };
-    this.#sortFiles(this.#places, this.#hashed, recorded);
-    const differing = this.#places.filter(({ index }) => this.#foreign.has(index));
-    const begun = await begunFiles(
-      this.#hasher,
-      { places: this.#places, differing },
-      this.#files,
-      this.#pieces,
-    );
-    const { foreign, changed } = this.#sortFiles(this.#places, this.#hashed, recorded, begun);
+    const { foreign, changed } = this.#sortFiles(this.#places, this.#hashed, recorded);
     const isClosed = recorded?.isClosed === true;
     foreign.push(
       ...(await editedFiles(this.#hasher, { places: this.#places, changed }, this.#files, {
@@ -180,11 +172,10 @@ export class PieceStore {
     places: readonly FilePlace[],
     hashed: ReadonlySet<number>,
     recorded: RecordedFiles | undefined,
-    begun?: ReadonlySet<number>,
   ): { foreign: ForeignFile[]; changed: FilePlace[] } {
     if (this.#options.overwrite) return { foreign: [], changed: [] };
     const pieces = { ...this.#pieces, hashed };
-    const { foreign, unproven, changed } = sortFiles(places, this.#files, pieces, recorded, begun);
+    const { foreign, unproven, changed } = sortFiles(places, this.#files, pieces, recorded);
     const paths = new Set([...foreign, ...unproven].map(({ path }) => path));
     for (const { index, path } of places) {
       if (paths.has(path)) this.#foreign.add(index);
