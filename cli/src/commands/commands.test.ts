@@ -261,6 +261,16 @@ describe('seed and get', () => {
     expect(readFileSync(join(target, 'data.bin')).equals(readFileSync(content))).toBe(true);
   });
 
+  it('warn if an existing file lacks the executable bit that the torrent names', async () => {
+    const content = makeContent('run.sh', 100);
+    const torrent = join(directory, 'run.torrent');
+    chmodSync(content, 0o755);
+    await run('torrent', 'create', content, '-o', torrent);
+    chmodSync(content, 0o644);
+    const { stdout } = await run('get', torrent, '-o', join(content, '..'), '--json', ...local);
+    expect(JSON.parse(stdout).warnings).toEqual([expect.stringMatching(/run.sh.*chmod \+x/)]);
+  });
+
   it('carry a folder by magnet, with one JSON object each, and end cleanly on Ctrl-C', async () => {
     const folder = join(directory, 'folder');
     mkdirSync(join(folder, 'deep'), { recursive: true });

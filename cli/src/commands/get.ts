@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type { Torrent, TorrentStatus } from '@skep/p2p-core';
 import { decodeFileName, encodeFileName, toHex } from '@skep/p2p-core/bytes';
 import { type Host, HostError, sleep } from '@skep/p2p-core/host';
+import { listed } from '@skep/p2p-core/metainfo';
 import { Command } from 'commander';
 import { absolutePath, parseWhole } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
@@ -78,6 +79,7 @@ async function get(context: Context, text: string, flags: GetFlags): Promise<num
     const status = await download(context, torrent, flags, problems);
     isComplete = true;
     const later = (torrent.info?.warnings ?? []).filter((warning) => !warnings.includes(warning));
+    later.push(...(await modeWarnings(host, folder, torrent)));
     noteWarnings(output, later);
     const seconds = (host.clock.now() - started) / 1000;
     const path = join(folder, torrent.info?.name ?? '');
@@ -112,6 +114,17 @@ async function get(context: Context, text: string, flags: GetFlags): Promise<num
     if (context.interrupts.signal.aborted && !output.answered)
       output.note(isComplete ? 'stopped' : 'stopped. Run the same command again to continue.');
   }
+}
+
+/** Complete files that existed before keep their permissions, and some file systems have no executable bit. */
+async function modeWarnings(host: Host, folder: string, { info }: Torrent): Promise<string[]> {
+  const paths: string[] = [];
+  for (const { path, isExecutable } of info?.files ?? [])
+    if (isExecutable && !(await host.files.stat(join(folder, path)))?.isExecutable) paths.push(path);
+  if (paths.length === 0) return [];
+  return [
+    `These files are executable in the torrent, but not on disk: ${listed(paths)}. Use chmod +x to run them.`,
+  ];
 }
 
 function noFolder(text: string): never {

@@ -1,7 +1,7 @@
 /** Torrents as files and as links: parsing, making, writing (BEP 3, 9, 12). */
 
 export { type CreateOptions, choosePieceLength, createMetainfo } from './create.ts';
-export { MetainfoError, type MetainfoErrorCode } from './errors.ts';
+export { listed, MetainfoError, type MetainfoErrorCode } from './errors.ts';
 export type { TorrentFile } from './file-list.ts';
 export { fitToDisk } from './fit-to-disk.ts';
 export { MAX_INFO_BYTES, parseInfo, pieceLengthAt, type TorrentInfo } from './info.ts';
