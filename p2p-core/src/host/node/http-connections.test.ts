@@ -1,6 +1,6 @@
 /** One client that takes all connections of an HTTP server keeps nobody else out. */
 import { createServer } from 'node:http';
-import { type AddressInfo, connect, type Socket } from 'node:net';
+import { type AddressInfo, connect, Socket } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
 import { HttpConnections } from './http-connections.ts';
 
@@ -79,4 +79,18 @@ test('answers that nobody reads take no more memory than all may together', asyn
   expect(await connected()).toBeGreaterThan(3);
   server.closeAllConnections();
   server.close();
+});
+
+test('evicts an idle connection that reuses the port of a closed one', async () => {
+  const connections = new HttpConnections(2);
+  const accept = (port: number) => {
+    const socket = Object.defineProperty(new Socket(), 'remotePort', { value: port });
+    connections.add(socket);
+    return socket;
+  };
+  // The server may accept the new connection before it learns that the old one was reset.
+  const [old, reused] = [accept(1), accept(1)];
+  await new Promise((resolve) => old.destroy().on('close', resolve));
+  const later = [accept(2), accept(3)];
+  expect([reused, ...later].map(({ destroyed }) => destroyed)).toEqual([true, false, false]);
 });

@@ -15,10 +15,11 @@ const PART_BYTES = 1_024;
 
 export class HttpConnections {
   readonly #maxConnections: number;
-  readonly #all = new Set<Socket>();
+  /** By `keyOf`. */
+  readonly #all = new Map<string, Socket>();
   /** How many requests of a connection wait for their answers. Under TLS it is another socket than in `#all`. */
   readonly #pending = new WeakMap<Socket, number>();
-  /** Those without a whole request, by client, then by address and port, the longest waiting first. */
+  /** Those without a whole request, by client, then by `keyOf`, the longest waiting first. */
   readonly #waiting = new Map<string, Map<string, Socket>>();
 
   readonly #unread = new UnreadAnswers();
@@ -28,18 +29,23 @@ export class HttpConnections {
   }
 
   add(socket: Socket): void {
+    const { remoteAddress, remotePort, localAddress } = socket;
+    const ends = { remoteAddress, remotePort, localAddress };
+    const key = keyOf(ends);
+    // A client may reset a connection and reuse its port before the old socket reports the reset.
+    this.#all.get(key)?.destroy();
     if (this.#all.size >= this.#maxConnections && !this.#unread.giveUpOne()) {
       const unneeded = this.#leastNeeded();
       if (unneeded === undefined) return void socket.destroy();
       this.#forget(unneeded);
       unneeded.destroy();
     }
-    this.#all.add(socket);
+    this.#all.set(key, socket);
     this.#waits(socket);
-    const { remoteAddress, remotePort } = socket;
     socket.on('close', () => {
-      this.#all.delete(socket);
-      this.#forget({ remoteAddress, remotePort });
+      if (this.#all.get(key) !== socket) return;
+      this.#all.delete(key);
+      this.#forget(ends);
     });
   }
 
@@ -75,7 +81,7 @@ export class HttpConnections {
     this.#unread.add(response, socket);
     let isOver = false;
     const isWhole = (): void => {
-      if (!isOver) this.#forget(socket);
+      if (!isOver && !socket.destroyed) this.#forget(socket);
     };
     if (hasBody(request)) request.on('end', isWhole);
     else isWhole();
@@ -91,21 +97,20 @@ export class HttpConnections {
 
   destroy(): void {
     // Those in the middle of a TLS handshake are not the server's connections yet.
-    for (const socket of this.#all) socket.destroy();
+    for (const socket of this.#all.values()) socket.destroy();
   }
 
   #waits(socket: Socket): void {
-    const { remoteAddress = '', remotePort = 0 } = socket;
-    const client = clientOf(remoteAddress);
+    const client = clientOf(socket);
     const ofClient = this.#waiting.get(client) ?? new Map<string, Socket>();
-    this.#waiting.set(client, ofClient.set(`${remoteAddress} ${remotePort}`, socket));
+    this.#waiting.set(client, ofClient.set(keyOf(socket), socket));
   }
 
   /** A socket under TLS has the same address as the one that it speaks through. */
-  #forget({ remoteAddress = '', remotePort = 0 }: Pick<Socket, 'remoteAddress' | 'remotePort'>): void {
-    const client = clientOf(remoteAddress);
+  #forget(socket: Ends): void {
+    const client = clientOf(socket);
     const ofClient = this.#waiting.get(client);
-    ofClient?.delete(`${remoteAddress} ${remotePort}`);
+    ofClient?.delete(keyOf(socket));
     if (ofClient?.size === 0) this.#waiting.delete(client);
   }
 
@@ -116,9 +121,16 @@ export class HttpConnections {
   }
 }
 
+type Ends = Pick<Socket, 'remoteAddress' | 'remotePort' | 'localAddress'>;
+
+/** Unique among the open connections of one server. */
+function keyOf({ remoteAddress, remotePort, localAddress }: Ends): string {
+  return `${remoteAddress} ${remotePort} ${localAddress}`;
+}
+
 /** Each program of this machine has all addresses of 127.0.0.0/8. */
-function clientOf(address: string): string {
-  return isLoopback(address) ? 'this machine' : address;
+function clientOf({ remoteAddress = '' }: Ends): string {
+  return isLoopback(remoteAddress) ? 'this machine' : remoteAddress;
 }
 
 export function hasBody({ method, headers }: IncomingMessage): boolean {
