@@ -3,7 +3,7 @@ import { eachAtOnce } from '../host/each-at-once.ts';
 import { type FileEntry, type FileStat, type Host, HostError } from '../host/host.ts';
 import { MetainfoError } from './errors.ts';
 import { isPaddingName } from './file-list.ts';
-import { type LinkCandidate, resolveNames, soundLinks, type TorrentLink } from './links.ts';
+import { MAX_LINKS_FOLLOWED, soundLinks, type TorrentLink } from './links.ts';
 
 /** Files that are looked at together. */
 export const FILES_AT_ONCE = 16;
@@ -40,7 +40,7 @@ export async function listFolder(
     path: string;
     kind: 'file' | 'link';
     stat?: FileStat;
-    targets?: LinkCandidate['targets'];
+    text?: string;
   }[] = [];
   const placeOf = (path: string) => folder + path.slice(name.length);
   /** Gives undefined for what must be left out. */
@@ -72,7 +72,7 @@ export async function listFolder(
   await eachAtOnce(found, FILES_AT_ONCE, (one) =>
     unlessUnreadable(one.path, async () => {
       const place = placeOf(one.path);
-      if (one.kind === 'link') one.targets = [targetOf(one.path, await host.files.readLink(place))];
+      if (one.kind === 'link') one.text = await host.files.readLink(place);
       else {
         const stat = await host.files.stat(place);
         if (stat?.kind !== 'file') throw changed(one.path);
@@ -82,7 +82,10 @@ export async function listFolder(
     }),
   );
   const files = found.flatMap(({ path, stat }) => (stat === undefined ? [] : [{ path, stat }]));
-  const candidates = found.flatMap(({ path, targets }) => (targets === undefined ? [] : [{ path, targets }]));
+  const texts = new Map(
+    found.flatMap(({ path, text }) => (text === undefined ? [] : [[path, text] as const])),
+  );
+  const candidates = [...texts.keys()].map((path) => ({ path, targets: [targetOf(path, texts)] }));
   const { links, leftOut } = soundLinks(files, candidates);
   const warnings = [
     ...warningOf('Links that lead to nothing in the folder', leftOut),
@@ -97,9 +100,29 @@ function warningOf(what: string, paths: readonly string[]): string[] {
   return paths.length === 0 ? [] : [`${what} were left out: ${paths.join(', ')}.`];
 }
 
-/** Absolute links lead elsewhere on another machine. */
-function targetOf(path: string, text: string): string | undefined {
-  return text.startsWith('/') ? undefined : resolveNames(path.split('/').slice(0, -1), text.split('/'));
+/**
+ * Resolves a link, given the `texts` of all links by path. Returns undefined if it leaves the folder, runs in a circle or
+ * is absolute: absolute links lead elsewhere on another machine.
+ */
+function targetOf(link: string, texts: ReadonlyMap<string, string>): string | undefined {
+  const path = link.split('/');
+  const rest: string[] = [];
+  let text = texts.get(link);
+  for (let followed = 0; text !== undefined; followed++) {
+    if (text.startsWith('/') || followed > MAX_LINKS_FOLLOWED) return undefined;
+    path.pop();
+    rest.unshift(...text.split('/').filter((name) => name !== '' && name !== '.'));
+    text = undefined;
+    while (text === undefined && rest.length > 0) {
+      const name = rest.shift()!;
+      if (name === '..') path.pop();
+      else path.push(name);
+      if (path.length === 0) return undefined;
+      // A later `..` goes up from the link's target, not from the link.
+      if (rest.includes('..')) text = texts.get(path.join('/'));
+    }
+  }
+  return path.join('/');
 }
 
 /** Opens the file without reading any of it. Rejects permission. */

@@ -17,7 +17,7 @@ export interface LinkCandidate {
 }
 
 /** Links followed from one path to its end, as on Linux. */
-const MAX_LINKS_FOLLOWED = 40;
+export const MAX_LINKS_FOLLOWED = 40;
 
 /** Parts the links that lead somewhere from the paths of the others. */
 export function soundLinks(

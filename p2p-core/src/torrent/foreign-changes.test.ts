@@ -778,3 +778,14 @@ test('a seed continues while another program writes the same bytes to its file a
   expect(torrent.status().error).toBeUndefined();
   await expectCopy(metainfo);
 });
+
+test('a copied link that goes up from a linked folder leads to the same file', async () => {
+  await swarm.makeContent({ a: 10, 'd/a': 20, 'd/e/f': 1 });
+  await symlink('d/e', original('content/folder'));
+  await symlink('folder/../a', original('content/up'));
+  const metainfo = await createMetainfo(swarm.makeHost(), original('content'));
+  const seeder = await swarm.makeNode();
+  await swarm.seed(seeder, metainfo);
+  await (await download(await swarm.makeNode(), metainfo, { peers: [seeder.listen] })).waitFor(isDone);
+  expect(await readFile(copy('content/up'))).toEqual(await readFile(original('content/up')));
+});
