@@ -63,6 +63,14 @@ test('a client that sends requests without end and waits for no answer is left',
   clearInterval(answerAll);
 });
 
+test.each(['Host: h\r\nExpect: z', 'No-Host: h'])(
+  'the pipelining limit covers requests with %j',
+  async (headers) => {
+    const server = await serve(() => new Promise(() => {}));
+    expect(await exchange(server, `GET / HTTP/1.1\r\n${headers}\r\n\r\n`.repeat(1_000))).toBe('');
+  },
+);
+
 test('a body in very many tiny chunks is not read to its end', async () => {
   const read: string[] = [];
   const server = await serve(async (request) => {

@@ -30,13 +30,16 @@ export async function serveHttp(
   };
   // An import of these modules would also load Node's fetch, which takes longer than all else at the start.
   const { getBuiltinModule } = process;
+  // Node would itself answer requests without `Host` or with an unknown `Expect`, outside the limits of `connections`.
+  const options = { requireHostHeader: false };
   const server =
     tls === undefined
-      ? getBuiltinModule('node:http').createServer(onRequest)
+      ? getBuiltinModule('node:http').createServer(options, onRequest)
       : getBuiltinModule('node:https').createServer(
-          { key: tls.key, cert: tls.certificate, minVersion: 'TLSv1.3' },
+          { ...options, key: tls.key, cert: tls.certificate, minVersion: 'TLSv1.3' },
           onRequest,
         );
+  server.on('checkExpectation', onRequest);
   const connections = new HttpConnections();
   server.on('connection', (socket: Socket) => connections.add(socket));
   const parsed = tls === undefined ? 'connection' : 'secureConnection';
