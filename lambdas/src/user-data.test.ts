@@ -87,6 +87,16 @@ describe('user data of a node', () => {
     expect(program!.content).toMatch(/iptables .*169\.254\.169\.254 .*--uid-owner 10001 --jump REJECT/);
   });
 
+  it('continues if the kernel lacks the owner match of iptables', () => {
+    const files = filesOf(renderNodeUserData({ image: fromEcr, config }));
+    const [step] = /^if command -v iptables.*?^fi$/ms.exec(
+      files.get('/usr/local/lib/skep/become-machine')!.content,
+    )!;
+    const { status, stderr } = spawnSync('sh', ['-ec', `iptables() { return 1; }\n${step}`]);
+    expect(status).toBe(0);
+    expect(String(stderr)).toContain('kernel');
+  });
+
   it('logs in to ECR by the instance’s own rights, and nowhere else', () => {
     const credentials = (image: string) =>
       filesOf(renderNodeUserData({ image, config })).get('/etc/skep/docker/config.json')!.content;

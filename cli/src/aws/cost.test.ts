@@ -1,8 +1,9 @@
 /** The arithmetic of costs against sums done by hand, and the price table against what it must hold. */
 import { ClusterSpec } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
+import type { Output } from '../terminal/output.ts';
 import { costOf, type DeploymentSize } from './cost.ts';
-import { costLines, formatDollars } from './cost-table.ts';
+import { costLines, formatDollars, tellCost } from './cost-table.ts';
 import { deploymentSize } from './deployment-size.ts';
 import { instancePricePerHour, knownInstanceTypes, type PriceTable, priceTable } from './price-table.ts';
 
@@ -118,6 +119,13 @@ describe('costOf', () => {
     ['a word that objects have', { controlInstanceType: 't4g.constructor' }, /no instance type/],
   ])('%s without a price is told, with those that have one', (_, changes, sentence) => {
     expect(() => costOf(plain, { ...size, ...changes })).toThrow(sentence);
+  });
+
+  it('only warns about a missing price before a deployment', () => {
+    const notes: string[] = [];
+    const output = { note: (line: string) => void notes.push(line) } as Output;
+    expect(tellCost(output, { ...size, region: 'xx-moon-1' })).toBeUndefined();
+    expect(notes).toEqual([expect.stringContaining('xx-moon-1')]);
   });
 });
 
