@@ -87,15 +87,14 @@ describe('links', () => {
     expect(readFileSync(join(directory, 'secret'), 'utf8')).toBe('hidden');
   });
 
-  test('a link to another place below the root is followed', async () => {
+  test('never writes through a link that stands in the place of a file', async () => {
     const root = join(directory, 'root');
     mkdirSync(root);
     writeFileSync(join(root, 'real'), '');
     symlinkSync('real', join(root, 'file'));
     const content = new NodeContent(context, { root, files: [{ path: 'file', length: 6 }] });
-    await content.createFiles();
-    expect(await store(content, pattern(6), 0)).toBe('stored');
-    expect(new Uint8Array(readFileSync(join(root, 'real')))).toEqual(pattern(6));
+    await expect(content.createFiles()).rejects.toMatchObject({ code: 'unsafe-path' });
+    expect(readFileSync(join(root, 'real'))).toHaveLength(0);
     expect(readlinkSync(join(root, 'file'))).toBe('real');
   });
 

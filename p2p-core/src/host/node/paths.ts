@@ -94,6 +94,11 @@ async function openInside(
         'unsafe-path',
         `${file} is a link that leads out of ${root}. Remove it, or choose the folder where it leads.`,
       );
+    if (mode !== 'read')
+      throw new HostError(
+        'unsafe-path',
+        `${file} is a link. Writing through it would change ${target}. Remove the link.`,
+      );
     return openHere(target, mode);
   }
 }
