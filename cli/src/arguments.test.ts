@@ -1,3 +1,5 @@
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { describe, expect, it } from 'vitest';
 import {
   absolutePath,
@@ -83,4 +85,12 @@ describe('numbers and addresses', () => {
     expect(absolutePath('b').endsWith('/b')).toBe(true);
     for (const text of ['', 'a\0b']) expect(() => absolutePath(text)).toThrow();
   });
+});
+
+it('resolves `..` after a link as the system does', () => {
+  const root = realpathSync(mkdtempSync(`${tmpdir()}/skep-arguments-`));
+  mkdirSync(`${root}/a/b`, { recursive: true });
+  symlinkSync('a/b', `${root}/link`);
+  expect(absolutePath(`${root}/link/../new`)).toBe(`${root}/a/new`);
+  rmSync(root, { recursive: true });
 });

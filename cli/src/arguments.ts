@@ -1,5 +1,7 @@
 /** Strict parsers of option values, in the form commander wants them. Each refuses with a sentence. */
+import { realpathSync } from 'node:fs';
 import { isAbsolute, resolve } from 'node:path';
+import { decodeFileName, encodeFileName } from '@skep/p2p-core/bytes';
 import type { Address } from '@skep/p2p-core/host';
 import { parseAddress } from '@skep/p2p-core/host';
 import { InvalidArgumentError } from 'commander';
@@ -98,7 +100,17 @@ export function parseTracker(given: string): string {
 /** An absolute path, by the directory the command was run in. */
 export function absolutePath(text: string): string {
   if (text === '' || text.includes('\0')) throw new InvalidArgumentError('Give a path.');
-  return isAbsolute(text) ? text : resolve(workingFolder(), text);
+  const names = text.split('/');
+  const upTo = names.lastIndexOf('..') + 1;
+  if (upTo === 0) return isAbsolute(text) ? text : resolve(workingFolder(), text);
+  // Only the system knows where `..` leads after a link. `resolve` would remove both from the text.
+  const folder = names.slice(0, upTo).join('/');
+  try {
+    const real = realpathSync.native(Buffer.from(encodeFileName(folder)), 'buffer');
+    return resolve(decodeFileName(real), ...names.slice(upTo));
+  } catch {
+    throw new InvalidArgumentError(`Cannot open the folder ${folder}. Check the path.`);
+  }
 }
 
 /** A piece length: a power of two from 16K to 16M. */
