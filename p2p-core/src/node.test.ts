@@ -315,3 +315,8 @@ test('trackers that Skep cannot use take no place of others', async () => {
   const udp = Array.from({ length: 60 }, (_, index) => [`udp://t${index}`]);
   expect(await trackersAsked([...udp, ['http://last']], ['http://mine'], 2)).toEqual(['last', 'mine']);
 });
+
+test('asks every tracker of a long list', async () => {
+  const tiers = Array.from({ length: 60 }, (_, index) => [`http://t${index}`]);
+  expect(await trackersAsked(tiers, [], 60)).toHaveLength(60);
+});

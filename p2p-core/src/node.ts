@@ -87,6 +87,8 @@ export interface Node {
   readonly peerId: Uint8Array;
   /** Undefined if it was switched off. */
   readonly dht: Dht | undefined;
+  /** Set if `localDiscovery` was requested and could not start. The node works without it. */
+  readonly localDiscoveryError: Error | undefined;
   readonly torrents: ReadonlyMap<string, Torrent>;
   /** Begins to share a torrent. Rejects with MetainfoError, or TorrentError if it is here already. */
   add(options: AddOptions): Promise<Torrent>;
@@ -104,8 +106,6 @@ const DEFAULT_MAX_PEERS = 80;
 const MAX_STRANGERS = 200;
 /** Tries to find a number that is free for TCP and UDP both. */
 const PORT_TRIES = 20;
-/** A magnet may name hundreds of trackers. */
-const MAX_TIERS = 50;
 const LOOK_UP_RETRY_MS = 10_000;
 const MAX_DHT_STATE_BYTES = 1 << 20;
 
@@ -130,6 +130,7 @@ class TorrentNode implements Node {
   #listener!: TcpListener;
   #dht: Dht | undefined;
   readonly #localDiscovery: LocalDiscovery | undefined;
+  localDiscoveryError: Error | undefined;
   readonly #lookUpTimers = new Set<Timer>();
   #closing: Promise<void> | undefined;
 
@@ -178,7 +179,7 @@ class TorrentNode implements Node {
       given.filter((address) => !isLiteral(address)),
       (address) => this.#dht?.addNodes([address]),
     );
-    await this.#localDiscovery?.open(this.listen);
+    this.localDiscoveryError = await this.#localDiscovery?.open(this.listen);
   }
 
   /**
@@ -342,5 +343,5 @@ function trackerTiers(
   const others = ofTorrent.map((tier) => tier.filter((url) => !single.includes(url)));
   const tiers = [...single.map((url) => [url]), ...others.filter((tier) => tier.length > 0)];
   const isUsable = (tier: readonly string[]) => tier.some((url) => /^https?:/i.test(url));
-  return [...tiers.filter(isUsable), ...tiers.filter((tier) => !isUsable(tier))].slice(0, MAX_TIERS);
+  return [...tiers.filter(isUsable), ...tiers.filter((tier) => !isUsable(tier))];
 }

@@ -68,7 +68,7 @@ export async function openNode(
   const bootstrap = flags.dhtBootstrap ?? routers;
   checkNames({ host, output }, flags.dhtBootstrap, '--dht-bootstrap');
   checkNames({ host, output }, flags.peer, '--peer');
-  return createNode(
+  const node = await createNode(
     { host: own },
     {
       listen: { host: flags.host, port: flags.port },
@@ -78,6 +78,11 @@ export async function openNode(
       ...(flags.downloadLimit ? { downloadBytesPerSecond: flags.downloadLimit } : {}),
     },
   );
+  if (node.localDiscoveryError !== undefined)
+    output.note(
+      `skep: Cannot search the local network (${node.localDiscoveryError.message}). Name peers with --peer.`,
+    );
+  return node;
 }
 
 function parseIpLiteral(text: string): string {

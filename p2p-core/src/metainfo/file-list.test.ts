@@ -118,3 +118,8 @@ test('a link follows its target when the target is renamed', () => {
   const { links } = infoOf([file('a\0b'), file('a_b'), link('first', 'a\0b'), link('second', 'a_b')]);
   expect(links.map(({ target }) => target)).toEqual(['set/a_b', 'set/a_b (1)']);
 });
+
+test('a single-file torrent may have a `files` field that is not a list', () => {
+  const fields = { name: 'a', length: 5, files: '', 'piece length': 16_384, pieces: new Uint8Array(20) };
+  expect(parseInfo(compute, encodeBencode(fields)).files).toEqual([{ path: 'a', length: 5 }]);
+});

@@ -57,7 +57,8 @@ const BITCOMET_PADDING = '_____padding_file_';
 export function readFileList(info: BencodeDict, warnings: string[]): FileList {
   const name = nameOf(info);
   const files = info.get('files');
-  return files === undefined ? singleFile(info, name) : severalFiles(readEntries(files), name, warnings);
+  const isSingle = files === undefined || (listOf(files) === undefined && info.has('length'));
+  return isSingle ? singleFile(info, name) : severalFiles(readEntries(files), name, warnings);
 }
 
 function singleFile(info: BencodeDict, name: string): FileList {

@@ -88,7 +88,7 @@ export async function listFolder(
   const candidates = [...texts.keys()].map((path) => ({ path, targets: [targetOf(path, texts)] }));
   const { links, leftOut } = soundLinks(files, candidates);
   const warnings = [
-    ...warningOf('Links that lead to nothing in the folder', leftOut),
+    ...warningOf('Links that are absolute, leave the folder or lead to nothing', leftOut),
     ...warningOf('Files and folders that this user may not read', unreadable.sort()),
     ...warningOf('Sockets, pipes and devices', others),
     ...warningOf('Files that all clients take for padding because of their names', padding),

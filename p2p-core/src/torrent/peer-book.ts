@@ -61,6 +61,15 @@ export class PeerBook {
     return true;
   }
 
+  /** Forgets that the peer was a seed or unreachable, because it may have restarted. A ban stays. */
+  retrySoon(address: Address, nowMs: number): void {
+    const entry = this.#entries.get(formatAddress(address));
+    if (entry === undefined) return;
+    entry.isSeed = false;
+    entry.failures = 0;
+    entry.nextTryMs = Math.min(entry.nextTryMs, nowMs + FIRST_RETRY_MS);
+  }
+
   /** Up to `count` addresses to try now, those that failed least first; each is busy until told otherwise. */
   take(count: number, isSeeding: boolean, nowMs: number): Address[] {
     if (count <= 0) return [];

@@ -9,7 +9,8 @@ export interface SourceFeed {
   /** 20 bytes. */
   readonly peerId: Uint8Array;
   readonly listenPort: number;
-  onPeers(peers: readonly Address[]): void;
+  /** `isFirstHand`: the peers have just announced themselves, so earlier attempts to reach them say nothing. */
+  onPeers(peers: readonly Address[], options?: { readonly isFirstHand: boolean }): void;
   totals(): SourceTotals;
 }
 

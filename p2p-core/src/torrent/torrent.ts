@@ -285,7 +285,11 @@ export class Torrent implements PeerSwarm {
       infoHash: this.infoHash,
       peerId,
       listenPort,
-      onPeers: (peers: readonly Address[]) => this.addPeers(peers),
+      onPeers: (peers: readonly Address[], { isFirstHand } = { isFirstHand: false }) => {
+        if (isFirstHand)
+          for (const peer of peers) this.#swarm.book.retrySoon(peer, this.#parts.host.clock.now());
+        this.addPeers(peers);
+      },
       totals: () => this.#figures.totals(),
     };
     for (const kind of sources) {

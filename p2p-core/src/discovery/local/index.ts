@@ -27,8 +27,8 @@ export class LocalDiscovery implements PeerSourceKind {
     this.#cookie = toHex(host.random.bytes(8));
   }
 
-  /** Joins the groups on the interfaces where peers reach us. Without multicast it finds nobody, and never rejects. */
-  async open(listen: Address): Promise<void> {
+  /** Joins the groups on the interfaces where peers reach us. Resolves with the error if it could join none. */
+  async open(listen: Address): Promise<Error | undefined> {
     // A listener at `::` accepts IPv4 too.
     const places = listen.host === '::' ? ['0.0.0.0', '::'] : [listen.host];
     const joined = places.map(async (place) => {
@@ -36,7 +36,8 @@ export class LocalDiscovery implements PeerSourceKind {
       const receive = (message: Uint8Array, from: Address) => this.#receive(message, from);
       this.#groups.push({ group, socket: await this.#host.net.joinMulticast(group, place, receive) });
     });
-    await Promise.allSettled(joined);
+    const [first] = await Promise.allSettled(joined);
+    return this.#groups.length === 0 && first?.status === 'rejected' ? first.reason : undefined;
   }
 
   readonly start = (feed: SourceFeed): PeerSource => {
@@ -84,7 +85,7 @@ class LocalTorrent {
   }
 
   heard(peer: Address): void {
-    this.#feed.onPeers([peer]);
+    this.#feed.onPeers([peer], { isFirstHand: true });
     const key = formatAddress(peer);
     if (this.#known.has(key) || this.#known.size === MOST_KNOWN_PEERS) return;
     this.#known.add(key);

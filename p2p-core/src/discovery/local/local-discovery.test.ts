@@ -27,24 +27,48 @@ describe('two nodes', () => {
     await rm(scratch, { recursive: true });
   });
 
-  async function makeNode(listenHost: string): Promise<Node> {
-    const listen = { host: listenHost, port: 0 };
+  async function makeNode(listenHost: string, port = 0): Promise<Node> {
+    const listen = { host: listenHost, port };
     const node = await createNode({ host }, { listen, dht: false, localDiscovery: true });
     nodes.push(node);
     return node;
   }
 
-  test.each(['127.0.0.1', '0.0.0.0', '::'])('at %s find each other by a magnet alone', async (at) => {
-    await mkdir(join(scratch, 'seed'));
-    await writeFile(join(scratch, 'seed/file'), randomBytes(100_000));
-    const metainfo = await createMetainfo(host, join(scratch, 'seed/file'), {});
-    const [seeder, leech] = [await makeNode(at), await makeNode(at)];
-    const seed = await seeder.add({ metainfo, contentRoot: join(scratch, 'seed'), mode: 'seed' });
+  test.each(['127.0.0.1', '127.0.0.2', '0.0.0.0', '::'])(
+    'at %s find each other by a magnet alone',
+    async (at) => {
+      await mkdir(join(scratch, 'seed'));
+      await writeFile(join(scratch, 'seed/file'), randomBytes(100_000));
+      const metainfo = await createMetainfo(host, join(scratch, 'seed/file'), {});
+      const [seeder, leech] = [await makeNode(at), await makeNode(at)];
+      const seed = await seeder.add({ metainfo, contentRoot: join(scratch, 'seed'), mode: 'seed' });
+      await seed.waitFor(({ state }) => state === 'seeding');
+      const magnet = formatMagnet({ infoHash: metainfo.info.infoHash, trackers: [], peers: [] });
+      const torrent = await leech.add({ magnet, contentRoot: join(scratch, 'leech'), mode: 'download' });
+      await torrent.waitFor(({ state }) => state === 'seeding');
+      expect(await readFile(join(scratch, 'leech/file'))).toEqual(await readFile(join(scratch, 'seed/file')));
+    },
+  );
+
+  test('meet again when a new download uses the port of a finished one', { timeout: 40_000 }, async () => {
+    await writeFile(join(scratch, 'file'), randomBytes(100_000));
+    const metainfo = await createMetainfo(host, join(scratch, 'file'), {});
+    const seed = await (await makeNode('127.0.0.1')).add({ metainfo, contentRoot: scratch, mode: 'seed' });
     await seed.waitFor(({ state }) => state === 'seeding');
-    const magnet = formatMagnet({ infoHash: metainfo.info.infoHash, trackers: [], peers: [] });
-    const torrent = await leech.add({ magnet, contentRoot: join(scratch, 'leech'), mode: 'download' });
-    await torrent.waitFor(({ state }) => state === 'seeding');
-    expect(await readFile(join(scratch, 'leech/file'))).toEqual(await readFile(join(scratch, 'seed/file')));
+    let port = 0;
+    for (let round = 0; round < 6; round++) {
+      const leech = await makeNode('127.0.0.1', port);
+      port = leech.listen.port;
+      const torrent = await leech.add({ metainfo, contentRoot: join(scratch, `${round}`), mode: 'download' });
+      await torrent.waitFor(({ state }) => state === 'seeding');
+      await leech.close();
+      await seed.waitFor(({ peers }) => peers.connected === 0);
+    }
+  });
+
+  test('report why multicast is not available', async () => {
+    host.net.joinMulticast = () => Promise.reject(new Error('The port is in use.'));
+    expect((await makeNode('127.0.0.1')).localDiscoveryError?.message).toBe('The port is in use.');
   });
 
   test('connect while both have nothing yet', async () => {

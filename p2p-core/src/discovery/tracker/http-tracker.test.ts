@@ -156,6 +156,10 @@ describe('answer', () => {
     );
   });
 
+  test('ignores a failure reason that is not text if the answer lists peers', () => {
+    expect(parse({ 'failure reason': 0, peers: [{ ip: '1.2.3.4', port: 5 }] }).peers).toHaveLength(1);
+  });
+
   test('damaged answers give peers or a TrackerError', () => {
     const valid = encodeBencode({
       interval: 1800,

@@ -170,7 +170,9 @@ export function parseAnnounceResponse(body: Uint8Array): AnnounceResponse {
     throw malformed('it is not in the format of trackers. Check the URL');
   }
   if (answer === undefined) throw malformed('it is not a dictionary');
-  if (answer.has('failure reason')) {
+  const failure = answer.get('failure reason');
+  // Some trackers send the number 0 beside their peers to mean success.
+  if (bytesOf(failure) !== undefined || (failure !== undefined && !answer.has('peers'))) {
     const reason = readText(answer, 'failure reason') || 'it gives no reason';
     throw new TrackerError('refused', `The tracker refused: ${reason}`);
   }

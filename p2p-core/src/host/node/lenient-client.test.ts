@@ -58,6 +58,17 @@ test.each<[string, Answer]>([
     Buffer.concat([Buffer.from('HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\n\r\n'), gzipSync('good')]),
   ],
   ['gzip without a header', Buffer.concat([Buffer.from('HTTP/1.1 200 OK\r\n\r\n'), gzipSync('good')])],
+  [
+    'bytes after gzip',
+    Buffer.concat([Buffer.from('HTTP/1.1 200 OK\r\n\r\n'), gzipSync('good'), Buffer.from('junk')]),
+  ],
+  [
+    'gzip with a file name',
+    Buffer.concat([
+      Buffer.from('HTTP/1.1 200 OK\r\n\r\n\x1f\x8b\x08\x08......name\0', 'latin1'),
+      gzipSync('good').subarray(10),
+    ]),
+  ],
   ['deflate', Buffer.concat([Buffer.from('HTTP/1.1 200 OK\r\n\r\n'), deflateSync('good')])],
   ['a gzip header without gzip', 'HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\n\r\ngood'],
 ])('reads an answer with %s', async (_, answer) => {
@@ -94,7 +105,7 @@ test('reads an answer that arrives byte by byte', async () => {
 test('sends path, query and headers, and the credentials of the URL as Basic authorization', async () => {
   const address = await serve((request) => `HTTP/1.1 200 OK\r\n\r\n${request}`);
   const response = await fetchUrl(
-    `http://al%40ce:s%zz@${address}/announce/a%20b?info_hash=%FF%00`,
+    `http://al%40ce:s%zz%E9@${address}/announce/a%20b?info_hash=%FF%00`,
     {
       isLenient: true,
       headers: { 'User-Agent': 'test' },
@@ -107,7 +118,7 @@ test('sends path, query and headers, and the credentials of the URL as Basic aut
       `Host: ${address}`,
       'User-Agent: test',
       'Connection: close',
-      `Authorization: Basic ${btoa('al@ce:s%zz')}`,
+      `Authorization: Basic ${btoa('al@ce:s%zz\xe9')}`,
       '\r\n',
     ].join('\r\n'),
   );

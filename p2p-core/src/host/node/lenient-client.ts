@@ -3,9 +3,8 @@
  * it accepts credentials in URLs, every port, and malformed answers.
  */
 import { connect, isIP, type Socket } from 'node:net';
-import { unescape as decodePercent } from 'node:querystring';
 import { promisify } from 'node:util';
-import { constants, unzip } from 'node:zlib';
+import { constants, inflateRaw } from 'node:zlib';
 import { isLoopback } from '../address.ts';
 import type { HttpInit } from '../host.ts';
 import { HostError } from '../host.ts';
@@ -109,8 +108,10 @@ function exchange(
 function requestHead(url: URL, init: HttpInit): string {
   const headers: Record<string, string> = { Host: url.host, ...init.headers, Connection: 'close' };
   if (url.username !== '' || url.password !== '') {
-    const credentials = `${decodePercent(url.username)}:${decodePercent(url.password)}`;
-    headers.Authorization = `Basic ${Buffer.from(credentials).toString('base64')}`;
+    const credentials = `${url.username}:${url.password}`.replace(/%([\da-f]{2})/gi, (_, hex) =>
+      String.fromCharCode(Number.parseInt(hex, 16)),
+    );
+    headers.Authorization = `Basic ${btoa(credentials)}`;
   }
   const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
   return `GET ${url.pathname}${url.search} HTTP/1.1\r\n${lines.join('')}\r\n`;
@@ -132,8 +133,19 @@ async function decompress(body: Buffer<ArrayBuffer>): Promise<Buffer<ArrayBuffer
   const isGzip = body[0] === 0x1f && body[1] === 0x8b;
   const isDeflate = body[0] === 0x78 && body.length > 1 && body.readUInt16BE(0) % 31 === 0;
   if (!isGzip && !isDeflate) return body;
-  // The flush accepts input that ends early.
-  return unzipped(body, { maxOutputLength: MAX_BODY_BYTES, finishFlush: constants.Z_SYNC_FLUSH });
+  // Unlike gunzip, raw inflation ignores bytes after the data. The flush accepts input that ends early.
+  return inflated(body.subarray(isGzip ? gzipHeaderLength(body) : 2), {
+    maxOutputLength: MAX_BODY_BYTES,
+    finishFlush: constants.Z_SYNC_FLUSH,
+  });
 }
 
-const unzipped = promisify<Buffer, object, Buffer<ArrayBuffer>>(unzip);
+/** RFC 1952, section 2.3. */
+function gzipHeaderLength(body: Buffer): number {
+  const [hasCrc, hasExtra, hasName, hasComment] = [2, 4, 8, 16].map((flag) => ((body[3] ?? 0) & flag) !== 0);
+  let length = hasExtra && body.length >= 12 ? 12 + body.readUInt16LE(10) : 10;
+  for (const hasText of [hasName, hasComment]) if (hasText) length = body.indexOf(0, length) + 1;
+  return hasCrc ? length + 2 : length;
+}
+
+const inflated = promisify<Buffer, object, Buffer<ArrayBuffer>>(inflateRaw);

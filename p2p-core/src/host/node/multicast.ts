@@ -23,6 +23,8 @@ export function sendFromEach(socket: Socket, place: MulticastPlace, send: () => 
 
 /** As `node:dgram` names them: IPv4 interfaces by their address. */
 function interfacesOf({ host, onlyLoopback }: MulticastPlace): string[] {
+  // The loopback interface lists only 127.0.0.1, but has all of 127.0.0.0/8.
+  if (host.startsWith('127.')) return [host];
   const family = host.includes(':') ? 'IPv6' : 'IPv4';
   const isAny = host === '0.0.0.0' || host === '::';
   const found = Object.entries(networkInterfaces()).flatMap(([name, addresses = []]) =>
