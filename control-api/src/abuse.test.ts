@@ -179,3 +179,44 @@ it('does not list the errors of a large invalid report', async () => {
 it('rejects a value that makes the validator throw as a bad request', async () => {
   expect((await postReport({ revision: { length: { toString: 1 } } })).status).toBe(400);
 });
+
+it.each(['/v1/clusters/%ffx', '/healthz?%ff', `/healthz?${'a&'.repeat(2_000)}`])(
+  'rejects a URL that is slow to decode (%#)',
+  async (path) => {
+    const response = await world.api.handler(new Request(`http://10.9.9.9${path}`), {
+      host: '127.0.0.1',
+      port: 1,
+    });
+    expect(await response.json()).toMatchObject({ status: 400, detail: expect.stringContaining('URL') });
+  },
+);
+
+it('rejects a token whose cluster was replaced while the body arrived', async () => {
+  const { readable: body, writable } = new TransformStream<Uint8Array>();
+  const headers = { authorization: `Bearer ${peer.token}` };
+  const request = new Request('http://10.9.9.9/v1/clusters/bees/reports', {
+    method: 'POST',
+    headers,
+    body,
+    duplex: 'half',
+  });
+  const response = world.api.handler(request, { host: '127.0.0.1', port: 1 });
+  const admin = world.client('admin-token-of-the-tests');
+  await admin.deleteCluster({ params: { cluster: 'bees' } });
+  await world.advance(30_000);
+  await admin.createCluster({ body: { name: 'bees', bootstrap: 1, peers: 1 } });
+  await (await world.agent('peer-1')).serve();
+  const report = {
+    machine: peer.id,
+    attempt: 1,
+    state: 'stopping',
+    lamport: 1,
+    revision: '',
+    waitMs: 0,
+    dhtNodes: 0,
+    torrents: [],
+    events: [],
+  };
+  await Response.json(report).body!.pipeTo(writable);
+  expect((await response).status).toBe(401);
+});

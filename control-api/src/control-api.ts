@@ -167,8 +167,8 @@ export async function createControlApi(
   });
 
   return {
-    handler: (request) => routes.fetch(request),
-    closedHandler: (request) => closedRoutes.fetch(request),
+    handler: routes,
+    closedHandler: closedRoutes,
     async start() {
       await faults.start();
       await reconciler.start();

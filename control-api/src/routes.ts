@@ -12,7 +12,7 @@ import {
   lamportOf,
   openApiDocument,
 } from '@skep/contract';
-import type { Clock, Compute } from '@skep/p2p-core/host';
+import type { Clock, Compute, HttpHandler } from '@skep/p2p-core/host';
 import { Hono } from 'hono';
 import { Allowance } from './allowance.ts';
 import type { Clusters } from './clusters.ts';
@@ -42,6 +42,7 @@ export interface RouteOptions {
   readonly onTrouble: (message: string) => void;
 }
 
+const maxUrlLength = 2_048;
 const defaultBodyBytes = 1024 * 1024;
 const bodyBytes: Partial<Record<EndpointName, number>> = {
   // Read before its sender is known.
@@ -65,7 +66,7 @@ const mostOfAgents = { fields: 64, objects: 20_000 };
 /** Whose requests and answers are stamped. */
 const speaksLamport: ReadonlySet<Access> = new Set(['agent', 'joiner']);
 
-export function createRoutes(components: RouteComponents, options: RouteOptions): Hono {
+export function createRoutes(components: RouteComponents, options: RouteOptions): HttpHandler {
   const { clusters, handlers, pages } = components;
   const app = new Hono();
   const failure = failureTeller(options.onTrouble);
@@ -93,7 +94,9 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
         const maxBodyBytes = bodyBytes[name] ?? defaultBodyBytes;
         const limits = { maxBodyBytes, charge: spend, most: machine && mostOfAgents };
         const parsed = await parseRequest(endpoint, request, params, limits);
-        const answer = await handler({ ...parsed, machine, request } as unknown as Call);
+        // Check again: the cluster or the machine may have been replaced while the body arrived.
+        const caller = machine && authorise(endpoint.access, request, params.cluster);
+        const answer = await handler({ ...parsed, machine: caller, request } as unknown as Call);
         return respond(endpoint, answer);
       };
       if (record === undefined || !speaksLamport.has(endpoint.access)) return act();
@@ -125,7 +128,19 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
     problemResponse({ code: 'not-found', detail: `there is nothing at ${context.req.path}: see /docs` }),
   );
   app.onError(failure);
-  return app;
+  const detail = `The URL has an invalid percent escape, or more than ${maxUrlLength} characters.`;
+  return (request) =>
+    isValidUrl(request.url) ? app.fetch(request) : problemResponse({ code: 'bad-request', detail });
+}
+
+/** Hono and URLSearchParams catch one exception for each invalid escape, which can take 45 ms for one URL. */
+function isValidUrl(url: string): boolean {
+  try {
+    decodeURIComponent(url);
+    return url.length <= maxUrlLength;
+  } catch {
+    return false;
+  }
 }
 
 /** What anybody may read, for it tells of no cluster. */
