@@ -121,11 +121,12 @@ test('a file below 1,500 folders is stored and read without delay', async () => 
   mkdirSync(root);
   const path = `${'d/'.repeat(1_500)}file`;
   const content = new NodeContent(context, { root, files: [{ path, length: 5 }] });
-  const startMs = performance.now();
+  const before = process.cpuUsage();
   expect(await store(content, pattern(5), 0)).toBe('stored');
   expect(await content.hashRange(0, 5, 'sha1')).toEqual(new Uint8Array(sha1(pattern(5))));
-  // It takes 0.2 s. Resolving the path again at each folder took more than a minute.
-  expect(performance.now() - startMs).toBeLessThan(15_000);
+  // It takes 0.2 s of CPU time. Resolving the path again at each folder took more than a minute.
+  const { user, system } = process.cpuUsage(before);
+  expect((user + system) / 1_000).toBeLessThan(15_000);
   await content.close();
   execFileSync('rm', ['-r', root]);
 });

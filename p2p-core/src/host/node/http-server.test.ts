@@ -71,6 +71,26 @@ test.each(['Host: h\r\nExpect: z', 'No-Host: h'])(
   },
 );
 
+test('the event loop turns between requests that arrive together', async () => {
+  const order: string[] = [];
+  const server = await serve(() => {
+    order.push('request');
+    setImmediate(() => order.push('turn'));
+    return new Response('');
+  });
+  const head = 'GET / HTTP/1.1\r\nHost: h\r\n';
+  await exchange(server, `${head}\r\n${head}Connection: close\r\n\r\n`);
+  expect(order.slice(0, 3)).toEqual(['request', 'turn', 'request']);
+});
+
+test.each([`/ HTTP/1.1\r\nHost: ${'%E8%AA%9E'.repeat(100)}`, `http://${'%E8%AA%9E'.repeat(100)}/ HTTP/1.1`])(
+  'rejects a host name that is slow to parse (%#)',
+  async (head) => {
+    const server = await serve(() => new Response(''));
+    expect(await exchange(server, `GET ${head}\r\nConnection: close\r\n\r\n`)).toMatch(/^HTTP\/1\.1 400 /);
+  },
+);
+
 test('a body in very many tiny chunks is not read to its end', async () => {
   const read: string[] = [];
   const server = await serve(async (request) => {

@@ -12,6 +12,8 @@ const DISCARD_BYTES = 16 * 2 ** 20;
 /** Tiny chunks take much time to parse. After this many, chunks must have `LEAST_CHUNK_BYTES` on average. */
 const FREE_CHUNKS = 100;
 const LEAST_CHUNK_BYTES = 64;
+/** A long international host name takes milliseconds to parse. */
+const PLAIN_ORIGIN = /^https?:\/\/[\w.:[\]-]{1,260}(\/|$)/i;
 
 /** Serves at `local`. What the handler throws is told to `report` and answered with status 500. */
 export async function serveHttp(
@@ -20,12 +22,18 @@ export async function serveHttp(
   report: (error: unknown) => void,
   { tls }: HttpServerOptions = {},
 ): Promise<HttpServer> {
+  // One request starts per turn of the event loop, so that a burst of them cannot hold up timers and the ring.
+  let turn = Promise.resolve();
   const onRequest = (request: IncomingMessage, response: ServerResponse): void => {
     if (!connections.serve(request, response)) return;
     const serving = { handler, report, scheme: tls === undefined ? 'http' : 'https' };
-    answer(request, response, serving).catch((error: unknown) => {
-      report(error);
-      response.destroy();
+    turn = turn.then(async () => {
+      if (request.destroyed || request.socket.destroyed) return;
+      answer(request, response, serving).catch((error: unknown) => {
+        report(error);
+        response.destroy();
+      });
+      await new Promise(setImmediate);
     });
   };
   // An import of these modules would also load Node's fetch, which takes longer than all else at the start.
@@ -162,9 +170,8 @@ function makeRequest(
     const headers = new Headers();
     for (let at = 0; at + 1 < incoming.rawHeaders.length; at += 2)
       headers.append(incoming.rawHeaders[at]!, incoming.rawHeaders[at + 1]!);
-    const url = target.startsWith('/')
-      ? `${scheme}://${incoming.headers.host ?? own}${target}`
-      : new URL(target).href;
+    const url = target.startsWith('/') ? `${scheme}://${incoming.headers.host ?? own}${target}` : target;
+    if (!PLAIN_ORIGIN.test(url)) return undefined;
     const method = incoming.method ?? 'GET';
     const carried = hasBody(incoming) ? { body, duplex: 'half' as const } : {};
     return new Request(url, { method, headers, signal, ...carried });
