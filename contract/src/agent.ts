@@ -126,8 +126,8 @@ export type Report = z.infer<typeof Report>;
  * beginning. It does not count in the revision, and a node that sees a fault again keeps the earlier end of the
  * two: a report that is repeated or an answer that is late prolong nothing.
  */
-const Endure = z.object({
-  kind: z.literal('endure'),
+const SetConditions = z.object({
+  kind: z.literal('set-conditions'),
   base: Conditions,
   faults: z
     .array(
@@ -135,7 +135,7 @@ const Endure = z.object({
     )
     .max(mostFaults),
 });
-export type Endure = z.infer<typeof Endure>;
+export type SetConditions = z.infer<typeof SetConditions>;
 
 export const Command = z
   .discriminatedUnion('kind', [
@@ -154,7 +154,7 @@ export const Command = z
     }),
     /** Machines known dead by evidence and not replaced yet, and machines that joined and stopped reporting. */
     z.object({
-      kind: z.literal('heed-deaths'),
+      kind: z.literal('apply-deaths'),
       deaths: z.array(z.object({ machine: MachineId, evidence: z.string() })).max(1_000),
       silent: z
         .array(z.object({ machine: MachineId, silentMs: z.number().min(0) }))
@@ -170,7 +170,7 @@ export const Command = z
       contentRoot: z.string().optional(),
       contentUrl: z.string().optional(),
     }),
-    Endure,
+    SetConditions,
     /**
      * Test what the node stands in, once for each id, and report what came of it. Meanwhile it seeds a small torrent of
      * its own, made from the id and its name, and fetches that of `partner`, which is missing where nobody else is tested.

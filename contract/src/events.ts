@@ -27,7 +27,7 @@ export const eventKinds = [
   'torrent-added',
   'torrent-removed',
   'fault-injected',
-  'fault-over',
+  'fault-ended',
   'tests-started',
   'tests-done',
 ] as const;

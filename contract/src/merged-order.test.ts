@@ -66,7 +66,7 @@ function healing(): ClusterEvent[] {
       kind: 'configuration-adopted',
       at: b,
       lamport: 46,
-      data: { version: 2, came: 'bootstrap-3@2', went: c },
+      data: { version: 2, added: 'bootstrap-3@2', removed: c },
     },
     { kind: 'generation-over', at: c, lamport: 50, data: { member: c, newGeneration: 2 } },
     { kind: 'ring-changed', at: 'bootstrap-4@1', lamport: 60, data: { change: 'promoted', version: 3 } },

@@ -140,7 +140,7 @@ function causeNames({ kind, slot, generation, data }: StampedEvent, origin: stri
     case 'redeployment-accepted':
       return [`asked ${data.term} ${slot}@${data.from} ${data.by}`];
     case 'configuration-adopted':
-      return [`ring ${data.version}`, ...machinesOf(data.came).map((machine) => `admitted ${machine}`)];
+      return [`ring ${data.version}`, ...machinesOf(data.added).map((machine) => `admitted ${machine}`)];
     case 'generation-over':
       return [`admitted ${slot}@${data.newGeneration}`];
     case 'node-launched':

@@ -19,7 +19,7 @@ export const ProblemCode = z.enum([
   'join-refused',
   'budget-exhausted',
   'not-healed',
-  'still-heard',
+  'still-reporting',
   'held',
   'ring-changing',
   'ring-size',

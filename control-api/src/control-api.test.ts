@@ -277,8 +277,8 @@ describe('healing', () => {
     world.launcher.crash(agents['bootstrap-3']!.launched.machine, 'killed by SIGKILL');
     await world.advance(10);
     const told = await leader.report();
-    expect(told.commands?.find(({ kind }) => kind === 'heed-deaths')).toEqual({
-      kind: 'heed-deaths',
+    expect(told.commands?.find(({ kind }) => kind === 'apply-deaths')).toEqual({
+      kind: 'apply-deaths',
       deaths: [{ machine: { slot: 'bootstrap-3', generation: 1 }, evidence: 'killed by SIGKILL' }],
     });
     const asked = await leader.redeploy('bootstrap-3', 1, 1);
@@ -319,7 +319,7 @@ describe('healing', () => {
     await accused!.report('serving', { term: 1 });
     await follower!.report('serving', { term: 1 });
     await expect(leader!.redeploy('bootstrap-3', 1, 1, 60_000)).rejects.toMatchObject({
-      problem: { code: 'still-heard' },
+      problem: { code: 'still-reporting' },
     });
     await follower!.report('serving', { term: 1, dead: [accused!.id] });
     await leader!.redeploy('bootstrap-3', 1, 1, 60_000);
@@ -512,7 +512,7 @@ describe('healing', () => {
     const told = async () => {
       leader!.revision = '';
       const { commands } = await leader!.report();
-      return commands?.find((command) => command.kind === 'heed-deaths')?.silent;
+      return commands?.find((command) => command.kind === 'apply-deaths')?.silent;
     };
     await leader!.acquire(1);
     await reporting([...others, leader!], 8_000);
@@ -544,7 +544,7 @@ describe('healing', () => {
     await reporting([leader, agents['peer-1']!, agents['peer-2']!], 1_000);
     leader.revision = '';
     const { commands } = await leader.report();
-    expect(commands?.find((command) => command.kind === 'heed-deaths')?.silent).toBeUndefined();
+    expect(commands?.find((command) => command.kind === 'apply-deaths')?.silent).toBeUndefined();
   });
 
   it('lets a held report go when a peer falls silent, and only those of the ring', async () => {
@@ -566,7 +566,7 @@ describe('healing', () => {
     const silences = async () => {
       leader.revision = '';
       const { commands } = await leader.report();
-      return commands?.find((command) => command.kind === 'heed-deaths')?.silent?.length;
+      return commands?.find((command) => command.kind === 'apply-deaths')?.silent?.length;
     };
     await world.restart(60_000);
     await reporting([leader], 8_000);

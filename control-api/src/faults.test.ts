@@ -67,8 +67,8 @@ describe('faults', () => {
     ).toEqual([
       ['fault-injected', { fault: '1', kind: 'partition', nodes: 'peer-1', forMs: 3_000 }],
       ['fault-injected', { fault: '2', kind: 'pause', nodes: 'peer-2', forMs: 60_000 }],
-      ['fault-over', { fault: '2', kind: 'pause', cancelled: true }],
-      ['fault-over', { fault: '1', kind: 'partition', cancelled: false }],
+      ['fault-ended', { fault: '2', kind: 'pause', cancelled: true }],
+      ['fault-ended', { fault: '1', kind: 'partition', cancelled: false }],
     ]);
     const lamports = events.map(({ lamport }) => lamport);
     expect(lamports).toEqual(lamports.toSorted((one, other) => one - other));
@@ -127,8 +127,8 @@ describe('what nodes endure', () => {
     await inject(partition);
     await world.advance(10);
     const commands = (await held).commands!;
-    expect(commands.find(({ kind }) => kind === 'endure')).toEqual({
-      kind: 'endure',
+    expect(commands.find(({ kind }) => kind === 'set-conditions')).toEqual({
+      kind: 'set-conditions',
       base: {},
       faults: [
         {
@@ -139,11 +139,11 @@ describe('what nodes endure', () => {
         },
       ],
     });
-    expect((await other.report()).commands!.map(({ kind }) => kind)).toContain('endure');
+    expect((await other.report()).commands!.map(({ kind }) => kind)).toContain('set-conditions');
     expect((await bootstrap.report()).commands).toBeUndefined();
     const after = peer.report('serving', { waitMs: 60_000 });
     await world.advance(3_000);
-    expect((await after).commands!.map(({ kind }) => kind)).not.toContain('endure');
+    expect((await after).commands!.map(({ kind }) => kind)).not.toContain('set-conditions');
   });
 
   it('is told with the ways to the control API at the address that agents reach it at', async () => {
@@ -152,9 +152,9 @@ describe('what nodes endure', () => {
       peer.revision = '';
       return peer.report();
     })();
-    const endure = commands!.find((command) => command.kind === 'endure')!;
-    expect(endure.base.paths).toContainEqual({ with: ['10.9.9.9'], delayMs: 40 });
-    expect(endure.base.paths).toContainEqual({ with: 'any', delayMs: 20 });
+    const conditionsCommand = commands!.find((command) => command.kind === 'set-conditions')!;
+    expect(conditionsCommand.base.paths).toContainEqual({ with: ['10.9.9.9'], delayMs: 40 });
+    expect(conditionsCommand.base.paths).toContainEqual({ with: 'any', delayMs: 20 });
   });
 });
 

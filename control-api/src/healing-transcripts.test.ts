@@ -162,17 +162,17 @@ class Player {
       const { commands } = await actor.agent.report(actor.joined ? 'serving' : 'joined');
       if (!actor.joined) actor.nextReportMs = this.#nowMs + stepMs;
       actor.joined = true;
-      if (commands !== undefined) this.#heed(actor, commands);
+      if (commands !== undefined) this.#apply(actor, commands);
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       this.#world.launcher.crash(launched.machine, 'exit code 0');
     }
   }
 
-  #heed(actor: Actor, commands: NonNullable<ReportAnswer['commands']>): void {
+  #apply(actor: Actor, commands: NonNullable<ReportAnswer['commands']>): void {
     for (const command of commands) {
       if (command.kind === 'stop') this.#world.launcher.crash(actor.agent.launched.machine, 'exit code 0');
-      if (command.kind !== 'heed-deaths') continue;
+      if (command.kind !== 'apply-deaths') continue;
       actor.deaths = command.deaths.map(({ machine }) => [machine.slot, machine.generation] as const);
     }
   }

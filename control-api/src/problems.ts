@@ -18,7 +18,7 @@ const titles: Record<ProblemCode, readonly [status: number, title: string]> = {
   'old-term': [409, 'The term is over'],
   'wrong-generation': [409, 'Another generation has the slot'],
   'not-healed': [409, 'This node is not redeployed'],
-  'still-heard': [409, 'This node is still heard'],
+  'still-reporting': [409, 'This node is still reporting'],
   held: [409, 'An operator holds this slot'],
   'ring-changing': [409, 'The ring cannot change now'],
   'ring-size': [409, 'The ring cannot have this size'],

@@ -201,11 +201,11 @@ class Machine implements Agent {
   async obey(commands: readonly Command[]): Promise<void> {
     const stop = commands.find((command) => command.kind === 'stop');
     if (stop !== undefined) return this.#end(stop.reason, 'told by the control API');
-    this.#endurance?.obey(commands.find((command) => command.kind === 'endure'));
+    this.#endurance?.obey(commands.find((command) => command.kind === 'set-conditions'));
     for (const command of commands) {
       if (command.kind === 'bootstrap-from') this.#bootstrapFrom(command.addresses);
       else if (command.kind === 'form-ring') await this.#ring?.form(command);
-      else if (command.kind === 'heed-deaths') this.#ring?.heed(command);
+      else if (command.kind === 'apply-deaths') this.#ring?.heed(command);
     }
     await this.#holdings.obey(commands.filter((command) => command.kind === 'hold-torrent'));
     this.#selfTest.obey(commands.find((command) => command.kind === 'self-test'));

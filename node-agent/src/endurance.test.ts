@@ -1,5 +1,5 @@
 /** Faults end by the machine's own clock, whatever it is told and not told. */
-import type { Endure } from '@skep/contract';
+import type { SetConditions } from '@skep/contract';
 import type { Clock, Conditions } from '@skep/p2p-core/host';
 import { expect, test } from 'vitest';
 import { Endurance } from './endurance.ts';
@@ -47,15 +47,15 @@ const fault = (id: string, conditions: Conditions, forMs: number, ageMs = 0) => 
   forMs,
   ageMs,
 });
-const endure = (faults: Endure['faults'], base: Conditions = {}): Endure => ({
-  kind: 'endure',
+const conditionsCommand = (faults: SetConditions['faults'], base: Conditions = {}): SetConditions => ({
+  kind: 'set-conditions',
   base,
   faults,
 });
 
 test('a fault ends at its time though nobody says so; the base goes on', () => {
   const { endurance, advanceTo, set } = world();
-  endurance.obey(endure([fault('1', cut, 500), fault('2', { clock: { skewMs: 5 } }, 200)], slow));
+  endurance.obey(conditionsCommand([fault('1', cut, 500), fault('2', { clock: { skewMs: 5 } }, 200)], slow));
   advanceTo(5_000);
   expect(set).toEqual([
     [1_000, { ...slow, ...cut, clock: { skewMs: 5 } }],
@@ -66,31 +66,31 @@ test('a fault ends at its time though nobody says so; the base goes on', () => {
 
 test('a fault that had lasted before the machine was there ends when it would have', () => {
   const { endurance, advanceTo, set } = world();
-  endurance.obey(endure([fault('1', cut, 500, 400)]));
+  endurance.obey(conditionsCommand([fault('1', cut, 500, 400)]));
   advanceTo(5_000);
   expect(set.at(-1)).toEqual([1_100, {}]);
 });
 
 test('told again it ends no later, and one that is over does not come back', () => {
   const { endurance, advanceTo, set, current } = world();
-  endurance.obey(endure([fault('1', cut, 500)]));
+  endurance.obey(conditionsCommand([fault('1', cut, 500)]));
   advanceTo(1_400);
-  endurance.obey(endure([fault('1', cut, 500)]));
+  endurance.obey(conditionsCommand([fault('1', cut, 500)]));
   advanceTo(1_500);
   expect(set.at(-1)).toEqual([1_500, {}]);
-  endurance.obey(endure([fault('1', cut, 500), fault('2', slow, 100)]));
+  endurance.obey(conditionsCommand([fault('1', cut, 500), fault('2', slow, 100)]));
   expect(current()).toEqual(slow);
 });
 
 test('what is no longer in the list is undone at once, and nothing is left running', () => {
   const { endurance, current, timers } = world();
-  endurance.obey(endure([fault('1', cut, 500)], slow));
-  endurance.obey(endure([], slow));
+  endurance.obey(conditionsCommand([fault('1', cut, 500)], slow));
+  endurance.obey(conditionsCommand([], slow));
   expect([current(), timers()]).toEqual([slow, 0]);
-  endurance.obey(endure([fault('2', cut, 500)], slow));
+  endurance.obey(conditionsCommand([fault('2', cut, 500)], slow));
   endurance.obey(undefined);
   expect([current(), timers()]).toEqual([{}, 0]);
-  endurance.obey(endure([fault('3', cut, 500)]));
+  endurance.obey(conditionsCommand([fault('3', cut, 500)]));
   endurance.close();
   expect(timers()).toBe(0);
 });

@@ -2,7 +2,7 @@
  * What a shaped machine lives under: its network as it always is, and the faults of now. Each fault ends by the
  * machine's own monotonic clock, for a fault may cut off whoever would call it off.
  */
-import type { Conditions, Endure } from '@skep/contract';
+import type { Conditions, SetConditions } from '@skep/contract';
 import { combineConditions } from '@skep/contract/combine-conditions';
 import type { Clock, Timer } from '@skep/p2p-core/host';
 
@@ -30,7 +30,7 @@ export class Endurance {
   }
 
   /** Makes it so; without a command nothing is to be endured. A fault known already ends when it would have, or sooner. */
-  obey(command: Endure | undefined): void {
+  obey(command: SetConditions | undefined): void {
     const now = this.#clock.now();
     const faults = new Map<string, Fault>();
     for (const { id, conditions, forMs, ageMs } of command?.faults ?? []) {

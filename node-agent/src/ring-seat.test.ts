@@ -42,7 +42,7 @@ it('takes its seat at a later try if its port was in use at the first', async ()
   await world.complete(seat.close());
 });
 
-it('tells of each configuration who came and who went', async () => {
+it('tells of each configuration who came and who removed', async () => {
   const world = new SimWorld({ seed: 2 });
   const adopted: unknown[] = [];
   const { seat } = seatOf(world, ({ type, atMs: _, lamport: __, ...rest }) => {
@@ -62,8 +62,8 @@ it('tells of each configuration who came and who went', async () => {
   await form(2, ['bootstrap-2', 2], ['bootstrap-3', 1]);
   await form(4, ['bootstrap-2', 3], ['bootstrap-3', 2]);
   expect(adopted).toEqual([
-    { version: 2, came: 'bootstrap-2@2', went: 'bootstrap-2@1' },
-    { version: 4, came: 'bootstrap-2@3 bootstrap-3@2', went: 'bootstrap-2@2 bootstrap-3@1' },
+    { version: 2, added: 'bootstrap-2@2', removed: 'bootstrap-2@1' },
+    { version: 4, added: 'bootstrap-2@3 bootstrap-3@2', removed: 'bootstrap-2@2 bootstrap-3@1' },
   ]);
   await world.complete(seat.close());
 });

@@ -16,7 +16,7 @@ import {
 } from '@skep/p2p-core/ring';
 
 type FormRing = Extract<Command, { kind: 'form-ring' }>;
-type HeedDeaths = Extract<Command, { kind: 'heed-deaths' }>;
+type ApplyDeaths = Extract<Command, { kind: 'apply-deaths' }>;
 
 export interface RingSeatOptions {
   readonly cluster: string;
@@ -29,8 +29,8 @@ export interface RingSeatOptions {
   readonly onEvent: (event: SeatEvent) => void;
 }
 
-/** What the ring tells; of a configuration adopted, also which members came and went: `bootstrap-2@3`, apart by spaces. */
-export type SeatEvent = RingEvent & { readonly came?: string; readonly went?: string };
+/** What the ring tells; of a configuration adopted, also which members came and removed: `bootstrap-2@3`, apart by spaces. */
+export type SeatEvent = RingEvent & { readonly added?: string; readonly removed?: string };
 
 /** What a call about leadership may take: longer would outlast the lease it is about. */
 const callTimeoutMs = 3_000;
@@ -41,7 +41,7 @@ export class RingSeat {
   #ring: Ring | undefined;
   #configuration: RingConfiguration | undefined;
   /** Of the configuration that is being handed to the ring. */
-  #change: { readonly came?: string; readonly went?: string } = {};
+  #change: { readonly added?: string; readonly removed?: string } = {};
   #beacon: TcpListener | undefined;
 
   constructor(host: Host, options: RingSeatOptions) {
@@ -87,15 +87,15 @@ export class RingSeat {
   #adopt(ring: Ring, next: RingConfiguration, keys: RingKeys): void {
     const before = this.#configuration?.members ?? [];
     this.#change = {
-      ...namesOf('came', next.members, before),
-      ...namesOf('went', before, next.members),
+      ...namesOf('added', next.members, before),
+      ...namesOf('removed', before, next.members),
     };
     ring.configure(next, keys);
     if (next.version > (this.#configuration?.version ?? 0)) this.#configuration = next;
   }
 
   /** The ring hears of its members' deaths, and the leader of all: one that left it before it ended must be redeployed too. */
-  heed(command: HeedDeaths): void {
+  heed(command: ApplyDeaths): void {
     const deaths: SlotDeath[] = [];
     for (const { machine, evidence } of command.deaths) {
       if (machine.slot.startsWith('bootstrap-')) this.#ring?.observeDeath(machine, evidence);
@@ -181,10 +181,10 @@ export class RingSeat {
 
 /** The machines of one list that are not in the other, as a field of an event; none if there are none. */
 function namesOf(
-  field: 'came' | 'went',
+  field: 'added' | 'removed',
   members: readonly MachineId[],
   others: readonly MachineId[],
-): { readonly came?: string; readonly went?: string } {
+): { readonly added?: string; readonly removed?: string } {
   const known = new Set(others.map(formatMachineId));
   const names = members.map(formatMachineId).filter((name) => !known.has(name));
   return names.length === 0 ? {} : { [field]: names.join(' ') };

@@ -53,7 +53,7 @@ describe.skipIf(process.platform !== 'linux')('a partition', () => {
       (event) => event.kind === 'node-dead' && isIts(event) && event.sequence < replaced.sequence,
     );
     expect(deaths).toEqual([]);
-    const over = await cluster.event('its end', ({ kind }) => kind === 'fault-over', since);
+    const over = await cluster.event('its end', ({ kind }) => kind === 'fault-ended', since);
     expect(over.atMs - fault.injectedAtMs).toBeGreaterThanOrEqual(5_000);
     // Also a replacement that was cut off in its turn serves now, or its own does.
     await until('the slot to serve again', async () => {

@@ -10,7 +10,7 @@ const told: ReadonlySet<string> = new Set([
   'lease-granted',
   'redeployment-accepted',
   'redeployment-complete',
-  'fault-over',
+  'fault-ended',
 ]);
 
 export class RunBoard {

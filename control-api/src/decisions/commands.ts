@@ -39,14 +39,14 @@ export function commandsFor(
     return [{ kind: 'stop', reason: 'drained' }];
   const commands: PublicCommand[] = [
     { kind: 'bootstrap-from', addresses: bootstrapAddresses(state, slot) },
-    ...endure(state, slot, surroundings, now),
+    ...conditionsCommand(state, slot, surroundings, now),
     ...selfTested(state, machine),
   ];
   if (slot.role === 'bootstrap') {
     const { createdAtMs, spec } = state.about;
     const ageMs = Math.max(0, now - createdAtMs);
     commands.push({ kind: 'form-ring', configuration: state.ring, ageMs, leaseMs: spec.leaseMs });
-    commands.push({ kind: 'heed-deaths', deaths: knownDeaths(state), ...silences(silent, now) });
+    commands.push({ kind: 'apply-deaths', deaths: knownDeaths(state), ...silences(silent, now) });
   } else if (slot.role === 'peer') {
     for (const torrent of state.torrents.values()) {
       const command = holdTorrent(state, torrent, slot.slot);
@@ -96,7 +96,7 @@ function bootstrapAddresses(state: ClusterState, slot: SlotRow) {
     .map((member) => state.slots.get(member.slot)!.addresses.listen);
 }
 
-function endure(
+function conditionsCommand(
   { about, slots, faults }: ClusterState,
   slot: SlotRow,
   surroundings: Surroundings,
@@ -112,7 +112,7 @@ function endure(
     return [{ id, conditions, forMs: untilMs - injectedAtMs, ageMs: Math.max(0, now - injectedAtMs) }];
   });
   if (borne.length === 0 && Object.keys(base).length === 0) return [];
-  return [{ kind: 'endure', base, faults: borne }];
+  return [{ kind: 'set-conditions', base, faults: borne }];
 }
 
 function selfTested(state: ClusterState, machine: MachineRow): Command[] {

@@ -312,7 +312,11 @@ describe('commandsFor', () => {
       commandsFor(state, currentMachine(state, state.slots.get(slot)!), surroundings, t0);
     expect(revisionOf(of('peer-1'), hash)).toBe(revisionOf(of('peer-2'), hash));
     expect(revisionOf(of('bootstrap-1'), hash)).not.toBe(revisionOf(of('bootstrap-2'), hash));
-    expect(of('bootstrap-1').map(({ kind }) => kind)).toEqual(['bootstrap-from', 'form-ring', 'heed-deaths']);
+    expect(of('bootstrap-1').map(({ kind }) => kind)).toEqual([
+      'bootstrap-from',
+      'form-ring',
+      'apply-deaths',
+    ]);
     expect(of('bootstrap-1')[1]).toMatchObject({ leaseMs: state.about.spec.leaseMs });
     const over = state.machines.get('peer-1@1')!;
     apply(state, decideRedeployment(state, { ...ask, slot: 'peer-1' }, t0));

@@ -29,13 +29,13 @@ const decide = (state: ClusterRecord, fault: unknown, more: object = {}, now = t
 const inject = (state: ClusterRecord, fault: unknown, now = t0) =>
   apply(state, decide(state, fault, {}, now));
 const effects = (state: ClusterRecord) => [...state.effects.keys()].sort();
-const endure = (state: ClusterRecord, slot: string, now: number) =>
+const conditionsCommand = (state: ClusterRecord, slot: string, now: number) =>
   commandsFor(
     state,
     currentMachine(state, state.slots.get(slot)!),
     { controlApiHosts: ['10.9.9.9'], modelsNetwork: false },
     now,
-  ).find(({ kind }) => kind === 'endure');
+  ).find(({ kind }) => kind === 'set-conditions');
 
 describe('a fault is refused', () => {
   it.each([
@@ -229,23 +229,23 @@ describe('what is endured', () => {
   it('follows the faults, its age does not count in the revision, and its end is the same for all', () => {
     const state = serving(shaped);
     const hash = (text: string) => text;
-    expect(endure(state, 'peer-1', t0)).toBeUndefined();
+    expect(conditionsCommand(state, 'peer-1', t0)).toBeUndefined();
     inject(state, partition, t0);
-    const first = endure(state, 'peer-1', t0 + 10)!;
-    const later = endure(state, 'peer-1', t0 + 400)!;
+    const first = conditionsCommand(state, 'peer-1', t0 + 10)!;
+    const later = conditionsCommand(state, 'peer-1', t0 + 400)!;
     expect(first).toMatchObject({ base: {}, faults: [{ id: '1', forMs: 1_000, ageMs: 10 }] });
     expect(later).toMatchObject({ faults: [{ ageMs: 400 }] });
     expect(revisionOf([first], hash)).toBe(revisionOf([later], hash));
-    expect(endure(state, 'peer-2', t0)).toBeDefined();
+    expect(conditionsCommand(state, 'peer-2', t0)).toBeDefined();
     apply(state, decideFaultsDue(state, 0, t0 + 1_000));
-    expect(endure(state, 'peer-1', t0 + 1_000)).toBeUndefined();
+    expect(conditionsCommand(state, 'peer-1', t0 + 1_000)).toBeUndefined();
   });
 
   it('is the next machine’s too, with the age that the fault has by then', () => {
     const state = serving(shaped);
     inject(state, partition);
     inject(state, { kind: 'restart', nodes: ['peer-1'], disk: 'keep' }, t0 + 300);
-    expect(endure(state, 'peer-1', t0 + 600)).toMatchObject({ faults: [{ ageMs: 600 }] });
+    expect(conditionsCommand(state, 'peer-1', t0 + 600)).toMatchObject({ faults: [{ ageMs: 600 }] });
   });
 });
 

@@ -191,7 +191,7 @@ function ended(
   strikes.strike(left.length === 0 ? row : { ...row, left });
   return [
     {
-      kind: 'fault-over',
+      kind: 'fault-ended',
       data: { fault: row.id, kind: row.fault.kind, cancelled: row.state === 'cancelled' },
     },
   ];

@@ -79,7 +79,7 @@ describe('an index slot', () => {
     const { slot, generation, attempt } = currentMachine(state, state.slots.get('index-1')!);
     apply(state, decideExit(state, { slot, generation, attempt }, 'exited', 0, t0));
     expect(commandsOf(state, 'bootstrap-1').at(-1)).toMatchObject({
-      kind: 'heed-deaths',
+      kind: 'apply-deaths',
       deaths: [{ machine: { slot: 'index-1', generation: 1 } }],
     });
     apply(state, decideRedeployment(state, { ...silentFollower, slot: 'index-1' }, t0));

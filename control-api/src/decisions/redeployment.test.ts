@@ -42,7 +42,7 @@ describe('a silence of a machine that still reports', () => {
   ] as const)('%s', (_, observed, doubted) => {
     const decision = decideRedeployment(serving(), { ...ask, ...observed }, t0);
     expect('refusal' in decision ? decision.refusal.code : 'accepted').toBe(
-      doubted ? 'still-heard' : 'accepted',
+      doubted ? 'still-reporting' : 'accepted',
     );
   });
 

@@ -127,9 +127,9 @@ export function decideRedeployment(
     ...refusal,
     changes: [put.machine({ ...machine, asked: { sinceMs: askedSinceMs(machine, now), lastMs: now } })],
   });
-  if (isStillHeard(ask, machine, about.spec)) {
+  if (isStillReporting(ask, machine, about.spec)) {
     const detail = `${ask.slot}@${ask.generation} reported ${Math.round(ask.heardAgoMs!)} ms ago, later than the ring says it fell silent: ask again if it lasts`;
-    return delayed(refused('still-heard', detail));
+    return delayed(refused('still-reporting', detail));
   }
   const recent = [...state.redeployments.values()].filter(
     ({ askedBy, times }) =>
@@ -160,7 +160,7 @@ function isPresent({ machines, slots }: ClusterState, holder: string): boolean {
  * the asker's own: something may flood its port. Otherwise this delays by one more grace, since a machine that can report
  * but not speak to the ring is of no use to it in the end.
  */
-function isStillHeard(
+function isStillReporting(
   { cause, silentMs, heardAgoMs, isHeardByOthers }: RedeploymentAsk,
   machine: MachineRow,
   { graceMs, reportIntervalMs }: ClusterSpec,

@@ -178,7 +178,7 @@ export class Election {
       case 'vote':
         this.#voteRequested(now, from, message.round, sender.version);
         break;
-      case 'stand-now':
+      case 'start-election':
         this.#standNow(now, from, message.round);
         break;
       case 'pre-vote-answer':

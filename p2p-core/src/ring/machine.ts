@@ -250,7 +250,7 @@ export class RingMachine {
     const { to, round } = transfer;
     if (transfer.isVain(now) || this.#election.leader !== undefined) this.#finishLeaving();
     else if (transfer.asksNow(now, this.#detector.roundTrips.timeoutMs(to)) && this.#election.term < round)
-      this.#send(now, to, { kind: 'stand-now', round });
+      this.#send(now, to, { kind: 'start-election', round });
   }
 
   #finishLeaving(): void {

@@ -32,7 +32,7 @@ const message: fc.Arbitrary<RingMessage> = fc.oneof(
     { noNullPrototype: true },
   ),
   fc.record(
-    { kind: fc.constantFrom('pre-vote', 'vote', 'stand-now'), round: count },
+    { kind: fc.constantFrom('pre-vote', 'vote', 'start-election'), round: count },
     { noNullPrototype: true },
   ),
   fc.record({ kind: fc.constant('news') }, { noNullPrototype: true }),

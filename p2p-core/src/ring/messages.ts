@@ -45,7 +45,7 @@ export type RingMessage =
   | { readonly kind: 'pre-vote' | 'vote'; readonly round: number }
   | { readonly kind: 'pre-vote-answer' | 'vote-answer'; readonly round: number; readonly granted: boolean }
   /** From a leader that leaves: stand in term `round` at once (Raft thesis, 3.10). */
-  | { readonly kind: 'stand-now'; readonly round: number };
+  | { readonly kind: 'start-election'; readonly round: number };
 
 /** Who leads, as its sender knows it: a leader says it of itself, the others pass it on. */
 export interface LeaderShown {
@@ -221,7 +221,7 @@ function messageOf(fields: Fields): RingMessage | undefined {
     }
     case 'pre-vote':
     case 'vote':
-    case 'stand-now':
+    case 'start-election':
       return round === undefined ? undefined : { kind, round };
     case 'pre-vote-answer':
     case 'vote-answer': {
