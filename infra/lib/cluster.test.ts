@@ -3,6 +3,7 @@
 import { tagKeys } from '@skep/contract';
 import type { Stack } from 'aws-cdk-lib';
 import { Annotations, Match, Template } from 'aws-cdk-lib/assertions';
+import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { AwsSolutionsChecks } from 'cdk-nag';
 import { describe, expect, it } from 'vitest';
 import { type Resource, resourcesOf, skepStack } from '../testing/synthesis.ts';
@@ -211,7 +212,7 @@ describe('what is wrong', () => {
   it.each([
     [{ cluster: { placement: { instanceTypes: ['m7i.large'] } } }, 'm7i.large is x86_64'],
     [{ cluster: { placement: { zones: ['Frankfurt'] } } }, 'there is no zone Frankfurt'],
-    [{ controlInstanceType: 't3.small' }, 't3.small is x86_64'],
+    [{ controlInstanceType: new ec2.InstanceType('t3.small') }, 't3.small is x86_64'],
     [{ expiresAt: 'soon' }, 'expiresAt is no time: soon'],
   ])('is told at synthesis: %j', (props, sentence) => {
     expect(() => skepStack(props)).toThrow(sentence);

@@ -3,6 +3,7 @@
  * the cluster itself: stood up when all the rest is there, torn down before any of it goes.
  */
 import { CustomResource, Stack } from 'aws-cdk-lib';
+import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { Construct } from 'constructs';
 import type { ClusterSpec } from './cluster-spec.ts';
 import { type Architecture, checkInstanceType, defaultArchitecture } from './container-host.ts';
@@ -50,15 +51,20 @@ export interface ClusterProps {
    */
   readonly spotRoles?: readonly NodeRole[];
   /**
-   * Of the control API's instance.
+   * Instance type of the nodes, unless the cluster's placement lists instance types.
    * @default t4g.small, or t3.small for x86_64
    */
-  readonly controlInstanceType?: string;
+  readonly nodeInstanceType?: ec2.InstanceType;
   /**
-   * Name of the SSM parameter that holds the AMI of all instances.
-   * @default - the ECS-optimised Amazon Linux 2023 of the architecture
+   * Instance type of the control API.
+   * @default t4g.small, or t3.small for x86_64
    */
-  readonly amiParameter?: string;
+  readonly controlInstanceType?: ec2.InstanceType;
+  /**
+   * AMI of all instances. It must run systemd, cloud-init and Docker, and have `/dev/xvda` as its root device.
+   * @default - ECS-optimised Amazon Linux 2023
+   */
+  readonly machineImage?: ec2.IMachineImage;
   /**
    * Image with Node 24 on Debian that the image is built on.
    * @default - the official slim image, from AWS's public registry
@@ -84,10 +90,11 @@ export class Cluster extends Construct {
 
   constructor(scope: Construct, id: string, props: ClusterProps = {}) {
     super(scope, id);
-    const { cluster = {}, architecture = defaultArchitecture, amiParameter } = props;
+    const { cluster = {}, architecture = defaultArchitecture, machineImage } = props;
     const deploymentName = props.deploymentName ?? Stack.of(this).stackName;
     const { instanceTypes = [], zones } = cluster === false ? {} : (cluster.placement ?? {});
-    for (const type of instanceTypes) checkInstanceType(type, architecture);
+    const placementTypes = instanceTypes.map((name) => new ec2.InstanceType(name));
+    for (const type of placementTypes) checkInstanceType(type, architecture);
     if (props.expiresAt !== undefined) checkExpiry(props.expiresAt);
     tagDeployment(this, deploymentName, props.expiresAt);
     this.deploymentName = deploymentName;
@@ -112,13 +119,13 @@ export class Cluster extends Construct {
     this.imageBuilder.logGroup.grant(build, 'logs:GetLogEvents');
     this.image = this.#buildImage();
 
-    const host = { architecture, ...(amiParameter === undefined ? {} : { amiParameter }) };
+    const host = { architecture, machineImage };
     this.fleet = new NodeFleet(this, 'Fleet', {
       ...host,
       network: this.network,
       repository,
       deploymentName,
-      ...(instanceTypes[0] === undefined ? {} : { instanceType: instanceTypes[0] }),
+      instanceType: placementTypes[0] ?? props.nodeInstanceType,
       ...(props.spotRoles === undefined ? {} : { spotRoles: props.spotRoles }),
     });
     this.controlPlane = new ControlPlane(this, 'ControlPlane', {
@@ -131,7 +138,7 @@ export class Cluster extends Construct {
       teardown: this.functions.get('teardown'),
       lifecycle: this.functions.get('lifecycle'),
       nodeSecurityGroup: this.fleet.securityGroup,
-      ...(props.controlInstanceType === undefined ? {} : { instanceType: props.controlInstanceType }),
+      instanceType: props.controlInstanceType,
       ...(props.domain === undefined ? {} : { domain: props.domain }),
       ...(props.expiresAt === undefined ? {} : { expiresAt: props.expiresAt }),
     });
@@ -197,6 +204,9 @@ export class Cluster extends Construct {
       },
     });
     cluster.node.addDependency(...others, mayInvoke(this, 'LifecycleRuns', lifecycle, [deploy, teardown]));
+    // The user's own VPC is not a child of this construct, but the nodes need its routes.
+    const { vpc, nodeSubnets } = this.network;
+    cluster.node.addDependency(vpc.selectSubnets(nodeSubnets).internetConnectivityEstablished);
   }
 }
 

@@ -2,6 +2,7 @@
  * Instances that run a container: the AMI, the instance type, the volume. The AMI is the ECS-optimised Amazon Linux 2023,
  * for it comes with Docker and the agent of Session Manager, so that nothing of weight is installed at a start.
  */
+import { Token } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 
 export type Architecture = 'arm64' | 'x86_64';
@@ -10,15 +11,15 @@ export interface ContainerHostProps {
   /** @default arm64 */
   readonly architecture?: Architecture;
   /**
-   * Of the same architecture.
+   * Must match `architecture`. For nodes, the cluster's placement can override it.
    * @default t4g.small, or t3.small for x86_64
    */
-  readonly instanceType?: string;
+  readonly instanceType?: ec2.InstanceType;
   /**
-   * Name of the SSM parameter that holds the AMI: one with systemd, cloud-init and a running Docker.
-   * @default - the ECS-optimised Amazon Linux 2023 of the architecture
+   * Must match `architecture`, run systemd, cloud-init and Docker, and have `/dev/xvda` as its root device.
+   * @default - ECS-optimised Amazon Linux 2023
    */
-  readonly amiParameter?: string;
+  readonly machineImage?: ec2.IMachineImage;
 }
 
 export const defaultArchitecture: Architecture = 'arm64';
@@ -34,22 +35,20 @@ const rootDevice = '/dev/xvda';
 /** Properties of a launch template. Throws if the instance type is none, or of another architecture. */
 export function containerHost({
   architecture = defaultArchitecture,
-  instanceType,
-  amiParameter,
+  instanceType = new ec2.InstanceType(defaultInstanceTypes[architecture]),
+  machineImage = ec2.MachineImage.fromSsmParameter(amiParameters[architecture]),
 }: ContainerHostProps): Required<Pick<ec2.LaunchTemplateProps, 'machineImage' | 'instanceType'>> {
-  const type = instanceType ?? defaultInstanceTypes[architecture];
-  checkInstanceType(type, architecture);
-  return {
-    machineImage: ec2.MachineImage.fromSsmParameter(amiParameter ?? amiParameters[architecture]),
-    instanceType: new ec2.InstanceType(type),
-  };
+  checkInstanceType(instanceType, architecture);
+  return { machineImage, instanceType };
 }
 
 /** Throws unless instances of this type run programs of this architecture. */
-export function checkInstanceType(instanceType: string, architecture: Architecture): void {
+export function checkInstanceType(instanceType: ec2.InstanceType, architecture: Architecture): void {
+  // A value such as a stack parameter is not known until deployment.
+  if (Token.isUnresolved(instanceType.toString())) return;
   let found: ec2.InstanceArchitecture;
   try {
-    found = new ec2.InstanceType(instanceType).architecture;
+    found = instanceType.architecture;
   } catch {
     throw new Error(`${instanceType} is no instance type: give one as ${defaultInstanceTypes[architecture]}`);
   }

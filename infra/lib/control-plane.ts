@@ -11,7 +11,7 @@ import * as iam from 'aws-cdk-lib/aws-iam';
 import type * as lambda from 'aws-cdk-lib/aws-lambda';
 import * as route53 from 'aws-cdk-lib/aws-route53';
 import { Construct } from 'constructs';
-import { type Architecture, containerHost, rootVolume } from './container-host.ts';
+import { type ContainerHostProps, containerHost, rootVolume } from './container-host.ts';
 import { renderControlApiUserData } from './control-api-boot.ts';
 import { ControlDoor, type DomainProps } from './control-door.ts';
 import { ControlState } from './control-state.ts';
@@ -19,9 +19,9 @@ import { lifecycleTimeout } from './functions.ts';
 import { instanceRole } from './instance-role.ts';
 import { grantInvoke } from './invocation.ts';
 import { MachineEvents } from './machine-events.ts';
-import type { INetwork } from './network.ts';
+import { type INetwork, selectNodeSubnets } from './network.ts';
 
-export interface ControlPlaneProps {
+export interface ControlPlaneProps extends ContainerHostProps {
   readonly network: INetwork;
   /** The image to run, as `registry/repository@sha256:…`, and the repository that holds it. */
   readonly image: string;
@@ -38,18 +38,6 @@ export interface ControlPlaneProps {
    * @default - name of the stack
    */
   readonly deploymentName?: string;
-  /** @default arm64 */
-  readonly architecture?: Architecture;
-  /**
-   * Of the same architecture.
-   * @default t4g.small, or t3.small for x86_64
-   */
-  readonly instanceType?: string;
-  /**
-   * Name of the SSM parameter that holds the AMI: one with systemd, cloud-init and a running Docker.
-   * @default - the ECS-optimised Amazon Linux 2023 of the architecture
-   */
-  readonly amiParameter?: string;
   /**
    * A load balancer with this name in front of it.
    * @default - none: people come in by a tunnel of Session Manager
@@ -109,7 +97,7 @@ export class ControlPlane extends Construct {
       SKEP_DEPLOY_FUNCTION: deploy.functionName,
       SKEP_TEARDOWN_FUNCTION: teardown.functionName,
       SKEP_EVENTS_QUEUE: this.events.queue.queueUrl,
-      SKEP_SUBNETS: stack.toJsonString(network.nodeSubnets),
+      SKEP_SUBNETS: stack.toJsonString(selectNodeSubnets(network)),
       SKEP_PUBLIC_URL: `https://${this.name}:${port}`,
     };
 

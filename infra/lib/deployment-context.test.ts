@@ -1,4 +1,5 @@
 /** What the command line and spec files may say, and what becomes of it; what is wrong is told before anything is made. */
+import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { describe, expect, it } from 'vitest';
 import { readDeployment } from './deployment-context.ts';
 
@@ -71,6 +72,12 @@ describe('the context', () => {
 
   it('takes a range for its own network', () => {
     expect(readDeployment({ cidr: '10.90.0.0/16' }, noFile).props.cidr).toBe('10.90.0.0/16');
+  });
+
+  it('converts the instance type and the AMI parameter to CDK types', () => {
+    const { props } = readDeployment({ controlInstanceType: 'c7g.large', amiParameter: '/mine/ami' }, noFile);
+    expect(props.controlInstanceType).toEqual(new ec2.InstanceType('c7g.large'));
+    expect(props.machineImage).toEqual(ec2.MachineImage.fromSsmParameter('/mine/ami'));
   });
 
   it('takes a given network', () => {

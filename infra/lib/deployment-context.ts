@@ -2,6 +2,7 @@
  * What is to be deployed, from CDK's context (`-c key=value`, or `context` of cdk.json): read, checked, and refused with
  * a sentence before anything is made. The same context gives the same deployment: no clock, no account is asked.
  */
+import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { parse } from 'yaml';
 import * as z from 'zod';
 import type { ClusterProps } from './cluster.ts';
@@ -49,7 +50,10 @@ const DeploymentContext = z.strictObject({
   spot: z.union([flag, list(z.enum(nodeRoles))]).default(false),
   expiresAt: z.iso.datetime({ offset: true, error: 'must be a time as 2027-01-31T18:00:00Z' }).optional(),
   architecture: z.enum(['arm64', 'x86_64']).optional(),
-  controlInstanceType: z.string().optional(),
+  controlInstanceType: z
+    .string()
+    .transform((name) => new ec2.InstanceType(name))
+    .optional(),
   amiParameter: z.string().startsWith('/').optional(),
   baseImage: z.string().min(1).optional(),
   /** IPv4 range of the deployment's own network, /16 to /18. */
@@ -86,7 +90,7 @@ export function readDeployment(
 ): Deployment {
   // CDK's own keys have a colon or an at sign.
   const own = Object.fromEntries(Object.entries(context).filter(([key]) => !/[:@]/.test(key)));
-  const given = checked(DeploymentContext, own, 'context');
+  const { amiParameter, ...given } = checked(DeploymentContext, own, 'context');
   const { stack, spec, cluster, bootstrap, index, peers, zones, instanceTypes, spot, network, ...rest } =
     given;
   const fromFile = spec === undefined ? {} : checked(ClusterSpec, parseSpec(spec, readFile(spec)), spec);
@@ -101,6 +105,9 @@ export function readDeployment(
     ...(network === undefined ? {} : { networkAttributes: network }),
     props: {
       ...defined(rest),
+      ...(amiParameter === undefined
+        ? {}
+        : { machineImage: ec2.MachineImage.fromSsmParameter(amiParameter) }),
       cluster: cluster ? overridden : false,
       ...(spot === false ? {} : { spotRoles: spot === true ? nodeRoles : spot }),
     },

@@ -1,7 +1,7 @@
 /** CDK constructs of Skep: a whole deployment is a `Cluster`; its parts can be used one by one. */
 export { Cluster, type ClusterProps } from './cluster.ts';
 export { ClusterSpec } from './cluster-spec.ts';
-export type { Architecture } from './container-host.ts';
+export type { Architecture, ContainerHostProps } from './container-host.ts';
 export type { DomainProps } from './control-door.ts';
 export { ControlPlane, type ControlPlaneProps } from './control-plane.ts';
 export { ControlState } from './control-state.ts';

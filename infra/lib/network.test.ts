@@ -2,7 +2,7 @@
 import { CfnResource, Fn, Stack } from 'aws-cdk-lib';
 import { describe, expect, it } from 'vitest';
 import { newApp, templateOf } from '../testing/synthesis.ts';
-import { Network, type NetworkProps } from './network.ts';
+import { Network, type NetworkProps, selectNodeSubnets } from './network.ts';
 
 const inRegion = { env: { region: 'eu-central-1' } };
 
@@ -31,7 +31,7 @@ describe('a network of its own', () => {
 
   it('has subnets for machines alone, in the zones that are given', () => {
     const { network } = networkOf({ cidr: '10.9.0.0/16', zones: ['eu-central-1a', 'eu-central-1c'] });
-    expect(network.nodeSubnets.map(({ zone, cidr }) => [zone, cidr])).toEqual([
+    expect(selectNodeSubnets(network).map(({ zone, cidr }) => [zone, cidr])).toEqual([
       ['eu-central-1a', '10.9.0.0/20'],
       ['eu-central-1c', '10.9.16.0/20'],
     ]);
@@ -41,7 +41,7 @@ describe('a network of its own', () => {
 
   it('stands in the first two zones of its region if none are given', () => {
     const { network, stack } = networkOf({});
-    expect(network.nodeSubnets.map(({ zone }) => stack.resolve(zone))).toEqual(
+    expect(selectNodeSubnets(network).map(({ zone }) => stack.resolve(zone))).toEqual(
       [0, 1].map((index) => stack.resolve(Fn.select(index, Fn.getAzs()))),
     );
   });
@@ -74,14 +74,14 @@ describe('a given network', () => {
       nodeSubnets: nodes,
       controlSubnets: control,
     });
-    expect(network.nodeSubnets).toEqual(nodes);
+    expect(selectNodeSubnets(network)).toEqual(nodes);
     expect(network.vpc.selectSubnets(network.controlSubnets).subnetIds).toEqual(['subnet-2']);
     expect(stack.node.findAll().filter((each) => CfnResource.isCfnResource(each))).toEqual([]);
   });
 
   it.each([
     ['no subnet for machines', { nodeSubnets: [], controlSubnets: control }, 'at least one subnet'],
-    ['one for both', { nodeSubnets: nodes, controlSubnets: nodes }, 'subnet-1 is for machines alone'],
+    ['one for both', { nodeSubnets: nodes, controlSubnets: nodes }, 'subnet-1 is reserved for nodes'],
   ])('refuses %s at once', (_, subnets, sentence) => {
     expect(() =>
       templateOf((stack) => Network.fromAttributes(stack, 'Given', { vpcId: 'vpc-1', ...subnets })),

@@ -3,7 +3,7 @@
  * nobody, and subnets for the control API. Its own network has no NAT gateway: instances have public addresses, nothing
  * reaches in, and DynamoDB and S3 are reached past the internet.
  */
-import { Fn, Stack, Token, Validations } from 'aws-cdk-lib';
+import { Annotations, Fn, Stack, Token, Validations } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { Construct } from 'constructs';
 
@@ -16,12 +16,15 @@ export interface NodeSubnet {
   readonly cidr: string;
 }
 
-/** What the other constructs need of a network. */
+/** A VPC and the subnets that Skep uses in it. Pass a `Network`, or a plain object for your own VPC. */
 export interface INetwork {
   readonly vpc: ec2.IVpc;
-  /** Machines alone stand here. */
-  readonly nodeSubnets: readonly NodeSubnet[];
-  /** The control API, and the load balancer if there is one. */
+  /**
+   * Subnets reserved for nodes. Skep assigns their addresses itself, so nothing else may use them. They must
+   * reach ECR and the control API. An imported subnet needs its zone and its `ipv4CidrBlock`.
+   */
+  readonly nodeSubnets: ec2.SubnetSelection;
+  /** Subnets for the control API, which must reach the AWS APIs. A load balancer needs two public ones. */
   readonly controlSubnets: ec2.SubnetSelection;
 }
 
@@ -58,31 +61,32 @@ export class Network extends Construct implements INetwork {
   /** A network that is there already. It is not changed. */
   static fromAttributes(scope: Construct, id: string, attributes: NetworkAttributes): INetwork {
     const { vpcId, nodeSubnets, controlSubnets } = attributes;
-    if (nodeSubnets.length === 0 || controlSubnets.length === 0) {
-      throw new Error('give at least one subnet for machines and one for the control API');
-    }
-    const shared = controlSubnets.find(({ subnetId }) =>
-      nodeSubnets.some((node) => node.subnetId === subnetId),
-    );
-    if (shared !== undefined) {
-      throw new Error(
-        `${shared.subnetId} is for machines alone, since their addresses are given out by arithmetic`,
-      );
-    }
-    const given = new Construct(scope, id);
-    const vpc = ec2.Vpc.fromVpcAttributes(given, 'Vpc', {
+    checkSubnets(nodeSubnets, controlSubnets);
+    const imported = new Construct(scope, id);
+    const vpc = ec2.Vpc.fromVpcAttributes(imported, 'Vpc', {
       vpcId,
       availabilityZones: [...new Set([...nodeSubnets, ...controlSubnets].map(({ zone }) => zone))],
     });
-    const subnets = controlSubnets.map(({ subnetId, zone }) =>
-      ec2.Subnet.fromSubnetAttributes(given, subnetId, { subnetId, availabilityZone: zone }),
+    const importSubnet = ({ subnetId, zone, cidr }: { subnetId: string; zone: string; cidr?: string }) =>
+      ec2.Subnet.fromSubnetAttributes(imported, subnetId, {
+        subnetId,
+        availabilityZone: zone,
+        ipv4CidrBlock: cidr,
+      });
+    Annotations.of(imported).acknowledgeWarning(
+      '@aws-cdk/aws-ec2:noSubnetRouteTableId',
+      'Skep adds no routes.',
     );
-    return { vpc, nodeSubnets, controlSubnets: { subnets } };
+    return {
+      vpc,
+      nodeSubnets: { subnets: nodeSubnets.map(importSubnet) },
+      controlSubnets: { subnets: controlSubnets.map(importSubnet) },
+    };
   }
 
   readonly vpc: ec2.IVpc;
-  readonly nodeSubnets: readonly NodeSubnet[];
-  readonly controlSubnets: ec2.SubnetSelection;
+  readonly nodeSubnets: ec2.SubnetSelection = { subnetGroupName: 'Nodes' };
+  readonly controlSubnets: ec2.SubnetSelection = { subnetGroupName: 'Control' };
 
   constructor(scope: Construct, id: string, { cidr = defaultCidr, zones }: NetworkProps = {}) {
     super(scope, id);
@@ -118,14 +122,33 @@ export class Network extends Construct implements INetwork {
         'A swarm makes flows by the thousand, and logs of them would cost more than its instances. Who wants them adds a flow log to `vpc`.',
     });
     this.vpc = vpc;
-    this.controlSubnets = { subnetGroupName: 'Control' };
-    this.nodeSubnets = vpc
-      .selectSubnets({ subnetGroupName: 'Nodes' })
-      .subnets.map(({ subnetId, availabilityZone, ipv4CidrBlock }) => ({
-        subnetId,
-        zone: availabilityZone,
-        cidr: ipv4CidrBlock,
-      }));
+  }
+}
+
+/** Resolves the node subnets. Throws if a selection is empty or the two selections overlap. */
+export function selectNodeSubnets({ vpc, nodeSubnets, controlSubnets }: INetwork): NodeSubnet[] {
+  const { subnets, isPendingLookup } = vpc.selectSubnets(nodeSubnets);
+  // `Vpc.fromLookup` returns placeholders until the CDK CLI has fetched the VPC.
+  if (isPendingLookup) return [];
+  checkSubnets(subnets, vpc.selectSubnets(controlSubnets).subnets);
+  return subnets.map(({ subnetId, availabilityZone, ipv4CidrBlock }) => ({
+    subnetId,
+    zone: availabilityZone,
+    cidr: ipv4CidrBlock,
+  }));
+}
+
+function checkSubnets(
+  nodes: readonly { subnetId: string }[],
+  control: readonly { subnetId: string }[],
+): void {
+  if (nodes.length === 0 || control.length === 0) {
+    throw new Error('Select at least one subnet for nodes and one for the control API.');
+  }
+  const shared = control.find(({ subnetId }) => nodes.some((node) => node.subnetId === subnetId));
+  if (shared !== undefined) {
+    const name = Construct.isConstruct(shared) ? shared.node.path : shared.subnetId;
+    throw new Error(`${name} is reserved for nodes. Choose another subnet for the control API.`);
   }
 }
 

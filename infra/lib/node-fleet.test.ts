@@ -1,6 +1,7 @@
 /** What machines are made of: locked down, tagged, of the right architecture, and gone when their agent is. */
 
 import { Match, type Template } from 'aws-cdk-lib/assertions';
+import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import * as ecr from 'aws-cdk-lib/aws-ecr';
 import { describe, expect, it } from 'vitest';
 import { templateOf } from '../testing/synthesis.ts';
@@ -107,7 +108,9 @@ describe('other fleets', () => {
   });
 
   it('take an AMI of another parameter', () => {
-    fleetTemplate({ amiParameter: '/mine/ami' }).hasParameter('*', { Default: '/mine/ami' });
+    fleetTemplate({ machineImage: ec2.MachineImage.fromSsmParameter('/mine/ami') }).hasParameter('*', {
+      Default: '/mine/ami',
+    });
   });
 
   it.each([
@@ -115,6 +118,8 @@ describe('other fleets', () => {
     [{ instanceType: 'c7g.large', architecture: 'x86_64' as const }, 'c7g.large is arm64'],
     [{ instanceType: 'large' }, 'large is no instance type: give one as t4g.small'],
   ])('are refused at once for %j', (props, sentence) => {
-    expect(() => fleetTemplate(props)).toThrow(sentence);
+    expect(() => fleetTemplate({ ...props, instanceType: new ec2.InstanceType(props.instanceType) })).toThrow(
+      sentence,
+    );
   });
 });

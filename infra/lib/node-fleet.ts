@@ -8,14 +8,14 @@ import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import type * as ecr from 'aws-cdk-lib/aws-ecr';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import { Construct } from 'constructs';
-import { type Architecture, containerHost, rootVolume } from './container-host.ts';
+import { type ContainerHostProps, containerHost, rootVolume } from './container-host.ts';
 import { instanceRole } from './instance-role.ts';
 import { grantLaunch, grantTerminate } from './machine-grants.ts';
-import type { INetwork } from './network.ts';
+import { type INetwork, selectNodeSubnets } from './network.ts';
 
 export type NodeRole = 'bootstrap' | 'index' | 'peer';
 
-export interface NodeFleetProps {
+export interface NodeFleetProps extends ContainerHostProps {
   readonly network: INetwork;
   /** Holds the image that instances may pull. */
   readonly repository: ecr.IRepository;
@@ -24,23 +24,11 @@ export interface NodeFleetProps {
    * @default - name of the stack
    */
   readonly deploymentName?: string;
-  /** @default arm64 */
-  readonly architecture?: Architecture;
-  /**
-   * Instance type where a cluster's placement says none; of the same architecture.
-   * @default t4g.small, or t3.small for x86_64
-   */
-  readonly instanceType?: string;
   /**
    * Roles whose machines are spot instances.
    * @default - none
    */
   readonly spotRoles?: readonly NodeRole[];
-  /**
-   * Name of the SSM parameter that holds the AMI: one with systemd, cloud-init and a running Docker.
-   * @default - the ECS-optimised Amazon Linux 2023 of the architecture
-   */
-  readonly amiParameter?: string;
   /**
    * Of each root volume, in GiB.
    * @default 30
@@ -124,14 +112,14 @@ export class NodeFleet extends Construct {
 
   /** For environments of functions: the subnets that machines stand in, as JSON. */
   get subnetsJson(): string {
-    return Stack.of(this).toJsonString(this.network.nodeSubnets);
+    return Stack.of(this).toJsonString(selectNodeSubnets(this.network));
   }
 
   /** Launching from these templates into these subnets, with the deployment's tag, and looking at what there is. */
   grantLaunch(grantee: iam.IGrantable): void {
     grantLaunch(grantee, this.#deploymentName, {
       launchTemplateIds: [...this.launchTemplates.values()].map(({ launchTemplateId }) => launchTemplateId!),
-      subnetIds: this.network.nodeSubnets.map(({ subnetId }) => subnetId),
+      subnetIds: selectNodeSubnets(this.network).map(({ subnetId }) => subnetId),
       securityGroupId: this.securityGroup.securityGroupId,
       instanceRole: this.role,
       usesSpot: this.#usesSpot,

@@ -1,0 +1,67 @@
+/** A cluster in the user's own VPC, configured with the CDK's types. */
+import { CfnParameter, Stack } from 'aws-cdk-lib';
+import { Match } from 'aws-cdk-lib/assertions';
+import * as ec2 from 'aws-cdk-lib/aws-ec2';
+import { describe, expect, it } from 'vitest';
+import { newApp, templateOf } from '../testing/synthesis.ts';
+import { Cluster } from './cluster.ts';
+import { selectNodeSubnets } from './network.ts';
+
+const env = { account: '123456789012', region: 'eu-central-1' };
+const nodeSubnets = { subnetType: ec2.SubnetType.PRIVATE_WITH_EGRESS };
+const controlSubnets = { subnetType: ec2.SubnetType.PUBLIC };
+
+describe('a cluster in the user’s VPC', () => {
+  const template = templateOf(
+    (stack) => {
+      new Cluster(stack, 'Cluster', {
+        network: { vpc: new ec2.Vpc(stack, 'Own', { maxAzs: 1 }), nodeSubnets, controlSubnets },
+        nodeInstanceType: ec2.InstanceType.of(ec2.InstanceClass.C7G, ec2.InstanceSize.LARGE),
+        controlInstanceType: new ec2.InstanceType(new CfnParameter(stack, 'Size').valueAsString),
+        machineImage: ec2.MachineImage.genericLinux({ [env.region]: 'ami-0123456789abcdef0' }),
+      });
+    },
+    { env },
+  );
+
+  it('uses the selected subnets and creates no second VPC', () => {
+    template.resourceCountIs('AWS::EC2::VPC', 1);
+    template.hasResourceProperties('AWS::AutoScaling::AutoScalingGroup', {
+      VPCZoneIdentifier: [{ Ref: Match.stringLikeRegexp('^OwnPublicSubnet1') }],
+    });
+    const [deploy] = Object.values(
+      template.findResources('AWS::Lambda::Function', { Properties: { Handler: 'deploy.handler' } }),
+    );
+    const subnets = JSON.stringify(deploy!.Properties.Environment.Variables.SKEP_SUBNETS);
+    expect(subnets).toMatch(/OwnPrivateSubnet1.*10\.0\.128\.0\/17/);
+    expect(subnets).not.toContain('Public');
+  });
+
+  it('starts the nodes after their route to the internet exists', () => {
+    template.hasResource('Custom::SkepCluster', {
+      DependsOn: Match.arrayWith([Match.stringLikeRegexp('^OwnPrivateSubnet1DefaultRoute')]),
+    });
+  });
+
+  it.each([
+    ['nodes', 'c7g.large', 3],
+    ['control API', { Ref: 'Size' }, 1],
+  ])('applies the instance type and machine image to the %s', (_, InstanceType, count) => {
+    const LaunchTemplateData = { InstanceType, ImageId: 'ami-0123456789abcdef0' };
+    template.resourcePropertiesCountIs('AWS::EC2::LaunchTemplate', { LaunchTemplateData }, count);
+  });
+});
+
+it('rejects subnet selections that overlap', () => {
+  const vpc = new ec2.Vpc(new Stack(newApp(), 'Test'), 'Own');
+  expect(() => selectNodeSubnets({ vpc, nodeSubnets, controlSubnets: nodeSubnets })).toThrow(
+    'Test/Own/PrivateSubnet1 is reserved for nodes',
+  );
+});
+
+it('accepts a VPC whose lookup is still pending', () => {
+  const stack = new Stack(newApp(), 'Test', { env });
+  const vpc = ec2.Vpc.fromLookup(stack, 'Own', { vpcId: 'vpc-1' });
+  const network = { vpc, nodeSubnets: { subnetGroupName: 'Nodes' }, controlSubnets };
+  expect(() => new Cluster(stack, 'Cluster', { network })).not.toThrow();
+});
