@@ -11,7 +11,8 @@ import { parseArgs, stripVTControlCharacters } from 'node:util';
 /** How many faults each package gets. */
 const counts: Readonly<Record<string, number>> = {
   'p2p-core': 14,
-  'control-api': 10,
+  'control-api': 9,
+  experiments: 1,
   sim: 6,
   cli: 7,
   'node-agent': 4,

@@ -14,10 +14,11 @@ const mayImport: Record<string, readonly string[]> = {
   contract: [],
   'node-agent': ['p2p-core', 'contract'],
   'control-api': ['p2p-core', 'contract'],
-  sim: ['p2p-core', 'contract', 'node-agent', 'control-api'],
+  experiments: ['p2p-core', 'contract'],
+  sim: ['p2p-core', 'contract', 'node-agent', 'control-api', 'experiments'],
   lambdas: ['p2p-core', 'contract', 'control-api'],
   infra: ['lambdas'],
-  cli: ['p2p-core', 'contract', 'node-agent', 'control-api', 'sim'],
+  cli: ['p2p-core', 'contract', 'node-agent', 'control-api', 'experiments', 'sim'],
 };
 
 /** The simulator makes nodes only through the agent: of p2p-core it sees the seam and nothing else. */

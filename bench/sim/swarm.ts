@@ -3,7 +3,7 @@
  * begin at once and get their neighbours as a tracker would give them. Tells how much processor time that
  * takes, and how near the last to finish comes to the bound that no swarm can beat.
  */
-import { minimumDistributionMs } from '@skep/control-api/experiments';
+import { minimumDistributionMs } from '@skep/experiments';
 import { createNode, type Node, type Torrent } from '@skep/p2p-core';
 import { createMetainfo, type Metainfo } from '@skep/p2p-core/metainfo';
 import type { SimHost } from '@skep/sim';

@@ -5,7 +5,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { minimumDistributionMs } from '@skep/control-api/experiments';
+import { minimumDistributionMs } from '@skep/experiments';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
 import { median, writeRandomFile } from '../measure.ts';

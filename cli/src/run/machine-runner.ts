@@ -6,12 +6,7 @@ import { createCipheriv, createHash } from 'node:crypto';
 import { closeSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import type { RunRecord, ScenarioPlan } from '@skep/contract';
-import {
-  type ContentPort,
-  describeContent,
-  type ExperimentListener,
-  runExperiment,
-} from '@skep/control-api/experiments';
+import { type ContentPort, describeContent, type ExperimentListener, runExperiment } from '@skep/experiments';
 import { type Host, sleep } from '@skep/p2p-core/host';
 import { PrivateSession } from '../daemon/private-session.ts';
 import { requireSpace } from '../demo/content.ts';

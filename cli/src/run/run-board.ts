@@ -1,6 +1,6 @@
 /** Shows a run while it goes on: bars of what spreads, how time passes, and what happened last. */
 import type { RunEvent } from '@skep/contract';
-import type { ExperimentProgress } from '@skep/control-api/experiments';
+import type { ExperimentProgress } from '@skep/experiments';
 import type { Board, BoardRow } from '../terminal/board.ts';
 import { formatDuration, printable } from '../terminal/format.ts';
 

@@ -3,7 +3,7 @@
  * expected. Whatever goes wrong is told with the seed, and with what happened last.
  */
 import type { ClusterSpec } from '@skep/contract';
-import { describeContent, type ExperimentContent } from '@skep/control-api/experiments';
+import { describeContent, type ExperimentContent } from '@skep/experiments';
 import { ClusterWorld, type ClusterWorldOptions, type Violation } from './cluster-world.ts';
 import { type FleetOptions, fleetPresets } from './fleet.ts';
 import type { ClusterFault } from './injection.ts';

@@ -11,12 +11,7 @@ import {
   type RunSample,
   type ScenarioPlan,
 } from '@skep/contract';
-import {
-  type ContentPort,
-  describeContent,
-  type ExperimentProgress,
-  runExperiment,
-} from '@skep/control-api/experiments';
+import { type ContentPort, describeContent, type ExperimentProgress, runExperiment } from '@skep/experiments';
 import { controlAddress } from '../cluster/cluster-world.ts';
 import { ClusterWorld, safetyInvariants } from '../cluster/index.ts';
 import type { TraceEntry } from '../host/index.ts';
