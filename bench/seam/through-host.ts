@@ -74,6 +74,7 @@ export const throughHost: Side = {
         const result = await content.storePiece(
           buffer,
           index * PIECE_BYTES,
+          'sha1',
           hashes.subarray(index * 20, index * 20 + 20),
         );
         buffer.release();

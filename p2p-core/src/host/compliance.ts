@@ -9,8 +9,10 @@ import { describeClock } from './compliance/clock.ts';
 import { describeFiles } from './compliance/files.ts';
 import { describeHttp } from './compliance/http.ts';
 import { describeNetwork } from './compliance/network.ts';
-import { describePayload } from './compliance/payload.ts';
+import { describeDataPath, describePayload } from './compliance/payload.ts';
+import { cipherTransport, pipeTransports } from './compliance/transports.ts';
 import type { Host } from './host.ts';
+import { type Transport, withTransport } from './transport.ts';
 
 /** One machine of a world: a Host, the IP literal it listens at and is reached at, and an empty directory. */
 export interface Machine {
@@ -46,11 +48,24 @@ export function describeHost(name: string, makeWorld: () => Promise<HostWorld>):
       }
     });
   };
+  const testOver = (transportOf: (host: Host) => Transport): WorldTest => {
+    const adapt = (machine: Machine) => ({
+      ...machine,
+      host: withTransport(machine.host, transportOf(machine.host)),
+    });
+    return (title, body) =>
+      worldTest(title, (world) =>
+        body({ ...world, machines: [adapt(world.machines[0]), adapt(world.machines[1])] }),
+      );
+  };
   describe(`${name} keeps the promises of Host`, () => {
     describeClock(worldTest);
     describeNetwork(worldTest);
     describeHttp(worldTest);
     describeFiles(worldTest);
     describePayload(worldTest);
+    describeDataPath('TCP', worldTest);
+    describeDataPath('an encrypted stream', testOver(cipherTransport));
+    describeDataPath('a stream that is not TCP', testOver(pipeTransports()));
   });
 }

@@ -311,6 +311,11 @@ export interface Payload {
   openContent(layout: ContentLayout): Promise<Content>;
   /** A buffer for one piece, pooled; `release` it exactly once. */
   allocatePiece(length: number): PieceBuffer;
+  /**
+   * Copies `bytes`, which must fit, into a piece. A released piece discards them.
+   * Only for `withTransport`: protocol code uses `receivePayload`.
+   */
+  fillPiece(piece: PieceBuffer, offset: number, bytes: Uint8Array): void;
 }
 
 export interface ContentLayout {
@@ -349,11 +354,18 @@ export interface CreateOptions {
 export interface Content {
   readonly length: number;
   /**
-   * This piece to file and hashed: takes the SHA-1 of the buffer and, only if it equals `expectedSha1`
-   * (20 bytes), writes it at `offset`, creating sparse files on the way. The buffer may be released once this settles.
+   * Hashes the piece and, only if the result equals `digest`, writes it at `offset`.
+   * Creates sparse files as needed. The buffer may be released once this settles.
    * Rejects disk-full, not-found (root vanished), permission, io; then nothing of the piece counts as stored.
    */
-  storePiece(piece: PieceBuffer, offset: number, expectedSha1: Uint8Array): Promise<'stored' | 'corrupt'>;
+  storePiece(
+    piece: PieceBuffer,
+    offset: number,
+    algorithm: HashAlgorithm,
+    digest: Uint8Array,
+  ): Promise<'stored' | 'corrupt'>;
+  /** Reads a range into a new array. Only for `withTransport`: protocol code uses `sendBlocks`. */
+  read(offset: number, length: number): Promise<Uint8Array>;
   /** These files, by their place in the layout, were replaced or removed: opens what has their names now. */
   reopen(files: readonly number[]): void;
   /**
@@ -397,6 +409,8 @@ export interface PieceBuffer {
 // ---------------------------------------------------------------- compute
 
 export type HashAlgorithm = 'sha1' | 'sha256';
+
+export const DIGEST_BYTES: Readonly<Record<HashAlgorithm, number>> = { sha1: 20, sha256: 32 };
 
 export interface Compute {
   /** Digest of a small message, at once (hashing of payload belongs to Content). */

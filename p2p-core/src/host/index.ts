@@ -4,3 +4,4 @@ export * from './host.ts';
 export * from './random.ts';
 export { relativeTarget } from './relative-target.ts';
 export * from './sleep.ts';
+export * from './transport.ts';

@@ -145,8 +145,8 @@ test('the next run continues after a piece was written in part', async () => {
   let stored = 0;
   const host = hostWith((content) => {
     const store = content.storePiece.bind(content);
-    content.storePiece = async (piece, offset, hash) => {
-      if (++stored < 5) return store(piece, offset, hash);
+    content.storePiece = async (piece, offset, ...hash) => {
+      if (++stored < 5) return store(piece, offset, ...hash);
       const path = join(copy(), 'content/a.bin');
       const half = (await readFile(join(swarm.scratch, 'seed/content/a.bin'))).subarray(
         offset,

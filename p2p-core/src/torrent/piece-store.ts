@@ -288,7 +288,7 @@ export class PieceStore {
     const offset = index * this.#options.info.pieceLength;
     this.#written.add(index);
     try {
-      const outcome = await this.content.storePiece(buffer, offset, this.#hasher.hashOf(index));
+      const outcome = await this.content.storePiece(buffer, offset, 'sha1', this.#hasher.hashOf(index));
       if (outcome === 'stored') this.#stored.add(index);
       return outcome;
     } catch (error) {

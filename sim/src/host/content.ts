@@ -1,4 +1,5 @@
 /** Content on a simulated disk: files laid end to end, read, written and verified as extents. */
+import { equalBytes } from '@skep/p2p-core/bytes';
 import type {
   Content,
   ContentLayout,
@@ -17,7 +18,6 @@ import { SimPiece } from './piece.ts';
 import type { RandomStream } from './random-stream.ts';
 import type { SimProcess } from './sim-process.ts';
 
-const SHA1_BYTES = 20;
 const NOTHING = joinExtents([]);
 
 export interface Range {
@@ -53,7 +53,12 @@ export class SimContent implements Content {
     this.length = length;
   }
 
-  storePiece(piece: PieceBuffer, offset: number, expectedSha1: Uint8Array): Promise<'stored' | 'corrupt'> {
+  storePiece(
+    piece: PieceBuffer,
+    offset: number,
+    algorithm: HashAlgorithm,
+    digest: Uint8Array,
+  ): Promise<'stored' | 'corrupt'> {
     return new Promise((resolve, reject) => {
       if (!(piece instanceof SimPiece)) throw new TypeError('the piece belongs to another Host');
       this.#requireInside(offset, piece.length);
@@ -61,12 +66,29 @@ export class SimContent implements Content {
       const extent = piece.extent();
       const store = (torn?: RandomStream) => {
         this.#requireWritable();
-        if (!isDigest(this.#disk.digests.of('sha1', extent), expectedSha1)) return 'corrupt';
+        if (!equalBytes(this.#disk.digests.of(algorithm, extent), digest)) return 'corrupt';
         this.#write(offset, extent, torn);
         return 'stored';
       };
       const access = { ...this.#accessAt(offset, piece.length), isTearable: true };
       this.#submit(access, store, resolve, reject);
+    });
+  }
+
+  read(offset: number, length: number): Promise<Uint8Array> {
+    return new Promise((resolve, reject) => {
+      this.#requireInside(offset, length);
+      const read = () => {
+        const extent = this.#read(offset, length);
+        // As plain bytes it would have another digest, and the receiver would find every piece corrupt.
+        if (this.#disk.digests.isModelled(extent))
+          throw new HostError(
+            'io',
+            "Synthetic content cannot cross a custom transport. Set hashing: 'real'.",
+          );
+        return new Uint8Array(extent.bytes());
+      };
+      this.#submit(this.#accessAt(offset, length), read, resolve, reject);
     });
   }
 
@@ -208,7 +230,7 @@ export class SimContent implements Content {
   #requireSame(index: number, offset: number, extent: Extent): void {
     const { digests } = this.#disk;
     const present = this.#readFile(index, offset, extent.length);
-    if (isDigest(digests.of('sha1', present), digests.of('sha1', extent))) return;
+    if (equalBytes(digests.of('sha1', present), digests.of('sha1', extent))) return;
     const bytes = extent.bytes();
     const mayFill = present.bytes().every((byte, at) => byte === 0 || byte === bytes[at]);
     if (this.#protected.get(index) === 'all' || !mayFill)
@@ -316,10 +338,4 @@ export class SimContent implements Content {
       else reject(outcome.error);
     });
   }
-}
-
-function isDigest(digest: Uint8Array, expected: Uint8Array): boolean {
-  if (expected.length !== SHA1_BYTES) return false;
-  for (let i = 0; i < SHA1_BYTES; i++) if (digest[i] !== expected[i]) return false;
-  return true;
 }

@@ -18,13 +18,12 @@
  * `hashing: 'real'` hashes derived bytes instead, for small worlds: a run takes the same course with both.
  */
 import { hash } from 'node:crypto';
-import type { HashAlgorithm } from '@skep/p2p-core/host';
+import { DIGEST_BYTES, type HashAlgorithm } from '@skep/p2p-core/host';
 import type { Extent } from './extent.ts';
 import { joinExtents, partsOf, RealExtent, SyntheticExtent } from './extent.ts';
 
 export type Hashing = 'real' | 'modelled';
 
-const DIGEST_BYTES = { sha1: 20, sha256: 32 } as const;
 /** Of one source, algorithm and length; more start anew. */
 const MAX_CACHED_DIGESTS = 65_536;
 const DOMAIN = 'skep simulated digest';
@@ -56,10 +55,12 @@ export class Digests {
     return digest;
   }
 
+  isModelled(extent: Extent): boolean {
+    return this.#hashing === 'modelled' && partsOf(extent).some((part) => part instanceof SyntheticExtent);
+  }
+
   #compute(algorithm: HashAlgorithm, extent: Extent): Uint8Array {
-    const parts = partsOf(extent);
-    if (this.#hashing === 'modelled' && parts.some((part) => part instanceof SyntheticExtent))
-      return modelled(algorithm, parts);
+    if (this.isModelled(extent)) return modelled(algorithm, partsOf(extent));
     return new Uint8Array(hash(algorithm, extent.bytes(), 'buffer'));
   }
 }

@@ -108,7 +108,7 @@ describe('crashes', () => {
     expect(piece).toBeInstanceOf(SimPiece);
     const ones = new Uint8Array(LENGTH).fill(1);
     piece.put(0, RealExtent.of(ones));
-    const stored = content.storePiece(piece, 0, host.compute.hash('sha1', ones));
+    const stored = content.storePiece(piece, 0, 'sha1', host.compute.hash('sha1', ones));
     if (isSynced) void stored.then(() => content.sync());
     await world.run({ untilMs: world.nowMs + ms });
     host.crash({ kind });

@@ -294,10 +294,10 @@ describe('disk', () => {
     await world.complete(content.createFiles());
     const digest = a.compute.hash('sha1', new Uint8Array(400));
     const piece = a.payload.allocatePiece(400);
-    expect(await world.complete(rejection(content.storePiece(piece, 0, digest)))).toBe('disk-full');
+    expect(await world.complete(rejection(content.storePiece(piece, 0, 'sha1', digest)))).toBe('disk-full');
     await world.complete(a.files.remove('/a'));
     expect(a.disk.usedBytes).toBe(0);
-    expect(await world.complete(content.storePiece(piece, 0, digest))).toBe('stored');
+    expect(await world.complete(content.storePiece(piece, 0, 'sha1', digest))).toBe('stored');
     expect(a.disk.usedBytes).toBe(400);
   });
 });

@@ -6,6 +6,7 @@ import type { Content, ContentLayout, Payload, PieceBuffer } from '@skep/p2p-cor
 import { HostError } from '@skep/p2p-core/host';
 import { SimContent } from './content.ts';
 import type { SimDisk } from './disk.ts';
+import { RealExtent } from './extent.ts';
 import { SimPiece } from './piece.ts';
 import type { SimProcess } from './sim-process.ts';
 
@@ -33,6 +34,11 @@ export class SimPayload implements Payload {
 
   allocatePiece(length: number): PieceBuffer {
     return new SimPiece(length);
+  }
+
+  fillPiece(piece: PieceBuffer, offset: number, bytes: Uint8Array): void {
+    if (!(piece instanceof SimPiece)) throw new TypeError('the piece belongs to another Host');
+    piece.put(offset, RealExtent.of(bytes.slice()));
   }
 }
 

@@ -26,7 +26,7 @@ describe('clock and disk', () => {
       await expect(a.files.makeDirectory('/e')).rejects.toMatchObject(full);
       await expect(content.createFiles()).rejects.toMatchObject(full);
       const piece = a.payload.allocatePiece(3);
-      await expect(content.storePiece(piece, 0, new Uint8Array(20))).rejects.toMatchObject(full);
+      await expect(content.storePiece(piece, 0, 'sha1', new Uint8Array(20))).rejects.toMatchObject(full);
       expect(await a.files.read('/d/f', 10)).toEqual(bytes);
       expect(await a.files.freeBytes('/d')).toBe(0);
       await a.files.remove('/d/f');

@@ -98,7 +98,7 @@ export function describeFiles(test: WorldTest): void {
       const piece = host.payload.allocatePiece(1);
       // Only the right digest writes: a fresh buffer may hold any byte.
       for (let byte = 0; byte < 256; byte++)
-        await content.storePiece(piece, 0, host.compute.hash('sha1', Uint8Array.of(byte)));
+        await content.storePiece(piece, 0, 'sha1', host.compute.hash('sha1', Uint8Array.of(byte)));
       expect(await identity()).not.toBe(second);
       piece.release();
       await content.close();

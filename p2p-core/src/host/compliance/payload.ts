@@ -2,7 +2,7 @@
 import { describe, expect } from 'vitest';
 import type { HostWorld, Machine, WorldTest } from '../compliance.ts';
 import type { Content, ContentLayout, OutgoingBlock, PieceBuffer } from '../host.ts';
-import { codeOf, connectPair, Probe, pattern, sameBytes } from './probe.ts';
+import { codeOf, connectPair, Probe, pattern, pause, sameBytes } from './probe.ts';
 
 const BLOCK = 16_384;
 const HEADER = 13;
@@ -78,8 +78,8 @@ async function transfer(
   return piece;
 }
 
-export function describePayload(test: WorldTest): void {
-  describe('Payload', () => {
+export function describeDataPath(stream: string, test: WorldTest): void {
+  describe(`Payload over ${stream}`, () => {
     test('a piece travels from files to socket to files, hashed, and reads back the same', async (world) => {
       const [first, second] = world.machines;
       const bytes = pattern(LENGTH);
@@ -98,7 +98,7 @@ export function describePayload(test: WorldTest): void {
         expect(expected).toEqual(first.host.compute.hash('sha1', bytes.slice(offset, offset + length)));
         const piece = await transfer(world, from, offset, length);
         expect(piece.length).toBe(length);
-        expect(await to.storePiece(piece, offset, expected)).toBe('stored');
+        expect(await to.storePiece(piece, offset, 'sha1', expected)).toBe('stored');
         piece.release();
         expect(await to.hashRange(offset, length, 'sha1')).toEqual(expected);
       }
@@ -120,7 +120,7 @@ export function describePayload(test: WorldTest): void {
       const layout = await emptyLayout(second);
       const to = await second.host.payload.openContent(layout);
       const piece = await transfer(world, from, 0, 32_768);
-      expect(await to.storePiece(piece, 0, new Uint8Array(20))).toBe('corrupt');
+      expect(await to.storePiece(piece, 0, 'sha1', new Uint8Array(20))).toBe('corrupt');
       piece.release();
       expect(await second.host.files.list(layout.root)).toEqual([]);
       await Promise.all([from.close(), to.close()]);
@@ -245,6 +245,45 @@ export function describePayload(test: WorldTest): void {
       await content.close();
     });
 
+    test('a sender above the high-water mark waits while the receiver holds its input', async (world) => {
+      const from = await seed(world.machines[0], pattern(LENGTH));
+      const { client, server } = await connectPair(world);
+      const rounds = Math.ceil((3 * server.connection.highWaterBytes) / LENGTH);
+      client.consume = () => {
+        client.connection.receivePayload(LENGTH, undefined, 0);
+        return 1;
+      };
+      client.connection.holdInput(true);
+      for (let round = 0; round < rounds; round++)
+        server.connection.sendBlocks(from, [{ header: Uint8Array.of(round), offset: 0, length: LENGTH }]);
+      await pause(world, 20);
+      expect(client.received).toHaveLength(0);
+      client.connection.holdInput(false);
+      await server.until(() => server.calls.includes('drain'));
+      await client.until(() => client.calls.filter((call) => call === 'payload').length === rounds);
+      expect([...client.received]).toEqual([...Array(rounds).keys()]);
+      await from.close();
+    });
+  });
+}
+
+export function describePayload(test: WorldTest): void {
+  describe('Payload', () => {
+    test('storePiece verifies a piece by SHA-256', async (world) => {
+      const [machine] = world.machines;
+      const { payload, compute } = machine.host;
+      const content = await payload.openContent(await emptyLayout(machine));
+      const piece = payload.allocatePiece(100);
+      payload.fillPiece(piece, 0, pattern(100));
+      const digest = compute.hash('sha256', pattern(100));
+      expect(await content.storePiece(piece, 0, 'sha256', digest.with(31, digest[31]! ^ 1))).toBe('corrupt');
+      expect(await codeOf(content.read(0, 100))).toBe('not-found');
+      expect(await content.storePiece(piece, 0, 'sha256', digest)).toBe('stored');
+      expect(await content.read(0, 100)).toEqual(pattern(100));
+      piece.release();
+      await content.close();
+    });
+
     test('createFiles makes every file at its length; a range never stored reads as zeros', async (world) => {
       const [machine] = world.machines;
       const layout = await emptyLayout(machine);
@@ -276,11 +315,11 @@ export function describePayload(test: WorldTest): void {
       const digest = machine.host.compute.hash('sha1', new Uint8Array(200));
       await machine.host.files.writeAtomic(`${root}/mine`, pattern(100).fill(7));
       content.protect([0], 'all');
-      expect(await codeOf(content.storePiece(piece, 0, digest))).toBe('exists');
+      expect(await codeOf(content.storePiece(piece, 0, 'sha1', digest))).toBe('exists');
       expect(await machine.host.files.read(`${root}/mine`, 100)).toEqual(pattern(100).fill(7));
       await machine.host.files.writeAtomic(`${root}/mine`, new Uint8Array(100));
       content.reopen([0]);
-      expect(await content.storePiece(piece, 0, digest)).toBe('stored');
+      expect(await content.storePiece(piece, 0, 'sha1', digest)).toBe('stored');
       expect(await machine.host.files.read(`${root}/other`, 100)).toEqual(new Uint8Array(100));
       piece.release();
       // Zeros may be replaced where only data is protected.
@@ -288,11 +327,11 @@ export function describePayload(test: WorldTest): void {
       const other = await seed(machine, pattern(LENGTH));
       const data = await transfer(world, other, 0, 100);
       const hash = (bytes: Uint8Array) => machine.host.compute.hash('sha1', bytes);
-      expect(await content.storePiece(data, 0, hash(pattern(100)))).toBe('stored');
+      expect(await content.storePiece(data, 0, 'sha1', hash(pattern(100)))).toBe('stored');
       expect(await machine.host.files.read(`${root}/mine`, 100)).toEqual(pattern(100));
       data.release();
       const next = await transfer(world, other, 100, 100);
-      expect(await codeOf(content.storePiece(next, 0, hash(pattern(200).slice(100))))).toBe('exists');
+      expect(await codeOf(content.storePiece(next, 0, 'sha1', hash(pattern(200).slice(100))))).toBe('exists');
       next.release();
       await Promise.all([content.close(), from.close(), other.close()]);
     });
@@ -338,7 +377,7 @@ export function describePayload(test: WorldTest): void {
       const piece = await transfer(world, from, 0, 230);
       const layout = await emptyLayout(second);
       const to = await second.host.payload.openContent({ ...layout, files });
-      expect(await to.storePiece(piece, 0, digest)).toBe('stored');
+      expect(await to.storePiece(piece, 0, 'sha1', digest)).toBe('stored');
       await to.createFiles();
       await to.sync();
       expect(await to.hashRange(0, 230, 'sha1')).toEqual(digest);
@@ -360,7 +399,7 @@ export function describePayload(test: WorldTest): void {
       const [machine] = world.machines;
       const content = await seed(machine, pattern(LENGTH));
       const piece = machine.host.payload.allocatePiece(100);
-      expect(await codeOf(content.storePiece(piece, 0, new Uint8Array(20)))).toBe('permission');
+      expect(await codeOf(content.storePiece(piece, 0, 'sha1', new Uint8Array(20)))).toBe('permission');
       expect(await codeOf(content.createFiles())).toBe('permission');
       piece.release();
       await content.close();
@@ -375,7 +414,7 @@ export function describePayload(test: WorldTest): void {
       const piece = machine.host.payload.allocatePiece(100);
       expect(await codeOf(content.createFiles())).toBe('not-found');
       // Whatever the fresh buffer holds, this is not its hash: corrupt is told without touching the disk.
-      expect(await content.storePiece(piece, 0, new Uint8Array(20))).toBe('corrupt');
+      expect(await content.storePiece(piece, 0, 'sha1', new Uint8Array(20))).toBe('corrupt');
       expect(await machine.host.files.list(machine.scratch)).toEqual([]);
       piece.release();
       await content.close();

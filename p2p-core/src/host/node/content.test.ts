@@ -53,7 +53,7 @@ function pieceOf(bytes: Uint8Array): SharedPiece {
 async function store(content: NodeContent, bytes: Uint8Array, offset: number): Promise<string> {
   const piece = pieceOf(bytes);
   try {
-    return await content.storePiece(piece, offset, sha1(bytes));
+    return await content.storePiece(piece, offset, 'sha1', sha1(bytes));
   } finally {
     piece.release();
   }
@@ -265,7 +265,7 @@ test('memory released while a job uses it is not given out again before the job 
   const bytes = pattern(100_000);
   const piece = pieceOf(bytes);
   const { memory } = piece;
-  const stored = content.storePiece(piece, 0, sha1(bytes));
+  const stored = content.storePiece(piece, 0, 'sha1', sha1(bytes));
   piece.release();
   const other = pieces.allocate(100_000);
   expect(other.memory).not.toBe(memory);
@@ -287,7 +287,7 @@ test('a full disk is disk-full, and nothing of the piece counts', async () => {
       const piece = host.payload.allocatePiece(100000);
       piece.bytes.fill(7);
       const sha1 = host.compute.hash('sha1', piece.bytes);
-      try { return await content.storePiece(piece, offset, sha1); } catch (error) { return error.code; } finally { piece.release(); }
+      try { return await content.storePiece(piece, offset, 'sha1', sha1); } catch (error) { return error.code; } finally { piece.release(); }
     };
     console.log(JSON.stringify([await outcome(0), await outcome(250000), await outcome(0)]));
     await host.close();

@@ -15,7 +15,7 @@ import type {
   PieceBuffer,
   Protection,
 } from '../host.ts';
-import { HostError } from '../host.ts';
+import { DIGEST_BYTES, HostError } from '../host.ts';
 import { SharedPiece } from './buffers.ts';
 import { hostErrorFrom } from './errors.ts';
 import { fileId } from './file-id.ts';
@@ -33,7 +33,7 @@ import {
 } from './laid-files.ts';
 import type { OpenFile, OpenFiles } from './open-files.ts';
 import { type CheckedFolders, linkBelow, type OpenMode, openBelow, replaceByCopy } from './paths.ts';
-import { type FileRange, type JobFailure, PADDING_FD } from './payload-worker.ts';
+import { type Checksum, type FileRange, type JobFailure, PADDING_FD } from './payload-worker.ts';
 import type { Slots } from './slots.ts';
 import { syncDirectories } from './sync-directories.ts';
 import type { WorkerPool } from './worker-pool.ts';
@@ -110,17 +110,30 @@ export class NodeContent implements Content {
     this.#run(() => this.#readSpans(span, views, doing)).then(() => done(), done);
   }
 
-  storePiece(piece: PieceBuffer, offset: number, expectedSha1: Uint8Array): Promise<'stored' | 'corrupt'> {
+  read(offset: number, length: number): Promise<Uint8Array> {
+    return new Promise((resolve, reject) => {
+      this.checkRange(offset, length);
+      const bytes = new Uint8Array(length);
+      this.readInto([bytes], offset, length, (error) => (error ? reject(error) : resolve(bytes)));
+    });
+  }
+
+  storePiece(
+    piece: PieceBuffer,
+    offset: number,
+    algorithm: HashAlgorithm,
+    digest: Uint8Array,
+  ): Promise<'stored' | 'corrupt'> {
     return this.#run(async () => {
       this.#checkWritable();
       if (!(piece instanceof SharedPiece) || piece.released)
         throw new TypeError('the piece was released, or belongs to another Host');
-      if (expectedSha1.length !== 20) throw new RangeError('a SHA-1 has 20 bytes');
+      if (digest.length !== DIGEST_BYTES[algorithm]) throw new RangeError(`not a ${algorithm} digest`);
       this.checkRange(offset, piece.length);
       const spans = spansOf(this.#files, offset, piece.length);
       piece.pin();
       try {
-        return await this.#store(piece, spans, expectedSha1);
+        return await this.#store(piece, spans, { algorithm, digest });
       } catch (error) {
         throw hostErrorFrom(error, this.#doing('writing', spans));
       } finally {
@@ -353,13 +366,13 @@ export class NodeContent implements Content {
   async #store(
     piece: SharedPiece,
     spans: readonly Span[],
-    expectedSha1: Uint8Array,
+    expected: Checksum,
   ): Promise<'stored' | 'corrupt'> {
     const open = this.#acquireAllOpen(spans);
     if (open !== undefined)
-      return this.#using(open, spans, (writes) => this.#write(piece, spans, writes, expectedSha1));
+      return this.#using(open, spans, (writes) => this.#write(piece, spans, writes, expected));
     // No file is made for a corrupt piece: where one is not open yet, the hash comes first, alone.
-    if ((await this.#write(piece, [], [], expectedSha1)) === 'corrupt') return 'corrupt';
+    if ((await this.#write(piece, [], [], expected)) === 'corrupt') return 'corrupt';
     let start = 0;
     for (let next = 0; next < spans.length; next += MOST_FILES) {
       const some = spans.slice(next, next + MOST_FILES);
@@ -374,10 +387,10 @@ export class NodeContent implements Content {
     { memory, length }: SharedPiece,
     spans: readonly Span[],
     writes: readonly FileRange[],
-    expectedSha1?: Uint8Array,
+    expected?: Checksum,
     start = 0,
   ): Promise<'stored' | 'corrupt'> {
-    const job = { kind: 'store', memory, length, expectedSha1, start, writes } as const;
+    const job = { kind: 'store', memory, length, expected, start, writes } as const;
     if ((await this.#context.workers.run(job)) === 'corrupt') return 'corrupt';
     for (const { file } of spans) if (!file.isPadding && file.protection !== 'all') this.#unsynced.add(file);
     return 'stored';

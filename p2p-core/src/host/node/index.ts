@@ -1,7 +1,7 @@
 /** NodeHost: the Host of a real machine, on Node's sockets, files, threads and fetch. */
 import { availableParallelism } from 'node:os';
 import type { ContentLayout, Host, Http, Payload } from '../host.ts';
-import { PiecePool, ReadBuffers } from './buffers.ts';
+import { PiecePool, ReadBuffers, SharedPiece } from './buffers.ts';
 import { type Guard, NodeClock, nodeCompute, nodeRandom } from './clock.ts';
 import { type ContentContext, FILE_TASKS, NodeContent } from './content.ts';
 import { NodeFiles } from './files.ts';
@@ -91,6 +91,10 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
   const payload: Payload = {
     openContent: async (layout: ContentLayout) => new NodeContent(storage, layout),
     allocatePiece: (length) => pieces.allocate(length),
+    fillPiece(piece, offset, bytes) {
+      if (!(piece instanceof SharedPiece)) throw new TypeError('the piece belongs to another Host');
+      if (!piece.released) piece.bytes.set(bytes, offset);
+    },
   };
 
   return {

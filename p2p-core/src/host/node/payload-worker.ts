@@ -16,16 +16,21 @@ export interface FileRange {
   readonly protection?: Protection | undefined;
 }
 
+export interface Checksum {
+  readonly algorithm: HashAlgorithm;
+  readonly digest: Uint8Array;
+}
+
 /**
- * `store` takes the SHA-1 of `length` bytes of `memory`, if `expectedSha1` is given, and when it is right, or
- * not asked for, writes the bytes from `start` on, one range after the other.
+ * `store` checks `length` bytes of `memory` against `expected`, if that is given. Unless they are corrupt, it
+ * writes the bytes from `start` on, one range after the other.
  */
 export type Job =
   | {
       readonly kind: 'store';
       readonly memory: SharedArrayBuffer;
       readonly length: number;
-      readonly expectedSha1: Uint8Array | undefined;
+      readonly expected: Checksum | undefined;
       readonly start: number;
       readonly writes: readonly FileRange[];
     }
@@ -70,7 +75,8 @@ function perform(job: Job): JobResult {
     return new Uint8Array(Buffer.concat(parts));
   }
   const bytes = new Uint8Array(job.memory, 0, job.length);
-  if (job.expectedSha1 !== undefined && Buffer.compare(hash('sha1', bytes, 'buffer'), job.expectedSha1) !== 0)
+  const { expected } = job;
+  if (expected !== undefined && !hash(expected.algorithm, bytes, 'buffer').equals(expected.digest))
     return 'corrupt';
   const parts: [FileRange, Uint8Array][] = [];
   let at = job.start;

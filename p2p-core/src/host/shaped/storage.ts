@@ -7,6 +7,7 @@ import type {
   FileLock,
   FileStat,
   Files,
+  HashAlgorithm,
   NameRules,
   Payload,
   PieceBuffer,
@@ -131,6 +132,10 @@ export class ShapedPayload implements Payload {
   allocatePiece(length: number): PieceBuffer {
     return this.#payload.allocatePiece(length);
   }
+
+  fillPiece(piece: PieceBuffer, offset: number, bytes: Uint8Array): void {
+    this.#payload.fillPiece(piece, offset, bytes);
+  }
 }
 
 /** `inner` is what the shaped Host's own sockets send from. */
@@ -147,21 +152,34 @@ export class ShapedContent implements Content {
     this.#disk = disk;
   }
 
-  storePiece(piece: PieceBuffer, offset: number, expectedSha1: Uint8Array): Promise<'stored' | 'corrupt'> {
-    return this.#writing(piece.length, () => this.inner.storePiece(piece, offset, expectedSha1));
+  storePiece(
+    piece: PieceBuffer,
+    offset: number,
+    algorithm: HashAlgorithm,
+    digest: Uint8Array,
+  ): Promise<'stored' | 'corrupt'> {
+    return this.#writing(piece.length, () => this.inner.storePiece(piece, offset, algorithm, digest));
   }
 
-  async hashRange(...range: Parameters<Content['hashRange']>): Promise<Uint8Array> {
+  read(offset: number, length: number): Promise<Uint8Array> {
+    return this.#reading(length, () => this.inner.read(offset, length));
+  }
+
+  hashRange(...range: Parameters<Content['hashRange']>): Promise<Uint8Array> {
     const [, length] = range;
-    if (this.#disk.isPlain) return this.inner.hashRange(...range);
+    return this.#reading(length, () => this.inner.hashRange(...range));
+  }
+
+  /** `read` returns `length` bytes of the content, or their digest. A corrupt read changes either. */
+  async #reading(length: number, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
+    if (this.#disk.isPlain) return read();
     const error = this.#disk.drawReadError(`the content in ${this.root}`);
     const isCorrupt = this.#disk.drawCorruption();
     await this.#disk.moved(error === undefined ? length : 0);
     if (error !== undefined) throw error;
-    const digest = await this.inner.hashRange(...range);
-    if (!isCorrupt || length === 0) return digest;
-    // Whatever byte of the data is read wrong, it is another digest.
-    const other = digest.slice();
+    const result = await read();
+    if (!isCorrupt || length === 0) return result;
+    const other = result.slice();
     other[0]! ^= 0xff;
     return other;
   }
