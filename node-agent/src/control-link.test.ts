@@ -59,7 +59,7 @@ describe('the link to the control API', () => {
         lamport,
         subject: {
           report: () => ({ state: 'serving', lamport: 0, dhtNodes: 0, torrents: [], events: [] }),
-          obey: async (commands) => {
+          apply: async (commands) => {
             obeyed.push(...commands.map(({ kind }) => kind));
             if (obeyed.length <= disobey) throw new Error('the disk is full');
           },
@@ -200,7 +200,7 @@ describe('the link to the control API', () => {
     link.start();
     await world.run({ untilMs: 2 * orphanMs });
     expect(ends).toEqual([]);
-    expect(troubles).toEqual(['the commands cannot be obeyed: the disk is full']);
+    expect(troubles).toEqual(['the commands cannot be applied: the disk is full']);
     await world.run({ untilMs: 4 * orphanMs });
     expect(obeyed).toHaveLength(disobey + 1);
     expect(reports.at(-1)!.revision).toBe('r1');

@@ -21,7 +21,7 @@ export interface LinkSubject {
   /** The report of this moment. */
   report(): Omit<Report, 'machine' | 'attempt' | 'revision' | 'waitMs'>;
   /** Makes the standing commands so. A rejection leaves the revision as it was, and they come again. */
-  obey(commands: readonly Command[]): Promise<void>;
+  apply(commands: readonly Command[]): Promise<void>;
   answered(eventsTaken: number, lamport: number): void;
   reachable(reachable: boolean): void;
 }
@@ -66,7 +66,7 @@ export class ControlLink {
   readonly #startedAtMs: number;
   #lastHeardMs: number;
   #failures = 0;
-  #disobeyed = false;
+  #applyFailed = false;
   #running: Promise<void> = Promise.resolve();
 
   constructor(
@@ -175,7 +175,7 @@ export class ControlLink {
       this.#failures = 0;
       this.#subject.reachable(true);
       this.#subject.answered(answer.eventsTaken, answer.lamport);
-      if (answer.commands !== undefined) await this.#obey(answer.commands, answer.revision);
+      if (answer.commands !== undefined) await this.#apply(answer.commands, answer.revision);
     } catch (error) {
       const interrupted = poll?.signal.aborted && !(error instanceof ApiError);
       if (!interrupted) throw error;
@@ -185,14 +185,14 @@ export class ControlLink {
   }
 
   /** Commands that could not be made so come again; that is a trouble of this machine, not of the line. */
-  async #obey(commands: readonly Command[], revision: string): Promise<void> {
+  async #apply(commands: readonly Command[], revision: string): Promise<void> {
     try {
-      await this.#subject.obey(commands);
+      await this.#subject.apply(commands);
       this.#revision = revision;
-      this.#disobeyed = false;
+      this.#applyFailed = false;
     } catch (error) {
-      if (!this.#disobeyed) this.#options.onTrouble('the commands cannot be obeyed', messageOf(error));
-      this.#disobeyed = true;
+      if (!this.#applyFailed) this.#options.onTrouble('the commands cannot be applied', messageOf(error));
+      this.#applyFailed = true;
       await sleep(this.#host.clock, longestRetryMs, this.#closing.signal);
     }
   }

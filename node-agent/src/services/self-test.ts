@@ -2,13 +2,15 @@
  * A node's tests of what it stands in, as the control API commands them: once for each id, in bounded time, beside
  * whatever else the node does, and with nothing left behind once they are commanded no more.
  */
-import type { Command, MachineId, SelfTestCheck, SelfTestReport } from '@skep/contract';
+import type { Command, MachineId, SelfTestCheck } from '@skep/contract';
 import { formatMachineId } from '@skep/contract/identity';
 import type { Node } from '@skep/p2p-core';
 import type { Address, Host } from '@skep/p2p-core/host';
-import type { RingSeat } from './ring-seat.ts';
+import type { DhtBootstrapService } from './dht-bootstrap.ts';
+import type { RingService } from './ring.ts';
 import { checkBootstraps, checkClock, checkDht, checkDisk, checkRing } from './self-test-checks.ts';
 import { TestTransfer } from './self-test-transfer.ts';
+import type { Service, ServiceContext, ServiceReport } from './service.ts';
 import { type Trial, TrialFailure, TrialSkipped, tryWithin } from './trial.ts';
 
 export type SelfTestCommand = Extract<Command, { kind: 'self-test' }>;
@@ -17,7 +19,7 @@ export interface SelfTestComponents {
   readonly host: Host;
   readonly node: Node;
   /** Of a bootstrap node. */
-  readonly ring: RingSeat | undefined;
+  readonly ring: RingService | undefined;
 }
 
 export interface SelfTestOptions {
@@ -42,7 +44,23 @@ const limitsMs: Readonly<Record<SelfTestCheck['name'], number>> = {
 };
 const longestDetail = 400;
 
-export class SelfTest {
+export function createSelfTestService(
+  { host, node, config, client, reportNow }: ServiceContext,
+  { dht, ring }: { dht: DhtBootstrapService; ring: RingService | undefined },
+): Service {
+  return new SelfTestService(
+    { host, node, ring },
+    {
+      self: { slot: config.slot, generation: config.generation },
+      dataDirectory: config.dataDirectory,
+      bootstraps: () => dht.addresses,
+      controlTime: async (signal) => (await client().health({ signal })).wallTimeMs,
+      onDone: reportNow,
+    },
+  );
+}
+
+export class SelfTestService implements Service {
   readonly #components: SelfTestComponents;
   readonly #options: SelfTestOptions;
   #run: Run | undefined;
@@ -55,7 +73,8 @@ export class SelfTest {
   }
 
   /** Begins what is commanded, if it was not before; ends what is commanded no more. */
-  obey(command: SelfTestCommand | undefined): void {
+  apply(commands: readonly Command[]): void {
+    const command = commands.find((each) => each.kind === 'self-test');
     if (command?.id === this.#run?.id) return;
     this.#end();
     if (command === undefined) return;
@@ -65,9 +84,9 @@ export class SelfTest {
   }
 
   /** What came of the test that is commanded, once it is done. */
-  report(): SelfTestReport | undefined {
+  report(): Pick<ServiceReport, 'selfTest'> {
     const { id, checks } = this.#run ?? {};
-    return id === undefined || checks === undefined ? undefined : { id, checks: [...checks] };
+    return id === undefined || checks === undefined ? {} : { selfTest: { id, checks: [...checks] } };
   }
 
   /** Ends what goes on, and leaves nothing of it. */

@@ -14,11 +14,12 @@ import {
   type RingKeys,
   type SlotDeath,
 } from '@skep/p2p-core/ring';
+import type { EventData, Service, ServiceContext } from './service.ts';
 
 type FormRing = Extract<Command, { kind: 'form-ring' }>;
 type ApplyDeaths = Extract<Command, { kind: 'apply-deaths' }>;
 
-export interface RingSeatOptions {
+export interface RingServiceOptions {
   readonly cluster: string;
   readonly self: MachineId;
   readonly local: Address;
@@ -26,35 +27,71 @@ export interface RingSeatOptions {
   readonly graceMs: number;
   readonly lamport: LamportClock;
   readonly client: () => AgentClient;
-  readonly onEvent: (event: SeatEvent) => void;
+  readonly onEvent: (event: RingServiceEvent) => void;
 }
 
 /** What the ring tells; of a configuration adopted, also which members came and removed: `bootstrap-2@3`, apart by spaces. */
-export type SeatEvent = RingEvent & { readonly added?: string; readonly removed?: string };
+export type RingServiceEvent = RingEvent & { readonly added?: string; readonly removed?: string };
 
 /** What a call about leadership may take: longer would outlast the lease it is about. */
 const callTimeoutMs = 3_000;
 
-export class RingSeat {
+/** Ring facts that the control API should hear at once, not at the next report. */
+const urgent: ReadonlySet<RingEvent['type']> = new Set([
+  'member-dead',
+  'elected',
+  'lease-granted',
+  'lease-lost',
+  'leader-changed',
+]);
+
+/** Only a bootstrap node has this service. */
+export function createRingService(context: ServiceContext): RingService | undefined {
+  const { config } = context;
+  if (config.role !== 'bootstrap' || config.ringPort === undefined) return undefined;
+  return new RingService(context.host, {
+    cluster: config.cluster,
+    self: { slot: config.slot, generation: config.generation },
+    local: { host: config.listen.host, port: config.ringPort },
+    stateDirectory: `${config.dataDirectory}/ring`,
+    graceMs: config.graceMs,
+    lamport: context.lamport,
+    client: context.client,
+    onEvent: ({ type, lamport, atMs, ...rest }) => {
+      context.emit(type, flat(rest), { lamport, atMs });
+      if (type === 'generation-over') context.onReplaced();
+      else if (urgent.has(type)) context.reportNow();
+    },
+  });
+}
+
+export class RingService implements Service {
   readonly #host: Host;
-  readonly #options: RingSeatOptions;
+  readonly #options: RingServiceOptions;
   #ring: Ring | undefined;
   #configuration: RingConfiguration | undefined;
   /** Of the configuration that is being handed to the ring. */
   #change: { readonly added?: string; readonly removed?: string } = {};
   #beacon: TcpListener | undefined;
 
-  constructor(host: Host, options: RingSeatOptions) {
+  constructor(host: Host, options: RingServiceOptions) {
     this.#host = host;
     this.#options = options;
   }
 
-  get formed(): boolean {
+  async apply(commands: readonly Command[]): Promise<void> {
+    for (const command of commands) {
+      if (command.kind === 'form-ring') await this.#form(command);
+      else if (command.kind === 'apply-deaths') this.#applyDeaths(command);
+    }
+  }
+
+  isReady(): boolean {
     return this.#ring !== undefined;
   }
 
   /** Joins the ring, or adopts a newer configuration of it. */
-  async form(command: FormRing): Promise<void> {
+  async #form(command: FormRing): Promise<void> {
     const host = this.#host;
     const { configuration, ageMs, leaseMs } = command;
     const keys = new Map(Object.entries(command.keys).map(([slot, key]) => [slot, fromHex(key)!]));
@@ -95,7 +132,7 @@ export class RingSeat {
   }
 
   /** The ring hears of its members' deaths, and the leader of all: one that left it before it ended must be redeployed too. */
-  heed(command: ApplyDeaths): void {
+  #applyDeaths(command: ApplyDeaths): void {
     const deaths: SlotDeath[] = [];
     for (const { machine, evidence } of command.deaths) {
       if (machine.slot.startsWith('bootstrap-')) this.#ring?.observeDeath(machine, evidence);
@@ -107,7 +144,6 @@ export class RingSeat {
     this.#ring?.observeSlotDeaths(deaths);
   }
 
-  /** To be told at each answer of the control API, and at each failure to get one. */
   controlReachable(reachable: boolean): void {
     this.#ring?.setAuthorityReachable(reachable);
   }
@@ -124,23 +160,22 @@ export class RingSeat {
     }));
   }
 
-  report(): Report['ring'] {
+  report(): Pick<Report, 'ring'> {
     const status = this.#ring?.status();
-    if (status === undefined) return undefined;
+    if (status === undefined) return {};
     return {
-      role: status.role === 'pre-candidate' ? 'candidate' : status.role,
-      term: status.term,
-      configurationVersion: status.configurationVersion,
-      dead: status.members.filter((member) => member.state === 'dead').map((member) => member.member),
+      ring: {
+        role: status.role === 'pre-candidate' ? 'candidate' : status.role,
+        term: status.term,
+        configurationVersion: status.configurationVersion,
+        dead: status.members.filter((member) => member.state === 'dead').map((member) => member.member),
+      },
     };
   }
 
-  /** Tells the others that this is a leave and no death; a leader waits until it has been succeeded, though not long. */
-  async leave(): Promise<void> {
-    await this.#ring?.leave();
-  }
-
-  async close(): Promise<void> {
+  /** A graceful close tells the others that this is not a death. A leader waits briefly for a successor. */
+  async close({ graceful }: { readonly graceful: boolean }): Promise<void> {
+    if (graceful) await this.#ring?.leave();
     await this.#ring?.close();
     await this.#beacon?.close();
   }
@@ -188,4 +223,17 @@ function namesOf(
   const known = new Set(others.map(formatMachineId));
   const names = members.map(formatMachineId).filter((name) => !known.has(name));
   return names.length === 0 ? {} : { [field]: names.join(' ') };
+}
+
+/** A ring fact as an event's data: one level, so that every reader can show it. */
+function flat(fact: object): EventData {
+  const data: EventData = {};
+  for (const [key, value] of Object.entries(fact)) {
+    if (typeof value === 'string') data[key] = value.slice(0, 400);
+    else if (typeof value === 'number' || typeof value === 'boolean') data[key] = value;
+    else if (value !== null && typeof value === 'object' && 'slot' in value && 'generation' in value) {
+      data[key] = `${value.slot}@${value.generation}`;
+    }
+  }
+  return data;
 }

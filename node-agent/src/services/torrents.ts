@@ -5,6 +5,7 @@ import { fromBase64, toHex } from '@skep/p2p-core/bytes';
 import { type Host, sleep } from '@skep/p2p-core/host';
 import { type Metainfo, parseMetainfo } from '@skep/p2p-core/metainfo';
 import { fetchContent } from './content-fetch.ts';
+import type { EventData, Service, ServiceContext } from './service.ts';
 
 export type HoldTorrent = Extract<Command, { kind: 'hold-torrent' }>;
 
@@ -12,8 +13,6 @@ const mostReported = 1_000;
 /** Until a torrent that failed is tried again. The wait doubles each time. */
 const firstRetryMs = 2_000;
 const mostRetryMs = 60_000;
-
-type EventData = Record<string, string | number | boolean>;
 
 interface Holding {
   readonly torrent: Torrent;
@@ -32,30 +31,41 @@ interface Fetching {
   failure?: string;
 }
 
-export interface TorrentHoldingsOptions {
+export interface TorrentServiceOptions {
   readonly dataDirectory: string;
   readonly onEvent: (kind: string, data: EventData) => void;
 }
 
-export class TorrentHoldings {
+export function createTorrentService(context: ServiceContext): Service {
+  return new TorrentService(context, {
+    dataDirectory: context.config.dataDirectory,
+    onEvent: (kind, data) => {
+      context.emit(kind, data);
+      context.reportNow();
+    },
+  });
+}
+
+export class TorrentService implements Service {
   readonly #host: Host;
   readonly #node: Node;
-  readonly #options: TorrentHoldingsOptions;
+  readonly #options: TorrentServiceOptions;
   readonly #held = new Map<string, Holding>();
   readonly #fetching = new Map<string, Fetching>();
   readonly #end = new AbortController();
 
-  constructor(components: { host: Host; node: Node }, options: TorrentHoldingsOptions) {
+  constructor(components: { host: Host; node: Node }, options: TorrentServiceOptions) {
     this.#host = components.host;
     this.#node = components.node;
     this.#options = options;
   }
 
   /**
-   * Holds what `wanted` names and nothing else. Content of dropped torrents stays on disk. Rejects, once all
+   * Holds exactly the commanded torrents. Content of dropped torrents stays on disk. Rejects, once all
    * others are held, with why one cannot be: MetainfoError if the control API sent what is no torrent.
    */
-  async obey(wanted: readonly HoldTorrent[]): Promise<void> {
+  async apply(commands: readonly Command[]): Promise<void> {
+    const wanted = commands.filter((command) => command.kind === 'hold-torrent');
     const names = new Set(wanted.map((command) => command.infoHash));
     for (const [infoHash, holding] of [...this.#held]) {
       if (names.has(infoHash)) continue;
@@ -76,10 +86,10 @@ export class TorrentHoldings {
   }
 
   /** The first thousand, which is as many as a report may tell of. */
-  report(): TorrentHolding[] {
+  report(): { torrents: TorrentHolding[] } {
     const held = [...this.#held.values()].map((holding) => holdingOf(holding));
     const fetching = [...this.#fetching].map(([infoHash, each]) => fetchingOf(infoHash, each));
-    return [...held, ...fetching].slice(0, mostReported);
+    return { torrents: [...held, ...fetching].slice(0, mostReported) };
   }
 
   /** Ends what is under way; what is held is the node's to end. */

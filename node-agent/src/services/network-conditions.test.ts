@@ -2,7 +2,7 @@
 import type { SetConditions } from '@skep/contract';
 import type { Clock, Conditions } from '@skep/p2p-core/host';
 import { expect, test } from 'vitest';
-import { Endurance } from './endurance.ts';
+import { NetworkConditionsService } from './network-conditions.ts';
 
 /** A clock moved by hand, and what was set when. */
 function world() {
@@ -32,11 +32,11 @@ function world() {
     nowMs = ms;
   };
   const set: [number, Conditions][] = [];
-  const endurance = new Endurance({
+  const service = new NetworkConditionsService({
     clock,
-    endurer: { setConditions: (conditions) => void set.push([nowMs, conditions]) },
+    target: { setConditions: (conditions) => void set.push([nowMs, conditions]) },
   });
-  return { endurance, advanceTo, set, current: () => set.at(-1)?.[1], timers: () => timers.length };
+  return { service, advanceTo, set, current: () => set.at(-1)?.[1], timers: () => timers.length };
 }
 
 const cut: Conditions = { paths: [{ with: 'any', cut: 'both' }] };
@@ -54,8 +54,8 @@ const conditionsCommand = (faults: SetConditions['faults'], base: Conditions = {
 });
 
 test('a fault ends at its time though nobody says so; the base goes on', () => {
-  const { endurance, advanceTo, set } = world();
-  endurance.obey(conditionsCommand([fault('1', cut, 500), fault('2', { clock: { skewMs: 5 } }, 200)], slow));
+  const { service, advanceTo, set } = world();
+  service.apply([conditionsCommand([fault('1', cut, 500), fault('2', { clock: { skewMs: 5 } }, 200)], slow)]);
   advanceTo(5_000);
   expect(set).toEqual([
     [1_000, { ...slow, ...cut, clock: { skewMs: 5 } }],
@@ -65,32 +65,32 @@ test('a fault ends at its time though nobody says so; the base goes on', () => {
 });
 
 test('a fault that had lasted before the machine was there ends when it would have', () => {
-  const { endurance, advanceTo, set } = world();
-  endurance.obey(conditionsCommand([fault('1', cut, 500, 400)]));
+  const { service, advanceTo, set } = world();
+  service.apply([conditionsCommand([fault('1', cut, 500, 400)])]);
   advanceTo(5_000);
   expect(set.at(-1)).toEqual([1_100, {}]);
 });
 
 test('told again it ends no later, and one that is over does not come back', () => {
-  const { endurance, advanceTo, set, current } = world();
-  endurance.obey(conditionsCommand([fault('1', cut, 500)]));
+  const { service, advanceTo, set, current } = world();
+  service.apply([conditionsCommand([fault('1', cut, 500)])]);
   advanceTo(1_400);
-  endurance.obey(conditionsCommand([fault('1', cut, 500)]));
+  service.apply([conditionsCommand([fault('1', cut, 500)])]);
   advanceTo(1_500);
   expect(set.at(-1)).toEqual([1_500, {}]);
-  endurance.obey(conditionsCommand([fault('1', cut, 500), fault('2', slow, 100)]));
+  service.apply([conditionsCommand([fault('1', cut, 500), fault('2', slow, 100)])]);
   expect(current()).toEqual(slow);
 });
 
 test('what is no longer in the list is undone at once, and nothing is left running', () => {
-  const { endurance, current, timers } = world();
-  endurance.obey(conditionsCommand([fault('1', cut, 500)], slow));
-  endurance.obey(conditionsCommand([], slow));
+  const { service, current, timers } = world();
+  service.apply([conditionsCommand([fault('1', cut, 500)], slow)]);
+  service.apply([conditionsCommand([], slow)]);
   expect([current(), timers()]).toEqual([slow, 0]);
-  endurance.obey(conditionsCommand([fault('2', cut, 500)], slow));
-  endurance.obey(undefined);
+  service.apply([conditionsCommand([fault('2', cut, 500)], slow)]);
+  service.apply([]);
   expect([current(), timers()]).toEqual([{}, 0]);
-  endurance.obey(conditionsCommand([fault('3', cut, 500)]));
-  endurance.close();
+  service.apply([conditionsCommand([fault('3', cut, 500)])]);
+  service.close();
   expect(timers()).toBe(0);
 });

@@ -3,15 +3,15 @@ import { createApiClient, type SlotName } from '@skep/contract';
 import { LamportClock } from '@skep/p2p-core/ring';
 import { SimWorld } from '@skep/sim';
 import { expect, it } from 'vitest';
-import { RingSeat, type SeatEvent } from './ring-seat.ts';
+import { RingService, type RingServiceEvent } from './ring.ts';
 
 const keys = Object.fromEntries(['bootstrap-2', 'bootstrap-3'].map((slot) => [slot, '00'.repeat(32)]));
 const command = { kind: 'form-ring', keys, ageMs: 0, leaseMs: 5_000 } as const;
 const local = { host: '10.0.0.2', port: 7_000 };
 
-function seatOf(world: SimWorld, onEvent: (event: SeatEvent) => void = () => undefined) {
+function seatOf(world: SimWorld, onEvent: (event: RingServiceEvent) => void = () => undefined) {
   const host = world.createHost({ address: local.host });
-  const seat = new RingSeat(host, {
+  const seat = new RingService(host, {
     cluster: 'bees',
     self: { slot: 'bootstrap-1', generation: 1 },
     local,
@@ -33,13 +33,13 @@ it('takes its seat at a later try if its port was in use at the first', async ()
   const world = new SimWorld({ seed: 1 });
   const { host, seat } = seatOf(world);
   const members = [memberOf('bootstrap-1', 1)];
-  const form = () => seat.form({ ...command, configuration: { version: 1, members } });
+  const form = () => seat.apply([{ ...command, configuration: { version: 1, members } }]);
   const other = await world.complete(host.net.bindUdp(local, () => undefined));
   await expect(world.complete(form())).rejects.toMatchObject({ code: 'address-in-use' });
   other.close();
   await world.complete(form());
-  expect(seat.formed).toBe(true);
-  await world.complete(seat.close());
+  expect(seat.isReady()).toBe(true);
+  await world.complete(seat.close({ graceful: false }));
 });
 
 it('tells of each configuration who came and who removed', async () => {
@@ -53,7 +53,7 @@ it('tells of each configuration who came and who removed', async () => {
       memberOf('bootstrap-1', 1),
       ...others.map(([slot, generation]) => memberOf(slot, generation)),
     ];
-    await world.complete(seat.form({ ...command, configuration: { version, members } }));
+    await world.complete(seat.apply([{ ...command, configuration: { version, members } }]));
   };
   await form(1, ['bootstrap-2', 1], ['bootstrap-3', 1]);
   await form(2, ['bootstrap-2', 2], ['bootstrap-3', 1]);
@@ -65,5 +65,5 @@ it('tells of each configuration who came and who removed', async () => {
     { version: 2, added: 'bootstrap-2@2', removed: 'bootstrap-2@1' },
     { version: 4, added: 'bootstrap-2@3 bootstrap-3@2', removed: 'bootstrap-2@2 bootstrap-3@1' },
   ]);
-  await world.complete(seat.close());
+  await world.complete(seat.close({ graceful: false }));
 });

@@ -7,7 +7,7 @@ import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
 import { SimWorld } from '@skep/sim';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { fetchContent } from './content-fetch.ts';
-import { TorrentHoldings } from './torrent-holdings.ts';
+import { TorrentService } from './torrents.ts';
 
 const content = Uint8Array.from({ length: 100_000 }, (_, index) => (index * 7 + (index >> 8)) & 0xff);
 const url = 'http://10.0.0.2:80/bees.bin';
@@ -107,10 +107,7 @@ describe('a seed of content from the web', () => {
     const metainfo = await world.complete(createMetainfo(maker, '/made/bees.bin', {}));
     const options = { listen: { host: '10.0.0.1', port: 6881 }, dht: false as const, dataDirectory: '/data' };
     const node = await world.complete(createNode({ host }, options));
-    const holdings = new TorrentHoldings(
-      { host, node },
-      { dataDirectory: '/data', onEvent: () => undefined },
-    );
+    const holdings = new TorrentService({ host, node }, { dataDirectory: '/data', onEvent: () => undefined });
     const infoHash = toHex(metainfo.info.infoHash);
     const encoded = Buffer.from(encodeMetainfo(metainfo)).toString('base64');
     const command = {
@@ -124,22 +121,22 @@ describe('a seed of content from the web', () => {
   }
 
   async function reported(
-    holdings: TorrentHoldings,
+    holdings: TorrentService,
     is: (holding: TorrentHolding | undefined) => boolean,
   ): Promise<TorrentHolding[]> {
     const { signal } = new AbortController();
-    for (let seconds = 0; seconds < 300 && !is(holdings.report()[0]); seconds++) {
+    for (let seconds = 0; seconds < 300 && !is(holdings.report().torrents[0]); seconds++) {
       await world.complete(sleep(host.clock, 1_000, signal));
     }
-    return holdings.report();
+    return holdings.report().torrents;
   }
 
   it('is told as downloading, then seeds', async () => {
     await serve((from) => partly(from, 30_000));
     const { holdings, command } = await holder();
-    await world.complete(holdings.obey([command]));
-    await world.complete(holdings.obey([command]));
-    expect(holdings.report()).toMatchObject([
+    await world.complete(holdings.apply([command]));
+    await world.complete(holdings.apply([command]));
+    expect(holdings.report().torrents).toMatchObject([
       { infoHash: command.infoHash, name: 'bees.bin', state: 'downloading', lengthBytes: 100_000 },
     ]);
     const held = await reported(holdings, (holding) => holding?.sha256 !== undefined);
@@ -151,7 +148,7 @@ describe('a seed of content from the web', () => {
   it('says so if what came is not the content', async () => {
     await serve(() => new Response(content.map((byte) => byte ^ 1)));
     const { holdings, command } = await holder();
-    await world.complete(holdings.obey([command]));
+    await world.complete(holdings.apply([command]));
     const held = await reported(holdings, (holding) => holding?.state === 'error');
     expect(held).toMatchObject([{ state: 'error', message: expect.stringContaining('differ') }]);
   });
@@ -159,10 +156,10 @@ describe('a seed of content from the web', () => {
   it('says so if nothing came, and lets go when it is to hold nothing', async () => {
     await serve(() => new Response('', { status: 403 }));
     const { holdings, command } = await holder();
-    await world.complete(holdings.obey([command]));
+    await world.complete(holdings.apply([command]));
     const held = await reported(holdings, (holding) => holding?.state === 'error');
     expect(held).toMatchObject([{ message: 'the web address of the content answers 403' }]);
-    await world.complete(holdings.obey([]));
-    expect(holdings.report()).toEqual([]);
+    await world.complete(holdings.apply([]));
+    expect(holdings.report().torrents).toEqual([]);
   });
 });

@@ -6,7 +6,7 @@ import { formatMachineId } from '@skep/contract/identity';
 import { equalBytes } from '@skep/p2p-core/bytes';
 import type { Dht } from '@skep/p2p-core/discovery/dht';
 import { type Address, formatAddress, type Host, sleep } from '@skep/p2p-core/host';
-import type { RingSeat } from './ring-seat.ts';
+import type { RingService } from './ring.ts';
 import { type Trial, TrialFailure, TrialSkipped } from './trial.ts';
 
 /** How often what was not answered is asked again. */
@@ -20,7 +20,7 @@ const clockSamples = 3;
 const mostSkewMs = 2_000;
 
 /** Every other member of the ring answers a ping of this node. */
-export async function checkRing({ clock }: Host, ring: RingSeat, trial: Trial): Promise<string> {
+export async function checkRing({ clock }: Host, ring: RingService, trial: Trial): Promise<string> {
   const sinceMs = clock.now();
   for (;;) {
     const members = ring.askAll(sinceMs);

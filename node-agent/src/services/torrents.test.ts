@@ -2,7 +2,7 @@
 import type { AddOptions, Node, Torrent } from '@skep/p2p-core';
 import { SimWorld } from '@skep/sim';
 import { expect, it } from 'vitest';
-import { TorrentHoldings } from './torrent-holdings.ts';
+import { TorrentService } from './torrents.ts';
 
 function holdings(refused: (magnet: string) => boolean) {
   const status = { infoHash: 'ab', state: 'metadata', bytes: { total: 0, have: 0 }, peers: { connected: 0 } };
@@ -13,7 +13,7 @@ function holdings(refused: (magnet: string) => boolean) {
   };
   const host = new SimWorld({ seed: 1 }).createHost({ address: '10.0.0.1' });
   const node = { add } as unknown as Node;
-  return new TorrentHoldings({ host, node }, { dataDirectory: '/data', onEvent: () => undefined });
+  return new TorrentService({ host, node }, { dataDirectory: '/data', onEvent: () => undefined });
 }
 
 const command = (index: number) => ({
@@ -24,12 +24,12 @@ const command = (index: number) => ({
 
 it('holds the others though one cannot be held, and says why', async () => {
   const held = holdings((magnet) => magnet === 'magnet-1');
-  await expect(held.obey([1, 2, 3].map(command))).rejects.toThrow('no magnet-1');
-  expect(held.report()).toHaveLength(2);
+  await expect(held.apply([1, 2, 3].map(command))).rejects.toThrow('no magnet-1');
+  expect(held.report().torrents).toHaveLength(2);
 });
 
 it('reports no more than the control API takes', async () => {
   const held = holdings(() => false);
-  await held.obey(Array.from({ length: 1_001 }, (_, index) => command(index)));
-  expect(held.report()).toHaveLength(1_000);
+  await held.apply(Array.from({ length: 1_001 }, (_, index) => command(index)));
+  expect(held.report().torrents).toHaveLength(1_000);
 });

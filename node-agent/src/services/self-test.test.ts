@@ -3,7 +3,7 @@ import { createNode, type Node } from '@skep/p2p-core';
 import { ShapedHost } from '@skep/p2p-core/host/shaped';
 import { type SimHost, SimWorld } from '@skep/sim';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { SelfTest, type SelfTestCommand } from './self-test.ts';
+import { type SelfTestCommand, SelfTestService } from './self-test.ts';
 
 const addressOf = (number: number) => ({ host: `10.0.0.${number}`, port: 6881 });
 const machineOf = (number: number) => ({ slot: `peer-${number}`, generation: 1 });
@@ -13,7 +13,7 @@ interface Subject {
   readonly machine: SimHost;
   readonly host: ShapedHost;
   readonly node: Node;
-  readonly selfTest: SelfTest;
+  readonly selfTest: SelfTestService;
 }
 
 describe('a self-test', () => {
@@ -33,7 +33,7 @@ describe('a self-test', () => {
           { listen: addressOf(number), dht: { bootstrap: [addressOf(1)] }, dataDirectory: '/data' },
         ),
       );
-      const selfTest = new SelfTest(
+      const selfTest = new SelfTestService(
         { host, node, ring: undefined },
         {
           self: machineOf(number),
@@ -60,10 +60,10 @@ describe('a self-test', () => {
     partner: { machine: machineOf(3 - number), address: addressOf(3 - number) },
   });
   const command = (run: number) => {
-    for (const [index, { selfTest }] of subjects.entries()) selfTest.obey(commandTo(index + 1, run));
+    for (const [index, { selfTest }] of subjects.entries()) selfTest.apply([commandTo(index + 1, run)]);
   };
   const pass = (forMs: number) => world.run({ untilMs: world.nowMs + forMs });
-  const namesOf = (report: ReturnType<SelfTest['report']>) =>
+  const namesOf = (report: ReturnType<SelfTestService['report']>['selfTest']) =>
     report?.checks.map(({ name, outcome }) => `${name} ${outcome}`);
   const left = ({ machine, node }: Subject) => [
     machine.disk.tree.find('/data/self-test') === undefined ? 'nothing' : 'files',
@@ -73,17 +73,17 @@ describe('a self-test', () => {
   it('is done once for an id, and told as long as it is commanded', async () => {
     const wellBehaved = ['ring passed', 'dht passed', 'transfer passed', 'disk passed', 'clock failed'];
     command(1);
-    expect(subjects[0]!.selfTest.report()).toBeUndefined();
+    expect(subjects[0]!.selfTest.report().selfTest).toBeUndefined();
     await pass(10_000);
-    for (const { selfTest } of subjects) expect(namesOf(selfTest.report())).toEqual(wellBehaved);
+    for (const { selfTest } of subjects) expect(namesOf(selfTest.report().selfTest)).toEqual(wellBehaved);
     expect(done.toSorted()).toEqual(['peer-1', 'peer-2']);
     command(1);
     await pass(10_000);
     expect(done).toHaveLength(2);
-    expect(subjects[0]!.selfTest.report()).toMatchObject({ id: idOf(1) });
-    for (const { selfTest } of subjects) selfTest.obey(undefined);
+    expect(subjects[0]!.selfTest.report().selfTest).toMatchObject({ id: idOf(1) });
+    for (const { selfTest } of subjects) selfTest.apply([]);
     await pass(1_000);
-    expect(subjects[0]!.selfTest.report()).toBeUndefined();
+    expect(subjects[0]!.selfTest.report().selfTest).toBeUndefined();
     expect(subjects.map(left)).toEqual(Array(2).fill(['nothing', 0]));
   });
 
@@ -95,8 +95,8 @@ describe('a self-test', () => {
     command(9);
     await pass(10_000);
     for (const { selfTest } of subjects) {
-      expect(selfTest.report()?.id).toBe(idOf(9));
-      expect(namesOf(selfTest.report())).toContain('transfer passed');
+      expect(selfTest.report().selfTest?.id).toBe(idOf(9));
+      expect(namesOf(selfTest.report().selfTest)).toContain('transfer passed');
     }
     expect(subjects.map(({ node }) => node.torrents.size)).toEqual([1, 1]);
   });
@@ -117,13 +117,14 @@ describe('a self-test', () => {
     command(1);
     await pass(10_000);
     for (const { host } of subjects) host.setConditions({ disk: { readErrorRate: 1, writeErrorRate: 1 } });
-    for (const { selfTest } of subjects) selfTest.obey(undefined);
+    for (const { selfTest } of subjects) selfTest.apply([]);
     await pass(5_000);
     expect(subjects.map(({ node }) => node.torrents.size)).toEqual([0, 0]);
     for (const { host } of subjects) host.setConditions({});
     command(2);
     await pass(10_000);
-    for (const { selfTest } of subjects) expect(namesOf(selfTest.report())).toContain('transfer passed');
+    for (const { selfTest } of subjects)
+      expect(namesOf(selfTest.report().selfTest)).toContain('transfer passed');
   });
 
   it('clears away what one before it could not', async () => {
@@ -136,9 +137,9 @@ describe('a self-test', () => {
   });
 
   it('says that a partner gives nothing if that was never told to', async () => {
-    subjects[0]!.selfTest.obey(commandTo(1, 1));
+    subjects[0]!.selfTest.apply([commandTo(1, 1)]);
     await pass(40_000);
-    const transfer = subjects[0]!.selfTest.report()?.checks.find(({ name }) => name === 'transfer');
+    const transfer = subjects[0]!.selfTest.report().selfTest?.checks.find(({ name }) => name === 'transfer');
     expect(transfer).toMatchObject({
       outcome: 'failed',
       detail: 'Waited 20 s in vain for peer-2@1 to give all of what it seeds.',

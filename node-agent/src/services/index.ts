@@ -1,0 +1,28 @@
+/** The list of a node's services. To add one, implement `Service` in this folder and list it here. */
+import { DhtBootstrapService } from './dht-bootstrap.ts';
+import { createNetworkConditionsService } from './network-conditions.ts';
+import { createRingService } from './ring.ts';
+import { createSelfTestService } from './self-test.ts';
+import type { Service, ServiceContext } from './service.ts';
+import { createTorrentService } from './torrents.ts';
+
+export interface Services {
+  /** In the order in which they apply commands. */
+  readonly all: readonly Service[];
+  readonly closeOrder: readonly Service[];
+}
+
+export function createServices(context: ServiceContext): Services {
+  const conditions = createNetworkConditionsService(context);
+  const dht = new DhtBootstrapService(context);
+  const ring = createRingService(context);
+  const selfTest = createSelfTestService(context, { dht, ring });
+  // Conditions come first, so that they affect everything the other services send.
+  const all = [conditions, dht, ring, createTorrentService(context), selfTest];
+  // Timers stop first, then the self-test because it uses the ring. The rest close in list order.
+  const closeOrder = [...new Set([dht, conditions, selfTest, ...all])];
+  return {
+    all: all.filter((service) => service !== undefined),
+    closeOrder: closeOrder.filter((service) => service !== undefined),
+  };
+}

@@ -1,0 +1,60 @@
+/** The interface between the agent and its services. `index.ts` lists the services. */
+import type { AgentConfig, AgentEvent, Command, Report } from '@skep/contract';
+import type { AgentClient } from '@skep/contract/agent-endpoints';
+import type { Node } from '@skep/p2p-core';
+import type { Host } from '@skep/p2p-core/host';
+import type { LamportClock } from '@skep/p2p-core/ring';
+
+/** One capability of a node. */
+export interface Service {
+  /**
+   * Receives the whole list of standing commands and applies those of its own kinds. Must be idempotent.
+   * If it fails, the agent skips the later services and the control API sends the list again.
+   */
+  apply(commands: readonly Command[]): void | Promise<void>;
+  /** This service's fields of the node's report. */
+  report?(): Partial<ServiceReport>;
+  /** The node starts serving when all services are ready. A service without this method is always ready. */
+  isReady?(): boolean;
+  /** Called after each answer from the control API, and after each failure to get one. */
+  controlReachable?(reachable: boolean): void;
+  /** `graceful`: other nodes still count on this one, so the service should tell them that it leaves. */
+  close(options: { readonly graceful: boolean }): void | Promise<void>;
+}
+
+/** The parts of the agent that a service may use. */
+export interface ServiceContext {
+  readonly config: AgentConfig;
+  readonly host: Host;
+  readonly node: Node;
+  readonly lamport: LamportClock;
+  readonly client: () => AgentClient;
+  readonly state: () => Report['state'];
+  /** Logs an event and queues it for the next report. The default stamp is the current time. */
+  readonly emit: (kind: string, data: EventData, stamp?: EventStamp) => void;
+  /** Sends a report without waiting for the report interval. */
+  readonly reportNow: () => void;
+  /** Makes the agent check again whether all services are ready. */
+  readonly checkReady: () => void;
+  /** Ends the agent because a newer generation has its slot. */
+  readonly onReplaced: () => void;
+}
+
+export type EventData = AgentEvent['data'];
+
+export interface EventStamp {
+  readonly lamport: number;
+  readonly atMs: number;
+}
+
+/** The fields of a report that services fill in. */
+export type ServiceReport = Omit<
+  Report,
+  'machine' | 'attempt' | 'revision' | 'waitMs' | 'state' | 'lamport' | 'events'
+>;
+
+export function combinedReport(services: readonly Service[]): ServiceReport {
+  const report: ServiceReport = { dhtNodes: 0, torrents: [] };
+  for (const service of services) Object.assign(report, service.report?.());
+  return report;
+}
