@@ -1,4 +1,4 @@
-/** The deployment's table as the functions see it: the control API's store, and the agreements on launches in it. */
+/** Opens the deployment's DynamoDB table, which holds the control API's store and the launch rows. */
 import { createDynamoDbClient, DynamoDbStore } from '@skep/control-api/stores';
 import type { Host } from '@skep/p2p-core/host';
 import { LaunchAgreements } from './launches/agreement.ts';

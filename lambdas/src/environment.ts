@@ -1,8 +1,6 @@
 /**
- * What each function reads from its environment, as a schema; read when a request comes, never at import, and loudly:
- * the sentence names what is missing. Values that are lists are JSON. Regions and endpoints are the SDK's own variables.
- *
- * A function's handler is `lambdas/src/<function>/handler.ts` and exports `handler`.
+ * Schemas for the environment variables of each function. Handlers read them on a request, never at import.
+ * Lists and maps are JSON. The SDK reads its own variables for regions and endpoints.
  */
 import { NodeSubnet, Role } from '@skep/contract';
 import * as z from 'zod';
@@ -14,16 +12,16 @@ const json = <T extends z.ZodType>(schema: T) =>
       try {
         return JSON.parse(value) as unknown;
       } catch {
-        context.addIssue({ code: 'custom', message: 'is no JSON' });
+        context.addIssue({ code: 'custom', message: 'is not valid JSON' });
         return z.NEVER;
       }
     })
     .pipe(schema);
 
-/** The deployment's name: the value of the tag under which a function may touch anything. */
+/** The deployment's name. A function may change only resources that are tagged with it. */
 const deployment = { SKEP_CLUSTER: text };
 const table = { SKEP_TABLE: text };
-/** Until when the deployment may live; missing: for ever. */
+/** When the deployment expires. If unset, it never does. */
 const expiry = { SKEP_EXPIRES_AT: z.iso.datetime({ offset: true }).optional() };
 /** Id of the deployment's stack. */
 const stack = { SKEP_STACK: text.optional() };
@@ -33,12 +31,12 @@ export const DeployEnvironment = z.object({
   ...table,
   ...expiry,
   ...stack,
-  /** By role, with `*` for those not named. The templates name no network interface and no security group. */
+  /** Templates by role; `*` is the default. They must not specify a network interface or security group. */
   SKEP_LAUNCH_TEMPLATES: json(
     z.partialRecord(z.union([Role, z.literal('*')]), z.object({ id: text, version: text })),
   ),
   SKEP_SUBNETS: json(z.array(NodeSubnet).min(1)),
-  /** Of the machines' network interfaces. */
+  /** Security group for the machines' network interfaces. */
   SKEP_SECURITY_GROUP: text,
   /** `repository@sha256:…` */
   SKEP_IMAGE: text,
@@ -46,7 +44,7 @@ export const DeployEnvironment = z.object({
 });
 export const TeardownEnvironment = z.object({ ...deployment, ...table });
 export const RunTestsEnvironment = z.object({ ...table });
-/** As the control API itself has it. */
+/** These variables have the same values as in the control API's environment. */
 export const WatchdogEnvironment = z.object({
   ...table,
   ...expiry,
@@ -56,16 +54,16 @@ export const WatchdogEnvironment = z.object({
   SKEP_TEARDOWN_FUNCTION: text,
   SKEP_EVENTS_QUEUE: text,
   SKEP_SUBNETS: json(z.array(NodeSubnet).min(1)),
-  /** Where machines reach the control API. */
+  /** URL at which machines reach the control API. */
   SKEP_PUBLIC_URL: z.url({ error: 'must be set to a URL' }),
 });
-/** Without a name: of all deployments in the region. */
+/** Without SKEP_CLUSTER, the reaper covers all deployments in the region. */
 export const ReapEnvironment = z.object({ SKEP_CLUSTER: text.optional(), ...expiry });
 export const BuildEnvironment = z.object({
   /** Name of the CodeBuild project. */
   SKEP_PROJECT: text,
   /** URI of the ECR repository: `registry/name`. */
-  SKEP_REPOSITORY: text.regex(/^[^/]+\/.+$/, 'is no URI of a repository: registry/name'),
+  SKEP_REPOSITORY: text.regex(/^[^/]+\/.+$/, 'must be a repository URI (registry/name)'),
 });
 
 /** Throws an Error that names every variable that is missing or wrong. */
@@ -76,5 +74,5 @@ export function readEnvironment<T extends z.ZodType>(
   const read = schema.safeParse(environment);
   if (read.success) return read.data;
   const wrong = read.error.issues.map(({ path, message }) => `${path.join('.')}: ${message}`);
-  throw new Error(`the function's environment is not as it must be: ${wrong.join('; ')}`);
+  throw new Error(`invalid function environment: ${wrong.join('; ')}`);
 }

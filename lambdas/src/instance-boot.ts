@@ -45,7 +45,7 @@ power_off_on_failure() {
 }
 trap power_off_on_failure EXIT
 
-# Six tries, for a minute.
+# Tries a command up to six times in about a minute.
 patiently() {
   local pause
   for pause in 2 4 8 16 32; do
@@ -73,7 +73,7 @@ export function startUnits(units: string, command: string, log: string): string 
   return `if has_systemd; then
   systemctl daemon-reload
   systemctl enable ${units}
-  # Not waited for: cloud-init, of which this is a part, is itself a job that others wait for.
+  # Do not block: this script runs inside cloud-init, and other systemd jobs wait for cloud-init.
   systemctl start --no-block ${units}
 else
   setsid --fork bash -c '${command}' </dev/null >${log} 2>&1

@@ -1,12 +1,12 @@
-/** What Lambda asks of a handler, and the frame that all of ours have: bad requests are refused, and bad answers not given. */
+/** Helpers shared by the Lambda handlers. */
 import * as z from 'zod';
 
-/** The part of Lambda's context that is used. */
+/** The part of Lambda's context that we use. */
 export interface LambdaContext {
   getRemainingTimeInMillis(): number;
 }
 
-/** What is made for the first request, and kept for those that come while the function is warm. */
+/** Creates a value on the first request and reuses it while the function stays warm. */
 export function once<T>(make: () => T): () => T {
   let made: { readonly value: T } | undefined;
   return () => {
@@ -15,17 +15,17 @@ export function once<T>(make: () => T): () => T {
   };
 }
 
-/** Kept of a function's time for its answer. */
+/** Time reserved for sending the response. */
 const answerMs = 10_000;
 
-/** How long may be waited: as asked, but not beyond the function's own end. */
+/** Shortens `waitMs` so that the function responds before Lambda's timeout. */
 export function waitWithin(context: LambdaContext, waitMs: number): number {
   return Math.max(0, Math.min(waitMs, context.getRemainingTimeInMillis() - answerMs));
 }
 
-/** The request, checked. Throws an Error that says what is wrong with it, but not what it holds. */
+/** Validates a request. The error omits the request's values, which may be secret. */
 export function readRequest<T extends z.ZodType>(schema: T, event: unknown): z.infer<T> {
   const read = schema.safeParse(event);
   if (read.success) return read.data;
-  throw new Error(`the request is not as it must be: ${z.prettifyError(read.error).replaceAll('\n', ' ')}`);
+  throw new Error(`invalid request: ${z.prettifyError(read.error).replaceAll('\n', ' ')}`);
 }

@@ -10,7 +10,7 @@ import { runTests } from './run-tests/run-tests.ts';
 const uid = 'c'.repeat(32);
 const spec = ClusterSpec.parse({ name: 'bees', bootstrap: 1, peers: 1 });
 
-/** A store in which a pretended control API does with each order as `carryOut` says, after `afterMs`. */
+/** Sets up a store and a fake control API that applies `processOrder` to new orders every `afterMs`. */
 function world(carryOut: (order: Order) => Partial<Order>, afterMs = 5_000) {
   const virtual = createVirtualHost();
   const store = new MemoryStore();
@@ -48,8 +48,8 @@ function world(carryOut: (order: Order) => Partial<Order>, afterMs = 5_000) {
   };
 }
 
-describe('an order', () => {
-  it('is waited for and taken away', async () => {
+describe('placeOrder', () => {
+  it('waits for the result and deletes the order', async () => {
     const { components, toItsEnd, store } = world(() => ({ state: 'done', clusterUid: uid }));
     const ask = { kind: 'create-cluster', spec } as const;
     expect(await toItsEnd(placeOrder(components, ask, 60_000))).toMatchObject({
@@ -59,7 +59,7 @@ describe('an order', () => {
     expect(await store.list(tableKeys.orders)).toEqual([]);
   });
 
-  it('that is refused says why', async () => {
+  it('throws with the reason if the order is rejected', async () => {
     const { components, toItsEnd, store } = world(() => ({
       state: 'failed',
       message: 'bees exists with another spec',
@@ -76,10 +76,10 @@ describe('an order', () => {
   it.each([
     [
       'asked',
-      'the control API did not take up the order run-tests within 60 s: see whether its instance runs',
+      'the control API did not start the order run-tests within 60 s; check that its instance is running',
     ],
-    ['working', 'the control API was not done with run-tests within 60 s: ask again'],
-  ] as const)('that stays %s is given up in time, and taken away', async (state, message) => {
+    ['working', 'the control API did not finish run-tests within 60 s; try again'],
+  ] as const)('times out and deletes an order that stays in state %s', async (state, message) => {
     const { components, toItsEnd, store, clock } = world(() => ({ state }));
     await expect(
       toItsEnd(placeOrder(components, { kind: 'run-tests', cluster: 'bees' }, 60_000)),
@@ -92,8 +92,8 @@ describe('an order', () => {
   });
 });
 
-describe('standing up', () => {
-  it('waits until all nodes serve in their present generation', async () => {
+describe('createCluster', () => {
+  it('waits until the current generation of every slot is serving', async () => {
     const { components, toItsEnd, slot, clock } = world(() => ({ state: 'done', clusterUid: uid }));
     await slot('peer-1', 'serving');
     clock.setTimer(30_000, () => void slot('bootstrap-1', 'serving'));
@@ -103,7 +103,7 @@ describe('standing up', () => {
     expect(answer.slots).toContainEqual({ slot: 'peer-1', generation: 2, state: 'serving' });
   });
 
-  it('answers in time what is missing, and why', async () => {
+  it('reports on timeout which slots are not serving and why', async () => {
     const { components, toItsEnd, slot, clock } = world(() => ({ state: 'done', clusterUid: uid }));
     await slot('peer-1', 'serving');
     await slot('peer-2', 'failed', { reason: 'no room for t4g.small' });
@@ -118,17 +118,17 @@ describe('standing up', () => {
     expect(clock.now()).toBeLessThan(62_000);
   });
 
-  it('answers that the control API is not there yet, for it may be on its way', async () => {
+  it('returns an incomplete result while the control API may still be starting', async () => {
     const { components, toItsEnd } = world(() => ({}), 900_000);
     expect(await toItsEnd(standUp(components, spec, 60_000))).toEqual({
       cluster: 'bees',
       complete: false,
       slots: [],
-      message: expect.stringContaining('did not take up the order'),
+      message: expect.stringContaining('did not start the order'),
     });
   });
 
-  it('opens a deployment again that was torn down', async () => {
+  it('reopens a deployment that was torn down', async () => {
     const { components, toItsEnd, slot } = world(() => ({ state: 'done', clusterUid: uid }));
     await slot('peer-1', 'serving');
     await components.agreements.close();
@@ -136,7 +136,7 @@ describe('standing up', () => {
     expect(await components.agreements.isClosed(uid)).toBe(false);
   });
 
-  it('fails where the control API refuses', async () => {
+  it('throws if the control API rejects the order', async () => {
     const { components, toItsEnd } = world(() => ({
       state: 'failed',
       message: 'bees exists with another spec',
@@ -147,15 +147,15 @@ describe('standing up', () => {
   });
 });
 
-describe('running the tests', () => {
+describe('runTests', () => {
   const passed = { slot: 'peer-1', generation: 1, outcome: 'passed', checks: [] } as const;
 
   it.each([
     ['all passed', [passed], true],
     ['one failed', [passed, { ...passed, slot: 'peer-2', outcome: 'failed' }], false],
     ['one is missing', [{ ...passed, outcome: 'missing' }], false],
-    ['nobody was tested', [], false],
-  ])('is well or not where %s', async (_, results, ok) => {
+    ['no node was tested', [], false],
+  ])('returns the overall result when %s', async (_, results, ok) => {
     const { components, toItsEnd } = world(() => ({
       state: 'done',
       results: results as Order['results'] & object,

@@ -1,6 +1,6 @@
 /**
- * Orders for the control API, left in the table and waited for: functions outside the network need no way to it. Each has
- * an id of its own, so that an answer is that to one's own asking.
+ * An order is a request to the control API, passed through the table. This lets functions outside the VPC
+ * work without a network route to the API. Each order has its own row, which also receives the result.
  */
 import { Order, tableKeys } from '@skep/contract';
 import type { Json, Store } from '@skep/control-api';
@@ -18,12 +18,12 @@ const idBytes = 16;
 const pollMs = 1_000;
 
 export type OrderErrorCode =
-  /** The control API will not do it. */
+  /** The control API rejected the order. */
   | 'refused'
-  /** It did not get to it, or to its end: it may be asked again. */
+  /** The control API did not start or finish the order in time. The caller may retry. */
   | 'not-in-time';
 
-/** An order was not carried out; `message` says why. */
+/** An order was rejected or timed out. */
 export class OrderError extends Error {
   override readonly name = 'OrderError';
   readonly code: OrderErrorCode;
@@ -33,7 +33,9 @@ export class OrderError extends Error {
   }
 }
 
-/** Leaves the order, waits up to `waitMs` for it to be done, and removes it. Rejects OrderError, StoreError. */
+/**
+ * Writes an order, waits up to `waitMs` for the result and deletes it. Throws `OrderError` or `StoreError`.
+ */
 export async function placeOrder(
   { clock, random, store }: OrderComponents,
   ask: Order['ask'],
@@ -46,11 +48,11 @@ export async function placeOrder(
   for (;;) {
     const row = await store.get(key);
     if (row === undefined)
-      throw new OrderError('not-in-time', `somebody removed the order ${ask.kind}: give it again`);
+      throw new OrderError('not-in-time', `the order ${ask.kind} was removed from the table; try again`);
     const order = Order.parse(row.value);
     const isOver = order.state === 'done' || order.state === 'failed';
     if (isOver || clock.now() >= dueMs) {
-      // Changed at this very moment: it may be done now. Whatever else it is, nobody waits for it any more.
+      // On a conflict the order may just have finished, so read it again.
       if (!(await store.commit([{ key, expectedVersion: row.version, remove: true }])) && !isOver) continue;
       return concluded(order, waitMs);
     }
@@ -65,18 +67,16 @@ function concluded(order: Order, waitMs: number): Order & { state: 'done' } {
     case 'done':
       return { ...order, state };
     case 'failed':
+      throw new OrderError('refused', message ?? `${ask.kind} failed; see the control API's log`);
+    case 'asked':
       throw new OrderError(
-        'refused',
-        message ?? `the control API does not say why ${ask.kind} failed: its log does`,
+        'not-in-time',
+        `the control API did not start the order ${ask.kind} within ${seconds} s; check that its instance is running`,
       );
-    case 'asked': {
-      const unheard = `the control API did not take up the order ${ask.kind} within ${seconds} s: see whether its instance runs`;
-      throw new OrderError('not-in-time', unheard);
-    }
     case 'working':
       throw new OrderError(
         'not-in-time',
-        `the control API was not done with ${ask.kind} within ${seconds} s: ask again`,
+        `the control API did not finish ${ask.kind} within ${seconds} s; try again`,
       );
   }
 }

@@ -1,4 +1,4 @@
-/** Waiting: pauses, and pauses that grow and are jittered, so that those who were refused together do not return together. */
+/** Helpers for delays, retries and limited concurrency. */
 import type { Clock, Random } from '@skep/p2p-core/host';
 
 export function pause(clock: Clock, durationMs: number): Promise<void> {
@@ -10,13 +10,16 @@ export function pause(clock: Clock, durationMs: number): Promise<void> {
 const firstBackOffMs = 250;
 const longestBackOffMs = 5_000;
 
-/** How long to wait after the `failures`-th failure in a row, from 1: between half of a doubling ceiling and all of it. */
+/**
+ * Exponential backoff after `failures` consecutive failures (1 or more). Jitter keeps callers that were
+ * throttled together from retrying together.
+ */
 export function backOffMs(random: Random, failures: number): number {
   const ceilingMs = Math.min(longestBackOffMs, firstBackOffMs * 2 ** (failures - 1));
   return ceilingMs * (0.5 + random.float() / 2);
 }
 
-/** Does all, at most `atOnce` at a time; results in the order of `items`. */
+/** Maps `items` with at most `concurrency` calls in flight. Results keep the input order. */
 export async function sideBySide<Item, Result>(
   items: readonly Item[],
   atOnce: number,

@@ -1,4 +1,3 @@
-/** What an instance is told to become: valid, without a secret where others could read it, and the same every time. */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -55,14 +54,14 @@ describe('user data of a node', () => {
     return { status, said: `${stdout}${stderr}` };
   };
 
-  it('writes a configuration that the agent takes', () => {
+  it('writes a valid agent configuration', () => {
     const file = filesOf(renderNodeUserData({ image: fromEcr, config })).get(
       '/var/lib/skep/machine/agent.json',
     );
     expect(AgentConfig.parse(JSON.parse(file!.content))).toEqual({ ...config, dataDirectory: '/data' });
   });
 
-  it('has secrets in that file alone, which is its owner’s alone', () => {
+  it('keeps secrets in one file that only its owner can read', () => {
     const userData = renderNodeUserData({ image: fromEcr, config });
     expect(userData.split(joinSecret)).toHaveLength(2);
     const holders = [...filesOf(userData).values()].filter((file) => file.content.includes(joinSecret));
@@ -80,7 +79,7 @@ describe('user data of a node', () => {
     }
   });
 
-  it('keeps the agent, which is on the instance’s network, from the instance’s rights', () => {
+  it('blocks the agent’s access to the instance metadata service', () => {
     const program = filesOf(renderNodeUserData({ image: fromEcr, config })).get(
       '/usr/local/lib/skep/become-machine',
     );
@@ -97,7 +96,7 @@ describe('user data of a node', () => {
     expect(String(stderr)).toContain('kernel');
   });
 
-  it('logs in to ECR by the instance’s own rights, and nowhere else', () => {
+  it('uses the ECR credential helper only for ECR images', () => {
     const credentials = (image: string) =>
       filesOf(renderNodeUserData({ image, config })).get('/etc/skep/docker/config.json')!.content;
     expect(JSON.parse(credentials(fromEcr))).toEqual({
@@ -107,24 +106,24 @@ describe('user data of a node', () => {
     expect(renderNodeUserData({ image: fromElsewhere, config })).not.toContain('ecr-credential-helper');
   });
 
-  it('is the same for the same machine', () => {
+  it('is deterministic', () => {
     expect(renderNodeUserData({ image: fromEcr, config })).toBe(
       renderNodeUserData({ image: fromEcr, config: { ...config } }),
     );
   });
 
-  it('refuses an image without its digest, and one that the shell would read otherwise', () => {
+  it('rejects an image name that is incomplete or unsafe in a shell', () => {
     for (const image of ['registry.example/trial:latest', `registry.example/tri'al@${digest}`, digest]) {
       expect(() => renderNodeUserData({ image, config })).toThrow('registry/repository@sha256:digest');
     }
   });
 
-  it('refuses what EC2 would not take', () => {
+  it('rejects a document over EC2’s size limit', () => {
     const large = { ...config, apiUrl: `https://control.internal/${'a'.repeat(16_000)}` };
     expect(() => renderNodeUserData({ image: fromEcr, config: large })).toThrow('EC2 takes at most 16384');
   });
 
-  it.skipIf(isMissing('cloud-init'))('is what cloud-init’s schema asks for', () => {
+  it.skipIf(isMissing('cloud-init'))('matches cloud-init’s schema', () => {
     const files = { 'user-data.yaml': renderNodeUserData({ image: fromEcr, config }) };
     expect(run('cloud-init', ['schema', '--config-file', 'user-data.yaml'], files)).toMatchObject({
       status: 0,

@@ -1,25 +1,25 @@
 /**
- * User data of an instance that is to be one machine of a cluster: a cloud-config document, which cloud-init (or what
- * does its part in an emulator: `write_files`, then `runcmd`) turns into an agent's container under systemd.
+ * Renders a machine's user data: a cloud-config document that runs the agent's container under systemd. It
+ * uses only `write_files` and `runcmd`, which the test emulator also supports.
  *
- * A machine's life is one life of one container. Whatever ends it, also a failure before it, powers the instance off,
- * and that terminates it: so the control API learns of every end from EC2. The agent's own claim, `machine.json` beside
- * its configuration, lies on the disk: an instance that is started again finds it, runs no second agent, and ends.
+ * The container runs once. If it exits or the boot fails, the instance powers off and terminates, so EC2
+ * reports every exit to the control API. The agent writes `machine.json` next to its configuration. After a
+ * reboot it finds that file and exits instead of running twice.
  *
- * The configuration has secrets. It goes by a file that only the container's user can read, never by arguments,
- * environment or logs.
+ * The configuration contains secrets. It is stored in a file that only the container's user can read, and
+ * never appears in arguments, the environment or logs.
  */
 import type { MachineOrder } from '@skep/contract';
 import * as boot from './instance-boot.ts';
 
 export interface NodeUserDataOptions {
-  /** What to run: `registry/repository@sha256:…`. Of ECR it is pulled with the instance's own rights. */
+  /** `registry/repository@sha256:…`. Images in ECR are pulled with the instance's IAM role. */
   readonly image: string;
-  /** The configuration as ordered; the directories are added here. */
+  /** The agent's configuration, without the data directory. */
   readonly config: MachineOrder['config'];
 }
 
-/** Of the image: node-agent/Dockerfile. */
+/** Must match the user in node-agent/Dockerfile. */
 const agentUid = 10001;
 const machineDirectory = '/var/lib/skep/machine';
 const dataDirectory = '/var/lib/skep/data';
@@ -27,12 +27,12 @@ const metadataAddress = '169.254.169.254';
 
 const imageForm = /^(?<registry>[a-z0-9.:-]+)\/[a-z0-9._/-]+@sha256:[0-9a-f]{64}$/;
 const ecrRegistry = /^\d{12}\.dkr[.-]ecr(-fips)?\.[a-z0-9-]+\.(amazonaws\.com(\.cn)?|on\.aws)$/;
-/** EC2 takes no more, before it is encoded. */
+/** EC2's limit on user data, before base64 encoding. */
 const mostBytes = 16_384;
 
 /**
- * The document, not encoded; the same for the same options. Throws if the image is not named by its digest, or if the
- * document is larger than EC2 takes.
+ * Returns the document as plain text. The output is deterministic. Throws if the image name has no digest or
+ * the document exceeds EC2's size limit.
  */
 export function renderNodeUserData({ image, config }: NodeUserDataOptions): string {
   const registry = imageForm.exec(image)?.groups?.registry;
@@ -66,7 +66,7 @@ export function renderNodeUserData({ image, config }: NodeUserDataOptions): stri
   return userData;
 }
 
-/** Runs the one container in the foreground; ends when it does, and as it does. */
+/** Script that runs the container in the foreground and exits with its status. */
 function runAgent(image: string): string {
   return `#!/bin/bash
 exec docker run --pull never --name skep-agent --network host \\
@@ -78,7 +78,10 @@ exec docker run --pull never --name skep-agent --network host \\
 `;
 }
 
-/** Only `Wants` the engine: without one the agent fails, and with it the instance ends; else it would wait forever. */
+/**
+ * Uses `Wants` instead of `Requires`, so that without Docker the unit starts, fails and powers the instance
+ * off. Otherwise the instance would stay idle forever.
+ */
 function agentUnit(machine: string): string {
   return `[Unit]
 Description=Skep agent ${machine}
@@ -95,7 +98,7 @@ ${boot.serviceEnd}`;
 
 function becomeMachine(machine: string, image: string, fromEcr: boolean): string {
   return `#!/bin/bash
-# Makes this instance ${machine}. Fails only with the instance.
+# Sets up ${machine}. Any failure powers the instance off.
 ${boot.start('the agent')}
 chown -R ${agentUid}:${agentUid} ${machineDirectory}
 chmod 0700 ${machineDirectory}
@@ -104,10 +107,10 @@ install -d -m 0700 -o ${agentUid} -g ${agentUid} ${dataDirectory}
 ${boot.startDocker}
 ${fromEcr ? `${boot.installEcrHelper}\n` : ''}patiently docker --config ${boot.dockerConfigDirectory} pull --quiet '${image}'
 
-# The agent is on the instance's own network, and talks to strangers: the instance's rights are none of its business.
+# The agent uses the host network and talks to untrusted peers. Block its access to the IAM credentials.
 if command -v iptables >/dev/null; then
   iptables --insert OUTPUT --destination ${metadataAddress} --match owner --uid-owner ${agentUid} --jump REJECT ||
-    echo 'skep: this kernel cannot keep the agent from the rights of its instance' >&2
+    echo 'skep: this kernel cannot block the agent from the instance metadata service' >&2
 fi
 
 ${boot.startUnits('skep-agent.service', `${boot.programs}/run-agent; poweroff`, '/var/log/skep-agent.log')}`;

@@ -1,6 +1,6 @@
 /**
- * An AWS account that is emulated whole: a network that stands for the VPC, MiniStack, the front before it, and an AMI of the
- * instance image. Everything of it bears one label, and is gone when it is stopped.
+ * An emulated AWS account: a Docker network as the VPC, MiniStack, the front proxy and an AMI. Its Docker
+ * resources share one label and are removed by `stop`.
  */
 import { randomBytes } from 'node:crypto';
 import { dirname, join } from 'node:path';
@@ -14,32 +14,32 @@ import { startMiniStack } from './ministack.ts';
 import { createVpcNetwork } from './vpc-network.ts';
 
 export interface AccountOptions {
-  /** The container image that the account's AMI stands for. */
+  /** Container image to register as the AMI. */
   readonly instanceImage: string;
-  /** What a build of CodeBuild does. */
+  /** Runs in place of each CodeBuild build. */
   readonly build?: (environment: BuildEnvironment, registry: string) => Promise<void>;
-  /** Told of what goes wrong behind the API. */
+  /** Receives background errors. */
   readonly onTrouble?: (sentence: string) => void;
 }
 
 export interface Account {
-  /** Variables by which SDKs, the CDK and the AWS CLI find this account instead of AWS. */
+  /** Variables that point the SDKs, the CDK and the AWS CLI to this account. */
   readonly environment: Readonly<Record<string, string>>;
   readonly region: string;
   /** The account and region as `cdk bootstrap` takes them. Without them it synthesises the whole app first. */
   readonly cdkEnvironment: string;
-  /** The VPC's range, which the deployment is to take. */
+  /** Address range that the deployment must use for its VPC. */
   readonly vpcCidr: string;
-  /** This machine's address in the VPC. */
+  /** The test host's address in the VPC. */
   readonly gateway: string;
-  /** The account's endpoint, as instances reach it. */
+  /** AWS endpoint that is reachable from instances. */
   readonly urlForInstances: string;
   /** SSM parameter that holds the AMI. */
   readonly amiParameter: string;
   readonly front: Front;
-  /** Name and label of all that is made in Docker for it. */
+  /** Label and name prefix of the account's Docker resources. */
   readonly label: string;
-  /** Ends everything, and resolves with what of it is left in Docker all the same. */
+  /** Stops everything and returns the Docker resources that leaked. */
   stop(): Promise<readonly string[]>;
 }
 
@@ -61,7 +61,8 @@ export async function startAccount(options: AccountOptions): Promise<Account> {
       listenHost: '0.0.0.0',
       environment: {
         MINISTACK_HOST: network.gateway,
-        // Functions call the front, run on this Node, and find the SDK of AWS's runtime, which CDK's own rely on.
+        // Functions inherit these. NODE_PATH provides the AWS SDK, which the CDK's own functions expect in
+        // the runtime.
         AWS_ENDPOINT_URL: `http://127.0.0.1:${port}`,
         PATH: `${dirname(process.execPath)}:${process.env.PATH}`,
         NODE_PATH: join(import.meta.dirname, '../../node_modules'),
@@ -96,7 +97,7 @@ export async function startAccount(options: AccountOptions): Promise<Account> {
   }
 }
 
-/** Registers the container image as an AMI, and names it by the parameter. */
+/** Registers the container image as an AMI and stores its id in the SSM parameter. */
 async function offerImage({ url }: Emulator, region: string, image: string): Promise<void> {
   const client = { endpoint: url, region, credentials: { accessKeyId: 'test', secretAccessKey: 'test' } };
   const { ImageId } = await new EC2Client(client).send(

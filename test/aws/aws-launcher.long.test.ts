@@ -1,4 +1,7 @@
-/** The launcher `aws` keeps the promises of a launcher, over the functions `deploy` and `teardown` and moto's EC2, DynamoDB and SQS. */
+/**
+ * Runs the launcher compliance suite on `AwsLauncher`, with the real `deploy` and `teardown` functions and
+ * moto.
+ */
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeLauncher } from '@skep/control-api/launcher-compliance';
@@ -16,7 +19,7 @@ const compute = {
     new Uint8Array(createHash(algorithm).update(bytes).digest()),
 };
 
-describe.skipIf(!hasMoto() && mayBeMissing)('over moto', { timeout: 120_000 }, () => {
+describe.skipIf(!hasMoto() && mayBeMissing)('on moto', { timeout: 120_000 }, () => {
   let account: MotoAccount;
   let deployments = 0;
   beforeAll(async () => {
@@ -47,7 +50,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('over moto', { timeout: 120_000 }, (
         return launcher;
       },
       behaving(request, behaviour) {
-        // EC2 ends an instance whether or not its system agrees.
+        // Other behaviours need no setup: an instance cannot refuse to be terminated.
         if (behaviour === 'ends at once') deployment.endingAtOnce.add(request.machine.token);
         return request;
       },
@@ -58,7 +61,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('over moto', { timeout: 120_000 }, (
       async until(condition) {
         const dueMs = performance.now() + patienceMs;
         while (!(await condition())) {
-          if (performance.now() > dueMs) throw new Error(`it did not come about within ${patienceMs} ms`);
+          if (performance.now() > dueMs) throw new Error(`timed out after ${patienceMs} ms`);
           await sleep(20);
         }
       },

@@ -1,7 +1,6 @@
 /**
- * The buildspec's own commands, in a container that has what CodeBuild's has of programs: Docker's CLI, with this machine's
- * engine, and the AWS CLI's `ecr get-login-password`, here a script with the same outcome. What they push is looked for
- * in the registry, and run.
+ * Runs the buildspec's commands in a container with the Docker CLI and a fake AWS CLI. Then checks that the
+ * image is in the registry and can run.
  */
 import { spawnSync } from 'node:child_process';
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -19,7 +18,7 @@ const root = join(import.meta.dirname, '../..');
 const buildMs = 900_000;
 const tag = 'a'.repeat(64);
 
-/** `aws ecr get-login-password`: the password of the token that ECR gives. */
+/** Fake AWS CLI that supports only `aws ecr get-login-password`. */
 const awsCli = `#!/usr/bin/env node
 const [service, command] = process.argv.slice(2);
 if (service !== 'ecr' || command !== 'get-login-password') process.exit(252);
@@ -40,12 +39,12 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
   () => {
     let ministack: Emulator;
     let pushed: string;
-    /** Of the image, in the engine. */
+    /** Local image references to remove afterwards. */
     const references: string[] = [];
     const programs = mkdtempSync(join(tmpdir(), 'skep-buildspec-'));
 
     beforeAll(async () => {
-      // Its layers are those that the buildspec makes, which has no other way to the packages here.
+      // Warm the layer cache, because the buildspec's own build cannot download packages here.
       productImage();
       ministack = await startMiniStack();
       pushed = `127.0.0.1:${ministack.port}/trial:${tag}`;
@@ -61,7 +60,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     });
 
     it(
-      'builds the image of the source, and pushes it under the tag',
+      'builds the image and pushes it with the given tag',
       async () => {
         const ecr = new ECRClient({
           endpoint: ministack.url,
@@ -106,7 +105,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
       buildMs,
     );
 
-    /** In the source's directory, as a command of a phase is. */
+    /** Runs a command in the source directory, as CodeBuild does. */
     function runInContainer(command: string, environment: Readonly<Record<string, string>>) {
       const docker = spawnSync('which', ['docker'], { encoding: 'utf8' }).stdout.trim();
       return spawnSync(

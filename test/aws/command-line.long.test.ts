@@ -1,7 +1,6 @@
 /**
- * A deployment by the command line, from its cost to the proof that nothing is left, in an emulated account: `skep deploy`,
- * `connect`, `demo --runner aws` with instances, `test`, `build` and `destroy`, as a user runs them. Session Manager alone has
- * something in its place: tunnel-stand-in.js, at the other end of which is the session's door of the instance.
+ * Runs `skep deploy`, `demo --runner aws`, `connect`, `test`, `build` and `destroy` against an emulated
+ * account. fake-tunnel.js replaces Session Manager.
  */
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,7 +16,7 @@ const setUpMs = 600_000;
 const stepMs = 600_000;
 
 describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
-  'the commands for AWS (need a Docker engine, and test/aws/install-emulators)',
+  'the AWS commands (need a Docker engine and test/aws/install-emulators)',
   () => {
     let user: EmulatedUser;
     const running: Running[] = [];
@@ -41,7 +40,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     };
 
     it(
-      'say what is missing before the account is bootstrapped',
+      'deploy requires a bootstrapped account and a confirmation',
       async () => {
         const early = await skep('deploy', '--stack', stack, '--yes', ...user.context);
         expect(early).toMatchObject({
@@ -55,7 +54,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     );
 
     it(
-      'end with the CDK when they are interrupted, and say what becomes of the stack',
+      'deploy stops the CDK on Ctrl-C and reports the state of the stack',
       async () => {
         const begun = startCli(
           ['deploy', '--stack', stack, '--yes', ...user.context],
@@ -63,7 +62,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
           user.environment,
         );
         running.push(begun);
-        // It is made anew when the CDK is started.
+        // The command recreates this log when it starts the CDK.
         rmSync(join(user.state, 'deployments'), { recursive: true, force: true });
         const log = join(user.state, 'deployments', `${stack}.log`);
         await expect.poll(() => existsSync(log), { timeout: 60_000 }).toBe(true);
@@ -78,7 +77,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     );
 
     it(
-      'deploy a platform, with its cost shown before',
+      'deploy shows the cost, then creates a stack without a cluster',
       async () => {
         await user.bootstrap();
         const { code, stdout, stderr } = await skep(
@@ -101,7 +100,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     );
 
     it(
-      'tell the story of the demonstration on instances, and leave none',
+      'demo runs on instances and terminates them afterwards',
       async () => {
         const told = await answerOf('demo', '--runner', 'aws', '--stack', stack, '--exit', '--peers', '3');
         expect(told).toMatchObject({ nodes: 7, ok: true });
@@ -122,7 +121,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     );
 
     it(
-      'lead to a cluster, have its nodes tested by the function, and find its image',
+      'connect, test and build work on the deployed stack',
       async () => {
         const connected = startCli(['connect', '--stack', stack, '--json'], user.state, user.environment);
         running.push(connected);
@@ -145,7 +144,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     );
 
     it(
-      'destroy it with the cluster that is in it, and show that nothing is left',
+      'destroy removes the stack and its cluster and finds no leftovers',
       async () => {
         expect(await answerOf('destroy', '--stack', stack, '--yes')).toMatchObject({ stack, left: [] });
         expect(user.machines()).toEqual([]);

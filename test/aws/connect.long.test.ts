@@ -1,7 +1,4 @@
-/**
- * `skep connect` with moto for AWS and a real control API behind the tunnel. Session Manager itself cannot be had here:
- * a process stands in for the tunnel.
- */
+/** Tests `skep connect` with moto and a real control API. fake-tunnel.js replaces Session Manager. */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Running, runCli, startCli } from 'skep/testing';
@@ -39,7 +36,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('skep connect (moto, from test/aws/i
     return started;
   };
 
-  it('leads the other commands to the deployment, through breaks, until Ctrl-C, and leaves nothing', async () => {
+  it('routes other commands to the deployment, reconnects and cleans up on Ctrl-C', async () => {
     const connected = connect('--json');
     const told = JSON.parse(await connected.line());
     expect(told).toMatchObject({ stack, region: 'eu-central-1', instanceId: expect.stringMatching(/^i-/) });
@@ -90,7 +87,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('skep connect (moto, from test/aws/i
     expect((await runCli(['status'], state)).code).toBe(4);
   });
 
-  it('has commands say which of two control APIs is meant', async () => {
+  it('makes other commands require --api if a local control API also runs', async () => {
     const told = JSON.parse(await connect('--json').line());
     const up = await runCli(['up', '--bootstrap', '1', '--peers', '0', '--json'], state);
     try {
@@ -108,7 +105,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('skep connect (moto, from test/aws/i
     }
   });
 
-  it('says what is missing: a program, a stack, an instance, a way through', async () => {
+  it('reports a missing program, stack or instance, and a failed tunnel', async () => {
     const without = await runCli(['connect', '--stack', stack], state, { ...environment, PATH: '/nowhere' });
     expect(without).toMatchObject({ code: 7, stderr: expect.stringMatching(/AWS CLI \(aws\).*install/) });
     const elsewhere = await runCli(['connect', '--stack', 'Wasps'], state, environment);

@@ -1,7 +1,6 @@
 /**
- * The control API of a deployment as a process: its state in an emulated table, its secrets in an emulated Secrets
- * Manager, TLS towards its machines, which are processes here. It is killed, and comes back to what it had; and an agent
- * that was given another certificate has nothing to do with it.
+ * Runs the control API as a process with its AWS configuration: DynamoDB and Secrets Manager (both emulated)
+ * and TLS. Its machines are local processes.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -38,7 +37,7 @@ const controlApi = fileURLToPath(new URL('../../control-api/src/main.ts', import
 const agent = fileURLToPath(new URL('../../node-agent/src/main.ts', import.meta.url));
 const adminToken = 'a'.repeat(64);
 const seed = 's'.repeat(64);
-/** The name of its certificate, which every machine can resolve. */
+/** Host name in the certificate. Machines must be able to resolve it. */
 const name = 'localhost';
 const zone = 'skep.internal';
 const table = 'skep';
@@ -48,7 +47,7 @@ const spec = ClusterSpec.parse({ name: 'bees', bootstrap: 1, peers: 1 });
 const params = { cluster: 'bees' };
 const patience = { timeoutMs: 120_000 };
 
-// Real processes, on a machine that may be busy.
+// These tests start real processes, which is slow on a busy host.
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 240_000 });
 
 describe.skipIf(!hasMiniStack() && mayBeMissing)('the control API of a deployment', () => {
@@ -142,7 +141,7 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)('the control API of a deploymen
       patience,
     );
 
-  /** The status of what somebody without a token is answered where machines are. */
+  /** Sends a request without a token to the TLS port and returns the status. */
   const overTls = async (path: string) => {
     const ca = (await identityOf(seed, name)).server.certificate;
     return new Promise((resolve, reject) => {
@@ -151,7 +150,7 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)('the control API of a deploymen
     });
   };
 
-  it('keeps all it has in the table, and comes back to it after kill -9', async () => {
+  it('restores its state from the table after kill -9', async () => {
     const before = await start({ SKEP_NAME: name });
     const { uid } = await before.client.createCluster({ body: spec });
     const nodes = await serving(before.client);
@@ -179,7 +178,7 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)('the control API of a deploymen
     await kill(after.child);
   });
 
-  it('does nothing for an agent that was given another certificate, and that one nothing for it', async () => {
+  it('is not trusted by an agent that expects a different certificate', async () => {
     const { child, client } = await start();
     await client.createCluster({ body: spec });
     const [first] = await serving(client);
@@ -198,7 +197,7 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)('the control API of a deploymen
       await once(lone, 'exit');
       return text();
     };
-    // Its join secret is nobody's, so the control API refuses it, which it can only hear if it trusts the certificate.
+    // The join secret is invalid. The agent receives the rejection only if it trusts the certificate.
     expect(await said(known)).toContain('"reason":"refused"');
     const unheard = await said(stranger);
     expect(unheard).toContain('not among those trusted');
@@ -209,7 +208,7 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)('the control API of a deploymen
     await kill(child);
   });
 
-  it('says that it lives, carries out what functions order, and has its name lead to it', async () => {
+  it('writes heartbeats, processes orders and registers its DNS name', async () => {
     const named = `control-api.${zone}`;
     const child = spawn(process.execPath, [controlApi], {
       env: { ...environment, SKEP_NAME: named, SKEP_HOSTED_ZONE: zoneId },
@@ -219,7 +218,7 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)('the control API of a deploymen
     const order = { ask: { kind: 'run-tests', cluster: 'none' }, askedAtMs: Date.now(), state: 'asked' };
     await store.commit([{ key: tableKeys.order('a'), expectedVersion: 0, put: order as Json }]);
     await until(
-      'the order to be carried out',
+      'the order to be processed',
       async () => {
         const { value } = (await store.get(tableKeys.order('a')))!;
         return (value as { state: string }).state === 'failed';
@@ -238,7 +237,7 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)('the control API of a deploymen
     await kill(child);
   });
 
-  it('does not begin without what it needs, and says what', async () => {
+  it('exits with a clear error if its configuration is invalid', async () => {
     const said = async (more: Record<string, string>) => {
       const child = spawn(process.execPath, [controlApi], {
         env: { ...environment, ...more },
@@ -255,7 +254,7 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)('the control API of a deploymen
     expect(await said({ SKEP_STORE: 'paper' })).toContain('give sqlite or dynamodb');
   });
 
-  /** Of an agent that was never launched, in a place of its own. */
+  /** Configuration for an agent that the control API did not launch. */
   async function configFor(client: ApiClient, apiCertificate: string, own: string): Promise<AgentConfig> {
     const { uid } = await client.getCluster({ params });
     return {
@@ -280,7 +279,7 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)('the control API of a deploymen
   }
 });
 
-/** The metadata service of the instance that the control API believes itself on. */
+/** Starts a fake instance metadata service for the control API. */
 function serveMetadata() {
   const service = new Metadata({ region, account: '0', nowMs: () => Date.now() });
   const instance = { instanceId: 'i-1', address: ownAddress, launch: {}, subnet: {} } as Instance;
@@ -299,7 +298,7 @@ function jsonOf(value: unknown): string {
   return JSON.stringify(value);
 }
 
-/** What a stream has said so far. */
+/** Collects a stream's output. The returned function reads the text so far. */
 function gather(stream: NodeJS.ReadableStream): () => string {
   let text = '';
   stream.on('data', (data) => {

@@ -1,6 +1,6 @@
 /**
- * What the control plane's user data becomes on a machine with cloud-init, systemd and Docker for real: a control API that
- * serves with TLS and reads its state and secrets from AWS (here MiniStack), and that is there again when it was killed.
+ * Boots the control plane's user data with real cloud-init, systemd and Docker. MiniStack provides the table
+ * and secrets.
  */
 import { X509Certificate } from 'node:crypto';
 import { connect } from 'node:tls';
@@ -44,10 +44,10 @@ describe.skipIf(isMissing && process.env.SKEP_TEST_ALL !== '1')(
       const userData = renderControlApiUserData({
         image: registry.push(productImage(), network.gateway),
         environment: {
-          // Where AWS is on this computer, and who one is there.
+          // The emulator's endpoint and credentials.
           ...emulator.environment,
           AWS_ENDPOINT_URL: endpoint,
-          // There are no functions to ask for machines here.
+          // This test has no Lambda functions to launch machines.
           SKEP_RUNNER: 'process',
           SKEP_STATE_DIRECTORY: '/tmp/machines',
           SKEP_STORE: 'dynamodb',
@@ -70,7 +70,7 @@ describe.skipIf(isMissing && process.env.SKEP_TEST_ALL !== '1')(
       await network?.remove();
     }, patienceMs);
 
-    it('becomes a control API, with a certificate for its name', async () => {
+    it('starts a control API with a certificate for its DNS name', async () => {
       await until(
         () => serves(address),
         () => machine.console(),
@@ -78,7 +78,7 @@ describe.skipIf(isMissing && process.env.SKEP_TEST_ALL !== '1')(
       expect(new X509Certificate(await certificateAt(address)).subjectAltName).toBe(`DNS:${controlName}`);
     });
 
-    it('says by its own health check that it is well', async () => {
+    it('passes the container health check', async () => {
       const health = () =>
         machine.run('docker', 'inspect', '--format', '{{.State.Health.Status}}', container).trim();
       await until(
@@ -87,7 +87,7 @@ describe.skipIf(isMissing && process.env.SKEP_TEST_ALL !== '1')(
       );
     });
 
-    it('is there again when it was killed, on the same instance', async () => {
+    it('restarts a killed control API on the same instance', async () => {
       const pid = () => machine.run('docker', 'inspect', '--format', '{{.State.Pid}}', container).trim();
       const before = pid();
       machine.run('docker', 'kill', '--signal', 'KILL', container);
@@ -99,7 +99,7 @@ describe.skipIf(isMissing && process.env.SKEP_TEST_ALL !== '1')(
       expect(machine.isOn()).toBe(true);
     });
 
-    it('leaves no secret where others could read it', () => {
+    it('keeps secrets out of logs, arguments and the environment', () => {
       const places = [
         machine.console(),
         machine.run('docker', 'inspect', container),
@@ -112,7 +112,7 @@ describe.skipIf(isMissing && process.env.SKEP_TEST_ALL !== '1')(
   },
 );
 
-/** Table and secrets, as the stack makes them. */
+/** Creates the table and secrets that the stack would create. */
 async function makeState({ url }: Emulator): Promise<void> {
   const options = {
     endpoint: url,
@@ -136,7 +136,7 @@ async function makeState({ url }: Emulator): Promise<void> {
   }
 }
 
-/** Whether a control API answers there, with TLS, that it is well. */
+/** Whether /healthz returns 200 over TLS. */
 async function serves(address: string): Promise<boolean> {
   const answer = await exchange(
     address,
@@ -150,7 +150,7 @@ async function certificateAt(address: string): Promise<Buffer> {
   return answer!.certificate;
 }
 
-/** Undefined if nobody is there. The certificate is looked at, not trusted. */
+/** Sends a raw request without verifying the certificate. Returns undefined if the connection fails. */
 function exchange(host: string, request: string): Promise<{ text: string; certificate: Buffer } | undefined> {
   return new Promise((resolve) => {
     let text = '';

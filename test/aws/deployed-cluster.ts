@@ -1,4 +1,4 @@
-/** The cluster of a deployment as a test sees it: through the control API, its functions, and the containers beneath. */
+/** Test access to a deployed cluster through its control API, Lambda functions and containers. */
 import { AutoScalingClient, DescribeAutoScalingGroupsCommand } from '@aws-sdk/client-auto-scaling';
 import { DynamoDBClient, ListTablesCommand } from '@aws-sdk/client-dynamodb';
 import {
@@ -53,7 +53,7 @@ export class DeployedCluster {
     });
   }
 
-  /** With the admin token, read as a user would. */
+  /** Reads the admin token from Secrets Manager, as a user would. */
   static async of(deployment: Deployment, host: NodeHost): Promise<DeployedCluster> {
     const secrets = new SecretsManagerClient(clientOf(deployment));
     const { SecretString } = await secrets.send(
@@ -67,7 +67,7 @@ export class DeployedCluster {
     return this.api.getCluster({ params: this.params });
   }
 
-  /** None while the control API is away. */
+  /** Returns an empty list while the control API is unavailable. */
   async nodes(): Promise<NodeView[]> {
     try {
       return await this.api.listNodes({ params: this.params });
@@ -81,7 +81,7 @@ export class DeployedCluster {
     return (await this.nodes()).find((node) => node.slot === slot);
   }
 
-  /** What a function answers. Throws what it throws. */
+  /** Invokes a Lambda function and parses its response. Throws if the function fails. */
   async invoke<T>(functionName: string, payload: unknown, answer: z.ZodType<T>): Promise<T> {
     const lambda = new LambdaClient(clientOf(this.#deployment));
     const { FunctionError, Payload } = await lambda.send(
@@ -92,7 +92,7 @@ export class DeployedCluster {
     return answer.parse(JSON.parse(text));
   }
 
-  /** The machine that leads, by the lease. */
+  /** Returns the current lease holder. */
   async leader(): Promise<(Machine & { readonly term: number }) | undefined> {
     const { lease } = await this.view();
     const [slot = '', generation] = lease.holder?.split('@') ?? [];
@@ -108,12 +108,12 @@ export class DeployedCluster {
     });
   }
 
-  /** As a power cut would: nothing of it says a word more. */
+  /** Kills the instance without a clean shutdown. */
   async cutPower(instance: Instance): Promise<void> {
     await this.#container(instance).kill();
   }
 
-  /** Kills the agent's container, on an instance that goes on. */
+  /** Kills only the agent's container, not the instance. */
   async crashAgent(instance: Instance): Promise<void> {
     const crash = await this.#container(instance).exec({ Cmd: ['docker', 'rm', '--force', 'skep-agent'] });
     await crash.start({});
@@ -123,7 +123,7 @@ export class DeployedCluster {
     return this.#docker.getContainer(`${this.#deployment.account.label}-${instanceId}`);
   }
 
-  /** Resolves with what serves in the slot once that is another machine than this one. */
+  /** Waits until a later generation is serving in the slot. */
   replacement({ slot, generation }: Machine): Promise<NodeView> {
     const look = async () => {
       const node = await this.node(slot);
@@ -140,7 +140,10 @@ export class DeployedCluster {
     return until(awaited, look, { timeoutMs, everyMs: 250, state: () => this.describe() });
   }
 
-  /** All that bears the deployment's tag. Tables are asked of DynamoDB, for MiniStack's tags outlive them. */
+  /**
+   * Lists the deployment's resources. Gets tables from DynamoDB, because MiniStack keeps the tags of deleted
+   * ones.
+   */
   async resources(): Promise<string[]> {
     const client = clientOf(this.#deployment);
     const ec2 = new EC2Client(client);
@@ -167,7 +170,7 @@ export class DeployedCluster {
     ].map(String);
   }
 
-  /** What a failed wait is told with. */
+  /** Node states and console output, for timeout errors. */
   async describe(): Promise<string> {
     const nodes = await this.nodes().catch(() => []);
     const { instances } = this.#deployment.account.front;
@@ -185,7 +188,7 @@ function clientOf({ account }: Deployment) {
     endpoint: account.environment.AWS_ENDPOINT_URL!,
     region: account.region,
     credentials: { accessKeyId: 'test', secretAccessKey: 'test' },
-    // Functions answer after many minutes.
+    // A function may run for many minutes.
     requestHandler: { requestTimeout: 0 },
   };
 }

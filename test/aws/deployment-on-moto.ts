@@ -1,7 +1,7 @@
 /**
- * A deployment on moto: network, launch template, table and queue, as the stack makes them, and the functions `deploy` and
- * `teardown` as they are, behind Lambda's own call. Moto runs nothing and tells nobody: what a machine would do by itself,
- * and EC2's events of instances that end, are this world's part.
+ * A minimal deployment on moto: network, launch template, table, queue, and the real `deploy` and `teardown`
+ * handlers behind a fake Lambda Invoke endpoint. Moto runs no instances and sends no events, so this file
+ * simulates instance exits and their events.
  */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
@@ -29,7 +29,7 @@ const functionSeconds = 900;
 
 type Handler = (event: unknown, context: { getRemainingTimeInMillis(): number }) => Promise<unknown>;
 
-/** What stays the same for all deployments of a test file. */
+/** Resources shared by all deployments in a test file. */
 export interface MotoAccount {
   readonly ec2: EC2Client;
   readonly sqs: SQSClient;
@@ -92,7 +92,7 @@ export class MotoDeployment {
   readonly account: MotoAccount;
   readonly lambda: LambdaClient;
   readonly eventsQueue: string;
-  /** Tokens whose machines end as soon as they have begun. */
+  /** Tokens of machines that exit immediately after launch. */
   readonly endingAtOnce = new Set<string>();
   readonly #functions: Readonly<Record<string, Handler>>;
   readonly #server: Server;
@@ -117,13 +117,13 @@ export class MotoDeployment {
     this.lambda = new LambdaClient({ endpoint: `http://127.0.0.1:${port}`, maxAttempts: 1 });
   }
 
-  /** Functions read this process's environment, as on Lambda they do theirs: so one deployment a process at a time. */
+  /** The handlers read `process.env`, so a process can have only one deployment at a time. */
   static async start(account: MotoAccount, name: string): Promise<MotoDeployment> {
     const { QueueUrl } = await account.sqs.send(new CreateQueueCommand({ QueueName: name }));
     await createTable(account.dynamo, name);
     const SKEP_STACK = `arn:aws:cloudformation:eu-central-1:123456789012:stack/${name}/1`;
     Object.assign(process.env, account.environment, { SKEP_CLUSTER: name, SKEP_TABLE: name, SKEP_STACK });
-    // Cold ones: what warm functions keep is of the deployment before.
+    // Force a cold start. Warm handlers would keep the previous deployment's settings.
     vi.resetModules();
     const { handler: deploy } = await import('../../lambdas/src/deploy/handler.ts');
     const { handler: teardown } = await import('../../lambdas/src/teardown/handler.ts');
@@ -137,19 +137,19 @@ export class MotoDeployment {
     });
   }
 
-  /** All instances of a token, whatever their state. */
+  /** Returns a token's instances in any state. */
   async instancesOf({ token }: Pick<MachineToken, 'token'>): Promise<Instance[]> {
     return this.#instances([{ Name: `tag:${tagKeys.token}`, Values: [token] }]);
   }
 
-  /** Of any instance of the account. */
+  /** Also works for instances of other deployments. */
   async isRunning(instanceId: string): Promise<boolean> {
     const request = new DescribeInstancesCommand({ InstanceIds: [instanceId] });
     const { Reservations } = await this.account.ec2.send(request);
     return Reservations?.[0]?.Instances?.[0]?.State?.Name === 'running';
   }
 
-  /** Ends an instance, as its own system or EC2 would, and has EC2 tell so. */
+  /** Terminates an instance and sends the state-change event. */
   async endInstance(instanceId: string): Promise<void> {
     await this.account.ec2.send(new TerminateInstancesCommand({ InstanceIds: [instanceId] }));
     await this.#announceEnds();
@@ -180,7 +180,7 @@ export class MotoDeployment {
   async #lifeGoesOn(): Promise<void> {
     for (const token of this.endingAtOnce) {
       for (const { InstanceId, State } of await this.instancesOf({ token })) {
-        // Moto cannot bear to be told twice.
+        // Moto fails if an instance is terminated twice.
         if (State?.Name === 'terminated') continue;
         await this.account.ec2.send(new TerminateInstancesCommand({ InstanceIds: [InstanceId!] }));
       }

@@ -1,7 +1,4 @@
-/**
- * A deployment of Skep in an emulated account, by the CDK's own command: bootstrap, deploy, destroy, and between them the
- * door to its control API that a session of Session Manager would be.
- */
+/** Deploys Skep into an emulated account with the CDK CLI and opens a tunnel to its control API. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -18,34 +15,34 @@ import { buildInstanceImage } from './instance/image.ts';
 import { openSession, type Session } from './session.ts';
 
 export interface DeploymentOptions {
-  /** Context of the app beside what the account decides. */
+  /** Additional CDK context values. */
   readonly context?: Readonly<Record<string, string>>;
-  /** Told of each step as it is done, and of what goes wrong behind the API. */
+  /** Receives a message for each completed step and each background error. */
   readonly onProgress?: (sentence: string) => void;
 }
 
 export interface Deployment {
   readonly account: Account;
-  /** Of the stack, by name. */
+  /** Stack outputs by name. */
   readonly outputs: Readonly<Record<string, string>>;
-  /** The control plane's instance, if one lives. */
+  /** The control plane's running instance, if any. */
   controlInstance(): Instance | undefined;
-  /** Of the control API, on this machine's loopback: leads to whichever instance it is on. */
+  /** Local URL of the control API. It keeps working when the instance is replaced. */
   readonly controlUrl: string;
-  /** `cdk destroy`; the account stays. */
+  /** Runs `cdk destroy`. The account keeps running. */
   destroy(): Promise<void>;
-  /** Ends all that is left, and resolves with what of it is still there. */
+  /** Stops the account and returns the Docker resources that leaked. */
   stop(): Promise<readonly string[]>;
 }
 
 export const stackName = 'Skep';
 
-/** Of the control API, on its instance's loopback. */
+/** The control API's loopback port on its instance. */
 export const controlPort = 7701;
 const root = join(import.meta.dirname, '../..');
 const execute = promisify(execFile);
 
-/** An account with a deployment in it: `cdk bootstrap`, then `cdk deploy` alone. */
+/** Starts an account, then runs `cdk bootstrap` and `cdk deploy`. */
 export async function startDeployment(options: DeploymentOptions = {}): Promise<Deployment> {
   const { context = {}, onProgress = () => {} } = options;
   const image = productImage();
@@ -54,7 +51,7 @@ export async function startDeployment(options: DeploymentOptions = {}): Promise<
   const account = await startAccount({
     instanceImage,
     build: (environment, registry) => pushImage(image, environment, registry),
-    onTrouble: (sentence) => onProgress(`trouble: ${sentence}`),
+    onTrouble: (sentence) => onProgress(`error: ${sentence}`),
   });
   onProgress('account started');
   const scratch = mkdtempSync(join(tmpdir(), 'skep-deployment-'));
@@ -104,7 +101,7 @@ export async function startDeployment(options: DeploymentOptions = {}): Promise<
   }
 }
 
-/** What the buildspec's commands come to where the image is built already: it is in the repository, under the tag. */
+/** Replaces the CodeBuild build: pushes a prebuilt image with the requested tag. */
 export async function pushImage(
   image: string,
   environment: BuildEnvironment,
@@ -141,7 +138,7 @@ async function runCdk(
   for (const stream of [child.stdout, child.stderr]) {
     createInterface(stream).on('line', (line) => {
       said.push(line);
-      if (line.includes('_FAILED')) onProgress(`trouble: ${line}`);
+      if (line.includes('_FAILED')) onProgress(`error: ${line}`);
     });
   }
   const [status] = await once(child, 'close');

@@ -1,4 +1,4 @@
-/** The store on DynamoDB, against two emulators: what every store promises, and what only this one has to. */
+/** Runs the store compliance suite and DynamoDB-specific tests on both emulators. */
 import { DynamoDBClient } from '@aws-sdk/client-dynamodb';
 import { journalCapacity, StoreError, type Write } from '@skep/control-api';
 import { describeStore, event } from '@skep/control-api/store-compliance';
@@ -30,7 +30,8 @@ describe.each([
         region: 'eu-central-1',
         credentials: { accessKeyId: 'test', secretAccessKey: 'test' },
       });
-      // Moto undoes a transaction by putting back the whole table as it was, with what others wrote meanwhile.
+      // Send one request at a time. Moto rolls back by restoring the whole table, which loses concurrent
+      // writes.
       if (name === 'moto') {
         const inTurn = <T>(call: () => Promise<T>): Promise<T> => {
           const done = turn.then(call, call);
@@ -55,7 +56,7 @@ describe.each([
       return { store, close: () => store.close() };
     });
 
-    describe('beyond what every store promises', () => {
+    describe('DynamoDB-specific behaviour', () => {
       let table: string;
       let own: DynamoDBClient;
       let store: DynamoDbStore;
@@ -69,7 +70,7 @@ describe.each([
         };
       });
 
-      it('shares a table with another process: one order of events, one winner a row', async () => {
+      it('orders events and accepts one write per row when two stores share a table', async () => {
         const other = new DynamoDbStore({ host, client }, { table });
         const outcomes = await Promise.all(
           [store, other].flatMap((each) =>
@@ -83,7 +84,7 @@ describe.each([
         expect(sequences).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
       }, 60_000);
 
-      it('lists without a scan what is listed while clusters run', async () => {
+      it('needs no table scan for routine reads', async () => {
         const asked: string[] = [];
         own.middlewareStack.add(
           (next, context) => (args) => {
@@ -100,7 +101,7 @@ describe.each([
         expect(new Set(asked)).toEqual(new Set(['QueryCommand', 'GetItemCommand']));
       });
 
-      it('lists more than one answer holds', async () => {
+      it('lists results that span several pages', async () => {
         const put = 'x'.repeat(40_000);
         for (let batch = 0; batch < 2; batch++) {
           const writes = Array.from({ length: 40 }, (_, n) => {
@@ -113,10 +114,10 @@ describe.each([
       }, 60_000);
 
       it.each([
-        ['is too busy', 'ThrottlingException', 400],
-        ['conflicts with itself', 'TransactionInProgressException', 400],
-        ['fails inside', 'InternalServerError', 500],
-      ])('tries again when the table %s', async (_, errorName, httpStatusCode) => {
+        ['throttles a request', 'ThrottlingException', 400],
+        ['reports a transaction in progress', 'TransactionInProgressException', 400],
+        ['has an internal error', 'InternalServerError', 500],
+      ])('retries when DynamoDB %s', async (_, errorName, httpStatusCode) => {
         let left = 3;
         own.middlewareStack.add(
           (next) => (args) => {
@@ -133,15 +134,15 @@ describe.each([
         expect((await store.get('a'))?.value).toBe(1);
       });
 
-      it('says so when it may not write', async () => {
+      it('throws StoreError if the table does not exist', async () => {
         const nowhere = new DynamoDbStore({ host, client }, { table: 'missing' });
         const write: Write = { key: 'a', expectedVersion: 0, put: 1 };
         await expect(nowhere.commit([write])).rejects.toThrow(StoreError);
         await expect(nowhere.list('name/')).rejects.toThrow(/the table does not answer \(ResourceNotFound/);
       });
 
-      // Moto knows nothing of ClientRequestToken.
-      it.skipIf(name === 'moto')('makes a commit once whose answer is lost', async () => {
+      // Moto does not support ClientRequestToken.
+      it.skipIf(name === 'moto')('applies a commit once if its response is lost', async () => {
         let lost = 0;
         own.middlewareStack.add(
           (next) => async (args) => {
@@ -152,7 +153,7 @@ describe.each([
           },
           { step: 'initialize', name: 'loseAnswers' },
         );
-        // The first answer that is lost is that of reading the journal's head.
+        // The first lost response belongs to the read of the journal's head, the second to the commit.
         const write: Write = { key: 'a', expectedVersion: 0, put: 1 };
         expect(await store.commit([write], [event('u', 'one')])).toBe(true);
         expect(await store.commit([{ ...write, expectedVersion: 1, put: 2 }], [event('u', 'two')])).toBe(
@@ -164,7 +165,7 @@ describe.each([
       });
 
       it.skipIf(name === 'moto')(
-        'keeps as many events as a journal may have',
+        'drops the oldest events when the journal is full',
         async () => {
           const batch = Array.from({ length: 200 }, () => event('u', 'counted'));
           const commits = journalCapacity / batch.length + 5;

@@ -1,6 +1,6 @@
 /**
- * A user of an emulated account: what the command line is given to work with. Instances are containers; the tunnel to one
- * is tunnel-stand-in.js, which leads to the session's door of the instance that the control API is on.
+ * The environment of a CLI user with an emulated account. Instances are containers, and fake-tunnel.js
+ * connects to the control API's instance.
  */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -22,15 +22,15 @@ export interface EmulatedUser {
   /** The command line's state directory. */
   readonly state: string;
   readonly environment: Readonly<Record<string, string>>;
-  /** Options by which `skep deploy` fits into the account. */
+  /** The `--context` arguments that `skep deploy` needs for this account. */
   readonly context: readonly string[];
-  /** `cdk bootstrap`. */
+  /** Runs `cdk bootstrap`. */
   bootstrap(): Promise<void>;
   /** Ids of the nodes' instances that are not terminated. */
   machines(): string[];
-  /** Through the connection at `api`. Resolves when all nodes serve. */
+  /** Creates a cluster through the control API at `api` and waits until all nodes are serving. */
   createCluster(api: string, spec: { name: string; bootstrap: number; peers: number }): Promise<void>;
-  /** Resolves with what is left in Docker. */
+  /** Stops the account and returns the Docker resources that leaked. */
   stop(): Promise<readonly string[]>;
 }
 
@@ -52,7 +52,7 @@ export async function emulatedUser(): Promise<EmulatedUser> {
   const state = join(directory, 'state');
   const environment = {
     ...account.environment,
-    // An address that is signed is handed on to instances, so it must be one that they reach.
+    // Instances receive presigned S3 URLs, so they must be able to reach this endpoint.
     AWS_ENDPOINT_URL_S3: account.urlForInstances,
     HOME: directory,
     PATH: `${layOutTunnelPrograms(join(directory, 'bin'))}:${process.env.PATH}`,

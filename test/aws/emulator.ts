@@ -1,7 +1,4 @@
-/**
- * An emulator of AWS as a process of its own, on a free port of this machine. Tests talk to it as the product talks to
- * AWS: through the SDK, told by `environment` where to find it.
- */
+/** Runs an AWS emulator as a child process on a free port. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -10,12 +7,12 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 export interface Emulator {
-  /** `http://127.0.0.1:<port>`: never localhost, which the SDK and containers may take for ::1. */
+  /** `http://127.0.0.1:<port>`. Avoids `localhost`, which may resolve to ::1. */
   readonly url: string;
   readonly port: number;
-  /** Variables by which any AWS SDK or CLI finds the emulator: endpoint, region, credentials that it takes. */
+  /** Endpoint, region and credentials for any AWS SDK or CLI. */
   readonly environment: Readonly<Record<string, string>>;
-  /** Ends the process, and waits until it is gone. Harmless when repeated. */
+  /** Kills the process and waits for it to exit. Idempotent. */
   stop(): Promise<void>;
 }
 
@@ -24,7 +21,7 @@ export interface Program {
   readonly command: string;
   readonly arguments: (host: string, port: number) => readonly string[];
   readonly environment: (host: string, port: number) => Readonly<Record<string, string>>;
-  /** Answers 200 once the emulator serves. */
+  /** Returns 200 once the emulator is ready. */
   readonly healthPath: string;
 }
 
@@ -32,7 +29,7 @@ export const emulatorRegion = 'eu-central-1';
 
 const patienceMs = 120_000;
 const pollMs = 50;
-/** Of what the emulator said last; told if it does not come up. */
+/** Amount of recent output to include in a startup error. */
 const keptCharacters = 8_000;
 const loopback = '127.0.0.1';
 
@@ -46,8 +43,8 @@ export function isInstalled(command: string): boolean {
 }
 
 /**
- * Starts an emulator and waits until it serves. `listenHost` is the address that it binds: 127.0.0.1, or 0.0.0.0 where
- * containers are to reach it. It dies with this process, however that ends.
+ * Starts an emulator and waits until it is ready. Set `listenHost` to 0.0.0.0 if containers must reach it.
+ * The emulator is killed when this process exits.
  */
 export async function startEmulator(
   program: Program,
@@ -55,7 +52,7 @@ export async function startEmulator(
   extraEnvironment: Readonly<Record<string, string>> = {},
 ): Promise<Emulator> {
   if (!isInstalled(program.command)) {
-    throw new Error(`run test/aws/install-emulators: ${program.command} is missing`);
+    throw new Error(`${program.command} is missing; run test/aws/install-emulators`);
   }
   const port = await freePort();
   const environment = {
@@ -83,7 +80,7 @@ export async function startEmulator(
     await serves(child, `${url}${program.healthPath}`);
   } catch (error) {
     await end(child);
-    throw new Error(`${program.command} does not come up: ${said}`, { cause: error });
+    throw new Error(`${program.command} failed to start: ${said}`, { cause: error });
   }
   return { url, port, environment: { ...environment, AWS_ENDPOINT_URL: url }, stop: () => end(child) };
 }
@@ -91,8 +88,8 @@ export async function startEmulator(
 async function serves(child: ChildProcess, url: string): Promise<void> {
   const dueMs = performance.now() + patienceMs;
   for (;;) {
-    if (hasEnded(child)) throw new Error(`it ended (${child.exitCode ?? child.signalCode})`);
-    if (performance.now() > dueMs) throw new Error(`no answer from ${url} within ${patienceMs} ms`);
+    if (hasEnded(child)) throw new Error(`the emulator exited (${child.exitCode ?? child.signalCode})`);
+    if (performance.now() > dueMs) throw new Error(`no response from ${url} within ${patienceMs} ms`);
     const answer = await fetch(url).catch(() => undefined);
     if (answer?.ok) return;
     await sleep(pollMs);
@@ -110,7 +107,7 @@ function hasEnded(child: ChildProcess): boolean {
   return child.exitCode !== null || child.signalCode !== null || child.pid === undefined;
 }
 
-/** One that was free a moment ago. */
+/** Finds a free port. Another process may take it before the caller does. */
 export async function freePort(): Promise<number> {
   const server = createServer().listen(0, loopback);
   await once(server, 'listening');

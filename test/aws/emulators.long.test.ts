@@ -19,7 +19,7 @@ describe.each([
   ['moto', hasMoto(), startMoto],
 ] as const)('%s', (_, isThere, start) => {
   it.skipIf(!isThere && mayBeMissing)(
-    'serves, side by side with another one, until it is stopped',
+    'runs and stops independently of a second emulator',
     async () => {
       const [one, other] = await Promise.all([start(), start()]);
       try {

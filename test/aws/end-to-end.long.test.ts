@@ -1,7 +1,6 @@
 /**
- * A deployment from nothing to nothing, by the CDK alone, in an emulated account (README.md says what of it is emulated):
- * all nodes serve, a file spreads, tests are green, machines that lose their power are replaced, the leader and the control
- * API among them, and what is destroyed leaves nothing.
+ * Tests a deployment from `cdk deploy` to `cdk destroy` in an emulated account (see README.md). The tests
+ * share the deployment and depend on their order.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -48,12 +47,12 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     afterAll(async () => {
       await host.close();
       rmSync(scratch, { recursive: true, force: true });
-      // Nothing to say if it was never started, or stopped by the last test.
+      // Setup may have failed, or the last test may have stopped it already.
       await deployment?.stop();
     }, stepMs);
 
     it(
-      'serves with all its nodes when cdk deploy ends, spread over zones',
+      'has all nodes serving in two zones when cdk deploy finishes',
       async () => {
         const nodes = await cluster.nodes();
         expect(nodes.map(({ slot, state, generation }) => [slot, state, generation])).toHaveLength(nodeCount);
@@ -65,14 +64,14 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
       stepMs,
     );
 
-    it('answers nobody without a token, but for its health', async () => {
+    it('requires a token except for /healthz', async () => {
       const status = async (path: string) => (await fetch(`${deployment.controlUrl}${path}`)).status;
       expect(await status('/v1/clusters')).toBe(401);
       expect(await status('/healthz')).toBe(200);
     });
 
     it(
-      'spreads a file to every peer, where it is what it was',
+      'distributes an intact file to every peer',
       async () => {
         const path = join(scratch, 'content.bin');
         const content = randomBytes(contentBytes);
@@ -113,7 +112,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     );
 
     it(
-      'tests itself on every node, by the function',
+      'passes the self-tests on every node through the run-tests function',
       async () => {
         const { RunTestsFunction } = deployment.outputs;
         const answer = await cluster.invoke(RunTestsFunction!, { cluster: cluster.name }, RunTestsAnswer);
@@ -126,7 +125,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     );
 
     it(
-      'replaces a bootstrap node that lost its power: same slot, zone and address; lookups go through it',
+      'replaces a killed bootstrap node in the same zone and at the same address',
       async () => {
         const leader = await cluster.until('a leader', () => cluster.leader());
         const follower = (await cluster.nodes()).find(
@@ -138,7 +137,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     );
 
     it(
-      'replaces its leader likewise, under another',
+      'elects a new leader and replaces the killed one',
       async () => {
         const leader = await cluster.until('a leader', () => cluster.leader());
         const node = (await cluster.node(leader.slot))!;
@@ -151,12 +150,12 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     );
 
     it(
-      'has its control API back, in its cluster, after that lost its power',
+      'replaces a killed control API without replacing any node',
       async () => {
         const before = (await cluster.nodes()).map(({ slot, generation }) => `${slot}@${generation}`);
         const control = deployment.controlInstance()!;
         await cluster.cutPower(control);
-        await cluster.until('another control API, which hears all nodes', async () => {
+        await cluster.until('a new control API to see all nodes serving', async () => {
           const now = deployment.controlInstance();
           if (now === undefined || now.instanceId === control.instanceId) return false;
           const nodes = await cluster.nodes();
@@ -169,7 +168,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     );
 
     it(
-      'replaces a peer whose agent crashed: the instance ends itself, of which the new control API hears',
+      'terminates and replaces the instance of a peer whose agent crashed',
       async () => {
         const peer = (await cluster.node('peer-4'))!;
         const instance = cluster.instanceOf(peer)!;
@@ -200,7 +199,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
       stepMs,
     );
 
-    /** Cuts its power, awaits the next generation, and asks that, and nobody else, for peers of the file. */
+    /** Kills a node, waits for its replacement and bootstraps a DHT lookup from only that replacement. */
     async function replaceAndLookUp(node: NodeView): Promise<void> {
       const instance = cluster.instanceOf(node)!;
       await cluster.cutPower(instance);
@@ -234,7 +233,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
   },
 );
 
-/** Since this test began. */
+/** Seconds since the test process started. */
 function seconds(): string {
   return (performance.now() / 1_000).toFixed(1);
 }

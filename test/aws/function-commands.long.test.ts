@@ -1,7 +1,4 @@
-/**
- * `skep build` and `skep test --stack` with MiniStack for AWS: CloudFormation's outputs, a function that runs, a log that
- * grows. The functions are not the deployment's own, but answer as those do.
- */
+/** Tests `skep build` and `skep test --stack` against MiniStack, with fake Lambda functions. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -41,7 +38,7 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)(
       rmSync(directory, { recursive: true, force: true });
     });
 
-    /** A stack one of whose functions has this program. */
+    /** Creates a stack with one function that runs `program`. */
     async function deployed(
       name: string,
       output: 'BuildFunction' | 'RunTestsFunction',
@@ -65,18 +62,18 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)(
       });
     }
 
-    /** Gives these answers one after the other, the last one for ever. */
+    /** Source of a function that returns these responses in order, then repeats the last one. */
     const builder = (...answers: readonly object[]): string =>
       `const answers = ${JSON.stringify(answers)};
      exports.handler = async ({ sourceHash, waitMs }) => {
-       if (sourceHash !== 'abc' || waitMs !== 0) throw new Error('asked wrongly');
+       if (sourceHash !== 'abc' || waitMs !== 0) throw new Error('unexpected request');
        return answers.length > 1 ? answers.shift() : answers[0];
      };`;
 
     const run = (...args: string[]) =>
       runCli([...args, '--json'], join(directory, 'state'), { ...ministack.environment });
 
-    it('follows the log to the end of the build, each line once', async () => {
+    it('prints each log line once until the build finishes', async () => {
       await deployed('Bees', 'BuildFunction', builder(building, building, { state: 'built', image }));
       const logs = new CloudWatchLogsClient(clientOf(ministack));
       const { logGroup: logGroupName, logStream: logStreamName } = logPlace;
@@ -93,7 +90,7 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)(
       expect(stderr).not.toContain('\u001b');
     });
 
-    it('says that it goes on, that it failed, and what it did not understand', async () => {
+    it('reports a running build, a failed build, a function error and an invalid response', async () => {
       await deployed('Goes', 'BuildFunction', builder(building));
       expect(JSON.parse((await run('build', '--stack', 'Goes')).stdout)).toMatchObject({ state: 'building' });
 
@@ -121,7 +118,7 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)(
       expect(old).toMatchObject({ code: 1, stderr: expect.stringMatching(/deploy the stack again/) });
     });
 
-    it('has the nodes test themselves by the function of the stack, with no connection', async () => {
+    it('runs the self-tests through the stack’s function without a tunnel', async () => {
       const results = [
         {
           slot: 'bootstrap-1',
@@ -132,7 +129,7 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)(
         { slot: 'peer-1', generation: 1, outcome: 'missing', checks: [] },
       ];
       const program = `exports.handler = async (asked) => {
-      if (JSON.stringify(asked) !== '{"cluster":"bees","waitMs":120000}') throw new Error('asked wrongly');
+      if (JSON.stringify(asked) !== '{"cluster":"bees","waitMs":120000}') throw new Error('unexpected request');
       return { ok: false, results: ${JSON.stringify(results)} };
     };`;
       await deployed('Bees', 'RunTestsFunction', program);
@@ -140,7 +137,7 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)(
       expect(tested.code).toBe(1);
       expect(JSON.parse(tested.stdout)).toEqual({ cluster: 'bees', ok: false, results });
       const other = await run('test', '--stack', 'Bees', '--cluster', 'wasps');
-      expect(other).toMatchObject({ code: 1, stderr: expect.stringMatching(/asked wrongly/) });
+      expect(other).toMatchObject({ code: 1, stderr: expect.stringMatching(/unexpected request/) });
     });
   },
 );

@@ -1,4 +1,4 @@
-/** A cluster that takes many transactions, made, struck and deleted by a control API over an emulated table. */
+/** Tests a cluster that is too large for one DynamoDB transaction. */
 import { DynamoDBClient } from '@aws-sdk/client-dynamodb';
 import { createApiClient } from '@skep/contract';
 import { createControlApi } from '@skep/control-api';
@@ -18,7 +18,7 @@ const nodes = peers + 3;
 const patience = { timeoutMs: 120_000 };
 
 it.skipIf(!hasMiniStack() && mayBeMissing)(
-  'a cluster of more than a hundred nodes comes, restarts, and leaves nothing in the table',
+  'creates, restarts and deletes a cluster of over 100 nodes, leaving the table empty',
   async () => {
     const emulator = await startMiniStack();
     const host = createNodeHost();

@@ -1,4 +1,4 @@
-/** The functions `deploy` and `teardown` as they are, on moto: what is made of an order, who is found by tags, and what is ended. */
+/** Tests the real `deploy` and `teardown` handlers against moto. */
 import {
   CreateNetworkInterfaceCommand,
   DescribeInstanceAttributeCommand,
@@ -38,7 +38,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('launching on moto', { timeout: 120_
   afterEach(() => deployment.stop());
 
   let addresses = 3;
-  /** Never one twice: all deployments here stand in one network. */
+  /** Addresses must be unique, because all deployments share one network. */
   const nextAddress = () => {
     addresses += 1;
     return `10.0.0.${addresses}`;
@@ -60,7 +60,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('launching on moto', { timeout: 120_
     );
   };
 
-  it('makes all machines of a request, each at its address, from the template, tagged as the deployment’s', async () => {
+  it('launches each machine with its address, template, tags and user data', async () => {
     const orders = [
       machineOrder({ slot: 'bootstrap-1' }, { address: '10.0.0.200' }),
       machineOrder(
@@ -99,7 +99,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('launching on moto', { timeout: 120_
     expect(userData).toContain(orders[1]!.config.joinSecret);
   });
 
-  it('lists those that are not terminated: all, of a cluster, or of some instances', async () => {
+  it('lists live instances, optionally by cluster or id', async () => {
     const [one, other] = [order(), order({ clusterUid: otherUid })];
     await launch(one, other);
     expect((await list()).map(({ machine }) => machine.clusterUid).sort()).toEqual([
@@ -114,7 +114,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('launching on moto', { timeout: 120_
     expect(await list({ clusterUid: otherUid })).toEqual([]);
   });
 
-  it('ends a machine and no other, and nothing that does not bear the deployment’s tag', async () => {
+  it('terminates only the requested machines of its own deployment', async () => {
     const [one, other] = [order(), order({ slot: 'peer-2' })];
     await launch(one, other);
     const { Instances } = await account.ec2.send(
@@ -147,7 +147,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('launching on moto', { timeout: 120_
     expect(await deployment.isRunning(foreign)).toBe(true);
   });
 
-  it('answers at once that a machine is ending, and the next time that it is gone', async () => {
+  it('returns ending without waiting, then gone on the next call', async () => {
     const asked = order();
     const { machine } = asked;
     await launch(asked);
@@ -161,7 +161,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('launching on moto', { timeout: 120_
     expect(await launch(asked)).toMatchObject([{ outcome: 'exited' }]);
   });
 
-  it('ends a cluster with its interfaces, launches nothing in it any more, and leaves others alone', async () => {
+  it('tears down one cluster with its interfaces and blocks further launches in it', async () => {
     const one = order();
     const other = order({ clusterUid: otherUid });
     await launch(one, other);
@@ -188,7 +188,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('launching on moto', { timeout: 120_
     expect(await deployment.instancesOf(late.machine)).toEqual([]);
   });
 
-  it('ends all of a deployment, and launches nothing in it any more', async () => {
+  it('tears down the whole deployment and blocks further launches', async () => {
     await launch(order(), order({ clusterUid: otherUid }));
     expect((await tearDown({ scope: 'cluster', waitMs: 20_000 })).state).toBe('gone');
     expect(await list()).toEqual([]);
@@ -196,12 +196,10 @@ describe.skipIf(!hasMoto() && mayBeMissing)('launching on moto', { timeout: 120_
     expect(await launch(order({ clusterUid: 'e'.repeat(32) }))).toMatchObject([{ outcome: 'called-off' }]);
   });
 
-  it('refuses a request that is none, in a sentence', async () => {
+  it('rejects an invalid request with a clear message', async () => {
     await expect(
       functions().call('deploy', { action: 'launch', machines: [] }, LaunchAnswer),
-    ).rejects.toThrow(/deploy failed: the request is not as it must be: .* at machines/);
-    await expect(tearDown({ scope: 'everything' })).rejects.toThrow(
-      /teardown failed: the request is not as it must be/,
-    );
+    ).rejects.toThrow(/deploy failed: invalid request: .* at machines/);
+    await expect(tearDown({ scope: 'everything' })).rejects.toThrow(/teardown failed: invalid request/);
   });
 });

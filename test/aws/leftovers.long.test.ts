@@ -1,4 +1,4 @@
-/** What `skep destroy` looks for at the end, with moto for AWS: each kind of thing is found by its stack's tag. */
+/** Tests the final check of `skep destroy`, which finds leftover resources by their stack tag. */
 import {
   CreateVolumeCommand,
   CreateVpcCommand,
@@ -64,7 +64,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('findLeftovers (moto, from test/aws/
     expect(await findLeftovers(account, stackId)).toEqual({ machines: [volume.VolumeId], others: [] });
   });
 
-  it('lists what else carries the tag', async () => {
+  it('lists other resources that have the tag', async () => {
     const account = new AwsAccount({ signal: new AbortController().signal });
     const ec2 = new EC2Client(clientOf(moto));
     const { Vpc } = await ec2.send(

@@ -1,4 +1,4 @@
-/** MiniStack: most of AWS in one process, with instances and functions that really run. */
+/** Starts MiniStack, an AWS emulator that can run Lambda functions. */
 import { type Emulator, emulatorRegion, isInstalled, startEmulator } from './emulator.ts';
 
 const command = 'ministack';
@@ -6,7 +6,7 @@ const command = 'ministack';
 export interface MiniStackOptions {
   /** 0.0.0.0 lets containers reach it. @default 127.0.0.1 */
   readonly listenHost?: string;
-  /** Settings of its own, and what the functions that it runs are to have in their environment. */
+  /** Extra environment variables for MiniStack. Its Lambda functions inherit them. */
   readonly environment?: Readonly<Record<string, string>>;
 }
 
@@ -14,7 +14,6 @@ export function hasMiniStack(): boolean {
   return isInstalled(command);
 }
 
-/** Starts one with nothing in it. */
 export function startMiniStack(options: MiniStackOptions = {}): Promise<Emulator> {
   const program = {
     command,

@@ -1,4 +1,4 @@
-/** Moto's server: a second opinion on what AWS would say, stricter than MiniStack in places, and nothing that runs. */
+/** Starts moto, a second AWS emulator. It is stricter than MiniStack in places, but runs no instances. */
 import { type Emulator, isInstalled, startEmulator } from './emulator.ts';
 
 const command = 'moto_server';
@@ -7,7 +7,6 @@ export function hasMoto(): boolean {
   return isInstalled(command);
 }
 
-/** Starts one with nothing in it. */
 export function startMoto(): Promise<Emulator> {
   return startEmulator({
     command,

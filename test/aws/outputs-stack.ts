@@ -1,4 +1,4 @@
-/** A stack with the outputs that the command line reads, of as few resources as a test needs. */
+/** Creates a minimal stack with the outputs that the CLI reads. */
 import {
   CloudFormationClient,
   CreateStackCommand,
@@ -14,7 +14,7 @@ export type Value = string | object;
 /** Tags of a resource that belongs to the stack. */
 export const ownTags = [{ Key: tagKeys.stack, Value: { Ref: 'AWS::StackId' } }];
 
-/** How clients of the SDK find the emulator from within the test. */
+/** SDK client options for the emulator. */
 export function clientOf({ url }: Emulator) {
   return {
     endpoint: url,
@@ -23,7 +23,7 @@ export function clientOf({ url }: Emulator) {
   };
 }
 
-/** Creates it and gives its id. What no output is given for has the value `none`. */
+/** Returns the stack id. Outputs default to `none`. */
 export async function createOutputsStack(
   emulator: Emulator,
   name: string,

@@ -1,4 +1,4 @@
-/** The name that a control API sets in its private zone, and that it is gone before the zone is to go: against moto. */
+/** Tests the removal of the control API's DNS record, which would otherwise block deleting its zone. */
 import {
   ChangeResourceRecordSetsCommand,
   CreateHostedZoneCommand,
@@ -13,7 +13,7 @@ import { hasMoto, startMoto } from './moto.ts';
 
 const name = 'control.bees.internal';
 
-describe.skipIf(!hasMoto() && process.env.SKEP_TEST_ALL !== '1')('the private name', () => {
+describe.skipIf(!hasMoto() && process.env.SKEP_TEST_ALL !== '1')('PrivateNames.remove', () => {
   let moto: Emulator;
   let route53: Route53Client;
   let names: PrivateNames;
@@ -55,7 +55,7 @@ describe.skipIf(!hasMoto() && process.env.SKEP_TEST_ALL !== '1')('the private na
     return ResourceRecordSets.filter(({ Type }) => Type === 'A').map((record) => record.Name);
   };
 
-  it('is removed with whatever address it has, and the zone can go', async () => {
+  it('removes a record whose address has changed, so that the zone can be deleted', async () => {
     const zone = await newZone();
     await point(zone, name, '10.83.48.4');
     await point(zone, name, '10.83.48.9');
@@ -67,7 +67,7 @@ describe.skipIf(!hasMoto() && process.env.SKEP_TEST_ALL !== '1')('the private na
     await route53.send(new DeleteHostedZoneCommand({ Id: zone }));
   });
 
-  it('may never have been set, or be removed already', async () => {
+  it('succeeds if the record does not exist', async () => {
     const zone = await newZone();
     await names.remove(zone, name);
     await point(zone, name, '10.83.48.4');
@@ -76,7 +76,7 @@ describe.skipIf(!hasMoto() && process.env.SKEP_TEST_ALL !== '1')('the private na
     expect(await namesOf(zone)).toEqual([]);
   });
 
-  it('is not taken for the next one in the zone', async () => {
+  it('does not remove the next record in the zone', async () => {
     const zone = await newZone();
     await point(zone, 'other.bees.internal', '10.83.48.4');
     await names.remove(zone, name);

@@ -1,4 +1,3 @@
-/** What `reap` finds by tags on moto, and ends of it: instances, network interfaces, and the groups of control planes. */
 import {
   AutoScalingClient,
   CreateAutoScalingGroupCommand,
@@ -131,7 +130,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('reaping on moto', { timeout: 120_00
     );
   };
 
-  it('ends what is past its time: machines, interfaces and the group of the control plane, and nothing else', async () => {
+  it('reaps only expired instances, interfaces, groups and load balancers', async () => {
     const expired = { [tagKeys.expiresAt]: past };
     const late = await makeInstance('late', { ...machine, ...expired });
     const free = await makeInterface('late', { ...machine, ...expired });
@@ -139,8 +138,8 @@ describe.skipIf(!hasMoto() && mayBeMissing)('reaping on moto', { timeout: 120_00
     const living = await makeInstance('living', { ...machine, [tagKeys.expiresAt]: future });
     const lasting = await makeInstance('lasting', machine);
     await makeGroup('living-control', 'living', { [tagKeys.expiresAt]: 'never' });
-    const balancer = await makeBalancer('late-door', 'late', expired);
-    const kept = await makeBalancer('living-door', 'living', { [tagKeys.expiresAt]: future });
+    const balancer = await makeBalancer('late-balancer', 'late', expired);
+    const kept = await makeBalancer('living-balancer', 'living', { [tagKeys.expiresAt]: future });
 
     expect(await run()).toEqual({
       terminated: [late],
@@ -163,7 +162,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('reaping on moto', { timeout: 120_00
     expect(await run()).toEqual({ terminated: [], interfaces: [], groups: [], balancers: [], left: [] });
   });
 
-  it('ends what is of a stack that is gone, and leaves what is of one that is there', async () => {
+  it('reaps instances whose stack no longer exists', async () => {
     const make = async (StackName: string) =>
       (await cloudFormation.send(new CreateStackCommand({ StackName, TemplateBody: template }))).StackId!;
     const [gone, there] = [await make('gone'), await make('there')];
@@ -179,7 +178,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('reaping on moto', { timeout: 120_00
     expect([await isRunning(kept), await isRunning(forgotten)]).toEqual([true, false]);
   });
 
-  it('of one deployment touches no other, and heeds the time that the deployment has now', async () => {
+  it('limits itself to its own deployment and uses the current expiry time', async () => {
     const expired = { ...machine, [tagKeys.expiresAt]: past };
     const [own, foreign] = [await makeInstance('mine', expired), await makeInstance('yours', expired)];
     expect((await run({ deployment: 'mine', expiresAt: future })).terminated).toEqual([]);

@@ -1,22 +1,22 @@
 /**
- * A port on the loopback of an instance, on this machine's: what `AWS-StartPortForwardingSession` gives its user. Each
- * connection goes to whichever instance there is then, so that the session outlives the instance.
+ * Forwards a local port to an instance's loopback port, like `AWS-StartPortForwardingSession`. Each
+ * connection looks up the address again, so the session survives replacing the instance.
  */
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { sessionDoorPort } from './instance/session-door.ts';
 
 export interface SessionOptions {
-  /** Of the instance; undefined while there is none. */
+  /** Returns the instance's address, or undefined if there is no instance. */
   readonly address: () => string | undefined;
-  /** On its loopback. */
+  /** Target port on the instance's loopback interface. */
   readonly port: number;
-  /** @default any free one */
+  /** @default any free port */
   readonly localPort?: number;
 }
 
 export interface Session {
-  /** On 127.0.0.1. */
+  /** Local port on 127.0.0.1. */
   readonly port: number;
   close(): Promise<void>;
 }

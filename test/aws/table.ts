@@ -1,4 +1,4 @@
-/** The table of a deployment, as infra's ControlState makes it, for tests that need nothing else of one. */
+/** Creates the same table as the `ControlState` construct, for tests that need no full deployment. */
 import { CreateTableCommand, type DynamoDBClient } from '@aws-sdk/client-dynamodb';
 
 export async function createTable(client: DynamoDBClient, name: string): Promise<void> {

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// Stands in for `aws ssm start-session` with its plugin, as a process: it takes the same words, and carries connections
-// to TUNNEL_TARGET (HOST:PORT) instead of to an instance. What it was asked is appended to TUNNEL_LOG.
+// Fake `aws ssm start-session`. Forwards connections to TUNNEL_TARGET (HOST:PORT) instead of an instance, and
+// appends its pid and arguments to the file TUNNEL_LOG.
 import { appendFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 
@@ -8,7 +8,7 @@ const words = process.argv.slice(2);
 const option = (name) => words[words.indexOf(name) + 1];
 appendFileSync(process.env.TUNNEL_LOG, `${JSON.stringify({ pid: process.pid, words })}\n`);
 if (words[0] !== 'ssm' || words[1] !== 'start-session') {
-  console.error(`what is ${words.join(' ')}?`);
+  console.error(`unsupported command: ${words.join(' ')}`);
   process.exit(252);
 }
 if (option('--document-name') !== 'AWS-StartPortForwardingSession') {

@@ -1,6 +1,6 @@
 /**
- * A deployment as the command line sees it through its tunnel: moto for what is asked of AWS, a control API whose machines
- * are processes behind the tunnel, and a process that stands in for the tunnel itself (tunnel-stand-in.js).
+ * A lightweight deployment for CLI tests: moto, a control API that runs machines as processes, and
+ * fake-tunnel.js.
  */
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -53,12 +53,12 @@ export interface BegunTunnel {
 }
 
 export class TunnelledDeployment {
-  /** Of the test's own: removed at the end. */
+  /** Temporary directory, removed by `stop`. */
   readonly directory: string;
-  /** Of the command line's. */
+  /** The CLI's state directory. */
   readonly state: string;
   readonly environment: Readonly<Record<string, string>>;
-  /** What its stack's outputs are; those of other stacks can be made of them. */
+  /** The stack's outputs. Tests can reuse them for other stacks. */
   readonly outputs: Partial<Record<keyof StackOutputs, Value>>;
   readonly moto: Emulator;
   readonly #controlApi: ControlApiProcess;
@@ -111,7 +111,7 @@ export class TunnelledDeployment {
     return new TunnelledDeployment({ directory, moto, controlApi }, outputs);
   }
 
-  /** All that were begun. */
+  /** Returns all tunnels started so far. */
   tunnels(): BegunTunnel[] {
     const log = join(this.directory, 'tunnels');
     if (!existsSync(log)) return [];

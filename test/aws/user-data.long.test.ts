@@ -1,8 +1,4 @@
-/**
- * What user data becomes on a machine with cloud-init, systemd and Docker for real: an agent that joins and serves, locked
- * down and without a secret where others could read it; and whatever ends it, or keeps it from its beginning, the
- * machine is off, for good.
- */
+/** Boots a node's user data with real cloud-init, systemd and Docker. */
 import { type ApiClient, createApiClient } from '@skep/contract';
 import {
   type ControlApi,
@@ -30,7 +26,7 @@ const adminToken = 'admin-token-of-the-tests';
 const agentConfig = '/var/lib/skep/machine/agent.json';
 const claim = '/var/lib/skep/machine/machine.json';
 
-/** Its one machine is made by the test, with the user data of its launch. */
+/** Allocates one fixed address. The test starts the machine itself from the recorded launch request. */
 class OneAddress extends MemoryLauncher {
   readonly #host: string;
   constructor(host: string) {
@@ -111,12 +107,12 @@ describe.skipIf(isMissing && mayBeMissing)(
       await host.close();
     }, patienceMs);
 
-    it('becomes an agent that joins, and serves', async () => {
+    it('starts a locked-down agent that joins and serves', async () => {
       const serves = async () => {
         const [found] = await client.listNodes({ params: { cluster } });
         return found?.state === 'serving';
       };
-      await until(serves, () => `it does not serve: ${node.console()}`);
+      await until(serves, () => `the node is not serving: ${node.console()}`);
       const { Config, HostConfig } = JSON.parse(node.run('docker', 'inspect', 'skep-agent'))[0];
       expect(HostConfig).toMatchObject({
         ReadonlyRootfs: true,
@@ -128,13 +124,13 @@ describe.skipIf(isMissing && mayBeMissing)(
       expect(Config).toMatchObject({ User: '10001:10001', Image: image });
     });
 
-    it('keeps the agent from the instance’s rights', () => {
+    it('blocks the agent’s access to the instance metadata service', () => {
       expect(node.run('iptables', '--list-rules', 'OUTPUT')).toMatch(
         /-d 169\.254\.169\.254\/32 .*10001 -j REJECT/,
       );
     });
 
-    it('leaves its secrets to the agent’s user, and in no log, argument or environment', () => {
+    it('keeps secrets in private files and out of logs, arguments and the environment', () => {
       const { joinSecret } = launcher.launched()!.config;
       expect(node.run('stat', '--format', '%a %u', agentConfig)).toBe('600 10001\n');
       const places = [
@@ -145,7 +141,7 @@ describe.skipIf(isMissing && mayBeMissing)(
         node.run('docker', 'logs', 'skep-agent'),
       ];
       expect(places.filter((text) => text.includes(joinSecret))).toEqual([]);
-      // What cloud-init keeps of user data is root's.
+      // cloud-init keeps copies of the user data. Only their owner may read them.
       const holders = node.run(
         'sh',
         '-c',
@@ -158,21 +154,21 @@ describe.skipIf(isMissing && mayBeMissing)(
       expect(readable).toEqual([]);
     });
 
-    it('is off when its agent has ended as it was told', async () => {
+    it('powers off when the cluster is deleted', async () => {
       await client.deleteCluster({ params: { cluster } });
       await node.off();
-      // By the time that it asks its cluster may be gone, or going.
+      // The reason depends on whether the deletion has finished when the agent next reports.
       expect(node.console()).toMatch(/"message":"ended","reason":"(over|drained)"/);
     });
 
-    it('lives no second life when it is started again: it is off at once', async () => {
+    it('powers off after a restart instead of running the agent again', async () => {
       const lived = node.read(claim);
       node.start();
       await node.off();
       expect(node.read(claim)).toBe(lived);
     });
 
-    it('is off if its image cannot be had', async () => {
+    it('powers off if the image cannot be pulled', async () => {
       await hopeless.off();
       expect(hopeless.console()).toContain(
         'the agent could not be started (status 1), so this instance powers itself off',
@@ -181,7 +177,7 @@ describe.skipIf(isMissing && mayBeMissing)(
   },
 );
 
-it.runIf(isMissing && !mayBeMissing)('has Docker and docker-registry, as SKEP_TEST_ALL=1 asks for', () => {
+it.runIf(isMissing && !mayBeMissing)('has Docker and docker-registry, which SKEP_TEST_ALL=1 requires', () => {
   expect(() => docker('version')).not.toThrow();
   expect(hasRegistry()).toBe(true);
 });

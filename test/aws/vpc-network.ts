@@ -1,20 +1,23 @@
-/** The bridge network that stands for a VPC: a range of its own, in which every address can be given to a container. */
+/**
+ * A Docker bridge network that acts as a VPC. It has an explicit range, so containers can have fixed
+ * addresses.
+ */
 import type Docker from 'dockerode';
 
 export interface VpcNetwork {
   readonly cidr: string;
-  /** This machine's address in it, which in a VPC would be the router's. */
+  /** The test host's address. In a real VPC it belongs to the router. */
   readonly gateway: string;
   remove(): Promise<void>;
 }
 
-/** Of 10.0.0.0/8, where the engine makes no networks by itself. */
+/** Second octet of the first range to try. By default Docker creates no bridge networks in 10.0.0.0/8. */
 const firstCandidate = 64;
 const candidates = 64;
 const overlaps = /overlaps with other one|conflicts with network/;
 const notFound = 404;
 
-/** Takes the first range that no other network has. */
+/** Uses the first free /16 range. */
 export async function createVpcNetwork({ docker }: { docker: Docker }, name: string): Promise<VpcNetwork> {
   for (let second = firstCandidate; second < firstCandidate + candidates; second++) {
     const cidr = `10.${second}.0.0/16`;
@@ -39,5 +42,5 @@ export async function createVpcNetwork({ docker }: { docker: Docker }, name: str
       if (!overlaps.test((error as Error).message)) throw error;
     }
   }
-  throw new Error('no range of 10.64.0.0/10 is free for a network: remove some with docker network prune');
+  throw new Error('no free address range in 10.64.0.0/10; remove unused networks with docker network prune');
 }

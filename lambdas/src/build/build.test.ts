@@ -14,7 +14,7 @@ import { ImageBuilds } from './build.ts';
 const repository = '123456789012.dkr.ecr.eu-north-1.amazonaws.com/skep/nodes';
 const image = `${repository}@sha256:1`;
 
-/** CodeBuild and ECR of one project, in which time makes builds end. */
+/** Fake CodeBuild and ECR for one project. Builds finish as virtual time advances. */
 function world(
   outcome: { status: Build['buildStatus']; afterMs: number; pushes: boolean } = {
     status: 'SUCCEEDED',
@@ -106,15 +106,15 @@ function world(
   };
 }
 
-describe('the image of a source', () => {
-  it('that is there is not built', async () => {
+describe('ImageBuilds', () => {
+  it('skips the build if the image exists', async () => {
     const { build, pushed, asked } = world();
     pushed.add('abc');
     expect(await build()).toEqual({ state: 'built', image });
     expect(asked).toEqual([]);
   });
 
-  it('is built, waited for, and known by its digest', async () => {
+  it('builds an image, waits for it and returns its digest', async () => {
     const { build, builds } = world();
     expect(await build(120_000)).toEqual({
       state: 'built',
@@ -126,7 +126,7 @@ describe('the image of a source', () => {
     expect(builds).toHaveLength(1);
   });
 
-  it('that is being built is not built twice, by those who come later or at once', async () => {
+  it('shares a running build between concurrent and later requests', async () => {
     const { build, builds } = world();
     const [one, other] = await Promise.all([build(), build()]);
     expect(one).toMatchObject({ state: 'building', buildId: 'skep:1', logStream: 'stream-1' });
@@ -136,7 +136,7 @@ describe('the image of a source', () => {
     expect(builds).toHaveLength(1);
   });
 
-  it('of another source is another build', async () => {
+  it('starts a separate build for each source hash', async () => {
     const { build, builds } = world();
     await build(0, 'abc');
     await build(0, 'def');
@@ -146,19 +146,19 @@ describe('the image of a source', () => {
     ]);
   });
 
-  it('whose build failed is told so with its reason, and built again when asked again', async () => {
+  it('reports why a build failed and builds again on the next request', async () => {
     const { build, builds } = world({ status: 'FAILED', afterMs: 5_000, pushes: false });
     const failed = await build(60_000);
     expect(failed).toMatchObject({
       state: 'failed',
       message:
-        'the build skep:1 failed: it ended as FAILED in BUILD; its log ends with: stream-1: no space left; exit status 1 of docker build; its log is /skep/builds',
+        'the build skep:1 failed: status FAILED in phase BUILD; its log ends with: stream-1: no space left; exit status 1 of docker build; its log is /skep/builds',
     });
     expect(await build(60_000)).toMatchObject({ state: 'failed', buildId: 'skep:2' });
     expect(builds).toHaveLength(2);
   });
 
-  it('is not said to be there because its build ended well', async () => {
+  it('fails if a successful build pushed no image', async () => {
     const { build } = world({ status: 'SUCCEEDED', afterMs: 5_000, pushes: false });
     expect(await build(60_000)).toMatchObject({
       state: 'failed',

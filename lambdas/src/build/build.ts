@@ -1,6 +1,6 @@
 /**
- * Builds the image of a source once, however often it is asked for: first the repository is asked for it, then a build that
- * runs is joined, and only then is one started, with a token that makes two who ask at once one.
+ * Builds one image per source hash. Uses the image in the repository if there is one, otherwise joins a
+ * running build, otherwise starts a build. An idempotency token merges concurrent starts.
  */
 import { type CloudWatchLogsClient, GetLogEventsCommand } from '@aws-sdk/client-cloudwatch-logs';
 import {
@@ -25,16 +25,16 @@ export interface BuildComponents {
 }
 
 export interface BuildOptions {
-  /** Name of the CodeBuild project, which tags what it pushes with its variable SKEP_IMAGE_TAG. */
+  /** Name of the CodeBuild project. The project tags its image with the value of SKEP_IMAGE_TAG. */
   readonly project: string;
   /** URI of the repository, without a tag. */
   readonly repository: string;
 }
 
 const pollMs = 3_000;
-/** Older builds of a source are of no concern: they say nothing that the repository does not. */
+/** Older builds have finished, so checking the repository covers them. */
 const buildsLookedAt = 50;
-/** What of a log fits into the reason that CloudFormation shows. */
+/** Limits on the log excerpt, which must fit into CloudFormation's failure reason. */
 const lastLines = 30;
 const lastCharacters = 600;
 
@@ -47,7 +47,7 @@ export class ImageBuilds {
     this.#options = options;
   }
 
-  /** Resolves with the image, or after `waitMs` with the build that runs, or with why it failed. */
+  /** Returns the image or the reason for a failure. Returns `building` if `waitMs` passes first. */
   async build({ sourceHash, waitMs }: BuildRequest): Promise<BuildAnswer> {
     const { clock } = this.#components;
     const dueMs = clock.now() + waitMs;
@@ -74,7 +74,7 @@ export class ImageBuilds {
       return {
         ...about,
         state: 'building',
-        message: `the image is being built, in the phase ${build.currentPhase}`,
+        message: `the image is being built (phase ${build.currentPhase})`,
       };
     }
     const image = build.buildStatus === 'SUCCEEDED' ? await this.#image(sourceHash) : undefined;
@@ -83,7 +83,10 @@ export class ImageBuilds {
       : { ...about, state: 'built', image };
   }
 
-  /** The end of the log, which a first deployment that fails takes with it. Empty if it cannot be read. */
+  /**
+   * Returns the end of the log, or '' if it cannot be read. The error includes it because rolling back a
+   * failed first deployment deletes the log.
+   */
   async #lastWords({ logs }: Build): Promise<string> {
     const { groupName: logGroupName, streamName: logStreamName } = logs ?? {};
     if (logGroupName === undefined || logStreamName === undefined) return '';
@@ -93,7 +96,7 @@ export class ImageBuilds {
     return text.slice(-lastCharacters);
   }
 
-  /** By digest; undefined if there is none of this source. */
+  /** Returns `repository@digest`, or undefined if this source has no image. */
   async #image(sourceHash: string): Promise<string | undefined> {
     const { repository } = this.#options;
     try {
@@ -123,7 +126,7 @@ export class ImageBuilds {
     const same = builds.filter((build) => sourceOf(build) === sourceHash);
     const running = same.find(({ buildStatus }) => buildStatus === 'IN_PROGRESS');
     if (running !== undefined) return running;
-    // Two who saw the same builds start one; who saw one more that failed starts the next.
+    // Callers that saw the same builds share a token. A failed build changes the token, which allows a retry.
     const seen = new TextEncoder().encode(JSON.stringify([sourceHash, same.map(({ id }) => id).sort()]));
     const { build } = await codeBuild.send(
       new StartBuildCommand({
@@ -132,7 +135,7 @@ export class ImageBuilds {
         environmentVariablesOverride: [{ name: buildVariables.tag, value: sourceHash, type: 'PLAINTEXT' }],
       }),
     );
-    if (build?.id === undefined) throw new Error(`CodeBuild started no build of ${project}: ask again`);
+    if (build?.id === undefined) throw new Error(`CodeBuild did not start a build of ${project}; try again`);
     return build;
   }
 }
@@ -146,8 +149,8 @@ function failureOf({ buildStatus, phases = [], logs, id }: Build, lastWords: str
   const said = failed?.contexts?.map(({ message }) => message).filter(Boolean) ?? [];
   const what =
     buildStatus === 'SUCCEEDED'
-      ? 'it ended well but left no image in the repository'
-      : `it ended as ${buildStatus}${failed === undefined ? '' : ` in ${failed.phaseType}`}`;
+      ? 'it reported success but left no image in the repository'
+      : `status ${buildStatus}${failed === undefined ? '' : ` in phase ${failed.phaseType}`}`;
   return [
     `the build ${id} failed: ${what}`,
     ...(lastWords === '' ? [] : [`its log ends with: ${lastWords}`]),

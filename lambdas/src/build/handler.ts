@@ -1,4 +1,4 @@
-/** The function `build`: see build.ts. */
+/** Entry point of the `build` function. See build.ts. */
 import { CloudWatchLogsClient } from '@aws-sdk/client-cloudwatch-logs';
 import { CodeBuildClient } from '@aws-sdk/client-codebuild';
 import { ECRClient } from '@aws-sdk/client-ecr';

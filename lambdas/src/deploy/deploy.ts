@@ -1,4 +1,4 @@
-/** What the function `deploy` does: one action a request. It alone may launch. */
+/** Actions of `deploy`, the only function that may launch instances. */
 import { ConsoleAnswer, type DeployRequest, LaunchAnswer, ListAnswer, StandUpAnswer } from '@skep/contract';
 import type * as z from 'zod';
 import type { Instances } from '../ec2/instances.ts';
@@ -13,7 +13,7 @@ export interface DeployComponents extends OrderComponents {
   readonly instances: Instances;
 }
 
-/** What each action is answered with. */
+/** Response schema for each action. */
 export const deployAnswers = {
   'stand-up': StandUpAnswer,
   launch: LaunchAnswer,

@@ -1,4 +1,4 @@
-/** The function `deploy`: see deploy.ts. */
+/** Entry point of the `deploy` function. See deploy.ts. */
 import { EC2Client } from '@aws-sdk/client-ec2';
 import { DeployRequest } from '@skep/contract';
 import { createNodeHost } from '@skep/p2p-core/host/node';

@@ -17,7 +17,9 @@ const options: LaunchOptions = {
 const order = machineOrder();
 const key = tableKeys.launch(order.machine);
 
-/** A world in which `answers` says what EC2 does with each call, and `listed` what it lists. */
+/**
+ * Sets up a fake EC2. `answers` decides the result of each RunInstances call; `listed` holds its instances.
+ */
 function world(answers: (parameters: RunParameters, call: number) => RunOutcome | Promise<RunOutcome>) {
   const virtual = createVirtualHost();
   const { clock, random, compute } = virtual.host;
@@ -38,7 +40,7 @@ function world(answers: (parameters: RunParameters, call: number) => RunOutcome 
     consoleOutput: async () => '',
   };
   const components = { clock, random, compute, agreements, runs, instances };
-  /** Runs to the end, however long it takes. */
+  /** Advances virtual time until `action` resolves. */
   async function toItsEnd<T>(action: Promise<T>): Promise<{ result: T; tookMs: number }> {
     const fromMs = clock.now();
     let result: T | undefined;
@@ -84,8 +86,8 @@ const refused = (kind: Exclude<RunOutcome['kind'], 'instance'>): RunOutcome => (
 });
 const messageOf = (outcome: LaunchOutcome) => ('message' in outcome ? outcome.message : '');
 
-describe('a launch', () => {
-  it('is one instance, and asked again it is found without a call', async () => {
+describe('Launches', () => {
+  it('creates one instance and does not call RunInstances for a repeated request', async () => {
     const { launch, calls, row, listed } = world(() => made('i-1'));
     expect((await launch()).outcomes).toEqual([
       { token: order.machine.token, outcome: 'launched', instanceId: 'i-1' },
@@ -106,7 +108,7 @@ describe('a launch', () => {
     expect(calls).toHaveLength(1);
   });
 
-  it('is refused capacity without being repeated, and leaves nothing that teardown has to wait for', async () => {
+  it('does not retry a capacity error and leaves nothing for teardown to wait for', async () => {
     const { launch, calls, row, tearDown } = world(() => refused('no-capacity'));
     const { first } = await launch();
     expect(first).toMatchObject({
@@ -119,34 +121,34 @@ describe('a launch', () => {
     expect((await launch()).first.outcome).toBe('called-off');
   });
 
-  it('is repeated while EC2 is too busy, ever less often, and given up in time', async () => {
+  it('retries with backoff while throttled and gives up at the deadline', async () => {
     const busy = world(() => refused('throttled'));
     const { first, tookMs } = await busy.launch();
     expect(first.outcome).toBe('not-launched');
     expect(tookMs).toBeLessThanOrEqual(30_000);
     expect(busy.calls.length).toBeGreaterThan(5);
     expect(busy.calls.length).toBeLessThan(15);
-    // It is certain that nothing was made.
+    // A throttled call never creates an instance.
     expect(await busy.row()).toMatchObject({ state: 'not-made' });
 
     const soon = world((_, call) => (call < 3 ? refused('throttled') : made('i-1')));
     expect((await soon.launch()).first).toMatchObject({ outcome: 'launched', instanceId: 'i-1' });
   });
 
-  it('whose answer is lost is asked for again by the same token, with the same parameters', async () => {
+  it('retries with the same token and parameters if the response is lost', async () => {
     const { launch, calls } = world((_, call) => (call === 1 ? refused('unknown') : made('i-1')));
     expect((await launch()).first).toMatchObject({ outcome: 'launched', instanceId: 'i-1' });
     expect(calls).toHaveLength(2);
     expect(calls[1]).toEqual(calls[0]);
   });
 
-  it('is not said to have no capacity while an earlier call may still come through', async () => {
+  it('does not report no-capacity while an earlier call may still succeed', async () => {
     const { launch, row, advance } = world((_, call) => refused(call === 1 ? 'unknown' : 'no-capacity'));
     const { first } = await launch();
     expect(first.outcome).toBe('not-launched');
     expect(messageOf(first)).toMatch(/an earlier call may still come through/);
     expect(await row()).toMatchObject({ state: 'launching' });
-    // Asking on does not put off the moment from which it is certain.
+    // Further requests do not extend the wait for the first call.
     await advance(20_000);
     expect((await launch()).first.outcome).toBe('not-launched');
     await advance(20_000);
@@ -154,20 +156,20 @@ describe('a launch', () => {
     expect(await row()).toMatchObject({ state: 'not-made' });
   });
 
-  it('waits for its address to become free, and says so if it does not', async () => {
+  it('waits for the address to become free and reports if it stays in use', async () => {
     const soon = world((_, call) => (call < 4 ? refused('no-free-address') : made('i-1')));
     expect((await soon.launch()).first.outcome).toBe('launched');
     const never = world(() => refused('no-free-address'));
     expect((await never.launch()).first.outcome).toBe('no-free-address');
   });
 
-  it('whose token was used with other parameters is loud, and makes no second machine', async () => {
+  it('reports a token used with other parameters and creates no second instance', async () => {
     const { launch, calls } = world(() => refused('mismatch'));
     const { first } = await launch();
     expect(first.outcome).toBe('not-launched');
     expect(messageOf(first)).toMatch(/asked for before with other parameters/);
     expect(messageOf(first)).toMatch(
-      /frozen were: template lt-all version 1, image registry\/skep@sha256:old, subnet subnet-a, user data [0-9a-f]{64}/,
+      /original parameters: template lt-all version 1, image registry\/skep@sha256:old, subnet subnet-a, user data [0-9a-f]{64}/,
     );
     expect(calls).toHaveLength(1);
     const found = world(() => refused('mismatch'));
@@ -175,7 +177,7 @@ describe('a launch', () => {
     expect((await found.launch()).first).toMatchObject({ outcome: 'launched', instanceId: 'i-7' });
   });
 
-  it('whose token’s instance is terminated has exited, whether or not EC2 still knows it', async () => {
+  it('reports a terminated instance as exited, even if EC2 no longer lists it', async () => {
     const known = world(() => refused('terminated'));
     known.listed.push({ instanceId: 'i-7', state: 'terminated', machine: order.machine });
     expect((await known.launch()).first).toMatchObject({
@@ -193,7 +195,7 @@ describe('a launch', () => {
     expect((await returned.launch()).first).toMatchObject({ outcome: 'exited', instanceId: 'i-8' });
   });
 
-  it('keeps what it was first asked with, as long as that may come through, when the deployment changes', async () => {
+  it('keeps the parameters of a pending launch when the deployment changes', async () => {
     const { launch, calls } = world(() => refused('unknown'));
     await launch();
     const before = calls.length;
@@ -209,7 +211,7 @@ describe('a launch', () => {
     expect(calls.at(-1)).toEqual(calls[0]);
   });
 
-  it('stands where its slot’s address is, from the template of its role', async () => {
+  it('selects the subnet by address and the template by role', async () => {
     const { launch, calls } = world(() => made('i-1'));
     const bootstrap = machineOrder({ slot: 'bootstrap-1' }, { address: '10.0.1.9' });
     await launch([bootstrap]);
@@ -222,21 +224,21 @@ describe('a launch', () => {
 
   it.each([
     [
-      'a zone that is not its address’s',
+      'an address outside the requested zone',
       machineOrder({}, { placement: { zone: 'eu-north-1b' } }),
       {},
       'no-capacity',
       /keeps its address 10.0.0.4, which is in eu-north-1a/,
     ],
     [
-      'an address of no subnet',
+      'an address outside all subnets',
       machineOrder({}, { address: '10.9.0.4' }),
       {},
       'no-free-address',
       /in none of the deployment's subnets \(10.0.0.0\/24, 10.0.1.0\/24\)/,
     ],
     [
-      'a deployment whose time is over',
+      'an expired deployment',
       order,
       { expiresAt: '2020-01-01T00:00:00Z' },
       'no-capacity',
@@ -249,7 +251,7 @@ describe('a launch', () => {
       'not-launched',
       /no launch template for the role peer/,
     ],
-  ])('with %s asks EC2 for nothing', async (_, asked, changed, outcome, message) => {
+  ])('does not call EC2 for %s', async (_, asked, changed, outcome, message) => {
     const { launch, calls } = world(() => made('i-1'));
     const { first } = await launch([asked], changed);
     expect(first.outcome).toBe(outcome);
@@ -257,7 +259,7 @@ describe('a launch', () => {
     expect(calls).toEqual([]);
   });
 
-  it('of many is told one by one, those that fail as those that do not', async () => {
+  it('reports a separate outcome for each machine in a batch', async () => {
     const orders = Array.from({ length: 30 }, (_, index) =>
       machineOrder({ slot: `peer-${index + 1}` }, { address: `10.0.0.${index + 4}` }),
     );
@@ -285,7 +287,7 @@ describe('a launch', () => {
 it.each([
   ['cluster', order.machine.clusterUid],
   ['deployment', undefined],
-])('no launch begins in a %s that was closed a moment ago', async (_, closed) => {
+])('allows no launch once the %s is closed', async (_, closed) => {
   const { agreements } = world(() => made('i-1'));
   await agreements.close(closed);
   const frozen = {

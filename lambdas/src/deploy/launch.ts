@@ -1,6 +1,6 @@
 /**
- * Launches machines, each at most once. Safe against itself and teardown at the same time, at any number and killed
- * anywhere, by the agreement of `launches/agreement.ts`.
+ * Launches each machine at most once. The protocol in `launches/agreement.ts` makes it safe to run
+ * concurrently with other launches and teardowns, and to be killed at any point.
  */
 import {
   formatMachineId,
@@ -42,32 +42,32 @@ export interface LaunchComponents {
 
 export interface LaunchOptions {
   readonly subnets: readonly NodeSubnet[];
-  /** By role; `*` for those not named. */
+  /** Templates by role. `*` is the default. */
   readonly launchTemplates: Readonly<
     Partial<Record<Role | '*', { readonly id: string; readonly version: string }>>
   >;
   readonly securityGroupId: string;
   /** `repository@sha256:…` */
   readonly image: string;
-  /** ISO 8601. After it nothing is launched. */
+  /** Time after which launches are rejected, in ISO 8601. */
   readonly expiresAt?: string;
   readonly stack?: string;
 }
 
-/** EC2 takes about two calls a second of an account, after five at once. */
+/** EC2 allows each account a burst of five calls, then about two per second. */
 const mostAtOnce = 8;
-/** How long the calls for one machine go on. */
+/** Time limit for launching one machine, including retries. */
 const launchMs = 25_000;
-/** The longest single call. */
+/** Timeout of one RunInstances call. */
 const callMs = 12_000;
 const shortestCallMs = 1_000;
 
-/** Longer than any list may lag behind. */
+/** Longer than any delay before EC2 lists a new instance. */
 const forgottenMs = 600_000;
-/** Untold by EC2: when there is nothing to wait for. */
+/** Value of `untilMs` when no call is in flight. */
 const never = Number.NEGATIVE_INFINITY;
 
-/** An outcome whose token goes without saying. */
+/** A `LaunchOutcome` without its token. */
 type Outcome = LaunchOutcome extends infer Each
   ? Each extends LaunchOutcome
     ? Omit<Each, 'token'>
@@ -75,8 +75,8 @@ type Outcome = LaunchOutcome extends infer Each
   : never;
 
 /**
- * The row by which RunInstances may be called, as it was written: its version, what it froze, and until when calls that
- * others were allowed may be carried out.
+ * Permission to call RunInstances, as committed to the launch row. Calls from other invocations may still be
+ * in flight until `othersUntilMs`.
  */
 interface Permission {
   readonly version: number;
@@ -84,10 +84,10 @@ interface Permission {
   readonly othersUntilMs: number;
 }
 
-/** How the calls for one token ended. */
+/** Result of all RunInstances calls for one token. */
 interface Course {
   readonly last: RunOutcome;
-  /** Whether one of them may be carried out although nothing was heard of it. */
+  /** Whether any call had an unknown outcome and may therefore have created an instance. */
   readonly inDoubt: boolean;
 }
 
@@ -100,7 +100,7 @@ export class Launches {
     this.#options = options;
   }
 
-  /** One outcome a machine, in their order. Does not reject: what fails for one machine is its outcome. */
+  /** Returns one outcome per machine, in input order. Never rejects: errors become outcomes. */
   launch(orders: readonly MachineOrder[]): Promise<LaunchOutcome[]> {
     return sideBySide(orders, mostAtOnce, async (order) => {
       const { token } = order.machine;
@@ -166,7 +166,7 @@ export class Launches {
     };
   }
 
-  /** Agrees with teardown that RunInstances may be called until `untilMs`. */
+  /** Records in the launch row that RunInstances may be called until `untilMs`, so that teardown waits. */
   async #permission(
     machine: MachineToken,
     wanted: FrozenParameters,
@@ -179,7 +179,7 @@ export class Launches {
       if (row !== undefined && row.state !== 'launching' && row.state !== 'not-made') {
         return this.#known(machine, row);
       }
-      // Whoever else may be at it stays allowed for as long as it was.
+      // Do not shorten the permission of a concurrent invocation.
       const othersUntilMs = row?.state === 'launching' ? row.untilMs : never;
       const frozen = row?.state === 'launching' ? row.frozen : wanted;
       const version = agreed?.version ?? 0;
@@ -193,7 +193,7 @@ export class Launches {
     }
   }
 
-  /** The answer where the row says all. */
+  /** Returns the outcome for a token that has already been launched or torn down. */
   async #known(
     machine: MachineToken,
     row: LaunchRow & { state: 'launched' | 'called-off' | 'ending' | 'gone' },
@@ -202,35 +202,36 @@ export class Launches {
     const { instanceId } = row;
     if (row.state !== 'launched') {
       return instanceId === undefined
-        ? calledOff(machine, 'it was stopped while it was launched')
+        ? calledOff(machine, 'it was stopped during its launch')
         : { outcome: 'exited', instanceId, evidence: 'terminated by teardown' };
     }
     const found = await this.#components.instances.find([machine]);
     const instance = found.find((each) => each.instanceId === instanceId);
     if (instance !== undefined) return outcomeOf(instance);
-    // One that is not listed was made a moment ago, or ended so long ago that EC2 has forgotten it.
+    // An unlisted instance is either very new or terminated so long ago that EC2 has dropped it.
     return this.#components.clock.wallTime() > row.untilMs + forgottenMs
-      ? { outcome: 'exited', instanceId: row.instanceId, evidence: 'EC2 knows its instance no more' }
+      ? { outcome: 'exited', instanceId: row.instanceId, evidence: 'EC2 no longer lists the instance' }
       : { outcome: 'launched', instanceId: row.instanceId };
   }
 
-  /** Calls until there is an answer that repeating would not change, or the time is over. */
+  /** Retries RunInstances until the result is final or the deadline passes. */
   async #run(parameters: RunParameters, deadlineMs: number): Promise<Course> {
     const { clock, random, runs } = this.#components;
-    let last: RunOutcome = { kind: 'throttled', message: 'there was no time left to ask EC2 for it' };
+    let last: RunOutcome = { kind: 'throttled', message: 'timed out before calling EC2' };
     let inDoubt = false;
     for (let failures = 1; clock.now() + shortestCallMs <= deadlineMs; failures++) {
       last = await runs.run(parameters, Math.min(callMs, deadlineMs - clock.now()));
       inDoubt ||= last.kind === 'unknown';
-      // The address of the generation before may be a moment late in becoming free.
-      const passes = last.kind === 'unknown' || last.kind === 'throttled' || last.kind === 'no-free-address';
-      if (!passes) break;
+      // EC2 may need a moment to release the previous generation's address.
+      const isRetryable =
+        last.kind === 'unknown' || last.kind === 'throttled' || last.kind === 'no-free-address';
+      if (!isRetryable) break;
       await pause(clock, backOffMs(random, failures));
     }
     return { last, inDoubt };
   }
 
-  /** Writes down what came of the calls, and says it. */
+  /** Records the result in the launch row and returns the outcome. */
   async #settle(machine: MachineToken, permission: Permission, course: Course): Promise<Outcome> {
     const { last } = course;
     if (last.kind === 'instance') return this.#made(machine, last.instance);
@@ -250,7 +251,7 @@ export class Launches {
       : { outcome: 'not-launched', message };
   }
 
-  /** Resolves with whether it is certain that there is no instance, and writes down for how long there may yet be one. */
+  /** Returns true if there is certainly no instance. Otherwise records until when one may still appear. */
   async #notMade(machine: MachineToken, permission: Permission, inDoubt: boolean): Promise<boolean> {
     const { clock, agreements } = this.#components;
     const { version, frozen, othersUntilMs } = permission;
@@ -258,12 +259,12 @@ export class Launches {
     const untilMs = Math.max(othersUntilMs, inDoubt ? nowMs : never);
     const isCertain = nowMs >= untilMs + marginMs;
     const row: LaunchRow = isCertain ? { state: 'not-made' } : { state: 'launching', untilMs, frozen };
-    // Where somebody has joined or ended it since, what they wrote holds.
+    // If another launch or a teardown has changed the row, that write wins.
     const isLast = await agreements.change(tableKeys.launch(machine), version, row);
     return isCertain && isLast;
   }
 
-  /** There is an instance: whoever ends the token is to know which. */
+  /** Records the instance id for teardown. */
   async #made(machine: MachineToken, instance: Instance): Promise<Outcome> {
     const { agreements, clock } = this.#components;
     const { instanceId } = instance;
@@ -279,7 +280,7 @@ export class Launches {
       if (isWritten || (await agreements.change(tableKeys.launch(machine), agreed?.version ?? 0, next))) {
         return isWanted
           ? outcomeOf(instance)
-          : { outcome: 'exited', instanceId, evidence: 'torn down while it was launched' };
+          : { outcome: 'exited', instanceId, evidence: 'torn down during its launch' };
       }
     }
   }
@@ -295,15 +296,18 @@ function outcomeOf({
 }
 
 function calledOff(machine: MachineToken, why: string): Outcome {
-  return { outcome: 'called-off', message: `${formatMachineId(machine)} is called off: ${why}` };
+  return {
+    outcome: 'called-off',
+    message: `the launch of ${formatMachineId(machine)} was cancelled: ${why}`,
+  };
 }
 
 function mismatch(machine: MachineToken, frozen: FrozenParameters, said?: string): string {
   const { launchTemplateId, launchTemplateVersion, image, subnetId, userDataSha256 } = frozen;
   return [
-    `${formatMachineId(machine)}, attempt ${machine.attempt}, was asked for before with other parameters, and is not asked for twice`,
-    `frozen were: template ${launchTemplateId} version ${launchTemplateVersion}, image ${image}, subnet ${subnetId}, user data ${userDataSha256}`,
-    'tear the machine down for the next attempt to be made',
+    `${formatMachineId(machine)}, attempt ${machine.attempt}, was already requested with other parameters`,
+    `original parameters: template ${launchTemplateId} version ${launchTemplateVersion}, image ${image}, subnet ${subnetId}, user data ${userDataSha256}`,
+    'tear the machine down to allow a new attempt',
     ...(said === undefined ? [] : [said]),
   ].join('; ');
 }

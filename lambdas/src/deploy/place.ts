@@ -1,11 +1,13 @@
-/** Decides where a machine can stand: pure. Its address lies in one subnet, and that subnet in one zone. */
+/** Chooses a machine's subnet. The slot's address determines the subnet, and therefore the zone. */
 import { type MachineOrder, type NodeSubnet, subnetOf } from '@skep/contract';
 
 export type Place =
   | { readonly kind: 'subnet'; readonly subnetId: string }
   | { readonly kind: 'no-capacity' | 'no-free-address'; readonly message: string };
 
-/** Where the placement wants another zone than the slot's there is no room, and never will be. */
+/**
+ * Returns `no-capacity` if the placement requests a different zone, because a slot never changes its address.
+ */
 export function placeOf(
   { config, placement }: Pick<MachineOrder, 'config' | 'placement'>,
   subnets: readonly NodeSubnet[],
@@ -22,7 +24,7 @@ export function placeOf(
   if (placement?.zone !== undefined && placement.zone !== subnet.zone) {
     return {
       kind: 'no-capacity',
-      message: `${config.slot} keeps its address ${host}, which is in ${subnet.zone}: it cannot stand in ${placement.zone}`,
+      message: `${config.slot} keeps its address ${host}, which is in ${subnet.zone}: it cannot move to ${placement.zone}`,
     };
   }
   return { kind: 'subnet', subnetId: subnet.subnetId };

@@ -1,4 +1,4 @@
-/** Has the control API create a cluster, and watches its rows until every node serves. */
+/** Asks the control API to create a cluster, then polls the table until every node is serving. */
 import { type ClusterSpec, Generation, NodeState, SlotName, type StandUpAnswer } from '@skep/contract';
 import type { Store } from '@skep/control-api';
 import * as z from 'zod';
@@ -6,7 +6,7 @@ import type { LaunchAgreements } from '../launches/agreement.ts';
 import { type OrderComponents, OrderError, placeOrder } from '../orders.ts';
 import { pause } from '../patience.ts';
 
-/** What is needed of the control API's rows (control-api/src/decisions/rows.ts). */
+/** The fields that we read from the control API's rows (control-api/src/decisions/rows.ts). */
 const Slot = z.object({ slot: SlotName, generation: Generation });
 const Machine = z.object({
   slot: SlotName,
@@ -18,8 +18,8 @@ const Machine = z.object({
 const pollMs = 2_000;
 
 /**
- * A cluster that there is already with the same spec is waited for. Resolves after `waitMs` at the latest, complete or
- * not. Rejects OrderError if the control API refuses, for instance because there is another cluster of that name.
+ * Reuses an existing cluster with the same spec. Resolves within `waitMs`, even if the cluster is incomplete.
+ * Throws `OrderError` if the control API rejects the order, for example because the name is taken.
  */
 export async function standUp(
   components: OrderComponents & { readonly agreements: LaunchAgreements },
@@ -36,7 +36,7 @@ export async function standUp(
     if (!(error instanceof OrderError) || error.code !== 'not-in-time') throw error;
     return { cluster: spec.name, complete: false, slots: [], message: error.message };
   }
-  if (uid === undefined) throw new Error(`the control API created ${spec.name} without telling its uid`);
+  if (uid === undefined) throw new Error(`the control API created ${spec.name} but returned no uid`);
   for (;;) {
     const slots = await slotStatuses(store, uid);
     const complete = slots.length > 0 && slots.every(({ state }) => state === 'serving');

@@ -38,8 +38,8 @@ function instancesOver(
   return { instances: new Ec2Instances({ ec2: client }, { deployment: 'bees' }), requests };
 }
 
-describe('looking for instances', () => {
-  it('sees those of the deployment only, page by page, and knows their machines by their tags', async () => {
+describe('listing instances', () => {
+  it('filters by deployment, reads all pages and identifies machines by their tags', async () => {
     const { instances, requests } = instancesOver((request) =>
       request === 1 ? page(['i-1'], 'more') : page(['i-2'], undefined, { 'skep:token': 'none of ours' }),
     );
@@ -57,7 +57,7 @@ describe('looking for instances', () => {
     expect(requests[1]).toMatchObject({ NextToken: 'more' });
   });
 
-  it('asks for no more tokens at once than a filter takes', async () => {
+  it('splits tokens into batches that fit in a filter', async () => {
     const { instances, requests } = instancesOver(() => page([]));
     await instances.find(Array.from({ length: 450 }, (_, index) => ({ token: String(index) })));
     expect(
@@ -68,7 +68,7 @@ describe('looking for instances', () => {
 });
 
 describe('terminating', () => {
-  it('ends the others where one cannot be ended, and says which and why', async () => {
+  it('reports an instance that cannot be terminated and terminates the rest', async () => {
     const { instances, requests } = instancesOver((_, parameters) =>
       Object.values(parameters).includes('i-2')
         ? refusal('OperationNotPermitted', 400, 'it is protected')
@@ -80,19 +80,19 @@ describe('terminating', () => {
     expect(requests).toHaveLength(4);
   });
 
-  it('has no trouble with one that is gone', async () => {
+  it('ignores an instance that no longer exists', async () => {
     const { instances } = instancesOver(() => refusal('InvalidInstanceID.NotFound'));
     expect(await instances.terminate(['i-1'])).toEqual([]);
   });
 });
 
-describe('a console', () => {
+describe('console output', () => {
   const said = (text: string): ScriptedAnswer => ({
     status: 200,
     body: `<GetConsoleOutputResponse><output>${btoa(text)}</output></GetConsoleOutputResponse>`,
   });
 
-  it('is asked for what it said last, and where that cannot be had for what it said first', async () => {
+  it('returns the latest output, or the boot output if the instance type has no other', async () => {
     expect(await instancesOver(() => said('serving')).instances.consoleOutput('i-1')).toBe('serving');
     const old = instancesOver((_, { Latest }) =>
       Latest === 'true' ? refusal('UnsupportedOperation') : said('booting'),

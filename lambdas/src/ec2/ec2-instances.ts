@@ -1,4 +1,4 @@
-/** `Instances` on EC2, by its tags. Refusals that pass are repeated by the client. */
+/** Implements `Instances` using EC2 tags. The SDK client retries transient errors. */
 import {
   type EC2Client,
   type Instance as Ec2Instance,
@@ -13,7 +13,7 @@ import { fromBase64 } from '@skep/p2p-core/bytes';
 import type { Instance, InstanceState, Instances } from './instances.ts';
 import { machineOf } from './machine-tags.ts';
 
-/** DescribeInstances takes no more values of one filter. */
+/** DescribeInstances limit on the number of values per filter. */
 const mostFilterValues = 200;
 const mostTerminatedAtOnce = 100;
 const living = ['pending', 'running', 'stopping', 'stopped', 'shutting-down'];
@@ -39,7 +39,7 @@ export class Ec2Instances implements Instances {
   list({ clusterUid, instanceIds }: Parameters<Instances['list']>[0]): Promise<readonly Instance[]> {
     return this.#describe([
       { Name: 'instance-state-name', Values: living },
-      // Not the control plane's, which bears the deployment's tag too.
+      // Excludes the control plane's instance, which has the deployment tag but no token.
       { Name: 'tag-key', Values: [tagKeys.token] },
       ...(clusterUid === undefined ? [] : [{ Name: `tag:${tagKeys.uid}`, Values: [clusterUid] }]),
       ...(instanceIds === undefined ? [] : [{ Name: 'instance-id', Values: [...instanceIds] }]),
@@ -50,7 +50,7 @@ export class Ec2Instances implements Instances {
     const troubles: string[] = [];
     for (const some of chunks(instanceIds, mostTerminatedAtOnce)) {
       if ((await this.#terminate(some)) === undefined) continue;
-      // One that cannot be terminated keeps EC2 from all that are named with it.
+      // One bad instance fails the whole batch, so retry them one by one.
       for (const id of some) {
         const trouble = await this.#terminate([id]);
         if (trouble !== undefined) troubles.push(`${id} could not be terminated: ${trouble}`);
@@ -62,7 +62,7 @@ export class Ec2Instances implements Instances {
   async consoleOutput(instanceId: string): Promise<string> {
     const { Output = '' } = await this.#console({ InstanceId: instanceId, Latest: true }).catch(
       (error: Error) => {
-        // Older kinds of instances have only what was said when they began.
+        // Older instance types provide only the output from boot.
         if (error.name === 'UnsupportedOperation') return this.#console({ InstanceId: instanceId });
         throw error;
       },
@@ -99,7 +99,7 @@ export class Ec2Instances implements Instances {
   }
 }
 
-/** Undefined if it has no id. */
+/** Returns undefined if the instance has no id. */
 export function instanceOf({ InstanceId, State, StateReason, Tags = [] }: Ec2Instance): Instance | undefined {
   if (InstanceId === undefined) return undefined;
   const machine = machineOf(Tags);

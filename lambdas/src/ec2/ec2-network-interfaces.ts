@@ -1,4 +1,4 @@
-/** `NetworkInterfaces` on EC2, by the deployment's tag. */
+/** Implements `NetworkInterfaces` using EC2 tags. */
 import {
   DeleteNetworkInterfaceCommand,
   type EC2Client,

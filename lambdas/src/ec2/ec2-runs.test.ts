@@ -33,8 +33,8 @@ function runsOver(answer: (request: number) => ScriptedAnswer | Promise<Scripted
   };
 }
 
-describe('a call for an instance', () => {
-  it('has the machine’s token, address, tags and user data, and is the same whenever it is made', async () => {
+describe('Ec2Runs', () => {
+  it('sends the same token, address, tags and user data on every call', async () => {
     const { runs, requests } = runsOver(() => ranInstance('i-0abc'));
     expect(await runs.run(parameters, 1_000)).toMatchObject({
       kind: 'instance',
@@ -98,14 +98,14 @@ describe('a call for an instance', () => {
     ['InternalError', 500, 'unknown'],
     ['SomethingNew', 500, 'unknown'],
     ['Unavailable', 503, 'unknown'],
-  ])('that is refused with %s (%i) is %s', async (code, status, kind) => {
+  ])('maps %s (%i) to %s', async (code, status, kind) => {
     const { runs } = runsOver(() => refusal(code, status));
     const outcome = await runs.run(parameters, 1_000);
     expect(outcome).toMatchObject({ kind });
     expect(outcome).toHaveProperty('message', expect.stringContaining(`${code}: as the test says`));
   });
 
-  it('is of unknown outcome if the connection breaks, or the answer is none', async () => {
+  it('returns unknown if the connection breaks or the response is malformed', async () => {
     const broken = runsOver(() =>
       Promise.reject(Object.assign(new Error('socket hang up'), { code: 'ECONNRESET' })),
     );
@@ -117,7 +117,7 @@ describe('a call for an instance', () => {
     expect((await garbled.runs.run(parameters, 1_000)).kind).toBe('unknown');
   });
 
-  it('is of unknown outcome if no answer comes in time', async () => {
+  it('returns unknown on timeout', async () => {
     const { runs, advance, requests } = runsOver(() => new Promise(() => undefined));
     const outcome = runs.run(parameters, 1_000);
     await advance(1_000);

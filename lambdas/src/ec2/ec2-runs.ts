@@ -1,4 +1,4 @@
-/** `InstanceRuns` on EC2. The client is made with `maxAttempts: 1`: what is repeated, and for how long, is the caller's to decide. */
+/** Implements `InstanceRuns` on EC2. Create the client with `maxAttempts: 1`: the caller controls retries. */
 import {
   type _InstanceType,
   type EC2Client,
@@ -31,7 +31,7 @@ export class Ec2Runs implements InstanceRuns {
         { abortSignal: aborting.signal },
       );
       const instance = made?.[0] && instanceOf(made[0]);
-      if (instance === undefined) return { kind: 'unknown', message: 'EC2 answered without an instance' };
+      if (instance === undefined) return { kind: 'unknown', message: 'EC2 returned no instance' };
       return { kind: 'instance', instance: { ...instance, machine: parameters.machine } };
     } catch (error) {
       if (aborting.signal.aborted)
@@ -43,7 +43,7 @@ export class Ec2Runs implements InstanceRuns {
   }
 }
 
-/** The call for a machine's instance: the same for the same parameters. */
+/** Builds the RunInstances request. It must be deterministic for the client token to work. */
 export function runInput(deployment: string, parameters: RunParameters): RunInstancesCommandInput {
   const { machine, frozen, address, instanceType, userData } = parameters;
   const Tags = tagsOf(deployment, parameters);

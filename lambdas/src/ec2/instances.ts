@@ -1,6 +1,6 @@
 /**
- * What the functions need of EC2, and what they may rely on: the seam between their logic and the SDK. `Ec2Runs`,
- * `Ec2Instances` and `Ec2NetworkInterfaces` implement it; the tests of the races between deploy and teardown use a model of it.
+ * Interfaces between the functions' logic and the EC2 SDK. `Ec2Runs`, `Ec2Instances` and
+ * `Ec2NetworkInterfaces` implement them. The race tests use `ModelEc2` instead.
  */
 import type { MachineToken } from '@skep/contract';
 import type { FrozenParameters } from '../launches/agreement.ts';
@@ -10,9 +10,9 @@ export type InstanceState = 'pending' | 'running' | 'stopping' | 'stopped' | 'sh
 export interface Instance {
   readonly instanceId: string;
   readonly state: InstanceState;
-  /** Why it is in its state, in EC2's words. */
+  /** EC2's reason for the current state. */
   readonly reason?: string;
-  /** Of the machine that it was launched as; missing if its tags say none. */
+  /** The machine that the instance's tags identify, if any. */
   readonly machine?: MachineToken;
 }
 
@@ -20,16 +20,19 @@ export interface RunParameters {
   readonly machine: MachineToken;
   readonly role: string;
   readonly frozen: FrozenParameters;
-  /** The slot's address, which the instance's network interface is given. */
+  /** The slot's address, assigned to the instance's network interface. */
   readonly address: string;
   readonly instanceType?: string;
   readonly userData: string;
 }
 
 /**
- * What became of one call for an instance. `terminated`: the token had one, which is terminated. `no-capacity`,
- * `no-free-address` and `refused` are certain: this call made nothing. `mismatch`: the token was used with other
- * parameters. `throttled`: this call made nothing, and may be repeated. `unknown`: it may or may not have.
+ * Result of one RunInstances call.
+ * - `terminated`: the token already has an instance, which is terminated.
+ * - `no-capacity`, `no-free-address`, `refused`: the call created nothing.
+ * - `mismatch`: the token was used before with other parameters.
+ * - `throttled`: the call created nothing and can be retried.
+ * - `unknown`: the call may have created an instance.
  */
 export type RunOutcome =
   | { readonly kind: 'instance'; readonly instance: Instance }
@@ -47,34 +50,35 @@ export type RunOutcome =
 
 export interface InstanceRuns {
   /**
-   * Asks for the instance of a token; asked again, with the same parameters, it is the same instance. Does not repeat
-   * itself, does not reject, and takes no longer than `timeoutMs`; an `unknown` call may be carried out a little later.
+   * Requests an instance. The same token and parameters always return the same instance. Never retries or
+   * rejects, and returns within `timeoutMs`. A call that returned `unknown` may still take effect shortly
+   * afterwards.
    */
   run(parameters: RunParameters, timeoutMs: number): Promise<RunOutcome>;
 }
 
-/** Those that bear the deployment's tag: no other is seen, or touched. Lists may lag behind what was done. */
+/** Instances that have the deployment's tag. Listings are eventually consistent. */
 export interface Instances {
-  /** Those of these tokens in whichever state, terminated ones for about an hour. */
+  /** Finds instances by token, in any state. EC2 lists terminated instances for about an hour. */
   find(machines: readonly Pick<MachineToken, 'token'>[]): Promise<readonly Instance[]>;
-  /** Those not terminated: of the deployment, of one cluster, or of these. */
+  /** Lists instances that are not terminated, optionally filtered by cluster or id. */
   list(which: { clusterUid?: string; instanceIds?: readonly string[] }): Promise<readonly Instance[]>;
-  /** Resolves with what could not be asked to terminate, by sentences; what is terminated already is no trouble. */
+  /** Returns an error message for each instance that it could not terminate. Idempotent. */
   terminate(instanceIds: readonly string[]): Promise<readonly string[]>;
-  /** What it printed last, as far as EC2 keeps it. */
+  /** Returns the most recent console output that EC2 has kept. */
   consoleOutput(instanceId: string): Promise<string>;
 }
 
-/** Network interfaces that bear the deployment's tag. */
+/** Network interfaces that have the deployment's tag. */
 export interface NetworkInterfaces {
   list(clusterUid?: string): Promise<readonly NetworkInterface[]>;
-  /** Resolves with what could not be deleted, by a sentence; undefined if it is gone. */
+  /** Returns an error message, or undefined if the interface no longer exists. */
   delete(networkInterfaceId: string): Promise<string | undefined>;
 }
 
 export interface NetworkInterface {
   readonly networkInterfaceId: string;
-  /** Attached to an instance, whose end deletes it. */
+  /** Whether it is attached to an instance. Terminating the instance deletes the interface. */
   readonly inUse: boolean;
 }
 
@@ -82,12 +86,12 @@ export function isTerminated({ state }: Pick<Instance, 'state'>): boolean {
   return state === 'terminated';
 }
 
-/** Whether a machine runs on it, or will. One that was stopped has none any more: whatever starts it again, its agent ends. */
+/** A stopped instance counts as dead, because its agent refuses to run a second time. */
 export function isAlive({ state }: Pick<Instance, 'state'>): boolean {
   return state === 'pending' || state === 'running';
 }
 
-/** Whether nothing need be done for its end. */
+/** Whether the instance needs no further TerminateInstances call. */
 export function isEnding({ state }: Pick<Instance, 'state'>): boolean {
   return state === 'shutting-down' || state === 'terminated';
 }

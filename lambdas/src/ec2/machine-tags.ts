@@ -1,4 +1,4 @@
-/** A machine's name as the tags of its instance, and back: pure. What is found by tags was launched with them. */
+/** Converts between a machine's identity and its instance tags. The tags are set at launch. */
 import type { Tag } from '@aws-sdk/client-ec2';
 import { MachineToken, tagKeys } from '@skep/contract';
 import type { RunParameters } from './instances.ts';
@@ -23,7 +23,7 @@ export function tagsOf(
   return Object.entries(values).flatMap(([Key, Value]) => (Value === undefined ? [] : [{ Key, Value }]));
 }
 
-/** Undefined if they name no machine. */
+/** Returns undefined if the tags do not identify a machine. */
 export function machineOf(tags: readonly Tag[]): MachineToken | undefined {
   const tag = (key: string) => tags.find(({ Key }) => Key === key)?.Value;
   const read = MachineToken.safeParse({

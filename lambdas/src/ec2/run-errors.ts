@@ -1,4 +1,4 @@
-/** What EC2's refusals of RunInstances mean, told apart by their codes: a table, and nothing else. */
+/** Classifies RunInstances errors by their code. */
 import type { RunOutcome } from './instances.ts';
 
 type Refusal = Exclude<RunOutcome['kind'], 'instance'>;
@@ -31,7 +31,7 @@ const meanings: Readonly<Record<string, Refusal>> = {
   Throttling: 'throttled',
   ThrottlingException: 'throttled',
 
-  // A server that failed, or says that it is busy, may have begun.
+  // After a server error, EC2 may still have started the launch.
   Internal: 'unknown',
   InternalError: 'unknown',
   InternalFailure: 'unknown',
@@ -40,7 +40,10 @@ const meanings: Readonly<Record<string, Refusal>> = {
   Unavailable: 'unknown',
 };
 
-/** `httpStatus` is missing where no answer came. Only what EC2 blames on the call is certain not to be carried out. Pure. */
+/**
+ * Omit `httpStatus` if there was no response. For an unlisted code, only a 4xx status proves that the call
+ * had no effect.
+ */
 export function meaningOf(code: string, httpStatus = 0): Refusal {
   return meanings[code] ?? (httpStatus >= 400 && httpStatus < 500 ? 'refused' : 'unknown');
 }

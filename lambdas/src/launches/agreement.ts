@@ -1,11 +1,11 @@
 /**
- * What deploy and teardown agree by on one token: a row of the table, changed by compare-and-set only. RunInstances is
- * never called before the row says `launching`, and a token is not gone while a call that it allowed may still be under
- * way. So the two can run at once, be killed anywhere and be repeated, and after `gone` there is no instance.
+ * Coordinates deploy and teardown through one table row per machine token, updated by compare-and-set.
+ * Deploy calls RunInstances only after writing `launching`. Teardown writes `gone` only when no such call can
+ * still create an instance. Both can therefore run concurrently, be killed at any point and be retried.
  *
  *   (none) ──▶ launching ──▶ launched          deploy
  *     │           │  ▲  │        │
- *     │           │  └──┴▶ not-made            deploy: every call was refused for certain
+ *     │           │  └──┴▶ not-made            deploy: EC2 rejected every call
  *     │           │         │    │
  *     │           ▼         │    ▼
  *     └──▶ called-off ◀─────┘  ending ──▶ gone teardown
@@ -14,7 +14,7 @@ import { type MachineToken, tableKeys } from '@skep/contract';
 import type { Json, Store, Write } from '@skep/control-api';
 import * as z from 'zod';
 
-/** What a token's instance is made of beside the order: kept from the first call on, or EC2 takes the next for another. */
+/** Launch parameters fixed at the first call. EC2 rejects a retry that has different parameters. */
 export const FrozenParameters = z.object({
   launchTemplateId: z.string(),
   launchTemplateVersion: z.string(),
@@ -23,19 +23,19 @@ export const FrozenParameters = z.object({
   securityGroupId: z.string(),
   expiresAt: z.string().optional(),
   stack: z.string().optional(),
-  /** Of the user data, in hexadecimal: it holds secrets, and so is not kept itself. */
+  /** Hex digest. The user data itself contains secrets and is not stored. */
   userDataSha256: z.string(),
 });
 export type FrozenParameters = z.infer<typeof FrozenParameters>;
 
-/** When every call that was allowed will have ended, in milliseconds since the epoch. */
+/** Deadline of all permitted RunInstances calls, in milliseconds since the epoch. */
 const untilMs = z.number();
 const instanceId = z.string();
 
 export const LaunchRow = z.discriminatedUnion('state', [
   z.object({ state: z.literal('launching'), untilMs, frozen: FrozenParameters }),
   z.object({ state: z.literal('launched'), untilMs, instanceId }),
-  /** Refused for certain: there is no instance, and no call under way, so that nothing is frozen. */
+  /** EC2 rejected every call and none is in flight, so a retry may use new parameters. */
   z.object({ state: z.literal('not-made') }),
   z.object({ state: z.literal('called-off') }),
   z.object({ state: z.literal('ending'), untilMs, instanceId: instanceId.optional() }),
@@ -43,16 +43,16 @@ export const LaunchRow = z.discriminatedUnion('state', [
 ]);
 export type LaunchRow = z.infer<typeof LaunchRow>;
 
-/** A row as it was read: what is to change it names its version. */
+/** A launch row and its version, for compare-and-set. */
 export interface Agreed {
   readonly row: LaunchRow;
   readonly version: number;
 }
 
-/** The longest that EC2 may take to list what it has made, that its clock and ours may differ, and an aborted call lives on. */
+/** Safety margin for EC2's listing delay, clock skew and aborted calls that still take effect. */
 export const marginMs = 30_000;
 
-/** Rejects StoreError; ZodError if the row is none of ours. */
+/** Reads and writes launch rows. Methods throw `StoreError`, or `ZodError` for a malformed row. */
 export class LaunchAgreements {
   readonly #store: Store;
 
@@ -60,26 +60,26 @@ export class LaunchAgreements {
     this.#store = store;
   }
 
-  /** The key is `tableKeys.launch` of a machine. */
+  /** `key` is `tableKeys.launch(machine)`. */
   async read(key: string): Promise<Agreed | undefined> {
     const row = await this.#store.get(key);
     return row && { row: LaunchRow.parse(row.value), version: row.version };
   }
 
-  /** Those of one cluster, or of the deployment, by their keys. */
+  /** Returns the rows of one cluster, or of the whole deployment, by key. */
   async list(clusterUid?: string): Promise<ReadonlyMap<string, Agreed>> {
     const rows = await this.#store.list(tableKeys.launches(clusterUid));
     return new Map(rows.map(({ key, value, version }) => [key, { row: LaunchRow.parse(value), version }]));
   }
 
-  /** False if somebody else was quicker. */
+  /** Returns false on a version conflict. */
   change(key: string, version: number, row: LaunchRow): Promise<boolean> {
     return this.#store.commit([put(key, version, row)]);
   }
 
   /**
-   * Allows calls until the row's time, unless the cluster or the deployment is closed to launches: one commit, so that
-   * whoever closes sees either this row or no launch. False if so, or if somebody else was quicker.
+   * Permits RunInstances calls until `row.untilMs`. Returns false on a version conflict, or if the cluster or
+   * deployment is closed. The check and the write are one commit, so teardown cannot miss a launch.
    */
   allow(machine: MachineToken, version: number, row: LaunchRow & { state: 'launching' }): Promise<boolean> {
     return this.#store.commit([
@@ -97,14 +97,14 @@ export class LaunchAgreements {
     return closed.some((row) => row !== undefined);
   }
 
-  /** From now on no launch begins in the cluster, or in the deployment. */
+  /** Blocks new launches in one cluster, or in the whole deployment. */
   async close(clusterUid?: string): Promise<void> {
     const key = tableKeys.closed(clusterUid);
-    // Refused if it is closed already.
+    // A conflict means that it is already closed.
     await this.#store.commit([{ key, expectedVersion: 0, put: { closed: true } }]);
   }
 
-  /** Launches may begin again in the deployment. A cluster stays closed: its uid is never used twice. */
+  /** Allows launches in the deployment again. Closed clusters stay closed, because uids are never reused. */
   async reopen(): Promise<void> {
     const key = tableKeys.closed();
     for (;;) {
@@ -114,7 +114,7 @@ export class LaunchAgreements {
     }
   }
 
-  /** Forgets rows of what is closed; those that were changed meanwhile stay. */
+  /** Deletes rows after a teardown. Keeps rows that have changed since they were read. */
   async remove(rows: ReadonlyMap<string, Agreed>): Promise<void> {
     for (const [key, { version }] of rows) {
       await this.#store.commit([{ key, expectedVersion: version, remove: true }]);
@@ -127,8 +127,8 @@ function put(key: string, expectedVersion: number, row: LaunchRow): Write {
 }
 
 /**
- * What teardown makes of a row: pure. From then on no call is allowed that is not yet; `untilMs` stays, for a call that
- * is under way may still make an instance until then.
+ * Returns the row that teardown writes to block new calls. It keeps `untilMs`, because a call in flight may
+ * create an instance until then.
  */
 export function ended(row: LaunchRow | undefined): LaunchRow {
   switch (row?.state) {
@@ -147,8 +147,8 @@ export function ended(row: LaunchRow | undefined): LaunchRow {
 }
 
 /**
- * Whether a token that teardown has ended is proven to have no instance, nor ever to have one: pure. `seen` are its
- * instances as they were listed after the row was read; at most one, as EC2 promises of a token.
+ * Whether a token has no live instance and can never get one. List its instances (`seen`) after reading the
+ * row. EC2 guarantees at most one instance per token.
  */
 export function isProvenGone(
   row: LaunchRow,
@@ -157,6 +157,6 @@ export function isProvenGone(
 ): boolean {
   if (seen.length > 0) return seen.every(({ terminated }) => terminated);
   if (row.state === 'called-off' || row.state === 'gone') return true;
-  // Nothing is listed: that is proof only once no call can be under way any more and lists have caught up.
+  // An empty list is proof only after all calls have finished and EC2's listings have caught up.
   return row.state === 'ending' && nowMs >= row.untilMs + marginMs;
 }

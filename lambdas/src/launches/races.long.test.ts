@@ -1,6 +1,6 @@
 /**
- * Deploy and teardown of one machine at once, step by step in every order, over a model of EC2 in which answers get lost,
- * calls come through late and lists lag: once teardown has said `gone` there is no instance, and never will be.
+ * Runs deploy and teardown of one machine in every interleaving. The EC2 model loses responses, applies calls
+ * late and lists instances late. Invariant: no instance runs after teardown has returned `gone`.
  */
 import type { LaunchOutcome, MachineToken } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
@@ -28,12 +28,12 @@ interface Race {
   readonly teardown: 'machine' | 'cluster';
   readonly courses: readonly Course[];
   readonly jumps: number;
-  /** By which agreements it is done, where not by the real ones. */
+  /** Faulty replacements for `LaunchAgreements`. */
   readonly deployBy?: typeof LaunchAgreements;
   readonly tearDownBy?: typeof LaunchAgreements;
 }
 
-/** Runs one schedule, and fails where it breaks the promise. */
+/** Runs one schedule and throws if it violates the invariant. */
 async function race(schedule: Schedule, setup: Race): Promise<Met> {
   const world = new InterleavedWorld(schedule, setup);
   const ec2 = new ModelEc2(world, setup.courses);
@@ -74,14 +74,14 @@ async function race(schedule: Schedule, setup: Race): Promise<Met> {
         ? await new MachineTeardown(components).end([order.machine], longMs)
         : await new ClusterTeardown(components).end(testUid, longMs);
     expect(answer.state).toBe('gone');
-    expect(ec2.living(), `living when gone, by ${schedule.name}`).toEqual([]);
+    expect(ec2.living(), `instance alive at gone, schedule ${schedule.name}`).toEqual([]);
     isGone = true;
   };
   const met = await world.run([...deploying, tearingDown()]);
   expect(isGone).toBe(true);
   if (ec2.living().length > 0) {
     throw new Error(
-      `after gone ${ec2.living()} came to be, by ${schedule.name}: ${JSON.stringify(launched)}`,
+      `${ec2.living()} appeared after gone, schedule ${schedule.name}: ${JSON.stringify(launched)}`,
     );
   }
   return met;
@@ -89,9 +89,9 @@ async function race(schedule: Schedule, setup: Race): Promise<Met> {
 
 const one = { deploys: 1, courses: allCourses, jumps: 1 };
 
-describe('deploy and teardown at once', () => {
+describe('concurrent deploy and teardown', () => {
   it.each(['machine', 'cluster'] as const)(
-    'leave nothing after gone, in every order of their steps (%s)',
+    'leave no instance in any interleaving (%s)',
     async (teardown) => {
       const orders = await exploreAll((schedule) => race(schedule, { ...one, teardown }));
       expect(orders).toBeGreaterThan(10_000);
@@ -100,7 +100,7 @@ describe('deploy and teardown at once', () => {
   );
 
   it.each(['machine', 'cluster'] as const)(
-    'leave nothing after gone, with three that deploy the same machine (%s)',
+    'leave no instance with three deploys of the same machine (%s)',
     async (teardown) => {
       for (let seed = 1; seed <= 1_500; seed++) {
         await race(drawn(seed), { ...one, deploys: 3, jumps: 2, teardown });
@@ -110,11 +110,11 @@ describe('deploy and teardown at once', () => {
   );
 });
 
-/** Rules taken away, each of which must be missed. */
-describe('would leave an instance', () => {
-  const broken = /living when gone|came to be/;
+/** Each test removes one rule of the protocol to show that the rule is needed. */
+describe('an instance leaks', () => {
+  const broken = /alive at gone|appeared after gone/;
 
-  it('if deploy took its permission without writing it down', async () => {
+  it('if deploy does not record its permission', async () => {
     class Heedless extends LaunchAgreements {
       override async allow(): Promise<boolean> {
         return true;
@@ -125,7 +125,7 @@ describe('would leave an instance', () => {
     ).rejects.toThrow(broken);
   });
 
-  it('if teardown did not wait for calls that may still come through', async () => {
+  it('if teardown does not wait for calls in flight', async () => {
     class Hasty extends LaunchAgreements {
       override allow(machine: MachineToken, version: number, row: LaunchRow & { state: 'launching' }) {
         return super.allow(machine, version, { ...row, untilMs: 0 });
@@ -136,7 +136,7 @@ describe('would leave an instance', () => {
     ).rejects.toThrow(broken);
   });
 
-  it('if a cluster were not closed to launches before it is ended', async () => {
+  it('if teardown does not first close the cluster to launches', async () => {
     class Open extends LaunchAgreements {
       override async close(): Promise<void> {
         await Promise.resolve();

@@ -1,4 +1,4 @@
-/** The function `lifecycle`, which CloudFormation calls: see lifecycle.ts. */
+/** Entry point of the `lifecycle` function, which CloudFormation calls. See lifecycle.ts. */
 import { LambdaClient } from '@aws-sdk/client-lambda';
 import { Route53Client } from '@aws-sdk/client-route-53';
 import { AwsFunctions } from '@skep/control-api/launchers/aws-functions';
@@ -7,7 +7,7 @@ import { type LambdaContext, readRequest } from '../lambda.ts';
 import { LifecycleEvent, serveLifecycle } from './lifecycle.ts';
 import { PrivateNames } from './private-names.ts';
 
-/** Kept of the function's time: a call's way back, and telling CloudFormation, with what that takes to be repeated. */
+/** Time reserved for the last call to return and for responding to CloudFormation, including retries. */
 const keptMs = 45_000;
 
 export async function handler(event: unknown, context: LambdaContext): Promise<void> {

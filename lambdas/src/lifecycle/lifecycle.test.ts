@@ -19,7 +19,7 @@ interface Call {
   readonly request: Record<string, unknown>;
 }
 
-/** Serves one event over functions that `answer` plays, and an answer's place that refuses `refusals` times. */
+/** Handles one event. `answer` fakes the other functions. The response URL fails `refusals` times. */
 async function serve(
   event: Partial<LifecycleEvent>,
   answer: (call: Call, count: number) => unknown,
@@ -79,8 +79,8 @@ async function serve(
 
 const serving = { cluster: 'bees', uid, complete: true, slots: [] };
 
-describe('a cluster with its stack', () => {
-  it('is stood up at creation, and CloudFormation is told as it wants to be', async () => {
+describe('the cluster resource', () => {
+  it('creates the cluster and responds in CloudFormation’s format', async () => {
     const { calls, answer, sent } = await serve({}, () => serving);
     expect(calls).toMatchObject([
       {
@@ -99,7 +99,7 @@ describe('a cluster with its stack', () => {
     });
   });
 
-  it('is not stood up after its time to live', async () => {
+  it('does not create a cluster that has expired', async () => {
     const properties = {
       Kind: 'cluster',
       Deploy: 'deploy',
@@ -111,7 +111,7 @@ describe('a cluster with its stack', () => {
     expect(answer).toMatchObject({ Status: 'FAILED', Reason: expect.stringContaining('time to live ended') });
   });
 
-  it('is waited for, and what is missing is named when the time is over', async () => {
+  it('waits for the nodes and lists the missing ones on timeout', async () => {
     const notYet = {
       ...serving,
       complete: false,
@@ -130,7 +130,7 @@ describe('a cluster with its stack', () => {
     });
   });
 
-  it('is a failure where the control API refuses, with its reason', async () => {
+  it('fails with the control API’s reason if the spec is rejected', async () => {
     const { answer } = await serve(
       { RequestType: 'Update', PhysicalResourceId: 'skep-ClusterRunning' },
       () => {
@@ -144,7 +144,7 @@ describe('a cluster with its stack', () => {
     });
   });
 
-  it('is not given up for a call that does not come through', async () => {
+  it('retries a call that gets no response', async () => {
     const { calls, answer } = await serve({}, (_, count) => {
       if (count < 4)
         throw new FunctionError('no-answer', 'deploy-function could not be called: AccessDeniedException');
@@ -162,7 +162,7 @@ describe('a cluster with its stack', () => {
     expect(never.tookMs).toBeLessThan(620_000);
   });
 
-  it('is torn down at deletion, however often it has to be asked for', async () => {
+  it('calls teardown on deletion until the cluster is gone', async () => {
     const { calls, answer } = await serve(
       { RequestType: 'Delete', PhysicalResourceId: 'as it was told' },
       (_, count) => ({ state: count < 3 ? 'ending' : 'gone', left: ['i-1 is shutting-down'], gone: [] }),
@@ -172,7 +172,7 @@ describe('a cluster with its stack', () => {
     expect(answer).toMatchObject({ Status: 'SUCCESS', PhysicalResourceId: 'as it was told' });
   });
 
-  it('is none at first on a platform alone, where those made later are torn down all the same', async () => {
+  it('creates no cluster without a spec, but still calls teardown on deletion', async () => {
     const { Spec: _, ...platform } = properties;
     const made = await serve({ ResourceProperties: platform }, () => serving);
     expect([made.calls, made.answer.Status]).toEqual([[], 'SUCCESS']);
@@ -184,7 +184,7 @@ describe('a cluster with its stack', () => {
     expect(ended.calls.map(({ name }) => name)).toEqual(['teardown-function']);
   });
 
-  it('names what is left when it is not gone in time', async () => {
+  it('lists the remaining instances if teardown times out', async () => {
     const { answer } = await serve(
       { RequestType: 'Delete' },
       () => ({ state: 'ending', left: ['i-1 is shutting-down'], gone: [] }),
@@ -192,11 +192,11 @@ describe('a cluster with its stack', () => {
     );
     expect(answer).toMatchObject({
       Status: 'FAILED',
-      Reason: 'still there: i-1 is shutting-down; destroy again to go on',
+      Reason: 'teardown timed out: i-1 is shutting-down; destroy again to continue',
     });
   });
 
-  it('has nothing to delete where nothing was ever made', async () => {
+  it('deletes nothing if the properties are invalid', async () => {
     const { calls, answer } = await serve(
       { RequestType: 'Delete', ResourceProperties: { Kind: 'hive' } },
       () => serving,
@@ -205,21 +205,21 @@ describe('a cluster with its stack', () => {
     expect(answer.Status).toBe('SUCCESS');
   });
 
-  it('is not made of properties that are none', async () => {
+  it('fails on creation if the properties are invalid', async () => {
     const { answer } = await serve({ ResourceProperties: { ...properties, Spec: '{' } }, () => serving);
     expect(answer.Status).toBe('FAILED');
     const other = await serve({ ResourceProperties: { Kind: 'hive' } }, () => serving);
     expect(other.answer).toMatchObject({
       Status: 'FAILED',
-      Reason: expect.stringContaining('properties are not as they must be'),
+      Reason: expect.stringContaining('invalid resource properties'),
     });
   });
 });
 
-describe('the control API’s name', () => {
+describe('the control API’s DNS name', () => {
   const ResourceProperties = { Kind: 'name', HostedZone: 'Z1', Name: 'control.bees.internal' };
 
-  it('is removed at deletion, and only then', async () => {
+  it('is removed only on deletion', async () => {
     expect((await serve({ ResourceProperties }, () => serving)).removed).toEqual([]);
     const { removed, answer } = await serve({ RequestType: 'Delete', ResourceProperties }, () => serving);
     expect(removed).toEqual(['Z1 control.bees.internal']);
@@ -227,8 +227,8 @@ describe('the control API’s name', () => {
   });
 });
 
-describe('an image', () => {
-  it('is built, and known by its digest', async () => {
+describe('the image resource', () => {
+  it('builds the image and returns its digest', async () => {
     const { calls, answer } = await serve({ ResourceProperties: image }, (_, count) =>
       count < 3 ? { state: 'building' } : { state: 'built', image: 'registry/skep@sha256:1' },
     );
@@ -236,7 +236,7 @@ describe('an image', () => {
     expect(answer).toMatchObject({ Status: 'SUCCESS', Data: { Image: 'registry/skep@sha256:1' } });
   });
 
-  it('that fails to be built fails the stack with the reason', async () => {
+  it('fails with the build’s error', async () => {
     const { answer } = await serve({ ResourceProperties: image }, () => ({
       state: 'failed',
       message: 'npm ci: disk full',
@@ -244,7 +244,7 @@ describe('an image', () => {
     expect(answer).toMatchObject({ Status: 'FAILED', Reason: 'npm ci: disk full' });
   });
 
-  it('is the repository’s when the stack is deleted', async () => {
+  it('leaves the image in the repository on deletion', async () => {
     const { calls, answer } = await serve(
       { RequestType: 'Delete', ResourceProperties: image },
       () => undefined,
@@ -254,23 +254,23 @@ describe('an image', () => {
   });
 });
 
-describe('CloudFormation', () => {
-  it('is told before the function’s own time is over, whatever hangs', async () => {
+describe('the response to CloudFormation', () => {
+  it('is sent before the function times out, even if a call hangs', async () => {
     const { answer, tookMs } = await serve({}, () => new Promise(() => undefined), { withinMs: 100_000 });
     expect(answer).toMatchObject({
       Status: 'FAILED',
-      Reason: 'it was not done within 100 s: do it again to go on',
+      Reason: 'timed out after 100 s; run the operation again to continue',
     });
     expect(tookMs).toBeLessThan(120_000);
   });
 
-  it('is told again if it could not be', async () => {
+  it('is retried if sending fails', async () => {
     const { told, answer } = await serve({}, () => serving, { refusals: 3 });
     expect(told).toHaveLength(4);
     expect(answer.Status).toBe('SUCCESS');
   });
 
-  it('is given no reason that is longer than it takes', async () => {
+  it('has its reason truncated to 1,000 characters', async () => {
     const { answer } = await serve({}, () => {
       throw new Error('x'.repeat(5_000));
     });

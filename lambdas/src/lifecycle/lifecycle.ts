@@ -1,7 +1,6 @@
 /**
- * Custom resources of CloudFormation: one is a cluster that is stood up and torn down with its stack, one an image that is
- * built before anything needs it, one the name that the control API sets. CloudFormation waits an hour for an answer that
- * does not come, so one is given always: also after an error, and before the function's own time is over.
+ * Handles three CloudFormation custom resources: the cluster, the image and the control API's DNS name.
+ * CloudFormation waits an hour for a missing response, so we always respond, even after an error or timeout.
  */
 import { BuildAnswer, ClusterSpec, LifecycleProperties, StandUpAnswer, TeardownAnswer } from '@skep/contract';
 import { type AwsFunctions, FunctionError } from '@skep/control-api/launchers/aws-functions';
@@ -30,19 +29,21 @@ export interface LifecycleComponents {
   readonly names: Pick<PrivateNames, 'remove'>;
 }
 
-/** The attributes of the resource. */
+/** Resource attributes, available through `Fn::GetAtt`. */
 type Attributes = Readonly<Record<string, string>>;
 
-/** How long one call of a function waits: connections that are silent for longer are cut on their way. */
+/** Max wait per function call. The network may drop connections that are idle for longer. */
 const callWaitMs = 60_000;
-/** CloudFormation takes no longer reason. */
+/** CloudFormation limits the size of a response. */
 const longestReason = 1_000;
 const answerAttempts = 6;
 const namedSlots = 10;
-/** Beyond its wait, for a call to come back. */
+/** Extra time for a call to return after its `waitMs`. */
 const callMarginMs = 15_000;
 
-/** Does what CloudFormation asks for, within `withinMs`, and tells it what came of that. Rejects only if it cannot be told. */
+/**
+ * Handles an event within `withinMs` and sends the result to CloudFormation. Rejects only if sending fails.
+ */
 export async function serveLifecycle(
   components: LifecycleComponents,
   event: LifecycleEvent,
@@ -63,7 +64,7 @@ export async function serveLifecycle(
     StackId,
     RequestId,
     LogicalResourceId,
-    // Always the same: by another CloudFormation would take it for a new one, and have the old one deleted.
+    // The id must not change. CloudFormation treats a new id as a replacement and deletes the old resource.
     PhysicalResourceId: event.PhysicalResourceId ?? `skep-${LogicalResourceId}`,
   });
 }
@@ -75,14 +76,14 @@ async function carryOut(
 ): Promise<Attributes> {
   const read = LifecycleProperties.safeParse(ResourceProperties);
   if (RequestType === 'Delete') {
-    // Of what could not be read nothing was made, and an image is the repository's.
+    // Invalid properties cannot have created anything. Images are deleted with their repository.
     if (!read.success) return {};
     if (read.data.Kind === 'cluster') return tearDown(components, read.data, dueMs);
     if (read.data.Kind === 'name') await components.names.remove(read.data.HostedZone, read.data.Name);
     return {};
   }
   if (!read.success) {
-    throw new Error(`the resource's properties are not as they must be: ${z.prettifyError(read.error)}`);
+    throw new Error(`invalid resource properties: ${z.prettifyError(read.error)}`);
   }
   if (read.data.Kind === 'image') return build(components, read.data, dueMs);
   return read.data.Kind === 'cluster' ? standUp(components, read.data, dueMs) : {};
@@ -97,13 +98,13 @@ async function build(
     const request = { sourceHash: SourceHash, waitMs: waitUntil(components.clock, dueMs) };
     const { state, image, message } = await call(components, dueMs, Build, request, BuildAnswer);
     if (state === 'built' && image !== undefined) return { Image: image };
-    if (state === 'failed') throw new Error(message ?? 'the build failed: its log says why');
+    if (state === 'failed') throw new Error(message ?? 'the build failed; see its log');
     if (components.clock.now() >= dueMs)
-      throw new Error(`the image was not built in time: ${message}; deploy again to go on`);
+      throw new Error(`the image was not built in time: ${message}; deploy again to continue`);
   }
 }
 
-/** A cluster that there is already gets the spec's size. The control API refuses other changes, and so does this. */
+/** Creates the cluster, or resizes an existing one. The control API rejects other changes to the spec. */
 async function standUp(
   components: LifecycleComponents,
   { Spec, Deploy, ExpiresAt }: LifecycleProperties & { Kind: 'cluster' },
@@ -132,11 +133,11 @@ async function tearDown(
     const { state, left } = await call(components, dueMs, Teardown, request, TeardownAnswer);
     if (state === 'gone') return {};
     if (components.clock.now() >= dueMs)
-      throw new Error(`still there: ${left.join(', ')}; destroy again to go on`);
+      throw new Error(`teardown timed out: ${left.join(', ')}; destroy again to continue`);
   }
 }
 
-/** Repeats a call that did not come through: rights that were granted a moment ago take a while to be known everywhere. */
+/** Calls a function and retries if the call does not reach it. New IAM permissions take time to propagate. */
 async function call<Answer extends z.ZodType>(
   { clock, random, functions }: LifecycleComponents,
   dueMs: number,
@@ -164,7 +165,7 @@ function missingOf({ slots, message }: z.infer<typeof StandUpAnswer>): string {
   return message ?? `${missing.length} of ${slots.length} nodes: ${named.join(', ')}`;
 }
 
-/** What a call may wait, with something left for its answer. */
+/** Returns the `waitMs` for the next call. */
 function waitUntil(clock: Clock, dueMs: number): number {
   return Math.round(Math.max(0, Math.min(callWaitMs, dueMs - clock.now())));
 }
@@ -174,7 +175,7 @@ async function inTime<T>(clock: Clock, withinMs: number, work: Promise<T>): Prom
   const seconds = Math.round(withinMs / 1_000);
   const lateMs = withinMs + callMarginMs;
   const timer = clock.setTimer(lateMs, () =>
-    reject(new Error(`it was not done within ${seconds} s: do it again to go on`)),
+    reject(new Error(`timed out after ${seconds} s; run the operation again to continue`)),
   );
   try {
     return await Promise.race([work, late]);
@@ -183,7 +184,7 @@ async function inTime<T>(clock: Clock, withinMs: number, work: Promise<T>): Prom
   }
 }
 
-/** PUT to the place that CloudFormation signed for it: without a content type, which it did not sign. */
+/** Sends the response to the presigned URL. The content type must be empty to match the signature. */
 async function tell(
   { clock, random, http }: LifecycleComponents,
   url: string,
@@ -195,7 +196,7 @@ async function tell(
       const response = await http.fetch(url, init);
       await response.body?.cancel();
       if (response.ok) return;
-      throw new Error(`CloudFormation's place for the answer answered ${response.status}`);
+      throw new Error(`CloudFormation's response URL returned ${response.status}`);
     } catch (error) {
       if (attempt === answerAttempts) throw error;
       await pause(clock, backOffMs(random, attempt));

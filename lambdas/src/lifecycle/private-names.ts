@@ -1,4 +1,4 @@
-/** Records that a control API has set in its private zone, as they look from outside: there, or to be gone. */
+/** Deletes the DNS record that a control API created in its private hosted zone. */
 import {
   ChangeResourceRecordSetsCommand,
   ListResourceRecordSetsCommand,
@@ -12,7 +12,7 @@ export class PrivateNames {
     this.#route53 = route53;
   }
 
-  /** Harmless if there is none. Only a record's present value deletes it, so it is looked up first. */
+  /** Idempotent. Reads the record first, because Route 53 needs its current value to delete it. */
   async remove(hostedZone: string, name: string): Promise<void> {
     const { ResourceRecordSets: [record] = [] } = await this.#route53.send(
       new ListResourceRecordSetsCommand({
@@ -22,7 +22,7 @@ export class PrivateNames {
         MaxItems: 1,
       }),
     );
-    // The list begins with the first record that is not before the name.
+    // If the name does not exist, Route 53 returns the next record in order.
     if (record?.Name !== `${name}.` || record.Type !== 'A') return;
     await this.#route53.send(
       new ChangeResourceRecordSetsCommand({

@@ -13,43 +13,38 @@ const found = (rest: Partial<Found> = {}): Found => ({
 });
 
 it.each([
-  ['past its time', found({ expiresAt: past }), {}, true],
-  ['at its time', found({ expiresAt: '2026-12-01T12:00:00Z' }), {}, true],
-  ['before its time', found({ expiresAt: future }), {}, false],
-  ['without a time', found(), {}, false],
-  ['that never ends', found({ expiresAt: 'never' }), {}, false],
-  ['with a time that is none', found({ expiresAt: 'soon' }), {}, false],
-  ['of a stack that is gone', found({ stack, expiresAt: future }), { goneStacks: new Set([stack]) }, true],
-  ['of a stack that is there', found({ stack }), { goneStacks: new Set(['another']) }, false],
+  ['that has expired', found({ expiresAt: past }), {}, true],
+  ['that expires now', found({ expiresAt: '2026-12-01T12:00:00Z' }), {}, true],
+  ['that expires later', found({ expiresAt: future }), {}, false],
+  ['without an expiry time', found(), {}, false],
+  ['that never expires', found({ expiresAt: 'never' }), {}, false],
+  ['with an invalid expiry time', found({ expiresAt: 'soon' }), {}, false],
+  ['of a deleted stack', found({ stack, expiresAt: future }), { goneStacks: new Set([stack]) }, true],
+  ['of an existing stack', found({ stack }), { goneStacks: new Set(['another']) }, false],
   [
-    'of a deployment whose time was prolonged',
+    'of a deployment whose time to live was extended',
     found({ expiresAt: past }),
     { own: { deployment: 'bees', expiresAt: future } },
     false,
   ],
   [
-    'of a deployment that lives for ever now',
+    'of a deployment whose time to live was removed',
     found({ expiresAt: past }),
     { own: { deployment: 'bees' } },
     false,
   ],
   [
-    'of a deployment whose time was cut short',
+    'of a deployment whose time to live was shortened',
     found({ expiresAt: future }),
     { own: { deployment: 'bees', expiresAt: past } },
     true,
   ],
-  [
-    'of another deployment than the reaper’s',
-    found({ expiresAt: past }),
-    { own: { deployment: 'wasps' } },
-    true,
-  ],
-])('what is %s goes, or not', (_, each, known, goes) => {
+  ['of a different deployment', found({ expiresAt: past }), { own: { deployment: 'wasps' } }, true],
+])('decides whether to reap a resource %s', (_, each, known, goes) => {
   expect(decideReap([each], { goneStacks: new Set<string>(), nowMs, ...known })).toEqual(goes ? [each] : []);
 });
 
-it('ends groups before the instances that they would replace, and interfaces last', () => {
+it('reaps groups first, then instances, then interfaces', () => {
   const all = [
     found({ kind: 'interface', id: 'eni-1', expiresAt: past }),
     found({ kind: 'instance', id: 'i-1', expiresAt: past }),
@@ -59,7 +54,7 @@ it('ends groups before the instances that they would replace, and interfaces las
   expect(order).toEqual(['group', 'instance', 'interface']);
 });
 
-it('asks once for each stack of what would live on', () => {
+it('checks the stack of unexpired resources only, and only once', () => {
   const all = [
     found({ stack }),
     found({ id: 'i-2', stack }),

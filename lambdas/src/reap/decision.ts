@@ -1,26 +1,29 @@
 /**
- * Decides what has lived too long: pure in what was found, which stacks are gone, and the time. What says nothing of
- * itself lives on: only a time that is over, or a stack that is known to be gone, ends anything.
+ * Decides which resources to reap: those that have expired or whose stack is known to be deleted. Resources
+ * with neither an expiry tag nor a stack tag are kept.
  */
 
 export interface Found {
   readonly kind: 'group' | 'balancer' | 'instance' | 'interface';
   readonly id: string;
   readonly deployment: string;
-  /** ISO 8601, as its tag says; also `never`. */
+  /** Value of the expiry tag: an ISO 8601 time or `never`. */
   readonly expiresAt?: string;
-  /** Id of the stack that would end it. */
+  /** Id of the stack that owns the resource. */
   readonly stack?: string;
 }
 
-/** What a reaper knows of its own deployment, and better than the tags, which are as old as what bears them. */
+/** Current settings of the reaper's own deployment. They override the tags, which may be out of date. */
 export interface OwnDeployment {
   readonly deployment: string;
-  /** Missing: it lives for ever. */
+  /** If absent, the deployment never expires. */
   readonly expiresAt?: string;
 }
 
-/** What must go, groups first: a group would replace what is ended, and its control API heal it. */
+/**
+ * Returns the resources to reap. Auto Scaling groups come first: they keep the control API running, which
+ * would replace the terminated machines.
+ */
 export function decideReap(
   found: readonly Found[],
   { own, goneStacks, nowMs }: { own?: OwnDeployment; goneStacks: ReadonlySet<string>; nowMs: number },
@@ -31,7 +34,7 @@ export function decideReap(
     .sort((one, other) => order.indexOf(one.kind) - order.indexOf(other.kind));
 }
 
-/** Stacks of which it matters whether they are gone. */
+/** Returns the stacks of unexpired resources. The caller checks whether they still exist. */
 export function stacksToAsk(
   found: readonly Found[],
   own: OwnDeployment | undefined,
@@ -43,6 +46,6 @@ export function stacksToAsk(
 
 function isExpired(found: Found, own: OwnDeployment | undefined, nowMs: number): boolean {
   const expiresAt = found.deployment === own?.deployment ? own.expiresAt : found.expiresAt;
-  // No time at all, as `never`, is past nothing.
+  // `never` and invalid times parse as NaN, so they never expire.
   return expiresAt !== undefined && Date.parse(expiresAt) <= nowMs;
 }

@@ -1,4 +1,4 @@
-/** The function `reap`, which a schedule calls with whatever it likes: see reap.ts. */
+/** Entry point of the `reap` function. It runs on a schedule and ignores the event. See reap.ts. */
 import { AutoScalingClient } from '@aws-sdk/client-auto-scaling';
 import { CloudFormationClient } from '@aws-sdk/client-cloudformation';
 import { EC2Client } from '@aws-sdk/client-ec2';
@@ -29,7 +29,7 @@ export async function handler(): Promise<z.infer<typeof ReapAnswer>> {
           },
         },
   );
-  // What it did, and above all what it could not do, is read in the log.
+  // The scheduler discards the response, so log it.
   console.log(JSON.stringify(answer));
   return ReapAnswer.parse(answer);
 }

@@ -1,4 +1,7 @@
-/** Ends what is past its time to live, or orphaned. Needs nothing but the tags: no table, no control API, no other function. */
+/**
+ * Removes expired and orphaned resources. It finds them by tag, so it works without the table, the control
+ * API and the other functions.
+ */
 import {
   type AutoScalingClient,
   paginateDescribeAutoScalingGroups,
@@ -34,7 +37,7 @@ export interface ReapComponents {
 }
 
 export interface ReapOptions {
-  /** Missing: all deployments of the account in this region. */
+  /** If absent, reaps all of the account's deployments in this region. */
   readonly own?: OwnDeployment;
 }
 
@@ -43,9 +46,9 @@ interface Tagged {
   readonly Value?: string | undefined;
 }
 
-/** Load balancers whose tags one call tells. */
+/** Max load balancers per DescribeTags call. */
 const mostTagged = 20;
-/** One that has ended already, or is ending, is no more to be ended. */
+/** States in which an instance still needs to be terminated. */
 const living = ['pending', 'running', 'stopping', 'stopped'];
 
 export async function reap(
@@ -91,7 +94,7 @@ async function scan(
     own === undefined
       ? { Name: 'tag-key', Values: [tagKeys.deployment] }
       : { Name: `tag:${tagKeys.deployment}`, Values: [own.deployment] };
-  // Not the control plane's instance, which its group ends.
+  // Excludes the control plane's instance, which its Auto Scaling group terminates.
   const Filters = [byDeployment, { Name: 'tag-key', Values: [tagKeys.token] }];
   const found: Found[] = [];
   const add = (kind: Found['kind'], id: string | undefined, tags: readonly Tagged[] = []): void => {
@@ -114,7 +117,7 @@ async function scan(
       for (const { InstanceId, Tags } of Instances) add('instance', InstanceId, Tags);
     }
   }
-  // One in use goes with its instance.
+  // EC2 deletes attached interfaces with their instance.
   const free = { Name: 'status', Values: ['available'] };
   for await (const page of paginateDescribeNetworkInterfaces(
     { client: ec2 },
@@ -159,7 +162,7 @@ async function end({ ec2, autoScaling, balancing }: ReapComponents, { kind, id }
   }
 }
 
-/** Only what CloudFormation says for certain: whoever may not look at a stack has not seen that it is gone. */
+/** True only if CloudFormation confirms the deletion. Other errors, such as denied access, prove nothing. */
 async function isGone(cloudFormation: CloudFormationClient, stack: string): Promise<boolean> {
   try {
     const { Stacks = [] } = await cloudFormation.send(new DescribeStacksCommand({ StackName: stack }));

@@ -1,4 +1,4 @@
-/** The function `run-tests`: see run-tests.ts. */
+/** Entry point of the `run-tests` function. See run-tests.ts. */
 import { RunTestsAnswer, RunTestsRequest } from '@skep/contract';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import type * as z from 'zod';

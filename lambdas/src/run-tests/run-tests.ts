@@ -1,9 +1,9 @@
-/** Has every node of a cluster test where it stands, and brings the results. */
+/** Runs the self-tests on every node of a cluster and returns the results. */
 import type { RunTestsAnswer, RunTestsRequest } from '@skep/contract';
 import type * as z from 'zod';
 import { type OrderComponents, placeOrder } from '../orders.ts';
 
-/** Rejects OrderError, for instance where there is no such cluster. */
+/** Throws `OrderError`, for example if the cluster does not exist. */
 export async function runTests(
   components: OrderComponents,
   { cluster, waitMs }: RunTestsRequest,

@@ -1,6 +1,6 @@
 /**
- * Ends a whole cluster, or all that the deployment has launched, whoever launched it and whether or not anybody knows of
- * it still: first it is closed to launches, then ended, then proven by listing to have left nothing.
+ * Tears down one cluster or the whole deployment, including instances that the table does not know. Blocks
+ * new launches, terminates the instances, then polls until nothing is left.
  */
 import type { TeardownAnswer } from '@skep/contract';
 import { isEnding, type NetworkInterfaces } from '../ec2/instances.ts';
@@ -22,7 +22,7 @@ export class ClusterTeardown {
     this.#components = components;
   }
 
-  /** Waits up to `waitMs` for all to be gone. Without `clusterUid` it is the whole deployment. Idempotent. */
+  /** Waits up to `waitMs` for completion. Without `clusterUid`, covers the whole deployment. Idempotent. */
   async end(clusterUid: string | undefined, waitMs: number): Promise<TeardownAnswer> {
     const { clock, agreements } = this.#components;
     const dueMs = clock.now() + waitMs;
@@ -38,10 +38,10 @@ export class ClusterTeardown {
     }
   }
 
-  /** What is left, in words. */
+  /** Runs one teardown pass and returns a description of each remaining resource. */
   async #endOnce(clusterUid: string | undefined): Promise<string[]> {
     const { instances } = this.#components;
-    // Before anything is listed: what is made after the list was taken is made by a call that a row allowed.
+    // Block launches before listing. Any instance that the list misses then belongs to one of these rows.
     const rows = await this.#endLaunches(clusterUid);
     const living = await instances.list(clusterUid === undefined ? {} : { clusterUid });
     const toEnd = living.filter((instance) => !isEnding(instance)).map(({ instanceId }) => instanceId);
@@ -52,9 +52,9 @@ export class ClusterTeardown {
         ({ instanceId, state }) =>
           troubles.find((each) => each.startsWith(instanceId)) ?? `${instanceId} is ${state}`,
       ),
-      ...open.map((token) => `a call for the instance of token ${token.slice(0, 8)} may still come through`),
+      ...open.map((token) => `the launch with token ${token.slice(0, 8)} may still succeed`),
     ];
-    // The end of an instance deletes its interface.
+    // Terminating an instance deletes its interface, so clean up interfaces last.
     return left.length > 0 ? left : this.#endInterfaces(clusterUid);
   }
 
@@ -65,7 +65,7 @@ export class ClusterTeardown {
     return new Map(keys.map((key, index) => [key, ends[index]!]));
   }
 
-  /** Tokens that are not proven gone. */
+  /** Returns the tokens that may still have an instance. */
   async #openLaunches(rows: ReadonlyMap<string, Agreed>): Promise<string[]> {
     const open = [...rows].filter(([, { row }]) => row.state === 'ending');
     const tokenOf = (key: string) => key.slice(key.lastIndexOf('/') + 1);

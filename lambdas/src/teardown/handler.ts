@@ -1,4 +1,4 @@
-/** The function `teardown`: see cluster.ts and machines.ts. It alone may terminate, beside the reaper. */
+/** Entry point of the `teardown` function. Only `teardown` and `reap` may terminate instances. */
 import { EC2Client } from '@aws-sdk/client-ec2';
 import { TeardownAnswer, TeardownRequest } from '@skep/contract';
 import { createNodeHost } from '@skep/p2p-core/host/node';

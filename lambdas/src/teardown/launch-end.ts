@@ -1,9 +1,9 @@
-/** Teardown's part of the agreement on one token: first no call is allowed any more, then it is proven that none will have made anything. */
+/** Teardown's side of the protocol in `launches/agreement.ts`. */
 import type { Clock } from '@skep/p2p-core/host';
 import { type Instance, isTerminated } from '../ec2/instances.ts';
 import { type Agreed, ended, isProvenGone, type LaunchAgreements } from '../launches/agreement.ts';
 
-/** From now on no call for the token's instance is allowed. Idempotent. */
+/** Blocks new RunInstances calls for a token. Idempotent. */
 export async function endLaunch(agreements: LaunchAgreements, key: string): Promise<Agreed> {
   for (;;) {
     const agreed = await agreements.read(key);
@@ -14,7 +14,7 @@ export async function endLaunch(agreements: LaunchAgreements, key: string): Prom
   }
 }
 
-/** Whether the token is proven gone, and written down to be. `seen` was listed after `agreed` was read. */
+/** Marks the token as gone and returns true if `isProvenGone` holds. List `seen` after reading the row. */
 export async function concludeLaunch(
   { agreements, clock }: { agreements: LaunchAgreements; clock: Clock },
   key: string,
@@ -26,6 +26,6 @@ export async function concludeLaunch(
   if (row.state !== 'ending') return true;
   const instanceId = row.instanceId ?? seen[0]?.instanceId;
   const gone = { state: 'gone', ...(instanceId === undefined ? {} : { instanceId }) } as const;
-  // Refused if deploy has named an instance meanwhile: it is looked for again.
+  // This conflicts if deploy has just recorded an instance. The next pass then checks again.
   return agreements.change(key, version, gone);
 }

@@ -1,6 +1,6 @@
 /**
- * Ends single machines, side by side. Whether one is gone is decided by `isProvenGone`: nothing is listed, and no call that
- * deploy was allowed can make anything any more. Safe at any time, also while deploy launches the same machine.
+ * Tears down individual machines concurrently. Safe to call while deploy launches the same machine: see
+ * `isProvenGone`.
  */
 import { formatMachineId, type MachineToken, type TeardownAnswer, tableKeys } from '@skep/contract';
 import type { Clock } from '@skep/p2p-core/host';
@@ -15,7 +15,7 @@ export interface TeardownComponents {
   readonly instances: Instances;
 }
 
-/** How often EC2 is asked again. */
+/** Interval between EC2 polls. */
 export const pollMs = 1_500;
 
 export class MachineTeardown {
@@ -25,7 +25,7 @@ export class MachineTeardown {
     this.#components = components;
   }
 
-  /** Waits up to `waitMs` for all to be gone. Idempotent. */
+  /** Waits up to `waitMs` until all the machines are gone. Idempotent. */
   async end(machines: readonly MachineToken[], waitMs: number): Promise<TeardownAnswer> {
     const { clock } = this.#components;
     const dueMs = clock.now() + waitMs;
@@ -46,10 +46,10 @@ export class MachineTeardown {
     }
   }
 
-  /** For each machine `gone`, or what is left of it in words. */
+  /** Runs one teardown pass. Returns `gone` or a status message for each machine. */
   async #endOnce(machines: readonly MachineToken[]): Promise<string[]> {
     const { instances } = this.#components;
-    // Before anything is listed: what is made after the list was taken is made by a call that this row allowed.
+    // Block launches before listing. Any instance that the list misses then belongs to one of these rows.
     const agreed = await Promise.all(
       machines.map((machine) => endLaunch(this.#components.agreements, tableKeys.launch(machine))),
     );
@@ -69,6 +69,6 @@ export class MachineTeardown {
 }
 
 function describe(instances: readonly Instance[]): string {
-  if (instances.length === 0) return 'a call for its instance may still come through';
+  if (instances.length === 0) return 'its launch may still succeed';
   return instances.map(({ instanceId, state }) => `${instanceId} is ${state}`).join(', ');
 }

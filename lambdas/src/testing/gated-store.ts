@@ -1,4 +1,4 @@
-/** A store whose every call waits at a gate, before it is carried out. */
+/** A store whose calls wait until the test's schedule releases them. See interleaving.ts. */
 import { MemoryStore, type Row, type Store, type Write } from '@skep/control-api';
 import type { Gates } from './interleaving.ts';
 

@@ -1,25 +1,25 @@
 /**
- * Runs actors in every order: whatever an actor asks of the world waits at a gate, and the schedule says whose gate opens
- * next. All schedules are tried, depth first, by running the world anew for each; or some, drawn by a seed.
+ * Explores the interleavings of concurrent actors. Each external call waits at a gate, and a schedule chooses
+ * which gate opens next. Tests try either all schedules, depth first, or a seeded random sample.
  */
 import type { Clock } from '@skep/p2p-core/host';
 
 export interface Gates {
-  /** Resolves when the schedule lets this step happen. `tag` tells steps apart that schedules treat apart. */
+  /** Resolves when the schedule selects this step. `tag` names the kind of step. */
   pass(tag: string): Promise<void>;
-  /** One of `count` courses that the world can take here, from 0. */
+  /** Lets the schedule choose a number from 0 to `count - 1`. */
   choose(count: number): number;
   readonly clock: Clock;
 }
 
 export interface Schedule {
-  /** Names it in a failure, so that it can be run again. */
+  /** Shown in failures so that the run can be reproduced. */
   readonly name: string;
-  /** What is chosen where, as the `index`-th choice, there are `count` courses. */
+  /** Selects one of `count` options for choice number `index`. */
   readonly choose: (index: number, count: number) => number;
 }
 
-/** What was met on the way: of each choice, how many there were. */
+/** The number of options at each choice of a run. */
 export interface Met {
   readonly counts: readonly number[];
 }
@@ -35,7 +35,7 @@ interface Due {
 }
 
 const wallOriginMs = 1_800_000_000_000;
-/** Longer than any call that was allowed, and the margin after it. */
+/** Longer than a launch's time limit plus the safety margin. */
 const jumpMs = 60_000;
 const mostSteps = 2_000;
 
@@ -57,7 +57,9 @@ export class InterleavedWorld implements Gates {
     },
   };
 
-  /** Time may pass by `jumps` leaps while somebody waits at a gate; else it passes only while nobody does. */
+  /**
+   * Time normally advances only when no actor is at a gate. Up to `jumps` times, it may jump while one waits.
+   */
   constructor(schedule: Schedule, { jumps }: { jumps: number }) {
     this.#schedule = schedule;
     this.#jumpsLeft = jumps;
@@ -73,18 +75,18 @@ export class InterleavedWorld implements Gates {
     return this.#schedule.choose(this.#counts.length - 1, count);
   }
 
-  /** Lets all happen until the actors are done, and then all that is still due. */
+  /** Runs until the actors have finished and all timers have fired. */
   async run(actors: readonly Promise<unknown>[]): Promise<Met> {
     let isDone = false;
     const done = Promise.all(actors).finally(() => {
       isDone = true;
     });
-    // Awaited when all that is due has happened.
+    // Avoid an unhandled rejection. `done` is awaited after the loop.
     done.catch(() => undefined);
     for (let steps = 0; ; steps++) {
       await settle();
       if (isDone && this.#waiting.length === 0 && this.#timers.size === 0) break;
-      if (steps > mostSteps) throw new Error('the actors do not come to an end');
+      if (steps > mostSteps) throw new Error('the actors exceeded the step limit');
       this.#step();
     }
     await done;
@@ -92,7 +94,7 @@ export class InterleavedWorld implements Gates {
   }
 
   #step(): void {
-    // A call to EC2 is bounded in time; whoever else is slow may be as slow as can be.
+    // RunInstances has a timeout, so time cannot jump during it. Any other step may be arbitrarily slow.
     const mayJump =
       this.#jumpsLeft > 0 && this.#waiting.length > 0 && !this.#waiting.some(({ tag }) => tag === 'run');
     const chosen = this.#waiting.length === 0 ? 0 : this.choose(this.#waiting.length + (mayJump ? 1 : 0));
@@ -112,14 +114,14 @@ export class InterleavedWorld implements Gates {
 
   #fire(): void {
     const [next] = [...this.#timers].sort((one, other) => one.atMs - other.atMs);
-    if (next === undefined) throw new Error('the actors wait for nothing');
+    if (next === undefined) throw new Error('deadlock: no gate or timer is pending');
     this.#timers.delete(next);
     this.#nowMs = Math.max(this.#nowMs, next.atMs);
     next.callback();
   }
 }
 
-/** Every schedule of a world that is made anew for each. Resolves with how many there were. */
+/** Calls `run` once for every possible schedule. Returns the number of schedules. */
 export async function exploreAll(run: (schedule: Schedule) => Promise<Met>): Promise<number> {
   let choices: number[] = [];
   for (let runs = 1; ; runs++) {
@@ -132,12 +134,11 @@ export async function exploreAll(run: (schedule: Schedule) => Promise<Met>): Pro
   }
 }
 
-/** These choices, and after them the first of each. */
+/** A schedule that follows `choices` and then always takes the first option. */
 export function replay(choices: readonly number[]): Schedule {
   return { name: JSON.stringify(choices), choose: (index) => choices[index] ?? 0 };
 }
 
-/** Choices drawn by a seed. */
 export function drawn(seed: number): Schedule {
   let state = seed;
   return {

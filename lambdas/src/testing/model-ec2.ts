@@ -1,6 +1,6 @@
 /**
- * A model of what EC2 promises, and of all that it does not: answers that get lost, calls that are carried out after
- * their caller gave up, refusals, lists that lag behind. Which of these happens is for the schedule to choose.
+ * A model of EC2 with delayed listings. The schedule decides whether a call succeeds, is rejected, loses its
+ * response or takes effect after its timeout.
  */
 import type { MachineToken } from '@skep/contract';
 import type { Instance, InstanceRuns, Instances, RunOutcome, RunParameters } from '../ec2/instances.ts';
@@ -13,7 +13,9 @@ interface Made {
   terminated: boolean;
 }
 
-/** How long lists lag, and how long after its time-out a call is carried out: both within the agreement's margin. */
+/**
+ * Listing delay, and how long after its timeout a late call takes effect. Together they fit in `marginMs`.
+ */
 const lagMs = 15_000;
 const lateMs = 10_000;
 
@@ -35,7 +37,7 @@ export class ModelEc2 implements InstanceRuns, Instances {
     this.#courses = courses;
   }
 
-  /** Those that live, known to anybody or not. */
+  /** Ids of all running instances, including those not listed yet. */
   living(): string[] {
     return [...this.#made.values()]
       .filter(({ terminated }) => !terminated)
@@ -44,7 +46,7 @@ export class ModelEc2 implements InstanceRuns, Instances {
 
   async run(parameters: RunParameters, timeoutMs: number): Promise<RunOutcome> {
     await this.#gates.pass('run');
-    // Only of the first calls, so that schedules come to an end.
+    // Only the first two calls can fail, which limits the number of schedules.
     const course = this.#calls < 2 ? this.#courses[this.#gates.choose(this.#courses.length)]! : 'answered';
     this.#calls += 1;
     if (course === 'no capacity') return { kind: 'no-capacity', message: 'InsufficientInstanceCapacity' };

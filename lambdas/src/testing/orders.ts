@@ -1,4 +1,4 @@
-/** Orders for machines, as the control API would give them. */
+/** Test fixtures for the control API's launch requests. */
 import { createHash } from 'node:crypto';
 import type { MachineOrder } from '@skep/contract';
 import { machineRef } from '@skep/control-api';

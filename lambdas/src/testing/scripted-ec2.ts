@@ -1,6 +1,6 @@
 /**
- * EC2 at the boundary of the SDK's own HTTP: what is sent is read as EC2 would, and what a test says is answered, so that
- * the SDK's way of making requests and of reading refusals is part of what is tested.
+ * A real EC2 client with scripted HTTP responses, so that tests also cover how the SDK encodes requests and
+ * parses errors.
  */
 import { EC2Client } from '@aws-sdk/client-ec2';
 
@@ -11,7 +11,7 @@ export interface ScriptedAnswer {
 
 export interface ScriptedEc2 {
   readonly client: EC2Client;
-  /** The parameters of each request, as EC2 is given them. */
+  /** The decoded parameters of each request. */
   readonly requests: Readonly<Record<string, string>>[];
 }
 
@@ -19,7 +19,7 @@ interface HttpRequestLike {
   readonly body?: unknown;
 }
 
-/** `answer` is asked for each request; what it rejects is a connection that broke. */
+/** Calls `answer` for each request. A rejection simulates a broken connection. */
 export function scriptedEc2(
   answer: (request: number) => ScriptedAnswer | Promise<ScriptedAnswer>,
 ): ScriptedEc2 {

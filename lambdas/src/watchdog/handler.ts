@@ -1,4 +1,4 @@
-/** The function `watchdog`, which a schedule calls: see watchdog.ts. Its control API is put together as the deployment's own. */
+/** Entry point of the `watchdog` function, which runs on a schedule. See watchdog.ts. */
 import { LambdaClient } from '@aws-sdk/client-lambda';
 import { SQSClient } from '@aws-sdk/client-sqs';
 import { createApiClient, WatchdogAnswer } from '@skep/contract';
@@ -13,11 +13,11 @@ import { readEnvironment, WatchdogEnvironment } from '../environment.ts';
 import { type LambdaContext, once } from '../lambda.ts';
 import { type StandIn, watchOver } from './watchdog.ts';
 
-/** Schedules call each minute: it ends before the next one begins. */
+/** The function runs every minute and must finish before the next run. */
 const longestRunMs = 45_000;
-/** Kept of the function's time for ending. */
+/** Time reserved for shutdown. */
 const keptMs = 10_000;
-/** While it runs, no machine can join: none is given up for not having done so. */
+/** Machines cannot join while the control API is down, so the join timeout must not fire. */
 const joinTimeoutMs = 86_400_000;
 const remote = { host: '127.0.0.1', port: 0 };
 
@@ -46,7 +46,7 @@ async function createStandIn(
 ): Promise<StandIn> {
   const onTrouble = (message: string): void => console.error(message);
   const baseUrl = environment.SKEP_PUBLIC_URL;
-  // Certificate and secrets are derived from what is in the deployment, so that machines are launched as by the control API.
+  // Use the deployment's certificate and secrets, so that new machines can later join the real control API.
   const home = await openDeployment(
     standingHost,
     { ...process.env, SKEP_NAME: new URL(baseUrl).hostname },

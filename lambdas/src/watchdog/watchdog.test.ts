@@ -5,7 +5,7 @@ import { type WatchdogOptions, watchOver } from './watchdog.ts';
 
 const day = 86_400_000;
 
-/** A cluster of three bootstrap nodes and a peer that serves, and whose control API is gone since `silentMs`. */
+/** A serving cluster of three bootstrap nodes and a peer. Its control API has been down for `silentMs`. */
 async function leftAlone(silentMs: number): Promise<World> {
   const world = await createWorld(1, { joinTimeoutMs: day });
   await world.client(adminToken).createCluster({ body: { name: 'bees', bootstrap: 3, peers: 1 } });
@@ -44,7 +44,7 @@ async function watch(world: World, options: Partial<WatchdogOptions> = {}) {
 }
 
 describe('the watchdog', () => {
-  it('leaves a control API alone that lives, or never has', async () => {
+  it('does nothing if the control API is running or has never started', async () => {
     expect(await watch(await leftAlone(30_000))).toMatchObject({
       answer: { acted: false, redeployments: [] },
       standIns: 0,
@@ -53,7 +53,7 @@ describe('the watchdog', () => {
     expect(await watch(never)).toEqual({ answer: { acted: false, redeployments: [] }, standIns: 0 });
   });
 
-  it('heals in place of one that is gone, and says what it asked for', async () => {
+  it('replaces dead machines while the control API is down and reports the redeployments', async () => {
     const world = await leftAlone(90_000);
     world.launcher.crash(world.launcher.living('bootstrap-2')!.machine, 'its instance i-2 is terminated');
     world.launcher.crash(world.launcher.living('peer-1')!.machine, 'its instance i-4 is terminated');
@@ -62,12 +62,12 @@ describe('the watchdog', () => {
     expect(answer).toMatchObject({ acted: true, redeployments: ['bees bootstrap-2@2', 'bees peer-1@2'] });
     expect(answer.controlApiSilentMs).toBeGreaterThanOrEqual(90_000);
     expect(world.launcher.living('bootstrap-2')?.config.generation).toBe(2);
-    // Nobody reports to it: whoever it does not hear is not replaced for that.
+    // Nodes cannot report to the watchdog, so it must not replace them for being silent.
     expect(world.launcher.living('bootstrap-1')?.config.generation).toBe(1);
     expect(world.launcher.mostAlive).toBe(1);
   });
 
-  it('asks for nothing where nothing is wrong, minute after minute', async () => {
+  it('replaces nothing in a healthy cluster over several runs', async () => {
     const world = await leftAlone(90_000);
     for (let minute = 1; minute <= 3; minute++) {
       expect((await watch(world)).answer).toMatchObject({ acted: true, redeployments: [] });
@@ -88,7 +88,7 @@ describe('the watchdog', () => {
     expect(clock.now() - fromMs).toBeLessThan(20_000);
   });
 
-  it('heals nothing that is past its time', async () => {
+  it('does not heal an expired deployment', async () => {
     const { answer, standIns } = await watch(await leftAlone(90_000), { expiresAt: '2020-01-01T00:00:00Z' });
     expect(answer).toMatchObject({ acted: false, redeployments: [] });
     expect(standIns).toBe(0);

@@ -1,7 +1,7 @@
 /**
- * Heals in place of a control API that is gone: runs the control API's own decisions, for as long as one call may take or
- * until the control API is back. Machines cannot report to it, so silence counts against nobody: it acts on what EC2 says.
- * Should both run for a moment, they are two over one store, which its compare-and-set keeps apart.
+ * Heals clusters while the control API is down, by running its logic until it returns or the invocation runs
+ * out of time. Machines cannot report to the watchdog, so it ignores silence and acts only on EC2's instance
+ * states. Both may safely run at once, because every write is a compare-and-set.
  */
 import { type ApiClient, type RedeploymentView, tableKeys, type WatchdogAnswer } from '@skep/contract';
 import type { Store } from '@skep/control-api';
@@ -9,7 +9,7 @@ import type { Clock } from '@skep/p2p-core/host';
 import * as z from 'zod';
 import { pause } from '../patience.ts';
 
-/** A control API without an address. */
+/** A temporary control API that does not listen on the network. */
 export interface StandIn {
   readonly client: ApiClient;
   start(): Promise<void>;
@@ -19,18 +19,18 @@ export interface StandIn {
 export interface WatchdogComponents {
   readonly clock: Clock;
   readonly store: Store;
-  /** Made only if it is needed. */
+  /** Called only if the control API is down. */
   readonly standIn: () => Promise<StandIn>;
 }
 
 export interface WatchdogOptions {
-  /** How long it may run. */
+  /** Max run time. */
   readonly forMs: number;
-  /** ISO 8601: a deployment that is past its time is not healed. */
+  /** Time after which the deployment is no longer healed, in ISO 8601. */
   readonly expiresAt?: string;
 }
 
-/** Six times as long as the control API lets pass between two beats. */
+/** Six heartbeat intervals. */
 const goneAfterMs = 60_000;
 const pollMs = 3_000;
 
@@ -44,7 +44,7 @@ export async function watchOver(
   const dueMs = clock.now() + forMs;
   const silentMs = await silence(clock, store);
   const isExpired = expiresAt !== undefined && Date.parse(expiresAt) <= clock.wallTime();
-  // One that never lived has nothing that could be healed.
+  // A control API that has never started has no clusters to heal.
   if (silentMs === undefined) return { acted: false, redeployments: [] };
   const nothing = { controlApiSilentMs: silentMs, acted: false, redeployments: [] };
   if (silentMs < goneAfterMs || isExpired) return nothing;
@@ -64,7 +64,7 @@ export async function watchOver(
   }
 }
 
-/** How long the control API has not said that it lives; undefined if it never has. */
+/** Milliseconds since the control API's last heartbeat, or undefined if there is none. */
 async function silence(clock: Clock, store: Store): Promise<number | undefined> {
   const row = await store.get(tableKeys.heartbeat);
   return row && clock.wallTime() - Heartbeat.parse(row.value).atMs;

@@ -1,13 +1,13 @@
 """
-What MiniStack's CloudFormation lacks of resource types that a deployment uses. Python runs this file at its start when its
-folder is in PYTHONPATH, so MiniStack itself stays as it was installed. Each entry names what AWS documents.
+Adds missing CloudFormation features to MiniStack without changing its installed files.
+Python runs this file at startup when its folder is in PYTHONPATH.
 """
 
 import string
 
 
 def _rule_parameters(properties):
-    """A rule's template properties as those of AuthorizeSecurityGroupIngress and -Egress."""
+    """Converts a rule's template properties to AuthorizeSecurityGroupIngress or -Egress parameters."""
     parameters = {"GroupId": [properties["GroupId"]]}
     prefix = "IpPermissions.1."
     for name in ("IpProtocol", "FromPort", "ToPort"):
@@ -21,8 +21,8 @@ def _rule_parameters(properties):
     return parameters
 
 
-def _succeed(resource_type, answer):
-    status, _headers, body = answer
+def _raise_on_error(resource_type, response):
+    status, _headers, body = response
     if status >= 400:
         raise ValueError(f"{resource_type}: {body!r}")
 
@@ -34,7 +34,7 @@ def _security_group_rule(resource_type, authorize, revoke):
     """
 
     def create(logical_id, properties, stack_name):
-        _succeed(resource_type, authorize(_rule_parameters(properties)))
+        _raise_on_error(resource_type, authorize(_rule_parameters(properties)))
         return f"{stack_name}-{logical_id}", {}
 
     def delete(physical_id, properties):
@@ -45,7 +45,7 @@ def _security_group_rule(resource_type, authorize, revoke):
 
 def _secret_string(original):
     """
-    ExcludePunctuation of
+    Adds support for ExcludePunctuation:
     https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/aws-properties-secretsmanager-secret-generatesecretstring.html
     """
 
@@ -61,7 +61,7 @@ def _secret_string(original):
 
 
 def _bucket_create(original, bucket_tags):
-    """Tags of https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/aws-resource-s3-bucket.html"""
+    """Adds Tags: https://docs.aws.amazon.com/AWSCloudFormation/latest/TemplateReference/aws-resource-s3-bucket.html"""
 
     def create(logical_id, properties, stack_name):
         created = original(logical_id, properties, stack_name)
@@ -73,7 +73,7 @@ def _bucket_create(original, bucket_tags):
     return create
 
 
-def _supply():
+def _patch():
     from ministack.services import ec2, s3
     from ministack.services.cloudformation import provisioners
 
@@ -83,11 +83,11 @@ def _supply():
         ("AWS::EC2::SecurityGroupEgress", ec2._authorize_sg_egress, ec2._revoke_sg_egress),
     ):
         if name in handlers:
-            raise RuntimeError(f"MiniStack has {name} now: take its stand-in away")
+            raise RuntimeError(f"MiniStack now supports {name}; remove this patch")
         handlers[name] = _security_group_rule(name, authorize, revoke)
     provisioners._sm_secret_string = _secret_string(provisioners._sm_secret_string)
     bucket = handlers["AWS::S3::Bucket"]
     bucket["create"] = _bucket_create(bucket["create"], s3._bucket_tags)
 
 
-_supply()
+_patch()

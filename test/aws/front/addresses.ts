@@ -1,16 +1,16 @@
 /**
- * Private addresses of a subnet: given ones are checked, others chosen. MiniStack gives out any.
+ * Validates and assigns private addresses in a subnet. MiniStack assigns arbitrary ones.
  * https://docs.aws.amazon.com/vpc/latest/userguide/subnet-sizing.html
  */
 import { Ec2Refusal } from './query-protocol.ts';
 import type { Subnet } from './records.ts';
 
-/** Of each subnet AWS keeps the first four addresses and the last. */
+/** AWS reserves the first four addresses and the last address of each subnet. */
 const reservedFirst = 4;
 const reservedLast = 1;
 const addressBits = 32;
 
-/** Throws if the address lies elsewhere, is AWS's own, or is taken; or if there is none left. */
+/** Throws if `wanted` is outside the subnet, reserved or in use, or if the subnet is full. */
 export function takeAddress({ cidr, subnetId }: Subnet, taken: ReadonlySet<string>, wanted?: string): string {
   const [network, prefixLength] = cidr.split('/');
   const size = 2 ** (addressBits - Number(prefixLength));

@@ -1,11 +1,11 @@
 /**
- * Builds of CodeBuild that do their work: MiniStack's succeed at once, and do nothing. A build runs the given work with the
- * project's environment, is in progress meanwhile, and ends as the work does.
+ * Runs a callback for each CodeBuild build and reports its status. MiniStack's own builds succeed immediately
+ * without running anything.
  * https://docs.aws.amazon.com/codebuild/latest/APIReference/API_Build.html
  */
 import * as z from 'zod';
 
-/** Environment of a build, by name. */
+/** A build's environment variables. */
 export type BuildEnvironment = Readonly<Record<string, string>>;
 
 const Variables = z
@@ -37,7 +37,7 @@ export class Builds {
     this.#onTrouble = onTrouble;
   }
 
-  /** Begins the work of a build that MiniStack has made a record of. What it answers is made true. */
+  /** Starts the callback for a new build and patches the status in MiniStack's StartBuild response. */
   started(request: unknown, answer: unknown): unknown {
     const { build, ...rest } = Started.parse(answer);
     const { environmentVariablesOverride } = Asked.parse(request);
@@ -54,7 +54,7 @@ export class Builds {
     return { ...rest, build: this.#asItIs(build) };
   }
 
-  /** What BatchGetBuilds answers, made true. */
+  /** Patches the statuses in MiniStack's BatchGetBuilds response. */
   got(answer: unknown): unknown {
     const { builds, ...rest } = Got.parse(answer);
     return { ...rest, builds: builds.map((build) => this.#asItIs(build)) };

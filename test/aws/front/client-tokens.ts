@@ -1,6 +1,5 @@
 /**
- * Idempotency of RunInstances by ClientToken: the same request is answered with the instance that it made, another with
- * that token is refused, and so is one whose instance is terminated. MiniStack makes an instance a call.
+ * Makes RunInstances idempotent by ClientToken. MiniStack creates a new instance on every call.
  * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-idempotency.html
  */
 import { createHash } from 'node:crypto';
@@ -14,7 +13,7 @@ interface Used {
 export class ClientTokens {
   readonly #used = new Map<string, Used>();
 
-  /** The instance that this token made. Throws if it may not be used for this request. */
+  /** Returns the token's instance id, if any. Throws if the request differs or the instance is terminated. */
   find(token: string, request: unknown, isTerminated: (instanceId: string) => boolean): string | undefined {
     const used = this.#used.get(token);
     if (used === undefined) return undefined;
@@ -38,7 +37,7 @@ export class ClientTokens {
   }
 }
 
-/** Of requests as they were read, whose fields have one order. */
+/** Parsed requests have a fixed field order, so their JSON is stable. */
 function digestOf(request: unknown): string {
   return createHash('sha256').update(JSON.stringify(request)).digest('hex');
 }

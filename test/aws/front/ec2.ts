@@ -1,4 +1,4 @@
-/** EC2's API as far as the front answers it: requests read, instances asked, answers in the API's own form. */
+/** The EC2 actions that the front proxy handles itself. */
 
 import type * as z from 'zod';
 import { type Filterable, matches } from './filters.ts';
@@ -65,7 +65,7 @@ export class Ec2 {
     };
   }
 
-  /** Undefined for what MiniStack answers. */
+  /** Returns undefined if the request should go to MiniStack. */
   async answer(form: string): Promise<HttpAnswer | undefined> {
     const parameters = readForm(form);
     const action = String(parameters.Action);
@@ -126,7 +126,7 @@ export class Ec2 {
     };
   }
 
-  /** Interfaces come and go with their instances, so none may be deleted. */
+  /** Always throws, because every interface here is attached to an instance. */
   #deleteInterface(id: string): Content {
     const { instanceId } = this.#interface(id);
     const message = `The network interface '${id}' is currently in use by ${instanceId}`;
@@ -171,7 +171,7 @@ function instanceContent(instance: Instance): Content {
     placement: { availabilityZone: subnet.zone, tenancy: 'default' },
     architecture: 'x86_64',
     tagSet: tagSet(launch.instanceTags),
-    // A terminated instance has lost what it had in the network.
+    // EC2 omits the network fields of a terminated instance.
     ...(holdsItsAddress(instance)
       ? {
           subnetId: subnet.subnetId,

@@ -1,11 +1,11 @@
 /**
- * Filters of EC2's lists: all filters must match, by any of their values, in which `*` and `?` are wildcards.
+ * EC2 list filters. A resource must match at least one value of every filter. `*` and `?` are wildcards.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_Filter.html
  */
 import { Ec2Refusal } from './query-protocol.ts';
 import type { Filters, Tag } from './requests.ts';
 
-/** What filters may ask of a resource, by the filter's name. */
+/** A resource's values by filter name. */
 export type Filterable = Readonly<Record<string, string | readonly string[] | undefined>>;
 
 export function matches(filters: Filters, tags: readonly Tag[], fields: Filterable): boolean {

@@ -1,7 +1,4 @@
-/**
- * The front as a deployment meets it: MiniStack behind it, instances as containers of the instance image, the SDK before it.
- * What each shim supplies is asked for by the API whose behaviour it is.
- */
+/** Tests the front proxy through the AWS SDK, with MiniStack and real containers. */
 import {
   AutoScalingClient,
   DescribeAutoScalingGroupsCommand,
@@ -44,7 +41,7 @@ const startMs = 900_000;
 const testMs = 120_000;
 
 describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
-  'the front (needs a Docker engine, and test/aws/install-emulators)',
+  'the front proxy (needs a Docker engine and test/aws/install-emulators)',
   () => {
     let account: Account;
     let outputs: Record<string, string>;
@@ -98,7 +95,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
       });
     const container = (instanceId: string) => docker.getContainer(`${account.label}-${instanceId}`);
 
-    /** From the stack's template, with this user data. */
+    /** Launches an instance from the stack's launch template. */
     async function run(userData: string, more: { ClientToken?: string; address?: string } = {}) {
       const { Instances } = await ec2.send(
         new RunInstancesCommand({
@@ -127,7 +124,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     };
 
     it(
-      'runs what its user data says, at its address, in its subnet’s zone, with the template’s tags',
+      'runs user data on an instance with the requested address, zone and tags',
       async () => {
         const address = account.vpcCidr.replace('.0.0/16', '.16.77');
         const userData = `#cloud-config
@@ -157,7 +154,7 @@ runcmd:
     );
 
     it(
-      'gives an instance its metadata for a session’s token, and nothing without',
+      'serves instance metadata only with a session token',
       async () => {
         const script = `#!/bin/sh
 exec node -e '
@@ -212,7 +209,7 @@ exec node -e '
     );
 
     it(
-      'makes one instance of a token, and ends it when it powers itself off, which rules’ queues are told',
+      'launches one instance per token, terminates it on poweroff and sends the event',
       async () => {
         const off = '#!/bin/sh\necho goes off\npoweroff\n';
         const ClientToken = 'a'.repeat(64);
@@ -231,7 +228,7 @@ exec node -e '
         await expect(run('#!/bin/sh\n', { ClientToken })).rejects.toMatchObject({
           name: 'IdempotentParameterMismatch',
         });
-        const told = await until('the queue to be told', async () => {
+        const told = await until('the state-change event', async () => {
           const events = await receive();
           return events.find(({ detail }) => detail['instance-id'] === InstanceId);
         });
@@ -246,7 +243,7 @@ exec node -e '
     );
 
     it(
-      'keeps a group at as many instances as it desires, and tells which',
+      'keeps an Auto Scaling group at its desired size and lists its instances',
       async () => {
         const autoScaling = new AutoScalingClient(client);
         const members = async () => {
@@ -287,7 +284,7 @@ exec node -e '
     );
 
     it(
-      'opens a port of an instance’s loopback, as a session would',
+      'forwards a local port to an instance’s loopback port',
       async () => {
         const { InstanceId, PrivateIpAddress } = await run(
           `#!/bin/sh\nexec node -e 'require("http").createServer((_, out) => out.end("inside")).listen(8080, "127.0.0.1", () => console.log("listens"))'\n`,
@@ -305,7 +302,7 @@ exec node -e '
     );
 
     it(
-      'has a build in progress until its work is done, and failed if that fails',
+      'reports a build as in progress until its callback succeeds or fails',
       async () => {
         const codeBuild = new CodeBuildClient(client);
         const start = async () =>
@@ -325,13 +322,13 @@ exec node -e '
         expect(await status(good.id!)).toBe('IN_PROGRESS');
         builds[0]!.settle.resolve();
         builds[1]!.settle.reject(new Error('no space'));
-        await until('both to end', async () => (await status(good.id!)) !== 'IN_PROGRESS');
+        await until('the builds to finish', async () => (await status(good.id!)) !== 'IN_PROGRESS');
         expect([await status(good.id!), await status(bad.id!)]).toEqual(['SUCCEEDED', 'FAILED']);
       },
       testMs,
     );
 
-    it('has rules between security groups, tags of buckets, and secrets without punctuation', async () => {
+    it('supports security group rules, bucket tags and secrets without punctuation', async () => {
       const { SecurityGroups } = await ec2.send(
         new DescribeSecurityGroupsCommand({ GroupIds: [outputs.Group!] }),
       );
@@ -349,7 +346,7 @@ exec node -e '
     });
 
     it(
-      'ends a group’s instances with its stack',
+      'terminates a group’s instances when its stack is deleted',
       async () => {
         const cloudFormation = new CloudFormationClient(client);
         await new AutoScalingClient(client).send(
@@ -372,7 +369,7 @@ exec node -e '
         };
         await until('the group’s instance', async () => (await living()) === 1);
         await cloudFormation.send(new DeleteStackCommand({ StackName: stackName }));
-        await until('its end', async () => (await living()) === 0);
+        await until('the instance to terminate', async () => (await living()) === 0);
       },
       testMs,
     );

@@ -1,6 +1,6 @@
 /**
- * The front: what stands between a deployment and MiniStack, and supplies what that lacks of EC2, Auto Scaling, metadata,
- * events, builds and private names. Clients are given its address in MiniStack's stead.
+ * The front proxy sits between clients and MiniStack. It adds missing features of EC2, Auto Scaling, instance
+ * metadata, EventBridge, CodeBuild and private DNS.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { AutoScalingClient } from '@aws-sdk/client-auto-scaling';
@@ -22,34 +22,34 @@ import { ScalingGroups } from './scaling-groups.ts';
 import { StateChanges } from './state-changes.ts';
 
 export interface FrontOptions {
-  /** Of MiniStack. */
+  /** MiniStack's URL. */
   readonly upstream: string;
-  /** To listen at, at 127.0.0.1 and at the gateway. */
+  /** Port to listen on, at both 127.0.0.1 and `gateway`. */
   readonly port: number;
   readonly region: string;
   readonly account: string;
-  /** Docker's name of the network that stands for the VPC. */
+  /** Name of the Docker network that acts as the VPC. */
   readonly network: string;
-  /** This machine's address in it. */
+  /** The test host's address in that network. */
   readonly gateway: string;
-  /** Marks all containers made for it. */
+  /** Docker label for the instances' containers. */
   readonly label: string;
-  /** What a build of CodeBuild does. */
+  /** Runs in place of each CodeBuild build. */
   readonly build: (environment: BuildEnvironment) => Promise<void>;
-  /** Told of what went wrong in the background. */
+  /** Receives background errors. */
   readonly onTrouble: (sentence: string) => void;
 }
 
 export interface Front {
   readonly instances: Instances;
-  /** Ends all instances, and listens no more. */
+  /** Terminates all instances and closes the servers. */
   stop(): Promise<void>;
 }
 
 const loopback = '127.0.0.1';
 const tendEveryMs = 250;
 
-/** MiniStack is to run; the network is to be there. */
+/** MiniStack must be running and the network must exist. */
 export async function startFront({ docker }: { docker: Docker }, options: FrontOptions): Promise<Front> {
   const { upstream, port, region, account, network, gateway, label, onTrouble } = options;
   const client = {
@@ -91,7 +91,7 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
     { upstream },
   );
   const { metadataPort, resolverPort } = await linkLocal.listen(gateway);
-  // No guest starts before the front listens.
+  // Filling this in late is safe: no guest starts before the proxy listens.
   Object.assign(guestEnvironment, {
     AWS_ENDPOINT_URL: `http://${gateway}:${port}`,
     AWS_REGION: region,
@@ -123,7 +123,7 @@ async function keepTending(
   while (!signal.aborted) {
     await groups
       .tend()
-      .catch((error: Error) => onTrouble(`scaling groups were not tended: ${error.message}`));
+      .catch((error: Error) => onTrouble(`could not reconcile scaling groups: ${error.message}`));
     await sleep(tendEveryMs, undefined, { signal }).catch(() => {});
   }
 }

@@ -1,16 +1,16 @@
 /**
- * What an instance is in truth: a container of the image that its AMI was registered with, at the instance's own address
- * in a bridge network that stands for the VPC. Its link-local addresses are those under which EC2 offers metadata and
- * names; the instance image (`../instance/`) listens there, and passes on to the front.
+ * A guest is the container that runs an emulated instance. It has the instance's private address and EC2's
+ * link-local addresses for metadata and DNS. The image (`../instance/`) forwards link-local requests to the
+ * front proxy.
  */
 import type Docker from 'dockerode';
 
 export interface Guest {
-  /** Resolves when it has ended, by whatever cause. */
+  /** Resolves when the container exits for any reason. */
   readonly exited: Promise<void>;
-  /** The last of what it printed. */
+  /** Returns the most recent console output. */
   output(mostBytes: number): Promise<string>;
-  /** Kills it, if it runs, and leaves nothing. */
+  /** Kills and removes the container. */
   end(): Promise<void>;
 }
 
@@ -19,11 +19,11 @@ export interface Guests {
 }
 
 export interface DockerGuestsOptions {
-  /** Name of the network, whose range holds all addresses. */
+  /** Docker network. Its range must include all instance addresses. */
   readonly network: string;
-  /** Marks all that is made for one front. */
+  /** Docker label and name prefix for the containers. */
   readonly label: string;
-  /** Of each guest: how it finds the front. */
+  /** Variables that point each guest to the front proxy. */
   readonly environment: Readonly<Record<string, string>>;
 }
 
@@ -51,7 +51,7 @@ export class DockerGuests implements Guests {
       name: `${label}-${name}`,
       Hostname: `ip-${address.replaceAll('.', '-')}`,
       Image: image,
-      // One stream, as a serial console is.
+      // Merges stdout and stderr, like a serial console.
       Tty: true,
       Env: Object.entries(environment).map(([key, value]) => `${key}=${value}`),
       Labels: { [label]: name },

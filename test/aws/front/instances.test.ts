@@ -1,4 +1,3 @@
-/** An instance's life, over guests that begin and end when the test says so. */
 import { describe, expect, it } from 'vitest';
 import type { Guest, Guests } from './guests.ts';
 import { type Instance, Instances } from './instances.ts';
@@ -25,7 +24,7 @@ const request = (more: object = {}) =>
     ...more,
   });
 
-/** Guests whose start is let through, or refused, one by one. */
+/** Fake guests. The test decides when each start succeeds or fails. */
 class ManualGuests implements Guests {
   readonly starts: { order: Parameters<Guests['start']>[0]; settle: PromiseWithResolvers<Guest> }[] = [];
   readonly ended: string[] = [];
@@ -36,7 +35,7 @@ class ManualGuests implements Guests {
     return settle.promise;
   }
 
-  /** Resolves with what has the guest exit by itself. */
+  /** Completes a start. Returns a function that makes the guest exit. */
   letStart(at: number): () => void {
     const { order, settle } = this.starts[at]!;
     const exit = Promise.withResolvers<void>();
@@ -64,7 +63,7 @@ function world() {
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
 describe('an instance', () => {
-  it('is pending until its guest runs, then running, until it is terminated', async () => {
+  it('goes from pending to running to terminated', async () => {
     const { guests, changes, instances } = world();
     const { instanceId, address } = await instances.run(request());
     expect(guests.starts[0]!.order).toEqual({ name: instanceId, image: 'image:tag', address });
@@ -82,7 +81,7 @@ describe('an instance', () => {
     expect(instances.at(address)).toBeUndefined();
   });
 
-  it('that ends by itself is terminated where it was launched so', async () => {
+  it('terminates on exit if its shutdown behaviour is terminate', async () => {
     const { guests, changes, instances } = world();
     const { instanceId } = await instances.run(request());
     const exit = guests.letStart(0);
@@ -93,7 +92,7 @@ describe('an instance', () => {
     expect(instances.get(instanceId).reason?.code).toBe('Client.InstanceInitiatedShutdown');
   });
 
-  it('that ends by itself is stopped where it was not', async () => {
+  it('stops on exit if its shutdown behaviour is stop', async () => {
     const { guests, changes, instances } = world();
     const { instanceId } = await instances.run(request({ InstanceInitiatedShutdownBehavior: 'stop' }));
     const exit = guests.letStart(0);
@@ -106,7 +105,7 @@ describe('an instance', () => {
     expect(changes.slice(4)).toEqual(['shutting-down', 'terminated']);
   });
 
-  it('that is terminated while it boots leaves no guest', async () => {
+  it('leaves no guest if it is terminated during boot', async () => {
     const { guests, changes, instances } = world();
     const { instanceId } = await instances.run(request());
     instances.terminate([instanceId]);
@@ -118,7 +117,7 @@ describe('an instance', () => {
     expect(guests.ended).toEqual([instanceId]);
   });
 
-  it('that cannot be started is terminated, and says why', async () => {
+  it('is terminated with a reason if its guest fails to start', async () => {
     const { guests, instances } = world();
     const { instanceId } = await instances.run(request());
     guests.starts[0]!.settle.reject(new Error('no such image'));
@@ -129,7 +128,7 @@ describe('an instance', () => {
     });
   });
 
-  it('is one for a token, also for calls at once', async () => {
+  it('is created once for concurrent calls with the same token', async () => {
     const { guests, instances } = world();
     const [one, other] = await Promise.all([
       instances.run(request({ ClientToken: 'a' })),
@@ -151,14 +150,14 @@ describe('an instance', () => {
     expect((await instances.run(request(wanted))).address).toBe('10.64.16.9');
   });
 
-  it('is refused by its id if there is none', () => {
+  it('cannot be terminated by an unknown id', () => {
     const { instances } = world();
     expect(() => instances.terminate(['i-0'])).toThrow("The instance ID 'i-0' does not exist");
   });
 });
 
-describe('stopping the front', () => {
-  it('waits for those that boot, and leaves no guest', async () => {
+describe('stopping the front proxy', () => {
+  it('waits for booting guests and removes them', async () => {
     const { guests, instances } = world();
     const { instanceId } = await instances.run(request());
     const stopped = instances.stop();

@@ -1,6 +1,6 @@
 /**
- * Instances: what RunInstances, TerminateInstances and the lists say of them, over guests that really run. MiniStack runs
- * one container a call, knows none of what it was asked for, and forgets it a minute after its end.
+ * The EC2 instance lifecycle, backed by containers (guests.ts). MiniStack's own version ignores most launch
+ * parameters and forgets an instance a minute after it terminates.
  * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/ec2-instance-lifecycle.html
  */
 import { randomBytes } from 'node:crypto';
@@ -35,12 +35,12 @@ interface Kept extends Instance {
   state: InstanceState;
   reason?: StateReason;
   guest?: Guest;
-  /** What it printed, kept from its end on. */
+  /** Console output, saved before the guest is removed. */
   console?: string;
 }
 
 export interface InstancesOptions {
-  /** Of every change of state, in order. */
+  /** Called for every state change, in order. */
   readonly onChange?: (instance: Instance) => void;
 }
 
@@ -52,7 +52,7 @@ const instanceInitiated: StateReason = {
   code: 'Client.InstanceInitiatedShutdown',
   message: 'Client.InstanceInitiatedShutdown: Instance initiated shutdown',
 };
-/** Code of the reason of one that never came up. */
+/** Reason code for an instance that failed to boot. */
 export const serverError = 'Server.InternalError';
 /** EC2 keeps 64 KiB. */
 const consoleBytes = 65_536;
@@ -63,9 +63,9 @@ export class Instances {
   readonly #onChange: (instance: Instance) => void;
   readonly #tokens = new ClientTokens();
   readonly #kept = new Map<string, Kept>();
-  /** One launch at a time, so that a token is known before it is looked for again. */
+  /** Serialises launches, so that concurrent calls with the same token create one instance. */
   #launching: Promise<unknown> = Promise.resolve();
-  /** Boots and ends that are under way. */
+  /** Boots and terminations in progress. */
   readonly #underWay = new Set<Promise<void>>();
 
   constructor(
@@ -77,14 +77,14 @@ export class Instances {
     this.#onChange = onChange;
   }
 
-  /** Resolves once the instance is pending, or with what its token made before. Rejects with an `Ec2Refusal`. */
+  /** Returns a new pending instance, or the token's existing one. Throws `Ec2Error`. */
   run(request: RunInstances, furtherTags: readonly Tag[] = []): Promise<Instance> {
     const run = this.#launching.then(() => this.#run(request, furtherTags));
     this.#launching = run.catch(() => {});
     return run;
   }
 
-  /** Terminated ones too. */
+  /** Includes terminated instances. */
   all(): readonly Instance[] {
     return [...this.#kept.values()];
   }
@@ -94,23 +94,22 @@ export class Instances {
     return this.#get(instanceId);
   }
 
-  /** The one that lives at an address. */
+  /** Returns the instance that currently holds an address. */
   at(address: string): Instance | undefined {
     return this.all().find((each) => each.address === address && holdsItsAddress(each));
   }
 
-  /** Begins their end; ending and ended ones stay as they are. Throws, before any is touched, if one is unknown. */
+  /** Starts terminating the instances. Idempotent. Throws without changing anything if an id is unknown. */
   terminate(instanceIds: readonly string[]): void {
     for (const instance of instanceIds.map((id) => this.#get(id))) this.#end(instance, userInitiated);
   }
 
-  /** The last of what it printed. */
   async consoleOutput(instanceId: string): Promise<string> {
     const { guest, console } = this.#get(instanceId);
     return console ?? (await guest?.output(consoleBytes)) ?? '';
   }
 
-  /** Ends all, and resolves when nothing of them is left. */
+  /** Terminates all instances and waits until their guests are removed. */
   async stop(): Promise<void> {
     await this.#launching;
     for (const instance of this.#kept.values()) this.#end(instance, userInitiated);
@@ -158,13 +157,12 @@ export class Instances {
       instance.reason = { code: serverError, message: `${serverError}: ${(error as Error).message}` };
       if (instance.state === 'pending') this.#become(instance, 'shutting-down');
     }
-    // Terminated while it booted, or never up: what there is of it is ended.
+    // Clean up if the instance was terminated during boot or failed to start.
     if (instance.state !== 'pending') return this.#finish(instance);
     this.#become(instance, 'running');
     void instance.guest!.exited.then(() => this.#heed(instance));
   }
 
-  /** Its guest has ended by itself. */
   #heed(instance: Kept): void {
     if (instance.state !== 'running') return;
     if (instance.launch.shutdownBehavior === 'terminate') {
@@ -207,7 +205,7 @@ export class Instances {
   }
 }
 
-/** Its network interface lives as long as it does. */
+/** An instance keeps its network interface until it is terminated. */
 export function holdsItsAddress({ state }: Pick<Instance, 'state'>): boolean {
   return state !== 'terminated';
 }

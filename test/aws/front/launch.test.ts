@@ -1,4 +1,3 @@
-/** What a launch is made of: template and request, tokens, addresses, filters. */
 import { describe, expect, it } from 'vitest';
 import { takeAddress } from './addresses.ts';
 import { ClientTokens } from './client-tokens.ts';
@@ -28,7 +27,7 @@ describe('a launch', () => {
     ],
   };
 
-  it('is the template’s where the request says nothing', () => {
+  it('takes missing parameters from the template', () => {
     const request = RunInstances.parse({ ...one, SubnetId: 'subnet-1' });
     expect(launchOf(request, template)).toEqual({
       imageId: 'ami-1',
@@ -46,7 +45,7 @@ describe('a launch', () => {
     });
   });
 
-  it('is the request’s where that says something', () => {
+  it('lets the request override the template', () => {
     const request = RunInstances.parse({
       ...one,
       InstanceType: 'c7i.large',
@@ -78,7 +77,7 @@ describe('a launch', () => {
     });
   });
 
-  it('stops at its own shutdown unless told otherwise, as EC2 has it', () => {
+  it('uses EC2’s default shutdown behaviour and instance type', () => {
     const request = RunInstances.parse({ ...one, ImageId: 'ami-1', SubnetId: 'subnet-1' });
     expect(launchOf(request)).toMatchObject({ shutdownBehavior: 'stop', instanceType: 'm1.small' });
   });
@@ -94,7 +93,7 @@ describe('client tokens', () => {
   const lives = () => false;
   const request = { InstanceType: 't3.small' };
 
-  it('find what they made, for the same request', () => {
+  it('return the same instance for the same request', () => {
     const tokens = new ClientTokens();
     expect(tokens.find('one', request, lives)).toBeUndefined();
     tokens.keep('one', request, 'i-1');
@@ -102,7 +101,7 @@ describe('client tokens', () => {
     expect(tokens.find('other', request, lives)).toBeUndefined();
   });
 
-  it('are refused for another request, and when their instance is terminated', () => {
+  it('are rejected if the request differs or the instance is terminated', () => {
     const tokens = new ClientTokens();
     tokens.keep('one', request, 'i-1');
     const other = { InstanceType: 't3.large' };
@@ -111,15 +110,15 @@ describe('client tokens', () => {
   });
 });
 
-describe('addresses', () => {
+describe('takeAddress', () => {
   const subnet = { subnetId: 'subnet-1', vpcId: 'vpc-1', zone: 'eu-central-1a', cidr: '10.64.16.0/29' };
 
-  it('are the wanted one, or the first that is free', () => {
+  it('returns the requested address, or the first free one', () => {
     expect(takeAddress(subnet, new Set(), '10.64.16.6')).toBe('10.64.16.6');
     expect(takeAddress(subnet, new Set(['10.64.16.4']))).toBe('10.64.16.5');
   });
 
-  it('are refused if they are taken, AWS’s own, or elsewhere', () => {
+  it('rejects an address that is in use, reserved or outside the subnet', () => {
     const take =
       (address: string, taken: string[] = []) =>
       () =>
@@ -130,7 +129,7 @@ describe('addresses', () => {
     }
   });
 
-  it('run out', () => {
+  it('throws if the subnet is full', () => {
     const taken = new Set(['10.64.16.4', '10.64.16.5', '10.64.16.6']);
     expect(() => takeAddress(subnet, taken)).toThrow(refused('InsufficientFreeAddressesInSubnet'));
   });
@@ -141,7 +140,7 @@ describe('filters', () => {
   const fields = { 'instance-state-name': 'running', 'group-id': ['sg-1', 'sg-2'], 'subnet-id': undefined };
   const match = (Name: string, ...Value: string[]) => matches([{ Name, Value }], tags, fields);
 
-  it('match fields, tags and their keys, by any of their values', () => {
+  it('match any of their values against fields, tags and tag keys', () => {
     expect(match('instance-state-name', 'pending', 'running')).toBe(true);
     expect(match('instance-state-name', 'pending')).toBe(false);
     expect(match('group-id', 'sg-2')).toBe(true);
@@ -152,7 +151,7 @@ describe('filters', () => {
     expect(match('tag-key', 'skep:token')).toBe(false);
   });
 
-  it('must match all', () => {
+  it('must all match', () => {
     const filters = [
       { Name: 'tag-key', Value: ['skep:slot'] },
       { Name: 'instance-state-name', Value: ['stopped'] },
@@ -160,14 +159,14 @@ describe('filters', () => {
     expect(matches(filters, tags, fields)).toBe(false);
   });
 
-  it('have wildcards, and nothing else that expressions have', () => {
+  it('support wildcards but not regular expressions', () => {
     expect(match('tag:skep:slot', 'peer-*')).toBe(true);
     expect(match('tag:skep:slot', 'peer-?')).toBe(true);
     expect(match('tag:skep:slot', 'peer.1')).toBe(false);
     expect(match('tag:skep:slot', 'peer')).toBe(false);
   });
 
-  it('are refused if EC2 has none of that name', () => {
+  it('are rejected if their name is unknown', () => {
     expect(() => match('colour', 'red')).toThrow(refused('InvalidParameterValue'));
   });
 });

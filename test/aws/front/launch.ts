@@ -1,19 +1,19 @@
 /**
- * What one call of RunInstances asks for: the request over its launch template, whose parameters it overrides one by one.
- * Pure. MiniStack ignores templates, network interfaces and user data of what it runs.
- * https://docs.aws.amazon.com/autoscaling/ec2/userguide/create-launch-template.html and, on which of the two counts,
- * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_RunInstances.html (`LaunchTemplate`)
+ * Merges a RunInstances request with its launch template; the request takes precedence. MiniStack ignores
+ * templates, network interfaces and user data.
+ * https://docs.aws.amazon.com/autoscaling/ec2/userguide/create-launch-template.html
+ * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_RunInstances.html
  */
 import type { ResponseLaunchTemplateData } from '@aws-sdk/client-ec2';
 import { Ec2Refusal } from './query-protocol.ts';
 import type { RunInstances, Tag } from './requests.ts';
 
-/** An instance as ordered. */
+/** The merged launch parameters. */
 export interface Launch {
   readonly imageId: string;
   readonly instanceType: string;
   readonly subnetId: string;
-  /** One of the subnet's is chosen if it is not given. */
+  /** If absent, the instance gets a free address in the subnet. */
   readonly address?: string;
   readonly securityGroupIds: readonly string[];
   /** Base64. */
@@ -24,7 +24,7 @@ export interface Launch {
   readonly interfaceTags: readonly Tag[];
 }
 
-/** EC2's own, where neither request nor template says. */
+/** EC2's default. */
 const defaultInstanceType = 'm1.small';
 
 export function launchOf(request: RunInstances, template: ResponseLaunchTemplateData = {}): Launch {
@@ -62,7 +62,7 @@ export function launchOf(request: RunInstances, template: ResponseLaunchTemplate
   };
 }
 
-/** Those of both; of one key, the request's. */
+/** Merges the tags. The request wins if both have the same key. */
 function tagsFor(resourceType: string, request: RunInstances, template: ResponseLaunchTemplateData): Tag[] {
   const tags = new Map<string, string>();
   for (const specification of template.TagSpecifications ?? []) {

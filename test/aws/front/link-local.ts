@@ -1,6 +1,6 @@
 /**
- * Where guests bring what they ask at their link-local addresses: metadata over HTTP, names over UDP. They come by the
- * bridge of the network, so that the address of who asks is the instance's own.
+ * Serves the metadata (HTTP) and DNS (UDP) requests that guests forward from their link-local addresses. The
+ * source address identifies the instance.
  */
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
@@ -29,7 +29,7 @@ export class LinkLocal {
 
   async listen(host: string): Promise<LinkLocalPorts> {
     this.#socket.on('message', (datagram, { address, port }) => {
-      // Nothing is answered to what cannot be: who asks, asks again.
+      // Drop the query on an error. The client will retry.
       this.#names.answer(datagram).then(
         (answer) => this.#socket.send(answer, port, address),
         () => {},

@@ -1,4 +1,3 @@
-/** Version 2 of instance metadata: sessions of one instance, for a time; nothing without one. */
 import { describe, expect, it } from 'vitest';
 import type { Instance } from './instances.ts';
 import { Metadata } from './metadata.ts';
@@ -39,7 +38,7 @@ function world() {
 }
 
 describe('metadata', () => {
-  it('tells an instance what it is', () => {
+  it('returns the instance’s identity, user data and credentials', () => {
     const { begin, get } = world();
     const token = begin(instance()).body;
     const answers = {
@@ -58,7 +57,7 @@ describe('metadata', () => {
     expect(JSON.parse(credentials)).toMatchObject({ Code: 'Success', Type: 'AWS-HMAC' });
   });
 
-  it('has nothing of what an instance was not given', () => {
+  it('returns 404 for data that the instance does not have', () => {
     const { begin, get } = world();
     const bare = { ...instance(), launch: { ...instance().launch } } as Instance;
     delete (bare.launch as { userData?: string }).userData;
@@ -73,7 +72,7 @@ describe('metadata', () => {
     }
   });
 
-  it('is refused without a session, with another’s, and when that is over', () => {
+  it('rejects a token that is missing, expired or from another instance', () => {
     const { clock, begin, get } = world();
     const path = '/latest/meta-data/instance-id';
     const token = begin(instance()).body;
@@ -85,7 +84,7 @@ describe('metadata', () => {
     expect(get(instance(), path, token).status).toBe(401);
   });
 
-  it('begins no session without a length, for too long, or for a proxy', () => {
+  it('issues no token for an invalid TTL or a proxied request', () => {
     const { begin } = world();
     for (const seconds of ['', '0', '21601', 'long']) expect(begin(instance(), seconds).status).toBe(400);
     expect(begin(instance(), '60', { 'x-forwarded-for': '10.0.0.1' }).status).toBe(403);

@@ -1,6 +1,6 @@
 /**
- * Instance metadata, version 2 alone: a session's token first, then what an instance asks of itself. Who asks is told by
- * the address of the connection. MiniStack has the same metadata for all, and no user data.
+ * The instance metadata service, IMDSv2 only. MiniStack returns the same metadata for all instances and has
+ * no user data.
  * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instancedata-data-categories.html
  * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instance-metadata-v2-how-it-works.html
  */
@@ -59,7 +59,7 @@ export class Metadata {
     return found === undefined ? notFound : { status: 200, body: found };
   }
 
-  /** A session that a proxy asks for is refused, for it would be an open one's. */
+  /** Issues a session token. Like EC2, rejects forwarded requests, which could come from an open proxy. */
   #begin(instance: Instance, headers: MetadataRequest['headers']): MetadataAnswer {
     if (headers['x-forwarded-for'] !== undefined) return forbidden;
     const lifeSeconds = Number(headers[lifeHeader]);
@@ -104,7 +104,7 @@ export class Metadata {
     };
   }
 
-  /** MiniStack takes whichever, for it refuses nobody. */
+  /** MiniStack accepts any credentials. */
   #credentials(): string {
     const nowMs = this.#options.nowMs();
     return JSON.stringify({

@@ -1,6 +1,6 @@
 /**
- * Names in hosted zones as an instance's resolver answers them: A records of Route 53, and nothing of the world outside.
- * MiniStack keeps records that nobody resolves.
+ * A DNS resolver for the A records in Route 53, which MiniStack stores but does not serve. It does not
+ * resolve public names.
  * https://docs.aws.amazon.com/Route53/latest/DeveloperGuide/hosted-zones-private.html
  */
 import {
@@ -19,7 +19,7 @@ export class PrivateNames {
     this.#route53 = route53;
   }
 
-  /** An answer's datagram for a question's. Throws if that is none. */
+  /** Returns the response to a DNS query. Throws if the query is malformed. */
   async answer(datagram: Uint8Array): Promise<Uint8Array> {
     const { id, questions = [] } = decode(Buffer.from(datagram));
     const question = questions[0];
@@ -34,7 +34,7 @@ export class PrivateNames {
     });
   }
 
-  /** Undefined if there is no such name. */
+  /** Returns undefined if the name does not exist. */
   async #recordsOf(name: string): Promise<{ ttl: number; addresses: string[] }[] | undefined> {
     const wanted = `${name.toLowerCase()}.`;
     const { HostedZones = [] } = await this.#route53.send(new ListHostedZonesCommand({}));

@@ -1,4 +1,6 @@
-/** HTTP between clients and MiniStack: what the front answers itself is taken out, all else goes through as it is. */
+/**
+ * Routes each request: handles it locally, or forwards it to MiniStack and patches the response if needed.
+ */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, request, type Server, type ServerResponse } from 'node:http';
 import type { Builds } from './builds.ts';
@@ -6,7 +8,7 @@ import type { Ec2 } from './ec2.ts';
 import type { ScalingGroups } from './scaling-groups.ts';
 
 export interface ProxyOptions {
-  /** Of MiniStack. */
+  /** MiniStack's URL. */
   readonly upstream: string;
 }
 
@@ -26,12 +28,12 @@ export class MiniStackProxy {
     this.#upstream = new URL(upstream);
   }
 
-  /** Listens at one more address. */
+  /** Call once for each address. */
   async listen(host: string, port: number): Promise<void> {
     const server = createServer((incoming, outgoing) => {
       this.#handle(incoming, outgoing).catch(() => outgoing.destroy());
     });
-    // Functions are waited for up to 15 minutes.
+    // A Lambda invocation may take up to 15 minutes.
     server.requestTimeout = 0;
     server.listen(port, host);
     await once(server, 'listening');
@@ -92,7 +94,7 @@ export class MiniStackProxy {
     answer.pipe(outgoing);
   }
 
-  /** With the request's own body, unless that was read already. */
+  /** Sends the request to MiniStack. Pass `body` if the request stream has already been read. */
   async #ask(incoming: IncomingMessage, body?: string): Promise<IncomingMessage> {
     const asking = request({
       host: this.#upstream.hostname,
@@ -111,7 +113,7 @@ export class MiniStackProxy {
   }
 }
 
-/** By whose key the request is signed. */
+/** Reads the service name from the SigV4 credential scope. */
 function serviceOf({ headers }: IncomingMessage): string | undefined {
   return /Credential=[^/]+\/\d+\/[^/]+\/([^/]+)\/aws4_request/.exec(headers.authorization ?? '')?.[1];
 }

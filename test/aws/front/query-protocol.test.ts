@@ -1,9 +1,9 @@
-/** EC2's query protocol, held to what the SDK sends and reads. */
+/** Checks our EC2 query protocol against the real SDK. */
 import { DescribeInstancesCommand, EC2Client, RunInstancesCommand } from '@aws-sdk/client-ec2';
 import { describe, expect, it } from 'vitest';
 import { Ec2Refusal, readForm, writeAnswer, writeRefusal } from './query-protocol.ts';
 
-/** A client whose server is this function, from a form's text to an answer's. */
+/** An EC2 client that sends its requests to `serve` instead of the network. */
 function clientOf(serve: (form: string) => { status: number; body: string }): EC2Client {
   return new EC2Client({
     endpoint: 'http://127.0.0.1:9',
@@ -19,8 +19,8 @@ function clientOf(serve: (form: string) => { status: number; body: string }): EC
   } as never);
 }
 
-describe('what a client sends', () => {
-  it('is unfolded to lists and structures', async () => {
+describe('readForm', () => {
+  it('parses nested lists and structures', async () => {
     let form = '';
     const client = clientOf((sent) => {
       form = sent;
@@ -49,13 +49,13 @@ describe('what a client sends', () => {
     expect(readForm(form).Id).toEqual(Array.from({ length: 12 }, (_, at) => `i-${at + 1}`));
   });
 
-  it('is refused if a name is both text and structure', () => {
+  it('rejects a name that is used for both text and a structure', () => {
     expect(() => readForm('a=1&a.b=2')).toThrow('a.b is both text and structure');
   });
 });
 
-describe('what is answered', () => {
-  it('is read by the client as it was meant', async () => {
+describe('responses', () => {
+  it('are parsed correctly by the SDK', async () => {
     const body = writeAnswer('DescribeInstances', {
       reservationSet: [
         {
@@ -76,7 +76,7 @@ describe('what is answered', () => {
     ]);
   });
 
-  it('is an error with its code where it is a refusal', async () => {
+  it('carry the code and message of an error', async () => {
     const body = writeRefusal(new Ec2Refusal('InvalidIPAddress.InUse', 'Address 10.0.0.9 is in use.'));
     const asked = clientOf(() => ({ status: 400, body })).send(new DescribeInstancesCommand({}));
     await expect(asked).rejects.toMatchObject({

@@ -1,13 +1,11 @@
 /**
- * EC2's query protocol: a form of dotted names in, XML out. What a client sends is unfolded into a tree for schemas to
- * read; what is answered is written as a tree, and its names are those of the API's reference.
+ * EC2's query protocol. Parses request forms with dotted names into trees, and writes responses as XML.
  * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-query-api.html
  */
 import { randomUUID } from 'node:crypto';
 
-/** Text, or a list or structure of them. */
 export type Parameters = string | readonly Parameters[] | { readonly [name: string]: Parameters };
-/** What is undefined is left out; a list is written as its items. */
+/** Response content. Undefined values are omitted, and lists become `<item>` elements. */
 export type Answer =
   | string
   | number
@@ -18,7 +16,9 @@ export type Answer =
 
 const namespace = 'http://ec2.amazonaws.com/doc/2016-11-15/';
 
-/** A refusal, with its code from https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html */
+/**
+ * An EC2 error response. Codes: https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html
+ */
 export class Ec2Refusal extends Error {
   readonly code: string;
   readonly httpStatus: number;
@@ -34,7 +34,7 @@ interface Branch {
   [name: string]: string | Branch;
 }
 
-/** `Filter.1.Name=a` becomes `{ Filter: [{ Name: 'a' }] }`: structures whose names are numbers are lists. */
+/** Parses `Filter.1.Name=a` as `{ Filter: [{ Name: 'a' }] }`. Numeric keys become lists. */
 export function readForm(body: string): { readonly [name: string]: Parameters } {
   const root: Branch = Object.create(null);
   for (const [path, value] of new URLSearchParams(body)) {

@@ -1,4 +1,4 @@
-/** What MiniStack keeps as records, and the front acts by: launch templates, subnets, images. Read through its API. */
+/** Reads launch templates, subnets and AMIs from MiniStack. */
 import {
   DescribeImagesCommand,
   DescribeLaunchTemplateVersionsCommand,
@@ -22,8 +22,8 @@ export interface Records {
   /** Throws `InvalidSubnetID.NotFound`. */
   subnet(subnetId: string): Promise<Subnet>;
   /**
-   * The container image that this AMI stands for: its description, for MiniStack does not tell the location that it was
-   * registered with. Throws `InvalidAMIID.NotFound`.
+   * Returns an AMI's container image. It is stored in the description, because MiniStack does not return an
+   * AMI's location. Throws `InvalidAMIID.NotFound`.
    */
   containerImage(imageId: string): Promise<string>;
 }

@@ -1,4 +1,6 @@
-/** What of EC2's requests the front answers itself, as far as a deployment of Skep uses them: schemas, and nothing else. */
+/**
+ * Schemas for the EC2 requests that the front proxy handles. They cover only the parameters that Skep uses.
+ */
 import * as z from 'zod';
 
 const Tag = z.object({ Key: z.string(), Value: z.string().default('') });

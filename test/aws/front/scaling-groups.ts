@@ -1,6 +1,5 @@
 /**
- * Auto Scaling groups keep as many instances as they desire: one that ends is replaced, ones too many are ended. MiniStack
- * keeps groups as records, and launches nothing.
+ * Keeps Auto Scaling groups at their desired capacity. MiniStack stores groups but launches no instances.
  * https://docs.aws.amazon.com/autoscaling/ec2/userguide/auto-scaling-groups.html
  */
 import {
@@ -26,7 +25,7 @@ export class ScalingGroups {
     this.#instances = components.instances;
   }
 
-  /** One round: what is missing is launched, what is too many is ended, as are those of groups that are gone. */
+  /** Launches missing instances. Terminates surplus instances and those of deleted groups. */
   async tend(): Promise<void> {
     const { AutoScalingGroups = [] } = await this.#autoScaling.send(new DescribeAutoScalingGroupsCommand({}));
     for (const group of AutoScalingGroups) await this.#tendGroup(group);
@@ -38,7 +37,7 @@ export class ScalingGroups {
     this.#instances.terminate(orphans.map(({ instanceId }) => instanceId));
   }
 
-  /** What DescribeAutoScalingGroups answers, with the instances that there are. */
+  /** Adds each group's instances to MiniStack's DescribeAutoScalingGroups response. */
   corrected(xml: string): string {
     return xml.replace(instancesOfGroup, (_, before: string, name: string) => {
       const members = this.#living().filter((each) => groupOf(each) === name);

@@ -1,6 +1,6 @@
 /**
- * State changes of instances as EventBridge brings them: to the queues of the rules that they match. EC2 is the source on
- * AWS; here it is the front's, and as on AWS nobody may put events of `aws.ec2`, so the rules' queues are sent to.
+ * Delivers instance state-change events to the queues of matching EventBridge rules. It sends to the queues
+ * directly, because PutEvents rejects the source `aws.ec2`, as on AWS.
  * https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/monitoring-instance-state-changes.html
  */
 import { randomUUID } from 'node:crypto';
@@ -17,7 +17,7 @@ import type { Instance } from './instances.ts';
 export interface StateChangesOptions {
   readonly region: string;
   readonly account: string;
-  /** Told of what could not be delivered. */
+  /** Receives delivery errors. */
   readonly onTrouble: (sentence: string) => void;
 }
 
@@ -33,7 +33,7 @@ export class StateChanges {
     this.#options = options;
   }
 
-  /** Delivers one after another, in the background. */
+  /** Queues an event. Events are delivered in order, in the background. */
   tell({ instanceId, state }: Pick<Instance, 'instanceId' | 'state'>): void {
     const { region, account, onTrouble } = this.#options;
     const event = JSON.stringify({
@@ -52,7 +52,7 @@ export class StateChanges {
       .catch((error) => onTrouble(`${instanceId} ${state} was not delivered: ${error.message}`));
   }
 
-  /** Resolves when all that was told is delivered. */
+  /** Resolves when all queued events have been delivered. */
   idle(): Promise<void> {
     return this.#delivering;
   }
@@ -76,12 +76,12 @@ export class StateChanges {
 
   async #send(target: string, event: string): Promise<void> {
     const [, , service, , , QueueName] = target.split(':');
-    if (service !== 'sqs') throw new Error(`${target} is no queue, and only queues are delivered to`);
+    if (service !== 'sqs') throw new Error(`${target} is not a queue; only SQS targets are supported`);
     try {
       const { QueueUrl } = await this.#sqs.send(new GetQueueUrlCommand({ QueueName }));
       await this.#sqs.send(new SendMessageCommand({ QueueUrl, MessageBody: event }));
     } catch (error) {
-      // A rule whose queue went with its stack: EventBridge drops what it cannot deliver.
+      // The queue may have been deleted with its stack. EventBridge drops such events too.
       if ((error as Error).name !== 'QueueDoesNotExist') throw error;
     }
   }

@@ -1,7 +1,7 @@
-/** A stack of one of each that the front, or `../cloudformation/`, supplies something for. */
+/** A test stack with one resource of each type that the front proxy or `../cloudformation/` extends. */
 import type { Account } from '../account.ts';
 
-/** A template of CloudFormation, whose outputs name what it made. */
+/** Returns a CloudFormation template with the resource ids as outputs. */
 export function trialTemplate({ vpcCidr, region, amiParameter }: Account): object {
   const resources = {
     Vpc: { Type: 'AWS::EC2::VPC', Properties: { CidrBlock: vpcCidr } },

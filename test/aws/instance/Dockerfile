@@ -1,6 +1,5 @@
-# An AMI for instances that are containers: the product's image, as if it had been pulled already, and what of a machine the
-# user data relies on. Built by image.ts. Amazon Linux has systemd, cloud-init, Docker and the agent of Session Manager
-# for real; here each has a stand-in of the part that is used.
+# The image of emulated instances, built by image.ts. It is the Skep image plus minimal fakes of systemd,
+# cloud-init, Docker and the Session Manager agent.
 ARG PRODUCT_IMAGE
 FROM ${PRODUCT_IMAGE}
 USER root
@@ -12,7 +11,7 @@ RUN cd /opt/instance && chmod +x *.ts poweroff \
   && ln -s /opt/instance/systemctl.ts /usr/local/bin/systemctl \
   && ln -s /opt/instance/poweroff /usr/local/bin/poweroff \
   && mkdir -p /run/systemd/system
-# Of the product's image, which is the only one that can run here.
+# The fake Docker can run only this image and checks its id on pull.
 ARG PRODUCT_IMAGE_ID
 RUN echo "${PRODUCT_IMAGE_ID}" > /opt/instance/product-image-id
 HEALTHCHECK NONE

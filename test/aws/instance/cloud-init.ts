@@ -1,6 +1,6 @@
 /**
- * cloud-init's part: user data fetched by version 2 of the metadata service, then its files written and its commands run.
- * The document itself is held to cloud-init's own schema where it is rendered, in lambdas/ and infra/.
+ * Fake cloud-init. Fetches the user data through IMDSv2, writes its files and runs its commands. Tests in
+ * lambdas/ and infra/ validate the documents against the real schema.
  * https://cloudinit.readthedocs.io/en/latest/reference/modules.html
  */
 import { spawn } from 'node:child_process';
@@ -15,7 +15,7 @@ interface CloudConfig {
     readonly permissions?: string;
     readonly content?: string;
   }[];
-  /** A list is a program with its arguments, text is the shell's. */
+  /** Each entry is a shell command, or a list of a program and its arguments. */
   readonly runcmd?: readonly (string | readonly string[])[];
 }
 
@@ -40,7 +40,7 @@ async function fetchUserData(metadata: string): Promise<string | undefined> {
     headers: { 'x-aws-ec2-metadata-token': await token.text() },
   });
   if (answer.status === 404) return undefined;
-  if (!answer.ok) throw new Error(`the metadata service answered ${answer.status}`);
+  if (!answer.ok) throw new Error(`the metadata service returned ${answer.status}`);
   return answer.text();
 }
 
@@ -56,7 +56,7 @@ async function apply({ write_files: files = [], runcmd: commands = [] }: CloudCo
   }
 }
 
-/** One that fails is said, and the next is run, as cloud-init does. */
+/** Logs a failure and continues, as cloud-init does. */
 async function run(program: string, args: readonly string[]): Promise<void> {
   const child = spawn(program, args, { stdio: ['ignore', 'inherit', 'inherit'] });
   const [status] = await Promise.race([

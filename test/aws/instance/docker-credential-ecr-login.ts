@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 /**
- * Amazon's credential helper: `get` with a registry's name on its input, a login on its output, from ECR's API.
+ * Fake ECR credential helper. Gets credentials from the ECR API and prints them as JSON.
  * https://github.com/awslabs/amazon-ecr-credential-helper
  */
 const answer = await fetch(process.env.AWS_ENDPOINT_URL!, {

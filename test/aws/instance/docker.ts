@@ -1,9 +1,12 @@
 #!/usr/bin/env node
 /**
- * Docker's part on an instance that is a container itself, and has no engine: `pull` asks the registry for the image by its
- * digest, and takes it only if it is the one that this instance was made with; `run` runs that image's program right here,
- * as the image's user, with its environment, its mounts as links, without capabilities; `rm --force` kills it. What an
- * engine confines (file system, memory, processes) is not confined: the tests of the image do that with a real one.
+ * Fake Docker CLI for emulated instances, which have no Docker engine.
+ * - `pull` checks that the digest refers to the image that this instance was built from.
+ * - `run` starts the image's program directly, with its user and environment and without capabilities. Mounts
+ *   become symbolic links.
+ * - `rm --force` kills the program.
+ *
+ * Files, memory and processes are not isolated. The image's own tests cover that with a real engine.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -25,7 +28,7 @@ const [command, ...rest] = withoutConfig(process.argv.slice(2));
 if (command === 'pull') await pull(rest.at(-1)!);
 else if (command === 'run') await run(rest);
 else if (command === 'rm') remove(rest.at(-1)!);
-else fail(`docker ${command} has no stand-in here`);
+else fail(`the fake docker does not support ${command}`);
 
 function withoutConfig(args: string[]): string[] {
   return args[0] === '--config' ? args.slice(2) : args;
@@ -47,7 +50,7 @@ async function pull(reference: string): Promise<void> {
   const manifest = (await fromRegistry('manifests', digest!)) as { config: { digest: string } };
   const held = readFileSync('/opt/instance/product-image-id', 'utf8').trim();
   if (manifest.config.digest !== held) {
-    fail(`${reference} is the image ${manifest.config.digest}, and this instance can run ${held} alone`);
+    fail(`${reference} is the image ${manifest.config.digest}, but this instance can run ${held} only`);
   }
   const { config } = (await fromRegistry('blobs', held)) as { config: ImageConfig };
   mkdirSync(state, { recursive: true });
@@ -87,7 +90,7 @@ async function run(args: string[]): Promise<void> {
     {
       cwd: image.WorkingDir,
       env: Object.fromEntries(environment.map(variable)),
-      // A process group of its own, which `rm` kills whole.
+      // Start a new process group, so that `rm` can kill all of it.
       detached: true,
       stdio: ['ignore', 'inherit', 'inherit'],
     },
@@ -101,8 +104,8 @@ async function run(args: string[]): Promise<void> {
 }
 
 /**
- * Where the SDK finds AWS here; on AWS it knows. HOME is what Docker gives a user without a name, and the image's init
- * is told that it is not the first process.
+ * Extra variables: the emulator's endpoint, Docker's default HOME for an unnamed user, and a flag that lets
+ * tini work when it is not PID 1.
  */
 function emulated(): string[] {
   const endpoint = ['AWS_ENDPOINT_URL', 'AWS_REGION'].map((name) => `${name}=${process.env[name]}`);
@@ -122,7 +125,7 @@ function link(mount: string): void {
 
 function remove(name: string): void {
   try {
-    // Its program's init, and all that this started.
+    // A negative pid kills the whole process group.
     process.kill(-Number(readFileSync(pidFile(name), 'utf8')), 'SIGKILL');
     rmSync(pidFile(name), { force: true });
   } catch {

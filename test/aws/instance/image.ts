@@ -1,11 +1,11 @@
-/** Builds the image that instances are containers of: the product's image, made a machine by the files of this folder. */
+/** Builds the image of emulated instances from the Skep image and the files in this folder. */
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** Resolves with its name, `skep-test-instance:<id>`. What is built of the same is built at once. */
+/** Returns the image name, `skep-test-instance:<id>`. Docker's cache makes repeated builds fast. */
 export function buildInstanceImage(productImage: string): string {
   const productImageId = execFileSync('docker', ['image', 'inspect', '--format', '{{.Id}}', productImage], {
     encoding: 'utf8',

@@ -1,4 +1,4 @@
-/** The stand-ins on an instance that is a container: each does the part of its original that the user data relies on. */
+/** Tests the fake `docker`, `systemctl` and `poweroff` commands of an emulated instance. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { CreateRepositoryCommand, DescribeImagesCommand, ECRClient } from '@aws-sdk/client-ecr';
@@ -15,12 +15,12 @@ const startMs = 900_000;
 const testMs = 120_000;
 
 describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
-  'an instance’s stand-ins (needs a Docker engine, and test/aws/install-emulators)',
+  'an emulated instance (needs a Docker engine and test/aws/install-emulators)',
   () => {
     const name = `skep-instance-${randomBytes(4).toString('hex')}`;
     const pushed: string[] = [];
     let ministack: Emulator;
-    /** By digest, as user data names them. */
+    /** Image references by digest, as in user data. */
     let product: string;
     let other: string;
 
@@ -30,7 +30,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
       ministack = await startMiniStack();
       product = await push(image, 'product');
       other = await push(baseImage, 'other');
-      // Without what the instance's own program would do: the stand-ins alone.
+      // Skip main.ts to test the fakes in isolation.
       execFileSync('docker', [
         ...['run', '--detach', '--network', 'host', '--name', name],
         ...['--env', `AWS_ENDPOINT_URL=${ministack.url}`, '--env', 'AWS_REGION=eu-central-1'],
@@ -48,7 +48,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
       spawnSync('docker', ['exec', name, ...command], { encoding: 'utf8' });
     const shell = (script: string) => run('sh', '-c', script);
 
-    /** Resolves with `registry/repository@digest`, the registry being ECR's. */
+    /** Pushes an image and returns its ECR reference, `registry/repository@digest`. */
     async function push(image: string, repositoryName: string): Promise<string> {
       const ecr = new ECRClient({
         endpoint: ministack.url,
@@ -66,7 +66,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     }
 
     it(
-      'pulls the image that the instance was made of, by its digest, and no other',
+      'pulls only the image that it was built from',
       () => {
         expect(run('docker', 'pull', '--quiet', product)).toMatchObject({
           status: 0,
@@ -86,7 +86,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     );
 
     it(
-      'runs its program as the image’s user, with environment and mounts, without rights, to its end',
+      'runs a container with its user, environment and mounts, and without capabilities',
       () => {
         run('docker', 'pull', '--quiet', product);
         shell('mkdir -p /srv/data && chown 10001:10001 /srv/data && echo "FROM_FILE=1" > /tmp/env');
@@ -107,13 +107,13 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     );
 
     it(
-      'kills what runs under a name',
+      'kills a container by name',
       async () => {
         run('docker', 'pull', '--quiet', product);
         const command = `docker run --name long ${product} sh -c "sleep 1000"; echo $? > /tmp/status`;
         shell(`setsid --fork sh -c '${command}'`);
-        await until('it to run', () => run('docker', 'rm', '--force', 'long').status === 0);
-        await until('its end to be told', () => shell('cat /tmp/status').stdout === '137\n');
+        await until('the container to start', () => run('docker', 'rm', '--force', 'long').status === 0);
+        await until('exit status 137', () => shell('cat /tmp/status').stdout === '137\n');
         expect(run('docker', 'rm', '--force', 'long')).toMatchObject({
           status: 1,
           stderr: 'there is no container long\n',
@@ -123,14 +123,14 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     );
 
     it(
-      'runs units again as they say, and the console has what they print',
+      'restarts a unit with Restart=always and sends its output to the console',
       async () => {
         shell(`printf '#!/bin/sh\\necho again >> /tmp/times\\necho said by the unit\\n' > /usr/bin/often; chmod +x /usr/bin/often
 printf '[Service]\\nExecStart=/usr/bin/often\\nRestart=always\\nRestartSec=0.1\\n' > /etc/systemd/system/often.service`);
         expect(run('systemctl', 'cat', 'ecs.service').status).toBe(1);
         expect(run('systemctl', 'cat', 'often.service').status).toBe(0);
         expect(run('systemctl', 'start', '--no-block', 'often.service', 'often.timer').status).toBe(0);
-        await until('it to run thrice', () => shell('wc -l < /tmp/times').stdout.trim() >= '3');
+        await until('the unit to run three times', () => shell('wc -l < /tmp/times').stdout.trim() >= '3');
         const console = await new Docker().getContainer(name).logs({ stdout: true });
         expect(console.toString()).toContain('said by the unit');
         expect(run('systemctl', 'isolate', 'rescue.target').status).toBe(1);
@@ -139,7 +139,7 @@ printf '[Service]\\nExecStart=/usr/bin/often\\nRestart=always\\nRestartSec=0.1\\
     );
 
     it(
-      'is off when a unit ends whose end is to power it off',
+      'powers off when a unit with FailureAction=poweroff fails',
       async () => {
         shell(
           `printf '[Service]\\nExecStart=/bin/false\\nFailureAction=poweroff\\n' > /etc/systemd/system/once.service`,

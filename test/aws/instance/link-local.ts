@@ -1,4 +1,4 @@
-/** Link-local services of an instance: what comes to their addresses goes to the front, and its answers come back. */
+/** Forwards an instance's link-local TCP and UDP traffic to the front proxy. */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
@@ -21,7 +21,7 @@ export async function forwardStreams(from: Endpoint, to: Endpoint): Promise<void
   await once(server, 'listening');
 }
 
-/** One socket a question, so that each answer finds its way. */
+/** Uses one socket per query, so that each response goes back to the right client. */
 export async function forwardDatagrams(from: Endpoint, to: Endpoint): Promise<void> {
   const service = createSocket('udp4');
   service.on('message', (question, asker) => {

@@ -1,7 +1,4 @@
-/**
- * What runs first on an instance that is a container: its link-local services, its door for sessions, and cloud-init's
- * part. Whatever is printed is the instance's console.
- */
+/** Entry point of an emulated instance. Its output is the instance's console. */
 import { runUserData } from './cloud-init.ts';
 import { forwardDatagrams, forwardStreams } from './link-local.ts';
 import { openSessionDoor } from './session-door.ts';

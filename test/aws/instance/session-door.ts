@@ -1,6 +1,6 @@
 /**
- * The part of Session Manager's agent in forwarding a port: who connects names a port of this instance in a first line,
- * and is connected with it on the loopback. Only this machine reaches the network that instances are in.
+ * Fake Session Manager agent. A client sends a port number on its first line and is connected to that
+ * loopback port. There is no authentication, because only the test host can reach the instances' network.
  * https://docs.aws.amazon.com/systems-manager/latest/userguide/session-manager-working-with-sessions-start.html
  */
 import { once } from 'node:events';

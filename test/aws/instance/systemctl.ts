@@ -1,9 +1,9 @@
 #!/usr/bin/env node
 /**
- * systemd's part on an instance that is a container: services are run from their unit files, started again or followed by
- * the instance's end as those say, and print to the console. Timers are taken and not run. What else is asked for is
- * done already, for nothing here was started at boot.
- * https://www.freedesktop.org/software/systemd/man/latest/systemd.service.html (`Restart=`), systemd.unit (`SuccessAction=`)
+ * Fake systemctl. Runs services from their unit files and sends their output to the console. Supports
+ * `Restart=always`, `SuccessAction=` and `FailureAction=`. Ignores timers, `daemon-reload`, `enable` and
+ * `mask`.
+ * https://www.freedesktop.org/software/systemd/man/latest/systemd.service.html
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -28,7 +28,7 @@ if (verb === supervise) await run(readUnit(names[0]!));
 else if (verb === 'cat') process.exit(names.every((name) => existsSync(fileOf(name))) ? 0 : 1);
 else if (verb === 'start') for (const name of names) start(name);
 else if (!['daemon-reload', 'enable', 'mask'].includes(verb ?? '')) {
-  process.stderr.write(`systemctl ${verb} has no stand-in here\n`);
+  process.stderr.write(`the fake systemctl does not support ${verb}\n`);
   process.exit(1);
 }
 

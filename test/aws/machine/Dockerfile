@@ -1,6 +1,6 @@
-# A machine as Amazon's is: systemd, cloud-init and a Docker engine of its own, for real, in a container. What it is to
-# become lies where cloud-init looks for it without a cloud (NoCloud); of cloud-init's modules there are those that user
-# data uses. Registries of this computer's own networks may speak plain HTTP.
+# A container that boots like an EC2 instance, with real systemd, cloud-init and Docker. cloud-init reads the
+# user data from its NoCloud directory and runs only the modules that we use. Docker accepts plain HTTP from
+# registries in 10.0.0.0/8.
 ARG BASE_IMAGE
 FROM ${BASE_IMAGE}
 RUN apt-get update -qq \
@@ -11,7 +11,7 @@ RUN mkdir --parents /var/lib/cloud/seed/nocloud
 COPY datasource.cfg /etc/cloud/cloud.cfg.d/99-skep.cfg
 COPY daemon.json /etc/docker/daemon.json
 COPY boot /usr/local/sbin/boot
-# overlayfs does not stack on itself.
+# Docker needs a volume here, because overlayfs cannot run on top of overlayfs.
 VOLUME /var/lib/docker
 HEALTHCHECK NONE
 CMD ["/usr/local/sbin/boot"]

@@ -1,7 +1,6 @@
 /**
- * Machines for user data to be run on: containers with systemd, cloud-init and a Docker engine of their own, in a network
- * with a registry. They are made as instances are, of an address and user data, and are off when they power themselves
- * off. What they print on their console is kept.
+ * Containers with real systemd, cloud-init and Docker, for testing user data. Like an instance, each has an
+ * address and a console, and can power itself off.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -14,14 +13,14 @@ import { baseImage } from '../../containers/image.ts';
 const patienceMs = 300_000;
 const pollMs = 500;
 
-/** As far as this computer gives them to containers; what is missing of those of a machine, systemd does without. */
+/** Privileges for systemd and Docker. SYS_RESOURCE is dropped because the test host may not grant it. */
 const machineRights = [
   ...['--cap-add', 'ALL', '--cap-drop', 'SYS_RESOURCE', '--cgroupns', 'private'],
   ...['seccomp', 'apparmor', 'systempaths'].flatMap((what) => ['--security-opt', `${what}=unconfined`]),
   ...['--device-cgroup-rule', 'a *:* rwm', '--tmpfs', '/run:exec', '--tmpfs', '/tmp:exec'],
 ];
 
-/** The image that machines are containers of, built if it is not there; needs the base image. */
+/** Returns the machine image and builds it if needed. The base image must exist. */
 export function machineImage(): string {
   const files = readdirSync(import.meta.dirname).filter((name) => !name.endsWith('.ts'));
   const hash = createHash('sha256');
@@ -38,7 +37,7 @@ export function machineImage(): string {
 
 export class Machine {
   readonly name: string;
-  /** Starts at once. */
+  /** Creates and starts the container. */
   constructor(
     name: string,
     { network, address, userData }: { network: string; address: string; userData: string },
@@ -69,22 +68,22 @@ export class Machine {
     }
   }
 
-  /** Also again, after it was off. */
+  /** Also restarts a machine that has powered off. */
   start(): void {
     docker('start', this.name);
   }
 
-  /** What a program prints that is run on it; rejects if it fails. */
+  /** Runs a command on the machine and returns its output. Throws if it fails. */
   run(...command: string[]): string {
     return docker('exec', this.name, ...command);
   }
 
-  /** What it printed on its console since it was made. */
+  /** Returns all console output so far. */
   console(): string {
     return docker('logs', this.name);
   }
 
-  /** A file of its disk, also while it is off. */
+  /** Reads a file, even if the machine is off. */
   read(path: string): string {
     return execFileSync('sh', ['-c', 'docker cp "$0:$1" - | tar --extract --to-stdout', this.name, path], {
       encoding: 'utf8',
@@ -108,7 +107,7 @@ export class Machine {
   }
 }
 
-/** Resolves once it holds; rejects with what `otherwise` says if it does not for minutes. */
+/** Polls until `condition` is true. Throws an error with `timeoutMessage` after five minutes. */
 export async function until(holds: () => boolean | Promise<boolean>, otherwise: () => string): Promise<void> {
   const dueMs = performance.now() + patienceMs;
   while (!(await holds())) {
@@ -117,7 +116,7 @@ export async function until(holds: () => boolean | Promise<boolean>, otherwise: 
   }
 }
 
-/** Throws, with what it said, if it fails. */
+/** Runs the Docker CLI and returns its output. Throws if it fails. */
 export function docker(...words: string[]): string {
   const { status, stdout, stderr } = spawnSync('docker', words, { encoding: 'utf8', maxBuffer: 64_000_000 });
   if (status === 0) return stdout;

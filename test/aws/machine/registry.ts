@@ -1,4 +1,4 @@
-/** A registry that machines pull from, as they do from ECR: Debian's `docker-registry`, on a free port. */
+/** Runs Debian's `docker-registry` on a free port, in place of ECR. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -24,7 +24,6 @@ export class Registry {
     this.port = port;
   }
 
-  /** One with nothing in it. */
   static async start(): Promise<Registry> {
     const directory = mkdtempSync(join(tmpdir(), 'skep-registry-'));
     const port = await freePort();
@@ -45,11 +44,13 @@ export class Registry {
       fetch(url)
         .then((answer) => answer.ok)
         .catch(() => false);
-    await until(serves, () => `${program} does not answer`);
+    await until(serves, () => `${program} did not start`);
     return new Registry(child, directory, port);
   }
 
-  /** Its name for machines that reach this computer at `host`: by its digest. */
+  /**
+   * Pushes an image and returns its reference by digest. `host` is the registry's address as machines see it.
+   */
   push(image: string, host: string): string {
     const name = `127.0.0.1:${this.port}/skep:pushed`;
     docker('tag', image, name);
