@@ -112,7 +112,7 @@ case "$image" in
     ;;
   *) rm -f ${boot.dockerConfigDirectory}/config.json ;;
 esac
-patiently docker --config ${boot.dockerConfigDirectory} pull --quiet "$image"
+retry docker --config ${boot.dockerConfigDirectory} pull --quiet "$image"
 
 ${boot.startUnits(
   `${container}.service skep-tend.timer`,

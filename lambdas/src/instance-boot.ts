@@ -46,7 +46,7 @@ power_off_on_failure() {
 trap power_off_on_failure EXIT
 
 # Tries a command up to six times in about a minute.
-patiently() {
+retry() {
   local pause
   for pause in 2 4 8 16 32; do
     if "$@"; then return; fi
@@ -66,7 +66,7 @@ export const startDocker = `if has_systemd; then
 fi`;
 
 export const installEcrHelper =
-  'command -v docker-credential-ecr-login >/dev/null || patiently dnf install --assumeyes --quiet amazon-ecr-credential-helper';
+  'command -v docker-credential-ecr-login >/dev/null || retry dnf install --assumeyes --quiet amazon-ecr-credential-helper';
 
 /** End of a boot script: starts the units, or runs `command` where there is no systemd, as in an emulator. */
 export function startUnits(units: string, command: string, log: string): string {

@@ -2,7 +2,7 @@ import { ClusterSpec, Order, tableKeys } from '@skep/contract';
 import { type Json, MemoryStore } from '@skep/control-api';
 import { createVirtualHost } from '@skep/control-api/testing';
 import { describe, expect, it } from 'vitest';
-import { standUp } from './deploy/stand-up.ts';
+import { createCluster } from './deploy/create-cluster.ts';
 import { LaunchAgreements } from './launches/agreement.ts';
 import { placeOrder } from './orders.ts';
 import { runTests } from './run-tests/run-tests.ts';
@@ -11,7 +11,7 @@ const uid = 'c'.repeat(32);
 const spec = ClusterSpec.parse({ name: 'bees', bootstrap: 1, peers: 1 });
 
 /** Sets up a store and a fake control API that applies `processOrder` to new orders every `afterMs`. */
-function world(carryOut: (order: Order) => Partial<Order>, afterMs = 5_000) {
+function world(processOrder: (order: Order) => Partial<Order>, afterMs = 5_000) {
   const virtual = createVirtualHost();
   const store = new MemoryStore();
   const { clock, random } = virtual.host;
@@ -19,7 +19,9 @@ function world(carryOut: (order: Order) => Partial<Order>, afterMs = 5_000) {
     for (const { key, version, value } of await store.list(tableKeys.orders)) {
       const order = Order.parse(value);
       if (order.state !== 'asked') continue;
-      await store.commit([{ key, expectedVersion: version, put: { ...order, ...carryOut(order) } as Json }]);
+      await store.commit([
+        { key, expectedVersion: version, put: { ...order, ...processOrder(order) } as Json },
+      ]);
     }
     clock.setTimer(afterMs, controlApi);
   };
@@ -28,7 +30,7 @@ function world(carryOut: (order: Order) => Partial<Order>, afterMs = 5_000) {
     store,
     clock,
     components: { clock, random, store, agreements: new LaunchAgreements({ store }) },
-    async toItsEnd<T>(action: Promise<T>): Promise<T> {
+    async runToCompletion<T>(action: Promise<T>): Promise<T> {
       let isDone = false;
       const watched = action.finally(() => {
         isDone = true;
@@ -50,9 +52,9 @@ function world(carryOut: (order: Order) => Partial<Order>, afterMs = 5_000) {
 
 describe('placeOrder', () => {
   it('waits for the result and deletes the order', async () => {
-    const { components, toItsEnd, store } = world(() => ({ state: 'done', clusterUid: uid }));
+    const { components, runToCompletion, store } = world(() => ({ state: 'done', clusterUid: uid }));
     const ask = { kind: 'create-cluster', spec } as const;
-    expect(await toItsEnd(placeOrder(components, ask, 60_000))).toMatchObject({
+    expect(await runToCompletion(placeOrder(components, ask, 60_000))).toMatchObject({
       state: 'done',
       clusterUid: uid,
     });
@@ -60,12 +62,12 @@ describe('placeOrder', () => {
   });
 
   it('throws with the reason if the order is rejected', async () => {
-    const { components, toItsEnd, store } = world(() => ({
+    const { components, runToCompletion, store } = world(() => ({
       state: 'failed',
       message: 'bees exists with another spec',
     }));
     await expect(
-      toItsEnd(placeOrder(components, { kind: 'run-tests', cluster: 'bees' }, 60_000)),
+      runToCompletion(placeOrder(components, { kind: 'run-tests', cluster: 'bees' }, 60_000)),
     ).rejects.toMatchObject({
       code: 'refused',
       message: 'bees exists with another spec',
@@ -80,9 +82,9 @@ describe('placeOrder', () => {
     ],
     ['working', 'the control API did not finish run-tests within 60 s; try again'],
   ] as const)('times out and deletes an order that stays in state %s', async (state, message) => {
-    const { components, toItsEnd, store, clock } = world(() => ({ state }));
+    const { components, runToCompletion, store, clock } = world(() => ({ state }));
     await expect(
-      toItsEnd(placeOrder(components, { kind: 'run-tests', cluster: 'bees' }, 60_000)),
+      runToCompletion(placeOrder(components, { kind: 'run-tests', cluster: 'bees' }, 60_000)),
     ).rejects.toMatchObject({
       code: 'not-in-time',
       message,
@@ -94,20 +96,20 @@ describe('placeOrder', () => {
 
 describe('createCluster', () => {
   it('waits until the current generation of every slot is serving', async () => {
-    const { components, toItsEnd, slot, clock } = world(() => ({ state: 'done', clusterUid: uid }));
+    const { components, runToCompletion, slot, clock } = world(() => ({ state: 'done', clusterUid: uid }));
     await slot('peer-1', 'serving');
     clock.setTimer(30_000, () => void slot('bootstrap-1', 'serving'));
     await slot('bootstrap-2', 'serving');
-    const answer = await toItsEnd(standUp(components, spec, 120_000));
+    const answer = await runToCompletion(createCluster(components, spec, 120_000));
     expect(answer).toMatchObject({ cluster: 'bees', uid, complete: true });
     expect(answer.slots).toContainEqual({ slot: 'peer-1', generation: 2, state: 'serving' });
   });
 
   it('reports on timeout which slots are not serving and why', async () => {
-    const { components, toItsEnd, slot, clock } = world(() => ({ state: 'done', clusterUid: uid }));
+    const { components, runToCompletion, slot, clock } = world(() => ({ state: 'done', clusterUid: uid }));
     await slot('peer-1', 'serving');
     await slot('peer-2', 'failed', { reason: 'no room for t4g.small' });
-    const answer = await toItsEnd(standUp(components, spec, 60_000));
+    const answer = await runToCompletion(createCluster(components, spec, 60_000));
     expect(answer.complete).toBe(false);
     expect(answer.slots).toContainEqual({
       slot: 'peer-2',
@@ -119,8 +121,8 @@ describe('createCluster', () => {
   });
 
   it('returns an incomplete result while the control API may still be starting', async () => {
-    const { components, toItsEnd } = world(() => ({}), 900_000);
-    expect(await toItsEnd(standUp(components, spec, 60_000))).toEqual({
+    const { components, runToCompletion } = world(() => ({}), 900_000);
+    expect(await runToCompletion(createCluster(components, spec, 60_000))).toEqual({
       cluster: 'bees',
       complete: false,
       slots: [],
@@ -129,19 +131,19 @@ describe('createCluster', () => {
   });
 
   it('reopens a deployment that was torn down', async () => {
-    const { components, toItsEnd, slot } = world(() => ({ state: 'done', clusterUid: uid }));
+    const { components, runToCompletion, slot } = world(() => ({ state: 'done', clusterUid: uid }));
     await slot('peer-1', 'serving');
     await components.agreements.close();
-    await toItsEnd(standUp(components, spec, 60_000));
+    await runToCompletion(createCluster(components, spec, 60_000));
     expect(await components.agreements.isClosed(uid)).toBe(false);
   });
 
   it('throws if the control API rejects the order', async () => {
-    const { components, toItsEnd } = world(() => ({
+    const { components, runToCompletion } = world(() => ({
       state: 'failed',
       message: 'bees exists with another spec',
     }));
-    await expect(toItsEnd(standUp(components, spec, 60_000))).rejects.toThrow(
+    await expect(runToCompletion(createCluster(components, spec, 60_000))).rejects.toThrow(
       'bees exists with another spec',
     );
   });
@@ -156,11 +158,11 @@ describe('runTests', () => {
     ['one is missing', [{ ...passed, outcome: 'missing' }], false],
     ['no node was tested', [], false],
   ])('returns the overall result when %s', async (_, results, ok) => {
-    const { components, toItsEnd } = world(() => ({
+    const { components, runToCompletion } = world(() => ({
       state: 'done',
       results: results as Order['results'] & object,
     }));
-    expect(await toItsEnd(runTests(components, { cluster: 'bees', waitMs: 60_000 }))).toEqual({
+    expect(await runToCompletion(runTests(components, { cluster: 'bees', waitMs: 60_000 }))).toEqual({
       ok,
       results,
     });

@@ -6,7 +6,7 @@ import { Order, tableKeys } from '@skep/contract';
 import type { Json, Store } from '@skep/control-api';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Clock, Random } from '@skep/p2p-core/host';
-import { pause } from './patience.ts';
+import { pause } from './async.ts';
 
 export interface OrderComponents {
   readonly clock: Clock;
@@ -44,23 +44,24 @@ export async function placeOrder(
   const key = tableKeys.order(toHex(random.bytes(idBytes)));
   const asked: Order = { ask, askedAtMs: clock.wallTime(), state: 'asked' };
   await store.commit([{ key, expectedVersion: 0, put: asked as Json }]);
-  const dueMs = clock.now() + waitMs;
+  const deadlineMs = clock.now() + waitMs;
   for (;;) {
     const row = await store.get(key);
     if (row === undefined)
       throw new OrderError('not-in-time', `the order ${ask.kind} was removed from the table; try again`);
     const order = Order.parse(row.value);
-    const isOver = order.state === 'done' || order.state === 'failed';
-    if (isOver || clock.now() >= dueMs) {
+    const isFinished = order.state === 'done' || order.state === 'failed';
+    if (isFinished || clock.now() >= deadlineMs) {
       // On a conflict the order may just have finished, so read it again.
-      if (!(await store.commit([{ key, expectedVersion: row.version, remove: true }])) && !isOver) continue;
-      return concluded(order, waitMs);
+      if (!(await store.commit([{ key, expectedVersion: row.version, remove: true }])) && !isFinished)
+        continue;
+      return resultOf(order, waitMs);
     }
-    await pause(clock, Math.min(pollMs, Math.max(1, dueMs - clock.now())));
+    await pause(clock, Math.min(pollMs, Math.max(1, deadlineMs - clock.now())));
   }
 }
 
-function concluded(order: Order, waitMs: number): Order & { state: 'done' } {
+function resultOf(order: Order, waitMs: number): Order & { state: 'done' } {
   const { ask, state, message } = order;
   const seconds = Math.round(waitMs / 1_000);
   switch (state) {

@@ -51,7 +51,7 @@ describe('user data of a node', () => {
   const run = (program: string, args: readonly string[], files: Record<string, string>) => {
     for (const [name, text] of Object.entries(files)) writeFileSync(join(scratch, name), text);
     const { status, stdout, stderr } = spawnSync(program, args, { cwd: scratch, encoding: 'utf8' });
-    return { status, said: `${stdout}${stderr}` };
+    return { status, output: `${stdout}${stderr}` };
   };
 
   it('writes a valid agent configuration', () => {
@@ -81,7 +81,7 @@ describe('user data of a node', () => {
 
   it('blocks the agent’s access to the instance metadata service', () => {
     const program = filesOf(renderNodeUserData({ image: fromEcr, config })).get(
-      '/usr/local/lib/skep/become-machine',
+      '/usr/local/lib/skep/set-up-machine',
     );
     expect(program!.content).toMatch(/iptables .*169\.254\.169\.254 .*--uid-owner 10001 --jump REJECT/);
   });
@@ -89,7 +89,7 @@ describe('user data of a node', () => {
   it('continues if the kernel lacks the owner match of iptables', () => {
     const files = filesOf(renderNodeUserData({ image: fromEcr, config }));
     const [step] = /^if command -v iptables.*?^fi$/ms.exec(
-      files.get('/usr/local/lib/skep/become-machine')!.content,
+      files.get('/usr/local/lib/skep/set-up-machine')!.content,
     )!;
     const { status, stderr } = spawnSync('sh', ['-ec', `iptables() { return 1; }\n${step}`]);
     expect(status).toBe(0);
@@ -138,7 +138,7 @@ describe('user data of a node', () => {
     );
     expect(scripts).toHaveLength(2);
     for (const script of scripts) {
-      expect(run('shellcheck', ['script'], { script: script.content })).toEqual({ status: 0, said: '' });
+      expect(run('shellcheck', ['script'], { script: script.content })).toEqual({ status: 0, output: '' });
     }
   });
 });

@@ -25,17 +25,17 @@ const machineDirectory = '/var/lib/skep/machine';
 const dataDirectory = '/var/lib/skep/data';
 const metadataAddress = '169.254.169.254';
 
-const imageForm = /^(?<registry>[a-z0-9.:-]+)\/[a-z0-9._/-]+@sha256:[0-9a-f]{64}$/;
+const imagePattern = /^(?<registry>[a-z0-9.:-]+)\/[a-z0-9._/-]+@sha256:[0-9a-f]{64}$/;
 const ecrRegistry = /^\d{12}\.dkr[.-]ecr(-fips)?\.[a-z0-9-]+\.(amazonaws\.com(\.cn)?|on\.aws)$/;
 /** EC2's limit on user data, before base64 encoding. */
-const mostBytes = 16_384;
+const maxBytes = 16_384;
 
 /**
  * Returns the document as plain text. The output is deterministic. Throws if the image name has no digest or
  * the document exceeds EC2's size limit.
  */
 export function renderNodeUserData({ image, config }: NodeUserDataOptions): string {
-  const registry = imageForm.exec(image)?.groups?.registry;
+  const registry = imagePattern.exec(image)?.groups?.registry;
   if (registry === undefined) {
     throw new Error(`the image ${image} must be named as registry/repository@sha256:digest`);
   }
@@ -57,11 +57,11 @@ export function renderNodeUserData({ image, config }: NodeUserDataOptions): stri
       boot.file(`${boot.programs}/run-agent`, '0700', runAgent(image)),
       boot.file('/etc/systemd/system/skep-agent.service', '0644', agentUnit(machine)),
     ],
-    boot.file(`${boot.programs}/become-machine`, '0700', becomeMachine(machine, image, fromEcr)),
+    boot.file(`${boot.programs}/set-up-machine`, '0700', setupScript(machine, image, fromEcr)),
   );
   const bytes = new TextEncoder().encode(userData).length;
-  if (bytes > mostBytes) {
-    throw new Error(`the user data of ${machine} has ${bytes} bytes, and EC2 takes at most ${mostBytes}`);
+  if (bytes > maxBytes) {
+    throw new Error(`the user data of ${machine} has ${bytes} bytes, and EC2 takes at most ${maxBytes}`);
   }
   return userData;
 }
@@ -96,7 +96,7 @@ Restart=no
 ${boot.serviceEnd}`;
 }
 
-function becomeMachine(machine: string, image: string, fromEcr: boolean): string {
+function setupScript(machine: string, image: string, fromEcr: boolean): string {
   return `#!/bin/bash
 # Sets up ${machine}. Any failure powers the instance off.
 ${boot.start('the agent')}
@@ -105,7 +105,7 @@ chmod 0700 ${machineDirectory}
 install -d -m 0700 -o ${agentUid} -g ${agentUid} ${dataDirectory}
 
 ${boot.startDocker}
-${fromEcr ? `${boot.installEcrHelper}\n` : ''}patiently docker --config ${boot.dockerConfigDirectory} pull --quiet '${image}'
+${fromEcr ? `${boot.installEcrHelper}\n` : ''}retry docker --config ${boot.dockerConfigDirectory} pull --quiet '${image}'
 
 # The agent uses the host network and talks to untrusted peers. Block its access to the IAM credentials.
 if command -v iptables >/dev/null; then

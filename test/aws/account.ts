@@ -19,7 +19,7 @@ export interface AccountOptions {
   /** Runs in place of each CodeBuild build. */
   readonly build?: (environment: BuildEnvironment, registry: string) => Promise<void>;
   /** Receives background errors. */
-  readonly onTrouble?: (sentence: string) => void;
+  readonly onError?: (message: string) => void;
 }
 
 export interface Account {
@@ -47,7 +47,7 @@ const accountId = '000000000000';
 const amiParameter = '/skep-test/ami';
 
 export async function startAccount(options: AccountOptions): Promise<Account> {
-  const { instanceImage, build = async () => {}, onTrouble = () => {} } = options;
+  const { instanceImage, build = async () => {}, onError = () => {} } = options;
   const docker = new Docker();
   const label = `skep-aws-${randomBytes(4).toString('hex')}`;
   const network = await createVpcNetwork({ docker }, label);
@@ -75,12 +75,12 @@ export async function startAccount(options: AccountOptions): Promise<Account> {
       { docker },
       {
         ...{ upstream: ministack.url, port, region, account: accountId },
-        ...{ network: label, gateway: network.gateway, label, onTrouble },
+        ...{ network: label, gateway: network.gateway, label, onError },
         build: (environment) => build(environment, `127.0.0.1:${port}`),
       },
     );
     stops.push(front.stop);
-    await offerImage(ministack, region, instanceImage);
+    await registerAmi(ministack, region, instanceImage);
     return {
       environment: { ...ministack.environment, AWS_ENDPOINT_URL: `http://127.0.0.1:${port}` },
       ...{ region, vpcCidr: network.cidr, gateway: network.gateway, amiParameter, front, label },
@@ -88,7 +88,7 @@ export async function startAccount(options: AccountOptions): Promise<Account> {
       urlForInstances: `http://${network.gateway}:${port}`,
       stop: async () => {
         await stop();
-        return leftOf(docker, label);
+        return dockerLeftovers(docker, label);
       },
     };
   } catch (error) {
@@ -98,7 +98,7 @@ export async function startAccount(options: AccountOptions): Promise<Account> {
 }
 
 /** Registers the container image as an AMI and stores its id in the SSM parameter. */
-async function offerImage({ url }: Emulator, region: string, image: string): Promise<void> {
+async function registerAmi({ url }: Emulator, region: string, image: string): Promise<void> {
   const client = { endpoint: url, region, credentials: { accessKeyId: 'test', secretAccessKey: 'test' } };
   const { ImageId } = await new EC2Client(client).send(
     new RegisterImageCommand({ Name: 'skep-test', Description: image, Architecture: 'x86_64' }),
@@ -108,7 +108,7 @@ async function offerImage({ url }: Emulator, region: string, image: string): Pro
   );
 }
 
-async function leftOf(docker: Docker, label: string): Promise<string[]> {
+async function dockerLeftovers(docker: Docker, label: string): Promise<string[]> {
   const filters = { label: [label] };
   const containers = await docker.listContainers({ all: true, filters });
   const networks = await docker.listNetworks({ filters });

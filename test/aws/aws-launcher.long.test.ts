@@ -12,7 +12,7 @@ import { type MotoAccount, MotoDeployment, startMotoAccount } from './deployment
 import { hasMoto } from './moto.ts';
 
 const mayBeMissing = process.env.SKEP_TEST_ALL !== '1';
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 const { clock } = createNodeHost();
 const compute = {
   hash: (algorithm: string, bytes: Uint8Array) =>
@@ -24,7 +24,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('on moto', { timeout: 120_000 }, () 
   let deployments = 0;
   beforeAll(async () => {
     account = await startMotoAccount();
-  }, patienceMs);
+  }, timeoutMs);
   afterAll(() => account.stop());
 
   describeLauncher('AwsLauncher', async () => {
@@ -51,7 +51,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('on moto', { timeout: 120_000 }, () 
       },
       behaving(request, behaviour) {
         // Other behaviours need no setup: an instance cannot refuse to be terminated.
-        if (behaviour === 'ends at once') deployment.endingAtOnce.add(request.machine.token);
+        if (behaviour === 'ends at once') deployment.exitingImmediately.add(request.machine.token);
         return request;
       },
       async isRunning(machine) {
@@ -59,9 +59,9 @@ describe.skipIf(!hasMoto() && mayBeMissing)('on moto', { timeout: 120_000 }, () 
         return instances.some(({ State }) => State?.Name === 'running');
       },
       async until(condition) {
-        const dueMs = performance.now() + patienceMs;
+        const deadlineMs = performance.now() + timeoutMs;
         while (!(await condition())) {
-          if (performance.now() > dueMs) throw new Error(`timed out after ${patienceMs} ms`);
+          if (performance.now() > deadlineMs) throw new Error(`timed out after ${timeoutMs} ms`);
           await sleep(20);
         }
       },

@@ -33,7 +33,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     }, setUpMs);
 
     const skep = (...args: string[]): Promise<Finished> => runCli(args, user.state, user.environment);
-    const answerOf = async (...args: string[]) => {
+    const runJson = async (...args: string[]) => {
       const { code, stdout, stderr } = await skep(...args, '--json');
       expect({ code, stderr }).toMatchObject({ code: 0 });
       return JSON.parse(stdout);
@@ -47,8 +47,8 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
           code: 5,
           stderr: expect.stringMatching(/npx cdk bootstrap aws:\/\/000000000000\/eu-central-1/),
         });
-        const unasked = await skep('deploy', '--stack', stack, ...user.context);
-        expect(unasked).toMatchObject({ code: 2, stderr: expect.stringMatching(/give --yes/) });
+        const unconfirmed = await skep('deploy', '--stack', stack, ...user.context);
+        expect(unconfirmed).toMatchObject({ code: 2, stderr: expect.stringMatching(/give --yes/) });
       },
       stepMs,
     );
@@ -56,18 +56,18 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     it(
       'deploy stops the CDK on Ctrl-C and reports the state of the stack',
       async () => {
-        const begun = startCli(
+        const deploying = startCli(
           ['deploy', '--stack', stack, '--yes', ...user.context],
           user.state,
           user.environment,
         );
-        running.push(begun);
+        running.push(deploying);
         // The command recreates this log when it starts the CDK.
         rmSync(join(user.state, 'deployments'), { recursive: true, force: true });
         const log = join(user.state, 'deployments', `${stack}.log`);
         await expect.poll(() => existsSync(log), { timeout: 60_000 }).toBe(true);
-        begun.child.kill('SIGINT');
-        const { code, stderr } = await begun.finished;
+        deploying.child.kill('SIGINT');
+        const { code, stderr } = await deploying.finished;
         expect({ code, stderr }).toMatchObject({
           code: 130,
           stderr: expect.stringMatching(/Nothing was asked of CloudFormation/),
@@ -102,14 +102,14 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     it(
       'demo runs on instances and terminates them afterwards',
       async () => {
-        const told = await answerOf('demo', '--runner', 'aws', '--stack', stack, '--exit', '--peers', '3');
-        expect(told).toMatchObject({ nodes: 7, ok: true });
-        expect(told.downloads.map(({ sha256Ok }: { sha256Ok: boolean }) => sha256Ok)).toEqual([
+        const report = await runJson('demo', '--runner', 'aws', '--stack', stack, '--exit', '--peers', '3');
+        expect(report).toMatchObject({ nodes: 7, ok: true });
+        expect(report.downloads.map(({ sha256Ok }: { sha256Ok: boolean }) => sha256Ok)).toEqual([
           true,
           true,
           true,
         ]);
-        expect(Object.keys(told.healing).sort()).toEqual([
+        expect(Object.keys(report.healing).sort()).toEqual([
           'detectedMs',
           'electedMs',
           'firstLookupMs',
@@ -127,13 +127,13 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
         running.push(connected);
         const { api } = JSON.parse(await connected.line());
         await user.createCluster(api, { name: 'bees', bootstrap: 1, peers: 1 });
-        const status = await answerOf('status');
+        const status = await runJson('status');
         expect(status.clusters).toMatchObject([
           { name: 'bees', nodes: [{ state: 'serving' }, { state: 'serving' }] },
         ]);
-        const tested = await answerOf('test', '--stack', stack, '--cluster', 'bees');
+        const tested = await runJson('test', '--stack', stack, '--cluster', 'bees');
         expect(tested.results.map(({ slot }: { slot: string }) => slot)).toEqual(['bootstrap-1', 'peer-1']);
-        expect(await answerOf('build', '--stack', stack, '--wait')).toMatchObject({
+        expect(await runJson('build', '--stack', stack, '--wait')).toMatchObject({
           state: 'built',
           image: expect.stringMatching(/@sha256:[0-9a-f]{64}$/),
         });
@@ -146,7 +146,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     it(
       'destroy removes the stack and its cluster and finds no leftovers',
       async () => {
-        expect(await answerOf('destroy', '--stack', stack, '--yes')).toMatchObject({ stack, left: [] });
+        expect(await runJson('destroy', '--stack', stack, '--yes')).toMatchObject({ stack, left: [] });
         expect(user.machines()).toEqual([]);
         expect(existsSync(join(user.state, 'deployments', `${stack}.json`))).toBe(false);
         expect(await skep('destroy', '--stack', stack, '--yes')).toMatchObject({ code: 3 });

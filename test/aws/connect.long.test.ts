@@ -38,20 +38,24 @@ describe.skipIf(!hasMoto() && mayBeMissing)('skep connect (moto, from test/aws/i
 
   it('routes other commands to the deployment, reconnects and cleans up on Ctrl-C', async () => {
     const connected = connect('--json');
-    const told = JSON.parse(await connected.line());
-    expect(told).toMatchObject({ stack, region: 'eu-central-1', instanceId: expect.stringMatching(/^i-/) });
-    expect(statSync(told.tokenFile).mode & 0o777).toBe(0o600);
-    expect(readFileSync(told.tokenFile, 'utf8').trim()).toBe(token);
+    const connection = JSON.parse(await connected.line());
+    expect(connection).toMatchObject({
+      stack,
+      region: 'eu-central-1',
+      instanceId: expect.stringMatching(/^i-/),
+    });
+    expect(statSync(connection.tokenFile).mode & 0o777).toBe(0o600);
+    expect(readFileSync(connection.tokenFile, 'utf8').trim()).toBe(token);
 
     const status = await runCli(['status', '--json'], state);
-    expect(JSON.parse(status.stdout)).toEqual({ api: told.api, page: told.page, clusters: [] });
-    const byHand = ['status', '--json', '--api', told.api, '--token-file', told.tokenFile];
+    expect(JSON.parse(status.stdout)).toEqual({ api: connection.api, page: connection.page, clusters: [] });
+    const byHand = ['status', '--json', '--api', connection.api, '--token-file', connection.tokenFile];
     expect(JSON.parse((await runCli(byHand, join(directory, 'elsewhere'))).stdout)).toEqual({
-      api: told.api,
-      page: told.page,
+      api: connection.api,
+      page: connection.page,
       clusters: [],
     });
-    const page = new URL(told.page);
+    const page = new URL(connection.page);
     const viewer = new URLSearchParams(page.hash.slice(1)).get('token') ?? '';
     const answer = await fetch(`${page.origin}/v1/clusters`, {
       headers: { authorization: `Bearer ${viewer}` },
@@ -60,17 +64,17 @@ describe.skipIf(!hasMoto() && mayBeMissing)('skep connect (moto, from test/aws/i
 
     const second = await connect().finished;
     expect(second).toMatchObject({ code: 5, stderr: expect.stringMatching(/runs already/) });
-    await expect.poll(async () => (await fetch(`${told.api}/healthz`)).status).toBe(200);
+    await expect.poll(async () => (await fetch(`${connection.api}/healthz`)).status).toBe(200);
 
     const first = deployment.tunnels()[0];
-    expect(first?.words).toEqual(
-      expect.arrayContaining(['--target', told.instanceId, '--region', 'eu-central-1']),
+    expect(first?.args).toEqual(
+      expect.arrayContaining(['--target', connection.instanceId, '--region', 'eu-central-1']),
     );
     process.kill(first?.pid ?? 0, 'SIGKILL');
     await expect
       .poll(
         () =>
-          fetch(`${told.api}/healthz`).then(
+          fetch(`${connection.api}/healthz`).then(
             ({ ok }) => ok,
             () => false,
           ),
@@ -82,22 +86,22 @@ describe.skipIf(!hasMoto() && mayBeMissing)('skep connect (moto, from test/aws/i
     const { code, stdout, stderr } = await connected.finished;
     expect({ code, stderr }).toMatchObject({ code: 0, stderr: expect.stringMatching(/opening it again/) });
     expect(stdout + stderr + readFileSync(join(directory, 'tunnels'), 'utf8')).not.toContain(token);
-    expect(existsSync(told.tokenFile)).toBe(false);
+    expect(existsSync(connection.tokenFile)).toBe(false);
     await expect.poll(() => deployment.tunnels().filter(({ pid }) => isRunning(pid))).toEqual([]);
     expect((await runCli(['status'], state)).code).toBe(4);
   });
 
   it('makes other commands require --api if a local control API also runs', async () => {
-    const told = JSON.parse(await connect('--json').line());
+    const connection = JSON.parse(await connect('--json').line());
     const up = await runCli(['up', '--bootstrap', '1', '--peers', '0', '--json'], state);
     try {
       const { api } = JSON.parse(up.stdout);
       const unclear = await runCli(['status'], state);
       expect(unclear).toMatchObject({
         code: 2,
-        stderr: expect.stringContaining(`--api ${api} or --api ${told.api}`),
+        stderr: expect.stringContaining(`--api ${api} or --api ${connection.api}`),
       });
-      const clear = await runCli(['status', '--json', '--api', told.api], state);
+      const clear = await runCli(['status', '--json', '--api', connection.api], state);
       expect(JSON.parse(clear.stdout).clusters).toEqual([]);
     } finally {
       const { api } = JSON.parse(up.stdout);

@@ -45,7 +45,7 @@ const region = 'eu-central-1';
 const ownAddress = '10.64.16.9';
 const spec = ClusterSpec.parse({ name: 'bees', bootstrap: 1, peers: 1 });
 const params = { cluster: 'bees' };
-const patience = { timeoutMs: 120_000 };
+const waitOptions = { timeoutMs: 120_000 };
 
 // These tests start real processes, which is slow on a busy host.
 vi.setConfig({ testTimeout: 240_000, hookTimeout: 240_000 });
@@ -138,15 +138,15 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)('the control API of a deploymen
           nodes.every(({ state, heardAgoMs }) => state === 'serving' && heardAgoMs !== undefined) && nodes
         );
       },
-      patience,
+      waitOptions,
     );
 
   /** Sends a request without a token to the TLS port and returns the status. */
   const overTls = async (path: string) => {
     const ca = (await identityOf(seed, name)).server.certificate;
     return new Promise((resolve, reject) => {
-      const asked = get({ host: name, port, path, ca }, (answer) => resolve(answer.resume().statusCode));
-      asked.on('error', reject);
+      const request = get({ host: name, port, path, ca }, (answer) => resolve(answer.resume().statusCode));
+      request.on('error', reject);
     });
   };
 
@@ -168,13 +168,13 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)('the control API of a deploymen
     const after = await start();
     expect((await after.client.getCluster({ params })).uid).toBe(uid);
     const again = await serving(after.client);
-    const lives = (each: typeof nodes) =>
+    const machinesOf = (each: typeof nodes) =>
       each.map(({ slot, generation, machine }) => [slot, generation, machine]);
-    expect(lives(again)).toEqual(lives(nodes));
+    expect(machinesOf(again)).toEqual(machinesOf(nodes));
     const events = await after.client.listEvents({ params, query: { limit: 100 } });
     expect(events.map(({ sequence }) => sequence)).toEqual(events.map((_, index) => index + 1));
     await after.client.deleteCluster({ params });
-    await until('nothing to be left', async () => (await store.list('cluster/')).length === 0, patience);
+    await until('nothing to be left', async () => (await store.list('cluster/')).length === 0, waitOptions);
     await kill(after.child);
   });
 
@@ -184,27 +184,27 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)('the control API of a deploymen
     const [first] = await serving(client);
     const known = (await identityOf(seed, name)).server.certificate;
     const stranger = (await identityOf('t'.repeat(64), name)).server.certificate;
-    const said = async (apiCertificate: string) => {
+    const outputOf = async (apiCertificate: string) => {
       const own = mkdtempSync(join(directory, 'agent-'));
       const path = join(own, 'config.json');
       writeFileSync(path, jsonOf(await configFor(client, apiCertificate, own)), { mode: 0o600 });
-      const lone = spawn(process.execPath, [agent], {
+      const agentProcess = spawn(process.execPath, [agent], {
         env: { PATH: process.env.PATH, SKEP_CONFIG: path },
         stdio: ['ignore', 'pipe', 'pipe'],
       });
-      children.push(lone);
-      const text = gather(lone.stdout!);
-      await once(lone, 'exit');
+      children.push(agentProcess);
+      const text = gather(agentProcess.stdout!);
+      await once(agentProcess, 'exit');
       return text();
     };
     // The join secret is invalid. The agent receives the rejection only if it trusts the certificate.
-    expect(await said(known)).toContain('"reason":"refused"');
-    const unheard = await said(stranger);
-    expect(unheard).toContain('not among those trusted');
-    expect(unheard).toContain('"reason":"orphaned"');
+    expect(await outputOf(known)).toContain('"reason":"refused"');
+    const untrusted = await outputOf(stranger);
+    expect(untrusted).toContain('not among those trusted');
+    expect(untrusted).toContain('"reason":"orphaned"');
     expect((await serving(client))[0]?.machine).toBe(first!.machine);
     await client.deleteCluster({ params });
-    await until('nothing to be left', async () => (await store.list('cluster/')).length === 0, patience);
+    await until('nothing to be left', async () => (await store.list('cluster/')).length === 0, waitOptions);
     await kill(child);
   });
 
@@ -223,7 +223,7 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)('the control API of a deploymen
         const { value } = (await store.get(tableKeys.order('a')))!;
         return (value as { state: string }).state === 'failed';
       },
-      patience,
+      waitOptions,
     );
     const { atMs } = (await store.get(tableKeys.heartbeat))!.value as { atMs: number };
     expect(Date.now() - atMs).toBeLessThan(60_000);
@@ -238,7 +238,7 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)('the control API of a deploymen
   });
 
   it('exits with a clear error if its configuration is invalid', async () => {
-    const said = async (more: Record<string, string>) => {
+    const outputOf = async (more: Record<string, string>) => {
       const child = spawn(process.execPath, [controlApi], {
         env: { ...environment, ...more },
         stdio: ['ignore', 'ignore', 'pipe'],
@@ -248,10 +248,10 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)('the control API of a deploymen
       await once(child, 'exit');
       return text();
     };
-    expect(await said({ SKEP_TABLE: '' })).toContain('SKEP_TABLE must be set');
-    expect(await said({ SKEP_ADMIN_SECRET: 'missing' })).toContain('the secret missing cannot be read');
-    expect(await said({ SKEP_LOCAL_LISTEN: '0.0.0.0:0' })).toContain('can be reached by others');
-    expect(await said({ SKEP_STORE: 'paper' })).toContain('give sqlite or dynamodb');
+    expect(await outputOf({ SKEP_TABLE: '' })).toContain('SKEP_TABLE must be set');
+    expect(await outputOf({ SKEP_ADMIN_SECRET: 'missing' })).toContain('the secret missing cannot be read');
+    expect(await outputOf({ SKEP_LOCAL_LISTEN: '0.0.0.0:0' })).toContain('can be reached by others');
+    expect(await outputOf({ SKEP_STORE: 'paper' })).toContain('give sqlite or dynamodb');
   });
 
   /** Configuration for an agent that the control API did not launch. */

@@ -17,7 +17,7 @@ import { hasMiniStack, startMiniStack } from './ministack.ts';
 import { createVpcNetwork, type VpcNetwork } from './vpc-network.ts';
 
 const isMissing = !hasEngine() || !hasRegistry() || !hasMiniStack();
-const patienceMs = 600_000;
+const timeoutMs = 600_000;
 const controlName = 'control.bees.internal';
 const adminToken = 'a'.repeat(64);
 const seed = 's'.repeat(64);
@@ -25,7 +25,7 @@ const container = 'skep-control-api';
 
 describe.skipIf(isMissing && process.env.SKEP_TEST_ALL !== '1')(
   'user data of the control plane, on a machine',
-  { timeout: patienceMs },
+  { timeout: timeoutMs },
   () => {
     const name = `skep-control-plane-${process.pid}`;
     let network: VpcNetwork;
@@ -61,14 +61,14 @@ describe.skipIf(isMissing && process.env.SKEP_TEST_ALL !== '1')(
         },
       });
       machine = new Machine(`${name}-machine`, { network: name, address, userData });
-    }, patienceMs);
+    }, timeoutMs);
 
     afterAll(async () => {
       machine?.remove();
       await emulator?.stop();
       await registry?.stop();
       await network?.remove();
-    }, patienceMs);
+    }, timeoutMs);
 
     it('starts a control API with a certificate for its DNS name', async () => {
       await until(

@@ -125,19 +125,19 @@ export class DeployedCluster {
 
   /** Waits until a later generation is serving in the slot. */
   replacement({ slot, generation }: Machine): Promise<NodeView> {
-    const look = async () => {
+    const check = async () => {
       const node = await this.node(slot);
       return node !== undefined && node.generation > generation && node.state === 'serving' && node;
     };
-    return this.until(`${slot}@${generation} to be replaced`, look, healedWithinMs);
+    return this.until(`${slot}@${generation} to be replaced`, check, healedWithinMs);
   }
 
   until<T>(
     awaited: string,
-    look: () => Promise<T | undefined | false>,
+    check: () => Promise<T | undefined | false>,
     timeoutMs = healedWithinMs,
   ): Promise<T> {
-    return until(awaited, look, { timeoutMs, everyMs: 250, state: () => this.describe() });
+    return until(awaited, check, { timeoutMs, everyMs: 250, state: () => this.describe() });
   }
 
   /**
@@ -175,8 +175,8 @@ export class DeployedCluster {
     const nodes = await this.nodes().catch(() => []);
     const { instances } = this.#deployment.account.front;
     const consoles = instances.all().map(async ({ instanceId, state, address }) => {
-      const said = await instances.consoleOutput(instanceId).catch((error: Error) => error.message);
-      return `${instanceId} ${state} at ${address}:\n${said.slice(-consoleTail)}`;
+      const output = await instances.consoleOutput(instanceId).catch((error: Error) => error.message);
+      return `${instanceId} ${state} at ${address}:\n${output.slice(-consoleTail)}`;
     });
     const states = nodes.map(({ slot, generation, state }) => `${slot}@${generation} ${state}`);
     return [...states, ...(await Promise.all(consoles))].join('\n');

@@ -93,7 +93,7 @@ export class MotoDeployment {
   readonly lambda: LambdaClient;
   readonly eventsQueue: string;
   /** Tokens of machines that exit immediately after launch. */
-  readonly endingAtOnce = new Set<string>();
+  readonly exitingImmediately = new Set<string>();
   readonly #functions: Readonly<Record<string, Handler>>;
   readonly #server: Server;
   readonly #announced = new Set<string>();
@@ -150,9 +150,9 @@ export class MotoDeployment {
   }
 
   /** Terminates an instance and sends the state-change event. */
-  async endInstance(instanceId: string): Promise<void> {
+  async terminateInstance(instanceId: string): Promise<void> {
     await this.account.ec2.send(new TerminateInstancesCommand({ InstanceIds: [instanceId] }));
-    await this.#announceEnds();
+    await this.#sendExitEvents();
   }
 
   async stop(): Promise<void> {
@@ -168,7 +168,7 @@ export class MotoDeployment {
     const context = { getRemainingTimeInMillis: () => endMs - performance.now() };
     try {
       const answer = await this.#functions[name]!(JSON.parse(await text(request)), context);
-      await this.#lifeGoesOn();
+      await this.#simulateExits();
       response.end(JSON.stringify(answer));
     } catch (error) {
       const { name: errorType, message: errorMessage } = error as Error;
@@ -177,18 +177,18 @@ export class MotoDeployment {
     }
   }
 
-  async #lifeGoesOn(): Promise<void> {
-    for (const token of this.endingAtOnce) {
+  async #simulateExits(): Promise<void> {
+    for (const token of this.exitingImmediately) {
       for (const { InstanceId, State } of await this.instancesOf({ token })) {
         // Moto fails if an instance is terminated twice.
         if (State?.Name === 'terminated') continue;
         await this.account.ec2.send(new TerminateInstancesCommand({ InstanceIds: [InstanceId!] }));
       }
     }
-    await this.#announceEnds();
+    await this.#sendExitEvents();
   }
 
-  async #announceEnds(): Promise<void> {
+  async #sendExitEvents(): Promise<void> {
     const ended = await this.#instances([{ Name: 'instance-state-name', Values: ['terminated'] }]);
     for (const { InstanceId } of ended) {
       if (this.#announced.has(InstanceId!)) continue;

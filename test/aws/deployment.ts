@@ -18,7 +18,7 @@ export interface DeploymentOptions {
   /** Additional CDK context values. */
   readonly context?: Readonly<Record<string, string>>;
   /** Receives a message for each completed step and each background error. */
-  readonly onProgress?: (sentence: string) => void;
+  readonly onProgress?: (message: string) => void;
 }
 
 export interface Deployment {
@@ -51,7 +51,7 @@ export async function startDeployment(options: DeploymentOptions = {}): Promise<
   const account = await startAccount({
     instanceImage,
     build: (environment, registry) => pushImage(image, environment, registry),
-    onTrouble: (sentence) => onProgress(`error: ${sentence}`),
+    onError: (message) => onProgress(`error: ${message}`),
   });
   onProgress('account started');
   const scratch = mkdtempSync(join(tmpdir(), 'skep-deployment-'));
@@ -64,7 +64,7 @@ export async function startDeployment(options: DeploymentOptions = {}): Promise<
     },
     ...context,
   };
-  const cdk = (...words: string[]) => runCdk(account, words, { ...appContext }, scratch, onProgress);
+  const cdk = (...args: string[]) => runCdk(account, args, { ...appContext }, scratch, onProgress);
   let session: Session | undefined;
   const stop = async () => {
     await session?.close();
@@ -119,28 +119,34 @@ export async function pushImage(
 
 async function runCdk(
   account: Account,
-  words: readonly string[],
+  args: readonly string[],
   context: Readonly<Record<string, string>>,
   scratch: string,
-  onProgress: (sentence: string) => void,
+  onProgress: (message: string) => void,
 ): Promise<void> {
-  const told = Object.entries(context).flatMap(([key, value]) => ['--context', `${key}=${value}`]);
+  const contextArgs = Object.entries(context).flatMap(([key, value]) => ['--context', `${key}=${value}`]);
   const child = spawn(
     process.execPath,
-    [join(root, 'node_modules/aws-cdk/bin/cdk'), ...words, ...told, '--output', join(scratch, 'assembly')],
+    [
+      join(root, 'node_modules/aws-cdk/bin/cdk'),
+      ...args,
+      ...contextArgs,
+      '--output',
+      join(scratch, 'assembly'),
+    ],
     {
       cwd: root,
       env: { ...process.env, ...account.environment, CI: '1', HOME: scratch },
       stdio: ['ignore', 'pipe', 'pipe'],
     },
   );
-  const said: string[] = [];
+  const output: string[] = [];
   for (const stream of [child.stdout, child.stderr]) {
     createInterface(stream).on('line', (line) => {
-      said.push(line);
+      output.push(line);
       if (line.includes('_FAILED')) onProgress(`error: ${line}`);
     });
   }
   const [status] = await once(child, 'close');
-  if (status !== 0) throw new Error(`cdk ${words[0]} failed:\n${said.join('\n')}`);
+  if (status !== 0) throw new Error(`cdk ${args[0]} failed:\n${output.join('\n')}`);
 }

@@ -19,8 +19,8 @@ afterAll(() => host.close());
 describe.each([
   ['MiniStack', hasMiniStack(), startMiniStack],
   ['moto', hasMoto(), startMoto],
-] as const)('on %s', (name, isThere, start) => {
-  describe.skipIf(!isThere && mayBeMissing)('the store', () => {
+] as const)('on %s', (name, isInstalled, start) => {
+  describe.skipIf(!isInstalled && mayBeMissing)('the store', () => {
     let emulator: Emulator;
     let client: DynamoDBClient;
     let turn: Promise<unknown> = Promise.resolve();
@@ -85,10 +85,10 @@ describe.each([
       }, 60_000);
 
       it('needs no table scan for routine reads', async () => {
-        const asked: string[] = [];
+        const commands: string[] = [];
         own.middlewareStack.add(
           (next, context) => (args) => {
-            asked.push(String(context.commandName));
+            commands.push(String(context.commandName));
             return next(args);
           },
           { step: 'initialize' },
@@ -98,7 +98,7 @@ describe.each([
         }
         await store.get('heartbeat/control-api');
         await store.read('u', 0, 10);
-        expect(new Set(asked)).toEqual(new Set(['QueryCommand', 'GetItemCommand']));
+        expect(new Set(commands)).toEqual(new Set(['QueryCommand', 'GetItemCommand']));
       });
 
       it('lists results that span several pages', async () => {

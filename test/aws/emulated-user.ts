@@ -16,7 +16,7 @@ import { controlPort, pushImage } from './deployment.ts';
 import { groupTag } from './front/scaling-groups.ts';
 import { buildInstanceImage } from './instance/image.ts';
 import { openSession } from './session.ts';
-import { layOutTunnelPrograms } from './tunnel-programs.ts';
+import { installFakeTunnel } from './tunnel-programs.ts';
 
 export interface EmulatedUser {
   /** The command line's state directory. */
@@ -55,7 +55,7 @@ export async function emulatedUser(): Promise<EmulatedUser> {
     // Instances receive presigned S3 URLs, so they must be able to reach this endpoint.
     AWS_ENDPOINT_URL_S3: account.urlForInstances,
     HOME: directory,
-    PATH: `${layOutTunnelPrograms(join(directory, 'bin'))}:${process.env.PATH}`,
+    PATH: `${installFakeTunnel(join(directory, 'bin'))}:${process.env.PATH}`,
     TUNNEL_TARGET: `127.0.0.1:${session.port}`,
     TUNNEL_LOG: join(directory, 'tunnels'),
   };

@@ -27,7 +27,7 @@ export interface Program {
 
 export const emulatorRegion = 'eu-central-1';
 
-const patienceMs = 120_000;
+const timeoutMs = 120_000;
 const pollMs = 50;
 /** Amount of recent output to include in a startup error. */
 const keptCharacters = 8_000;
@@ -69,10 +69,10 @@ export async function startEmulator(
       stdio: ['ignore', 'pipe', 'pipe'],
     },
   );
-  let said = '';
+  let output = '';
   for (const stream of [child.stdout, child.stderr]) {
     stream.on('data', (data) => {
-      said = (said + data).slice(-keptCharacters);
+      output = (output + data).slice(-keptCharacters);
     });
   }
   const url = `http://${loopback}:${port}`;
@@ -80,16 +80,16 @@ export async function startEmulator(
     await serves(child, `${url}${program.healthPath}`);
   } catch (error) {
     await end(child);
-    throw new Error(`${program.command} failed to start: ${said}`, { cause: error });
+    throw new Error(`${program.command} failed to start: ${output}`, { cause: error });
   }
   return { url, port, environment: { ...environment, AWS_ENDPOINT_URL: url }, stop: () => end(child) };
 }
 
 async function serves(child: ChildProcess, url: string): Promise<void> {
-  const dueMs = performance.now() + patienceMs;
+  const deadlineMs = performance.now() + timeoutMs;
   for (;;) {
     if (hasEnded(child)) throw new Error(`the emulator exited (${child.exitCode ?? child.signalCode})`);
-    if (performance.now() > dueMs) throw new Error(`no response from ${url} within ${patienceMs} ms`);
+    if (performance.now() > deadlineMs) throw new Error(`no response from ${url} within ${timeoutMs} ms`);
     const answer = await fetch(url).catch(() => undefined);
     if (answer?.ok) return;
     await sleep(pollMs);

@@ -17,8 +17,8 @@ const dynamoCall = {
 describe.each([
   ['MiniStack', hasMiniStack(), startMiniStack],
   ['moto', hasMoto(), startMoto],
-] as const)('%s', (_, isThere, start) => {
-  it.skipIf(!isThere && mayBeMissing)(
+] as const)('%s', (_, isInstalled, start) => {
+  it.skipIf(!isInstalled && mayBeMissing)(
     'runs and stops independently of a second emulator',
     async () => {
       const [one, other] = await Promise.all([start(), start()]);

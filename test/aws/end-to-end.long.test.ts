@@ -39,7 +39,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     beforeAll(async () => {
       deployment = await startDeployment({
         context: Object.fromEntries(Object.entries(counts).map(([role, count]) => [role, String(count)])),
-        onProgress: (sentence) => process.stderr.write(`${seconds().padStart(6)} s  ${sentence}\n`),
+        onProgress: (message) => process.stderr.write(`${seconds().padStart(6)} s  ${message}\n`),
       });
       cluster = await DeployedCluster.of(deployment, host);
     }, deployMs);
@@ -100,11 +100,11 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
         const leeches = Array.from({ length: counts.peers - 1 }, (_, at) => `peer-${at + 2}`);
         await cluster.until('every leech to have the file', async () => {
           const nodes = await cluster.nodes();
-          const had = (slot: string) => holdingOf(nodes, slot, infoHash)?.sha256 !== undefined;
+          const had = (slot: string) => torrentOf(nodes, slot, infoHash)?.sha256 !== undefined;
           return leeches.every(had);
         });
         const nodes = await cluster.nodes();
-        expect(leeches.map((slot) => holdingOf(nodes, slot, infoHash)?.sha256)).toEqual(
+        expect(leeches.map((slot) => torrentOf(nodes, slot, infoHash)?.sha256)).toEqual(
           leeches.map(() => sha256),
         );
       },
@@ -238,6 +238,6 @@ function seconds(): string {
   return (performance.now() / 1_000).toFixed(1);
 }
 
-function holdingOf(nodes: readonly NodeView[], slot: string, infoHash: string) {
+function torrentOf(nodes: readonly NodeView[], slot: string, infoHash: string) {
   return nodes.find((node) => node.slot === slot)?.torrents.find((torrent) => torrent.infoHash === infoHash);
 }

@@ -15,7 +15,7 @@ const adminToken = 'admin-token-of-the-tests';
 const params = { cluster: 'bees' };
 const peers = 120;
 const nodes = peers + 3;
-const patience = { timeoutMs: 120_000 };
+const waitOptions = { timeoutMs: 120_000 };
 
 it.skipIf(!hasMiniStack() && mayBeMissing)(
   'creates, restarts and deletes a cluster of over 100 nodes, leaving the table empty',
@@ -52,15 +52,15 @@ it.skipIf(!hasMiniStack() && mayBeMissing)(
           }),
       });
       await admin.createCluster({ body: { name: 'bees', peers, heal: [] } });
-      await until('all to be launched', async () => (await launcher.list()).length === nodes, patience);
+      await until('all to be launched', async () => (await launcher.list()).length === nodes, waitOptions);
       const slots = (await admin.listNodes({ params })).map(({ slot }) => slot);
       await admin.injectFault({ params, body: { kind: 'restart', nodes: slots, disk: 'keep' } });
       const restarted = async () =>
         (await launcher.list()).filter(({ machine }) => machine.generation === 2).length === nodes;
-      await until('all to be restarted', restarted, patience);
+      await until('all to be restarted', restarted, waitOptions);
       expect(launcher.mostAlive).toBe(1);
       await admin.deleteCluster({ params });
-      await until('the table to be empty', async () => (await store.list('')).length === 0, patience);
+      await until('the table to be empty', async () => (await store.list('')).length === 0, waitOptions);
       expect(await launcher.list()).toEqual([]);
       await api.stop();
     } finally {

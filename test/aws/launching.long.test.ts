@@ -20,7 +20,7 @@ import { type MotoAccount, MotoDeployment, startMotoAccount } from './deployment
 import { hasMoto } from './moto.ts';
 
 const mayBeMissing = process.env.SKEP_TEST_ALL !== '1';
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 const otherUid = 'd'.repeat(32);
 
 describe.skipIf(!hasMoto() && mayBeMissing)('launching on moto', { timeout: 120_000 }, () => {
@@ -29,12 +29,12 @@ describe.skipIf(!hasMoto() && mayBeMissing)('launching on moto', { timeout: 120_
   let deployments = 0;
   beforeAll(async () => {
     account = await startMotoAccount();
-  }, patienceMs);
+  }, timeoutMs);
   afterAll(() => account.stop());
   beforeEach(async () => {
     deployments += 1;
     deployment = await MotoDeployment.start(account, `launching-${deployments}`);
-  }, patienceMs);
+  }, timeoutMs);
   afterEach(() => deployment.stop());
 
   let addresses = 3;
@@ -109,7 +109,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('launching on moto', { timeout: 120_
     const [listed] = await list({ clusterUid: otherUid });
     expect(listed).toMatchObject({ machine: other.machine, state: 'running' });
     expect(await list({ instanceIds: [listed!.instanceId] })).toEqual([listed]);
-    await deployment.endInstance(listed!.instanceId);
+    await deployment.terminateInstance(listed!.instanceId);
     expect(await list({ instanceIds: [listed!.instanceId] })).toEqual([]);
     expect(await list({ clusterUid: otherUid })).toEqual([]);
   });
@@ -148,9 +148,9 @@ describe.skipIf(!hasMoto() && mayBeMissing)('launching on moto', { timeout: 120_
   });
 
   it('returns ending without waiting, then gone on the next call', async () => {
-    const asked = order();
-    const { machine } = asked;
-    await launch(asked);
+    const requested = order();
+    const { machine } = requested;
+    await launch(requested);
     const ending = await tearDown({ scope: 'machines', machines: [machine] });
     expect(ending).toMatchObject({
       state: 'ending',
@@ -158,7 +158,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('launching on moto', { timeout: 120_
     });
     expect((await tearDown({ scope: 'machines', machines: [machine] })).state).toBe('gone');
     expect((await tearDown({ scope: 'machines', machines: [machine] })).state).toBe('gone');
-    expect(await launch(asked)).toMatchObject([{ outcome: 'exited' }]);
+    expect(await launch(requested)).toMatchObject([{ outcome: 'exited' }]);
   });
 
   it('tears down one cluster with its interfaces and blocks further launches in it', async () => {

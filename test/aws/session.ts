@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
-import { sessionDoorPort } from './instance/session-door.ts';
+import { sessionAgentPort } from './instance/session-agent.ts';
 
 export interface SessionOptions {
   /** Returns the instance's address, or undefined if there is no instance. */
@@ -31,10 +31,10 @@ export async function openSession({ address, port, localPort = 0 }: SessionOptio
       client.destroy();
       return;
     }
-    const door = connect(sessionDoorPort, host);
+    const agent = connect(sessionAgentPort, host);
     for (const [socket, other] of [
-      [client, door],
-      [door, client],
+      [client, agent],
+      [agent, client],
     ] as const) {
       sockets.add(socket);
       socket.on('error', () => other.destroy());
@@ -43,8 +43,8 @@ export async function openSession({ address, port, localPort = 0 }: SessionOptio
         other.destroy();
       });
     }
-    door.write(`${port}\n`);
-    client.pipe(door).pipe(client);
+    agent.write(`${port}\n`);
+    client.pipe(agent).pipe(client);
   });
   server.listen(localPort, loopback);
   await once(server, 'listening');

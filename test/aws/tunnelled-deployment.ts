@@ -12,7 +12,7 @@ import { type ControlApiProcess, startControlApi } from 'skep/daemon/control-api
 import { type Emulator, emulatorRegion } from './emulator.ts';
 import { startMoto } from './moto.ts';
 import { clientOf, createOutputsStack, ownTags, type Value } from './outputs-stack.ts';
-import { layOutTunnelPrograms } from './tunnel-programs.ts';
+import { installFakeTunnel } from './tunnel-programs.ts';
 
 /** The control API's admin token. */
 export const token = 'f'.repeat(64);
@@ -47,9 +47,9 @@ const group = {
   },
 };
 
-export interface BegunTunnel {
+export interface StartedTunnel {
   readonly pid: number;
-  readonly words: readonly string[];
+  readonly args: readonly string[];
 }
 
 export class TunnelledDeployment {
@@ -84,7 +84,7 @@ export class TunnelledDeployment {
   static async start(): Promise<TunnelledDeployment> {
     const directory = mkdtempSync(join(tmpdir(), 'skep-tunnelled-'));
     writeFileSync(join(directory, 'token'), token, { mode: 0o600 });
-    layOutTunnelPrograms(join(directory, 'bin'));
+    installFakeTunnel(join(directory, 'bin'));
     const [moto, controlApi] = await Promise.all([
       startMoto(),
       startControlApi({
@@ -112,7 +112,7 @@ export class TunnelledDeployment {
   }
 
   /** Returns all tunnels started so far. */
-  tunnels(): BegunTunnel[] {
+  tunnels(): StartedTunnel[] {
     const log = join(this.directory, 'tunnels');
     if (!existsSync(log)) return [];
     return readFileSync(log, 'utf8')
@@ -122,7 +122,7 @@ export class TunnelledDeployment {
   }
 
   async stop(): Promise<void> {
-    for (const { pid } of this.tunnels()) endQuietly(pid);
+    for (const { pid } of this.tunnels()) killIfRunning(pid);
     this.#controlApi.child.kill('SIGKILL');
     await this.moto.stop();
     rmSync(this.directory, { recursive: true, force: true });
@@ -138,6 +138,6 @@ export function isRunning(pid: number): boolean {
   }
 }
 
-export function endQuietly(pid: number): void {
+export function killIfRunning(pid: number): void {
   if (isRunning(pid)) process.kill(pid, 'SIGKILL');
 }

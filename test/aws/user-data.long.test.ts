@@ -20,7 +20,7 @@ import { createVpcNetwork, type VpcNetwork } from './vpc-network.ts';
 
 const mayBeMissing = process.env.SKEP_TEST_ALL !== '1';
 const isMissing = !hasEngine() || !hasRegistry();
-const patienceMs = 600_000;
+const timeoutMs = 600_000;
 const cluster = 'bees';
 const adminToken = 'admin-token-of-the-tests';
 const agentConfig = '/var/lib/skep/machine/agent.json';
@@ -45,7 +45,7 @@ class OneAddress extends MemoryLauncher {
 
 describe.skipIf(isMissing && mayBeMissing)(
   'user data of a node, on a machine',
-  { timeout: patienceMs },
+  { timeout: timeoutMs },
   () => {
     const name = `skep-user-data-${process.pid}`;
     const host = createNodeHost();
@@ -58,7 +58,7 @@ describe.skipIf(isMissing && mayBeMissing)(
     let client: ApiClient;
     let launcher: OneAddress;
     let node: Machine;
-    let hopeless: Machine;
+    let withoutImage: Machine;
 
     const machine = (which: string, address: string, userData: string): Machine => {
       const made = new Machine(`${name}-${which}`, { network: name, address, userData });
@@ -80,7 +80,7 @@ describe.skipIf(isMissing && mayBeMissing)(
           version: 'test',
           baseUrl: () => `http://${network.gateway}:${server.local.port}`,
           masterSecret: host.random.bytes(32),
-          joinTimeoutMs: patienceMs,
+          joinTimeoutMs: timeoutMs,
         },
       );
       server = await host.http.serve({ host: network.gateway, port: 0 }, api.handler);
@@ -95,8 +95,8 @@ describe.skipIf(isMissing && mayBeMissing)(
       const { config } = launcher.launched()!;
       node = machine('node', address(10), renderNodeUserData({ image, config }));
       const missing = image.replace(/[0-9a-f]{64}$/, '0'.repeat(64));
-      hopeless = machine('hopeless', address(11), renderNodeUserData({ image: missing, config }));
-    }, patienceMs);
+      withoutImage = machine('hopeless', address(11), renderNodeUserData({ image: missing, config }));
+    }, timeoutMs);
 
     afterAll(async () => {
       for (const each of machines) each.remove();
@@ -105,7 +105,7 @@ describe.skipIf(isMissing && mayBeMissing)(
       await registry?.stop();
       await network?.remove();
       await host.close();
-    }, patienceMs);
+    }, timeoutMs);
 
     it('starts a locked-down agent that joins and serves', async () => {
       const serves = async () => {
@@ -169,8 +169,8 @@ describe.skipIf(isMissing && mayBeMissing)(
     });
 
     it('powers off if the image cannot be pulled', async () => {
-      await hopeless.off();
-      expect(hopeless.console()).toContain(
+      await withoutImage.off();
+      expect(withoutImage.console()).toContain(
         'the agent could not be started (status 1), so this instance powers itself off',
       );
     });

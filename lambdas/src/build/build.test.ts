@@ -27,7 +27,7 @@ function world(
   const pushed = new Set<string>();
   const builds: Build[] = [];
   const tokens = new Map<string, Build>();
-  const asked: string[] = [];
+  const commands: string[] = [];
   function start({
     idempotencyToken,
     environmentVariablesOverride: [tag] = [],
@@ -66,7 +66,7 @@ function world(
   }
   const codeBuild = {
     async send(command: unknown) {
-      asked.push((command as object).constructor.name);
+      commands.push((command as object).constructor.name);
       if (command instanceof ListBuildsForProjectCommand) return { ids: builds.map(({ id }) => id!) };
       if (command instanceof BatchGetBuildsCommand) {
         return {
@@ -93,7 +93,7 @@ function world(
   return {
     pushed,
     builds,
-    asked,
+    commands,
     advance: virtual.advance,
     async build(waitMs = 0, sourceHash = 'abc') {
       let isDone = false;
@@ -108,10 +108,10 @@ function world(
 
 describe('ImageBuilds', () => {
   it('skips the build if the image exists', async () => {
-    const { build, pushed, asked } = world();
+    const { build, pushed, commands } = world();
     pushed.add('abc');
     expect(await build()).toEqual({ state: 'built', image });
-    expect(asked).toEqual([]);
+    expect(commands).toEqual([]);
   });
 
   it('builds an image, waits for it and returns its digest', async () => {

@@ -14,7 +14,7 @@ import { DescribeImagesCommand, type ECRClient, ImageNotFoundException } from '@
 import { type BuildAnswer, type BuildRequest, buildVariables } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Clock, Compute } from '@skep/p2p-core/host';
-import { pause } from '../patience.ts';
+import { pause } from '../async.ts';
 
 export interface BuildComponents {
   readonly clock: Clock;
@@ -33,10 +33,10 @@ export interface BuildOptions {
 
 const pollMs = 3_000;
 /** Older builds have finished, so checking the repository covers them. */
-const buildsLookedAt = 50;
+const maxRecentBuilds = 50;
 /** Limits on the log excerpt, which must fit into CloudFormation's failure reason. */
-const lastLines = 30;
-const lastCharacters = 600;
+const logTailLines = 30;
+const logTailCharacters = 600;
 
 export class ImageBuilds {
   readonly #components: BuildComponents;
@@ -50,11 +50,11 @@ export class ImageBuilds {
   /** Returns the image or the reason for a failure. Returns `building` if `waitMs` passes first. */
   async build({ sourceHash, waitMs }: BuildRequest): Promise<BuildAnswer> {
     const { clock } = this.#components;
-    const dueMs = clock.now() + waitMs;
+    const deadlineMs = clock.now() + waitMs;
     const image = await this.#image(sourceHash);
     if (image !== undefined) return { state: 'built', image };
-    let build = await this.#runningOrStarted(sourceHash);
-    while (build.buildStatus === 'IN_PROGRESS' && clock.now() + pollMs <= dueMs) {
+    let build = await this.#joinOrStart(sourceHash);
+    while (build.buildStatus === 'IN_PROGRESS' && clock.now() + pollMs <= deadlineMs) {
       await pause(clock, pollMs);
       const { builds = [] } = await this.#components.codeBuild.send(
         new BatchGetBuildsCommand({ ids: [build.id!] }),
@@ -65,35 +65,35 @@ export class ImageBuilds {
   }
 
   async #answer(sourceHash: string, build: Build): Promise<BuildAnswer> {
-    const about = {
+    const buildInfo = {
       buildId: build.id,
       ...(build.logs?.groupName === undefined ? {} : { logGroup: build.logs.groupName }),
       ...(build.logs?.streamName === undefined ? {} : { logStream: build.logs.streamName }),
     };
     if (build.buildStatus === 'IN_PROGRESS') {
       return {
-        ...about,
+        ...buildInfo,
         state: 'building',
         message: `the image is being built (phase ${build.currentPhase})`,
       };
     }
     const image = build.buildStatus === 'SUCCEEDED' ? await this.#image(sourceHash) : undefined;
     return image === undefined
-      ? { ...about, state: 'failed', message: failureOf(build, await this.#lastWords(build)) }
-      : { ...about, state: 'built', image };
+      ? { ...buildInfo, state: 'failed', message: failureOf(build, await this.#logTail(build)) }
+      : { ...buildInfo, state: 'built', image };
   }
 
   /**
    * Returns the end of the log, or '' if it cannot be read. The error includes it because rolling back a
    * failed first deployment deletes the log.
    */
-  async #lastWords({ logs }: Build): Promise<string> {
+  async #logTail({ logs }: Build): Promise<string> {
     const { groupName: logGroupName, streamName: logStreamName } = logs ?? {};
     if (logGroupName === undefined || logStreamName === undefined) return '';
-    const request = new GetLogEventsCommand({ logGroupName, logStreamName, limit: lastLines });
+    const request = new GetLogEventsCommand({ logGroupName, logStreamName, limit: logTailLines });
     const { events = [] } = await this.#components.logs.send(request).catch(() => ({ events: [] }));
     const text = events.map(({ message = '' }) => message.trimEnd()).join('\n');
-    return text.slice(-lastCharacters);
+    return text.slice(-logTailCharacters);
   }
 
   /** Returns `repository@digest`, or undefined if this source has no image. */
@@ -114,15 +114,15 @@ export class ImageBuilds {
     }
   }
 
-  async #runningOrStarted(sourceHash: string): Promise<Build> {
+  async #joinOrStart(sourceHash: string): Promise<Build> {
     const { codeBuild, compute } = this.#components;
     const { project } = this.#options;
     const { ids = [] } = await codeBuild.send(
       new ListBuildsForProjectCommand({ projectName: project, sortOrder: 'DESCENDING' }),
     );
-    const looked = ids.slice(0, buildsLookedAt);
+    const recentIds = ids.slice(0, maxRecentBuilds);
     const { builds = [] } =
-      looked.length === 0 ? {} : await codeBuild.send(new BatchGetBuildsCommand({ ids: looked }));
+      recentIds.length === 0 ? {} : await codeBuild.send(new BatchGetBuildsCommand({ ids: recentIds }));
     const same = builds.filter((build) => sourceOf(build) === sourceHash);
     const running = same.find(({ buildStatus }) => buildStatus === 'IN_PROGRESS');
     if (running !== undefined) return running;
@@ -144,17 +144,17 @@ function sourceOf(build: Build): string | undefined {
   return build.environment?.environmentVariables?.find(({ name }) => name === buildVariables.tag)?.value;
 }
 
-function failureOf({ buildStatus, phases = [], logs, id }: Build, lastWords: string): string {
+function failureOf({ buildStatus, phases = [], logs, id }: Build, logTail: string): string {
   const failed = phases.find(({ phaseStatus }) => phaseStatus !== undefined && phaseStatus !== 'SUCCEEDED');
-  const said = failed?.contexts?.map(({ message }) => message).filter(Boolean) ?? [];
-  const what =
+  const details = failed?.contexts?.map(({ message }) => message).filter(Boolean) ?? [];
+  const summary =
     buildStatus === 'SUCCEEDED'
       ? 'it reported success but left no image in the repository'
       : `status ${buildStatus}${failed === undefined ? '' : ` in phase ${failed.phaseType}`}`;
   return [
-    `the build ${id} failed: ${what}`,
-    ...(lastWords === '' ? [] : [`its log ends with: ${lastWords}`]),
-    ...said,
+    `the build ${id} failed: ${summary}`,
+    ...(logTail === '' ? [] : [`its log ends with: ${logTail}`]),
+    ...details,
     `its log is ${logs?.deepLink ?? logs?.groupName ?? 'in CodeBuild'}`,
   ].join('; ');
 }

@@ -4,8 +4,8 @@ import type * as z from 'zod';
 import type { Instances } from '../ec2/instances.ts';
 import type { LaunchAgreements } from '../launches/agreement.ts';
 import type { OrderComponents } from '../orders.ts';
+import { createCluster } from './create-cluster.ts';
 import type { Launches } from './launch.ts';
-import { standUp } from './stand-up.ts';
 
 export interface DeployComponents extends OrderComponents {
   readonly agreements: LaunchAgreements;
@@ -14,7 +14,7 @@ export interface DeployComponents extends OrderComponents {
 }
 
 /** Response schema for each action. */
-export const deployAnswers = {
+export const deployResponses = {
   'stand-up': StandUpAnswer,
   launch: LaunchAnswer,
   list: ListAnswer,
@@ -24,11 +24,11 @@ export const deployAnswers = {
 export async function deploy(
   components: DeployComponents,
   request: DeployRequest,
-): Promise<z.infer<(typeof deployAnswers)[DeployRequest['action']]>> {
+): Promise<z.infer<(typeof deployResponses)[DeployRequest['action']]>> {
   const { launches, instances } = components;
   switch (request.action) {
     case 'stand-up':
-      return standUp(components, request.spec, request.waitMs);
+      return createCluster(components, request.spec, request.waitMs);
     case 'launch':
       return { outcomes: await launches.launch(request.machines) };
     case 'list': {

@@ -8,7 +8,7 @@ import { Ec2Runs } from '../ec2/ec2-runs.ts';
 import { DeployEnvironment, readEnvironment } from '../environment.ts';
 import { type LambdaContext, once, readRequest, waitWithin } from '../lambda.ts';
 import { renderNodeUserData } from '../user-data.ts';
-import { type DeployComponents, deploy, deployAnswers } from './deploy.ts';
+import { type DeployComponents, deploy, deployResponses } from './deploy.ts';
 import { Launches } from './launch.ts';
 
 const components = once((): DeployComponents => {
@@ -39,5 +39,5 @@ export async function handler(event: unknown, context: LambdaContext) {
     components(),
     request.action === 'stand-up' ? { ...request, waitMs: waitWithin(context, request.waitMs) } : request,
   );
-  return deployAnswers[request.action].parse(answer);
+  return deployResponses[request.action].parse(answer);
 }

@@ -41,7 +41,7 @@ function world(answers: (parameters: RunParameters, call: number) => RunOutcome 
   };
   const components = { clock, random, compute, agreements, runs, instances };
   /** Advances virtual time until `action` resolves. */
-  async function toItsEnd<T>(action: Promise<T>): Promise<{ result: T; tookMs: number }> {
+  async function runToCompletion<T>(action: Promise<T>): Promise<{ result: T; tookMs: number }> {
     const fromMs = clock.now();
     let result: T | undefined;
     let isDone = false;
@@ -66,14 +66,14 @@ function world(answers: (parameters: RunParameters, call: number) => RunOutcome 
     ) {
       const { renderUserData: render = renderUserData, ...rest } = changed;
       const launches = new Launches({ ...components, renderUserData: render }, { ...options, ...rest });
-      const { result, tookMs } = await toItsEnd(launches.launch(orders));
+      const { result, tookMs } = await runToCompletion(launches.launch(orders));
       return { outcomes: result, first: result[0]!, tookMs };
     },
-    tearDown: (waitMs = 0) => toItsEnd(new MachineTeardown(components).end([order.machine], waitMs)),
+    tearDown: (waitMs = 0) => runToCompletion(new MachineTeardown(components).end([order.machine], waitMs)),
   };
 }
 
-function made(
+function created(
   instanceId: string,
   state: Instance['state'] = 'pending',
   { machine } = order,
@@ -88,7 +88,7 @@ const messageOf = (outcome: LaunchOutcome) => ('message' in outcome ? outcome.me
 
 describe('Launches', () => {
   it('creates one instance and does not call RunInstances for a repeated request', async () => {
-    const { launch, calls, row, listed } = world(() => made('i-1'));
+    const { launch, calls, row, listed } = world(() => created('i-1'));
     expect((await launch()).outcomes).toEqual([
       { token: order.machine.token, outcome: 'launched', instanceId: 'i-1' },
     ]);
@@ -131,12 +131,12 @@ describe('Launches', () => {
     // A throttled call never creates an instance.
     expect(await busy.row()).toMatchObject({ state: 'not-made' });
 
-    const soon = world((_, call) => (call < 3 ? refused('throttled') : made('i-1')));
+    const soon = world((_, call) => (call < 3 ? refused('throttled') : created('i-1')));
     expect((await soon.launch()).first).toMatchObject({ outcome: 'launched', instanceId: 'i-1' });
   });
 
   it('retries with the same token and parameters if the response is lost', async () => {
-    const { launch, calls } = world((_, call) => (call === 1 ? refused('unknown') : made('i-1')));
+    const { launch, calls } = world((_, call) => (call === 1 ? refused('unknown') : created('i-1')));
     expect((await launch()).first).toMatchObject({ outcome: 'launched', instanceId: 'i-1' });
     expect(calls).toHaveLength(2);
     expect(calls[1]).toEqual(calls[0]);
@@ -146,7 +146,7 @@ describe('Launches', () => {
     const { launch, row, advance } = world((_, call) => refused(call === 1 ? 'unknown' : 'no-capacity'));
     const { first } = await launch();
     expect(first.outcome).toBe('not-launched');
-    expect(messageOf(first)).toMatch(/an earlier call may still come through/);
+    expect(messageOf(first)).toMatch(/an earlier call may still succeed/);
     expect(await row()).toMatchObject({ state: 'launching' });
     // Further requests do not extend the wait for the first call.
     await advance(20_000);
@@ -157,7 +157,7 @@ describe('Launches', () => {
   });
 
   it('waits for the address to become free and reports if it stays in use', async () => {
-    const soon = world((_, call) => (call < 4 ? refused('no-free-address') : made('i-1')));
+    const soon = world((_, call) => (call < 4 ? refused('no-free-address') : created('i-1')));
     expect((await soon.launch()).first.outcome).toBe('launched');
     const never = world(() => refused('no-free-address'));
     expect((await never.launch()).first.outcome).toBe('no-free-address');
@@ -167,7 +167,7 @@ describe('Launches', () => {
     const { launch, calls } = world(() => refused('mismatch'));
     const { first } = await launch();
     expect(first.outcome).toBe('not-launched');
-    expect(messageOf(first)).toMatch(/asked for before with other parameters/);
+    expect(messageOf(first)).toMatch(/already requested with other parameters/);
     expect(messageOf(first)).toMatch(
       /original parameters: template lt-all version 1, image registry\/skep@sha256:old, subnet subnet-a, user data [0-9a-f]{64}/,
     );
@@ -189,9 +189,9 @@ describe('Launches', () => {
       outcome: 'exited',
       evidence: 'EC2 says terminated',
     });
-    const stopped = world(() => made('i-9', 'stopped'));
+    const stopped = world(() => created('i-9', 'stopped'));
     expect((await stopped.launch()).first).toMatchObject({ outcome: 'exited', evidence: 'stopped' });
-    const returned = world(() => made('i-8', 'terminated'));
+    const returned = world(() => created('i-8', 'terminated'));
     expect((await returned.launch()).first).toMatchObject({ outcome: 'exited', instanceId: 'i-8' });
   });
 
@@ -199,8 +199,8 @@ describe('Launches', () => {
     const { launch, calls } = world(() => refused('unknown'));
     await launch();
     const before = calls.length;
-    const later = await launch([order], { renderUserData: () => 'as a later version of deploy renders it' });
-    expect(messageOf(later.first)).toMatch(/asked for before with other parameters/);
+    const later = await launch([order], { renderUserData: () => 'changed user data' });
+    expect(messageOf(later.first)).toMatch(/already requested with other parameters/);
     expect(calls).toHaveLength(before);
     await launch([order], {
       image: 'registry/skep@sha256:new',
@@ -212,7 +212,7 @@ describe('Launches', () => {
   });
 
   it('selects the subnet by address and the template by role', async () => {
-    const { launch, calls } = world(() => made('i-1'));
+    const { launch, calls } = world(() => created('i-1'));
     const bootstrap = machineOrder({ slot: 'bootstrap-1' }, { address: '10.0.1.9' });
     await launch([bootstrap]);
     expect(calls[0]).toMatchObject({
@@ -251,9 +251,9 @@ describe('Launches', () => {
       'not-launched',
       /no launch template for the role peer/,
     ],
-  ])('does not call EC2 for %s', async (_, asked, changed, outcome, message) => {
-    const { launch, calls } = world(() => made('i-1'));
-    const { first } = await launch([asked], changed);
+  ])('does not call EC2 for %s', async (_, request, changed, outcome, message) => {
+    const { launch, calls } = world(() => created('i-1'));
+    const { first } = await launch([request], changed);
     expect(first.outcome).toBe(outcome);
     expect(messageOf(first)).toMatch(message);
     expect(calls).toEqual([]);
@@ -263,24 +263,24 @@ describe('Launches', () => {
     const orders = Array.from({ length: 30 }, (_, index) =>
       machineOrder({ slot: `peer-${index + 1}` }, { address: `10.0.0.${index + 4}` }),
     );
-    let atOnce = 0;
-    let most = 0;
+    let inFlight = 0;
+    let maxInFlight = 0;
     const { launch } = world(async ({ machine }) => {
-      atOnce += 1;
-      most = Math.max(most, atOnce);
+      inFlight += 1;
+      maxInFlight = Math.max(maxInFlight, inFlight);
       await Promise.resolve();
-      atOnce -= 1;
+      inFlight -= 1;
       const ordinal = Number(machine.slot.split('-')[1]);
       if (ordinal % 3 === 0) return refused('no-capacity');
-      if (ordinal === 5) throw new Error('out of order');
-      return made(`i-${ordinal}`, 'pending', { machine } as MachineOrder);
+      if (ordinal === 5) throw new Error('test failure');
+      return created(`i-${ordinal}`, 'pending', { machine } as MachineOrder);
     });
     const { outcomes } = await launch(orders);
     expect(outcomes.map(({ token }) => token)).toEqual(orders.map(({ machine }) => machine.token));
     expect(outcomes.filter(({ outcome }) => outcome === 'no-capacity')).toHaveLength(10);
     expect(outcomes.filter(({ outcome }) => outcome === 'launched')).toHaveLength(19);
-    expect(outcomes[4]).toMatchObject({ outcome: 'not-launched', message: 'peer-5@1: out of order' });
-    expect(most).toBe(8);
+    expect(outcomes[4]).toMatchObject({ outcome: 'not-launched', message: 'peer-5@1: test failure' });
+    expect(maxInFlight).toBe(8);
   });
 });
 
@@ -288,7 +288,7 @@ it.each([
   ['cluster', order.machine.clusterUid],
   ['deployment', undefined],
 ])('allows no launch once the %s is closed', async (_, closed) => {
-  const { agreements } = world(() => made('i-1'));
+  const { agreements } = world(() => created('i-1'));
   await agreements.close(closed);
   const frozen = {
     launchTemplateId: 'lt-all',

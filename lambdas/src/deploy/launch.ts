@@ -13,6 +13,7 @@ import {
 } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Clock, Compute, Random } from '@skep/p2p-core/host';
+import { backOffMs, mapConcurrently, pause } from '../async.ts';
 import {
   type Instance,
   type InstanceRuns,
@@ -27,7 +28,6 @@ import {
   type LaunchRow,
   marginMs,
 } from '../launches/agreement.ts';
-import { backOffMs, pause, sideBySide } from '../patience.ts';
 import { placeOf } from './place.ts';
 
 export interface LaunchComponents {
@@ -55,15 +55,15 @@ export interface LaunchOptions {
 }
 
 /** EC2 allows each account a burst of five calls, then about two per second. */
-const mostAtOnce = 8;
+const maxConcurrency = 8;
 /** Time limit for launching one machine, including retries. */
-const launchMs = 25_000;
+const launchTimeoutMs = 25_000;
 /** Timeout of one RunInstances call. */
-const callMs = 12_000;
-const shortestCallMs = 1_000;
+const callTimeoutMs = 12_000;
+const minCallMs = 1_000;
 
 /** Longer than any delay before EC2 lists a new instance. */
-const forgottenMs = 600_000;
+const maxListingDelayMs = 600_000;
 /** Value of `untilMs` when no call is in flight. */
 const never = Number.NEGATIVE_INFINITY;
 
@@ -85,7 +85,7 @@ interface Permission {
 }
 
 /** Result of all RunInstances calls for one token. */
-interface Course {
+interface RunResult {
   readonly last: RunOutcome;
   /** Whether any call had an unknown outcome and may therefore have created an instance. */
   readonly inDoubt: boolean;
@@ -102,7 +102,7 @@ export class Launches {
 
   /** Returns one outcome per machine, in input order. Never rejects: errors become outcomes. */
   launch(orders: readonly MachineOrder[]): Promise<LaunchOutcome[]> {
-    return sideBySide(orders, mostAtOnce, async (order) => {
+    return mapConcurrently(orders, maxConcurrency, async (order) => {
       const { token } = order.machine;
       try {
         return { token, ...(await this.#launch(order)) } as LaunchOutcome;
@@ -128,8 +128,8 @@ export class Launches {
     const hashOf = (text: string) => toHex(compute.hash('sha256', new TextEncoder().encode(text)));
     const wanted = this.#frozen(order, place.subnetId, hashOf(render(image)));
 
-    const deadlineMs = clock.now() + launchMs;
-    const permission = await this.#permission(order.machine, wanted, clock.wallTime() + launchMs);
+    const deadlineMs = clock.now() + launchTimeoutMs;
+    const permission = await this.#permission(order.machine, wanted, clock.wallTime() + launchTimeoutMs);
     if ('outcome' in permission) return permission;
     const { frozen } = permission;
     const userData = render(frozen.image);
@@ -174,15 +174,15 @@ export class Launches {
   ): Promise<Permission | Outcome> {
     const { agreements } = this.#components;
     for (;;) {
-      const agreed = await agreements.read(tableKeys.launch(machine));
-      const row = agreed?.row;
+      const current = await agreements.read(tableKeys.launch(machine));
+      const row = current?.row;
       if (row !== undefined && row.state !== 'launching' && row.state !== 'not-made') {
-        return this.#known(machine, row);
+        return this.#outcomeFromRow(machine, row);
       }
       // Do not shorten the permission of a concurrent invocation.
       const othersUntilMs = row?.state === 'launching' ? row.untilMs : never;
       const frozen = row?.state === 'launching' ? row.frozen : wanted;
-      const version = agreed?.version ?? 0;
+      const version = current?.version ?? 0;
       const launching = { state: 'launching', untilMs: Math.max(othersUntilMs, untilMs), frozen } as const;
       if (await agreements.allow(machine, version, launching)) {
         return { version: version + 1, frozen, othersUntilMs };
@@ -194,7 +194,7 @@ export class Launches {
   }
 
   /** Returns the outcome for a token that has already been launched or torn down. */
-  async #known(
+  async #outcomeFromRow(
     machine: MachineToken,
     row: LaunchRow & { state: 'launched' | 'called-off' | 'ending' | 'gone' },
   ): Promise<Outcome> {
@@ -209,18 +209,18 @@ export class Launches {
     const instance = found.find((each) => each.instanceId === instanceId);
     if (instance !== undefined) return outcomeOf(instance);
     // An unlisted instance is either very new or terminated so long ago that EC2 has dropped it.
-    return this.#components.clock.wallTime() > row.untilMs + forgottenMs
+    return this.#components.clock.wallTime() > row.untilMs + maxListingDelayMs
       ? { outcome: 'exited', instanceId: row.instanceId, evidence: 'EC2 no longer lists the instance' }
       : { outcome: 'launched', instanceId: row.instanceId };
   }
 
   /** Retries RunInstances until the result is final or the deadline passes. */
-  async #run(parameters: RunParameters, deadlineMs: number): Promise<Course> {
+  async #run(parameters: RunParameters, deadlineMs: number): Promise<RunResult> {
     const { clock, random, runs } = this.#components;
     let last: RunOutcome = { kind: 'throttled', message: 'timed out before calling EC2' };
     let inDoubt = false;
-    for (let failures = 1; clock.now() + shortestCallMs <= deadlineMs; failures++) {
-      last = await runs.run(parameters, Math.min(callMs, deadlineMs - clock.now()));
+    for (let failures = 1; clock.now() + minCallMs <= deadlineMs; failures++) {
+      last = await runs.run(parameters, Math.min(callTimeoutMs, deadlineMs - clock.now()));
       inDoubt ||= last.kind === 'unknown';
       // EC2 may need a moment to release the previous generation's address.
       const isRetryable =
@@ -232,27 +232,27 @@ export class Launches {
   }
 
   /** Records the result in the launch row and returns the outcome. */
-  async #settle(machine: MachineToken, permission: Permission, course: Course): Promise<Outcome> {
-    const { last } = course;
-    if (last.kind === 'instance') return this.#made(machine, last.instance);
+  async #settle(machine: MachineToken, permission: Permission, result: RunResult): Promise<Outcome> {
+    const { last } = result;
+    if (last.kind === 'instance') return this.#recordInstance(machine, last.instance);
     if (last.kind === 'terminated' || last.kind === 'mismatch') {
       const [instance] = await this.#components.instances.find([machine]);
-      if (instance !== undefined) return this.#made(machine, instance);
+      if (instance !== undefined) return this.#recordInstance(machine, instance);
       return last.kind === 'terminated'
         ? { outcome: 'exited', evidence: last.message }
         : { outcome: 'not-launched', message: mismatch(machine, permission.frozen, last.message) };
     }
     const message = `${formatMachineId(machine)} could not be launched: ${last.message}`;
-    const isCertain = await this.#notMade(machine, permission, course.inDoubt);
+    const isCertain = await this.#recordFailure(machine, permission, result.inDoubt);
     if (!isCertain)
-      return { outcome: 'not-launched', message: `${message}; an earlier call may still come through` };
+      return { outcome: 'not-launched', message: `${message}; an earlier call may still succeed` };
     return last.kind === 'no-capacity' || last.kind === 'no-free-address'
       ? { outcome: last.kind, message }
       : { outcome: 'not-launched', message };
   }
 
   /** Returns true if there is certainly no instance. Otherwise records until when one may still appear. */
-  async #notMade(machine: MachineToken, permission: Permission, inDoubt: boolean): Promise<boolean> {
+  async #recordFailure(machine: MachineToken, permission: Permission, inDoubt: boolean): Promise<boolean> {
     const { clock, agreements } = this.#components;
     const { version, frozen, othersUntilMs } = permission;
     const nowMs = clock.wallTime();
@@ -260,24 +260,24 @@ export class Launches {
     const isCertain = nowMs >= untilMs + marginMs;
     const row: LaunchRow = isCertain ? { state: 'not-made' } : { state: 'launching', untilMs, frozen };
     // If another launch or a teardown has changed the row, that write wins.
-    const isLast = await agreements.change(tableKeys.launch(machine), version, row);
-    return isCertain && isLast;
+    const isCommitted = await agreements.change(tableKeys.launch(machine), version, row);
+    return isCertain && isCommitted;
   }
 
   /** Records the instance id for teardown. */
-  async #made(machine: MachineToken, instance: Instance): Promise<Outcome> {
+  async #recordInstance(machine: MachineToken, instance: Instance): Promise<Outcome> {
     const { agreements, clock } = this.#components;
     const { instanceId } = instance;
     for (;;) {
-      const agreed = await agreements.read(tableKeys.launch(machine));
-      const row = agreed?.row;
+      const current = await agreements.read(tableKeys.launch(machine));
+      const row = current?.row;
       const isWanted = row?.state === 'launching' || row?.state === 'launched' || row?.state === 'not-made';
       const untilMs = row !== undefined && 'untilMs' in row ? row.untilMs : clock.wallTime();
       const next: LaunchRow = isWanted
         ? { state: 'launched', untilMs, instanceId }
         : { state: 'ending', untilMs, instanceId };
       const isWritten = row !== undefined && 'instanceId' in row && row.instanceId === instanceId;
-      if (isWritten || (await agreements.change(tableKeys.launch(machine), agreed?.version ?? 0, next))) {
+      if (isWritten || (await agreements.change(tableKeys.launch(machine), current?.version ?? 0, next))) {
         return isWanted
           ? outcomeOf(instance)
           : { outcome: 'exited', instanceId, evidence: 'torn down during its launch' };
@@ -302,12 +302,12 @@ function calledOff(machine: MachineToken, why: string): Outcome {
   };
 }
 
-function mismatch(machine: MachineToken, frozen: FrozenParameters, said?: string): string {
+function mismatch(machine: MachineToken, frozen: FrozenParameters, ec2Message?: string): string {
   const { launchTemplateId, launchTemplateVersion, image, subnetId, userDataSha256 } = frozen;
   return [
     `${formatMachineId(machine)}, attempt ${machine.attempt}, was already requested with other parameters`,
     `original parameters: template ${launchTemplateId} version ${launchTemplateVersion}, image ${image}, subnet ${subnetId}, user data ${userDataSha256}`,
     'tear the machine down to allow a new attempt',
-    ...(said === undefined ? [] : [said]),
+    ...(ec2Message === undefined ? [] : [ec2Message]),
   ].join('; ');
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { machineOrder } from '../testing/orders.ts';
-import { refusal, type ScriptedAnswer, scriptedEc2 } from '../testing/scripted-ec2.ts';
+import { errorResponse, type ScriptedResponse, scriptedEc2 } from '../testing/scripted-ec2.ts';
 import { Ec2Instances } from './ec2-instances.ts';
 
 const { machine } = machineOrder();
@@ -17,7 +17,7 @@ function page(
   instanceIds: readonly string[],
   nextToken?: string,
   ofTags: Record<string, string> = tags,
-): ScriptedAnswer {
+): ScriptedResponse {
   const tagSet = Object.entries(ofTags).map(
     ([key, value]) => `<item><key>${key}</key><value>${value}</value></item>`,
   );
@@ -29,10 +29,10 @@ function page(
   const body = `<DescribeInstancesResponse><reservationSet><item><instancesSet>${items.join('')}</instancesSet></item></reservationSet>${next}</DescribeInstancesResponse>`;
   return { status: 200, body };
 }
-const done: ScriptedAnswer = { status: 200, body: '<TerminateInstancesResponse/>' };
+const done: ScriptedResponse = { status: 200, body: '<TerminateInstancesResponse/>' };
 
-function instancesOver(
-  answer: (request: number, parameters: Readonly<Record<string, string>>) => ScriptedAnswer,
+function scriptedInstances(
+  answer: (request: number, parameters: Readonly<Record<string, string>>) => ScriptedResponse,
 ) {
   const { client, requests } = scriptedEc2((request) => answer(request, requests.at(-1)!));
   return { instances: new Ec2Instances({ ec2: client }, { deployment: 'bees' }), requests };
@@ -40,8 +40,8 @@ function instancesOver(
 
 describe('listing instances', () => {
   it('filters by deployment, reads all pages and identifies machines by their tags', async () => {
-    const { instances, requests } = instancesOver((request) =>
-      request === 1 ? page(['i-1'], 'more') : page(['i-2'], undefined, { 'skep:token': 'none of ours' }),
+    const { instances, requests } = scriptedInstances((request) =>
+      request === 1 ? page(['i-1'], 'more') : page(['i-2'], undefined, { 'skep:token': 'invalid' }),
     );
     expect(await instances.list({ clusterUid: machine.clusterUid })).toEqual([
       { instanceId: 'i-1', state: 'running', machine },
@@ -58,7 +58,7 @@ describe('listing instances', () => {
   });
 
   it('splits tokens into batches that fit in a filter', async () => {
-    const { instances, requests } = instancesOver(() => page([]));
+    const { instances, requests } = scriptedInstances(() => page([]));
     await instances.find(Array.from({ length: 450 }, (_, index) => ({ token: String(index) })));
     expect(
       requests.map((sent) => Object.keys(sent).filter((key) => key.startsWith('Filter.2.Value')).length),
@@ -69,9 +69,9 @@ describe('listing instances', () => {
 
 describe('terminating', () => {
   it('reports an instance that cannot be terminated and terminates the rest', async () => {
-    const { instances, requests } = instancesOver((_, parameters) =>
+    const { instances, requests } = scriptedInstances((_, parameters) =>
       Object.values(parameters).includes('i-2')
-        ? refusal('OperationNotPermitted', 400, 'it is protected')
+        ? errorResponse('OperationNotPermitted', 400, 'it is protected')
         : done,
     );
     expect(await instances.terminate(['i-1', 'i-2', 'i-3'])).toEqual([
@@ -81,24 +81,26 @@ describe('terminating', () => {
   });
 
   it('ignores an instance that no longer exists', async () => {
-    const { instances } = instancesOver(() => refusal('InvalidInstanceID.NotFound'));
+    const { instances } = scriptedInstances(() => errorResponse('InvalidInstanceID.NotFound'));
     expect(await instances.terminate(['i-1'])).toEqual([]);
   });
 });
 
 describe('console output', () => {
-  const said = (text: string): ScriptedAnswer => ({
+  const consoleResponse = (text: string): ScriptedResponse => ({
     status: 200,
     body: `<GetConsoleOutputResponse><output>${btoa(text)}</output></GetConsoleOutputResponse>`,
   });
 
   it('returns the latest output, or the boot output if the instance type has no other', async () => {
-    expect(await instancesOver(() => said('serving')).instances.consoleOutput('i-1')).toBe('serving');
-    const old = instancesOver((_, { Latest }) =>
-      Latest === 'true' ? refusal('UnsupportedOperation') : said('booting'),
+    expect(await scriptedInstances(() => consoleResponse('serving')).instances.consoleOutput('i-1')).toBe(
+      'serving',
+    );
+    const old = scriptedInstances((_, { Latest }) =>
+      Latest === 'true' ? errorResponse('UnsupportedOperation') : consoleResponse('booting'),
     );
     expect(await old.instances.consoleOutput('i-1')).toBe('booting');
-    const foreign = instancesOver(() => refusal('UnauthorizedOperation', 403));
+    const foreign = scriptedInstances(() => errorResponse('UnauthorizedOperation', 403));
     await expect(foreign.instances.consoleOutput('i-1')).rejects.toThrow();
   });
 });

@@ -14,9 +14,9 @@ import type { Instance, InstanceState, Instances } from './instances.ts';
 import { machineOf } from './machine-tags.ts';
 
 /** DescribeInstances limit on the number of values per filter. */
-const mostFilterValues = 200;
-const mostTerminatedAtOnce = 100;
-const living = ['pending', 'running', 'stopping', 'stopped', 'shutting-down'];
+const maxFilterValues = 200;
+const terminateBatchSize = 100;
+const liveStates = ['pending', 'running', 'stopping', 'stopped', 'shutting-down'];
 
 export class Ec2Instances implements Instances {
   readonly #ec2: EC2Client;
@@ -29,8 +29,8 @@ export class Ec2Instances implements Instances {
 
   async find(machines: readonly Pick<MachineToken, 'token'>[]): Promise<readonly Instance[]> {
     const found: Instance[] = [];
-    for (const some of chunks(machines, mostFilterValues)) {
-      const Values = some.map(({ token }) => token);
+    for (const batch of chunks(machines, maxFilterValues)) {
+      const Values = batch.map(({ token }) => token);
       found.push(...(await this.#describe([{ Name: `tag:${tagKeys.token}`, Values }])));
     }
     return found;
@@ -38,7 +38,7 @@ export class Ec2Instances implements Instances {
 
   list({ clusterUid, instanceIds }: Parameters<Instances['list']>[0]): Promise<readonly Instance[]> {
     return this.#describe([
-      { Name: 'instance-state-name', Values: living },
+      { Name: 'instance-state-name', Values: liveStates },
       // Excludes the control plane's instance, which has the deployment tag but no token.
       { Name: 'tag-key', Values: [tagKeys.token] },
       ...(clusterUid === undefined ? [] : [{ Name: `tag:${tagKeys.uid}`, Values: [clusterUid] }]),
@@ -47,16 +47,16 @@ export class Ec2Instances implements Instances {
   }
 
   async terminate(instanceIds: readonly string[]): Promise<readonly string[]> {
-    const troubles: string[] = [];
-    for (const some of chunks(instanceIds, mostTerminatedAtOnce)) {
-      if ((await this.#terminate(some)) === undefined) continue;
+    const errors: string[] = [];
+    for (const batch of chunks(instanceIds, terminateBatchSize)) {
+      if ((await this.#terminate(batch)) === undefined) continue;
       // One bad instance fails the whole batch, so retry them one by one.
-      for (const id of some) {
-        const trouble = await this.#terminate([id]);
-        if (trouble !== undefined) troubles.push(`${id} could not be terminated: ${trouble}`);
+      for (const id of batch) {
+        const error = await this.#terminate([id]);
+        if (error !== undefined) errors.push(`${id} could not be terminated: ${error}`);
       }
     }
-    return troubles;
+    return errors;
   }
 
   async consoleOutput(instanceId: string): Promise<string> {
@@ -91,8 +91,8 @@ export class Ec2Instances implements Instances {
       { client: this.#ec2 },
       { Filters, MaxResults: 1_000 },
     )) {
-      for (const { Instances: some = [] } of page.Reservations ?? []) {
-        found.push(...some.flatMap((each) => instanceOf(each) ?? []));
+      for (const { Instances: batch = [] } of page.Reservations ?? []) {
+        found.push(...batch.flatMap((each) => instanceOf(each) ?? []));
       }
     }
     return found;

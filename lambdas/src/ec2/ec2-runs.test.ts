@@ -1,7 +1,7 @@
 import { createVirtualHost } from '@skep/control-api/testing';
 import { describe, expect, it } from 'vitest';
 import { machineOrder } from '../testing/orders.ts';
-import { ranInstance, refusal, type ScriptedAnswer, scriptedEc2 } from '../testing/scripted-ec2.ts';
+import { errorResponse, runResponse, type ScriptedResponse, scriptedEc2 } from '../testing/scripted-ec2.ts';
 import { Ec2Runs } from './ec2-runs.ts';
 import type { RunParameters } from './instances.ts';
 
@@ -23,7 +23,7 @@ const parameters: RunParameters = {
   userData: '#cloud-config\n# ü\n',
 };
 
-function runsOver(answer: (request: number) => ScriptedAnswer | Promise<ScriptedAnswer>) {
+function scriptedRuns(answer: (request: number) => ScriptedResponse | Promise<ScriptedResponse>) {
   const virtual = createVirtualHost();
   const { client, requests } = scriptedEc2(answer);
   return {
@@ -35,7 +35,7 @@ function runsOver(answer: (request: number) => ScriptedAnswer | Promise<Scripted
 
 describe('Ec2Runs', () => {
   it('sends the same token, address, tags and user data on every call', async () => {
-    const { runs, requests } = runsOver(() => ranInstance('i-0abc'));
+    const { runs, requests } = scriptedRuns(() => runResponse('i-0abc'));
     expect(await runs.run(parameters, 1_000)).toMatchObject({
       kind: 'instance',
       instance: { instanceId: 'i-0abc', state: 'pending', machine },
@@ -99,29 +99,29 @@ describe('Ec2Runs', () => {
     ['SomethingNew', 500, 'unknown'],
     ['Unavailable', 503, 'unknown'],
   ])('maps %s (%i) to %s', async (code, status, kind) => {
-    const { runs } = runsOver(() => refusal(code, status));
+    const { runs } = scriptedRuns(() => errorResponse(code, status));
     const outcome = await runs.run(parameters, 1_000);
     expect(outcome).toMatchObject({ kind });
-    expect(outcome).toHaveProperty('message', expect.stringContaining(`${code}: as the test says`));
+    expect(outcome).toHaveProperty('message', expect.stringContaining(`${code}: scripted error`));
   });
 
   it('returns unknown if the connection breaks or the response is malformed', async () => {
-    const broken = runsOver(() =>
+    const broken = scriptedRuns(() =>
       Promise.reject(Object.assign(new Error('socket hang up'), { code: 'ECONNRESET' })),
     );
     expect(await broken.runs.run(parameters, 1_000)).toMatchObject({
       kind: 'unknown',
       message: expect.stringContaining('socket hang up'),
     });
-    const garbled = runsOver(() => ({ status: 200, body: '<html>' }));
+    const garbled = scriptedRuns(() => ({ status: 200, body: '<html>' }));
     expect((await garbled.runs.run(parameters, 1_000)).kind).toBe('unknown');
   });
 
   it('returns unknown on timeout', async () => {
-    const { runs, advance, requests } = runsOver(() => new Promise(() => undefined));
+    const { runs, advance, requests } = scriptedRuns(() => new Promise(() => undefined));
     const outcome = runs.run(parameters, 1_000);
     await advance(1_000);
-    expect(await outcome).toEqual({ kind: 'unknown', message: 'EC2 did not answer within 1000 ms' });
+    expect(await outcome).toEqual({ kind: 'unknown', message: 'EC2 did not respond within 1000 ms' });
     expect(requests).toHaveLength(1);
   });
 });

@@ -9,7 +9,7 @@ import type { Clock } from '@skep/p2p-core/host';
 import { instanceOf } from './ec2-instances.ts';
 import type { InstanceRuns, RunOutcome, RunParameters } from './instances.ts';
 import { tagsOf } from './machine-tags.ts';
-import { meaningOf } from './run-errors.ts';
+import { classifyRunError } from './run-errors.ts';
 
 export class Ec2Runs implements InstanceRuns {
   readonly #ec2: EC2Client;
@@ -35,8 +35,8 @@ export class Ec2Runs implements InstanceRuns {
       return { kind: 'instance', instance: { ...instance, machine: parameters.machine } };
     } catch (error) {
       if (aborting.signal.aborted)
-        return { kind: 'unknown', message: `EC2 did not answer within ${Math.round(timeoutMs)} ms` };
-      return refusalOf(error);
+        return { kind: 'unknown', message: `EC2 did not respond within ${Math.round(timeoutMs)} ms` };
+      return errorOutcome(error);
     } finally {
       timer.cancel();
     }
@@ -71,9 +71,9 @@ export function runInput(deployment: string, parameters: RunParameters): RunInst
   };
 }
 
-function refusalOf(error: unknown): RunOutcome {
+function errorOutcome(error: unknown): RunOutcome {
   const { name, message, $metadata } = error as Partial<Error> & { $metadata?: { httpStatusCode?: number } };
-  return { kind: meaningOf(name ?? '', $metadata?.httpStatusCode), message: `${name}: ${message}` };
+  return { kind: classifyRunError(name ?? '', $metadata?.httpStatusCode), message: `${name}: ${message}` };
 }
 
 function base64(text: string): string {

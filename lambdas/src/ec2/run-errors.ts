@@ -1,10 +1,10 @@
 /** Classifies RunInstances errors by their code. */
 import type { RunOutcome } from './instances.ts';
 
-type Refusal = Exclude<RunOutcome['kind'], 'instance'>;
+type RunErrorKind = Exclude<RunOutcome['kind'], 'instance'>;
 
 /** https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html */
-const meanings: Readonly<Record<string, Refusal>> = {
+const kindByCode: Readonly<Record<string, RunErrorKind>> = {
   IdempotentInstanceTerminated: 'terminated',
   IdempotentParameterMismatch: 'mismatch',
 
@@ -44,6 +44,6 @@ const meanings: Readonly<Record<string, Refusal>> = {
  * Omit `httpStatus` if there was no response. For an unlisted code, only a 4xx status proves that the call
  * had no effect.
  */
-export function meaningOf(code: string, httpStatus = 0): Refusal {
-  return meanings[code] ?? (httpStatus >= 400 && httpStatus < 500 ? 'refused' : 'unknown');
+export function classifyRunError(code: string, httpStatus = 0): RunErrorKind {
+  return kindByCode[code] ?? (httpStatus >= 400 && httpStatus < 500 ? 'refused' : 'unknown');
 }

@@ -44,7 +44,7 @@ export const LaunchRow = z.discriminatedUnion('state', [
 export type LaunchRow = z.infer<typeof LaunchRow>;
 
 /** A launch row and its version, for compare-and-set. */
-export interface Agreed {
+export interface VersionedRow {
   readonly row: LaunchRow;
   readonly version: number;
 }
@@ -61,13 +61,13 @@ export class LaunchAgreements {
   }
 
   /** `key` is `tableKeys.launch(machine)`. */
-  async read(key: string): Promise<Agreed | undefined> {
+  async read(key: string): Promise<VersionedRow | undefined> {
     const row = await this.#store.get(key);
     return row && { row: LaunchRow.parse(row.value), version: row.version };
   }
 
   /** Returns the rows of one cluster, or of the whole deployment, by key. */
-  async list(clusterUid?: string): Promise<ReadonlyMap<string, Agreed>> {
+  async list(clusterUid?: string): Promise<ReadonlyMap<string, VersionedRow>> {
     const rows = await this.#store.list(tableKeys.launches(clusterUid));
     return new Map(rows.map(({ key, value, version }) => [key, { row: LaunchRow.parse(value), version }]));
   }
@@ -115,7 +115,7 @@ export class LaunchAgreements {
   }
 
   /** Deletes rows after a teardown. Keeps rows that have changed since they were read. */
-  async remove(rows: ReadonlyMap<string, Agreed>): Promise<void> {
+  async remove(rows: ReadonlyMap<string, VersionedRow>): Promise<void> {
     for (const [key, { version }] of rows) {
       await this.#store.commit([{ key, expectedVersion: version, remove: true }]);
     }

@@ -8,25 +8,31 @@ import { Launches } from '../deploy/launch.ts';
 import { ClusterTeardown } from '../teardown/cluster.ts';
 import { MachineTeardown } from '../teardown/machines.ts';
 import { GatedStore } from '../testing/gated-store.ts';
-import { drawn, exploreAll, InterleavedWorld, type Met, type Schedule } from '../testing/interleaving.ts';
-import { type Course, ModelEc2 } from '../testing/model-ec2.ts';
+import {
+  exploreAll,
+  InterleavedWorld,
+  type RunTrace,
+  randomSchedule,
+  type Schedule,
+} from '../testing/interleaving.ts';
+import { type CallBehaviour, ModelEc2 } from '../testing/model-ec2.ts';
 import { hashing, machineOrder, testSubnets, testUid } from '../testing/orders.ts';
 import { LaunchAgreements, type LaunchRow } from './agreement.ts';
 
 const order = machineOrder();
-const allCourses: Course[] = [
+const allBehaviours: CallBehaviour[] = [
   'answered',
-  'answer lost',
-  'carried out late',
+  'response lost',
+  'applied late',
   'no capacity',
-  'refused for the moment',
+  'throttled',
 ];
 const longMs = 800_000;
 
 interface Race {
   readonly deploys: number;
   readonly teardown: 'machine' | 'cluster';
-  readonly courses: readonly Course[];
+  readonly behaviours: readonly CallBehaviour[];
   readonly jumps: number;
   /** Faulty replacements for `LaunchAgreements`. */
   readonly deployBy?: typeof LaunchAgreements;
@@ -34,9 +40,9 @@ interface Race {
 }
 
 /** Runs one schedule and throws if it violates the invariant. */
-async function race(schedule: Schedule, setup: Race): Promise<Met> {
+async function race(schedule: Schedule, setup: Race): Promise<RunTrace> {
   const world = new InterleavedWorld(schedule, setup);
-  const ec2 = new ModelEc2(world, setup.courses);
+  const ec2 = new ModelEc2(world, setup.behaviours);
   const { deployBy = LaunchAgreements, tearDownBy = LaunchAgreements } = setup;
   const store = new GatedStore(world);
   const { clock } = world;
@@ -77,17 +83,17 @@ async function race(schedule: Schedule, setup: Race): Promise<Met> {
     expect(ec2.living(), `instance alive at gone, schedule ${schedule.name}`).toEqual([]);
     isGone = true;
   };
-  const met = await world.run([...deploying, tearingDown()]);
+  const trace = await world.run([...deploying, tearingDown()]);
   expect(isGone).toBe(true);
   if (ec2.living().length > 0) {
     throw new Error(
       `${ec2.living()} appeared after gone, schedule ${schedule.name}: ${JSON.stringify(launched)}`,
     );
   }
-  return met;
+  return trace;
 }
 
-const one = { deploys: 1, courses: allCourses, jumps: 1 };
+const one = { deploys: 1, behaviours: allBehaviours, jumps: 1 };
 
 describe('concurrent deploy and teardown', () => {
   it.each(['machine', 'cluster'] as const)(
@@ -103,7 +109,7 @@ describe('concurrent deploy and teardown', () => {
     'leave no instance with three deploys of the same machine (%s)',
     async (teardown) => {
       for (let seed = 1; seed <= 1_500; seed++) {
-        await race(drawn(seed), { ...one, deploys: 3, jumps: 2, teardown });
+        await race(randomSchedule(seed), { ...one, deploys: 3, jumps: 2, teardown });
       }
     },
     300_000,
@@ -115,35 +121,37 @@ describe('an instance leaks', () => {
   const broken = /alive at gone|appeared after gone/;
 
   it('if deploy does not record its permission', async () => {
-    class Heedless extends LaunchAgreements {
+    class WithoutPermissionRow extends LaunchAgreements {
       override async allow(): Promise<boolean> {
         return true;
       }
     }
     await expect(
-      exploreAll((schedule) => race(schedule, { ...one, teardown: 'machine', deployBy: Heedless })),
+      exploreAll((schedule) =>
+        race(schedule, { ...one, teardown: 'machine', deployBy: WithoutPermissionRow }),
+      ),
     ).rejects.toThrow(broken);
   });
 
   it('if teardown does not wait for calls in flight', async () => {
-    class Hasty extends LaunchAgreements {
+    class WithoutDeadline extends LaunchAgreements {
       override allow(machine: MachineToken, version: number, row: LaunchRow & { state: 'launching' }) {
         return super.allow(machine, version, { ...row, untilMs: 0 });
       }
     }
     await expect(
-      exploreAll((schedule) => race(schedule, { ...one, teardown: 'machine', deployBy: Hasty })),
+      exploreAll((schedule) => race(schedule, { ...one, teardown: 'machine', deployBy: WithoutDeadline })),
     ).rejects.toThrow(broken);
   });
 
   it('if teardown does not first close the cluster to launches', async () => {
-    class Open extends LaunchAgreements {
+    class NeverClosed extends LaunchAgreements {
       override async close(): Promise<void> {
         await Promise.resolve();
       }
     }
     await expect(
-      exploreAll((schedule) => race(schedule, { ...one, teardown: 'cluster', tearDownBy: Open })),
+      exploreAll((schedule) => race(schedule, { ...one, teardown: 'cluster', tearDownBy: NeverClosed })),
     ).rejects.toThrow(broken);
   });
 });

@@ -27,7 +27,7 @@ async function serve(
 ) {
   const { host, advance } = createVirtualHost();
   const calls: Call[] = [];
-  const told: { url: string; init: HttpInit }[] = [];
+  const responses: { url: string; init: HttpInit }[] = [];
   const functions = {
     async call(name: string, request: unknown) {
       const call = { name, request: request as Record<string, unknown> };
@@ -37,8 +37,8 @@ async function serve(
   };
   const http = {
     async fetch(url: string, init: HttpInit) {
-      told.push({ url, init });
-      return new Response(null, { status: told.length <= refusals ? 503 : 200 });
+      responses.push({ url, init });
+      return new Response(null, { status: responses.length <= refusals ? 503 : 200 });
     },
   } as unknown as Http;
   let isDone = false;
@@ -66,10 +66,10 @@ async function serve(
   const fromMs = host.clock.now();
   while (!isDone) await advance(1_000);
   await served;
-  const last = told.at(-1)!;
+  const last = responses.at(-1)!;
   return {
     calls,
-    told,
+    responses,
     removed,
     tookMs: host.clock.now() - fromMs,
     sent: last.init,
@@ -126,7 +126,7 @@ describe('the cluster resource', () => {
     expect(calls).toMatchObject([{ request: { waitMs: 0 } }]);
     expect(answer).toMatchObject({
       Status: 'FAILED',
-      Reason: 'the cluster does not serve yet: 1 of 2 nodes: peer-1 is failed (no room for t4g.small)',
+      Reason: 'the cluster is not serving yet: 1 of 2 nodes: peer-1 is failed (no room for t4g.small)',
     });
   });
 
@@ -164,12 +164,12 @@ describe('the cluster resource', () => {
 
   it('calls teardown on deletion until the cluster is gone', async () => {
     const { calls, answer } = await serve(
-      { RequestType: 'Delete', PhysicalResourceId: 'as it was told' },
+      { RequestType: 'Delete', PhysicalResourceId: 'existing-id' },
       (_, count) => ({ state: count < 3 ? 'ending' : 'gone', left: ['i-1 is shutting-down'], gone: [] }),
     );
     expect(calls.map(({ name }) => name)).toEqual(Array(3).fill('teardown-function'));
     expect(calls[0]!.request).toEqual({ scope: 'cluster', waitMs: 60_000 });
-    expect(answer).toMatchObject({ Status: 'SUCCESS', PhysicalResourceId: 'as it was told' });
+    expect(answer).toMatchObject({ Status: 'SUCCESS', PhysicalResourceId: 'existing-id' });
   });
 
   it('creates no cluster without a spec, but still calls teardown on deletion', async () => {
@@ -265,8 +265,8 @@ describe('the response to CloudFormation', () => {
   });
 
   it('is retried if sending fails', async () => {
-    const { told, answer } = await serve({}, () => serving, { refusals: 3 });
-    expect(told).toHaveLength(4);
+    const { responses, answer } = await serve({}, () => serving, { refusals: 3 });
+    expect(responses).toHaveLength(4);
     expect(answer.Status).toBe('SUCCESS');
   });
 

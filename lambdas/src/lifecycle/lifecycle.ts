@@ -6,7 +6,7 @@ import { BuildAnswer, ClusterSpec, LifecycleProperties, StandUpAnswer, TeardownA
 import { type AwsFunctions, FunctionError } from '@skep/control-api/launchers/aws-functions';
 import type { Clock, Http, Random } from '@skep/p2p-core/host';
 import * as z from 'zod';
-import { backOffMs, pause } from '../patience.ts';
+import { backOffMs, pause } from '../async.ts';
 import type { PrivateNames } from './private-names.ts';
 
 /** https://docs.aws.amazon.com/AWSCloudFormation/latest/UserGuide/crpg-ref-requests.html */
@@ -35,9 +35,9 @@ type Attributes = Readonly<Record<string, string>>;
 /** Max wait per function call. The network may drop connections that are idle for longer. */
 const callWaitMs = 60_000;
 /** CloudFormation limits the size of a response. */
-const longestReason = 1_000;
-const answerAttempts = 6;
-const namedSlots = 10;
+const maxReasonLength = 1_000;
+const maxResponseAttempts = 6;
+const maxListedSlots = 10;
 /** Extra time for a call to return after its `waitMs`. */
 const callMarginMs = 15_000;
 
@@ -50,16 +50,19 @@ export async function serveLifecycle(
   withinMs: number,
 ): Promise<void> {
   const { clock } = components;
-  const dueMs = clock.now() + withinMs;
+  const deadlineMs = clock.now() + withinMs;
   let answer: { Status: 'SUCCESS' | 'FAILED'; Reason?: string; Data?: Attributes };
   try {
-    answer = { Status: 'SUCCESS', Data: await inTime(clock, withinMs, carryOut(components, event, dueMs)) };
+    answer = {
+      Status: 'SUCCESS',
+      Data: await withTimeout(clock, withinMs, handleEvent(components, event, deadlineMs)),
+    };
   } catch (error) {
     const { message } = error as Error;
-    answer = { Status: 'FAILED', Reason: message.slice(0, longestReason) };
+    answer = { Status: 'FAILED', Reason: message.slice(0, maxReasonLength) };
   }
   const { StackId, RequestId, LogicalResourceId } = event;
-  await tell(components, event.ResponseURL, {
+  await sendResponse(components, event.ResponseURL, {
     ...answer,
     StackId,
     RequestId,
@@ -69,70 +72,70 @@ export async function serveLifecycle(
   });
 }
 
-async function carryOut(
+async function handleEvent(
   components: LifecycleComponents,
   { RequestType, ResourceProperties }: LifecycleEvent,
-  dueMs: number,
+  deadlineMs: number,
 ): Promise<Attributes> {
   const read = LifecycleProperties.safeParse(ResourceProperties);
   if (RequestType === 'Delete') {
     // Invalid properties cannot have created anything. Images are deleted with their repository.
     if (!read.success) return {};
-    if (read.data.Kind === 'cluster') return tearDown(components, read.data, dueMs);
+    if (read.data.Kind === 'cluster') return tearDown(components, read.data, deadlineMs);
     if (read.data.Kind === 'name') await components.names.remove(read.data.HostedZone, read.data.Name);
     return {};
   }
   if (!read.success) {
     throw new Error(`invalid resource properties: ${z.prettifyError(read.error)}`);
   }
-  if (read.data.Kind === 'image') return build(components, read.data, dueMs);
-  return read.data.Kind === 'cluster' ? standUp(components, read.data, dueMs) : {};
+  if (read.data.Kind === 'image') return build(components, read.data, deadlineMs);
+  return read.data.Kind === 'cluster' ? createCluster(components, read.data, deadlineMs) : {};
 }
 
 async function build(
   components: LifecycleComponents,
   { SourceHash, Build }: LifecycleProperties & { Kind: 'image' },
-  dueMs: number,
+  deadlineMs: number,
 ): Promise<Attributes> {
   for (;;) {
-    const request = { sourceHash: SourceHash, waitMs: waitUntil(components.clock, dueMs) };
-    const { state, image, message } = await call(components, dueMs, Build, request, BuildAnswer);
+    const request = { sourceHash: SourceHash, waitMs: nextWaitMs(components.clock, deadlineMs) };
+    const { state, image, message } = await call(components, deadlineMs, Build, request, BuildAnswer);
     if (state === 'built' && image !== undefined) return { Image: image };
     if (state === 'failed') throw new Error(message ?? 'the build failed; see its log');
-    if (components.clock.now() >= dueMs)
+    if (components.clock.now() >= deadlineMs)
       throw new Error(`the image was not built in time: ${message}; deploy again to continue`);
   }
 }
 
 /** Creates the cluster, or resizes an existing one. The control API rejects other changes to the spec. */
-async function standUp(
+async function createCluster(
   components: LifecycleComponents,
   { Spec, Deploy, ExpiresAt }: LifecycleProperties & { Kind: 'cluster' },
-  dueMs: number,
+  deadlineMs: number,
 ): Promise<Attributes> {
   if (ExpiresAt !== undefined && Date.parse(ExpiresAt) <= components.clock.wallTime())
     throw new Error(`the time to live ended at ${ExpiresAt}: deploy again with a later one`);
   if (Spec === undefined) return {};
   const spec = ClusterSpec.parse(JSON.parse(Spec));
   for (;;) {
-    const request = { action: 'stand-up', spec, waitMs: waitUntil(components.clock, dueMs) };
-    const answer = await call(components, dueMs, Deploy, request, StandUpAnswer);
+    const request = { action: 'stand-up', spec, waitMs: nextWaitMs(components.clock, deadlineMs) };
+    const answer = await call(components, deadlineMs, Deploy, request, StandUpAnswer);
     if (answer.complete && answer.uid !== undefined) return { Uid: answer.uid };
-    if (components.clock.now() >= dueMs)
-      throw new Error(`the cluster does not serve yet: ${missingOf(answer)}`);
+    if (components.clock.now() >= deadlineMs)
+      throw new Error(`the cluster is not serving yet: ${missingOf(answer)}`);
   }
 }
 
 async function tearDown(
   components: LifecycleComponents,
   { Teardown }: LifecycleProperties & { Kind: 'cluster' },
-  dueMs: number,
+  deadlineMs: number,
 ): Promise<Attributes> {
   for (;;) {
-    const request = { scope: 'cluster', waitMs: waitUntil(components.clock, dueMs) };
-    const { state, left } = await call(components, dueMs, Teardown, request, TeardownAnswer);
+    const request = { scope: 'cluster', waitMs: nextWaitMs(components.clock, deadlineMs) };
+    const { state, left } = await call(components, deadlineMs, Teardown, request, TeardownAnswer);
     if (state === 'gone') return {};
-    if (components.clock.now() >= dueMs)
+    if (components.clock.now() >= deadlineMs)
       throw new Error(`teardown timed out: ${left.join(', ')}; destroy again to continue`);
   }
 }
@@ -140,7 +143,7 @@ async function tearDown(
 /** Calls a function and retries if the call does not reach it. New IAM permissions take time to propagate. */
 async function call<Answer extends z.ZodType>(
   { clock, random, functions }: LifecycleComponents,
-  dueMs: number,
+  deadlineMs: number,
   name: string,
   request: unknown,
   answer: Answer,
@@ -149,9 +152,9 @@ async function call<Answer extends z.ZodType>(
     try {
       return await functions.call(name, request, answer);
     } catch (error) {
-      const mayPass = error instanceof FunctionError && error.code === 'no-answer';
+      const isRetryable = error instanceof FunctionError && error.code === 'no-answer';
       const waitMs = backOffMs(random, failures);
-      if (!mayPass || clock.now() + waitMs >= dueMs) throw error;
+      if (!isRetryable || clock.now() + waitMs >= deadlineMs) throw error;
       await pause(clock, waitMs);
     }
   }
@@ -160,17 +163,17 @@ async function call<Answer extends z.ZodType>(
 function missingOf({ slots, message }: z.infer<typeof StandUpAnswer>): string {
   const missing = slots.filter(({ state }) => state !== 'serving');
   const named = missing
-    .slice(0, namedSlots)
+    .slice(0, maxListedSlots)
     .map(({ slot, state, reason }) => `${slot} is ${state}${reason ? ` (${reason})` : ''}`);
   return message ?? `${missing.length} of ${slots.length} nodes: ${named.join(', ')}`;
 }
 
 /** Returns the `waitMs` for the next call. */
-function waitUntil(clock: Clock, dueMs: number): number {
-  return Math.round(Math.max(0, Math.min(callWaitMs, dueMs - clock.now())));
+function nextWaitMs(clock: Clock, deadlineMs: number): number {
+  return Math.round(Math.max(0, Math.min(callWaitMs, deadlineMs - clock.now())));
 }
 
-async function inTime<T>(clock: Clock, withinMs: number, work: Promise<T>): Promise<T> {
+async function withTimeout<T>(clock: Clock, withinMs: number, work: Promise<T>): Promise<T> {
   const { promise: late, reject } = Promise.withResolvers<never>();
   const seconds = Math.round(withinMs / 1_000);
   const lateMs = withinMs + callMarginMs;
@@ -185,7 +188,7 @@ async function inTime<T>(clock: Clock, withinMs: number, work: Promise<T>): Prom
 }
 
 /** Sends the response to the presigned URL. The content type must be empty to match the signature. */
-async function tell(
+async function sendResponse(
   { clock, random, http }: LifecycleComponents,
   url: string,
   answer: unknown,
@@ -198,7 +201,7 @@ async function tell(
       if (response.ok) return;
       throw new Error(`CloudFormation's response URL returned ${response.status}`);
     } catch (error) {
-      if (attempt === answerAttempts) throw error;
+      if (attempt === maxResponseAttempts) throw error;
       await pause(clock, backOffMs(random, attempt));
     }
   }

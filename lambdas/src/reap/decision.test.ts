@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { decideReap, type Found, stacksToAsk } from './decision.ts';
+import { decideReap, type Found, stacksToCheck } from './decision.ts';
 
 const nowMs = Date.parse('2026-12-01T12:00:00Z');
 const past = '2026-12-01T11:59:59Z';
@@ -40,8 +40,10 @@ it.each([
     true,
   ],
   ['of a different deployment', found({ expiresAt: past }), { own: { deployment: 'wasps' } }, true],
-])('decides whether to reap a resource %s', (_, each, known, goes) => {
-  expect(decideReap([each], { goneStacks: new Set<string>(), nowMs, ...known })).toEqual(goes ? [each] : []);
+])('decides whether to reap a resource %s', (_, each, known, isReaped) => {
+  expect(decideReap([each], { goneStacks: new Set<string>(), nowMs, ...known })).toEqual(
+    isReaped ? [each] : [],
+  );
 });
 
 it('reaps groups first, then instances, then interfaces', () => {
@@ -60,5 +62,5 @@ it('checks the stack of unexpired resources only, and only once', () => {
     found({ id: 'i-2', stack }),
     found({ id: 'i-3', stack: 'gone anyway', expiresAt: past }),
   ];
-  expect(stacksToAsk(all, undefined, nowMs)).toEqual([stack]);
+  expect(stacksToCheck(all, undefined, nowMs)).toEqual([stack]);
 });

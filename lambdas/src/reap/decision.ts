@@ -35,7 +35,7 @@ export function decideReap(
 }
 
 /** Returns the stacks of unexpired resources. The caller checks whether they still exist. */
-export function stacksToAsk(
+export function stacksToCheck(
   found: readonly Found[],
   own: OwnDeployment | undefined,
   nowMs: number,

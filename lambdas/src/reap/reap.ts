@@ -24,7 +24,7 @@ import {
 import { type ReapAnswer, tagKeys } from '@skep/contract';
 import type { Clock } from '@skep/p2p-core/host';
 import type * as z from 'zod';
-import { decideReap, type Found, type OwnDeployment, stacksToAsk } from './decision.ts';
+import { decideReap, type Found, type OwnDeployment, stacksToCheck } from './decision.ts';
 
 export type { OwnDeployment };
 
@@ -47,7 +47,7 @@ interface Tagged {
 }
 
 /** Max load balancers per DescribeTags call. */
-const mostTagged = 20;
+const tagsBatchSize = 20;
 /** States in which an instance still needs to be terminated. */
 const living = ['pending', 'running', 'stopping', 'stopped'];
 
@@ -58,7 +58,7 @@ export async function reap(
   const nowMs = components.clock.wallTime();
   const found = await scan(components, own);
   const goneStacks = new Set<string>();
-  for (const stack of stacksToAsk(found, own, nowMs)) {
+  for (const stack of stacksToCheck(found, own, nowMs)) {
     if (await isGone(components.cloudFormation, stack)) goneStacks.add(stack);
   }
   const answer: z.infer<typeof ReapAnswer> = {
@@ -136,7 +136,7 @@ async function scan(
     }
   }
   for await (const { LoadBalancers = [] } of paginateDescribeLoadBalancers(
-    { client: balancing, pageSize: mostTagged },
+    { client: balancing, pageSize: tagsBatchSize },
     {},
   )) {
     const ResourceArns = LoadBalancers.flatMap(({ LoadBalancerArn }) => LoadBalancerArn ?? []);

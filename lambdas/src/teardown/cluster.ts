@@ -3,9 +3,9 @@
  * new launches, terminates the instances, then polls until nothing is left.
  */
 import type { TeardownAnswer } from '@skep/contract';
+import { mapConcurrently, pause } from '../async.ts';
 import { isEnding, type NetworkInterfaces } from '../ec2/instances.ts';
-import type { Agreed } from '../launches/agreement.ts';
-import { pause, sideBySide } from '../patience.ts';
+import type { VersionedRow } from '../launches/agreement.ts';
 import { concludeLaunch, endLaunch } from './launch-end.ts';
 import { pollMs, type TeardownComponents } from './machines.ts';
 
@@ -13,7 +13,7 @@ export interface ClusterTeardownComponents extends TeardownComponents {
   readonly interfaces: NetworkInterfaces;
 }
 
-const mostAtOnce = 16;
+const maxConcurrency = 16;
 
 export class ClusterTeardown {
   readonly #components: ClusterTeardownComponents;
@@ -25,7 +25,7 @@ export class ClusterTeardown {
   /** Waits up to `waitMs` for completion. Without `clusterUid`, covers the whole deployment. Idempotent. */
   async end(clusterUid: string | undefined, waitMs: number): Promise<TeardownAnswer> {
     const { clock, agreements } = this.#components;
-    const dueMs = clock.now() + waitMs;
+    const deadlineMs = clock.now() + waitMs;
     await agreements.close(clusterUid);
     for (;;) {
       const left = await this.#endOnce(clusterUid);
@@ -33,7 +33,7 @@ export class ClusterTeardown {
         await agreements.remove(await agreements.list(clusterUid));
         return { state: 'gone', left, gone: [] };
       }
-      if (clock.now() + pollMs > dueMs) return { state: 'ending', left, gone: [] };
+      if (clock.now() + pollMs > deadlineMs) return { state: 'ending', left, gone: [] };
       await pause(clock, pollMs);
     }
   }
@@ -45,12 +45,12 @@ export class ClusterTeardown {
     const rows = await this.#endLaunches(clusterUid);
     const living = await instances.list(clusterUid === undefined ? {} : { clusterUid });
     const toEnd = living.filter((instance) => !isEnding(instance)).map(({ instanceId }) => instanceId);
-    const troubles = toEnd.length === 0 ? [] : await instances.terminate(toEnd);
+    const errors = toEnd.length === 0 ? [] : await instances.terminate(toEnd);
     const open = await this.#openLaunches(rows);
     const left = [
       ...living.map(
         ({ instanceId, state }) =>
-          troubles.find((each) => each.startsWith(instanceId)) ?? `${instanceId} is ${state}`,
+          errors.find((each) => each.startsWith(instanceId)) ?? `${instanceId} is ${state}`,
       ),
       ...open.map((token) => `the launch with token ${token.slice(0, 8)} may still succeed`),
     ];
@@ -58,22 +58,22 @@ export class ClusterTeardown {
     return left.length > 0 ? left : this.#endInterfaces(clusterUid);
   }
 
-  async #endLaunches(clusterUid: string | undefined): Promise<ReadonlyMap<string, Agreed>> {
+  async #endLaunches(clusterUid: string | undefined): Promise<ReadonlyMap<string, VersionedRow>> {
     const { agreements } = this.#components;
     const keys = [...(await agreements.list(clusterUid)).keys()];
-    const ends = await sideBySide(keys, mostAtOnce, (key) => endLaunch(agreements, key));
+    const ends = await mapConcurrently(keys, maxConcurrency, (key) => endLaunch(agreements, key));
     return new Map(keys.map((key, index) => [key, ends[index]!]));
   }
 
   /** Returns the tokens that may still have an instance. */
-  async #openLaunches(rows: ReadonlyMap<string, Agreed>): Promise<string[]> {
+  async #openLaunches(rows: ReadonlyMap<string, VersionedRow>): Promise<string[]> {
     const open = [...rows].filter(([, { row }]) => row.state === 'ending');
     const tokenOf = (key: string) => key.slice(key.lastIndexOf('/') + 1);
     const found = await this.#components.instances.find(open.map(([key]) => ({ token: tokenOf(key) })));
-    const outcomes = await sideBySide(open, mostAtOnce, async ([key, agreed]) => {
+    const outcomes = await mapConcurrently(open, maxConcurrency, async ([key, current]) => {
       const token = tokenOf(key);
       const own = found.filter(({ machine }) => machine?.token === token);
-      return (await concludeLaunch(this.#components, key, agreed, own)) ? [] : [token];
+      return (await concludeLaunch(this.#components, key, current, own)) ? [] : [token];
     });
     return outcomes.flat();
   }
@@ -81,7 +81,7 @@ export class ClusterTeardown {
   async #endInterfaces(clusterUid: string | undefined): Promise<string[]> {
     const { interfaces } = this.#components;
     const found = await interfaces.list(clusterUid);
-    const left = await sideBySide(found, mostAtOnce, ({ networkInterfaceId, inUse }) =>
+    const left = await mapConcurrently(found, maxConcurrency, ({ networkInterfaceId, inUse }) =>
       inUse ? Promise.resolve(`${networkInterfaceId} is in use`) : interfaces.delete(networkInterfaceId),
     );
     return left.filter((each) => each !== undefined);

@@ -1,15 +1,15 @@
 /** Teardown's side of the protocol in `launches/agreement.ts`. */
 import type { Clock } from '@skep/p2p-core/host';
 import { type Instance, isTerminated } from '../ec2/instances.ts';
-import { type Agreed, ended, isProvenGone, type LaunchAgreements } from '../launches/agreement.ts';
+import { ended, isProvenGone, type LaunchAgreements, type VersionedRow } from '../launches/agreement.ts';
 
 /** Blocks new RunInstances calls for a token. Idempotent. */
-export async function endLaunch(agreements: LaunchAgreements, key: string): Promise<Agreed> {
+export async function endLaunch(agreements: LaunchAgreements, key: string): Promise<VersionedRow> {
   for (;;) {
-    const agreed = await agreements.read(key);
-    const row = ended(agreed?.row);
-    if (agreed?.row.state === row.state) return agreed;
-    const version = agreed?.version ?? 0;
+    const current = await agreements.read(key);
+    const row = ended(current?.row);
+    if (current?.row.state === row.state) return current;
+    const version = current?.version ?? 0;
     if (await agreements.change(key, version, row)) return { row, version: version + 1 };
   }
 }
@@ -18,7 +18,7 @@ export async function endLaunch(agreements: LaunchAgreements, key: string): Prom
 export async function concludeLaunch(
   { agreements, clock }: { agreements: LaunchAgreements; clock: Clock },
   key: string,
-  { row, version }: Agreed,
+  { row, version }: VersionedRow,
   seen: readonly Instance[],
 ): Promise<boolean> {
   const instances = seen.map((instance) => ({ terminated: isTerminated(instance) }));

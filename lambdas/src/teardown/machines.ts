@@ -4,9 +4,9 @@
  */
 import { formatMachineId, type MachineToken, type TeardownAnswer, tableKeys } from '@skep/contract';
 import type { Clock } from '@skep/p2p-core/host';
+import { pause } from '../async.ts';
 import { type Instance, type Instances, isEnding } from '../ec2/instances.ts';
 import type { LaunchAgreements } from '../launches/agreement.ts';
-import { pause } from '../patience.ts';
 import { concludeLaunch, endLaunch } from './launch-end.ts';
 
 export interface TeardownComponents {
@@ -28,20 +28,20 @@ export class MachineTeardown {
   /** Waits up to `waitMs` until all the machines are gone. Idempotent. */
   async end(machines: readonly MachineToken[], waitMs: number): Promise<TeardownAnswer> {
     const { clock } = this.#components;
-    const dueMs = clock.now() + waitMs;
+    const deadlineMs = clock.now() + waitMs;
     const gone: string[] = [];
     let left = machines;
     for (;;) {
       const states = await this.#endOnce(left);
       gone.push(...left.filter((_, index) => states[index] === 'gone').map(({ token }) => token));
-      const stays = left.flatMap((machine, index) => {
+      const remaining = left.flatMap((machine, index) => {
         const state = states[index]!;
-        return state === 'gone' ? [] : [{ machine, words: `${formatMachineId(machine)}: ${state}` }];
+        return state === 'gone' ? [] : [{ machine, message: `${formatMachineId(machine)}: ${state}` }];
       });
-      left = stays.map(({ machine }) => machine);
+      left = remaining.map(({ machine }) => machine);
       if (left.length === 0) return { state: 'gone', left: [], gone };
-      if (clock.now() + pollMs > dueMs)
-        return { state: 'ending', left: stays.map(({ words }) => words), gone };
+      if (clock.now() + pollMs > deadlineMs)
+        return { state: 'ending', left: remaining.map(({ message }) => message), gone };
       await pause(clock, pollMs);
     }
   }
@@ -50,19 +50,19 @@ export class MachineTeardown {
   async #endOnce(machines: readonly MachineToken[]): Promise<string[]> {
     const { instances } = this.#components;
     // Block launches before listing. Any instance that the list misses then belongs to one of these rows.
-    const agreed = await Promise.all(
+    const current = await Promise.all(
       machines.map((machine) => endLaunch(this.#components.agreements, tableKeys.launch(machine))),
     );
     const found = await instances.find(machines);
     const living = found.filter((instance) => !isEnding(instance)).map(({ instanceId }) => instanceId);
-    const troubles = living.length === 0 ? [] : await instances.terminate(living);
+    const errors = living.length === 0 ? [] : await instances.terminate(living);
     return Promise.all(
       machines.map(async (machine, index) => {
         const own = found.filter(({ machine: other }) => other?.token === machine.token);
-        if (await concludeLaunch(this.#components, tableKeys.launch(machine), agreed[index]!, own))
+        if (await concludeLaunch(this.#components, tableKeys.launch(machine), current[index]!, own))
           return 'gone';
-        const trouble = troubles.find((each) => own.some(({ instanceId }) => each.startsWith(instanceId)));
-        return trouble ?? describe(own);
+        const error = errors.find((each) => own.some(({ instanceId }) => each.startsWith(instanceId)));
+        return error ?? describe(own);
       }),
     );
   }

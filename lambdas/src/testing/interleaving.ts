@@ -20,7 +20,7 @@ export interface Schedule {
 }
 
 /** The number of options at each choice of a run. */
-export interface Met {
+export interface RunTrace {
   readonly counts: readonly number[];
 }
 
@@ -37,7 +37,7 @@ interface Due {
 const wallOriginMs = 1_800_000_000_000;
 /** Longer than a launch's time limit plus the safety margin. */
 const jumpMs = 60_000;
-const mostSteps = 2_000;
+const maxSteps = 2_000;
 
 export class InterleavedWorld implements Gates {
   readonly #schedule: Schedule;
@@ -76,7 +76,7 @@ export class InterleavedWorld implements Gates {
   }
 
   /** Runs until the actors have finished and all timers have fired. */
-  async run(actors: readonly Promise<unknown>[]): Promise<Met> {
+  async run(actors: readonly Promise<unknown>[]): Promise<RunTrace> {
     let isDone = false;
     const done = Promise.all(actors).finally(() => {
       isDone = true;
@@ -86,7 +86,7 @@ export class InterleavedWorld implements Gates {
     for (let steps = 0; ; steps++) {
       await settle();
       if (isDone && this.#waiting.length === 0 && this.#timers.size === 0) break;
-      if (steps > mostSteps) throw new Error('the actors exceeded the step limit');
+      if (steps > maxSteps) throw new Error('the actors exceeded the step limit');
       this.#step();
     }
     await done;
@@ -122,7 +122,7 @@ export class InterleavedWorld implements Gates {
 }
 
 /** Calls `run` once for every possible schedule. Returns the number of schedules. */
-export async function exploreAll(run: (schedule: Schedule) => Promise<Met>): Promise<number> {
+export async function exploreAll(run: (schedule: Schedule) => Promise<RunTrace>): Promise<number> {
   let choices: number[] = [];
   for (let runs = 1; ; runs++) {
     const tried = choices;
@@ -139,7 +139,7 @@ export function replay(choices: readonly number[]): Schedule {
   return { name: JSON.stringify(choices), choose: (index) => choices[index] ?? 0 };
 }
 
-export function drawn(seed: number): Schedule {
+export function randomSchedule(seed: number): Schedule {
   let state = seed;
   return {
     name: `seed ${seed}`,

@@ -6,7 +6,7 @@ import type { MachineToken } from '@skep/contract';
 import type { Instance, InstanceRuns, Instances, RunOutcome, RunParameters } from '../ec2/instances.ts';
 import type { Gates } from './interleaving.ts';
 
-interface Made {
+interface ModelInstance {
   readonly instanceId: string;
   readonly machine: MachineToken;
   readonly madeAtMs: number;
@@ -19,22 +19,17 @@ interface Made {
 const lagMs = 15_000;
 const lateMs = 10_000;
 
-export type Course =
-  | 'answered'
-  | 'answer lost'
-  | 'carried out late'
-  | 'no capacity'
-  | 'refused for the moment';
+export type CallBehaviour = 'answered' | 'response lost' | 'applied late' | 'no capacity' | 'throttled';
 
 export class ModelEc2 implements InstanceRuns, Instances {
   readonly #gates: Gates;
-  readonly #courses: readonly Course[];
-  readonly #made = new Map<string, Made>();
+  readonly #behaviours: readonly CallBehaviour[];
+  readonly #made = new Map<string, ModelInstance>();
   #calls = 0;
 
-  constructor(gates: Gates, courses: readonly Course[]) {
+  constructor(gates: Gates, behaviours: readonly CallBehaviour[]) {
     this.#gates = gates;
-    this.#courses = courses;
+    this.#behaviours = behaviours;
   }
 
   /** Ids of all running instances, including those not listed yet. */
@@ -47,19 +42,20 @@ export class ModelEc2 implements InstanceRuns, Instances {
   async run(parameters: RunParameters, timeoutMs: number): Promise<RunOutcome> {
     await this.#gates.pass('run');
     // Only the first two calls can fail, which limits the number of schedules.
-    const course = this.#calls < 2 ? this.#courses[this.#gates.choose(this.#courses.length)]! : 'answered';
+    const behaviour =
+      this.#calls < 2 ? this.#behaviours[this.#gates.choose(this.#behaviours.length)]! : 'answered';
     this.#calls += 1;
-    if (course === 'no capacity') return { kind: 'no-capacity', message: 'InsufficientInstanceCapacity' };
-    if (course === 'refused for the moment') return { kind: 'throttled', message: 'RequestLimitExceeded' };
+    if (behaviour === 'no capacity') return { kind: 'no-capacity', message: 'InsufficientInstanceCapacity' };
+    if (behaviour === 'throttled') return { kind: 'throttled', message: 'RequestLimitExceeded' };
     const timedOut = new Promise<RunOutcome>((resolve) => {
       this.#gates.clock.setTimer(timeoutMs, () => resolve({ kind: 'unknown', message: 'timed out' }));
     });
-    if (course === 'carried out late') {
+    if (behaviour === 'applied late') {
       this.#gates.clock.setTimer(timeoutMs + lateMs, () => void this.#make(parameters));
       return timedOut;
     }
     const outcome = this.#make(parameters);
-    return course === 'answer lost' ? timedOut : outcome;
+    return behaviour === 'response lost' ? timedOut : outcome;
   }
 
   async find(machines: readonly Pick<MachineToken, 'token'>[]): Promise<readonly Instance[]> {
@@ -94,15 +90,15 @@ export class ModelEc2 implements InstanceRuns, Instances {
       terminated: false,
     };
     this.#made.set(machine.token, made);
-    return { kind: 'instance', instance: shown(made) };
+    return { kind: 'instance', instance: toInstance(made) };
   }
 
   #listed(): Instance[] {
     const nowMs = this.#gates.clock.now();
-    return [...this.#made.values()].filter(({ madeAtMs }) => nowMs >= madeAtMs + lagMs).map(shown);
+    return [...this.#made.values()].filter(({ madeAtMs }) => nowMs >= madeAtMs + lagMs).map(toInstance);
   }
 }
 
-function shown({ instanceId, machine, terminated }: Made): Instance {
+function toInstance({ instanceId, machine, terminated }: ModelInstance): Instance {
   return { instanceId, machine, state: terminated ? 'terminated' : 'running' };
 }

@@ -4,7 +4,7 @@
  */
 import { EC2Client } from '@aws-sdk/client-ec2';
 
-export interface ScriptedAnswer {
+export interface ScriptedResponse {
   readonly status: number;
   readonly body: string;
 }
@@ -21,7 +21,7 @@ interface HttpRequestLike {
 
 /** Calls `answer` for each request. A rejection simulates a broken connection. */
 export function scriptedEc2(
-  answer: (request: number) => ScriptedAnswer | Promise<ScriptedAnswer>,
+  answer: (request: number) => ScriptedResponse | Promise<ScriptedResponse>,
 ): ScriptedEc2 {
   const requests: Record<string, string>[] = [];
   const requestHandler = {
@@ -52,12 +52,12 @@ export function scriptedEc2(
   return { client, requests };
 }
 
-export function refusal(code: string, status = 400, message = 'as the test says'): ScriptedAnswer {
+export function errorResponse(code: string, status = 400, message = 'scripted error'): ScriptedResponse {
   const body = `<Response><Errors><Error><Code>${code}</Code><Message>${message}</Message></Error></Errors><RequestID>r</RequestID></Response>`;
   return { status, body };
 }
 
-export function ranInstance(instanceId: string, state = 'pending'): ScriptedAnswer {
+export function runResponse(instanceId: string, state = 'pending'): ScriptedResponse {
   const body = `<RunInstancesResponse><instancesSet><item><instanceId>${instanceId}</instanceId><instanceState><code>0</code><name>${state}</name></instanceState></item></instancesSet></RunInstancesResponse>`;
   return { status: 200, body };
 }

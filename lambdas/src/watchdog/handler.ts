@@ -11,12 +11,12 @@ import type * as z from 'zod';
 import { deploymentTable } from '../deployment-table.ts';
 import { readEnvironment, WatchdogEnvironment } from '../environment.ts';
 import { type LambdaContext, once } from '../lambda.ts';
-import { type StandIn, watchOver } from './watchdog.ts';
+import { type FallbackApi, runWatchdog } from './watchdog.ts';
 
 /** The function runs every minute and must finish before the next run. */
-const longestRunMs = 45_000;
+const maxRunMs = 45_000;
 /** Time reserved for shutdown. */
-const keptMs = 10_000;
+const reservedMs = 10_000;
 /** Machines cannot join while the control API is down, so the join timeout must not fire. */
 const joinTimeoutMs = 86_400_000;
 const remote = { host: '127.0.0.1', port: 0 };
@@ -30,30 +30,30 @@ export async function handler(
   const environment = readEnvironment(WatchdogEnvironment, process.env);
   const { clock } = host();
   const { store } = deploymentTable(host(), environment.SKEP_TABLE);
-  const answer = await watchOver(
-    { clock, store, standIn: () => createStandIn(host(), environment) },
+  const answer = await runWatchdog(
+    { clock, store, createFallback: () => createFallbackApi(host(), environment) },
     {
-      forMs: Math.min(longestRunMs, context.getRemainingTimeInMillis() - keptMs),
+      forMs: Math.min(maxRunMs, context.getRemainingTimeInMillis() - reservedMs),
       ...(environment.SKEP_EXPIRES_AT === undefined ? {} : { expiresAt: environment.SKEP_EXPIRES_AT }),
     },
   );
   return WatchdogAnswer.parse(answer);
 }
 
-async function createStandIn(
-  standingHost: Host,
+async function createFallbackApi(
+  nodeHost: Host,
   environment: z.infer<typeof WatchdogEnvironment>,
-): Promise<StandIn> {
+): Promise<FallbackApi> {
   const onTrouble = (message: string): void => console.error(message);
   const baseUrl = environment.SKEP_PUBLIC_URL;
   // Use the deployment's certificate and secrets, so that new machines can later join the real control API.
   const home = await openDeployment(
-    standingHost,
+    nodeHost,
     { ...process.env, SKEP_NAME: new URL(baseUrl).hostname },
     onTrouble,
   );
   const launcher = new AwsLauncher(
-    { clock: standingHost.clock, lambda: new LambdaClient(), sqs: new SQSClient() },
+    { clock: nodeHost.clock, lambda: new LambdaClient(), sqs: new SQSClient() },
     {
       deployFunction: environment.SKEP_DEPLOY_FUNCTION,
       teardownFunction: environment.SKEP_TEARDOWN_FUNCTION,
@@ -64,7 +64,7 @@ async function createStandIn(
   );
   const { store, adminToken, viewerToken, masterSecret, tls } = home;
   const api = await createControlApi(
-    { host: standingHost, store, journal: store, launcher },
+    { host: nodeHost, store, journal: store, launcher },
     {
       adminToken,
       viewerToken,

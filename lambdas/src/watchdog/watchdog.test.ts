@@ -1,12 +1,12 @@
 import { tableKeys } from '@skep/contract';
 import { adminToken, createWorld, type World } from '@skep/control-api/testing';
 import { describe, expect, it } from 'vitest';
-import { type WatchdogOptions, watchOver } from './watchdog.ts';
+import { runWatchdog, type WatchdogOptions } from './watchdog.ts';
 
 const day = 86_400_000;
 
 /** A serving cluster of three bootstrap nodes and a peer. Its control API has been down for `silentMs`. */
-async function leftAlone(silentMs: number): Promise<World> {
+async function clusterWithoutControlApi(silentMs: number): Promise<World> {
   const world = await createWorld(1, { joinTimeoutMs: day });
   await world.client(adminToken).createCluster({ body: { name: 'bees', bootstrap: 3, peers: 1 } });
   for (const slot of ['bootstrap-1', 'bootstrap-2', 'bootstrap-3', 'peer-1'])
@@ -19,14 +19,14 @@ async function leftAlone(silentMs: number): Promise<World> {
 
 async function watch(world: World, options: Partial<WatchdogOptions> = {}) {
   const { clock } = world.host;
-  let standIns = 0;
+  let fallbacks = 0;
   let isDone = false;
-  const answer = watchOver(
+  const answer = runWatchdog(
     {
       clock,
       store: world.store,
-      async standIn() {
-        standIns += 1;
+      async createFallback() {
+        fallbacks += 1;
         await world.restart();
         return {
           client: world.client(adminToken),
@@ -40,25 +40,25 @@ async function watch(world: World, options: Partial<WatchdogOptions> = {}) {
     isDone = true;
   });
   while (!isDone) await world.advance(500);
-  return { answer: await answer, standIns };
+  return { answer: await answer, fallbacks };
 }
 
 describe('the watchdog', () => {
   it('does nothing if the control API is running or has never started', async () => {
-    expect(await watch(await leftAlone(30_000))).toMatchObject({
+    expect(await watch(await clusterWithoutControlApi(30_000))).toMatchObject({
       answer: { acted: false, redeployments: [] },
-      standIns: 0,
+      fallbacks: 0,
     });
     const never = await createWorld();
-    expect(await watch(never)).toEqual({ answer: { acted: false, redeployments: [] }, standIns: 0 });
+    expect(await watch(never)).toEqual({ answer: { acted: false, redeployments: [] }, fallbacks: 0 });
   });
 
   it('replaces dead machines while the control API is down and reports the redeployments', async () => {
-    const world = await leftAlone(90_000);
+    const world = await clusterWithoutControlApi(90_000);
     world.launcher.crash(world.launcher.living('bootstrap-2')!.machine, 'its instance i-2 is terminated');
     world.launcher.crash(world.launcher.living('peer-1')!.machine, 'its instance i-4 is terminated');
-    const { answer, standIns } = await watch(world);
-    expect(standIns).toBe(1);
+    const { answer, fallbacks } = await watch(world);
+    expect(fallbacks).toBe(1);
     expect(answer).toMatchObject({ acted: true, redeployments: ['bees bootstrap-2@2', 'bees peer-1@2'] });
     expect(answer.controlApiSilentMs).toBeGreaterThanOrEqual(90_000);
     expect(world.launcher.living('bootstrap-2')?.config.generation).toBe(2);
@@ -68,7 +68,7 @@ describe('the watchdog', () => {
   });
 
   it('replaces nothing in a healthy cluster over several runs', async () => {
-    const world = await leftAlone(90_000);
+    const world = await clusterWithoutControlApi(90_000);
     for (let minute = 1; minute <= 3; minute++) {
       expect((await watch(world)).answer).toMatchObject({ acted: true, redeployments: [] });
     }
@@ -76,7 +76,7 @@ describe('the watchdog', () => {
   });
 
   it('stops as soon as the control API is back', async () => {
-    const world = await leftAlone(90_000);
+    const world = await clusterWithoutControlApi(90_000);
     const { clock } = world.host;
     const fromMs = clock.now();
     clock.setTimer(10_000, async () => {
@@ -89,8 +89,10 @@ describe('the watchdog', () => {
   });
 
   it('does not heal an expired deployment', async () => {
-    const { answer, standIns } = await watch(await leftAlone(90_000), { expiresAt: '2020-01-01T00:00:00Z' });
+    const { answer, fallbacks } = await watch(await clusterWithoutControlApi(90_000), {
+      expiresAt: '2020-01-01T00:00:00Z',
+    });
     expect(answer).toMatchObject({ acted: false, redeployments: [] });
-    expect(standIns).toBe(0);
+    expect(fallbacks).toBe(0);
   });
 });

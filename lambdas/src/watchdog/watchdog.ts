@@ -7,10 +7,10 @@ import { type ApiClient, type RedeploymentView, tableKeys, type WatchdogAnswer }
 import type { Store } from '@skep/control-api';
 import type { Clock } from '@skep/p2p-core/host';
 import * as z from 'zod';
-import { pause } from '../patience.ts';
+import { pause } from '../async.ts';
 
 /** A temporary control API that does not listen on the network. */
-export interface StandIn {
+export interface FallbackApi {
   readonly client: ApiClient;
   start(): Promise<void>;
   stop(): Promise<void>;
@@ -20,7 +20,7 @@ export interface WatchdogComponents {
   readonly clock: Clock;
   readonly store: Store;
   /** Called only if the control API is down. */
-  readonly standIn: () => Promise<StandIn>;
+  readonly createFallback: () => Promise<FallbackApi>;
 }
 
 export interface WatchdogOptions {
@@ -36,23 +36,23 @@ const pollMs = 3_000;
 
 const Heartbeat = z.object({ atMs: z.number() });
 
-export async function watchOver(
+export async function runWatchdog(
   components: WatchdogComponents,
   { forMs, expiresAt }: WatchdogOptions,
 ): Promise<z.infer<typeof WatchdogAnswer>> {
-  const { clock, store, standIn } = components;
-  const dueMs = clock.now() + forMs;
+  const { clock, store, createFallback } = components;
+  const deadlineMs = clock.now() + forMs;
   const silentMs = await silence(clock, store);
   const isExpired = expiresAt !== undefined && Date.parse(expiresAt) <= clock.wallTime();
   // A control API that has never started has no clusters to heal.
   if (silentMs === undefined) return { acted: false, redeployments: [] };
   const nothing = { controlApiSilentMs: silentMs, acted: false, redeployments: [] };
   if (silentMs < goneAfterMs || isExpired) return nothing;
-  const api = await standIn();
+  const api = await createFallback();
   const before = new Set(await redeployments(api.client));
   await api.start();
   try {
-    while (clock.now() + pollMs <= dueMs) {
+    while (clock.now() + pollMs <= deadlineMs) {
       await pause(clock, pollMs);
       const now = await silence(clock, store);
       if (now !== undefined && now < goneAfterMs) break;

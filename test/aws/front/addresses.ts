@@ -2,7 +2,7 @@
  * Validates and assigns private addresses in a subnet. MiniStack assigns arbitrary ones.
  * https://docs.aws.amazon.com/vpc/latest/userguide/subnet-sizing.html
  */
-import { Ec2Refusal } from './query-protocol.ts';
+import { Ec2Error } from './query-protocol.ts';
 import type { Subnet } from './records.ts';
 
 /** AWS reserves the first four addresses and the last address of each subnet. */
@@ -19,19 +19,19 @@ export function takeAddress({ cidr, subnetId }: Subnet, taken: ReadonlySet<strin
   if (wanted !== undefined) {
     const number = numberOf(wanted);
     if (number < first || number > last) {
-      throw new Ec2Refusal(
+      throw new Ec2Error(
         'InvalidParameterValue',
         `Address ${wanted} does not fall within the subnet's address range`,
       );
     }
-    if (taken.has(wanted)) throw new Ec2Refusal('InvalidIPAddress.InUse', `Address ${wanted} is in use.`);
+    if (taken.has(wanted)) throw new Ec2Error('InvalidIPAddress.InUse', `Address ${wanted} is in use.`);
     return wanted;
   }
   for (let number = first; number <= last; number++) {
     const address = addressOf(number);
     if (!taken.has(address)) return address;
   }
-  throw new Ec2Refusal(
+  throw new Ec2Error(
     'InsufficientFreeAddressesInSubnet',
     `There are not enough free addresses in ${subnetId}.`,
   );

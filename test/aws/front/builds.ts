@@ -12,35 +12,35 @@ const Variables = z
   .object({ environmentVariables: z.array(z.object({ name: z.string(), value: z.string() })).default([]) })
   .default({ environmentVariables: [] });
 const Build = z.looseObject({ id: z.string(), environment: Variables });
-const Started = z.looseObject({ build: Build });
-const Got = z.looseObject({ builds: z.array(Build).default([]) });
-const Asked = z.looseObject({
+const StartResponse = z.looseObject({ build: Build });
+const BatchGetResponse = z.looseObject({ builds: z.array(Build).default([]) });
+const StartRequest = z.looseObject({
   environmentVariablesOverride: z.array(z.object({ name: z.string(), value: z.string() })).default([]),
 });
 
 type Outcome = 'IN_PROGRESS' | 'SUCCEEDED' | 'FAILED';
 
 export interface BuildsOptions {
-  readonly onTrouble: (sentence: string) => void;
+  readonly onError: (message: string) => void;
 }
 
 export class Builds {
   readonly #work: (environment: BuildEnvironment) => Promise<void>;
-  readonly #onTrouble: (sentence: string) => void;
+  readonly #onError: (message: string) => void;
   readonly #outcomes = new Map<string, Outcome>();
 
   constructor(
     { work }: { work: (environment: BuildEnvironment) => Promise<void> },
-    { onTrouble }: BuildsOptions,
+    { onError }: BuildsOptions,
   ) {
     this.#work = work;
-    this.#onTrouble = onTrouble;
+    this.#onError = onError;
   }
 
   /** Starts the callback for a new build and patches the status in MiniStack's StartBuild response. */
-  started(request: unknown, answer: unknown): unknown {
-    const { build, ...rest } = Started.parse(answer);
-    const { environmentVariablesOverride } = Asked.parse(request);
+  startBuild(request: unknown, answer: unknown): unknown {
+    const { build, ...rest } = StartResponse.parse(answer);
+    const { environmentVariablesOverride } = StartRequest.parse(request);
     const variables = [...build.environment.environmentVariables, ...environmentVariablesOverride];
     const environment = Object.fromEntries(variables.map(({ name, value }) => [name, value]));
     this.#outcomes.set(build.id, 'IN_PROGRESS');
@@ -48,28 +48,28 @@ export class Builds {
       () => this.#outcomes.set(build.id, 'SUCCEEDED'),
       (error: Error) => {
         this.#outcomes.set(build.id, 'FAILED');
-        this.#onTrouble(`the build ${build.id} failed: ${error.message}`);
+        this.#onError(`the build ${build.id} failed: ${error.message}`);
       },
     );
-    return { ...rest, build: this.#asItIs(build) };
+    return { ...rest, build: this.#withStatus(build) };
   }
 
   /** Patches the statuses in MiniStack's BatchGetBuilds response. */
-  got(answer: unknown): unknown {
-    const { builds, ...rest } = Got.parse(answer);
-    return { ...rest, builds: builds.map((build) => this.#asItIs(build)) };
+  patchBatchGet(answer: unknown): unknown {
+    const { builds, ...rest } = BatchGetResponse.parse(answer);
+    return { ...rest, builds: builds.map((build) => this.#withStatus(build)) };
   }
 
-  #asItIs(build: z.infer<typeof Build>) {
+  #withStatus(build: z.infer<typeof Build>) {
     const buildStatus = this.#outcomes.get(build.id);
     if (buildStatus === undefined) return build;
-    const isOver = buildStatus !== 'IN_PROGRESS';
+    const isFinished = buildStatus !== 'IN_PROGRESS';
     const { endTime, ...begun } = build;
     return {
-      ...(isOver ? { ...begun, endTime } : begun),
+      ...(isFinished ? { ...begun, endTime } : begun),
       buildStatus,
-      buildComplete: isOver,
-      currentPhase: isOver ? 'COMPLETED' : 'BUILD',
+      buildComplete: isFinished,
+      currentPhase: isFinished ? 'COMPLETED' : 'BUILD',
       phases: [],
     };
   }

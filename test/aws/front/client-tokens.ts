@@ -3,7 +3,7 @@
  * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-idempotency.html
  */
 import { createHash } from 'node:crypto';
-import { Ec2Refusal } from './query-protocol.ts';
+import { Ec2Error } from './query-protocol.ts';
 
 interface Used {
   readonly digest: string;
@@ -18,13 +18,13 @@ export class ClientTokens {
     const used = this.#used.get(token);
     if (used === undefined) return undefined;
     if (used.digest !== digestOf(request)) {
-      throw new Ec2Refusal(
+      throw new Ec2Error(
         'IdempotentParameterMismatch',
         `Arguments on this idempotent request are inconsistent with arguments used in previous request(s).`,
       );
     }
     if (isTerminated(used.instanceId)) {
-      throw new Ec2Refusal(
+      throw new Ec2Error(
         'IdempotentInstanceTerminated',
         `The instance ${used.instanceId} that this client token launched is terminated.`,
       );

@@ -5,11 +5,11 @@ import { type Filterable, matches } from './filters.ts';
 import { holdsItsAddress, type Instance, type Instances } from './instances.ts';
 import {
   type Answer,
-  Ec2Refusal,
+  Ec2Error,
   type Parameters,
   readForm,
-  writeAnswer,
-  writeRefusal,
+  writeError,
+  writeResponse,
 } from './query-protocol.ts';
 import {
   DeleteNetworkInterface,
@@ -25,7 +25,7 @@ export interface Ec2Options {
   readonly account: string;
 }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   readonly body: string;
 }
@@ -66,17 +66,17 @@ export class Ec2 {
   }
 
   /** Returns undefined if the request should go to MiniStack. */
-  async answer(form: string): Promise<HttpAnswer | undefined> {
+  async answer(form: string): Promise<HttpResponse | undefined> {
     const parameters = readForm(form);
     const action = String(parameters.Action);
     const act = Object.hasOwn(this.#actions, action) ? this.#actions[action] : undefined;
     if (act === undefined) return undefined;
     try {
-      return { status: 200, body: writeAnswer(action, await act(parameters)) };
+      return { status: 200, body: writeResponse(action, await act(parameters)) };
     } catch (error) {
       const refusal =
-        error instanceof Ec2Refusal ? error : new Ec2Refusal('InternalError', (error as Error).message, 500);
-      return { status: refusal.httpStatus, body: writeRefusal(refusal) };
+        error instanceof Ec2Error ? error : new Ec2Error('InternalError', (error as Error).message, 500);
+      return { status: refusal.httpStatus, body: writeError(refusal) };
     }
   }
 
@@ -130,13 +130,13 @@ export class Ec2 {
   #deleteInterface(id: string): Content {
     const { instanceId } = this.#interface(id);
     const message = `The network interface '${id}' is currently in use by ${instanceId}`;
-    throw new Ec2Refusal('InvalidParameterValue', message);
+    throw new Ec2Error('InvalidParameterValue', message);
   }
 
   #interface(id: string): Instance {
     const found = this.#interfaces().find(({ networkInterfaceId }) => networkInterfaceId === id);
     if (found !== undefined) return found;
-    throw new Ec2Refusal(
+    throw new Ec2Error(
       'InvalidNetworkInterfaceID.NotFound',
       `The networkInterface ID '${id}' does not exist`,
     );
@@ -155,7 +155,7 @@ function read<T>(schema: z.ZodType<T>, parameters: Parameters): T {
   const { data, error } = schema.safeParse(parameters);
   if (error === undefined) return data;
   const { path, message } = error.issues[0]!;
-  throw new Ec2Refusal('InvalidParameterValue', `${path.join('.')}: ${message}`);
+  throw new Ec2Error('InvalidParameterValue', `${path.join('.')}: ${message}`);
 }
 
 /** https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_Instance.html */

@@ -2,7 +2,7 @@
  * EC2 list filters. A resource must match at least one value of every filter. `*` and `?` are wildcards.
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_Filter.html
  */
-import { Ec2Refusal } from './query-protocol.ts';
+import { Ec2Error } from './query-protocol.ts';
 import type { Filters, Tag } from './requests.ts';
 
 /** A resource's values by filter name. */
@@ -19,7 +19,7 @@ function valuesOf(name: string, tags: readonly Tag[], fields: Filterable): reado
   if (name === 'tag-key') return tags.map(({ Key }) => Key);
   if (name.startsWith('tag:'))
     return tags.filter(({ Key }) => Key === name.slice(4)).map(({ Value }) => Value);
-  if (!(name in fields)) throw new Ec2Refusal('InvalidParameterValue', `The filter '${name}' is invalid`);
+  if (!(name in fields)) throw new Ec2Error('InvalidParameterValue', `The filter '${name}' is invalid`);
   return [fields[name] ?? []].flat();
 }
 

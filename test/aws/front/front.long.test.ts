@@ -33,7 +33,7 @@ import { buildInstanceImage } from '../instance/image.ts';
 import { hasMiniStack } from '../ministack.ts';
 import { openSession } from '../session.ts';
 import type { BuildEnvironment } from './builds.ts';
-import { trialTemplate } from './trial-stack.ts';
+import { testTemplate } from './test-stack.ts';
 
 const isRequired = process.env.SKEP_TEST_ALL === '1';
 const stackName = 'Front';
@@ -118,7 +118,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
       return Instances![0]!;
     }
 
-    const ends = async (instanceId: string) => {
+    const terminate = async (instanceId: string) => {
       await ec2.send(new TerminateInstancesCommand({ InstanceIds: [instanceId] }));
       await inState(instanceId, 'terminated');
     };
@@ -147,7 +147,7 @@ runcmd:
         await printed(InstanceId!, 'hello from cloud-init');
         await printed(InstanceId!, 'mode 640');
         await printed(InstanceId!, `address ${address}`);
-        await ends(InstanceId!);
+        await terminate(InstanceId!);
         expect(await console(InstanceId!)).toContain('hello from cloud-init');
       },
       testMs,
@@ -172,7 +172,7 @@ exec node -e '
         await printed(InstanceId!, 'bare 401');
         await printed(InstanceId!, `id ${InstanceId}`);
         await printed(InstanceId!, 'role ');
-        await ends(InstanceId!);
+        await terminate(InstanceId!);
       },
       testMs,
     );
@@ -203,7 +203,7 @@ exec node -e '
         );
         await printed(InstanceId!, '10.1.2.3');
         await printed(InstanceId!, 'none other');
-        await ends(InstanceId!);
+        await terminate(InstanceId!);
       },
       testMs,
     );
@@ -228,11 +228,11 @@ exec node -e '
         await expect(run('#!/bin/sh\n', { ClientToken })).rejects.toMatchObject({
           name: 'IdempotentParameterMismatch',
         });
-        const told = await until('the state-change event', async () => {
+        const event = await until('the state-change event', async () => {
           const events = await receive();
           return events.find(({ detail }) => detail['instance-id'] === InstanceId);
         });
-        expect(told).toMatchObject({
+        expect(event).toMatchObject({
           source: 'aws.ec2',
           'detail-type': 'EC2 Instance State-change Notification',
           region: account.region,
@@ -296,7 +296,7 @@ exec node -e '
         } finally {
           await session.close();
         }
-        await ends(InstanceId!);
+        await terminate(InstanceId!);
       },
       testMs,
     );
@@ -310,7 +310,7 @@ exec node -e '
             await codeBuild.send(
               new StartBuildCommand({
                 projectName: outputs.Project,
-                environmentVariablesOverride: [{ name: 'TAG', value: 'of the call' }],
+                environmentVariablesOverride: [{ name: 'TAG', value: 'from the call' }],
               }),
             )
           ).build!;
@@ -318,7 +318,7 @@ exec node -e '
           (await codeBuild.send(new BatchGetBuildsCommand({ ids: [id] }))).builds![0]!.buildStatus;
         const [good, bad] = [await start(), await start()];
         expect(good.buildStatus).toBe('IN_PROGRESS');
-        expect(builds[0]!.environment).toEqual({ PLACE: 'of the project', TAG: 'of the call' });
+        expect(builds[0]!.environment).toEqual({ PLACE: 'from the project', TAG: 'from the call' });
         expect(await status(good.id!)).toBe('IN_PROGRESS');
         builds[0]!.settle.resolve();
         builds[1]!.settle.reject(new Error('no space'));
@@ -386,7 +386,7 @@ exec node -e '
       await cloudFormation.send(
         new CreateStackCommand({
           StackName: stackName,
-          TemplateBody: JSON.stringify(trialTemplate(account)),
+          TemplateBody: JSON.stringify(testTemplate(account)),
         }),
       );
       const stack = await until('the stack', async () => {

@@ -37,7 +37,7 @@ export interface FrontOptions {
   /** Runs in place of each CodeBuild build. */
   readonly build: (environment: BuildEnvironment) => Promise<void>;
   /** Receives background errors. */
-  readonly onTrouble: (sentence: string) => void;
+  readonly onError: (message: string) => void;
 }
 
 export interface Front {
@@ -47,11 +47,11 @@ export interface Front {
 }
 
 const loopback = '127.0.0.1';
-const tendEveryMs = 250;
+const reconcileIntervalMs = 250;
 
 /** MiniStack must be running and the network must exist. */
 export async function startFront({ docker }: { docker: Docker }, options: FrontOptions): Promise<Front> {
-  const { upstream, port, region, account, network, gateway, label, onTrouble } = options;
+  const { upstream, port, region, account, network, gateway, label, onError } = options;
   const client = {
     endpoint: upstream,
     region,
@@ -59,7 +59,7 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
   };
   const changes = new StateChanges(
     { eventBridge: new EventBridgeClient(client), sqs: new SQSClient(client) },
-    { region, account, onTrouble },
+    { region, account, onError },
   );
   const guestEnvironment: Record<string, string> = {};
   const instances = new Instances(
@@ -69,9 +69,9 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
     },
     {
       onChange: (instance) => {
-        changes.tell(instance);
+        changes.publish(instance);
         if (instance.reason?.code === serverError && instance.state === 'terminated') {
-          onTrouble(`${instance.instanceId} did not boot: ${instance.reason.message}`);
+          onError(`${instance.instanceId} did not boot: ${instance.reason.message}`);
         }
       },
     },
@@ -85,7 +85,7 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
   const proxy = new MiniStackProxy(
     {
       ec2: new Ec2({ instances }, { account }),
-      builds: new Builds({ work: options.build }, { onTrouble }),
+      builds: new Builds({ work: options.build }, { onError }),
       groups,
     },
     { upstream },
@@ -101,13 +101,13 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
   for (const host of [gateway, loopback]) await proxy.listen(host, port);
 
   const stopping = new AbortController();
-  const tending = keepTending(groups, stopping.signal, onTrouble);
+  const reconciling = reconcileLoop(groups, stopping.signal, onError);
 
   return {
     instances,
     stop: async () => {
       stopping.abort();
-      await tending;
+      await reconciling;
       await instances.stop();
       await changes.idle();
       await Promise.all([proxy.close(), linkLocal.close()]);
@@ -115,15 +115,15 @@ export async function startFront({ docker }: { docker: Docker }, options: FrontO
   };
 }
 
-async function keepTending(
+async function reconcileLoop(
   groups: ScalingGroups,
   signal: AbortSignal,
-  onTrouble: FrontOptions['onTrouble'],
+  onError: FrontOptions['onError'],
 ): Promise<void> {
   while (!signal.aborted) {
     await groups
-      .tend()
-      .catch((error: Error) => onTrouble(`could not reconcile scaling groups: ${error.message}`));
-    await sleep(tendEveryMs, undefined, { signal }).catch(() => {});
+      .reconcile()
+      .catch((error: Error) => onError(`could not reconcile scaling groups: ${error.message}`));
+    await sleep(reconcileIntervalMs, undefined, { signal }).catch(() => {});
   }
 }

@@ -9,7 +9,7 @@ export interface Guest {
   /** Resolves when the container exits for any reason. */
   readonly exited: Promise<void>;
   /** Returns the most recent console output. */
-  output(mostBytes: number): Promise<string>;
+  output(maxBytes: number): Promise<string>;
   /** Kills and removes the container. */
   end(): Promise<void>;
 }
@@ -34,7 +34,7 @@ export const resolverAddress = '169.254.169.253';
 
 const tailLines = 2_000;
 const notFound = 404;
-const alreadyEnding = 409;
+const removalInProgress = 409;
 
 export class DockerGuests implements Guests {
   readonly #docker: Docker;
@@ -75,16 +75,16 @@ export class DockerGuests implements Guests {
         () => {},
         () => {},
       ),
-      output: async (mostBytes) => {
-        const said = await container.logs({ stdout: true, stderr: true, tail: tailLines });
-        return said.subarray(-mostBytes).toString('utf8');
+      output: async (maxBytes) => {
+        const logs = await container.logs({ stdout: true, stderr: true, tail: tailLines });
+        return logs.subarray(-maxBytes).toString('utf8');
       },
       end: async () => {
         try {
           await container.remove({ force: true, v: true });
         } catch (error) {
           const { statusCode } = error as { statusCode?: number };
-          if (statusCode === alreadyEnding) await container.wait({ condition: 'removed' });
+          if (statusCode === removalInProgress) await container.wait({ condition: 'removed' });
           else if (statusCode !== notFound) throw error;
         }
       },

@@ -41,7 +41,7 @@ class ManualGuests implements Guests {
     const exit = Promise.withResolvers<void>();
     settle.resolve({
       exited: exit.promise,
-      output: async () => `said by ${order.name}`,
+      output: async () => `output of ${order.name}`,
       end: async () => {
         this.ended.push(order.name);
         exit.resolve();
@@ -76,7 +76,7 @@ describe('an instance', () => {
     await settled();
     expect(changes).toEqual(['pending', 'running', 'shutting-down', 'terminated']);
     expect(guests.ended).toEqual([instanceId]);
-    expect(await instances.consoleOutput(instanceId)).toBe(`said by ${instanceId}`);
+    expect(await instances.consoleOutput(instanceId)).toBe(`output of ${instanceId}`);
     expect(instances.get(instanceId).reason?.code).toBe('Client.UserInitiatedShutdown');
     expect(instances.at(address)).toBeUndefined();
   });

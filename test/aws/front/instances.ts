@@ -8,7 +8,7 @@ import { takeAddress } from './addresses.ts';
 import { ClientTokens } from './client-tokens.ts';
 import type { Guest, Guests } from './guests.ts';
 import { type Launch, launchOf } from './launch.ts';
-import { Ec2Refusal } from './query-protocol.ts';
+import { Ec2Error } from './query-protocol.ts';
 import type { Records, Subnet } from './records.ts';
 import type { RunInstances, Tag } from './requests.ts';
 
@@ -31,7 +31,7 @@ export interface Instance {
   readonly reason?: StateReason;
 }
 
-interface Kept extends Instance {
+interface InstanceRecord extends Instance {
   state: InstanceState;
   reason?: StateReason;
   guest?: Guest;
@@ -62,11 +62,11 @@ export class Instances {
   readonly #guests: Guests;
   readonly #onChange: (instance: Instance) => void;
   readonly #tokens = new ClientTokens();
-  readonly #kept = new Map<string, Kept>();
+  readonly #kept = new Map<string, InstanceRecord>();
   /** Serialises launches, so that concurrent calls with the same token create one instance. */
   #launching: Promise<unknown> = Promise.resolve();
   /** Boots and terminations in progress. */
-  readonly #underWay = new Set<Promise<void>>();
+  readonly #inFlight = new Set<Promise<void>>();
 
   constructor(
     components: { records: Records; guests: Guests },
@@ -78,8 +78,8 @@ export class Instances {
   }
 
   /** Returns a new pending instance, or the token's existing one. Throws `Ec2Error`. */
-  run(request: RunInstances, furtherTags: readonly Tag[] = []): Promise<Instance> {
-    const run = this.#launching.then(() => this.#run(request, furtherTags));
+  run(request: RunInstances, extraTags: readonly Tag[] = []): Promise<Instance> {
+    const run = this.#launching.then(() => this.#run(request, extraTags));
     this.#launching = run.catch(() => {});
     return run;
   }
@@ -113,10 +113,10 @@ export class Instances {
   async stop(): Promise<void> {
     await this.#launching;
     for (const instance of this.#kept.values()) this.#end(instance, userInitiated);
-    while (this.#underWay.size > 0) await Promise.all(this.#underWay);
+    while (this.#inFlight.size > 0) await Promise.all(this.#inFlight);
   }
 
-  async #run(request: RunInstances, furtherTags: readonly Tag[]): Promise<Instance> {
+  async #run(request: RunInstances, extraTags: readonly Tag[]): Promise<Instance> {
     const { ClientToken: token } = request;
     if (token !== undefined) {
       const isTerminated = (id: string) => this.#get(id).state === 'terminated';
@@ -125,7 +125,7 @@ export class Instances {
     }
     const template = request.LaunchTemplate && (await this.#records.template(request.LaunchTemplate));
     const ordered = launchOf(request, template);
-    const launch = { ...ordered, instanceTags: [...ordered.instanceTags, ...furtherTags] };
+    const launch = { ...ordered, instanceTags: [...ordered.instanceTags, ...extraTags] };
     const subnet = await this.#records.subnet(launch.subnetId);
     const image = await this.#records.containerImage(launch.imageId);
     const taken = new Set(
@@ -133,7 +133,7 @@ export class Instances {
         .filter(holdsItsAddress)
         .map(({ address }) => address),
     );
-    const instance: Kept = {
+    const instance: InstanceRecord = {
       instanceId: `i-${randomBytes(9).toString('hex').slice(0, 17)}`,
       launch,
       subnet,
@@ -144,64 +144,64 @@ export class Instances {
     };
     this.#kept.set(instance.instanceId, instance);
     if (token !== undefined) this.#tokens.keep(token, request, instance.instanceId);
-    this.#become(instance, 'pending');
+    this.#setState(instance, 'pending');
     this.#follow(this.#boot(instance, image));
     return instance;
   }
 
-  async #boot(instance: Kept, image: string): Promise<void> {
+  async #boot(instance: InstanceRecord, image: string): Promise<void> {
     const { instanceId, address } = instance;
     try {
       instance.guest = await this.#guests.start({ name: instanceId, image, address });
     } catch (error) {
       instance.reason = { code: serverError, message: `${serverError}: ${(error as Error).message}` };
-      if (instance.state === 'pending') this.#become(instance, 'shutting-down');
+      if (instance.state === 'pending') this.#setState(instance, 'shutting-down');
     }
     // Clean up if the instance was terminated during boot or failed to start.
     if (instance.state !== 'pending') return this.#finish(instance);
-    this.#become(instance, 'running');
-    void instance.guest!.exited.then(() => this.#heed(instance));
+    this.#setState(instance, 'running');
+    void instance.guest!.exited.then(() => this.#onGuestExit(instance));
   }
 
-  #heed(instance: Kept): void {
+  #onGuestExit(instance: InstanceRecord): void {
     if (instance.state !== 'running') return;
     if (instance.launch.shutdownBehavior === 'terminate') {
       this.#end(instance, instanceInitiated);
       return;
     }
     instance.reason = instanceInitiated;
-    this.#become(instance, 'stopping');
-    this.#become(instance, 'stopped');
+    this.#setState(instance, 'stopping');
+    this.#setState(instance, 'stopped');
   }
 
-  #end(instance: Kept, reason: StateReason): void {
+  #end(instance: InstanceRecord, reason: StateReason): void {
     if (instance.state === 'shutting-down' || instance.state === 'terminated') return;
     const isBooting = instance.state === 'pending';
     instance.reason = reason;
-    this.#become(instance, 'shutting-down');
+    this.#setState(instance, 'shutting-down');
     if (!isBooting) this.#follow(this.#finish(instance));
   }
 
-  async #finish(instance: Kept): Promise<void> {
+  async #finish(instance: InstanceRecord): Promise<void> {
     instance.console = await instance.guest?.output(consoleBytes).catch(() => '');
     await instance.guest?.end();
-    this.#become(instance, 'terminated');
+    this.#setState(instance, 'terminated');
   }
 
   #follow(work: Promise<void>): void {
-    const followed = work.finally(() => this.#underWay.delete(followed));
-    this.#underWay.add(followed);
+    const followed = work.finally(() => this.#inFlight.delete(followed));
+    this.#inFlight.add(followed);
   }
 
-  #become(instance: Kept, state: InstanceState): void {
+  #setState(instance: InstanceRecord, state: InstanceState): void {
     instance.state = state;
     this.#onChange({ ...instance });
   }
 
-  #get(instanceId: string): Kept {
+  #get(instanceId: string): InstanceRecord {
     const instance = this.#kept.get(instanceId);
     if (instance !== undefined) return instance;
-    throw new Ec2Refusal('InvalidInstanceID.NotFound', `The instance ID '${instanceId}' does not exist`);
+    throw new Ec2Error('InvalidInstanceID.NotFound', `The instance ID '${instanceId}' does not exist`);
   }
 }
 

@@ -20,7 +20,7 @@ describe('a launch', () => {
       {
         ResourceType: 'instance' as const,
         Tags: [
-          { Key: 'Name', Value: 'of the template' },
+          { Key: 'Name', Value: 'from the template' },
           { Key: 'a', Value: '1' },
         ],
       },
@@ -38,7 +38,7 @@ describe('a launch', () => {
       instanceProfile: 'Fleet',
       shutdownBehavior: 'terminate',
       instanceTags: [
-        { Key: 'Name', Value: 'of the template' },
+        { Key: 'Name', Value: 'from the template' },
         { Key: 'a', Value: '1' },
       ],
       interfaceTags: [],
@@ -59,7 +59,7 @@ describe('a launch', () => {
         },
       ],
       TagSpecification: [
-        { ResourceType: 'instance', Tag: [{ Key: 'Name', Value: 'of the request' }] },
+        { ResourceType: 'instance', Tag: [{ Key: 'Name', Value: 'from the request' }] },
         { ResourceType: 'network-interface', Tag: [{ Key: 'b', Value: '2' }] },
       ],
     });
@@ -70,7 +70,7 @@ describe('a launch', () => {
       securityGroupIds: ['sg-2'],
       userData: 'dHdv',
       instanceTags: [
-        { Key: 'Name', Value: 'of the request' },
+        { Key: 'Name', Value: 'from the request' },
         { Key: 'a', Value: '1' },
       ],
       interfaceTags: [{ Key: 'b', Value: '2' }],

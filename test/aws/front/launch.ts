@@ -5,7 +5,7 @@
  * https://docs.aws.amazon.com/AWSEC2/latest/APIReference/API_RunInstances.html
  */
 import type { ResponseLaunchTemplateData } from '@aws-sdk/client-ec2';
-import { Ec2Refusal } from './query-protocol.ts';
+import { Ec2Error } from './query-protocol.ts';
 import type { RunInstances, Tag } from './requests.ts';
 
 /** The merged launch parameters. */
@@ -32,9 +32,9 @@ export function launchOf(request: RunInstances, template: ResponseLaunchTemplate
   const templated = template.NetworkInterfaces?.[0];
   const imageId = request.ImageId ?? template.ImageId;
   if (imageId === undefined)
-    throw new Ec2Refusal('MissingParameter', 'The request must contain the parameter ImageId');
+    throw new Ec2Error('MissingParameter', 'The request must contain the parameter ImageId');
   const subnetId = requested?.SubnetId ?? request.SubnetId ?? templated?.SubnetId;
-  if (subnetId === undefined) throw new Ec2Refusal('MissingInput', 'No subnets found for the default VPC');
+  if (subnetId === undefined) throw new Ec2Error('MissingInput', 'No subnets found for the default VPC');
   const address = requested?.PrivateIpAddress ?? request.PrivateIpAddress ?? templated?.PrivateIpAddress;
   const userData = request.UserData ?? template.UserData;
   const profile = request.IamInstanceProfile ?? {

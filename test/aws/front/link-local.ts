@@ -18,7 +18,7 @@ export class LinkLocal {
   readonly #instances: Instances;
   readonly #metadata: Metadata;
   readonly #names: PrivateNames;
-  readonly #server: Server = createServer((incoming, outgoing) => this.#tell(incoming, outgoing));
+  readonly #server: Server = createServer((incoming, outgoing) => this.#serveMetadata(incoming, outgoing));
   readonly #socket: Socket = createSocket('udp4');
 
   constructor(components: { instances: Instances; metadata: Metadata; names: PrivateNames }) {
@@ -52,7 +52,10 @@ export class LinkLocal {
     await closed;
   }
 
-  #tell({ socket, method = '', url = '', headers }: IncomingMessage, outgoing: ServerResponse): void {
+  #serveMetadata(
+    { socket, method = '', url = '', headers }: IncomingMessage,
+    outgoing: ServerResponse,
+  ): void {
     const instance = this.#instances.at(socket.remoteAddress ?? '');
     const answer =
       instance === undefined

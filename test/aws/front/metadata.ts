@@ -13,7 +13,7 @@ export interface MetadataRequest {
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
 }
 
-export interface MetadataAnswer {
+export interface MetadataResponse {
   readonly status: number;
   readonly body: string;
 }
@@ -25,16 +25,16 @@ export interface MetadataOptions {
 }
 
 const tokenHeader = 'x-aws-ec2-metadata-token';
-const lifeHeader = 'x-aws-ec2-metadata-token-ttl-seconds';
-const longestLifeSeconds = 21_600;
+const ttlHeader = 'x-aws-ec2-metadata-token-ttl-seconds';
+const maxTtlSeconds = 21_600;
 const credentialsLifeMs = 6 * 3_600_000;
 const tokenBytes = 42;
 
-const badRequest: MetadataAnswer = { status: 400, body: '' };
-const unauthorized: MetadataAnswer = { status: 401, body: '' };
-const forbidden: MetadataAnswer = { status: 403, body: '' };
-const notFound: MetadataAnswer = { status: 404, body: '' };
-const notAllowed: MetadataAnswer = { status: 405, body: '' };
+const badRequest: MetadataResponse = { status: 400, body: '' };
+const unauthorized: MetadataResponse = { status: 401, body: '' };
+const forbidden: MetadataResponse = { status: 403, body: '' };
+const notFound: MetadataResponse = { status: 404, body: '' };
+const notAllowed: MetadataResponse = { status: 405, body: '' };
 
 interface Session {
   readonly instanceId: string;
@@ -49,7 +49,7 @@ export class Metadata {
     this.#options = options;
   }
 
-  answer(instance: Instance, { method, path, headers }: MetadataRequest): MetadataAnswer {
+  answer(instance: Instance, { method, path, headers }: MetadataRequest): MetadataResponse {
     if (path === '/latest/api/token') return method === 'PUT' ? this.#begin(instance, headers) : notAllowed;
     if (method !== 'GET') return notAllowed;
     const session = this.#sessions.get(String(headers[tokenHeader]));
@@ -60,12 +60,12 @@ export class Metadata {
   }
 
   /** Issues a session token. Like EC2, rejects forwarded requests, which could come from an open proxy. */
-  #begin(instance: Instance, headers: MetadataRequest['headers']): MetadataAnswer {
+  #begin(instance: Instance, headers: MetadataRequest['headers']): MetadataResponse {
     if (headers['x-forwarded-for'] !== undefined) return forbidden;
-    const lifeSeconds = Number(headers[lifeHeader]);
-    if (!(lifeSeconds >= 1 && lifeSeconds <= longestLifeSeconds)) return badRequest;
+    const ttlSeconds = Number(headers[ttlHeader]);
+    if (!(ttlSeconds >= 1 && ttlSeconds <= maxTtlSeconds)) return badRequest;
     const token = randomBytes(tokenBytes).toString('base64url');
-    const endsAtMs = this.#options.nowMs() + lifeSeconds * 1_000;
+    const endsAtMs = this.#options.nowMs() + ttlSeconds * 1_000;
     this.#sessions.set(token, { instanceId: instance.instanceId, endsAtMs });
     return { status: 200, body: token };
   }

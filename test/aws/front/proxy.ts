@@ -63,13 +63,13 @@ export class MiniStackProxy {
     }
     const target = incoming.headers['x-amz-target'];
     if (target === `${codeBuild}.StartBuild`) {
-      return this.#corrected(incoming, outgoing, (asked, answer) =>
-        JSON.stringify(this.#builds.started(JSON.parse(asked), JSON.parse(answer))),
+      return this.#corrected(incoming, outgoing, (requestBody, answer) =>
+        JSON.stringify(this.#builds.startBuild(JSON.parse(requestBody), JSON.parse(answer))),
       );
     }
     if (target === `${codeBuild}.BatchGetBuilds`) {
       return this.#corrected(incoming, outgoing, (_, answer) =>
-        JSON.stringify(this.#builds.got(JSON.parse(answer))),
+        JSON.stringify(this.#builds.patchBatchGet(JSON.parse(answer))),
       );
     }
     return this.#forward(incoming, outgoing);
@@ -78,25 +78,25 @@ export class MiniStackProxy {
   async #corrected(
     incoming: IncomingMessage,
     outgoing: ServerResponse,
-    correct: (asked: string, answer: string) => string,
+    correct: (requestBody: string, answer: string) => string,
   ): Promise<void> {
-    const asked = await textOf(incoming);
-    const answer = await this.#ask(incoming, asked);
+    const requestBody = await textOf(incoming);
+    const answer = await this.#sendUpstream(incoming, requestBody);
     const body = await textOf(answer);
-    const corrected = answer.statusCode === 200 ? correct(asked, body) : body;
+    const corrected = answer.statusCode === 200 ? correct(requestBody, body) : body;
     const { 'content-length': _, ...headers } = answer.headers;
     outgoing.writeHead(answer.statusCode!, headers).end(corrected);
   }
 
   async #forward(incoming: IncomingMessage, outgoing: ServerResponse, body?: string): Promise<void> {
-    const answer = await this.#ask(incoming, body);
+    const answer = await this.#sendUpstream(incoming, body);
     outgoing.writeHead(answer.statusCode!, answer.statusMessage, answer.headers);
     answer.pipe(outgoing);
   }
 
   /** Sends the request to MiniStack. Pass `body` if the request stream has already been read. */
-  async #ask(incoming: IncomingMessage, body?: string): Promise<IncomingMessage> {
-    const asking = request({
+  async #sendUpstream(incoming: IncomingMessage, body?: string): Promise<IncomingMessage> {
+    const upstreamRequest = request({
       host: this.#upstream.hostname,
       port: this.#upstream.port,
       method: incoming.method,
@@ -104,11 +104,11 @@ export class MiniStackProxy {
       headers: incoming.headers,
     });
     incoming.on('close', () => {
-      if (!incoming.complete) asking.destroy();
+      if (!incoming.complete) upstreamRequest.destroy();
     });
-    if (body === undefined) incoming.pipe(asking);
-    else asking.end(body);
-    const [answer] = (await once(asking, 'response')) as [IncomingMessage];
+    if (body === undefined) incoming.pipe(upstreamRequest);
+    else upstreamRequest.end(body);
+    const [answer] = (await once(upstreamRequest, 'response')) as [IncomingMessage];
     return answer;
   }
 }

@@ -1,7 +1,7 @@
 /** Checks our EC2 query protocol against the real SDK. */
 import { DescribeInstancesCommand, EC2Client, RunInstancesCommand } from '@aws-sdk/client-ec2';
 import { describe, expect, it } from 'vitest';
-import { Ec2Refusal, readForm, writeAnswer, writeRefusal } from './query-protocol.ts';
+import { Ec2Error, readForm, writeError, writeResponse } from './query-protocol.ts';
 
 /** An EC2 client that sends its requests to `serve` instead of the network. */
 function clientOf(serve: (form: string) => { status: number; body: string }): EC2Client {
@@ -24,7 +24,7 @@ describe('readForm', () => {
     let form = '';
     const client = clientOf((sent) => {
       form = sent;
-      return { status: 200, body: writeAnswer('RunInstances', {}) };
+      return { status: 200, body: writeResponse('RunInstances', {}) };
     });
     await client.send(
       new RunInstancesCommand({
@@ -56,7 +56,7 @@ describe('readForm', () => {
 
 describe('responses', () => {
   it('are parsed correctly by the SDK', async () => {
-    const body = writeAnswer('DescribeInstances', {
+    const body = writeResponse('DescribeInstances', {
       reservationSet: [
         {
           instancesSet: [
@@ -77,7 +77,7 @@ describe('responses', () => {
   });
 
   it('carry the code and message of an error', async () => {
-    const body = writeRefusal(new Ec2Refusal('InvalidIPAddress.InUse', 'Address 10.0.0.9 is in use.'));
+    const body = writeError(new Ec2Error('InvalidIPAddress.InUse', 'Address 10.0.0.9 is in use.'));
     const asked = clientOf(() => ({ status: 400, body })).send(new DescribeInstancesCommand({}));
     await expect(asked).rejects.toMatchObject({
       name: 'InvalidIPAddress.InUse',

@@ -19,7 +19,7 @@ const namespace = 'http://ec2.amazonaws.com/doc/2016-11-15/';
 /**
  * An EC2 error response. Codes: https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html
  */
-export class Ec2Refusal extends Error {
+export class Ec2Error extends Error {
   readonly code: string;
   readonly httpStatus: number;
 
@@ -43,7 +43,7 @@ export function readForm(body: string): { readonly [name: string]: Parameters } 
     for (const name of names.slice(0, -1)) {
       const next = branch[name] ?? Object.create(null);
       if (typeof next === 'string')
-        throw new Ec2Refusal('MalformedQueryString', `${path} is both text and structure`);
+        throw new Ec2Error('MalformedQueryString', `${path} is both text and structure`);
       branch[name] = next;
       branch = next;
     }
@@ -61,12 +61,12 @@ function withLists(value: string | Branch): Parameters {
   return Object.fromEntries(names.map((name) => [name, withLists(value[name]!)]));
 }
 
-export function writeAnswer(action: string, content: { readonly [name: string]: Answer }): string {
+export function writeResponse(action: string, content: { readonly [name: string]: Answer }): string {
   const requestId = element('requestId', randomUUID());
   return `<?xml version="1.0" encoding="UTF-8"?><${action}Response xmlns="${namespace}">${requestId}${inside(content)}</${action}Response>`;
 }
 
-export function writeRefusal({ code, message }: Ec2Refusal): string {
+export function writeError({ code, message }: Ec2Error): string {
   const errors = element('Errors', { Error: { Code: code, Message: message } });
   return `<?xml version="1.0" encoding="UTF-8"?><Response>${errors}${element('RequestID', randomUUID())}</Response>`;
 }

@@ -6,7 +6,7 @@ import {
   type EC2Client,
   type ResponseLaunchTemplateData,
 } from '@aws-sdk/client-ec2';
-import { Ec2Refusal } from './query-protocol.ts';
+import { Ec2Error } from './query-protocol.ts';
 import type { RunInstances } from './requests.ts';
 
 export interface Subnet {
@@ -46,7 +46,7 @@ export class MiniStackRecords implements Records {
     const data = LaunchTemplateVersions[0]?.LaunchTemplateData;
     if (data !== undefined) return data;
     const name = LaunchTemplateId ?? LaunchTemplateName;
-    throw new Ec2Refusal(
+    throw new Ec2Error(
       'InvalidLaunchTemplateId.NotFound',
       `The launch template ${name} has no version ${Version}`,
     );
@@ -56,7 +56,7 @@ export class MiniStackRecords implements Records {
     const { Subnets = [] } = await this.#ec2.send(new DescribeSubnetsCommand({}));
     const found = Subnets.find((subnet) => subnet.SubnetId === subnetId);
     if (found === undefined) {
-      throw new Ec2Refusal('InvalidSubnetID.NotFound', `The subnet ID '${subnetId}' does not exist`);
+      throw new Ec2Error('InvalidSubnetID.NotFound', `The subnet ID '${subnetId}' does not exist`);
     }
     return { subnetId, vpcId: found.VpcId!, zone: found.AvailabilityZone!, cidr: found.CidrBlock! };
   }
@@ -65,6 +65,6 @@ export class MiniStackRecords implements Records {
     const { Images = [] } = await this.#ec2.send(new DescribeImagesCommand({ Owners: ['self'] }));
     const found = Images.find((image) => image.ImageId === imageId)?.Description;
     if (found !== undefined) return found;
-    throw new Ec2Refusal('InvalidAMIID.NotFound', `The image id '[${imageId}]' does not exist`);
+    throw new Ec2Error('InvalidAMIID.NotFound', `The image id '[${imageId}]' does not exist`);
   }
 }

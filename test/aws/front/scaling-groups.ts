@@ -26,9 +26,9 @@ export class ScalingGroups {
   }
 
   /** Launches missing instances. Terminates surplus instances and those of deleted groups. */
-  async tend(): Promise<void> {
+  async reconcile(): Promise<void> {
     const { AutoScalingGroups = [] } = await this.#autoScaling.send(new DescribeAutoScalingGroupsCommand({}));
-    for (const group of AutoScalingGroups) await this.#tendGroup(group);
+    for (const group of AutoScalingGroups) await this.#reconcileGroup(group);
     const names = new Set(AutoScalingGroups.map(({ AutoScalingGroupName }) => AutoScalingGroupName));
     const orphans = this.#living().filter((each) => {
       const name = groupOf(each);
@@ -45,7 +45,7 @@ export class ScalingGroups {
     });
   }
 
-  async #tendGroup(group: AutoScalingGroup): Promise<void> {
+  async #reconcileGroup(group: AutoScalingGroup): Promise<void> {
     const living = this.#living().filter((each) => groupOf(each) === group.AutoScalingGroupName);
     const desired = group.DesiredCapacity ?? 0;
     this.#instances.terminate(living.slice(desired).map(({ instanceId }) => instanceId));

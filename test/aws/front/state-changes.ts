@@ -18,7 +18,7 @@ export interface StateChangesOptions {
   readonly region: string;
   readonly account: string;
   /** Receives delivery errors. */
-  readonly onTrouble: (sentence: string) => void;
+  readonly onError: (message: string) => void;
 }
 
 export class StateChanges {
@@ -34,8 +34,8 @@ export class StateChanges {
   }
 
   /** Queues an event. Events are delivered in order, in the background. */
-  tell({ instanceId, state }: Pick<Instance, 'instanceId' | 'state'>): void {
-    const { region, account, onTrouble } = this.#options;
+  publish({ instanceId, state }: Pick<Instance, 'instanceId' | 'state'>): void {
+    const { region, account, onError } = this.#options;
     const event = JSON.stringify({
       version: '0',
       id: randomUUID(),
@@ -49,7 +49,7 @@ export class StateChanges {
     });
     this.#delivering = this.#delivering
       .then(() => this.#deliver(event))
-      .catch((error) => onTrouble(`${instanceId} ${state} was not delivered: ${error.message}`));
+      .catch((error) => onError(`${instanceId} ${state} was not delivered: ${error.message}`));
   }
 
   /** Resolves when all queued events have been delivered. */

@@ -44,7 +44,7 @@ async function pull(reference: string): Promise<void> {
     const authorization = `Basic ${Buffer.from(`${login.Username}:${login.Secret}`).toString('base64')}`;
     const url = `${process.env.AWS_ENDPOINT_URL}/v2/${repository.join('/')}/${kind}/${of}`;
     const answer = await fetch(url, { headers: { authorization, accept: manifestType } });
-    if (!answer.ok) return fail(`${reference}: the registry answered ${answer.status} for its ${kind}`);
+    if (!answer.ok) return fail(`${reference}: the registry returned ${answer.status} for its ${kind}`);
     return answer.json() as Promise<unknown>;
   };
   const manifest = (await fromRegistry('manifests', digest!)) as { config: { digest: string } };
@@ -141,7 +141,7 @@ function pidFile(name: string): string {
   return join(state, `${name}.pid`);
 }
 
-function fail(sentence: string): never {
-  console.error(sentence);
+function fail(message: string): never {
+  console.error(message);
   process.exit(1);
 }

@@ -79,7 +79,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
         const unknown = product.replace(/[0-9a-f]{4}$/, '0000');
         expect(run('docker', 'pull', unknown)).toMatchObject({
           status: 1,
-          stderr: expect.stringContaining('the registry answered 404'),
+          stderr: expect.stringContaining('the registry returned 404'),
         });
       },
       testMs,
@@ -125,14 +125,14 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     it(
       'restarts a unit with Restart=always and sends its output to the console',
       async () => {
-        shell(`printf '#!/bin/sh\\necho again >> /tmp/times\\necho said by the unit\\n' > /usr/bin/often; chmod +x /usr/bin/often
+        shell(`printf '#!/bin/sh\\necho again >> /tmp/times\\necho output of the unit\\n' > /usr/bin/often; chmod +x /usr/bin/often
 printf '[Service]\\nExecStart=/usr/bin/often\\nRestart=always\\nRestartSec=0.1\\n' > /etc/systemd/system/often.service`);
         expect(run('systemctl', 'cat', 'ecs.service').status).toBe(1);
         expect(run('systemctl', 'cat', 'often.service').status).toBe(0);
         expect(run('systemctl', 'start', '--no-block', 'often.service', 'often.timer').status).toBe(0);
         await until('the unit to run three times', () => shell('wc -l < /tmp/times').stdout.trim() >= '3');
         const console = await new Docker().getContainer(name).logs({ stdout: true });
-        expect(console.toString()).toContain('said by the unit');
+        expect(console.toString()).toContain('output of the unit');
         expect(run('systemctl', 'isolate', 'rescue.target').status).toBe(1);
       },
       testMs,

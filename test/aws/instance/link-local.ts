@@ -8,7 +8,7 @@ export interface Endpoint {
   readonly port: number;
 }
 
-const answerWithinMs = 10_000;
+const responseTimeoutMs = 10_000;
 
 export async function forwardStreams(from: Endpoint, to: Endpoint): Promise<void> {
   const server = createServer((client) => {
@@ -24,11 +24,11 @@ export async function forwardStreams(from: Endpoint, to: Endpoint): Promise<void
 /** Uses one socket per query, so that each response goes back to the right client. */
 export async function forwardDatagrams(from: Endpoint, to: Endpoint): Promise<void> {
   const service = createSocket('udp4');
-  service.on('message', (question, asker) => {
+  service.on('message', (question, client) => {
     const front = createSocket('udp4');
-    const timer = setTimeout(() => front.close(), answerWithinMs);
+    const timer = setTimeout(() => front.close(), responseTimeoutMs);
     front.on('message', (answer) => {
-      service.send(answer, asker.port, asker.address);
+      service.send(answer, client.port, client.address);
       clearTimeout(timer);
       front.close();
     });

@@ -1,7 +1,7 @@
 /** Entry point of an emulated instance. Its output is the instance's console. */
 import { runUserData } from './cloud-init.ts';
 import { forwardDatagrams, forwardStreams } from './link-local.ts';
-import { openSessionDoor } from './session-door.ts';
+import { startSessionAgent } from './session-agent.ts';
 
 const metadataAddress = '169.254.169.254';
 const resolverAddress = '169.254.169.253';
@@ -12,7 +12,7 @@ process.on('SIGTERM', () => process.exit(0));
 
 await forwardStreams({ address: metadataAddress, port: httpPort }, endpointIn('EMULATED_METADATA'));
 await forwardDatagrams({ address: resolverAddress, port: dnsPort }, endpointIn('EMULATED_RESOLVER'));
-await openSessionDoor();
+await startSessionAgent();
 await runUserData(`http://${metadataAddress}`);
 
 function endpointIn(variable: string): { address: string; port: number } {

@@ -10,11 +10,11 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { baseImage } from '../../containers/image.ts';
 
-const patienceMs = 300_000;
+const timeoutMs = 300_000;
 const pollMs = 500;
 
 /** Privileges for systemd and Docker. SYS_RESOURCE is dropped because the test host may not grant it. */
-const machineRights = [
+const privileges = [
   ...['--cap-add', 'ALL', '--cap-drop', 'SYS_RESOURCE', '--cgroupns', 'private'],
   ...['seccomp', 'apparmor', 'systempaths'].flatMap((what) => ['--security-opt', `${what}=unconfined`]),
   ...['--device-cgroup-rule', 'a *:* rwm', '--tmpfs', '/run:exec', '--tmpfs', '/tmp:exec'],
@@ -45,11 +45,11 @@ export class Machine {
     this.name = name;
     docker(
       ...['create', '--tty', '--name', name, '--hostname', name, '--network', network, '--ip', address],
-      ...machineRights,
+      ...privileges,
       machineImage(),
     );
     try {
-      this.#giveUserData(userData);
+      this.#writeUserData(userData);
       this.start();
     } catch (error) {
       this.remove();
@@ -57,7 +57,7 @@ export class Machine {
     }
   }
 
-  #giveUserData(userData: string): void {
+  #writeUserData(userData: string): void {
     const seed = mkdtempSync(join(tmpdir(), 'skep-seed-'));
     try {
       writeFileSync(join(seed, 'meta-data'), `instance-id: ${this.name}\n`);
@@ -108,17 +108,20 @@ export class Machine {
 }
 
 /** Polls until `condition` is true. Throws an error with `timeoutMessage` after five minutes. */
-export async function until(holds: () => boolean | Promise<boolean>, otherwise: () => string): Promise<void> {
-  const dueMs = performance.now() + patienceMs;
-  while (!(await holds())) {
-    if (performance.now() > dueMs) throw new Error(otherwise());
+export async function until(
+  condition: () => boolean | Promise<boolean>,
+  timeoutMessage: () => string,
+): Promise<void> {
+  const deadlineMs = performance.now() + timeoutMs;
+  while (!(await condition())) {
+    if (performance.now() > deadlineMs) throw new Error(timeoutMessage());
     await sleep(pollMs);
   }
 }
 
 /** Runs the Docker CLI and returns its output. Throws if it fails. */
-export function docker(...words: string[]): string {
-  const { status, stdout, stderr } = spawnSync('docker', words, { encoding: 'utf8', maxBuffer: 64_000_000 });
+export function docker(...args: string[]): string {
+  const { status, stdout, stderr } = spawnSync('docker', args, { encoding: 'utf8', maxBuffer: 64_000_000 });
   if (status === 0) return stdout;
-  throw new Error(`docker ${words[0]} ${words[1]} failed: ${stderr}${stdout}`);
+  throw new Error(`docker ${args[0]} ${args[1]} failed: ${stderr}${stdout}`);
 }

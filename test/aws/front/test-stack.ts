@@ -2,7 +2,7 @@
 import type { Account } from '../account.ts';
 
 /** Returns a CloudFormation template with the resource ids as outputs. */
-export function trialTemplate({ vpcCidr, region, amiParameter }: Account): object {
+export function testTemplate({ vpcCidr, region, amiParameter }: Account): object {
   const resources = {
     Vpc: { Type: 'AWS::EC2::VPC', Properties: { CidrBlock: vpcCidr } },
     Subnet: {
@@ -75,7 +75,7 @@ export function trialTemplate({ vpcCidr, region, amiParameter }: Account): objec
           Type: 'LINUX_CONTAINER',
           Image: 'aws/codebuild/standard:7.0',
           ComputeType: 'BUILD_GENERAL1_SMALL',
-          EnvironmentVariables: [{ Name: 'PLACE', Value: 'of the project' }],
+          EnvironmentVariables: [{ Name: 'PLACE', Value: 'from the project' }],
         },
       },
     },

@@ -2,9 +2,9 @@
 import { type ClusterSpec, Generation, NodeState, SlotName, type StandUpAnswer } from '@skep/contract';
 import type { Store } from '@skep/control-api';
 import * as z from 'zod';
+import { pause } from '../async.ts';
 import type { LaunchAgreements } from '../launches/agreement.ts';
 import { type OrderComponents, OrderError, placeOrder } from '../orders.ts';
-import { pause } from '../patience.ts';
 
 /** The fields that we read from the control API's rows (control-api/src/decisions/rows.ts). */
 const Slot = z.object({ slot: SlotName, generation: Generation });
@@ -21,13 +21,13 @@ const pollMs = 2_000;
  * Reuses an existing cluster with the same spec. Resolves within `waitMs`, even if the cluster is incomplete.
  * Throws `OrderError` if the control API rejects the order, for example because the name is taken.
  */
-export async function standUp(
+export async function createCluster(
   components: OrderComponents & { readonly agreements: LaunchAgreements },
   spec: ClusterSpec,
   waitMs: number,
 ): Promise<z.infer<typeof StandUpAnswer>> {
   const { clock, store, agreements } = components;
-  const dueMs = clock.now() + waitMs;
+  const deadlineMs = clock.now() + waitMs;
   await agreements.reopen();
   let uid: string | undefined;
   try {
@@ -40,7 +40,7 @@ export async function standUp(
   for (;;) {
     const slots = await slotStatuses(store, uid);
     const complete = slots.length > 0 && slots.every(({ state }) => state === 'serving');
-    if (complete || clock.now() + pollMs > dueMs) return { cluster: spec.name, uid, complete, slots };
+    if (complete || clock.now() + pollMs > deadlineMs) return { cluster: spec.name, uid, complete, slots };
     await pause(clock, pollMs);
   }
 }

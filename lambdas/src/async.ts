@@ -8,21 +8,21 @@ export function pause(clock: Clock, durationMs: number): Promise<void> {
 }
 
 const firstBackOffMs = 250;
-const longestBackOffMs = 5_000;
+const maxBackOffMs = 5_000;
 
 /**
  * Exponential backoff after `failures` consecutive failures (1 or more). Jitter keeps callers that were
  * throttled together from retrying together.
  */
 export function backOffMs(random: Random, failures: number): number {
-  const ceilingMs = Math.min(longestBackOffMs, firstBackOffMs * 2 ** (failures - 1));
+  const ceilingMs = Math.min(maxBackOffMs, firstBackOffMs * 2 ** (failures - 1));
   return ceilingMs * (0.5 + random.float() / 2);
 }
 
 /** Maps `items` with at most `concurrency` calls in flight. Results keep the input order. */
-export async function sideBySide<Item, Result>(
+export async function mapConcurrently<Item, Result>(
   items: readonly Item[],
-  atOnce: number,
+  concurrency: number,
   work: (item: Item) => Promise<Result>,
 ): Promise<Result[]> {
   const results: Result[] = [];
@@ -34,6 +34,6 @@ export async function sideBySide<Item, Result>(
       results[index] = await work(items[index]!);
     }
   };
-  await Promise.all(Array.from({ length: Math.min(atOnce, items.length) }, worker));
+  await Promise.all(Array.from({ length: Math.min(concurrency, items.length) }, worker));
   return results;
 }

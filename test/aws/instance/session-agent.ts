@@ -6,10 +6,10 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 
-export const sessionDoorPort = 1022;
+export const sessionAgentPort = 1022;
 const loopback = '127.0.0.1';
 
-export async function openSessionDoor(): Promise<void> {
+export async function startSessionAgent(): Promise<void> {
   const server = createServer((client) => {
     client.on('error', () => client.destroy());
     client.once('data', (first) => {
@@ -21,6 +21,6 @@ export async function openSessionDoor(): Promise<void> {
       client.pipe(service).pipe(client);
     });
   });
-  server.listen(sessionDoorPort);
+  server.listen(sessionAgentPort);
   await once(server, 'listening');
 }

@@ -4,11 +4,11 @@
 import { appendFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 
-const words = process.argv.slice(2);
-const option = (name) => words[words.indexOf(name) + 1];
-appendFileSync(process.env.TUNNEL_LOG, `${JSON.stringify({ pid: process.pid, words })}\n`);
-if (words[0] !== 'ssm' || words[1] !== 'start-session') {
-  console.error(`unsupported command: ${words.join(' ')}`);
+const args = process.argv.slice(2);
+const option = (name) => args[args.indexOf(name) + 1];
+appendFileSync(process.env.TUNNEL_LOG, `${JSON.stringify({ pid: process.pid, args })}\n`);
+if (args[0] !== 'ssm' || args[1] !== 'start-session') {
+  console.error(`unsupported command: ${args.join(' ')}`);
   process.exit(252);
 }
 if (option('--document-name') !== 'AWS-StartPortForwardingSession') {
