@@ -16,7 +16,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { createMetainfo, encodeMetainfo, type Metainfo } from '@skep/p2p-core/metainfo';
-import { ended, freePort, isRunnable, listening } from '../test/interop/clients/client.ts';
+import { freePort, isRunnable, killAndWait, waitForPort } from '../test/interop/clients/client.ts';
 import { median, sha256Of, writeRandomFile } from './measure.ts';
 import { type BenchTracker, startTracker } from './tracker.ts';
 
@@ -68,7 +68,7 @@ const aria2: Side = {
   async seed(job, tracker) {
     const child = startAria2(job, ['--check-integrity=true', '--seed-ratio=0.0']);
     await tracker.seedIsThere;
-    await listening(HOST, job.port);
+    await waitForPort(HOST, job.port);
     return child;
   },
   // Files grow as they are written, as they do with the others.
@@ -176,7 +176,7 @@ async function transfer(side: Side, directory: string, metainfo: Metainfo, sha25
     if (sha256Of(join(target, NAME)) !== sha256) throw new Error(`${side.name}: the copy differs`);
     return took;
   } finally {
-    for (const child of running) await ended(child);
+    for (const child of running) await killAndWait(child);
     await tracker.stop();
     for (const each of [target, ...states]) rmSync(each, { recursive: true, force: true });
   }

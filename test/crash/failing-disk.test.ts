@@ -1,6 +1,6 @@
 /**
- * A disk that fails late: the system accepts all data, and the disk takes only a part. It is a file system in a file that
- * cannot grow.
+ * Tests delayed write errors: the kernel accepts all writes, but the disk stores only some of them. The disk
+ * is a sparse image file on a tmpfs that is too small for it.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -24,7 +24,7 @@ afterAll(() => rmSync(scratch, { recursive: true }));
 afterEach(async () => {
   seed?.child.kill('SIGKILL');
   await seed?.finished;
-  // The system lets go of the image a moment after its file system is gone.
+  // Unmount lazily, because the kernel releases the image shortly after its file system is unmounted.
   for (const mounted of [disk, memory]) spawnSync('umount', ['--lazy', mounted]);
   for (const name of readdirSync(scratch)) rmSync(join(scratch, name), { recursive: true });
 });
@@ -32,11 +32,11 @@ afterEach(async () => {
 const run = (command: string, ...args: string[]) => execFileSync(command, args, { stdio: 'pipe' });
 
 /**
- * Only root may mount. XFS can copy a file by sharing its blocks, and so without what is only in memory. It writes its own
- * data again until the disk takes it, so that the file system survives.
+ * Mounting requires root. The test uses XFS for two reasons. Its reflink copies omit data that is only in the
+ * page cache. It also retries failed metadata writes, so the file system survives the failure.
  */
 test.runIf(runsAll)(
-  'what is called verified is on the disk, also after the disk has failed',
+  'data reported as verified is on disk, even after a disk failure',
   async () => {
     const content = join(scratch, 'content');
     for (const directory of [content, memory, disk]) mkdirSync(directory);
@@ -53,13 +53,13 @@ test.runIf(runsAll)(
     expect(await runCli(['torrent', 'create', content, '-o', torrent], state)).toMatchObject({ code: 0 });
     seed = startCli(['seed', content, '--torrent', torrent, '--json'], state);
     await seed.line();
-    // The state of the download fails with it.
+    // The resume state is on the failing disk too.
     const get = () => runCli(['get', torrent, '-o', join(disk, 'copy')], join(disk, 'state'));
     expect(await get()).toMatchObject({ code: 7 });
     run('mount', '-o', 'remount,size=400M', memory);
     expect(await get()).toMatchObject({ code: 0, stdout: expect.stringContaining('verified') });
 
-    // Forgets what the system has in memory.
+    // Remount to drop the page cache.
     run('umount', disk);
     run('mount', '-o', 'loop', image, disk);
     for (const name of names)

@@ -1,4 +1,6 @@
-/** A process of its own that downloads one torrent and says how far it is, to be killed at any moment. */
+/**
+ * Downloads one torrent and prints its progress as JSON lines. resume.test.ts starts and kills this process.
+ */
 import { readFileSync } from 'node:fs';
 import { createNode } from '@skep/p2p-core';
 import { createNodeHost } from '@skep/p2p-core/host/node';
@@ -22,13 +24,13 @@ const torrent = await node.add({
   peers: peerPort === '' ? [] : [{ host: '127.0.0.1', port: Number(peerPort) }],
   downloadBytesPerSecond: Number(rate),
 });
-let begunWith: number | undefined;
+let initialPieces: number | undefined;
 const done = await torrent.waitFor((status) => {
   if (status.state === 'checking') return false;
-  begunWith ??= status.pieces.have;
-  process.stdout.write(`${JSON.stringify({ begunWith, have: status.pieces.have })}\n`);
+  initialPieces ??= status.pieces.have;
+  process.stdout.write(`${JSON.stringify({ initialPieces, have: status.pieces.have })}\n`);
   return status.state === 'seeding';
 });
-process.stdout.write(`${JSON.stringify({ begunWith, have: done.pieces.have, complete: true })}\n`);
+process.stdout.write(`${JSON.stringify({ initialPieces, have: done.pieces.have, complete: true })}\n`);
 await node.close();
 await host.close();

@@ -1,6 +1,6 @@
 /**
- * kill -9 during a download, again and again: the next process begins with what the last one had, nothing
- * that was verified is fetched again, and the content is right in the end.
+ * Kills a download with SIGKILL several times. Each new process must resume with all verified pieces, and the
+ * final content must be correct.
  */
 
 import { spawn } from 'node:child_process';
@@ -19,8 +19,8 @@ const LENGTH = 24_000_000;
 const PIECE_LENGTH = 128 * 1024;
 const KILLS = runsAll ? 6 : 3;
 
-interface Told {
-  readonly begunWith: number;
+interface Progress {
+  readonly initialPieces: number;
   readonly have: number;
   readonly complete?: true;
 }
@@ -30,16 +30,16 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 });
 
-/** Runs a leech until it told of `untilHave` pieces, then kills it; gives the last it told. */
-async function leech(args: string[], untilHave: number): Promise<Told> {
+/** Runs a leech and kills it once it has `untilHave` pieces. Returns its last progress report. */
+async function leech(args: string[], untilHave: number): Promise<Progress> {
   const child = spawn(process.execPath, [join(import.meta.dirname, 'leech.ts'), ...args], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   const ended = new Promise((resolve) => child.once('exit', resolve));
   cleanups.push(() => child.kill('SIGKILL'));
-  let last: Told | undefined;
+  let last: Progress | undefined;
   for await (const line of createInterface({ input: child.stdout })) {
-    last = JSON.parse(line) as Told;
+    last = JSON.parse(line) as Progress;
     if (last.have >= untilHave && !last.complete) child.kill('SIGKILL');
   }
   await ended;
@@ -50,11 +50,11 @@ interface World {
   readonly scratch: string;
   readonly content: Buffer;
   readonly pieceCount: number;
-  /** Arguments of `leech`, which connects to the seed if `isFirst`, and otherwise remembers it. */
+  /** Arguments for `leech`. Only the first run gets the seed's port; later runs must use the resume state. */
   args(isFirst: boolean): string[];
 }
 
-/** A seed of random content, and the place for one copy of it. */
+/** Starts a seed with random content in a temporary directory. */
 async function makeWorld(): Promise<World> {
   const scratch = mkdtempSync(join(tmpdir(), 'skep-crash-'));
   cleanups.push(() => rmSync(scratch, { recursive: true, force: true }));
@@ -89,25 +89,25 @@ async function makeWorld(): Promise<World> {
 
 const copyOf = ({ scratch }: World) => join(scratch, 'copy/content.bin');
 
-test('a leech that is killed over and over fetches nothing twice', { timeout: 60_000 }, async () => {
+test('a leech that is killed repeatedly keeps all verified pieces', { timeout: 60_000 }, async () => {
   const world = await makeWorld();
   const { pieceCount, args } = world;
   let before = 0;
   for (let kill = 1; kill <= KILLS; kill++) {
-    // The first kills come before the first snapshot, others after one, or in the middle of it.
-    const told = await leech(args(kill === 1), (pieceCount * kill) / (KILLS + 1));
-    expect(told.begunWith).toBeGreaterThanOrEqual(before);
-    before = told.have;
+    // The kills are spread out to happen before, during and after snapshots.
+    const progress = await leech(args(kill === 1), (pieceCount * kill) / (KILLS + 1));
+    expect(progress.initialPieces).toBeGreaterThanOrEqual(before);
+    before = progress.have;
   }
   const last = await leech(args(false), Number.POSITIVE_INFINITY);
   expect(last).toMatchObject({ have: pieceCount, complete: true });
-  expect(last.begunWith).toBeGreaterThanOrEqual(before);
+  expect(last.initialPieces).toBeGreaterThanOrEqual(before);
   expect(readFileSync(copyOf(world)).equals(world.content)).toBe(true);
 });
 
-test('an older copy in the place of a file is completed after a kill', { timeout: 60_000 }, async () => {
+test('a file replaced by an older copy after a kill is completed', { timeout: 60_000 }, async () => {
   const world = await makeWorld();
-  // More than one checkpoint, and most of the content.
+  // Download enough to pass more than one checkpoint.
   await leech(world.args(true), world.pieceCount * 0.9);
   const old = readFileSync(copyOf(world)).fill(0, LENGTH / 3);
   rmSync(copyOf(world));
@@ -116,7 +116,7 @@ test('an older copy in the place of a file is completed after a kill', { timeout
   expect(readFileSync(copyOf(world)).equals(world.content)).toBe(true);
 });
 
-test('a file that was edited after a kill is kept, and not called complete', {
+test('a file edited after a kill is kept and not reported as complete', {
   timeout: 60_000,
 }, async () => {
   const world = await makeWorld();

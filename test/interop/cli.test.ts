@@ -1,6 +1,6 @@
 /**
- * The real `skep` and the real clients of others, each downloading from the other: by .torrent with a direct
- * peer, by .torrent with a tracker, and by magnet over a DHT that is entered at two bootstrap nodes of ours.
+ * Transfers content in both directions between the `skep` CLI and other BitTorrent clients. The peers find
+ * each other by direct address, through a tracker, or through a DHT with two Skep bootstrap nodes.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,18 +13,18 @@ import { startCli } from 'skep/testing';
 import { afterAll, beforeAll, describe, expect, type TestContext, test } from 'vitest';
 import { runsAll } from '../thorough.ts';
 import { aria2 } from './clients/aria2.ts';
-import { type Client, freePort, listening } from './clients/client.ts';
+import { type Client, freePort, waitForPort } from './clients/client.ts';
 import { libtorrent } from './clients/libtorrent.ts';
 import { openTestNetwork } from './clients/network.ts';
 import { opentracker } from './clients/opentracker.ts';
 import { transmission } from './clients/transmission.ts';
 
-/** Many pieces, the last one short, borders of files within pieces, and files of no bytes and of one. */
+/** Covers a short last piece, file boundaries inside pieces, an empty file and a one-byte file. */
 const FILES = { 'a.bin': 1_500_017, 'sub/b.bin': 400_001, 'sub/empty': 0, 'sub/deeper/c': 1 };
-const WAYS = ['.torrent and a direct peer', '.torrent and a tracker', 'magnet and the DHT'] as const;
-type Way = (typeof WAYS)[number];
-/** Transmission looks for peers in the DHT, and for something to do for its peers, at leisure. */
-const PATIENCE_MS = 300_000;
+const METHODS = ['.torrent and a direct peer', '.torrent and a tracker', 'magnet and the DHT'] as const;
+type Method = (typeof METHODS)[number];
+/** Transmission is slow to search the DHT and to start transfers. */
+const TIMEOUT_MS = 300_000;
 /** Transmission trusts a DHT only if it knows more than eight of its nodes. */
 const DHT_NODES = 12;
 
@@ -34,7 +34,7 @@ const { host, clientHost } = network;
 
 const nodeHost = createNodeHost();
 const bootstrapNodes: Node[] = [];
-const furtherNodes: Dht[] = [];
+const extraNodes: Dht[] = [];
 
 beforeAll(async () => {
   for (let index = 0; index < 2; index++) {
@@ -43,29 +43,29 @@ beforeAll(async () => {
       await createNode({ host: nodeHost }, { listen: { host, port: 0 }, dht: { bootstrap } }),
     );
   }
-  while (bootstrapNodes.length + furtherNodes.length < DHT_NODES) {
+  while (bootstrapNodes.length + extraNodes.length < DHT_NODES) {
     const bootstrap = bootstrapNodes.map((node) => node.listen);
-    furtherNodes.push(await createDht({ host: nodeHost }, { local: { host, port: 0 }, bootstrap }));
+    extraNodes.push(await createDht({ host: nodeHost }, { local: { host, port: 0 }, bootstrap }));
   }
 });
 
 afterAll(async () => {
-  for (const dht of furtherNodes) dht.close();
+  for (const dht of extraNodes) dht.close();
   for (const node of bootstrapNodes) await node.close();
   await nodeHost.close();
   network.close();
 });
 
 /** One test's directory and processes. */
-class Scene {
+class Fixture {
   readonly directory = mkdtempSync(join(tmpdir(), 'skep-interop-'));
   readonly name: string;
   readonly #cleanups: (() => Promise<unknown>)[] = [];
 
-  /** Names differ, so that no two tests are of one torrent: they share the DHT. */
+  /** The tests share one DHT, so each needs a unique name to get its own infohash. */
   constructor(name: string, { onTestFinished }: TestContext) {
-    // Also after a timeout: a client that is left over would keep Vitest from ending.
-    onTestFinished(() => this.#end());
+    // This also runs after a timeout. A leftover client would keep Vitest from exiting.
+    onTestFinished(() => this.#cleanUp());
     this.name = name;
     for (const [path, length] of Object.entries(FILES)) {
       const file = join(this.original, name, path);
@@ -92,8 +92,8 @@ class Scene {
     return running;
   }
 
-  /** Makes the torrent, and what each side is told to find the other by. */
-  async prepare(way: Way) {
+  /** Creates the torrent and returns the settings that each side needs to find the other. */
+  async prepare(method: Method) {
     const file = join(this.directory, 'content.torrent');
     const create = async (...more: string[]) =>
       JSON.parse(
@@ -102,27 +102,27 @@ class Scene {
     const { infoHash } = await create();
     const port = await freePort('127.0.0.1');
     const magnet = `magnet:?xt=urn:btih:${infoHash}`;
-    if (way === '.torrent and a direct peer') {
+    if (method === '.torrent and a direct peer') {
       return {
         file,
         forLeech: file,
         skepArgs: ['--no-dht', '--peer', `${clientHost}:${port}`],
         client: { port },
-        isFound: async () => {},
+        waitForSeed: async () => {},
       };
     }
-    if (way === '.torrent and a tracker') {
+    if (method === '.torrent and a tracker') {
       const tracker = await opentracker.start(host, infoHash, join(this.directory, 'tracker'));
       this.#cleanups.push(tracker.stop);
       await create('--tracker', tracker.url, '--force');
-      // If Skep asks the tracker before the seed has announced itself, it asks again only after half an hour.
-      const isFound = () => tracker.hasSeed();
-      return { file, forLeech: file, skepArgs: ['--no-dht'], client: { port }, isFound };
+      // Wait for the seed to announce. If Skep announces first, it does not retry for half an hour.
+      const waitForSeed = () => tracker.waitForSeed();
+      return { file, forLeech: file, skepArgs: ['--no-dht'], client: { port }, waitForSeed };
     }
     const addresses = bootstrapNodes.map(({ listen }) => `${listen.host}:${listen.port}`);
     const skepArgs = addresses.flatMap((address) => ['--dht-bootstrap', address]);
     const client = { port, dhtNode: bootstrapNodes[0]!.listen };
-    return { file, forLeech: magnet, skepArgs, client, isFound: async () => {} };
+    return { file, forLeech: magnet, skepArgs, client, waitForSeed: async () => {} };
   }
 
   async start(
@@ -131,63 +131,70 @@ class Scene {
   ) {
     const stateDirectory = join(this.directory, 'client');
     mkdirSync(stateDirectory);
-    const running = await client.start({ ...job, host: clientHost, enter: network.enter, stateDirectory });
+    const running = await client.start({
+      ...job,
+      host: clientHost,
+      commandPrefix: network.commandPrefix,
+      stateDirectory,
+    });
     this.#cleanups.push(running.stop);
-    await listening(clientHost, job.port);
+    await waitForPort(clientHost, job.port);
     return running;
   }
 
-  expectCopy(options: { makesEmptyFiles: boolean }): void {
+  expectCopy(options: { createsEmptyFiles: boolean }): void {
     for (const [path, length] of Object.entries(FILES)) {
       const copy = join(this.copy, this.name, path);
-      if (length === 0 && !options.makesEmptyFiles && !existsSync(copy)) continue;
+      if (length === 0 && !options.createsEmptyFiles && !existsSync(copy)) continue;
       const isSame = readFileSync(copy).equals(readFileSync(join(this.original, this.name, path)));
       expect({ path, isSame }).toEqual({ path, isSame: true });
     }
   }
 
-  async #end(): Promise<void> {
+  async #cleanUp(): Promise<void> {
     for (const cleanup of this.#cleanups.reverse()) await cleanup();
     rmSync(this.directory, { recursive: true, force: true });
   }
 }
 
 const clients = [transmission, libtorrent, aria2];
-const cases = WAYS.flatMap((way) => clients.map((client) => ({ client, way, name: client.name }))).reverse();
-/** Transmission needs a minute to use the DHT. Each client and each way has another quick test. */
-const isQuick = (client: Client, way: Way) =>
-  client === transmission ? way === '.torrent and a direct peer' : way !== '.torrent and a direct peer';
+const cases = METHODS.flatMap((method) =>
+  clients.map((client) => ({ client, method, name: client.name })),
+).reverse();
+/** Quick runs cover each client and each method at least once. Transmission with the DHT takes a minute. */
+const isQuick = (client: Client, method: Method) =>
+  client === transmission ? method === '.torrent and a direct peer' : method !== '.torrent and a direct peer';
 
-describe.concurrent.each(cases)('$name, by $way', { timeout: PATIENCE_MS }, ({ client, way }) => {
+describe.concurrent.each(cases)('$name, using $method', { timeout: TIMEOUT_MS }, ({ client, method }) => {
   const isMissing =
-    (!runsAll && !isQuick(client, way)) ||
+    (!runsAll && !isQuick(client, method)) ||
     !client.isInstalled() ||
-    (network.isLoopback && !client.takesLoopback) ||
-    (way === '.torrent and a tracker' && !opentracker.isInstalled());
+    (network.isLoopback && !client.acceptsLoopback) ||
+    (method === '.torrent and a tracker' && !opentracker.isInstalled());
   const interop = test.skipIf(mayBeMissing && isMissing);
-  const slug = `${client.name}-${WAYS.indexOf(way)}`;
+  const slug = `${client.name}-${METHODS.indexOf(method)}`;
 
   interop('downloads from skep seed', async (context) => {
-    const scene = new Scene(`${slug}-down`, context);
-    const { file, forLeech, skepArgs, client: job } = await scene.prepare(way);
-    const running = await scene.start(client, { ...job, torrent: forLeech, directory: scene.copy });
-    const path = join(scene.original, scene.name);
-    const seed = scene.skep('seed', path, '--torrent', file, '--host', host, ...skepArgs);
-    const failed = seed.finished.then(({ stderr }) => Promise.reject(new Error(`skep ended: ${stderr}`)));
+    const fixture = new Fixture(`${slug}-down`, context);
+    const { file, forLeech, skepArgs, client: job } = await fixture.prepare(method);
+    const running = await fixture.start(client, { ...job, torrent: forLeech, directory: fixture.copy });
+    const path = join(fixture.original, fixture.name);
+    const seed = fixture.skep('seed', path, '--torrent', file, '--host', host, ...skepArgs);
+    const failed = seed.finished.then(({ stderr }) => Promise.reject(new Error(`skep exited: ${stderr}`)));
     await Promise.race([running.complete, failed]);
-    scene.expectCopy(client);
+    fixture.expectCopy(client);
   });
 
   interop('seeds to skep get', async (context) => {
-    const scene = new Scene(`${slug}-up`, context);
-    const { file, forLeech, skepArgs, client: job, isFound } = await scene.prepare(way);
-    const running = await scene.start(client, { ...job, torrent: file, directory: scene.original });
+    const fixture = new Fixture(`${slug}-up`, context);
+    const { file, forLeech, skepArgs, client: job, waitForSeed } = await fixture.prepare(method);
+    const running = await fixture.start(client, { ...job, torrent: file, directory: fixture.original });
     await running.complete;
-    await isFound();
-    const get = scene.skep('get', forLeech, '-o', scene.copy, '--host', host, ...skepArgs);
+    await waitForSeed();
+    const get = fixture.skep('get', forLeech, '-o', fixture.copy, '--host', host, ...skepArgs);
     const { code, stdout, stderr } = await get.finished;
     expect({ code, stderr }).toMatchObject({ code: 0 });
     expect(JSON.parse(stdout)).toMatchObject({ verified: true, bytes: 1_900_019 });
-    scene.expectCopy({ makesEmptyFiles: true });
+    fixture.expectCopy({ createsEmptyFiles: true });
   });
 });

@@ -1,4 +1,6 @@
-/** Our DHT and libtorrent's, on real sockets: each enters by the other and finds what the other announced. */
+/**
+ * Tests our DHT with libtorrent's on real sockets. Each joins through the other and finds the other's peers.
+ */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -10,47 +12,47 @@ const python = '/usr/bin/python3';
 const isMissing = spawnSync(python, ['-c', 'import libtorrent']).status !== 0;
 const isRequired = process.env.SKEP_TEST_ALL === '1';
 
-interface Told {
+interface Message {
   port?: number;
   found?: string;
   peers?: [string, number][];
 }
 
-/** A libtorrent process that tells lines of JSON. */
+/** A libtorrent process that prints JSON lines. */
 class LibtorrentDht {
   readonly #child: ChildProcess;
-  readonly #ended: Promise<unknown>;
-  readonly #listeners = new Set<(told: Told) => void>();
+  readonly #exited: Promise<unknown>;
+  readonly #listeners = new Set<(message: Message) => void>();
   readonly listening: Promise<number>;
 
   constructor(bootstrap: string) {
     const script = join(import.meta.dirname, 'libtorrent-dht.py');
     this.#child = spawn(python, [script, bootstrap], { stdio: ['pipe', 'pipe', 'inherit'] });
-    this.#ended = new Promise((resolve) => this.#child.once('exit', resolve));
+    this.#exited = new Promise((resolve) => this.#child.once('exit', resolve));
     createInterface({ input: this.#child.stdout! }).on('line', (line) => {
       for (const listener of [...this.#listeners]) listener(JSON.parse(line));
     });
-    this.listening = this.next((told) => told.port);
+    this.listening = this.next((message) => message.port);
   }
 
   announce(infoHash: string): void {
     this.#child.stdin!.write(`announce ${infoHash}\n`);
   }
 
-  /** Asks until a peer is named: what was announced to a node a moment ago may not be everywhere yet. */
+  /** Retries until it finds a peer, because an announcement takes time to reach the nodes. */
   async find(infoHash: string): Promise<[string, number][]> {
     for (;;) {
-      const peers = this.next((told) => (told.found === infoHash ? told.peers : undefined));
+      const peers = this.next((message) => (message.found === infoHash ? message.peers : undefined));
       this.#child.stdin!.write(`find ${infoHash}\n`);
       const named = await peers;
       if (named.length > 0) return named;
     }
   }
 
-  next<T>(pick: (told: Told) => T | undefined): Promise<T> {
+  next<T>(pick: (message: Message) => T | undefined): Promise<T> {
     return new Promise((resolve) => {
-      const listener = (told: Told): void => {
-        const picked = pick(told);
+      const listener = (message: Message): void => {
+        const picked = pick(message);
         if (picked === undefined) return;
         this.#listeners.delete(listener);
         resolve(picked);
@@ -61,7 +63,7 @@ class LibtorrentDht {
 
   async close(): Promise<void> {
     this.#child.kill('SIGKILL');
-    await this.#ended;
+    await this.#exited;
   }
 }
 
@@ -79,8 +81,8 @@ function firstPeer(dht: Dht, infoHash: Uint8Array): Promise<{ host: string; port
   });
 }
 
-/** Resolves once the routing table has so many nodes: looks up until it does. */
-function knowing(dht: Dht, nodes: number): Promise<void> {
+/** Repeats a lookup until the routing table has at least `nodes` entries. */
+function waitForNodes(dht: Dht, nodes: number): Promise<void> {
   return new Promise((resolve) => {
     const cancel = dht.findPeers(
       new Uint8Array(20).fill(0x33),
@@ -98,7 +100,7 @@ function knowing(dht: Dht, nodes: number): Promise<void> {
 describe('DHT with libtorrent', () => {
   if (isMissing) {
     it.skipIf(!isRequired)('needs python3-libtorrent, which is missing', () => {
-      throw new Error('install python3-libtorrent: SKEP_TEST_ALL=1 asks for every test');
+      throw new Error('python3-libtorrent is missing. Install it, or unset SKEP_TEST_ALL.');
     });
     return;
   }
@@ -126,23 +128,23 @@ describe('DHT with libtorrent', () => {
     await host.close();
   });
 
-  it('libtorrent finds what we announced', async () => {
+  it('libtorrent finds a peer that Skep announced', async () => {
     nodes[2]!.announce(new Uint8Array(20).fill(0x11), 4111);
     expect(await libtorrent.find('11'.repeat(20))).toContainEqual(['127.0.0.1', 4111]);
   });
 
-  it('we find what libtorrent announced', async () => {
+  it('Skep finds a peer that libtorrent announced', async () => {
     libtorrent.announce('22'.repeat(20));
     const peer = await firstPeer(nodes[3]!, new Uint8Array(20).fill(0x22));
     expect(peer).toEqual({ host: '127.0.0.1', port: libtorrentPort });
   });
 
-  it('a newcomer enters by libtorrent alone', async () => {
+  it('a new node joins with libtorrent as its only bootstrap node', async () => {
     const newcomer = await start([{ host: '127.0.0.1', port: libtorrentPort }]);
     expect(await firstPeer(newcomer, new Uint8Array(20).fill(0x11))).toEqual({
       host: '127.0.0.1',
       port: 4111,
     });
-    await knowing(newcomer, 4);
+    await waitForNodes(newcomer, 4);
   });
 });

@@ -1,7 +1,7 @@
-"""A libtorrent session with nothing but its DHT, obeying lines on standard input and telling lines of JSON.
+"""Runs a libtorrent DHT node. The argument is a comma-separated list of bootstrap nodes (host:port).
 
-Takes: argv[1] = bootstrap nodes as host:port, comma-separated. Commands: `announce HEX` (at the port it listens at), `find HEX`.
-Tells: {"port": …} once it listens, {"found": HEX, "peers": [[host, port], …]} for each answer to a `find`.
+Reads commands from stdin: `announce HEX` (announces its own port) and `find HEX`.
+Prints JSON lines: {"port": …} at startup, {"found": HEX, "peers": [[host, port], …]} per `find` response.
 """
 import json
 import select
@@ -15,30 +15,30 @@ session = lt.session({
     | lt.alert.category_t.status_notification,
     'enable_dht': True, 'enable_lsd': False, 'enable_upnp': False, 'enable_natpmp': False,
     'dht_bootstrap_nodes': sys.argv[1],
-    # On loopback all nodes share an address, which on the Internet would be suspicious.
+    # On loopback all nodes share one address, which libtorrent rejects by default.
     'dht_restrict_routing_ips': False, 'dht_restrict_search_ips': False, 'dht_ignore_dark_internet': False,
     'dht_enforce_node_id': False, 'dht_prefer_verified_node_ids': False,
-    # More than 5 messages a second of one address for 10 s, which here is all nodes, would be blocked for 5 minutes.
+    # By default, libtorrent blocks an address for 5 minutes if it exceeds 5 messages per second for 10 s.
     'dht_block_ratelimit': 1000,
 })
 
 
-def tell(**what):
-    print(json.dumps(what), flush=True)
+def report(**fields):
+    print(json.dumps(fields), flush=True)
 
 
-told_port = False
+reported_port = False
 while True:
-    if not told_port and session.listen_port() != 0:
-        told_port = True
-        tell(port=session.listen_port())
+    if not reported_port and session.listen_port() != 0:
+        reported_port = True
+        report(port=session.listen_port())
     if select.select([sys.stdin], [], [], 0.02)[0]:
         words = sys.stdin.readline().split()
         if not words:
             break
         info_hash = lt.sha1_hash(bytes.fromhex(words[1]))
         if words[0] == 'announce':
-            # The bindings can't call dht_announce; a torrent without metadata announces by the same code.
+            # The bindings cannot call dht_announce. Adding a torrent without metadata has the same effect.
             params = lt.add_torrent_params()
             params.info_hashes = lt.info_hash_t(info_hash)
             params.save_path = '/nonexistent'
@@ -48,4 +48,4 @@ while True:
             session.dht_get_peers(info_hash)
     for alert in session.pop_alerts():
         if isinstance(alert, lt.dht_get_peers_reply_alert):
-            tell(found=str(alert.info_hash), peers=[list(peer) for peer in alert.peers()])
+            report(found=str(alert.info_hash), peers=[list(peer) for peer in alert.peers()])

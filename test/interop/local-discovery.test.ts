@@ -1,4 +1,4 @@
-/** Skep and libtorrent on loopback, told nothing of each other: they meet by local discovery (BEP 14). */
+/** Skep and libtorrent find each other on loopback using only local discovery (BEP 14). */
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -32,7 +32,7 @@ afterEach(async () => {
 });
 
 async function startLibtorrent(torrent: string, target: string): Promise<RunningClient> {
-  const job = { torrent, directory: target, stateDirectory: directory, enter: [], host };
+  const job = { torrent, directory: target, stateDirectory: directory, commandPrefix: [], host };
   client = await libtorrent.start({ ...job, port: await freePort(host), localDiscovery: true });
   return client;
 }

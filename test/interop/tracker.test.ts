@@ -1,4 +1,4 @@
-/** The tracker client against a real opentracker: two peers announce, find each other, and leave. */
+/** Tests the tracker client with a real opentracker. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -19,7 +19,7 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 });
 
-/** opentracker cannot choose a port for itself, so one that was free a moment ago is tried. */
+/** Returns a currently free port, because opentracker cannot choose one itself. */
 async function freePort(): Promise<number> {
   const server = createServer().listen(0, '127.0.0.1');
   await new Promise((resolve) => server.once('listening', resolve));
@@ -31,7 +31,7 @@ async function freePort(): Promise<number> {
 async function startTracker(infoHash: Uint8Array): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), 'skep-tracker-'));
   cleanups.push(() => rmSync(directory, { recursive: true, force: true }));
-  // Debian's build serves listed torrents only, and reads the list as nobody from inside its directory.
+  // Debian's build serves only whitelisted torrents, and reads the list as the user `nobody`.
   chmodSync(directory, 0o755);
   writeFileSync(join(directory, 'whitelist'), `${toHex(infoHash)}\n`);
   const port = await freePort();
@@ -40,7 +40,7 @@ async function startTracker(infoHash: Uint8Array): Promise<string> {
     ['-i', '127.0.0.1', '-p', String(port), '-P', String(port), '-d', directory, '-w', 'whitelist'],
     { cwd: directory, stdio: 'ignore' },
   );
-  cleanups.push(() => ended(child));
+  cleanups.push(() => killAndWait(child));
   const url = `http://127.0.0.1:${port}/announce`;
   for (let attempt = 0; ; attempt++) {
     try {
@@ -54,7 +54,7 @@ async function startTracker(infoHash: Uint8Array): Promise<string> {
   }
 }
 
-async function ended(child: ChildProcess): Promise<void> {
+async function killAndWait(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
   const exit = new Promise((resolve) => child.once('exit', resolve));
   child.kill('SIGKILL');
@@ -70,22 +70,25 @@ const announceOf = (infoHash: Uint8Array, port: number, leftBytes: number) => ({
   leftBytes,
 });
 
-test.skipIf(isMissing && mayBeMissing)('opentracker brings two peers together', async () => {
-  const infoHash = Uint8Array.from({ length: 20 }, (_, index) => 0xff - index * 11);
-  const url = await startTracker(infoHash);
+test.skipIf(isMissing && mayBeMissing)(
+  'opentracker returns a seed to a leech until the seed stops',
+  async () => {
+    const infoHash = Uint8Array.from({ length: 20 }, (_, index) => 0xff - index * 11);
+    const url = await startTracker(infoHash);
 
-  const seed = await announce(http, url, { ...announceOf(infoHash, 7001, 0), event: 'started' });
-  expect(seed.intervalMs).toBeGreaterThan(0);
-  const leech = await announce(http, url, {
-    ...announceOf(infoHash, 7002, 5),
-    event: 'started',
-    peersWanted: 10,
-  });
-  expect(leech.peers).toContainEqual({ host: '127.0.0.1', port: 7001 });
-  expect(leech).toMatchObject({ seeds: 1, leeches: 1 });
+    const seed = await announce(http, url, { ...announceOf(infoHash, 7001, 0), event: 'started' });
+    expect(seed.intervalMs).toBeGreaterThan(0);
+    const leech = await announce(http, url, {
+      ...announceOf(infoHash, 7002, 5),
+      event: 'started',
+      peersWanted: 10,
+    });
+    expect(leech.peers).toContainEqual({ host: '127.0.0.1', port: 7001 });
+    expect(leech).toMatchObject({ seeds: 1, leeches: 1 });
 
-  await announce(http, url, { ...announceOf(infoHash, 7001, 0), event: 'stopped' });
-  const after = await announce(http, url, announceOf(infoHash, 7002, 5));
-  expect(after.peers).not.toContainEqual({ host: '127.0.0.1', port: 7001 });
-  expect(after.seeds).toBe(0);
-});
+    await announce(http, url, { ...announceOf(infoHash, 7001, 0), event: 'stopped' });
+    const after = await announce(http, url, announceOf(infoHash, 7002, 5));
+    expect(after.peers).not.toContainEqual({ host: '127.0.0.1', port: 7001 });
+    expect(after.seeds).toBe(0);
+  },
+);

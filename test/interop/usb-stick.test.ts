@@ -1,4 +1,4 @@
-/** Skep on a file system with fewer abilities than those of Linux, as on a USB stick or behind sshfs. */
+/** Tests Skep on a file system with limited features, such as a USB stick or sshfs. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Running, runCli, startCli } from 'skep/testing';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { ended, isRunnable, pause } from './clients/client.ts';
+import { isRunnable, killAndWait, pause } from './clients/client.ts';
 
-/** Debian's own: packages such as python3-fusepy are installed for it. */
+/** The system Python, which can import Debian packages such as python3-fusepy. */
 const python = '/usr/bin/python3';
 const canMount =
   existsSync('/dev/fuse') && (process.env.SKEP_TEST_ALL === '1' || isRunnable(python, '-c', 'import fusepy'));
@@ -26,7 +26,7 @@ afterEach(async () => {
   seed?.child.kill('SIGKILL');
   await seed?.finished;
   spawnSync('umount', [stick]);
-  await ended(driver);
+  await killAndWait(driver);
   rmSync(directory, { recursive: true });
 });
 
@@ -43,7 +43,7 @@ async function plugIn(): Promise<void> {
   }
 }
 
-test.runIf(canMount)('a torrent is made, downloaded and found complete on a USB stick', async () => {
+test.runIf(canMount)('creates, downloads and rechecks a torrent on a USB stick', async () => {
   await plugIn();
   const content = join(directory, 'content');
   mkdirSync(content);

@@ -1,8 +1,8 @@
-/** The DHT as a torrent's source of peers: announces ourselves, and searches again while peers are few. */
+/** Uses the DHT as a peer source for a torrent: announces our peer and searches for others. */
 import type { PeerSourceKind } from '../torrent/peer-source.ts';
 import type { Dht } from './dht/index.ts';
 
-/** Fewer than this, and the search is repeated sooner. */
+/** A search that finds fewer peers than this is repeated sooner. */
 const WANTED_PEERS = 30;
 
 export function dhtSource(dht: Dht): PeerSourceKind {

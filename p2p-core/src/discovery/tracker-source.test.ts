@@ -4,15 +4,15 @@ import { createNodeHost } from '../host/node/index.ts';
 import { type EncodableValue, encodeBencode } from '../wire/bencode.ts';
 import { trackerSource } from './tracker-source.ts';
 
-const answers: Record<string, () => Response> = {
+const responses: Record<string, () => Response> = {
   down: () => {
     throw new HostError('refused', 'http://user:secret@down/passkey');
   },
-  strict: () => answer({ 'failure reason': 'Unknown key 0123456789abcdef in the request' }),
-  chatty: () => answer({ peers: '', 'warning message': 'Update your client' }),
+  strict: () => response({ 'failure reason': 'Unknown key 0123456789abcdef in the request' }),
+  chatty: () => response({ peers: '', 'warning message': 'Update your client' }),
 };
 
-function answer(fields: Record<string, EncodableValue>): Response {
+function response(fields: Record<string, EncodableValue>): Response {
   return new Response(encodeBencode(fields) as Uint8Array<ArrayBuffer>);
 }
 
@@ -26,13 +26,13 @@ function start(host: Host, tiers: string[][], onPeers: (peers: readonly Address[
   });
 }
 
-test('peers that a tracker names by host name are looked up', async () => {
+test('resolves peer host names from a tracker', async () => {
   const peers = [
     { ip: '10.0.0.1', port: 1 },
     { ip: 'localhost', port: 2 },
     { ip: 'no-such-host.invalid', port: 3 },
   ];
-  const host = { ...createNodeHost(), http: { fetch: async () => answer({ peers }) } } as unknown as Host;
+  const host = { ...createNodeHost(), http: { fetch: async () => response({ peers }) } } as unknown as Host;
   const found: Address[] = [];
   const source = start(host, [['http://a/announce']], (some) => void found.push(...some));
   await expect.poll(() => found.length).toBe(2);
@@ -43,8 +43,8 @@ test('peers that a tracker names by host name are looked up', async () => {
   await source.stop();
 });
 
-test('each tracker has a state and a message, and no secret of its URL shows', async () => {
-  const fetch = async (url: string) => answers[new URL(url).hostname]!();
+test('reports the state of each tracker without revealing secrets in its URL', async () => {
+  const fetch = async (url: string) => responses[new URL(url).hostname]!();
   const host = { ...createNodeHost(), http: { fetch } } as unknown as Host;
   const tiers = [
     ['udp://user:secret@other:1/passkey'],
@@ -63,7 +63,7 @@ test('each tracker has a state and a message, and no secret of its URL shows', a
     {
       url: 'http://down',
       state: 'failed',
-      message: 'The tracker could not be reached: nothing listens there.',
+      message: 'The tracker could not be reached: the connection was refused.',
     },
     {
       url: 'http://strict:81',

@@ -1,4 +1,4 @@
-/** A torrent's trackers as its source of peers. */
+/** Uses a torrent's trackers as a peer source. */
 import { addressFamily } from '../host/address.ts';
 import type { Address, Host } from '../host/host.ts';
 import type { PeerSourceKind } from '../torrent/peer-source.ts';
@@ -11,10 +11,10 @@ import {
   UNSUPPORTED,
 } from './tracker/index.ts';
 
-/** What is said to be left while the size is unknown: anything but 0, which would make us a seed. */
-const SOMETHING_LEFT = 16 * 1024;
+/** Reported as `left` while the torrent's size is unknown. Reporting 0 would mark us as a seed. */
+const UNKNOWN_LEFT_BYTES = 16 * 1024;
 
-/** `tiers` as in BEP 12. */
+/** `tiers` holds groups of tracker URLs in order of priority (BEP 12). */
 export function trackerSource(host: Host, tiers: readonly (readonly string[])[]): PeerSourceKind {
   return {
     isPublic: false,
@@ -26,7 +26,7 @@ export function trackerSource(host: Host, tiers: readonly (readonly string[])[])
         port: feed.listenPort,
         trackers: tiers,
         counts: () => {
-          const { leftBytes = SOMETHING_LEFT, ...done } = feed.totals();
+          const { leftBytes = UNKNOWN_LEFT_BYTES, ...done } = feed.totals();
           return { ...done, leftBytes };
         },
         onPeers: (peers) => {
@@ -50,32 +50,34 @@ export function trackerSource(host: Host, tiers: readonly (readonly string[])[])
 }
 
 function initialState(url: string): TrackerStatus {
-  if (isHttpTracker(url)) return { url: withoutSecrets(url), state: 'waiting' };
-  return { url: withoutSecrets(url), state: 'unsupported', message: UNSUPPORTED };
+  if (isHttpTracker(url)) return { url: redactUrl(url), state: 'waiting' };
+  return { url: redactUrl(url), state: 'unsupported', message: UNSUPPORTED };
 }
 
 function stateAfter(url: string, outcome: AnnounceResponse | TrackerError): TrackerStatus {
   if (outcome instanceof TrackerError) {
     const state = outcome.code === 'refused' ? 'refused' : 'failed';
-    return { url: withoutSecrets(url), state, message: withoutSecretsOf(url, outcome.message) };
+    return { url: redactUrl(url), state, message: redactMessage(url, outcome.message) };
   }
-  const message = outcome.warning && `The tracker warns: ${withoutSecretsOf(url, outcome.warning)}`;
+  const message = outcome.warning && `The tracker warns: ${redactMessage(url, outcome.warning)}`;
   return {
-    url: withoutSecrets(url),
+    url: redactUrl(url),
     state: 'working',
     peers: outcome.peers.length,
     ...(message ? { message } : {}),
   };
 }
 
-/** Scheme, host and port. User names, paths and queries may identify an account of a private tracker. */
-function withoutSecrets(url: string): string {
+/** Keeps only scheme, host and port. The other parts may identify an account on a private tracker. */
+function redactUrl(url: string): string {
   const parsed = URL.parse(url);
   return parsed?.host ? `${parsed.protocol}//${parsed.host}` : 'unreadable URL';
 }
 
-/** Some trackers quote the request. A passkey is a long part of the URL's path or query. */
-function withoutSecretsOf(url: string, message: string): string {
+/**
+ * Redacts credentials, because some trackers quote the request. Long path or query parts count as passkeys.
+ */
+function redactMessage(url: string, message: string): string {
   const parsed = URL.parse(url);
   if (parsed === null) return message;
   const keys = `${parsed.pathname}${parsed.search}`.split(/[/?&=]/).filter((part) => part.length >= 16);

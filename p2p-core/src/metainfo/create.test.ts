@@ -13,7 +13,7 @@ import {
 
 const sha1 = (bytes: Uint8Array) => new Uint8Array(createHash('sha1').update(bytes).digest());
 
-/** As much of a Host as createMetainfo uses, over a Map of paths to bytes. */
+/** An in-memory file system with the parts of the Host interface that createMetainfo uses. */
 class MemoryDisk {
   readonly files = new Map<string, Uint8Array>();
   readonly links = new Map<string, string>();
@@ -21,8 +21,8 @@ class MemoryDisk {
   readonly executables = new Set<string>();
   readonly unreadable = new Set<string>();
   openContents = 0;
-  underWay = 0;
-  mostUnderWay = 0;
+  inFlight = 0;
+  maxInFlight = 0;
   beforeHash: (offset: number) => void = () => {};
 
   stat(path: string): FileStat | undefined {
@@ -76,10 +76,10 @@ class MemoryDisk {
               this.openContents--;
             },
             hashRange: async (offset: number, length: number) => {
-              this.mostUnderWay = Math.max(this.mostUnderWay, ++this.underWay);
+              this.maxInFlight = Math.max(this.maxInFlight, ++this.inFlight);
               this.beforeHash(offset);
               await Promise.resolve();
-              this.underWay--;
+              this.inFlight--;
               const parts = layout.files.map(({ path, length: wanted }) => {
                 const bytes = this.files.get(`${layout.root}/${path}`);
                 if (bytes === undefined) throw new HostError('not-found', 'gone');
@@ -108,11 +108,11 @@ function diskWith(files: Record<string, number>): MemoryDisk {
 
 const codeOf = (promise: Promise<unknown>) =>
   promise.then(
-    () => 'made',
+    () => 'created',
     (error: MetainfoError) => error.code,
   );
 
-test('a single file', async () => {
+test('creates a torrent from a single file', async () => {
   const disk = diskWith({ '/data/a.bin': 40_000 });
   const progress: [number, number][] = [];
   const metainfo = await createMetainfo(disk.host(), '/data/a.bin', {
@@ -127,12 +127,12 @@ test('a single file', async () => {
   expect(metainfo.trackers).toEqual([['http://t/announce']]);
   expect(progress.at(-1)).toEqual([40_000, 40_000]);
   expect(progress).toHaveLength(3);
-  expect(disk.mostUnderWay).toBe(3);
+  expect(disk.maxInFlight).toBe(3);
   expect(disk.openContents).toBe(0);
   expect(parseMetainfo(disk.host().compute, encodeMetainfo(metainfo))).toEqual(metainfo);
 });
 
-test('a folder, in order, the same each time', async () => {
+test('creates a reproducible torrent from a folder, with sorted files', async () => {
   const sizes = {
     '/d/set/b': 20_000,
     '/d/set/a/z': 5,
@@ -152,14 +152,14 @@ test('a folder, in order, the same each time', async () => {
   expect(metainfo.info.private).toBe(true);
   expect(metainfo.createdAtMs).toBeUndefined();
   expect(metainfo.warnings).toEqual([]);
-  // Without links and executable files the torrent is the one that other programs make.
+  // Without links and executable files, other programs compute the same infohash.
   expect(toHex(metainfo.info.infoHash)).toBe('ad3d008dc018d84d2204f6849c669e3f5e5ac4eb');
   expect(encodeMetainfo(await createMetainfo(disk.host(), '/d/set', { private: true }))).toEqual(
     encodeMetainfo(metainfo),
   );
 });
 
-test('links and executable files', async () => {
+test('records links and executable bits', async () => {
   const disk = diskWith({ '/d/set/run': 5, '/d/set/sub/f': 5 });
   disk.executables.add('/d/set/run');
   const links = {
@@ -179,7 +179,7 @@ test('links and executable files', async () => {
   expect(single.info.files).toEqual([{ path: 'run', length: 5, isExecutable: true }]);
 });
 
-test('everything that is left out is named', async () => {
+test('lists every skipped file in a warning', async () => {
   const disk = diskWith({ '/d/set/a': 5, '/d/set/secret': 5, '/d/set/locked/x': 5, '/d/other': 5 });
   for (const path of ['secret', 'locked']) disk.unreadable.add(`/d/set/${path}`);
   for (const path of ['s1', 's2']) disk.sockets.add(`/d/set/${path}`);
@@ -189,12 +189,12 @@ test('everything that is left out is named', async () => {
   expect(info).toMatchObject({ files: [{ path: 'set/a', length: 5 }], links: [] });
   expect(warnings).toEqual([
     expect.stringMatching(/^Links .* were left out: set\/absolute, set\/dangling, set\/loop, set\/out\.$/),
-    expect.stringMatching(/^Files .* may not read were left out: set\/locked, set\/secret\.$/),
+    expect.stringMatching(/^Files .* without read permission were left out: set\/locked, set\/secret\.$/),
     expect.stringMatching(/^Sockets.* were left out: set\/s1, set\/s2\.$/),
   ]);
 });
 
-test('padding of BitComet and the file in `leaveOut` are left out', async () => {
+test('skips BitComet padding files and the file in `leaveOut`', async () => {
   const padding = '_____padding_file_0_if you see this file_____';
   const disk = diskWith({ '/d/set/a': 5, [`/d/set/${padding}`]: 5, '/d/set/set.torrent': 5 });
   const { info, warnings } = await createMetainfo(disk.host(), '/d/set', { leaveOut: '/d/set/set.torrent' });
@@ -202,7 +202,7 @@ test('padding of BitComet and the file in `leaveOut` are left out', async () => 
   expect(warnings).toEqual([expect.stringContaining(`were left out: set/${padding}.`)]);
 });
 
-test('names that other systems lack are kept, and one warning lists them all', async () => {
+test('keeps names that are not portable and lists them in one warning', async () => {
   const names = ['README', 'aux/x', 'aux/y', 'caf\udce9', 'dot.', 'readme', 'two\nlines'];
   const disk = diskWith(Object.fromEntries(names.map((name) => [`/d/set/${name}`, 5])));
   const metainfo = await createMetainfo(disk.host(), '/d/set');
@@ -214,13 +214,13 @@ test('names that other systems lack are kept, and one warning lists them all', a
   expect(dictOf(files[3])?.get('path')).toEqual([Uint8Array.of(0x63, 0x61, 0x66, 0xe9)]);
 });
 
-test('a relative path', async () => {
+test('accepts a relative path', async () => {
   const disk = diskWith({ './a': 5 });
   disk.files.set('a', disk.files.get('./a')!);
   expect((await createMetainfo(disk.host(), 'a')).info.name).toBe('a');
 });
 
-describe('refusals', () => {
+describe('invalid input', () => {
   const disk = diskWith({
     '/d/empty': 0,
     '/d/zero/x': 0,
@@ -243,19 +243,19 @@ describe('refusals', () => {
   });
 });
 
-describe('while it is read', () => {
+describe('during hashing', () => {
   test.each<[string, (disk: MemoryDisk) => void]>([
-    ['vanishes', (disk) => disk.files.delete('/d/a')],
+    ['disappears', (disk) => disk.files.delete('/d/a')],
     ['shrinks', (disk) => disk.files.set('/d/a', new Uint8Array(10))],
     ['grows', (disk) => disk.files.set('/d/a', new Uint8Array(200_000))],
-  ])('the file %s', async (_, change) => {
+  ])('rejects if the file %s', async (_, change) => {
     const disk = diskWith({ '/d/a': 100_000 });
     disk.beforeHash = (offset) => offset === 65_536 && change(disk);
     expect(await codeOf(createMetainfo(disk.host(), '/d/a'))).toBe('changed');
     expect(disk.openContents).toBe(0);
   });
 
-  test('a failing disk is told as such', async () => {
+  test('passes on a disk error', async () => {
     const disk = diskWith({ '/d/a': 100_000 });
     disk.beforeHash = () => {
       throw new HostError('io', 'bad sector');
@@ -266,14 +266,14 @@ describe('while it is read', () => {
     });
   });
 
-  test('aborting ends it with the reason of the signal', async () => {
+  test("rejects with the signal's reason when aborted", async () => {
     const disk = diskWith({ '/d/a': 1_000_000 });
     const controller = new AbortController();
     const reason = new Error('enough');
     disk.beforeHash = (offset) => offset === 163_840 && controller.abort(reason);
     await expect(createMetainfo(disk.host(), '/d/a', { signal: controller.signal })).rejects.toBe(reason);
     expect(disk.openContents).toBe(0);
-    expect(disk.underWay).toBe(0);
+    expect(disk.inFlight).toBe(0);
   });
 });
 
@@ -284,6 +284,6 @@ test.each([
   [1024 ** 3, 1024 ** 2],
   [100 * 1024 ** 2, 65_536],
   [1024 ** 4, 16 * 1024 ** 2],
-])('%i bytes are cut into pieces of %i', (length, pieceLength) => {
+])('splits %i bytes into pieces of %i bytes', (length, pieceLength) => {
   expect(choosePieceLength(length)).toBe(pieceLength);
 });

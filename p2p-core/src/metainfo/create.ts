@@ -1,55 +1,63 @@
 /**
- * Makes a torrent of a file or a folder. Hashing is the Host's, off the main thread, several pieces at once. The
- * result depends on names, bytes and options alone, so that two who share the same make the same torrent.
+ * Creates a torrent from a file or folder. The Host hashes pieces in parallel, off the main thread. The same
+ * files and options always produce the same torrent.
  */
 import { encodeFileName } from '../bytes.ts';
 import { eachAtOnce } from '../host/each-at-once.ts';
 import { type ContentLayout, type Host, HostError } from '../host/host.ts';
 import { type EncodableValue, encodeBencode } from '../wire/bencode.ts';
 import { MetainfoError } from './errors.ts';
-import { changed, FILES_AT_ONCE, type FolderListing, listFolder, type SourceFile } from './folder-listing.ts';
+import {
+  changed,
+  FILE_CONCURRENCY,
+  type FolderListing,
+  listFolder,
+  type SourceFile,
+} from './folder-listing.ts';
 import { MAX_PIECE_LENGTH, parseInfo } from './info.ts';
 import type { Metainfo } from './metainfo.ts';
 import { safeComponent, safePaths } from './safe-paths.ts';
 
 export interface CreateOptions {
-  /** Default: the last component of the path. Who seeds under another name must lay the files out under it. */
+  /** Defaults to the last component of the path. To seed, the content must be stored under this name. */
   readonly name?: string;
-  /** A power of two up to 256 MiB; default by size (see `choosePieceLength`). */
+  /** A power of two up to 256 MiB. Defaults to the result of `choosePieceLength`. */
   readonly pieceLength?: number;
   readonly trackers?: Metainfo['trackers'];
   readonly nodes?: Metainfo['nodes'];
   readonly private?: boolean;
   readonly comment?: string;
   readonly createdBy?: string;
-  /** Left out by default, so that the same content gives the same file. */
+  /** Omitted by default, so that the .torrent file is reproducible. */
   readonly createdAtMs?: number;
-  /** Path of a file in the folder that is not part of the content, such as the .torrent file of an earlier run. */
+  /** Path of a file to exclude, such as the .torrent file from an earlier run. */
   readonly leaveOut?: string;
   readonly onProgress?: (doneBytes: number, totalBytes: number) => void;
-  /** Aborting rejects with the signal's reason, after the reads under way have ended. */
+  /** Aborting waits for pending reads, then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
 }
 
 interface Source extends FolderListing {
   readonly name: string;
   /** Path of the file or folder on this disk. The paths of `files` begin with `name` instead. */
-  readonly place: string;
+  readonly diskPath: string;
   readonly isFolder: boolean;
   readonly length: number;
 }
 
 const MIN_PIECE_LENGTH = 16 * 1024;
 const MAX_CHOSEN_PIECE_LENGTH = 16 * 1024 * 1024;
-const MOST_PIECES = 2000;
+const TARGET_MAX_PIECES = 2000;
 const HASH_LENGTH = 20;
 
 /**
- * Reads and hashes the file or folder at `path`. Symbolic links that stay in the folder are kept as links (BEP 47).
- * `warnings` of the result name everything that was left out, and all names that other systems cannot store.
+ * Reads and hashes the file or folder at `path`. Keeps symbolic links that point inside the folder (BEP 47).
+ * The result's `warnings` list skipped files and names that are not portable.
  *
- * Rejects with MetainfoError: `not-found`; `empty` (nothing in it); `unsafe-name` (`options.name` is no file name);
- * `changed` (a file vanished or changed meanwhile); with HostError if the disk fails.
+ * Rejects with HostError if the disk fails, or with MetainfoError:
+ * - `not-found`, `empty`: there is no content at `path`.
+ * - `unsafe-name`, `invalid`: the name or the piece length is not valid.
+ * - `changed`: a file changed or disappeared while it was read.
  */
 export async function createMetainfo(
   host: Host,
@@ -65,7 +73,7 @@ export async function createMetainfo(
   try {
     pieceHashes = await hashPieces(host, source, pieceLength, options);
   } catch (error) {
-    // Missing and short files are failed reads to the Host; a changed file is the better explanation.
+    // A deleted or truncated file causes a read error. Report it as `changed`, which is more helpful.
     if (error instanceof HostError) await assertUnchanged(host, source);
     throw error;
   }
@@ -108,42 +116,42 @@ function encodableFiles({ files, links }: Source): EncodableValue[] {
   ];
 }
 
-/** Leaves out the name of the torrent, which every path begins with. */
+/** Drops the first component, which is the torrent's name. */
 const encodePath = (path: string): Uint8Array[] => path.split('/').slice(1).map(encodeFileName);
 
-/** Undefined if there are none, so that the infohash is as without BEP 47. */
+/** Omits an empty `attr` field, so that the infohash matches that of programs without BEP 47. */
 const attributesOf = ({ stat }: SourceFile): string | undefined => (stat.isExecutable ? 'x' : undefined);
 
-/** A power of two from 16 KiB to 16 MiB that gives 1000 to 2000 pieces where the bounds allow it. */
+/** Chooses a power of two from 16 KiB to 16 MiB, aiming for 1,000 to 2,000 pieces. */
 export function choosePieceLength(length: number): number {
   let pieceLength = MIN_PIECE_LENGTH;
-  while (pieceLength < MAX_CHOSEN_PIECE_LENGTH && length > pieceLength * MOST_PIECES) pieceLength *= 2;
+  while (pieceLength < MAX_CHOSEN_PIECE_LENGTH && length > pieceLength * TARGET_MAX_PIECES) pieceLength *= 2;
   return pieceLength;
 }
 
 // ---------------------------------------------------------------- finding the files
 
 async function findSource(host: Host, path: string, options: CreateOptions): Promise<Source> {
-  const place = path.length > 1 ? path.replace(/\/+$/, '') || '/' : path;
-  const name = options.name ?? place.slice(place.lastIndexOf('/') + 1);
+  const diskPath = path.length > 1 ? path.replace(/\/+$/, '') || '/' : path;
+  const name = options.name ?? diskPath.slice(diskPath.lastIndexOf('/') + 1);
   if (safeComponent(name, 'linux') !== name) {
-    throw new MetainfoError('unsafe-name', `'${name}' cannot be the name of a torrent. Give another one.`);
+    throw new MetainfoError('unsafe-name', `'${name}' cannot be the name of a torrent. Choose another name.`);
   }
-  const stat = await host.files.stat(place);
+  const stat = await host.files.stat(diskPath);
   if (stat === undefined) throw new MetainfoError('not-found', `There is no file or folder '${path}'.`);
   if (stat.kind === 'other')
     throw new MetainfoError('not-found', `'${path}' is neither a file nor a folder.`);
   const isFolder = stat.kind === 'directory';
   const listing = isFolder
-    ? await listFolder(host, { folder: place, name, leaveOut: options.leaveOut }, options.signal)
+    ? await listFolder(host, { folder: diskPath, name, leaveOut: options.leaveOut }, options.signal)
     : { files: [{ path: name, stat }], links: [], warnings: [] };
   const length = listing.files.reduce((sum, file) => sum + file.stat.sizeBytes, 0);
   if (length === 0) throw new MetainfoError('empty', `${path} is empty. There is nothing to share.`);
   const warnings = [...listing.warnings, ...warningsAboutNames(listing)];
-  return { ...listing, warnings, name, place, isFolder, length };
+  return { ...listing, warnings, name, diskPath, isFolder, length };
 }
 
-/** Names all files and folders that get another name on some systems. */
+/** Warns about files and folders that would be renamed on Windows or macOS. */
 function warningsAboutNames({ files, links }: FolderListing): string[] {
   const paths = [...files, ...links].map(({ path }) => path.split('/'));
   const changed = new Set<string>();
@@ -199,23 +207,23 @@ async function hashPieces(
   return hashes;
 }
 
-/** The Host wants paths below a directory, and a single file has none but the one that it is in. */
-function layoutOf({ place, name, isFolder, files }: Source): ContentLayout {
-  const slash = place.lastIndexOf('/');
-  const root = isFolder ? place : slash < 0 ? '.' : place.slice(0, slash) || '/';
+/** The Host needs paths relative to a root directory. For a single file, the root is its parent. */
+function layoutOf({ diskPath, name, isFolder, files }: Source): ContentLayout {
+  const slash = diskPath.lastIndexOf('/');
+  const root = isFolder ? diskPath : slash < 0 ? '.' : diskPath.slice(0, slash) || '/';
   return {
     root,
     files: files.map(({ path, stat }) => ({
-      path: isFolder ? path.slice(name.length + 1) : place.slice(slash + 1),
+      path: isFolder ? path.slice(name.length + 1) : diskPath.slice(slash + 1),
       length: stat.sizeBytes,
     })),
   };
 }
 
-/** Looks again: a file that changed while it was read may have been hashed half old, half new. */
-function assertUnchanged(host: Host, { files, place, name }: Source): Promise<void> {
-  return eachAtOnce(files, FILES_AT_ONCE, async ({ path, stat }) => {
-    const now = await host.files.stat(place + path.slice(name.length));
+/** If a file changed during hashing, the hashes may describe a mix of old and new data. */
+function assertUnchanged(host: Host, { files, diskPath, name }: Source): Promise<void> {
+  return eachAtOnce(files, FILE_CONCURRENCY, async ({ path, stat }) => {
+    const now = await host.files.stat(diskPath + path.slice(name.length));
     if (now?.sizeBytes !== stat.sizeBytes || now.modifiedMs !== stat.modifiedMs) throw changed(path);
   });
 }

@@ -1,4 +1,4 @@
-/** What is wrong with a torrent, a magnet, or what one should be made of: the one error of this folder. */
+/** Errors and warnings from parsing or creating torrents and magnet links. */
 
 export type MetainfoErrorCode =
   | 'empty'
@@ -12,7 +12,7 @@ export type MetainfoErrorCode =
   | 'unsafe-name'
   | 'changed';
 
-/** `message` is one sentence for a person; `code` is for deciding. */
+/** Show `message` to users, and check `code` in programs. */
 export class MetainfoError extends Error {
   readonly code: MetainfoErrorCode;
   constructor(code: MetainfoErrorCode, message: string, options?: ErrorOptions) {
@@ -29,7 +29,7 @@ export function invalidInfo(what: string, cause?: Error): MetainfoError {
 const MAX_LISTED = 10;
 const MAX_LISTED_LENGTH = 200;
 
-/** Names for a warning, of which there may be a million. */
+/** Formats names for a warning. Truncates the list, because a torrent may have very many files. */
 export function listed(names: readonly string[]): string {
   const shown = names.slice(0, MAX_LISTED).map((name) => name.slice(0, MAX_LISTED_LENGTH));
   const more = names.length > MAX_LISTED ? ` and ${names.length - MAX_LISTED} more` : '';
@@ -37,4 +37,4 @@ export function listed(names: readonly string[]): string {
 }
 
 /** A warning about a torrent or magnet without trackers. */
-export const WEB_SEEDS_ONLY = 'The torrent names web seeds and no tracker. Skep cannot use web seeds yet.';
+export const WEB_SEEDS_ONLY = 'The torrent lists web seeds but no tracker. Skep cannot use web seeds yet.';

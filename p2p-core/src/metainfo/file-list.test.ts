@@ -21,7 +21,7 @@ const link = (path: string, target: string) => ({
   'symlink path': target.split('/'),
 });
 
-test('padding has no place among the names of files', () => {
+test('padding paths do not conflict with the paths of real files', () => {
   const padding = { length: 7, path: ['.pad', '7'], attr: 'p' };
   const { files } = infoOf([file('a'), padding, file('.pad/7'), padding, file('b')]);
   expect(files).toEqual([
@@ -38,12 +38,12 @@ test('padding needs no path', () => {
   expect(files[1]).toMatchObject({ length: 7, isPadding: true });
 });
 
-test('padding of BitComet is known by its name, as in libtorrent', () => {
+test('BitComet padding is recognised by its name, as in libtorrent', () => {
   const name = '_____padding_file_0_if you see this file, please update to BitComet 0.85 or above____';
   expect(infoOf([file('a'), file(name)]).files[1]).toMatchObject({ isPadding: true });
 });
 
-test('a name of any length and any bytes is cut to what a file system can store', () => {
+test('a very long name with invalid UTF-8 is truncated', () => {
   const name = new Uint8Array(1_000_000).fill(0xff);
   const fields = { name, length: 5, 'piece length': 16_384, pieces: new Uint8Array(20) };
   expect(parseInfo(compute, encodeBencode(fields)).name).toBe('\udcff'.repeat(240));
@@ -69,34 +69,34 @@ describe('links', () => {
     // libtorrent writes targets that are relative to the link.
     ['d/l', '../a', 'set/a'],
     ['d/l', 'e/f', 'set/d/e/f'],
-  ])('%s to %s leads to %s', (path, target, found) => {
+  ])('a link at %s with target %s resolves to %s', (path, target, found) => {
     const info = infoOf([...files, link(path, target)]);
     expect(info.links).toEqual([{ path: `set/${path}`, target: found }]);
     expect(info.files).toHaveLength(2);
     expect(info.warnings).toEqual([]);
   });
 
-  test('a link may lead through other links', () => {
+  test('a link may resolve through other links', () => {
     const info = infoOf([...files, link('two', 'one/f'), link('one', 'd/e'), link('three', 'two')]);
     expect(info.links.map((each) => each.target)).toEqual(['set/one/f', 'set/d/e', 'set/two']);
   });
 
   test.each<[string, EncodableValue[]]>([
-    ['above the folder', [link('l', '../x')]],
-    ['above the folder and back', [link('l', '../set/a')]],
+    ['that leaves the folder', [link('l', '../x')]],
+    ['that leaves and re-enters the folder', [link('l', '../set/a')]],
     ['to an absolute path', [link('l', '/etc/passwd')]],
-    ['to nothing', [link('l', 'nowhere')]],
+    ['to a missing file', [link('l', 'nowhere')]],
     ['to itself', [link('l', 'l')]],
-    ['below itself', [link('l', 'l/a')]],
-    ['in a circle', [link('l', 'm'), link('m', 'l')]],
-    ['nowhere, without a target', [{ length: 0, path: ['l'], attr: 'l' }]],
+    ['to a path inside itself', [link('l', 'l/a')]],
+    ['in a cycle', [link('l', 'm'), link('m', 'l')]],
+    ['without a target', [{ length: 0, path: ['l'], attr: 'l' }]],
   ])('a link %s is left out with a warning', (_, links) => {
     const info = infoOf([...files, ...links]);
     expect(info.links).toEqual([]);
     expect(info.warnings).toEqual([expect.stringMatching(/^Links .* were left out: set\/l(, set\/m)?\.$/)]);
   });
 
-  test('a chain of links may be as long as on Linux, and a longer one does no harm', () => {
+  test('a chain of 40 links resolves, and a much longer one is handled safely', () => {
     const chain = (length: number) =>
       Array.from({ length }, (_, index) =>
         link(`l${index}`, index === 0 ? 'a' : `l${index - 1}`),
@@ -107,7 +107,7 @@ describe('links', () => {
     expect(long.warnings[0]!.length).toBeLessThan(500);
   });
 
-  test('a link never takes the place of a folder or file', () => {
+  test('a link is renamed if its path conflicts with a file or folder', () => {
     const info = infoOf([link('d', 'a'), file('d/x'), file('a'), link('a', 'd')]);
     expect(info.files.map((each) => each.path)).toEqual(['set/d/x', 'set/a']);
     expect(info.links.map((each) => each.path)).toEqual(['set/d (1)', 'set/a (1)']);

@@ -1,7 +1,7 @@
 /**
- * The files and links that an info dictionary lists (BEP 3), with their attributes (BEP 47).
+ * Reads the files and links of an info dictionary (BEP 3), with their attributes (BEP 47).
  *
- * Names come from strangers, so every path is made safe. Lengths must be exact, because pieces depend on them.
+ * Unsafe paths are sanitized. Invalid lengths are errors, because piece offsets depend on them.
  */
 import { decodeFileName } from '../bytes.ts';
 import {
@@ -14,46 +14,46 @@ import {
   textOf,
 } from '../wire/bencode.ts';
 import { invalidInfo, listed } from './errors.ts';
-import { type LinkCandidate, resolveNames, soundLinks, type TorrentLink } from './links.ts';
+import { type LinkCandidate, resolveNames, type TorrentLink, validateLinks } from './links.ts';
 import { safeComponent, safePaths } from './safe-paths.ts';
 
 export interface TorrentFile {
   /**
-   * Safe, '/'-separated, relative to the content root; begins with the torrent's name. The path of a padding file
-   * is not unique, and nothing on disk has it.
+   * Sanitized, '/'-separated path relative to the content root. Starts with the torrent's name. The paths of
+   * padding files are not unique and are never created on disk.
    */
   readonly path: string;
   readonly length: number;
-  /** The file is zeros between other files, and is never on disk (BEP 47). */
+  /** The file holds only zeros that align the next file. It is not stored on disk (BEP 47). */
   readonly isPadding?: true;
-  /** The file is a program that its owner may run (BEP 47). */
+  /** The file has the executable bit (BEP 47). */
   readonly isExecutable?: true;
 }
 
 export interface FileList {
-  /** Safe as a file name. */
+  /** The torrent's name, sanitized for use as a file name. */
   readonly name: string;
   readonly files: readonly TorrentFile[];
   readonly links: readonly TorrentLink[];
 }
 
-/** One item of 'files' as found. */
+/** An item of `files`, before sanitizing. */
 interface Entry {
   readonly path: readonly string[];
   readonly length: number;
   readonly attributes: string;
-  /** Where a link leads. */
+  /** Target of a link. Empty for other entries. */
   readonly target: readonly string[];
 }
 
-/** The longest path of Linux. */
+/** PATH_MAX on Linux. */
 const MAX_PATH_BYTES = 4096;
-/** Components of all paths together; checking more would hold everything else up for seconds. */
+/** Max total path components. Checking more would block the event loop for seconds. */
 const MAX_NAMES = 600_000;
 /** BitComet marks padding by this name, not by an attribute. */
 const BITCOMET_PADDING = '_____padding_file_';
 
-/** Reads `files`, or `length` where there are none. Throws MetainfoError. */
+/** Reads `files`, or `length` for a single-file torrent. Throws MetainfoError. */
 export function readFileList(info: BencodeDict, warnings: string[]): FileList {
   const name = nameOf(info);
   const files = info.get('files');
@@ -76,7 +76,7 @@ function severalFiles(entries: readonly Entry[], name: string, warnings: string[
     stored.map((entry) => entry.path),
     'linux',
   );
-  // Links name their targets as the torrent does, but a target may have another name on disk.
+  // Link targets use the torrent's original paths, so map those to the sanitized paths.
   const pathsOnDisk = new Map<string | undefined, string>();
   for (const [index, entry] of (stored.some(isLink) ? stored : []).entries()) {
     const named = resolveNames([root], entry.path);
@@ -95,13 +95,13 @@ function severalFiles(entries: readonly Entry[], name: string, warnings: string[
     if (isLink(entry)) candidates.push({ path, targets: possibleTargets(root, entry, pathsOnDisk) });
     else files.push({ path, length, ...(attributes.includes('x') ? { isExecutable: true } : {}) });
   }
-  const { links, leftOut } = soundLinks(files, candidates);
+  const { links, leftOut } = validateLinks(files, candidates);
   if (leftOut.length > 0)
-    warnings.push(`Links that lead to nothing in the torrent were left out: ${listed(leftOut)}.`);
+    warnings.push(`Links whose target is not in the torrent were left out: ${listed(leftOut)}.`);
   return { name: root, files, links };
 }
 
-/** BEP 47 wants targets relative to the torrent's folder. libtorrent writes them relative to the link. */
+/** In BEP 47, targets are relative to the torrent's folder. libtorrent writes them relative to the link. */
 function possibleTargets(
   root: string,
   { path, target }: Entry,
@@ -120,25 +120,24 @@ const isLink = (entry: Entry): boolean => entry.attributes.includes('l');
 const isPadding = (entry: Entry): boolean =>
   entry.attributes.includes('p') || isPaddingName(entry.path.at(-1)!);
 
-/** Whether clients take a file of this name in a folder for padding, whatever is in it. */
+/** Whether clients treat a file with this name as padding, regardless of its content. */
 export const isPaddingName = (name: string): boolean => name.includes(BITCOMET_PADDING);
 
 function readEntries(files: BencodeValue): Entry[] {
   const list = listOf(files);
-  if (list === undefined || list.length === 0)
-    throw invalidInfo("'files' is not a list with something in it");
+  if (list === undefined || list.length === 0) throw invalidInfo("'files' is empty or not a list");
   const entries: Entry[] = [];
   let names = 0;
   for (const [index, item] of list.entries()) {
     const file = dictOf(item);
     if (file === undefined) throw invalidInfo(`file ${index} is not a dictionary`);
     const attributes = attributesOf(file);
-    // Nothing on disk has the path of padding, so it may be missing.
+    // Padding is never stored, so its path is optional.
     const path = attributes.includes('p') ? ['.pad'] : pathOf(file, index);
     const target = (attributes.includes('l') ? textsOf(file, 'symlink path', false) : undefined) ?? [];
     names += path.length + target.length;
     if (names > MAX_NAMES) throw invalidInfo(`it has more than ${MAX_NAMES} names of files and folders`);
-    // A link takes no bytes. Some programs write a length all the same.
+    // Links have no content, although some programs write a length for them.
     const length = attributes.includes('l') ? 0 : fileLengthOf(file, `'length' of file ${index}`);
     entries.push({ path, length, attributes, target });
   }
@@ -180,12 +179,14 @@ function textsOf(file: BencodeDict, key: string, strict: boolean): string[] | un
   return texts;
 }
 
-/** The torrent's name as UTF-8, first where old clients put it if `name` held another encoding. Empty if there is none. */
+/**
+ * Prefers `name.utf-8`, which old clients add when `name` has another encoding. Empty if both are missing.
+ */
 function nameOf(info: BencodeDict): string {
   return textOf(info.get('name.utf-8')) ?? fileNameOf(info.get('name')) ?? '';
 }
 
-/** Cuts names that are too long for any path. */
+/** Decodes a file name, truncated to MAX_PATH_BYTES. */
 function fileNameOf(value: BencodeValue | undefined): string | undefined {
   const bytes = bytesOf(value);
   return bytes === undefined ? undefined : decodeFileName(bytes.subarray(0, MAX_PATH_BYTES));

@@ -21,11 +21,11 @@ const info = {
 const fit = (rules: NameRules, given = info) =>
   fitToDisk({ files: { nameRules: async () => rules } as unknown as Files }, '/data', given);
 
-test('nothing changes where names follow the rules of Linux', async () => {
+test('changes nothing on Linux', async () => {
   expect(await fit('linux')).toBe(info);
 });
 
-test('on macOS names get numbers if they differ by case only, and links follow', async () => {
+test('on macOS, numbers names that differ only by case and updates link targets', async () => {
   const fitted = await fit('macos');
   expect(fitted.files.map(({ path }) => path)).toEqual([
     'a:b/README',
@@ -40,7 +40,7 @@ test('on macOS names get numbers if they differ by case only, and links follow',
   expect(fitted.warnings).toEqual([expect.stringMatching(/changed: a:b\/readme\.$/)]);
 });
 
-test('on Windows reserved characters go, and so do links and executable bits', async () => {
+test('on Windows, replaces reserved characters and drops links and executable bits', async () => {
   const fitted = await fit('windows');
   expect(fitted.name).toBe('a_b');
   expect(fitted.files).toEqual([

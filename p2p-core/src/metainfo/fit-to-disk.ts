@@ -1,10 +1,10 @@
-/** Adapts a torrent to the file system that its content is on. */
+/** Adapts a torrent to the file system that stores its content. */
 import type { Host, NameRules } from '../host/host.ts';
 import { listed } from './errors.ts';
 import type { TorrentInfo } from './info.ts';
 import { safeComponent, safePaths } from './safe-paths.ts';
 
-/** The same torrent, with names that the file system of `contentRoot` can store. Rejects with HostError. */
+/** Returns `info` with names that the file system of `contentRoot` can store. Rejects with HostError. */
 export async function fitToDisk(
   host: Pick<Host, 'files'>,
   contentRoot: string,
@@ -34,7 +34,7 @@ function rename(info: TorrentInfo, rules: NameRules): TorrentInfo {
   const renamed = new Map(old.map((path, index) => [path, paths[index]!]));
   const changed = old.filter((path) => renamed.get(path) !== path);
   if (changed.length === 0) return info;
-  // A link may also lead to a folder, whose names have no numbers.
+  // A link target may be a folder. Folders never get a number suffix, so sanitizing each name is enough.
   const newPath = (path: string) =>
     renamed.get(path) ??
     path

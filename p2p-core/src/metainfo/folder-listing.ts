@@ -1,29 +1,29 @@
-/** Lists the folder that a torrent is made of. Paths have the form that they get in the torrent: they begin with its name. */
+/** Lists a folder for torrent creation. All returned paths start with the torrent's name. */
 import { eachAtOnce } from '../host/each-at-once.ts';
 import { type FileEntry, type FileStat, type Host, HostError } from '../host/host.ts';
 import { MetainfoError } from './errors.ts';
 import { isPaddingName } from './file-list.ts';
-import { MAX_LINKS_FOLLOWED, soundLinks, type TorrentLink } from './links.ts';
+import { MAX_LINKS_FOLLOWED, type TorrentLink, validateLinks } from './links.ts';
 
-/** Files that are looked at together. */
-export const FILES_AT_ONCE = 16;
+/** Max files checked concurrently. */
+export const FILE_CONCURRENCY = 16;
 
-/** A file found on disk, with its state before it was read. */
+/** A file on disk, with its metadata from before hashing. */
 export interface SourceFile {
   readonly path: string;
   readonly stat: FileStat;
 }
 
 export interface FolderListing {
-  /** By name in code-unit order. The files of a folder come where the folder's name stands. */
+  /** In depth-first order, with each folder sorted by UTF-16 code units. */
   readonly files: readonly SourceFile[];
-  /** Links that lead to something in the folder. */
+  /** Links whose target exists inside the folder. */
   readonly links: readonly TorrentLink[];
-  /** One sentence for each kind of thing that was left out. */
+  /** One warning for each kind of skipped entry. */
   readonly warnings: readonly string[];
 }
 
-/** Rejects with MetainfoError `changed` if something vanishes meanwhile. */
+/** Rejects with MetainfoError `changed` if an entry disappears during the listing. */
 export async function listFolder(
   host: Host,
   {
@@ -42,8 +42,8 @@ export async function listFolder(
     stat?: FileStat;
     text?: string;
   }[] = [];
-  const placeOf = (path: string) => folder + path.slice(name.length);
-  /** Gives undefined for what must be left out. */
+  const diskPathOf = (path: string) => folder + path.slice(name.length);
+  /** On a permission error, records the path as unreadable and returns undefined. */
   const unlessUnreadable = async <T>(path: string, work: () => Promise<T>): Promise<T | undefined> => {
     signal?.throwIfAborted();
     try {
@@ -59,24 +59,24 @@ export async function listFolder(
   const pending: { path: string; kind: FileEntry['kind'] }[] = [{ path: name, kind: 'directory' }];
   for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
     const { path, kind } = next;
-    if (placeOf(path) === leaveOut) continue;
+    if (diskPathOf(path) === leaveOut) continue;
     if (kind === 'directory') {
-      const entries = await unlessUnreadable(path, () => host.files.list(placeOf(path)));
-      // Last in, first out: pushed backwards to come in order.
+      const entries = await unlessUnreadable(path, () => host.files.list(diskPathOf(path)));
+      // Push in reverse, so that the stack pops the entries in order.
       for (const entry of entries?.toReversed() ?? [])
         pending.push({ path: `${path}/${entry.name}`, kind: entry.kind });
     } else if (isPaddingName(path.slice(path.lastIndexOf('/') + 1))) padding.push(path);
     else if (kind === 'other') others.push(path);
     else found.push({ path, kind });
   }
-  await eachAtOnce(found, FILES_AT_ONCE, (one) =>
+  await eachAtOnce(found, FILE_CONCURRENCY, (one) =>
     unlessUnreadable(one.path, async () => {
-      const place = placeOf(one.path);
-      if (one.kind === 'link') one.text = await host.files.readLink(place);
+      const diskPath = diskPathOf(one.path);
+      if (one.kind === 'link') one.text = await host.files.readLink(diskPath);
       else {
-        const stat = await host.files.stat(place);
+        const stat = await host.files.stat(diskPath);
         if (stat?.kind !== 'file') throw changed(one.path);
-        await requireReadable(host, place);
+        await requireReadable(host, diskPath);
         one.stat = stat;
       }
     }),
@@ -86,12 +86,12 @@ export async function listFolder(
     found.flatMap(({ path, text }) => (text === undefined ? [] : [[path, text] as const])),
   );
   const candidates = [...texts.keys()].map((path) => ({ path, targets: [targetOf(path, texts)] }));
-  const { links, leftOut } = soundLinks(files, candidates);
+  const { links, leftOut } = validateLinks(files, candidates);
   const warnings = [
-    ...warningOf('Links that are absolute, leave the folder or lead to nothing', leftOut),
-    ...warningOf('Files and folders that this user may not read', unreadable.sort()),
+    ...warningOf('Links that are absolute, are broken or point outside the folder', leftOut),
+    ...warningOf('Files and folders without read permission', unreadable.sort()),
     ...warningOf('Sockets, pipes and devices', others),
-    ...warningOf('Files that all clients take for padding because of their names', padding),
+    ...warningOf('Files with names that clients treat as padding', padding),
   ];
   return { files, links, warnings };
 }
@@ -101,8 +101,8 @@ function warningOf(what: string, paths: readonly string[]): string[] {
 }
 
 /**
- * Resolves a link, given the `texts` of all links by path. Returns undefined if it leaves the folder, runs in a circle or
- * is absolute: absolute links lead elsewhere on another machine.
+ * Resolves a link. `texts` maps each link's path to its raw target. Returns undefined if the link leaves the
+ * folder, forms a cycle, or is absolute and therefore not portable.
  */
 function targetOf(link: string, texts: ReadonlyMap<string, string>): string | undefined {
   const path = link.split('/');
@@ -125,16 +125,16 @@ function targetOf(link: string, texts: ReadonlyMap<string, string>): string | un
   return path.join('/');
 }
 
-/** Opens the file without reading any of it. Rejects permission. */
-async function requireReadable(host: Host, place: string): Promise<void> {
+/** Opens the file without reading it. Rejects with HostError `permission` if it is unreadable. */
+async function requireReadable(host: Host, diskPath: string): Promise<void> {
   try {
-    await host.files.read(place, 0);
+    await host.files.read(diskPath, 0);
   } catch (error) {
     if (!(error instanceof HostError && error.code === 'too-large')) throw error;
   }
 }
 
 export function changed(path: string, cause?: Error): MetainfoError {
-  const message = `'${path}' vanished or changed while it was being read; try again when it is at rest.`;
+  const message = `'${path}' changed or disappeared while it was being read. Try again when no program is changing it.`;
   return new MetainfoError('changed', message, { cause });
 }

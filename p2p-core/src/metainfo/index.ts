@@ -1,4 +1,4 @@
-/** Torrents as files and as links: parsing, making, writing (BEP 3, 9, 12). */
+/** Parses, creates and encodes .torrent files and magnet links (BEP 3, 9, 12). */
 
 export { type CreateOptions, choosePieceLength, createMetainfo } from './create.ts';
 export { listed, MetainfoError, type MetainfoErrorCode } from './errors.ts';

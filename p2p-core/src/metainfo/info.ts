@@ -1,6 +1,6 @@
 /**
- * The info dictionary of a v1 torrent (BEP 3): what is shared, cut into pieces with a hash each. It arrives in
- * .torrent files and from peers (BEP 9), from strangers either way, so nothing of it is believed before checked.
+ * Parses the info dictionary of a v1 torrent (BEP 3), which lists the files and piece hashes. It comes from a
+ * .torrent file or from peers (BEP 9). Both are untrusted, so every field is validated.
  */
 
 import type { Compute } from '../host/host.ts';
@@ -19,33 +19,33 @@ import type { TorrentLink } from './links.ts';
 export interface TorrentInfo {
   /** SHA-1 of `infoBytes`, 20 bytes. */
   readonly infoHash: Uint8Array;
-  /** The info dictionary as found, byte for byte. */
+  /** The original bytes of the info dictionary. */
   readonly infoBytes: Uint8Array;
-  /** Safe as a file name. */
+  /** The torrent's name, sanitized for use as a file name. */
   readonly name: string;
   readonly pieceLength: number;
   readonly pieceCount: number;
   /** SHA-1 of each piece, 20 bytes each, in order. */
   readonly pieceHashes: Uint8Array;
-  /** At least one; laid end to end they are the content, padding included. */
+  /** Never empty. The content is the concatenation of these files, including padding. */
   readonly files: readonly TorrentFile[];
-  /** Symbolic links, which are no part of the content. */
+  /** Symbolic links. They add no bytes to the content. */
   readonly links: readonly TorrentLink[];
-  /** Of all files together, more than zero. */
+  /** Total size of all files in bytes. Always positive. */
   readonly length: number;
   /** Peers may come from trackers only (BEP 27). */
   readonly private: boolean;
-  /** Sentences about what was ignored in the info dictionary. */
+  /** Warnings about ignored parts of the info dictionary. */
   readonly warnings: readonly string[];
 }
 
 export const MAX_INFO_BYTES = 10_000_000;
-/** No client makes larger ones, and a piece is held in memory as a whole. */
+/** Each piece must fit in memory, and no client creates larger ones. */
 export const MAX_PIECE_LENGTH = 256 * 1024 * 1024;
 const HASH_LENGTH = 20;
 
 /**
- * Reads an info dictionary, and takes its hash. Keeps `infoBytes`, which must not be changed afterwards.
+ * Parses and hashes an info dictionary. The result references `infoBytes`, so do not modify them afterwards.
  * Throws MetainfoError.
  */
 export function parseInfo(compute: Pick<Compute, 'hash'>, infoBytes: Uint8Array): TorrentInfo {
@@ -66,13 +66,13 @@ export function parseInfo(compute: Pick<Compute, 'hash'>, infoBytes: Uint8Array)
   let length = 0;
   for (const file of files) {
     length += file.length;
-    if (!Number.isSafeInteger(length)) throw invalidInfo('its files are longer than can be counted');
+    if (!Number.isSafeInteger(length)) throw invalidInfo('the total size of its files is too large');
   }
   if (length === 0) throw invalidInfo('its files are all empty');
   const pieceCount = Math.ceil(length / pieceLength);
   if (pieceHashes.length !== pieceCount * HASH_LENGTH) {
     throw invalidInfo(
-      `${length} bytes make ${pieceCount} pieces, but 'pieces' has ${pieceHashes.length} bytes in place of ${pieceCount * HASH_LENGTH}`,
+      `${length} bytes need ${pieceCount} pieces, so 'pieces' must have ${pieceCount * HASH_LENGTH} bytes, not ${pieceHashes.length}`,
     );
   }
   return {
@@ -98,13 +98,13 @@ function isPrivate(info: BencodeDict, warnings: string[]): boolean {
   return true;
 }
 
-/** Length of piece `index`: all are `pieceLength` but the last. Throws RangeError if there is no such piece. */
+/** Returns the length of a piece. Only the last can be short. Throws RangeError for an invalid index. */
 export function pieceLengthAt(
   info: Pick<TorrentInfo, 'pieceLength' | 'pieceCount' | 'length'>,
   index: number,
 ): number {
   if (!Number.isInteger(index) || index < 0 || index >= info.pieceCount) {
-    throw new RangeError(`There is no piece ${index} of ${info.pieceCount}.`);
+    throw new RangeError(`Piece ${index} is out of range. The torrent has ${info.pieceCount} pieces.`);
   }
   return index < info.pieceCount - 1 ? info.pieceLength : info.length - index * info.pieceLength;
 }

@@ -1,26 +1,26 @@
 /**
- * Symbolic links of a torrent (BEP 47). Only links that lead to a file or folder of the torrent are kept. The others
- * lead out of the torrent's folder, to nothing, to themselves, or in a circle.
+ * Validates the symbolic links of a torrent (BEP 47). A link is kept only if it resolves to a file or folder
+ * in the torrent.
  */
 
 export interface TorrentLink {
-  /** Has the form of a file's path, and is unlike all of them. */
+  /** Same format as `TorrentFile.path`. No file has the same path. */
   readonly path: string;
-  /** Path of the file, folder or link that this one leads to, in the same form. */
+  /** Path of the target file, folder or link, in the same format. */
   readonly target: string;
 }
 
 export interface LinkCandidate {
   readonly path: string;
-  /** Where the link may lead, the likeliest first. The first that exists counts. */
+  /** Possible targets, most likely first. The first one that exists is used. */
   readonly targets: readonly (string | undefined)[];
 }
 
-/** Links followed from one path to its end, as on Linux. */
+/** Max length of a chain of links, as on Linux. */
 export const MAX_LINKS_FOLLOWED = 40;
 
-/** Parts the links that lead somewhere from the paths of the others. */
-export function soundLinks(
+/** Returns the valid links, and the paths of the invalid ones in `leftOut`. */
+export function validateLinks(
   files: readonly { readonly path: string }[],
   candidates: readonly LinkCandidate[],
 ): { links: TorrentLink[]; leftOut: string[] } {
@@ -34,16 +34,16 @@ export function soundLinks(
     const target = possible.find((each) => known.has(each)) ?? possible[0];
     if (target !== undefined) targets.set(candidate.path, target);
   }
-  const findEnd = endFinder(targets, known);
+  const resolveLink = createLinkResolver(targets, known);
   for (const { path } of candidates) {
     const target = targets.get(path);
-    if (target !== undefined && findEnd(path) !== undefined) links.push({ path, target });
+    if (target !== undefined && resolveLink(path) !== undefined) links.push({ path, target });
     else leftOut.push(path);
   }
   return { links, leftOut };
 }
 
-/** Path that `names` lead to from the folder `start`, or undefined if it is above all folders. */
+/** Resolves path components relative to `start`. Returns undefined if they leave the top folder. */
 export function resolveNames(start: readonly string[], names: readonly string[]): string | undefined {
   const path = [...start];
   for (const name of names) {
@@ -55,37 +55,37 @@ export function resolveNames(start: readonly string[], names: readonly string[])
 }
 
 /**
- * Gives a function that finds the file or folder at the end of a link. It remembers what it found, so that a torrent
- * full of links costs no more than its length.
+ * Returns a function that resolves a link to its final file or folder. Results are cached, so that resolving
+ * all links takes linear time.
  */
-function endFinder(
+function createLinkResolver(
   targets: ReadonlyMap<string, string>,
   known: ReadonlySet<string>,
 ): (link: string, followed?: number) => string | undefined {
-  const ends = new Map<string, string | undefined>();
-  return function findEnd(link, followed = 0) {
-    if (ends.has(link) || followed > MAX_LINKS_FOLLOWED) return ends.get(link);
-    // A link that is met again on the way to its end is in a circle.
-    ends.set(link, undefined);
+  const resolved = new Map<string, string | undefined>();
+  return function resolveLink(link, followed = 0) {
+    if (resolved.has(link) || followed > MAX_LINKS_FOLLOWED) return resolved.get(link);
+    // Mark the link as unresolved first, so that a cycle resolves to undefined.
+    resolved.set(link, undefined);
     let path: string | undefined;
     for (const name of targets.get(link)!.split('/')) {
       const next: string = path === undefined ? name : `${path}/${name}`;
-      path = targets.has(next) ? findEnd(next, followed + 1) : next;
+      path = targets.has(next) ? resolveLink(next, followed + 1) : next;
       if (path === undefined) return undefined;
     }
-    if (path !== undefined && known.has(path)) ends.set(link, path);
-    return ends.get(link);
+    if (path !== undefined && known.has(path)) resolved.set(link, path);
+    return resolved.get(link);
   };
 }
 
-/** All paths, and those of the folders that they are in. */
+/** Returns the paths of the entries and of all their parent folders. */
 function withFolders(entries: readonly { readonly path: string }[]): Set<string> {
   const known = new Set<string>();
   for (const { path } of entries) {
     known.add(path);
     for (let slash = path.lastIndexOf('/'); slash > 0; slash = path.lastIndexOf('/', slash - 1)) {
       const folder = path.slice(0, slash);
-      if (known.has(folder)) break; // and so are all above it
+      if (known.has(folder)) break; // Its parents are already in the set.
       known.add(folder);
     }
   }

@@ -17,11 +17,11 @@ test.each([
   [`magnet:?xt=urn:btih:nonsense&xt=urn:btih:${HEX}`],
   [`magnet:?xt=urn:btih:${HEX}&xt=urn:btih:${'0'.repeat(40)}`],
   [`magnet:?dn=a&xt.1=urn:sha1:ABC&xt.2=urn:btih:${HEX}&xt=urn:btih:${BASE32}`],
-])('the infohash of %j', (text) => {
+])('reads the infohash from %j', (text) => {
   expect(toHex(parseMagnet(text).infoHash)).toBe(HEX);
 });
 
-test('names, trackers and peers', () => {
+test('reads the name, trackers and peers', () => {
   const magnet = parseMagnet(
     `magnet:?xt=urn:btih:${HEX}&dn=A+b%2Bc%20%C3%A4&tr=http%3A%2F%2Fa%2Fx%3Fk%3D1&tr.1=udp://b:1&tr=udp://b:1&tr=` +
       '&x.pe=127.0.0.1:80&x.pe=[2001:DB8::1]:6881&x.pe=Localhost:1&x.pe=127.0.0.1:80',
@@ -49,7 +49,7 @@ test.each<[string, string, RegExp]>([
   [`magnet:?xt=urn:btih:${BASE32.slice(0, 31)}1`, 'not-a-magnet', /base32/],
   ['magnet:?xt=urn:btmh:1220caf1', 'v2-unsupported', /v2/],
   [`magnet:?xt=urn:btih:${HEX}&dn=${'a'.repeat(70_000)}`, 'not-a-magnet', /longer/],
-])('refuses %j', (text, code, message) => {
+])('rejects %j', (text, code, message) => {
   let error: unknown;
   try {
     parseMagnet(text);
@@ -64,7 +64,7 @@ test.each([
   ['dn=100%', '100%'],
   ['dn=%zz+%C3%A4', '%zz ä'],
   ['dn=caf%E9', 'caf\ufffd'],
-])('a name with broken encoding is kept readable: %s', (parameter, displayName) => {
+])('tolerates a name with invalid encoding: %s', (parameter, displayName) => {
   const magnet = parseMagnet(`magnet:?xt=urn:btih:${HEX}&${parameter}`);
   expect(magnet).toMatchObject({ displayName, warnings: [] });
 });
@@ -76,13 +76,13 @@ test.each([
   'x.pe=1.2.3.999:5',
   'x.pe=host:0',
   'x.pe=host:65536',
-])('the hint %s is ignored with a warning', (parameter) => {
+])('ignores %s with a warning', (parameter) => {
   const magnet = parseMagnet(`magnet:?xt=urn:btih:${HEX}&${parameter}&tr=udp://a:1&x.pe=my_seed:1`);
   expect(magnet).toMatchObject({ trackers: ['udp://a:1'], peers: [{ host: 'my_seed', port: 1 }] });
   expect(magnet.warnings).toEqual([`Invalid parts of the magnet link were ignored: ${parameter}.`]);
 });
 
-test('a name that is not UTF-8 can be put into a link', () => {
+test('formats a name that is not valid UTF-8', () => {
   const link = formatMagnet({
     infoHash: new Uint8Array(20),
     displayName: 'caf\udce9',
@@ -92,7 +92,7 @@ test('a name that is not UTF-8 can be put into a link', () => {
   expect(parseMagnet(link).displayName).toBe('caf\ufffd');
 });
 
-test('what is formatted is parsed back', () => {
+test('formatting and parsing round-trip', () => {
   const url = fc.webUrl({ withQueryParameters: true });
   fc.assert(
     fc.property(

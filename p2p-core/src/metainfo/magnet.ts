@@ -1,6 +1,6 @@
 /**
- * Magnet links (BEP 9): a torrent named by its infohash alone, with hints where to find peers. What is in one came
- * from a web page or a chat, so it is bounded and checked like anything else.
+ * Magnet links (BEP 9) identify a torrent by its infohash and may list trackers and peers. They are untrusted
+ * input, so the parser validates them and limits their size.
  */
 import { fromHex, toHex } from '../bytes.ts';
 import { formatAddress, isHostName, parseAddress } from '../host/address.ts';
@@ -10,13 +10,13 @@ import { listed, MetainfoError, WEB_SEEDS_ONLY } from './errors.ts';
 export interface Magnet {
   /** 20 bytes. */
   readonly infoHash: Uint8Array;
-  /** A name to show until the torrent's own is known (`dn`). */
+  /** Name to show until the metadata arrives (`dn`). */
   readonly displayName?: string;
-  /** Tracker URLs (`tr`), in order, each once. */
+  /** Tracker URLs (`tr`) in their original order, without duplicates. */
   readonly trackers: readonly string[];
-  /** Peers to ask at once (`x.pe`); `host` may be a name, which must be resolved first. */
+  /** Peers to connect to directly (`x.pe`). `host` may be a host name, which the caller must resolve. */
   readonly peers: readonly Address[];
-  /** Sentences about what was ignored. */
+  /** Warnings about ignored parts of the link. */
   readonly warnings: readonly string[];
 }
 
@@ -26,12 +26,12 @@ const MAX_PEERS = 200;
 const SCHEME = 'magnet:?';
 const V1_TOPIC = 'urn:btih:';
 const V2_TOPIC = 'urn:btmh:';
-/** Characters around a link that was copied from a text. */
+/** Pairs of characters that may surround a pasted link. */
 const WRAPPINGS = ['""', "''", '<>'];
 
 /**
- * Reads a magnet link; the infohash may be in hex or base32. Parameters it does not know are ignored, as BEP 9
- * wants, and those that it cannot read are ignored with a warning. Throws MetainfoError if there is no infohash.
+ * Parses a magnet link with a hex or base32 infohash. Ignores unknown parameters, and warns about invalid
+ * ones. Throws MetainfoError if the text is not a magnet link with a v1 infohash.
  */
 export function parseMagnet(text: string): Magnet {
   const link = unwrap(text.trim());
@@ -59,16 +59,16 @@ export function parseMagnet(text: string): Magnet {
     if (key === 'xt') {
       topics.push(decodePercent(encoded).trim());
     } else if (key === 'dn') {
-      // Many writers of magnets encode blanks as in forms.
+      // Many programs encode spaces as '+', as HTML forms do.
       displayName ??= decodePercent(encoded.replaceAll('+', ' '));
     } else if (key === 'tr') {
       const url = decodePercent(encoded).trim();
-      if (!isEncodingSound(encoded)) ignored.push(parameter);
+      if (!isEncodingValid(encoded)) ignored.push(parameter);
       else if (url !== '' && trackers.size < MAX_TRACKERS) trackers.add(url);
     } else if (key === 'ws' || key === 'as') {
       hasWebSeeds = true;
     } else if (key === 'so') {
-      warnings.push('The magnet link chooses some of the files. Skep downloads all of them.');
+      warnings.push('The magnet link selects only some files. Skep downloads all of them.');
     } else if (key === 'x.pe') {
       const peer = parsePeer(decodePercent(encoded).trim());
       if (peer === undefined) ignored.push(parameter);
@@ -76,7 +76,7 @@ export function parseMagnet(text: string): Magnet {
     }
   }
   const { infoHash, hasOthers } = findInfoHash(topics);
-  if (hasOthers) warnings.push('The magnet link names several torrents. Skep takes the first.');
+  if (hasOthers) warnings.push('The magnet link lists several torrents. Skep uses the first.');
   if (hasWebSeeds && trackers.size === 0) warnings.push(WEB_SEEDS_ONLY);
   if (ignored.length > 0) warnings.push(`Invalid parts of the magnet link were ignored: ${listed(ignored)}.`);
   return {
@@ -88,7 +88,7 @@ export function parseMagnet(text: string): Magnet {
   };
 }
 
-/** The link that `parseMagnet` reads back. */
+/** Inverse of `parseMagnet`. */
 export function formatMagnet(magnet: Omit<Magnet, 'warnings'>): string {
   const parameters = [`xt=${V1_TOPIC}${toHex(magnet.infoHash)}`];
   if (magnet.displayName !== undefined) {
@@ -104,7 +104,7 @@ function unwrap(text: string): string {
   return isWrapped ? text.slice(1, -1).trim() : text;
 }
 
-/** The first infohash among the topics, and whether there are others. Topics of other networks do not matter. */
+/** Returns the first v1 infohash in the `xt` parameters, and whether there are more. */
 function findInfoHash(topics: readonly string[]): { infoHash: Uint8Array; hasOthers: boolean } {
   const isOf = (scheme: string) => (topic: string) => topic.slice(0, scheme.length).toLowerCase() === scheme;
   const candidates = topics.filter(isOf(V1_TOPIC)).map((topic) => topic.slice(V1_TOPIC.length));
@@ -115,12 +115,11 @@ function findInfoHash(topics: readonly string[]): { infoHash: Uint8Array; hasOth
   }
   const [infoHash, another] = found.values();
   if (infoHash !== undefined) return { infoHash, hasOthers: another !== undefined };
-  if (candidates.length > 0)
-    throw notMagnet('its infohash is neither 40 hexadecimal digits nor 32 of base32');
+  if (candidates.length > 0) throw notMagnet('its infohash must have 40 hexadecimal or 32 base32 characters');
   if (topics.some(isOf(V2_TOPIC))) {
     throw new MetainfoError(
       'v2-unsupported',
-      'This magnet names a v2 torrent only, which is not supported yet.',
+      'This magnet link is for a v2 torrent, which is not supported yet.',
     );
   }
   throw notMagnet("it has no infohash ('xt=urn:btih:…')");
@@ -161,12 +160,12 @@ function parsePeer(text: string): Address | undefined {
 
 const lossyUtf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 
-/** Keeps what is not percent-encoding as it is. */
+/** Leaves invalid escape sequences unchanged. */
 function decodePercent(text: string): string {
   return text.replace(/(?:%[0-9a-f]{2})+/gi, (run) => lossyUtf8.decode(fromHex(run.replaceAll('%', ''))));
 }
 
-function isEncodingSound(text: string): boolean {
+function isEncodingValid(text: string): boolean {
   try {
     decodeURIComponent(text);
     return true;

@@ -39,7 +39,7 @@ function codeOf(run: () => unknown): string {
 }
 
 describe('info dictionary', () => {
-  test('a single file', () => {
+  test('parses a single-file torrent', () => {
     const info = parseInfo(compute, encodeBencode(single));
     expect(info).toMatchObject({
       name: 'a.bin',
@@ -53,7 +53,7 @@ describe('info dictionary', () => {
     for (const index of [-1, 3, 0.5]) expect(() => pieceLengthAt(info, index)).toThrow(RangeError);
   });
 
-  test('several files, private', () => {
+  test('parses a private multi-file torrent', () => {
     const info = parseInfo(compute, encodeBencode({ ...several, private: 1 }));
     expect(info.files).toEqual([
       { path: 'dir/sub/x', length: 10 },
@@ -63,7 +63,7 @@ describe('info dictionary', () => {
     expect(info).toMatchObject({ name: 'dir', length: 30, pieceCount: 1, private: true });
   });
 
-  test('names in UTF-8 are preferred where old clients put them, and others keep their bytes', () => {
+  test('prefers the .utf-8 fields and otherwise keeps the bytes of names', () => {
     const info = parseInfo(
       compute,
       encodeBencode({
@@ -81,7 +81,7 @@ describe('info dictionary', () => {
     expect(parseInfo(compute, nameless).name).toBe('ü.bin');
   });
 
-  test('a torrent without a name is stored as _, as Transmission and aria2 accept it too', () => {
+  test('accepts a missing name, like Transmission and aria2, and uses _', () => {
     for (const fields of [single, several]) {
       const info = parseInfo(compute, encodeBencode({ ...fields, name: undefined }));
       expect(info.name).toBe('_');
@@ -93,21 +93,21 @@ describe('info dictionary', () => {
     ['v2 only', { pieces: undefined, 'meta version': 2, 'file tree': {} }, 'v2-unsupported'],
     ['hybrid', { 'meta version': 2, 'file tree': {} }, 'accepted'],
     ['pieces not bytes', { pieces: [] }, 'invalid'],
-    ['odd pieces', { pieces: new Uint8Array(59) }, 'invalid'],
+    ['pieces of invalid length', { pieces: new Uint8Array(59) }, 'invalid'],
     ['too few hashes', { pieces: hashes(2) }, 'invalid'],
     ['too many hashes', { pieces: hashes(4) }, 'invalid'],
     ['piece length 0', { 'piece length': 0 }, 'invalid'],
     ['piece length negative', { 'piece length': -1 }, 'invalid'],
     ['piece length text', { 'piece length': '16384' }, 'invalid'],
     ['piece length huge', { 'piece length': 2 ** 40, pieces: hashes(1) }, 'invalid'],
-    ['name a number', { name: 5 }, 'accepted'],
+    ['name is a number', { name: 5 }, 'accepted'],
     ['no length', { length: undefined }, 'invalid'],
     ['negative length', { length: -5 }, 'invalid'],
     ['zero length', { length: 0, pieces: '' }, 'invalid'],
-    ['length beside files', { length: 5, pieces: hashes(1), files: several.files }, 'accepted'],
+    ['both length and files', { length: 5, pieces: hashes(1), files: several.files }, 'accepted'],
     ['no files', { length: undefined, files: [] }, 'invalid'],
-    ['files a dictionary', { length: undefined, files: {} }, 'invalid'],
-    ['file a number', { length: undefined, files: [1] }, 'invalid'],
+    ['files is a dictionary', { length: undefined, files: {} }, 'invalid'],
+    ['a file is a number', { length: undefined, files: [1] }, 'invalid'],
     ['file without path', { length: undefined, files: [{ length: 40_000 }] }, 'invalid'],
     ['file with empty path', { length: undefined, files: [{ length: 40_000, path: [] }] }, 'invalid'],
     ['path of numbers', { length: undefined, files: [{ length: 40_000, path: [1] }] }, 'invalid'],
@@ -133,13 +133,13 @@ describe('info dictionary', () => {
     expect(codeOf(() => parseInfo(compute, encodeBencode({ ...single, ...fields })))).toBe(code);
   });
 
-  test('more names than can be checked in a moment are refused', () => {
+  test('rejects too many path components', () => {
     const files = `d6:lengthi1e4:pathl${'1:a'.repeat(100)}ee`.repeat(6001);
     const info = `d5:filesl${files}e4:name1:n12:piece lengthi16384e6:pieces20:${'h'.repeat(20)}e`;
     expect(() => parseInfo(compute, latin1(info))).toThrow(/more than 600000 names/);
   });
 
-  test('bytes that are no dictionary', () => {
+  test('rejects input that is not a dictionary or is too large', () => {
     for (const text of ['', 'le', 'i1e', 'd1:a', 'd1:ai1eex', 'x']) {
       expect(codeOf(() => parseInfo(compute, latin1(text)))).toBe('invalid');
     }
@@ -148,7 +148,7 @@ describe('info dictionary', () => {
 });
 
 describe('torrent file', () => {
-  test('the infohash is over the bytes as found, keys out of order and unknown keys included', () => {
+  test('hashes the original bytes, including unsorted and unknown keys', () => {
     const hash20 = `20:${'h'.repeat(20)}`;
     const infoText = `d4:name1:a6:pieces${hash20}1:zi7e6:lengthi5e12:piece lengthi16384ee`;
     const bytes = latin1(`d8:announce8:http://t4:info${infoText}7:unknowni1ee`);
@@ -160,7 +160,7 @@ describe('torrent file', () => {
     expect(again.info.infoBytes).toEqual(latin1(infoText));
   });
 
-  test('fields around the info dictionary', () => {
+  test('parses and encodes the fields outside the info dictionary', () => {
     const metainfo = parseMetainfo(
       compute,
       torrent(single, {
@@ -205,10 +205,10 @@ describe('torrent file', () => {
     ['a web page', latin1('<html>'), 'not-a-torrent'],
     ['a number', latin1('i1e'), 'not-a-torrent'],
     ['no info', latin1('de'), 'not-a-torrent'],
-    ['info a string', latin1('d4:info1:ae'), 'not-a-torrent'],
-    ['cut short', torrent(single).slice(0, -30), 'truncated'],
-    ['too large', new Uint8Array(10_000_001).fill(0x64), 'too-large'],
-  ])('%s', (_, bytes, code) => {
+    ['an info field that is a string', latin1('d4:info1:ae'), 'not-a-torrent'],
+    ['a truncated file', torrent(single).slice(0, -30), 'truncated'],
+    ['an oversized file', new Uint8Array(10_000_001).fill(0x64), 'too-large'],
+  ])('rejects %s', (_, bytes, code) => {
     expect(codeOf(() => parseMetainfo(compute, bytes))).toBe(code);
   });
 
@@ -225,7 +225,7 @@ describe('torrent file', () => {
     ['created by', { 'created by': 5 }],
     ['creation date', { 'creation date': 'today' }],
     ['creation date', { 'creation date': 2 ** 52 }],
-  ])("an odd '%s' is ignored with a warning: %j", (field, outer) => {
+  ])("ignores an invalid '%s' with a warning: %j", (field, outer) => {
     const { info, warnings } = parseMetainfo(compute, torrent(single, { announce: url, ...outer }));
     expect(info.name).toBe('a.bin');
     expect(warnings).toEqual([expect.stringContaining(`'${field}'`)]);
@@ -234,14 +234,14 @@ describe('torrent file', () => {
   test.each<[string, EncodableValue]>([
     ['text', url],
     ['a flat list', [url]],
-  ])('trackers are found in an announce-list that is %s', (_, list) => {
+  ])('reads trackers from an announce-list that is %s', (_, list) => {
     expect(parseMetainfo(compute, torrent(single, { 'announce-list': list }))).toMatchObject({
       trackers: [[url]],
       warnings: [],
     });
   });
 
-  test('bytes after the torrent are ignored with a warning', () => {
+  test('ignores trailing bytes with a warning', () => {
     const { warnings } = parseMetainfo(compute, Buffer.concat([torrent(single), latin1('\r\n')]));
     expect(warnings).toEqual([expect.stringContaining('(bytes: 2)')]);
   });
@@ -259,7 +259,7 @@ describe('torrent file', () => {
     expect(metainfo.warnings).toHaveLength(warnings);
   });
 
-  test('odd bencode that other clients read does not change the infohash', () => {
+  test('accepts non-canonical bencode and keeps its infohash', () => {
     const fields = `6:lengthi005e4:name01:a12:piece lengthi16384e6:pieces20:${'h'.repeat(20)}`;
     const infoText = `d3:agei${'9'.repeat(30)}e${fields}4:name1:b3:agei-0ee`;
     const bytes = latin1(`d13:creation datei1.5e4:info${infoText}4:infodee`);
@@ -268,7 +268,7 @@ describe('torrent file', () => {
     expect(toHex(info.infoHash)).toBe(createHash('sha1').update(latin1(infoText)).digest('hex'));
   });
 
-  test('damaged files are parsed or refused with a MetainfoError', () => {
+  test('throws only MetainfoError for corrupt files', () => {
     const valid = torrent(several, {
       announce: 'http://a',
       nodes: [['h', 1]],
@@ -290,9 +290,9 @@ describe('torrent file', () => {
 
 test.each([
   ['<!DOCTYPE html>', 'It is a web page. Download the torrent again.'],
-  ['\nmagnet:?xt=urn:btih:', 'It holds a magnet link. Give the link itself.'],
+  ['\nmagnet:?xt=urn:btih:', 'It contains a magnet link. Use the link instead of the file.'],
   ['\x1f\x8b\x08', 'It is compressed. Unpack it with gunzip.'],
-])('the error for a file that begins with %j says what the file is', (text, advice) => {
+])('reports the real type of a file that starts with %j', (text, advice) => {
   expect(() => parseMetainfo(compute, latin1(text))).toThrow(`This is not a torrent. ${advice}`);
 });
 
@@ -301,7 +301,7 @@ test.each([
   ['url-list', '', undefined, 0],
   ['httpseeds', ['http://a/'], undefined, 1],
   ['url-list', 'http://a/', 'http://tracker/announce', 0],
-])('web seeds without a tracker are of no use yet: %s %j, tracker %s', (key, value, announce, count) => {
+])('warns about web seeds only if there is no tracker: %s %j, tracker %s', (key, value, announce, count) => {
   const { warnings } = parseMetainfo(compute, torrent(single, { [key]: value, announce }));
   expect(warnings.filter((warning) => warning.includes('web seeds'))).toHaveLength(count);
 });

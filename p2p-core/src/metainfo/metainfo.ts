@@ -1,6 +1,6 @@
 /**
- * The .torrent file: the info dictionary and, around it, where to find peers (BEP 3, 5, 12). What is around it is
- * anyone's to change, so it is kept apart from `TorrentInfo`, and the info dictionary's bytes stay as found.
+ * Parses and encodes .torrent files (BEP 3, 5, 12). The infohash covers only the info dictionary, so its
+ * bytes are preserved in `TorrentInfo`. Anyone can change the other fields, such as trackers and DHT nodes.
  */
 import { concatBytes } from '../bytes.ts';
 import type { Compute } from '../host/host.ts';
@@ -23,22 +23,22 @@ import { parseInfo, type TorrentInfo } from './info.ts';
 
 export interface Metainfo {
   readonly info: TorrentInfo;
-  /** Tiers of tracker URLs, as announced to (BEP 12); no tier is empty. */
+  /** Tiers of tracker URLs in order of priority (BEP 12). No tier is empty. */
   readonly trackers: readonly (readonly string[])[];
-  /** DHT nodes to begin with (BEP 5); `host` may be a name. */
+  /** DHT bootstrap nodes (BEP 5). `host` may be a host name. */
   readonly nodes: readonly { readonly host: string; readonly port: number }[];
   readonly comment?: string;
   readonly createdBy?: string;
   readonly createdAtMs?: number;
-  /** Sentences about what was ignored, in the info dictionary too. */
+  /** Warnings about ignored data, including `info.warnings`. */
   readonly warnings: readonly string[];
 }
 
 const MAX_TORRENT_BYTES = 10_000_000;
-/** Files that people take for torrents, by how they begin. */
+/** Prefixes of files that users often mistake for torrents. */
 const MISTAKES: readonly (readonly [start: string, advice: string])[] = [
   ['<', 'It is a web page. Download the torrent again.'],
-  ['magnet:', 'It holds a magnet link. Give the link itself.'],
+  ['magnet:', 'It contains a magnet link. Use the link instead of the file.'],
   ['\x1f\x8b', 'It is compressed. Unpack it with gunzip.'],
 ];
 const MAX_TRACKERS = 200;
@@ -48,9 +48,10 @@ const MAX_HOST_LENGTH = 253;
 const DICTIONARY_START = 0x64;
 
 /**
- * Reads a .torrent file. Keeps nothing of `bytes`. Throws MetainfoError with a sentence that says what is wrong.
+ * Parses a .torrent file. The result does not reference `bytes`. Throws MetainfoError.
  *
- * Hundreds of thousands of files take seconds. `maxFiles` is for programs that may not stand still so long.
+ * A torrent with hundreds of thousands of files blocks the event loop for seconds. Set `maxFiles` to reject
+ * such torrents early.
  */
 export function parseMetainfo(
   compute: Pick<Compute, 'hash'>,
@@ -90,11 +91,11 @@ export function parseMetainfo(
   };
 }
 
-/** The .torrent file of `metainfo`, with the info dictionary exactly as it was found. */
+/** Encodes a .torrent file, with the original bytes of the info dictionary. */
 export function encodeMetainfo(metainfo: Omit<Metainfo, 'warnings'>): Uint8Array {
   const { trackers, nodes, comment, createdBy, createdAtMs, info } = metainfo;
   const several = trackers.length > 1 || (trackers[0]?.length ?? 0) > 1;
-  // BEP 3 wants sorted keys: those before 'info', 'info', and the one after it.
+  // BEP 3 requires sorted keys, so encode the keys before and after 'info' separately.
   const before = entriesOf({
     announce: trackers[0]?.[0],
     'announce-list': several ? trackers : undefined,
@@ -109,7 +110,7 @@ export function encodeMetainfo(metainfo: Omit<Metainfo, 'warnings'>): Uint8Array
   return concatBytes([ascii('d'), before, ascii('4:info'), info.infoBytes, after, ascii('e')]);
 }
 
-/** What stands between the 'd' and the 'e' of a dictionary. */
+/** Encodes a dictionary without the enclosing 'd' and 'e'. */
 function entriesOf(dictionary: Readonly<Record<string, EncodableValue | undefined>>): Uint8Array {
   return encodeBencode(dictionary).subarray(1, -1);
 }
@@ -131,7 +132,7 @@ function decodeTorrent(bytes: Uint8Array): DecodedBencode {
   } catch (error) {
     if (!(error instanceof BencodeError)) throw error;
     if (error.code === 'truncated') {
-      throw new MetainfoError('truncated', 'The torrent file is cut short; download it again.', {
+      throw new MetainfoError('truncated', 'The torrent file is incomplete. Download it again.', {
         cause: error,
       });
     }
@@ -144,18 +145,18 @@ function decodeTorrent(bytes: Uint8Array): DecodedBencode {
   }
 }
 
-/** `announce-list` replaces `announce` where it has any tracker (BEP 12). Schemes are left to who announces. */
+/** A non-empty `announce-list` overrides `announce` (BEP 12). The tracker client checks the URL schemes. */
 function readTrackers(outer: BencodeDict, warnings: string[]): string[][] {
   const seen = new Set<string>();
   for (const field of ['announce-list', 'announce']) {
     const tiers: string[][] = [];
-    let isOdd = false;
-    // Some programs write one URL, or a list of URLs, in place of the list of lists.
+    let hasInvalid = false;
+    // Some programs write one URL or a flat list instead of a list of lists.
     for (const tierValue of asList(outer.get(field))) {
       const tier: string[] = [];
       for (const entry of asList(tierValue)) {
         const url = textOf(entry)?.trim();
-        if (url === undefined || url.length > MAX_URL_LENGTH) isOdd = true;
+        if (url === undefined || url.length > MAX_URL_LENGTH) hasInvalid = true;
         else if (url !== '' && !seen.has(url) && seen.size < MAX_TRACKERS) {
           seen.add(url);
           tier.push(url);
@@ -163,7 +164,7 @@ function readTrackers(outer: BencodeDict, warnings: string[]): string[][] {
       }
       if (tier.length > 0) tiers.push(tier);
     }
-    if (isOdd) warnings.push(ignored(field));
+    if (hasInvalid) warnings.push(ignored(field));
     if (tiers.length > 0) return tiers;
   }
   return [];
@@ -175,16 +176,16 @@ function asList(value: BencodeValue | undefined): readonly BencodeValue[] {
 
 function readNodes(value: BencodeValue | undefined, warnings: string[]): { host: string; port: number }[] {
   const nodes: { host: string; port: number }[] = [];
-  let isOdd = false;
+  let hasInvalid = false;
   for (const entry of asList(value)) {
     const [hostValue, portValue] = listOf(entry) ?? [];
     const host = textOf(hostValue);
     const port = integerOf(portValue);
-    if (host === undefined || port === undefined) isOdd = true;
+    if (host === undefined || port === undefined) hasInvalid = true;
     else if (host === '' || host.length > MAX_HOST_LENGTH || port < 1 || port > 65_535) continue;
     else if (nodes.length < MAX_NODES) nodes.push({ host, port });
   }
-  if (isOdd) warnings.push(ignored('nodes'));
+  if (hasInvalid) warnings.push(ignored('nodes'));
   return nodes;
 }
 

@@ -42,7 +42,7 @@ test.each([
   expect(safeComponent(name, 'linux')).toBe(safe);
 });
 
-test('long names are cut between characters and keep their extension', () => {
+test('long names are truncated at a character boundary and keep their extension', () => {
   const bytes255 = ['a'.repeat(255), '\udce9'.repeat(255), `a${'ä'.repeat(127)}`];
   for (const name of bytes255) expect(safeComponent(name, 'linux')).toBe(name);
   expect(safeComponent(`${'a'.repeat(300)}.tar`, 'linux')).toBe(`${'a'.repeat(236)}.tar`);
@@ -73,7 +73,7 @@ test.each<[string | undefined, string[][], string[]]>([
   expect(safePaths(root, paths, 'windows')).toEqual(safe);
 });
 
-test('on Linux only equal paths get numbers, on macOS also those that differ by case', () => {
+test('numbers equal paths on Linux, and also paths that differ only by case on macOS', () => {
   const paths = [['README'], ['readme'], ['readme'], ['x'], ['x', 'y'], ['x.'], ['..', 'up']];
   expect(safePaths('r', paths, 'linux')).toEqual([
     'r/README',
@@ -93,9 +93,9 @@ test('on Linux only equal paths get numbers, on macOS also those that differ by 
 });
 
 test.each(['linux', 'macos', 'windows'] as const)(
-  'by the rules of %s, any names stay inside the root, get places of their own, and do not change again',
+  'on %s, sanitized paths are inside the root, unique, and unchanged by a second pass',
   (rules) => {
-    const placeOf = (path: string) => (rules === 'linux' ? path : path.normalize('NFC').toLowerCase());
+    const diskPathOf = (path: string) => (rules === 'linux' ? path : path.normalize('NFC').toLowerCase());
     const name = fc.oneof(
       fc.string({ unit: 'binary', maxLength: 12 }),
       fc.constantFrom(
@@ -130,11 +130,11 @@ test.each(['linux', 'macos', 'windows'] as const)(
               expect(component).not.toMatch(rules === 'windows' ? /[. ]$|^$|[\\\0]/ : /^\.{0,2}$|\0/);
               expect(encodeFileName(component).length).toBeLessThanOrEqual(255);
             }
-            const key = placeOf(path);
+            const key = diskPathOf(path);
             expect(files.has(key)).toBe(false);
             files.add(key);
             for (let depth = 1; depth < components.length; depth++) {
-              folders.add(placeOf(components.slice(0, depth).join('/')));
+              folders.add(diskPathOf(components.slice(0, depth).join('/')));
             }
           }
           for (const folder of folders) expect(files.has(folder)).toBe(false);
@@ -152,7 +152,7 @@ test.each(['linux', 'macos', 'windows'] as const)(
   },
 );
 
-test('a torrent full of one name costs no more than its length', () => {
+test('numbers 50,000 equal names in linear time', () => {
   const safe = safePaths(
     'r',
     Array.from({ length: 50_000 }, () => ['same']),

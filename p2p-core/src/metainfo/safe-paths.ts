@@ -1,38 +1,38 @@
 /**
- * File names out of torrents, made safe to create.
+ * Sanitizes the file paths of a torrent.
  *
- * Whoever made the torrent chose the names, and may want a file outside the download folder, or two files in one
- * place. `.`, `..` and empty names are dropped, and files that would have the same place get numbers. The result
- * depends on the names alone, so that every start of every node gives the same paths.
+ * A malicious torrent may try to write outside the download folder, or write two files to one path. This
+ * module drops `.`, `..` and empty components, and adds a number to conflicting names. The result is
+ * deterministic, so a node finds the same paths after a restart.
  *
- * Only names that the file system cannot store are changed, because a seed has to find its files under the names in the
- * torrent. So the result also depends on the rules of the file system.
+ * Other names change only if the file system cannot store them, because a seed must find its files under
+ * their original names.
  */
 import { decodeFileName, encodeFileName } from '../bytes.ts';
 import type { NameRules } from '../host/host.ts';
 
-/** The longest file name of ext4, APFS and NTFS in bytes. */
+/** Max length of a file name that ext4, APFS and NTFS all accept. */
 const MAX_COMPONENT_BYTES = 255;
-/** Names are cut to this, which leaves room for ` (1234567)`. */
+/** Length of a truncated name. It leaves room for a suffix such as ` (1234567)`. */
 const SHORTENED_BYTES = 240;
-/** An extension is kept when a name is cut, if it is no longer than this. */
+/** Truncation preserves extensions up to this length. */
 const MAX_EXTENSION_LENGTH = 16;
 
 const FORBIDDEN_EVERYWHERE = /[/\0]/g;
 /** Reserved characters, control characters, and marks that change the direction of text or are invisible. */
 const FORBIDDEN_ON_WINDOWS =
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what it is there to find
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern must match control characters
   /[/\\<>:"|?*\u0000-\u001f\u007f-\u009f\u200e\u200f\u2028-\u202e\u2066-\u2069\ufeff]/g;
 const WINDOWS_DEVICE = /^(con|prn|aux|nul|conin\$|conout\$|com[0-9¹²³]|lpt[0-9¹²³])(?=[ .]|$)/i;
-/** Letters and digits of ASCII and what joins them. */
+/** Simple ASCII names, which need no character replacement or Unicode normalization. */
 const PLAIN = /^[\w()-]*$/;
 
-/** One component of a path made safe; `_` if nothing of it can stay. */
+/** Sanitizes one path component. Returns `_` if nothing remains. */
 export function safeComponent(name: string, rules: NameRules): string {
   if (name === '' || name === '.' || name === '..') return '_';
   const safe = allowedName(name, rules);
   const short = isLonger(safe, MAX_COMPONENT_BYTES) ? shortened(safe) : safe;
-  return rules === 'windows' ? withoutEnd(short) || '_' : short;
+  return rules === 'windows' ? trimDotsAndSpaces(short) || '_' : short;
 }
 
 function allowedName(name: string, rules: NameRules): string {
@@ -45,17 +45,17 @@ function allowedName(name: string, rules: NameRules): string {
 }
 
 /** Windows ignores dots and spaces at the end of a name. */
-function withoutEnd(name: string): string {
+function trimDotsAndSpaces(name: string): string {
   let end = name.length;
   while (end > 0 && (name[end - 1] === '.' || name[end - 1] === ' ')) end--;
   return name.slice(0, end);
 }
 
 /**
- * Safe, '/'-separated paths for the files of a torrent, in its order: never empty, absolute or upwards, and no two
- * that are one place, or a file and a folder.
+ * Returns sanitized, '/'-separated paths in the input order. No path is empty, is absolute, contains a `..`
+ * component, or conflicts with another file or folder.
  *
- * @param root the name of the torrent, under which all lie; undefined if the torrent is a single file
+ * @param root the torrent's name, to prepend to every path; undefined to prepend nothing
  */
 export function safePaths(
   root: string | undefined,
@@ -67,25 +67,25 @@ export function safePaths(
     const kept = path.filter((name) => name !== '' && name !== '.' && name !== '..');
     return [...start, ...(kept.length === 0 ? ['_'] : kept.map((name) => safeComponent(name, rules)))];
   });
-  return toldApart(cleaned, rules === 'linux' ? (name) => name : comparisonKey);
+  return makeUnique(cleaned, rules === 'linux' ? (name) => name : comparisonKey);
 }
 
-/** `keyOf` gives equal keys for names that are one place. */
-function toldApart(paths: readonly (readonly string[])[], keyOf: (name: string) => string): string[] {
+/** Adds a number to conflicting file names. `keyOf` returns the same key for names that conflict. */
+function makeUnique(paths: readonly (readonly string[])[], keyOf: (name: string) => string): string[] {
   const folders = new Set<string>();
   const keys = paths.map((path) => path.map(keyOf).join('/'));
   for (const key of keys) {
     let slash = key.lastIndexOf('/');
     while (slash > 0) {
       const folder = key.slice(0, slash);
-      if (folders.has(folder)) break; // and so are all above it
+      if (folders.has(folder)) break; // Its parents are already in the set.
       folders.add(folder);
       slash = key.lastIndexOf('/', slash - 1);
     }
   }
 
   const taken = new Set<string>();
-  // The last number given to a name, so that a torrent of equal names costs no more than its length.
+  // The last number used for each name. Without it, many equal names would take quadratic time.
   const lastNumbers = new Map<string, number>();
   return paths.map((path, index) => {
     let key = keys[index]!;
@@ -110,9 +110,9 @@ function toldApart(paths: readonly (readonly string[])[], keyOf: (name: string) 
   });
 }
 
-/** Equal for names that differ by case or by how accents are written. */
+/** Returns the same key for names that differ only by case or Unicode normalization. */
 function comparisonKey(name: string): string {
-  // Most names need no Unicode rules, and a torrent may have a million.
+  // Fast path for the common case.
   if (PLAIN.test(name)) return name.toLowerCase();
   return name.normalize('NFC').toUpperCase().toLowerCase().normalize('NFC');
 }
@@ -126,7 +126,7 @@ function shortened(name: string): string {
   const { stem, extension } = splitExtension(name);
   const bytes = encodeFileName(stem);
   let end = SHORTENED_BYTES - encodeFileName(extension).length;
-  // A cut inside a character moves to its first byte, which is at most three bytes away.
+  // Do not split a UTF-8 character: move back to its first byte.
   for (let back = 0; back < 3 && isContinuation(bytes[end]); back++) end--;
   return decodeFileName(bytes.subarray(0, end)) + extension;
 }
@@ -139,7 +139,10 @@ function splitExtension(name: string): { stem: string; extension: string } {
   return { stem: name.slice(0, dot), extension: name.slice(dot) };
 }
 
-/** Whether a name takes more bytes. Most are too short to need counting, and a torrent may have a million. */
+/**
+ * Whether the encoded name exceeds `bytes`. Skips encoding for short names: a code unit needs at most 3
+ * bytes.
+ */
 function isLonger(name: string, bytes: number): boolean {
   return name.length * 3 > bytes && encodeFileName(name).length > bytes;
 }

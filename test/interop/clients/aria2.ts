@@ -1,10 +1,10 @@
-/** aria2, asked by its RPC how far it is: it tells of the end of a download only when the seeding is over too. */
-import { type Client, ended, freePort, isRunnable, pause, spawnClient } from './client.ts';
+/** Runs aria2 and polls its RPC API, because aria2 reports completion only after it stops seeding. */
+import { type Client, freePort, isRunnable, killAndWait, pause, spawnClient } from './client.ts';
 
 export const aria2: Client = {
   name: 'aria2',
-  makesEmptyFiles: true,
-  takesLoopback: true,
+  createsEmptyFiles: true,
+  acceptsLoopback: true,
   isInstalled: () => isRunnable('aria2c', '--version'),
   start: async (job) => {
     const { torrent, directory, stateDirectory, host, port, dhtNode } = job;
@@ -41,30 +41,30 @@ export const aria2: Client = {
       ],
       ['ignore', 'ignore', 'inherit'],
     );
-    let hasEnded = false;
+    let hasExited = false;
     child.once('exit', () => {
-      hasEnded = true;
+      hasExited = true;
     });
     const complete = (async () => {
-      while (!hasEnded) {
+      while (!hasExited) {
         const downloads = await active(`http://${host}:${rpcPort}/jsonrpc`);
         if (downloads.some(({ seeder, bittorrent }) => seeder === 'true' && bittorrent?.info)) return;
         await pause(100);
       }
-      throw new Error(`aria2 ended with ${child.exitCode ?? child.signalCode}`);
+      throw new Error(`aria2 exited with ${child.exitCode ?? child.signalCode}`);
     })();
     complete.catch(() => {});
-    return { complete, stop: () => ended(child) };
+    return { complete, stop: () => killAndWait(child) };
   },
 };
 
 interface Download {
   readonly seeder?: string;
-  /** `info` is there once the metadata is. */
+  /** `info` is set once the metadata has arrived. */
   readonly bittorrent?: { readonly info?: object };
 }
 
-/** What it is at; nothing while it does not answer yet. */
+/** Returns the active downloads, or an empty list if the RPC server is not up yet. */
 async function active(url: string): Promise<readonly Download[]> {
   try {
     const response = await fetch(url, {

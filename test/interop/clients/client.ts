@@ -1,37 +1,37 @@
-/** Other people's BitTorrent clients as processes that download, or seed what they find in their directory. */
+/** Common interface and helpers for running other BitTorrent clients as child processes. */
 import { type ChildProcess, type StdioOptions, spawn, spawnSync } from 'node:child_process';
 import { connect, createServer } from 'node:net';
 
 export interface ClientJob {
   /** Path of a .torrent, or a magnet link. */
   readonly torrent: string;
-  /** Where its content is or goes. */
+  /** Directory to download to or seed from. */
   readonly directory: string;
-  /** Scratch space of the client's own. */
+  /** Directory for the client's settings and state. */
   readonly stateDirectory: string;
-  /** Put before the command line, to run it where `host` is. */
-  readonly enter: readonly string[];
+  /** Command prefix that runs the client in the network namespace of `host`. */
+  readonly commandPrefix: readonly string[];
   /** Address to listen on. */
   readonly host: string;
   readonly port: number;
-  /** Node by which to enter the DHT; without it the client runs none. */
+  /** DHT bootstrap node. If omitted, the client's DHT is disabled. */
   readonly dhtNode?: { readonly host: string; readonly port: number };
   /** Find peers by multicast (BEP 14). Only libtorrent does this. @default false */
   readonly localDiscovery?: boolean;
 }
 
 export interface RunningClient {
-  /** Resolves when all content is there and verified; rejects if the client ends before. */
+  /** Resolves when the client has verified all content. Rejects if the client exits first. */
   readonly complete: Promise<void>;
   stop(): Promise<void>;
 }
 
 export interface Client {
   readonly name: string;
-  /** Whether it makes the files of a torrent that have no bytes. */
-  readonly makesEmptyFiles: boolean;
-  /** Whether it takes peers from 127.0.0.0/8. */
-  readonly takesLoopback: boolean;
+  /** Whether the client creates zero-length files. */
+  readonly createsEmptyFiles: boolean;
+  /** Whether the client accepts peers in 127.0.0.0/8. */
+  readonly acceptsLoopback: boolean;
   isInstalled(): boolean;
   start(job: ClientJob): Promise<RunningClient>;
 }
@@ -47,11 +47,11 @@ export function spawnClient(
   args: string[],
   stdio: StdioOptions,
 ): ChildProcess {
-  const [command, ...rest] = [...job.enter, program, ...args];
+  const [command, ...rest] = [...job.commandPrefix, program, ...args];
   return spawn(command!, rest, { stdio });
 }
 
-/** For clients that cannot choose a port by themselves: one that was free a moment ago. */
+/** Returns a currently free port, for programs that cannot choose one themselves. */
 export async function freePort(host: string): Promise<number> {
   const server = createServer().listen(0, host);
   await new Promise((resolve) => server.once('listening', resolve));
@@ -60,8 +60,8 @@ export async function freePort(host: string): Promise<number> {
   return port;
 }
 
-/** Resolves once somebody listens there. */
-export async function listening(host: string, port: number): Promise<void> {
+/** Polls until the port accepts connections. */
+export async function waitForPort(host: string, port: number): Promise<void> {
   for (;;) {
     const socket = connect(port, host);
     const isUp = await new Promise<boolean>((resolve) => {
@@ -73,8 +73,7 @@ export async function listening(host: string, port: number): Promise<void> {
   }
 }
 
-/** Kills the process, and waits until it is gone. */
-export async function ended(child: ChildProcess): Promise<void> {
+export async function killAndWait(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
   const exit = new Promise((resolve) => child.once('exit', resolve));
   child.kill('SIGKILL');

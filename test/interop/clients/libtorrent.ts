@@ -1,14 +1,14 @@
-/** libtorrent through its Python binding. */
+/** Runs libtorrent through its Python binding. */
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { type Client, ended, isRunnable, spawnClient } from './client.ts';
+import { type Client, isRunnable, killAndWait, spawnClient } from './client.ts';
 
 const PYTHON = '/usr/bin/python3';
 
 export const libtorrent: Client = {
   name: 'libtorrent',
-  makesEmptyFiles: true,
-  takesLoopback: true,
+  createsEmptyFiles: true,
+  acceptsLoopback: true,
   isInstalled: () => isRunnable(PYTHON, '-c', 'import libtorrent'),
   start: async (job) => {
     const child = spawnClient(
@@ -19,9 +19,9 @@ export const libtorrent: Client = {
     );
     const complete = new Promise<void>((resolve, reject) => {
       createInterface({ input: child.stdout! }).on('line', (line) => line === 'complete' && resolve());
-      child.once('exit', (code) => reject(new Error(`libtorrent ended with ${code}`)));
+      child.once('exit', (code) => reject(new Error(`libtorrent exited with ${code}`)));
     });
     complete.catch(() => {});
-    return { complete, stop: () => ended(child) };
+    return { complete, stop: () => killAndWait(child) };
   },
 };

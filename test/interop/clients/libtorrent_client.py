@@ -1,4 +1,4 @@
-"""Downloads or seeds one torrent with libtorrent, as told by a JSON argument; prints `complete` when all is there."""
+"""Downloads or seeds one torrent. Takes a ClientJob as JSON and prints `complete` once it is seeding."""
 import json
 import sys
 import time
@@ -15,9 +15,9 @@ session = lt.session(
         "dht_restrict_routing_ips": False,
         "dht_restrict_search_ips": False,
         "dht_prefer_verified_node_ids": False,
-        # On loopback all nodes share the address whose messages are counted against a flood.
+        # The rate limit is per IP address, and all test nodes share one address.
         "dht_block_ratelimit": 1000,
-        # A search that came before the other side's announcement is made again soon, not after a quarter of an hour.
+        # Search again soon, in case the first search ran before the other side announced.
         "dht_announce_interval": 2,
         "enable_lsd": job.get("localDiscovery", False),
         "enable_upnp": False,
@@ -33,10 +33,10 @@ else:
     params.ti = lt.torrent_info(job["torrent"])
 params.save_path = job["directory"]
 handle = session.add_torrent(params)
-told = False
+reported = False
 while True:
     status = handle.status()
-    if status.is_seeding and not told:
+    if status.is_seeding and not reported:
         print("complete", flush=True)
-        told = True
+        reported = True
     time.sleep(0.05)

@@ -1,17 +1,17 @@
 /**
- * A network of the tests' own: a network namespace that other people's clients run in, joined to ours by a
- * pair of virtual interfaces. Transmission takes no peers from 127.0.0.0/8, and no packet leaves the machine.
- * Where that can't be had (it takes root and iproute2), all is on loopback.
+ * Creates a network namespace for other clients, connected to ours by a veth pair. It is needed because
+ * Transmission rejects peers in 127.0.0.0/8. No packet leaves the machine. Without root or iproute2, the
+ * tests use loopback instead.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 
 export interface TestNetwork {
-  /** Where our side listens. */
+  /** Address that Skep listens on. */
   readonly host: string;
-  /** Where the clients listen. */
+  /** Address that the other clients listen on. */
   readonly clientHost: string;
-  /** Put before a client's command line, to run it on its side. */
-  readonly enter: readonly string[];
+  /** Command prefix that runs a client in the namespace. */
+  readonly commandPrefix: readonly string[];
   readonly isLoopback: boolean;
   close(): void;
 }
@@ -19,7 +19,7 @@ export interface TestNetwork {
 const ip = (...args: string[]) =>
   execFileSync('ip', args, { stdio: ['ignore', 'pipe', 'ignore'], encoding: 'utf8' });
 
-/** Also removes what test runs that were killed have left. */
+/** Also deletes namespaces left behind by killed test runs. */
 export function openTestNetwork(): TestNetwork {
   if (process.getuid?.() !== 0 || spawnSync('ip', ['netns', 'list']).status !== 0) return loopback;
   for (const name of ip('netns', 'list').match(/skep-\d+/g) ?? []) {
@@ -27,7 +27,7 @@ export function openTestNetwork(): TestNetwork {
   }
   const name = `skep-${process.pid}`;
   const inside = `skep${process.pid}i`;
-  // A /30 of 10.213.0.0/16 that is ours as long as our pid is.
+  // Derive a /30 in 10.213.0.0/16 from the pid, so that concurrent runs use different subnets.
   const subnet = `10.213.${(process.pid >> 6) & 255}`;
   const first = (process.pid & 63) * 4;
   const [host, clientHost] = [`${subnet}.${first + 1}`, `${subnet}.${first + 2}`];
@@ -47,7 +47,7 @@ export function openTestNetwork(): TestNetwork {
   return {
     host,
     clientHost,
-    enter: ['ip', 'netns', 'exec', name],
+    commandPrefix: ['ip', 'netns', 'exec', name],
     isLoopback: false,
     close: () => ip('netns', 'del', name),
   };
@@ -56,7 +56,7 @@ export function openTestNetwork(): TestNetwork {
 const loopback: TestNetwork = {
   host: '127.0.0.1',
   clientHost: '127.0.0.1',
-  enter: [],
+  commandPrefix: [],
   isLoopback: true,
   close: () => undefined,
 };

@@ -1,12 +1,12 @@
-/** Transmission's daemon, told what to do by its RPC. */
+/** Runs the Transmission daemon and controls it through its RPC API. */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Client, ended, freePort, isRunnable, pause, spawnClient } from './client.ts';
+import { type Client, freePort, isRunnable, killAndWait, pause, spawnClient } from './client.ts';
 
 export const transmission: Client = {
   name: 'Transmission',
-  makesEmptyFiles: false,
-  takesLoopback: false,
+  createsEmptyFiles: false,
+  acceptsLoopback: false,
   isInstalled: () => isRunnable('transmission-daemon', '--version'),
   start: async (job) => {
     const { torrent, directory, stateDirectory, host, port, dhtNode } = job;
@@ -37,11 +37,11 @@ export const transmission: Client = {
       ['-f', '-g', stateDirectory, '--log-error'],
       'ignore',
     );
-    let hasEnded = false;
+    let hasExited = false;
     child.once('exit', () => {
-      hasEnded = true;
+      hasExited = true;
     });
-    const rpc = makeRpc(`http://${host}:${rpcPort}/transmission/rpc`, () => hasEnded);
+    const rpc = makeRpc(`http://${host}:${rpcPort}/transmission/rpc`, () => hasExited);
     const source = torrent.startsWith('magnet:')
       ? { filename: torrent }
       : { metainfo: readFileSync(torrent).toString('base64') };
@@ -57,16 +57,16 @@ export const transmission: Client = {
       }
     })();
     complete.catch(() => {});
-    return { complete, stop: () => ended(child) };
+    return { complete, stop: () => killAndWait(child) };
   },
 };
 
-type Answer = { torrents: { percentDone: number; status: number }[] };
+type RpcResponse = { torrents: { percentDone: number; status: number }[] };
 
-function makeRpc(url: string, hasEnded: () => boolean) {
+function makeRpc(url: string, hasExited: () => boolean) {
   let session = '';
-  return async (method: string, args: object): Promise<Answer> => {
-    while (!hasEnded()) {
+  return async (method: string, args: object): Promise<RpcResponse> => {
+    while (!hasExited()) {
       try {
         const response = await fetch(url, {
           method: 'POST',
@@ -75,11 +75,11 @@ function makeRpc(url: string, hasEnded: () => boolean) {
         });
         const body = await response.text();
         session = response.headers.get('X-Transmission-Session-Id') ?? session;
-        if (response.status === 200) return (JSON.parse(body) as { arguments: Answer }).arguments;
+        if (response.status === 200) return (JSON.parse(body) as { arguments: RpcResponse }).arguments;
       } catch {
         await pause(50);
       }
     }
-    throw new Error('Transmission ended');
+    throw new Error('Transmission exited');
   };
 }

@@ -1,6 +1,6 @@
-"""Mounts a folder like a USB stick: without links and modes, and with inode numbers that do not last.
+"""Mounts a folder like a USB stick: no links, no chmod, and unstable inode numbers.
 
-Usage: usb_stick.py FOLDER MOUNTPOINT. Ends when it is unmounted.
+Usage: usb_stick.py FOLDER MOUNTPOINT. Exits when it is unmounted.
 """
 import errno
 import itertools

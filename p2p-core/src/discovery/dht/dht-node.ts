@@ -1,6 +1,6 @@
 /**
- * One node's protocol: datagrams in, datagrams out, and lookups on top. It knows no socket (dht.ts binds one) and starts
- * nothing by itself: joining, refreshing and searching again are decided above it.
+ * The protocol logic of one DHT node: handles datagrams and runs lookups. dht.ts binds the socket and decides
+ * when to join, refresh and search.
  */
 
 import type { Address, Clock, Host, UdpSocket } from '../../host/host.ts';
@@ -12,7 +12,7 @@ import { PeerStore, type PeerStoreOptions } from './peer-store.ts';
 import { RateLimiter, type RateLimits } from './rate-limiter.ts';
 import { Responder } from './responder.ts';
 import { BUCKET_SIZE, RoutingTable } from './routing-table.ts';
-import { type Asker, Rpc, type RpcOwner } from './rpc.ts';
+import { type ResponseHandler, Rpc, type RpcOwner } from './rpc.ts';
 import { type LookupTask, RunningLookup } from './running-lookup.ts';
 import { Tokens } from './tokens.ts';
 
@@ -21,7 +21,7 @@ export interface DhtTraffic {
   messagesOut: number;
   bytesIn: number;
   bytesOut: number;
-  /** Datagrams that were no KRPC message, answers nobody had asked for, and queries above the rate limit. */
+  /** Invalid datagrams, unexpected responses, and queries that were ignored or rate-limited. */
   dropped: number;
 }
 
@@ -37,10 +37,10 @@ export interface DhtNodeOptions {
   readonly peerStore?: PeerStoreOptions;
 }
 
-/** Newcomers that are being checked at once, and never more: queries from strangers can't make us send without end. */
+/** Max concurrent verification pings. It limits the traffic that queries from unknown nodes can trigger. */
 const MAX_VERIFICATIONS = 32;
 
-/** Where a lookup starts; filled and read within one call. */
+/** Scratch buffer for the first nodes of a lookup. */
 const startNodes = new Uint8Array(2 * BUCKET_SIZE * NODE_INFO_LENGTH);
 
 export class DhtNode implements RpcOwner {
@@ -53,7 +53,7 @@ export class DhtNode implements RpcOwner {
   readonly #limiter: RateLimiter;
   readonly #rpc: Rpc;
   readonly #clock: Clock;
-  /** Called whenever the routing table may have grown; set only while somebody waits for that. */
+  /** Called when the routing table may have grown. Set only while a caller waits for the first node. */
   onNode: (() => void) | undefined = undefined;
   readonly #verifications = new Verifications();
   readonly #pingQuery: QueryBody;
@@ -76,7 +76,7 @@ export class DhtNode implements RpcOwner {
     return this.#rpc.outstanding;
   }
 
-  /** Takes any datagram whatsoever. */
+  /** Handles an untrusted datagram. */
   receive(datagram: Uint8Array, from: Address): void {
     if (this.#isClosed) return;
     this.traffic.messagesIn++;
@@ -102,26 +102,29 @@ export class DhtNode implements RpcOwner {
       return;
     }
     this.send(answer, from);
-    if (message.kind === 'query' && !message.readOnly) this.#noteQuerier(message.id, from, nowMs);
+    if (message.kind === 'query' && !message.readOnly) this.#recordSender(message.id, from, nowMs);
   }
 
-  /** Asks whether a node is there; the routing table learns the answer. */
+  /** Pings a node and records the result in the routing table. */
   ping(address: Address): void {
     if (!this.#verifications.begin(address)) return;
     if (!this.#rpc.query(address, this.#pingQuery, this.#verifications, address))
       this.#verifications.end(address);
   }
 
-  /** As `ping`, and tells whether it answered; once, and never from inside this call. */
-  call(address: Address, onDone: (answered: boolean) => void): void {
-    const asker: Asker<undefined> = { onResponse: () => onDone(true), onFailure: () => onDone(false) };
-    if (this.#rpc.query(address, this.#pingQuery, asker, undefined)) return;
+  /** Pings a node and calls `onDone` once, asynchronously, with the result. */
+  pingWithResult(address: Address, onDone: (answered: boolean) => void): void {
+    const handler: ResponseHandler<undefined> = {
+      onResponse: () => onDone(true),
+      onFailure: () => onDone(false),
+    };
+    if (this.#rpc.query(address, this.#pingQuery, handler, undefined)) return;
     this.#clock.setTimer(0, () => onDone(false));
   }
 
   /**
-   * Announces to a node that gave us a token, and once more when the answer is slow, for an announcement that gets
-   * lost is missed for a quarter of an hour. Tells once whether it was accepted.
+   * Announces to a node that sent us a token, and calls `onDone` once. Retries once if the response is slow,
+   * because the next announcement may be 15 minutes away.
    */
   announceTo(node: Candidate, infoHash: Uint8Array, port: number, onDone: (accepted: boolean) => void): void {
     const token = node.token!;
@@ -143,27 +146,27 @@ export class DhtNode implements RpcOwner {
     };
     const attempt = (retries: number): void => {
       pending++;
-      const asker: Asker<undefined> = {
+      const handler: ResponseHandler<undefined> = {
         onResponse: () => settle(true),
         onSlow: () => {
           if (retries > 0 && !isSettled) attempt(retries - 1);
         },
         onFailure: () => settle(false),
       };
-      const isSent = this.#rpc.query(node.address, body, asker, undefined);
+      const isSent = this.#rpc.query(node.address, body, handler, undefined);
       if (!isSent) settle(false);
     };
     attempt(1);
   }
 
-  /** Runs a lookup. Returns what cancels it. */
+  /** Starts a lookup and returns a function that cancels it. */
   lookup(task: LookupTask): () => void {
     const { target, seeds, maxQueries, keepsTokens } = task;
     const lookup = new Lookup(target, { ownId: this.table.ownId, maxQueries, keepsTokens });
     if (seeds !== undefined) lookup.addSeeds(seeds);
-    lookup.addNodes(startNodes, this.table.writeAskable(target, 2 * BUCKET_SIZE, startNodes));
+    lookup.addNodes(startNodes, this.table.writeQueryable(target, 2 * BUCKET_SIZE, startNodes));
     const running = new RunningLookup({ rpc: this.#rpc, lookup }, task, this.#lookupQuery(task));
-    // Not from inside this call: whoever starts a lookup may not expect to be called back yet.
+    // Start asynchronously, so that no callback runs before this method returns.
     const start = this.#clock.setTimer(0, () => running.advance());
     return () => {
       running.cancel();
@@ -176,7 +179,7 @@ export class DhtNode implements RpcOwner {
     this.#rpc.close();
   }
 
-  // -------------------------------------------------------------- what its Rpc asks of it
+  // -------------------------------------------------------------- RpcOwner
 
   send(datagram: Uint8Array, to: Address): void {
     this.traffic.messagesOut++;
@@ -185,14 +188,14 @@ export class DhtNode implements RpcOwner {
   }
 
   onAnswered(id: Uint8Array, from: Address, nowMs: number): void {
-    const questionable = this.table.heardResponse(id, from, nowMs);
+    const questionable = this.table.recordResponse(id, from, nowMs);
     if (questionable !== undefined) this.ping(questionable);
     this.onNode?.();
   }
 
   onUnanswered(address: Address): void {
-    const doubtful = this.table.failed(address);
-    if (doubtful !== undefined) this.ping(doubtful);
+    const toPing = this.table.failed(address);
+    if (toPing !== undefined) this.ping(toPing);
   }
 
   #queryFields(): { kind: 'query'; id: Uint8Array; readOnly: boolean } {
@@ -205,18 +208,18 @@ export class DhtNode implements RpcOwner {
       : { ...this.#queryFields(), method, infoHash: target };
   }
 
-  /** Who queries us may be worth knowing, but a query's source is easily forged: it has to answer a ping first. */
-  #noteQuerier(id: Uint8Array, from: Address, nowMs: number): void {
-    if (this.table.heardQuery(id, from, nowMs)) return;
+  /** The source address of a query is easy to forge, so a new node must answer a ping to enter the table. */
+  #recordSender(id: Uint8Array, from: Address, nowMs: number): void {
+    if (this.table.recordQuery(id, from, nowMs)) return;
     if (this.table.wants(id, from, nowMs)) this.ping(from);
   }
 }
 
-/** Who was pinged and has not answered: never many, so a list is the fastest set. */
-class Verifications implements Asker<Address> {
+/** Addresses with a pending ping. There are few, so an array is faster than a Set. */
+class Verifications implements ResponseHandler<Address> {
   readonly #addresses: Address[] = [];
 
-  /** False if the address is being verified already, or too many are. */
+  /** Returns false if the address already has a pending ping, or if the limit is reached. */
   begin(address: Address): boolean {
     const addresses = this.#addresses;
     if (addresses.length >= MAX_VERIFICATIONS) return false;

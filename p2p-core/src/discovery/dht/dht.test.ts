@@ -1,4 +1,4 @@
-/** The DHT as a whole, in a world of virtual time: small clusters, large ones, loss, deaths and hostile bytes. */
+/** Tests whole DHT networks in virtual time, with packet loss, node failures and malformed datagrams. */
 import { describe, expect, it } from 'vitest';
 import { formatAddress } from '../../host/address.ts';
 import type { Address } from '../../host/host.ts';
@@ -27,7 +27,7 @@ async function cluster(size: number, options: WorldOptions = {}): Promise<{ worl
   return { world, nodes };
 }
 
-/** Lets time pass until one round of a search is over; the peers it found. */
+/** Runs one search round and returns the peers it found. */
 function search(world: World, dht: Dht): string[] {
   const found: string[] = [];
   let isDone = false;
@@ -51,8 +51,8 @@ function announced(world: World, dht: Dht, port: number): number {
   return accepted;
 }
 
-describe('a small cluster', () => {
-  it('that knows enough nodes pings one it is told of, and does not join anew for each', async () => {
+describe('a node in a small cluster', () => {
+  it('pings an added node once, and does not rejoin, if it knows enough nodes', async () => {
     const { world, nodes } = await cluster(12);
     world.run(10_000);
     const dht = nodes[5]!;
@@ -62,7 +62,7 @@ describe('a small cluster', () => {
     expect(dht.stats().messagesOut).toBe(before + 1);
   });
 
-  it('finds the seed within tens of ms of its announcement', async () => {
+  it('finds an announced seed within 10 ms', async () => {
     const { world, nodes } = await cluster(8);
     world.run(100);
     expect(announced(world, nodes[3]!, 4000)).toBe(7);
@@ -76,38 +76,39 @@ describe('a small cluster', () => {
     for (const node of nodes) expect(search(world, node)).toEqual(['10.0.0.3:4000']);
   });
 
-  it('tells of a ping whether it was answered, and nothing once that is cancelled', async () => {
+  it('reports the result of a ping unless it is cancelled', async () => {
     const { world, nodes } = await cluster(2);
     world.run(100);
-    const told: [number, boolean][] = [];
-    for (const index of [1, 99]) nodes[0]!.ping(addressOf(index), (answered) => told.push([index, answered]));
-    nodes[0]!.ping(addressOf(1), () => told.push([-1, true]))();
-    expect(told).toEqual([]);
+    const reported: [number, boolean][] = [];
+    for (const index of [1, 99])
+      nodes[0]!.ping(addressOf(index), (answered) => reported.push([index, answered]));
+    nodes[0]!.ping(addressOf(1), () => reported.push([-1, true]))();
+    expect(reported).toEqual([]);
     world.run(5_000);
-    expect(told).toEqual([
+    expect(reported).toEqual([
       [1, true],
       [99, false],
     ]);
   });
 
-  it('finds what it announced at others, if they have it', async () => {
+  it('with fromOthersOnly, finds its own peer only if other nodes store it', async () => {
     const { world, nodes } = await cluster(3);
     world.run(100);
     const named: string[] = [];
-    const ofOthers = { wantedPeers: 1, firstDelayMs: 100, fromOthersOnly: true };
-    const tell = (peers: readonly Address[]) => named.push(...peers.map(formatAddress));
+    const othersOnly = { wantedPeers: 1, firstDelayMs: 100, fromOthersOnly: true };
+    const report = (peers: readonly Address[]) => named.push(...peers.map(formatAddress));
     const alone = await start(world, 3, { bootstrap: [] });
     alone.announce(infoHash, 4000);
-    alone.findPeers(infoHash, tell, undefined, ofOthers);
+    alone.findPeers(infoHash, report, undefined, othersOnly);
     world.run(2_000);
     expect(named).toEqual([]);
     nodes[1]!.announce(infoHash, 4001);
-    nodes[1]!.findPeers(infoHash, tell, undefined, ofOthers);
+    nodes[1]!.findPeers(infoHash, report, undefined, othersOnly);
     world.run(2_000);
     expect(named).toContain('10.0.0.1:4001');
   });
 
-  it('answers a search begun before anybody was there', async () => {
+  it('delays a search until the first other node is up', async () => {
     const world = new World();
     const leech = await start(world, 5);
     const found: string[] = [];
@@ -124,7 +125,7 @@ describe('a small cluster', () => {
     expect(found).toEqual(['10.0.0.0:4001']);
   });
 
-  it('searches again while there are too few peers, and less often in time', async () => {
+  it('repeats a search with backoff while it finds too few peers', async () => {
     const { world, nodes } = await cluster(4);
     world.run(100);
     const rounds: number[] = [];
@@ -147,7 +148,7 @@ describe('a small cluster', () => {
     expect(rounds.length).toBe(before);
   });
 
-  it('keeps an announcement alive until it is cancelled, and then lets it fade', async () => {
+  it('renews an announcement until it is cancelled, then lets it expire', async () => {
     const { world, nodes } = await cluster(5);
     world.run(100);
     const cancel = nodes[1]!.announce(infoHash, 4003);
@@ -158,7 +159,7 @@ describe('a small cluster', () => {
     expect(search(world, nodes[4]!)).toEqual([]);
   });
 
-  it('takes a replaced bootstrap node at the same address in, and joins others through it alone', async () => {
+  it('can join through a bootstrap node that was replaced at the same address', async () => {
     const { world, nodes } = await cluster(8);
     world.run(1_000);
     const before = nodes[0]!.nodeId;
@@ -173,7 +174,7 @@ describe('a small cluster', () => {
     expect(nodes[4]!.stats().nodes).toBe(8);
   });
 
-  it('answers nothing while read-only, and enters no table', async () => {
+  it('can search in read-only mode without entering other routing tables', async () => {
     const { world, nodes } = await cluster(3);
     world.run(100);
     announced(world, nodes[2]!, 4005);
@@ -184,7 +185,7 @@ describe('a small cluster', () => {
     expect(visitor.stats().nodes).toBe(3);
   });
 
-  it('comes back from a snapshot without any bootstrap node, with its id', async () => {
+  it('restores its id and rejoins from a snapshot without bootstrap nodes', async () => {
     const { world, nodes } = await cluster(6);
     world.run(1_000);
     const snapshot = nodes[5]!.snapshot();
@@ -205,7 +206,7 @@ describe('a small cluster', () => {
     }
   });
 
-  it('calls nobody back after close, and falls silent', async () => {
+  it('calls no callbacks and sends nothing after close', async () => {
     const { world, nodes } = await cluster(4);
     world.run(100);
     let calls = 0;
@@ -225,20 +226,20 @@ describe('a small cluster', () => {
 });
 
 describe('200 nodes', () => {
-  it('join with fewer than 150 datagrams each, queries and answers, even all at once', async () => {
+  it('join concurrently with fewer than 150 datagrams per node', async () => {
     const { world } = await cluster(200, { jitterMs: 40 });
     world.run(60_000);
     expect(world.datagrams / 200).toBeLessThan(150);
   });
 
-  it('find what was announced, from everywhere', async () => {
+  it('all find an announced peer', async () => {
     const { world, nodes } = await cluster(200, { jitterMs: 40 });
     world.run(60_000);
     expect(announced(world, nodes[77]!, 5000)).toBe(8);
     for (const node of nodes) expect(search(world, node)).toEqual(['10.0.0.77:5000']);
   });
 
-  it('still do with every fifth datagram lost and a third of the nodes dead', async () => {
+  it('find an announced peer with 20 % packet loss and a third of the nodes dead', async () => {
     const { world, nodes } = await cluster(200, { seed: 7, jitterMs: 40, loss: 0.2 });
     world.run(60_000);
     announced(world, nodes[150]!, 5001);
@@ -252,7 +253,7 @@ describe('200 nodes', () => {
     expect(missed.length).toBe(0);
   });
 
-  it('do the same again from the same seed', async () => {
+  it('repeat the same run with the same random seed', async () => {
     const trace = async (): Promise<string> => {
       const { world, nodes } = await cluster(30, { seed: 3, jitterMs: 30, loss: 0.1 });
       announced(world, nodes[9]!, 5002);
@@ -264,7 +265,7 @@ describe('200 nodes', () => {
 });
 
 describe('hostile datagrams', () => {
-  it('neither throw nor grow anything without end', async () => {
+  it('cause no exceptions and leave no state behind', async () => {
     const { world, nodes } = await cluster(3);
     world.run(1_000);
     const before = nodes[0]!.stats();
@@ -296,7 +297,7 @@ describe('hostile datagrams', () => {
     expect(search(world, nodes[1]!)).toEqual([]);
   });
 
-  it('from one source are answered no more than the limit allows', async () => {
+  it('from one source are rate-limited', async () => {
     const { world, nodes } = await cluster(1);
     const query = encodeKrpc({
       kind: 'query',

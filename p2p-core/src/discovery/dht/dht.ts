@@ -1,6 +1,6 @@
 /**
- * The mainline DHT (BEP 5) on a UDP socket of a Host: what other code uses. `createDht` binds, joins by itself and keeps the
- * table fresh; the rest of this folder is the protocol.
+ * Public interface of the mainline DHT (BEP 5). `createDht` binds a UDP socket, joins the network and keeps
+ * the routing table up to date. The other files in this folder implement the protocol.
  */
 import { type Address, type Host, HostError, type Timer, type UdpSocket } from '../../host/host.ts';
 import { DhtNode, type DhtNodeOptions, type DhtTraffic } from './dht-node.ts';
@@ -13,44 +13,50 @@ import type { PeerStoreOptions } from './peer-store.ts';
 import type { RateLimits } from './rate-limiter.ts';
 
 export interface DhtOptions {
-  /** IPv4 address to bind; port 0 asks for a free one. */
+  /** IPv4 address to bind. Port 0 selects a free port. */
   readonly local: Address;
-  /** 20 bytes; default that of `snapshot`, else random. */
+  /** 20 bytes. Defaults to the id in `snapshot`, or to a random id. */
   readonly nodeId?: Uint8Array;
-  /** IP literals of nodes to enter by; may be empty, and may include our own address. */
+  /** IP addresses of the nodes to join through. May be empty, and may include our own address. */
   readonly bootstrap: readonly Address[];
-  /** BEP 43: query but don't answer. For nodes that nobody can reach, or that live for a moment. */
+  /** Send queries but do not answer any (BEP 43). Use it for unreachable or short-lived nodes. */
   readonly readOnly?: boolean;
-  /** What `snapshot()` returned in an earlier life. Anything else is ignored. */
+  /** The result of `snapshot()` before a restart. An invalid snapshot is ignored. */
   readonly snapshot?: Uint8Array;
-  /** Queries answered per source; default 50 a second from an address and port, 20 times that from an address, in bursts of 4 s. */
+  /**
+   * Limits on incoming queries. The defaults are 50 per second per address and port, and 1,000 per second per
+   * IP address. A burst may use 4 seconds of that allowance.
+   */
   readonly rateLimits?: Partial<RateLimits>;
   readonly peerStore?: PeerStoreOptions;
 }
 
 export interface DhtStats extends DhtTraffic {
-  /** Nodes in the routing table that are not bad. */
+  /** Number of nodes in the routing table, excluding unresponsive ("bad") nodes. */
   readonly nodes: number;
   readonly buckets: number;
-  /** Queries that wait for an answer. */
+  /** Number of queries that are waiting for a response. */
   readonly outstanding: number;
-  /** Peers that others announced to this node, and for how many infohashes. */
+  /** Number of peers announced to this node. */
   readonly peersStored: number;
   readonly infoHashesStored: number;
 }
 
-/** Calls none of its callbacks after the cancel function that belongs to them, nor after `close`. */
+/** A DHT node. An operation calls no callbacks after it is cancelled or after `close`. */
 export interface Dht {
   readonly local: Address;
   /** 20 bytes. */
   readonly nodeId: Uint8Array;
-  /** Nodes heard of elsewhere (a torrent's `nodes`, a PORT message); they are asked, not believed. */
+  /**
+   * Adds nodes from a torrent's `nodes` or a PORT message. They enter the routing table once they respond.
+   */
   addNodes(addresses: readonly Address[]): void;
-  /** Asks one node whether it is there; what is told is false if nothing came back in 4 seconds. Returns what cancels it. */
+  /** Pings a node, with a timeout of 4 seconds. Returns a function that cancels the ping. */
   ping(address: Address, onDone: (answered: boolean) => void): () => void;
   /**
-   * Looks for peers and tells of them as nodes name them. `onDone` ends each round with the number of different peers it
-   * found; one round is all, unless `repeat` asks for more. Returns what cancels it.
+   * Searches for peers and passes them to `onPeers` as they arrive. After each round, `onDone` receives the
+   * number of distinct peers found. Runs one round unless `repeat` is set. Returns a function that cancels
+   * the search.
    */
   findPeers(
     infoHash: Uint8Array,
@@ -59,12 +65,13 @@ export interface Dht {
     repeat?: RepeatOptions,
   ): () => void;
   /**
-   * Announces that a peer at our address and TCP `port` has this torrent, again every 15 minutes (the first times sooner) until
-   * cancelled by what this returns. `onAnnounced` tells after each round how many nodes accepted, at most 8.
+   * Announces that our peer has this torrent and listens on TCP `port`. Repeats at growing intervals of up to
+   * 15 minutes. After each round, `onAnnounced` receives the number of nodes that accepted (at most 8).
+   * Returns a function that stops announcing.
    */
   announce(infoHash: Uint8Array, port: number, onAnnounced?: (accepted: number) => void): () => void;
   stats(): DhtStats;
-  /** Node id and known nodes, for `DhtOptions.snapshot` after a restart: 20 bytes, and 26 a node. */
+  /** Serializes the node id (20 bytes) and the known nodes (26 bytes each) for `DhtOptions.snapshot`. */
   snapshot(): Uint8Array;
   close(): void;
 }
@@ -77,7 +84,7 @@ const DEFAULT_RATE_LIMITS: RateLimits = {
   answerBytesPerSecond: 32 * 1024,
 };
 
-/** Binds and starts to join; resolves once bound. Rejects with HostError, as `Network.bindUdp` does. */
+/** Binds the socket and starts joining in the background. Rejects with HostError if it cannot bind. */
 export async function createDht({ host }: { host: Host }, options: DhtOptions): Promise<Dht> {
   const restored = readSnapshot(options.snapshot);
   const nodeOptions: DhtNodeOptions = {
@@ -90,7 +97,7 @@ export async function createDht({ host }: { host: Host }, options: DhtOptions): 
     peerStore: options.peerStore,
   };
   if (nodeOptions.nodeId.length !== ID_LENGTH)
-    throw new RangeError(`a DHT node id has ${ID_LENGTH} bytes, not ${nodeOptions.nodeId.length}`);
+    throw new RangeError(`A DHT node id must have ${ID_LENGTH} bytes, not ${nodeOptions.nodeId.length}.`);
   let node: DhtNode | undefined;
   const socket = await host.net.bindUdp(options.local, (datagram, from) => node?.receive(datagram, from));
   const dht = new SocketDht({ host, socket }, nodeOptions, options.bootstrap, restored?.addresses ?? []);
@@ -103,11 +110,10 @@ class SocketDht implements Dht {
   readonly nodeId: Uint8Array;
   readonly #host: Host;
   readonly #socket: UdpSocket;
-  /** Takes the datagrams that come. */
   readonly node: DhtNode;
   readonly #joining: Joining;
   readonly #search: SearchComponents;
-  /** What runs until it is cancelled: ended by `close`. */
+  /** Operations that `close` must cancel. */
   readonly #running: { cancel(): void }[] = [];
   #maintenance: Timer;
   #isClosed = false;
@@ -133,7 +139,7 @@ class SocketDht implements Dht {
       whenJoined: (callback) => this.#joining.whenJoined(callback),
       seeds: () => this.#joining.seeds(),
     };
-    // The first comes at a random moment, lest nodes that start together always work together.
+    // The random delay keeps nodes that start together from running maintenance at the same time.
     this.#maintenance = clock.setTimer(random.float() * MAINTENANCE_INTERVAL_MS, () => this.#maintain());
     this.#joining.start();
   }
@@ -150,7 +156,7 @@ class SocketDht implements Dht {
         isCancelled = true;
       },
     };
-    this.node.call(address, (answered) => {
+    this.node.pingWithResult(address, (answered) => {
       if (isCancelled) return;
       this.#forget(call);
       onDone(answered);
@@ -180,7 +186,7 @@ class SocketDht implements Dht {
   announce(infoHash: Uint8Array, port: number, onAnnounced?: (accepted: number) => void): () => void {
     this.#assertUsable(infoHash);
     if (!Number.isInteger(port) || port < 1 || port > 65535)
-      throw new RangeError(`announce needs the TCP port that the peer listens at, 1 to 65535, not ${port}`);
+      throw new RangeError(`The TCP port to announce must be 1 to 65535, not ${port}.`);
     const ownHost = this.local.host === '0.0.0.0' ? undefined : this.local.host;
     const infoHashCopy = infoHash.slice();
     return this.#run(new Announcement(this.#search, { infoHash: infoHashCopy, port, ownHost, onAnnounced }));
@@ -227,7 +233,7 @@ class SocketDht implements Dht {
   #assertUsable(infoHash: Uint8Array): void {
     if (this.#isClosed) throw closedError();
     if (infoHash.length !== ID_LENGTH)
-      throw new RangeError(`a v1 infohash has ${ID_LENGTH} bytes, not ${infoHash.length}`);
+      throw new RangeError(`A v1 infohash must have ${ID_LENGTH} bytes, not ${infoHash.length}.`);
   }
 
   #forget(task: { cancel(): void }): void {
@@ -249,7 +255,7 @@ class SocketDht implements Dht {
 }
 
 function closedError(): HostError {
-  return new HostError('closed', 'this DHT node is closed; create another');
+  return new HostError('closed', 'This DHT node is closed. Create a new one.');
 }
 
 function readSnapshot(

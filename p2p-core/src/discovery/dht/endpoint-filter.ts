@@ -1,17 +1,17 @@
 /**
- * Tells at a glance that an endpoint is surely not among a node's few hundred, so that most of those that are not need no
- * search: a counting Bloom filter with one hash (Fan et al. 2000).
+ * A counting Bloom filter with one hash (Fan et al. 2000). It lets the routing table skip a full scan for
+ * most endpoints that it does not contain.
  */
 
 const CELLS = 1_024;
-/** A cell that has reached this stays there: it no longer knows how many it counts. */
+/** A saturated cell is never decremented, because its true count is unknown. */
 const FULL = 0xff;
 
 export class EndpointFilter {
   readonly #counts = new Uint8Array(CELLS);
 
-  /** False: it is not there. True: it may be. */
-  mayHold(ip: number, port: number): boolean {
+  /** May return false positives, but never false negatives. */
+  mayContain(ip: number, port: number): boolean {
     return this.#counts[cellOf(ip, port)] !== 0;
   }
 
@@ -20,7 +20,7 @@ export class EndpointFilter {
     if (this.#counts[cell]! < FULL) this.#counts[cell]!++;
   }
 
-  /** Takes back one `add`. */
+  /** Undoes one `add`. */
   remove(ip: number, port: number): void {
     const cell = cellOf(ip, port);
     if (this.#counts[cell]! < FULL) this.#counts[cell]!--;

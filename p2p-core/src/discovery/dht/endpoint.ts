@@ -1,6 +1,6 @@
 /**
- * IPv4 addresses to and from 6 compact bytes in place, without allocation. The general codec is
- * host/address.ts; this one exists because the DHT does it for every datagram.
+ * Converts endpoints (IPv4 address and port) to and from their compact 6-byte form. The DHT does this for
+ * every datagram, so this codec avoids the allocations of the general one in host/address.ts.
  */
 import type { Address } from '../../host/host.ts';
 import { readWord, writeWord } from './node-id.ts';
@@ -8,15 +8,15 @@ import { readWord, writeWord } from './node-id.ts';
 /** Bytes of a compact IPv4 address with its port (BEP 5, "Contact Encoding"). */
 export const ENDPOINT_LENGTH = 6;
 
-/** In place of an IPv4 address where there is none: what broadcasts have, and no node. */
+/** Marks an invalid address. It equals the broadcast address, which no node can have. */
 export const NOT_IPV4 = -1;
 
 let lastHost = '';
 let lastIp = NOT_IPV4;
 
 /**
- * The IPv4 address of a canonical literal as a signed 32-bit number; NOT_IPV4 if it is none. All that looks at one
- * datagram asks for the same, so the last is remembered.
+ * Parses a canonical IPv4 literal into a signed 32-bit number, or returns NOT_IPV4. Caches the last result,
+ * because handling one datagram parses the same address several times.
  */
 export function ipOf(host: string): number {
   if (host !== lastHost) {
@@ -40,7 +40,7 @@ function parseIp(host: string): number {
       octet = 0;
       digits = 0;
     } else {
-      // A second digit after a leading zero would be a second spelling of the same address.
+      // Reject leading zeros, so that each address has only one spelling.
       if (code < 0x30 || code > 0x39 || digits === 3 || (digits > 0 && octet === 0)) return NOT_IPV4;
       octet = octet * 10 + code - 0x30;
       digits++;
@@ -50,8 +50,8 @@ function parseIp(host: string): number {
 }
 
 /**
- * Writes 4 address bytes and the port, both in network order, at `at`. False, with nothing written, if the host is
- * not a canonical IPv4 literal or the port is not 1 to 65535.
+ * Writes the address and port at offset `at` in network byte order. Returns false and writes nothing if the
+ * host is not a canonical IPv4 literal or the port is not 1 to 65535.
  */
 export function packEndpoint({ host, port }: Address, target: Uint8Array, at: number): boolean {
   const ip = ipOf(host);
@@ -62,7 +62,7 @@ export function packEndpoint({ host, port }: Address, target: Uint8Array, at: nu
   return true;
 }
 
-/** The address in the 6 bytes at `at`. */
+/** Reads the compact endpoint at offset `at`. */
 export function unpackEndpoint(bytes: Uint8Array, at: number): Address {
   return { host: hostOf(ipAt(bytes, at)), port: portAt(bytes, at) };
 }
@@ -77,12 +77,12 @@ export function portAt(bytes: Uint8Array, at: number): number {
   return (bytes[at + 4]! << 8) | bytes[at + 5]!;
 }
 
-/** Texts made before: the same nodes are named and asked again and again, and whoever looks a text up hashes it once. */
+/** Size of the cache of address strings. Reusing a string saves building it and hashing it as a Map key. */
 const HOSTS = 16_384;
 const hostIps = new Int32Array(HOSTS);
 const hostTexts: string[] = new Array(HOSTS).fill('0.0.0.0');
 
-/** The text of an address from `ipAt`. */
+/** Formats a numeric IPv4 address as text. */
 export function hostOf(ip: number): string {
   const cell = Math.imul(ip, 0x9e3779b1) >>> 18;
   if (hostIps[cell] !== ip) {
@@ -93,8 +93,8 @@ export function hostOf(ip: number): string {
 }
 
 /**
- * Whether a datagram to the endpoint at `at` can reach one host: port not 0, neither this-network, multicast nor
- * reserved. What strangers name as nodes is held to this before anything is sent there.
+ * Whether the endpoint at `at` is a unicast destination. Rejects port 0, 0.0.0.0/8, multicast and reserved
+ * addresses. Check endpoints from other nodes with this before sending to them.
  */
 export function isSendable(bytes: Uint8Array, at: number): boolean {
   const firstOctet = bytes[at]!;

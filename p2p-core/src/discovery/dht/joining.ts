@@ -1,6 +1,6 @@
 /**
- * Gets a node into the DHT and keeps it there: looks up its own id from the bootstrap addresses until it knows a bucketful of
- * nodes, with growing pauses, because bootstrap nodes may start at the same moment as we do, or be away.
+ * Joins the DHT by looking up our own id through the bootstrap nodes. Retries with backoff until the routing
+ * table has BUCKET_SIZE nodes, because the bootstrap nodes may be down or still starting.
  */
 import type { Address, Clock, Random, Timer } from '../../host/host.ts';
 import { shuffle } from '../../host/random.ts';
@@ -11,11 +11,11 @@ import { BUCKET_SIZE } from './routing-table.ts';
 const FIRST_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 30_000;
 
-/** Asked in one attempt: a few live ones are enough to enter by. */
+/** Max start addresses per attempt. A few live nodes are enough to join. */
 const MAX_SEEDS = 16;
 const MAX_HINTS = 8 * MAX_SEEDS;
 
-/** A bucket with so many is left to fill by itself, from our own lookups and from who asks us. */
+/** A bucket with this many nodes needs no extra lookup. Normal traffic fills the rest. */
 const ENOUGH_IN_BUCKET = BUCKET_SIZE / 2;
 
 export interface JoiningComponents {
@@ -27,15 +27,15 @@ export interface JoiningComponents {
 export class Joining {
   readonly #components: JoiningComponents;
   readonly #bootstrap: readonly Address[];
-  /** The latest addresses that were known to someone, tried beside the bootstrap nodes until the table fills. */
+  /** Ring buffer of addresses from the snapshot and `addHints`, tried in addition to the bootstrap nodes. */
   readonly #hints: Address[];
   #nextHint: number;
   readonly #waiting = new Set<() => void>();
   #pauseMs = FIRST_PAUSE_MS;
   #timer: Timer | undefined;
   #cancelLookup: (() => void) | undefined;
-  #hasSpread = false;
-  #cancelSpread: (() => void) | undefined;
+  #hasStartedFill = false;
+  #cancelFill: (() => void) | undefined;
   #isClosed = false;
 
   constructor(components: JoiningComponents, bootstrap: readonly Address[], hints: readonly Address[]) {
@@ -45,7 +45,7 @@ export class Joining {
     this.#nextHint = this.#hints.length;
   }
 
-  /** Begins, or begins anew with short pauses. */
+  /** Starts an attempt now and resets the backoff. */
   start(): void {
     if (this.#isClosed) return;
     this.#pauseMs = FIRST_PAUSE_MS;
@@ -53,20 +53,20 @@ export class Joining {
     this.#attempt();
   }
 
-  /** More addresses to enter by. Who is in already only asks whether they are there. */
+  /** Adds addresses to join through. If the table already has enough nodes, it only pings them. */
   addHints(addresses: readonly Address[]): void {
     for (const address of addresses) this.#hints[this.#nextHint++ % MAX_HINTS] = address;
-    if (this.#isThin()) this.start();
+    if (this.#needsNodes()) this.start();
     else for (const address of addresses) this.#components.node.ping(address);
   }
 
-  /** Addresses that a lookup may start from while the table is thin. */
+  /** Extra start addresses for a lookup. Empty once the table has enough nodes. */
   seeds(): readonly Address[] {
-    return this.#isThin() ? this.#drawSeeds() : [];
+    return this.#needsNodes() ? this.#drawSeeds() : [];
   }
 
-  /** The routing table may have grown: whoever waits for it goes on. */
-  #noteNode(): void {
+  /** Runs the `whenJoined` callbacks if the table now has a node. */
+  #notifyJoined(): void {
     const { node } = this.#components;
     if (!node.table.hasAtLeast(1)) return;
     node.onNode = undefined;
@@ -75,31 +75,31 @@ export class Joining {
     for (const callback of callbacks) callback();
   }
 
-  /** Calls back, never from inside this call, as soon as the table has a node. Returns what cancels that. */
+  /** Calls `callback` asynchronously once the table has a node. Returns a function that cancels the wait. */
   whenJoined(callback: () => void): () => void {
     if (this.#components.node.table.hasAtLeast(1)) {
       const timer = this.#components.clock.setTimer(0, callback);
       return () => timer.cancel();
     }
     this.#waiting.add(callback);
-    this.#components.node.onNode = () => this.#noteNode();
+    this.#components.node.onNode = () => this.#notifyJoined();
     return () => this.#waiting.delete(callback);
   }
 
-  /** Called once a minute or so: a table that ran empty is filled again. */
+  /** Rejoins if the table has lost too many nodes. Called once a minute. */
   check(): void {
-    if (this.#isThin() && this.#timer === undefined) this.start();
+    if (this.#needsNodes() && this.#timer === undefined) this.start();
   }
 
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
     this.#cancelLookup?.();
-    this.#cancelSpread?.();
+    this.#cancelFill?.();
     this.#waiting.clear();
   }
 
-  #isThin(): boolean {
+  #needsNodes(): boolean {
     return !this.#components.node.table.hasAtLeast(BUCKET_SIZE);
   }
 
@@ -112,36 +112,36 @@ export class Joining {
   }
 
   /**
-   * Once, after the first look-up of our own id has filled the near buckets: fills the far ones (Kademlia, section 2.3). Without
-   * it a node knows its own corner only, and reaches the rest through the bootstrap nodes alone.
+   * Runs once, after the lookup of our own id has filled the near buckets (Kademlia, section 2.3). Without
+   * it, the node could reach distant ids only through the bootstrap nodes.
    */
-  #spread(): void {
-    if (this.#hasSpread || this.#components.node.table.bucketCount < 2) return;
-    this.#hasSpread = true;
+  #fillFarBuckets(): void {
+    if (this.#hasStartedFill || this.#components.node.table.bucketCount < 2) return;
+    this.#hasStartedFill = true;
     this.#fillFrom(0);
   }
 
   /**
-   * One bucket after another, for where many join at once bursts of all of them would meet; and no further than a
-   * few answers: the nearest to the random target are of no use.
+   * Fills one bucket at a time, to avoid traffic bursts when many nodes join together. A few queries per
+   * lookup are enough, because any node in the bucket's range is useful.
    */
   #fillFrom(firstDepth: number): void {
     const { node, random } = this.#components;
     let depth = firstDepth;
     while (depth < node.table.bucketCount - 1 && node.table.countAt(depth) >= ENOUGH_IN_BUCKET) depth++;
     if (depth >= node.table.bucketCount - 1) return;
-    this.#cancelSpread = node.lookup({
+    this.#cancelFill = node.lookup({
       target: randomIdSharingPrefix(random, node.table.ownId, depth),
       method: 'find_node',
       maxQueries: BUCKET_SIZE,
       onDone: () => {
-        this.#cancelSpread = undefined;
+        this.#cancelFill = undefined;
         this.#fillFrom(depth + 1);
       },
     });
   }
 
-  /** Does not wait for the attempt before: what still answers to that one enters the table all the same. */
+  /** Cancels the previous attempt. Nodes that respond to it late still enter the table. */
   #attempt(): void {
     const { node, clock } = this.#components;
     this.#cancelLookup?.();
@@ -151,12 +151,12 @@ export class Joining {
       seeds: this.#drawSeeds(),
       onDone: () => {
         this.#cancelLookup = undefined;
-        this.#spread();
+        this.#fillFarBuckets();
       },
     });
     this.#timer = clock.setTimer(this.#pauseMs, () => {
       this.#timer = undefined;
-      if (this.#isThin()) this.#attempt();
+      if (this.#needsNodes()) this.#attempt();
     });
     this.#pauseMs = Math.min(this.#pauseMs * 2, MAX_PAUSE_MS);
   }

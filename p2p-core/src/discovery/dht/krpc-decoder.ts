@@ -1,9 +1,8 @@
 /**
- * Reads KRPC datagrams in one pass, without recursion, without building dictionaries, and without throwing:
- * whatever is not a message of BEP 5 comes out as undefined, or as a rejection that tells the sender why.
+ * Decodes KRPC datagrams in one pass, without recursion and without building dictionaries.
  *
- * Strict where it matters: one dictionary and nothing after it, no leading zeros, exact types and lengths for the
- * fields that are used. Lenient where clients differ: key order is not checked and unknown keys are skipped.
+ * The decoder rejects trailing bytes, leading zeros, and required fields with the wrong type or length. It
+ * accepts unsorted and unknown keys, because clients differ in these.
  */
 import {
   isId,
@@ -30,10 +29,10 @@ const CHAR_MINUS = 0x2d;
 const CHAR_0 = 0x30;
 const CHAR_9 = 0x39;
 
-/** Fields of all message kinds, as far as they were there with the right type. All are always set, that the shape is one. */
+/** The fields of all message kinds. All are initialized, so that V8 sees a single object shape. */
 class Fields {
   t: Uint8Array | undefined;
-  /** The one letter of `y`. */
+  /** Character code of the message type: q, r or e. */
   y: number | undefined;
   q: KrpcMethod | 'unknown' | undefined;
   readOnly = false;
@@ -51,22 +50,21 @@ class Fields {
   errorMessage: Uint8Array | undefined;
 }
 
-/** Thrown and caught in this file only: made once, so that junk costs no stack trace. */
+/** Never escapes this file. It is created once, so that malformed input does not cost a stack trace. */
 const MALFORMED = new Error('malformed KRPC datagram');
 
-// Decoding is synchronous, so its position can live here rather than in an object a datagram.
+// Decoding is synchronous, so module-level state is safe. It saves an allocation per datagram.
 let input: Uint8Array = new Uint8Array(0);
 let at = 0;
-// The dictionary key read last: compared where it lies, for a view of each would cost more than all else.
+// Position of the last dictionary key. Keys are compared in place, because creating views is slow.
 let keyAt = 0;
 let keyLength = 0;
 
 /**
- * The message in a datagram; undefined if it is none. Byte fields are borrowed: they hold until the next call, and no
- * longer than `datagram` itself. Never throws.
+ * Decodes a datagram. Returns a RejectedQuery for a query that needs an error response, and undefined for
+ * other invalid input. Byte fields are valid until the next call or until `datagram` changes. Never throws.
  */
 export function decodeKrpc(datagram: Uint8Array): KrpcMessage | RejectedQuery | undefined {
-  // Most junk ends here.
   if (datagram.length < 16 || datagram[0] !== CHAR_D) return undefined;
   input = datagram;
   at = 1;
@@ -100,7 +98,7 @@ function readMessage(): Fields {
   return fields;
 }
 
-/** The dictionary under `a` or `r`. */
+/** Reads the arguments of a query (`a`) or the values of a response (`r`). */
 function readBody(fields: Fields): void {
   fields.hasBody = true;
   at++;
@@ -226,14 +224,14 @@ function isDigit(byte: number | undefined): boolean {
   return byte !== undefined && byte >= CHAR_0 && byte <= CHAR_9;
 }
 
-/** Passes the length of a string and its colon; the string itself lies at `at` then, all of it. */
+/** Reads a string's length prefix and checks that the string fits. Leaves `at` on its first byte. */
 function readLength(): number {
   const start = at;
   let size = 0;
   let byte = input[at];
   while (isDigit(byte)) {
     size = size * 10 + byte! - CHAR_0;
-    // Longer than any datagram; also keeps the number exact.
+    // No datagram is this long. The limit also prevents a loss of precision.
     if (size > 65_535) throw MALFORMED;
     byte = input[++at];
   }
@@ -250,10 +248,7 @@ function readString(): Uint8Array {
   return input.subarray(at - size, at);
 }
 
-/**
- * Copies of short fields, one buffer for each length of each field: making a view of the datagram costs more than
- * copying 20 bytes.
- */
+/** Reusable buffers for one field, one per length. Copying 20 bytes is faster than creating a view. */
 class ShortFields {
   readonly #byLength: (Uint8Array | undefined)[] = new Array(MAX_TOKEN_LENGTH + 1).fill(undefined);
 
@@ -277,7 +272,7 @@ function readShort(fields: ShortFields): Uint8Array {
   return size > MAX_TOKEN_LENGTH ? input.subarray(at - size, at) : fields.copy(at - size, size);
 }
 
-/** A string of one letter; undefined if it is longer. */
+/** Returns the character code of a one-letter string, or undefined for any other length. */
 function readLetter(): number | undefined {
   const size = readLength();
   at += size;
@@ -322,7 +317,7 @@ function readInteger(): number {
   return negative ? -value : value;
 }
 
-/** Passes over one value of any type, however deep; inside dictionaries keys count as values. */
+/** Skips one value of any type and depth. Treats dictionaries as lists. */
 function skipValue(): void {
   let depth = 0;
   do {

@@ -1,4 +1,4 @@
-/** The KRPC codec against the examples of BEP 5, against the general decoder, and against junk. */
+/** Tests the KRPC codec with the BEP 5 examples, the general bencode decoder and malformed input. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type BencodeDict, decodeBencode } from '../../wire/bencode.ts';
@@ -90,22 +90,22 @@ const errors: fc.Arbitrary<KrpcMessage> = fc.record({
 const messages = fc.oneof(queries, responses, errors);
 
 describe('KRPC', () => {
-  it.each(published)('reads the example of BEP 5: %s', (text, message) => {
+  it.each(published)('decodes the BEP 5 example %s', (text, message) => {
     expect(decodeKrpc(latin1(text))).toEqual(message);
   });
 
-  it.each(published)('writes what means the same, with its version: %s', (text, message) => {
+  it.each(published)('encodes the BEP 5 example with our client version: %s', (text, message) => {
     const expected = decodeBencode(latin1(text)).value as BencodeDict;
     const written = decodeBencode(encodeKrpc(message).slice()).value as BencodeDict;
     expect(written.get('v')).toEqual(latin1('SK01'));
     written.delete('v');
     const body = expected.get('a');
-    // With an implied port the example's port means nothing.
+    // The port is ignored when implied_port is set.
     if (body instanceof Map && body.has('implied_port')) body.set('port', 0);
     expect(written).toEqual(expected);
   });
 
-  it('reads back whatever it wrote, and writes canonical bencode', () => {
+  it('round-trips any message and writes canonical bencode', () => {
     fc.assert(
       fc.property(messages, (message) => {
         const datagram = encodeKrpc(message).slice();
@@ -119,7 +119,7 @@ describe('KRPC', () => {
     );
   });
 
-  it('never throws on damaged messages, and gives sizes that were promised', () => {
+  it('never throws on corrupt messages and returns only fields of valid length', () => {
     fc.assert(
       fc.property(
         messages,
@@ -148,7 +148,7 @@ describe('KRPC', () => {
     );
   });
 
-  it('survives nesting as deep as a datagram goes', () => {
+  it('handles the deepest nesting that fits in a datagram', () => {
     const depth = 20_000;
     const nest = `${'l'.repeat(depth)}${'e'.repeat(depth)}`;
     const text = `d1:ad2:id20:abcdefghij0123456789e1:q4:ping1:t2:aa1:x${nest}1:y1:qe`;
@@ -161,12 +161,12 @@ describe('KRPC', () => {
     ['no transaction id', 'd1:rd2:id20:mnopqrstuvwxyz123456e1:y1:re'],
     ['an overlong transaction id', `d1:rd2:id20:mnopqrstuvwxyz123456e1:t33:${'a'.repeat(33)}1:y1:re`],
     ['a response with a short id', 'd1:rd2:id19:mnopqrstuvwxyz12345e1:t2:aa1:y1:re'],
-    ['nodes of a length that no nodes have', 'd1:rd2:id20:mnopqrstuvwxyz1234565:nodes3:abce1:t2:aa1:y1:re'],
+    ['a nodes field of invalid length', 'd1:rd2:id20:mnopqrstuvwxyz1234565:nodes3:abce1:t2:aa1:y1:re'],
     ['a length with a leading zero', 'd1:rd2:id020:mnopqrstuvwxyz123456e1:t2:aa1:y1:re'],
     ['a length beyond the end', 'd1:rd2:id20:mnopqrstuvwxyz123456e1:t9:aa1:y1:re'],
     ['an unknown kind', 'd1:rd2:id20:mnopqrstuvwxyz123456e1:t2:aa1:y1:xe'],
     ['a query without arguments', 'd1:q4:ping1:t2:aa1:y1:qe'],
-  ])('takes nothing from %s', (_, text) => {
+  ])('ignores a datagram with %s', (_, text) => {
     expect(decodeKrpc(latin1(text))).toBeUndefined();
   });
 
@@ -179,11 +179,11 @@ describe('KRPC', () => {
       'd1:ad2:id20:abcdefghij01234567899:info_hash20:mnopqrstuvwxyz1234564:porti0e5:token1:xe1:q13:announce_peer1:t2:aa1:y1:qe',
       203,
     ],
-  ])('rejects a query with %s by code', (_, text, code) => {
+  ])('returns an error code for a query with %s', (_, text, code) => {
     expect(decodeKrpc(latin1(text))).toMatchObject({ kind: 'rejected', code, transactionId });
   });
 
-  it('refuses to write what no datagram should hold', () => {
+  it('throws when a message is too large to encode', () => {
     expect(() => encodeKrpc({ ...response, id, nodes: new Uint8Array(26 * 100) })).toThrow(RangeError);
   });
 });

@@ -1,9 +1,8 @@
 /**
- * KRPC, the messages of the mainline DHT (BEP 5, "KRPC Protocol"): their types and their encoding.
+ * Message types and encoder for KRPC, the protocol of the mainline DHT (BEP 5, "KRPC Protocol").
  *
- * A message is at most a few hundred bytes of bencode of one fixed shape, and a busy node sends and receives
- * tens of thousands a second, so it has a codec of its own that touches each byte once and builds no
- * dictionaries. The general decoder (wire/bencode.ts) is the oracle of its tests.
+ * Messages are small and have a fixed shape, and a busy node handles tens of thousands per second. KRPC
+ * therefore has its own codec that builds no dictionaries. Tests compare it with wire/bencode.ts.
  */
 import { ID_LENGTH } from './node-id.ts';
 
@@ -12,9 +11,9 @@ export type KrpcMethod = 'ping' | 'find_node' | 'get_peers' | 'announce_peer';
 interface QueryFields {
   readonly kind: 'query';
   readonly transactionId: Uint8Array;
-  /** Of the sender, 20 bytes. */
+  /** The sender's node id, 20 bytes. */
   readonly id: Uint8Array;
-  /** BEP 43: the sender answers no queries and belongs in no routing table. */
+  /** The sender answers no queries and must not be added to routing tables (BEP 43). */
   readonly readOnly: boolean;
 }
 
@@ -40,11 +39,11 @@ export interface AnnouncePeerQuery extends QueryFields {
   readonly token: Uint8Array;
   /** 1 to 65535, or 0 with `impliedPort`. */
   readonly port: number;
-  /** The peer listens at the port that this datagram came from. */
+  /** The peer listens on the source port of this datagram. */
   readonly impliedPort: boolean;
 }
 
-/** A query before it has a transaction. */
+/** A query without a transaction id. */
 export type QueryBody = KrpcQuery extends infer Q
   ? Q extends KrpcQuery
     ? Omit<Q, 'transactionId'>
@@ -57,9 +56,9 @@ export interface KrpcResponse {
   readonly kind: 'response';
   readonly transactionId: Uint8Array;
   readonly id: Uint8Array;
-  /** Compact node info: 26 bytes a node, id, IPv4 address, port. */
+  /** Compact node info, 26 bytes per node: id, IPv4 address and port. */
   readonly nodes?: Uint8Array;
-  /** BEP 32: 38 bytes a node. */
+  /** Compact IPv6 node info, 38 bytes per node (BEP 32). */
   readonly nodes6?: Uint8Array;
   /** Compact peers, each 6 or 18 bytes. */
   readonly values?: readonly Uint8Array[];
@@ -73,7 +72,7 @@ export interface KrpcError {
   readonly message: string;
 }
 
-/** A query that can't be served, but whose sender can be told why: answer it with an error. */
+/** An invalid query that should be answered with an error. */
 export interface RejectedQuery {
   readonly kind: 'rejected';
   readonly transactionId: Uint8Array;
@@ -92,31 +91,31 @@ export const KRPC_METHOD_UNKNOWN = 204;
 export const NODE_INFO_LENGTH = 26;
 export const NODE_INFO6_LENGTH = 38;
 
-/** Longer transaction ids and tokens than these are refused: an answer has to repeat them. */
+/** We must echo transaction ids and tokens, so their length is limited. */
 export const MAX_TRANSACTION_ID_LENGTH = 32;
 export const MAX_TOKEN_LENGTH = 64;
 export const MAX_VALUES = 256;
 
-/** `v`, by which a client says who it is: two letters and a version (BEP 5). */
+/** The `v` field, which identifies the client: two letters and a version (BEP 5). */
 const CLIENT_VERSION = 'SK01';
-// Joined once: a string made anew for each message would have to be flattened for each.
+// Concatenated once, so that V8 does not have to flatten a new string for each message.
 const QUERY_END = `1:v4:${CLIENT_VERSION}1:y1:qe`;
 const RESPONSE_END = `1:v4:${CLIENT_VERSION}1:y1:re`;
 const ERROR_END = `1:v4:${CLIENT_VERSION}1:y1:ee`;
 
-/** Fits everything that a node of this code sends: the largest is an answer with 8 nodes and 50 peers. */
+/** Fits our largest message, a response with 8 nodes and 50 peers. */
 const SCRATCH_LENGTH = 2048;
 const scratch = new Uint8Array(SCRATCH_LENGTH);
 let length = 0;
 
-/** Views of the scratch by their length: making one costs as much as encoding a ping. */
+/** Cached views of `scratch`, indexed by length. Creating a view costs as much as encoding a ping. */
 const views: (Uint8Array | undefined)[] = new Array(SCRATCH_LENGTH + 1).fill(undefined);
 
 function ascii(text: string): void {
   for (let index = 0; index < text.length; index++) scratch[length++] = text.charCodeAt(index);
 }
 
-/** A byte string whose length was checked by `fits`. */
+/** Writes a byte string. `assertFits` has already checked its length. */
 function byteString(bytes: Uint8Array): void {
   const size = bytes.length;
   if (size >= 1_000) scratch[length++] = 0x30 + ((size / 1_000) | 0);
@@ -142,13 +141,13 @@ function assertFits(message: KrpcResponse | KrpcError | QueryBody, transactionId
   }
   if (total > SCRATCH_LENGTH)
     throw new RangeError(
-      `a DHT message has to fit ${SCRATCH_LENGTH} bytes, this one may need ${total}; send less`,
+      `This DHT message may need ${total} bytes, but the limit is ${SCRATCH_LENGTH}. Send less data.`,
     );
 }
 
 /**
- * The datagram of a message. The result is a view of one shared buffer, valid until the next call: send it
- * (Host sockets copy) or copy it. Throws RangeError if the message could not fit 2,048 bytes.
+ * Encodes a message into a shared buffer. Send or copy the result before the next call; Host sockets make
+ * their own copy. Throws RangeError if the message may exceed 2,048 bytes.
  */
 export function encodeKrpc(message: KrpcMessage): Uint8Array {
   if (message.kind === 'query') return encodeQuery(message, message.transactionId);
@@ -159,7 +158,7 @@ export function encodeKrpc(message: KrpcMessage): Uint8Array {
   return written();
 }
 
-/** The same of a query, with a transaction id of its own. */
+/** Like `encodeKrpc`, but takes the transaction id separately. */
 export function encodeQuery(query: QueryBody, transactionId: Uint8Array): Uint8Array {
   assertFits(query, transactionId);
   length = 0;
@@ -232,7 +231,7 @@ function writeResponse(response: KrpcResponse): void {
   ascii(RESPONSE_END);
 }
 
-/** `message` is written as Latin-1; what this code says is ASCII. */
+/** Writes the message as Latin-1. Our own error messages are all ASCII. */
 function writeError(error: KrpcError): void {
   ascii(`d1:eli${error.code}e${error.message.length}:`);
   ascii(error.message);
@@ -241,7 +240,6 @@ function writeError(error: KrpcError): void {
   ascii(ERROR_END);
 }
 
-/** Whether this is a 20-byte id. */
 export function isId(bytes: Uint8Array | undefined): bytes is Uint8Array {
   return bytes !== undefined && bytes.length === ID_LENGTH;
 }

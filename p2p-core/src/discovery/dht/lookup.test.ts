@@ -1,4 +1,4 @@
-/** Lookups told as transcripts: who is asked after whom, when they end, and what liars achieve. */
+/** Tests the query order of lookups, when they finish, and how they handle malicious responses. */
 import { describe, expect, it } from 'vitest';
 import { formatAddress } from '../../host/address.ts';
 import type { Address } from '../../host/host.ts';
@@ -9,7 +9,7 @@ import { seededRandom } from './testing/world.ts';
 const target = new Uint8Array(20);
 const ownId = new Uint8Array(20).fill(0xff);
 
-/** At distance `distance` from the target, in the first byte. */
+/** An id whose distance to the target has `distance` as its first byte. */
 const idAt = (distance: number): Uint8Array => Uint8Array.of(distance, ...new Uint8Array(19));
 const addressAt = (distance: number): Address => ({ host: '10.0.0.1', port: 1000 + distance });
 
@@ -34,7 +34,7 @@ function askAll(lookup: Lookup): Candidate[] {
   return asked;
 }
 
-/** As `addressAt` tells it. */
+/** Inverse of `addressAt`. */
 const distanceOf = ({ address }: Candidate): number => address.port - 1000;
 const distances = (candidates: readonly Candidate[]): number[] => candidates.map(distanceOf);
 
@@ -44,7 +44,7 @@ function answer(lookup: Lookup, candidate: Candidate, ...named: number[]): void 
 }
 
 describe('a lookup', () => {
-  it('asks three at once, nearest first, and follows what it learns', () => {
+  it('queries three nodes at a time, nearest first, including newly discovered ones', () => {
     const lookup = start(90, 50, 70, 60);
     const first = askAll(lookup);
     expect(distances(first)).toEqual([50, 60, 70]);
@@ -54,7 +54,7 @@ describe('a lookup', () => {
     expect(distances(askAll(lookup))).toEqual([30]);
   });
 
-  it('ends when the eight nearest have answered, and asks nobody farther', () => {
+  it('finishes when the eight nearest nodes have responded', () => {
     const lookup = start(1, 2, 3, 4, 5, 6, 7, 8, 9, 10);
     const order: number[] = [];
     for (let batch = askAll(lookup); batch.length > 0; batch = askAll(lookup)) {
@@ -69,7 +69,7 @@ describe('a lookup', () => {
     expect(lookup.nearest().map(({ token }) => token![0])).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
   });
 
-  it('goes on without the slow, asks them once more at the end, and takes their late answers', () => {
+  it('continues past slow nodes, retries them once and accepts late responses', () => {
     const lookup = start(1, 2, 3, 4);
     const [one, two, three] = askAll(lookup);
     lookup.slow(one!);
@@ -85,7 +85,7 @@ describe('a lookup', () => {
     expect(askAll(lookup)).toEqual([]);
   });
 
-  it('widens beyond the dead', () => {
+  it('queries farther nodes when nearer ones fail', () => {
     const lookup = start(1, 2, 3, 4, 5, 6, 7, 8, 9, 10);
     for (let batch = askAll(lookup); batch.length > 0; batch = askAll(lookup))
       for (const candidate of batch) {
@@ -96,7 +96,7 @@ describe('a lookup', () => {
     expect(distances(lookup.nearest())).toEqual([3, 4, 5, 6, 7, 8, 9, 10]);
   });
 
-  it('asks addresses without a known id first, and ranks them by the id that they answer with', () => {
+  it('queries start addresses first and ranks them by the id in their response', () => {
     const lookup = start(50);
     lookup.addSeeds([addressAt(99)]);
     const [seed, near] = askAll(lookup);
@@ -106,19 +106,19 @@ describe('a lookup', () => {
     expect(distances(lookup.nearest())).toEqual([99, 50]);
   });
 
-  it('is over at once with nobody to ask', () => {
+  it('finishes immediately if it has no candidates', () => {
     expect(start().done).toBe(true);
   });
 
-  it('counts a node where it says it is, not where others put it', () => {
+  it('ranks a node by the id it reports itself, not the id others report', () => {
     const lookup = start(1, 9);
-    const [liarsFriend, honest] = askAll(lookup);
-    lookup.answered(liarsFriend!, idAt(200), nodes(), undefined);
+    const [misreported, honest] = askAll(lookup);
+    lookup.answered(misreported!, idAt(200), nodes(), undefined);
     answer(lookup, honest!);
     expect(distances(lookup.nearest())).toEqual([9, 1]);
   });
 
-  it('sends one query to an address, however many ids point to it', () => {
+  it('queries an address once even if it is listed under several ids', () => {
     const lookup = start(100);
     const [liar] = askAll(lookup);
     const named = nodes(1, 2, 3, 4, 5, 6, 7, 8);
@@ -127,7 +127,7 @@ describe('a lookup', () => {
     expect(askAll(lookup).map(({ address }) => formatAddress(address))).toEqual(['8.8.8.8:53']);
   });
 
-  it('is not kept busy for ever by nodes that name ever nearer ones', () => {
+  it('stops at the query limit when nodes keep returning nearer ones', () => {
     const random = seededRandom(1);
     const lookup = start(255);
     const ids = new Map([[addressAt(255).port, idAt(255)]]);
@@ -149,7 +149,7 @@ describe('a lookup', () => {
     expect(queries).toBeLessThanOrEqual(100);
   });
 
-  it('sends nothing to broadcast, multicast or port 0, nor to itself', () => {
+  it('skips broadcast and multicast addresses, port 0 and its own id', () => {
     const lookup = start(100);
     const [asked] = askAll(lookup);
     const named = nodes(1, 2, 3, 4);

@@ -1,16 +1,18 @@
 /**
- * Iterative lookup (BEP 5, "find_node" and "get_peers"; Kademlia, section 2.3) as a pure state machine: its owner asks
- * `next` whom to query, and tells it what came of it. It ends when the k nearest nodes that answer have answered.
+ * Iterative lookup (BEP 5; Kademlia, section 2.3) as a pure state machine. The caller gets nodes to query
+ * from `next` and reports each result. The lookup finishes when the k (BUCKET_SIZE) nearest live nodes have
+ * responded.
  *
- * Strangers' answers steer it, so it believes little of them: a node counts at the id that it answers with itself, not at the one
- * others gave it; an address is queried once, however many ids point to it; one answer may name k nodes; candidates
- * and queries are bounded.
+ * Responses are untrusted, so:
+ * - A node is ranked by the id in its own response, not by the id that others report.
+ * - An address that is listed under several ids is queried under only one.
+ * - One response adds at most k nodes, and the numbers of candidates and queries are limited.
  *
- * A slow node frees its place at once, which is what makes the parallelism adapt; when nobody new is left to ask, slow
- * ones among the nearest are asked once more, since it may have been the datagram that died.
+ * Slow queries do not count towards the parallelism limit. When no new candidates remain, the nearest slow
+ * nodes are retried once, because a datagram may have been lost.
  *
- * Candidates lie in one array of 32-bit words, each kept by its distance to the target (id xor target): most are never asked,
- * and as objects they would be what a garbage collector has to carry most of.
+ * Most candidates are never queried. To reduce garbage collection, they are rows in one Int32Array, sorted by
+ * distance to the target (id xor target).
  */
 import type { Address } from '../../host/host.ts';
 import { hostOf, ipAt, ipOf, isSendable, NOT_IPV4, portAt } from './endpoint.ts';
@@ -18,14 +20,14 @@ import { NODE_INFO_LENGTH } from './krpc.ts';
 import { ID_LENGTH, ID_WORDS, readIdWords } from './node-id.ts';
 import { BUCKET_SIZE } from './routing-table.ts';
 
-/** A node that is asked. */
+/** A node that the lookup queries. */
 export interface Candidate {
   readonly address: Address;
-  /** From a get_peers response, if the lookup keeps them. */
+  /** Token from the node's get_peers response, if `keepsTokens` is set. */
   readonly token: Uint8Array | undefined;
 }
 
-class Asked implements Candidate {
+class QueriedNode implements Candidate {
   readonly row: number;
   readonly address: Address;
   token: Uint8Array | undefined = undefined;
@@ -38,17 +40,17 @@ class Asked implements Candidate {
 }
 
 export interface LookupOptions {
-  /** Our own id: never a candidate. */
+  /** Our own id, which is excluded from the candidates. */
   readonly ownId: Uint8Array;
-  /** Queries at once that are not slow yet; default 3, alpha of Kademlia. */
+  /** Max concurrent queries, excluding slow ones (Kademlia's alpha). Default 3. */
   readonly parallelism?: number;
-  /** Queries in all; default 100. */
+  /** Max total queries. Default 100. */
   readonly maxQueries?: number | undefined;
-  /** Whether the tokens of those that answer are wanted, to announce to them. */
+  /** Keep the tokens from responses, for a later announce. */
   readonly keepsTokens?: boolean | undefined;
 }
 
-/** The nearest this many are kept. Failed ones keep their place, so that nobody can bring them back. */
+/** Only the nearest candidates are kept. Failed ones stay listed, so that responses cannot add them again. */
 const MAX_CANDIDATES = 96;
 
 const FRESH = 0;
@@ -57,20 +59,20 @@ const SLOW = 2;
 const ANSWERED = 3;
 const FAILED = 4;
 
-// The words: target, distance of our own id, the rows of those with an id in order of distance, then the rows.
+// Layout of `#words`: the target, the distance of our own id, row offsets sorted by distance, then the rows.
 const TARGET = 0;
 const OWN = TARGET + ID_WORDS;
 const ORDER = OWN + ID_WORDS;
 const FIRST_ROW = 112;
 const FIRST_ROWS = 64;
 
-// A row: 5 words of distance, then these.
+// Layout of a row: distance (5 words), IP address, port and state.
 const IP = ID_WORDS;
 const PORT = IP + 1;
 const STATE = IP + 2;
 const ROW_WORDS = 8;
 
-/** The distance that a call is about; lookups are synchronous. */
+/** Scratch space for the distance being processed. Methods are synchronous, so all lookups share it. */
 const distance = new Int32Array(ID_WORDS);
 
 export class Lookup {
@@ -79,14 +81,14 @@ export class Lookup {
   readonly #maxQueries: number;
   readonly #keepsTokens: boolean;
   #words = new Int32Array(FIRST_ROW + FIRST_ROWS * ROW_WORDS);
-  /** How many are in order. */
+  /** Length of the sorted list of rows. */
   #count = 0;
-  /** Where the next row goes. */
+  /** Offset of the first unused row. */
   #nextRow = FIRST_ROW;
-  /** A row that is free again; 0 if there is none. */
+  /** Offset of a reusable row, or 0. */
   #freeRow = 0;
   readonly #seeds: number[] = [];
-  readonly #asked: Asked[] = [];
+  readonly #asked: QueriedNode[] = [];
   #queries = 0;
   #inFlight = 0;
   #answers = 0;
@@ -106,18 +108,18 @@ export class Lookup {
     return this.#answers;
   }
 
-  /** How many have been asked. */
+  /** Number of queries sent, including retries. */
   get queries(): number {
     return this.#queries;
   }
 
-  /** The first `length` bytes of compact node info: nodes to go on with. What nothing can be sent to is left out. */
+  /** Adds candidates from the first `length` bytes of compact node info. Skips invalid addresses. */
   addNodes(nodes: Uint8Array, length: number): void {
     for (let at = 0; at + NODE_INFO_LENGTH <= length; at += NODE_INFO_LENGTH)
       if (isSendable(nodes, at + ID_LENGTH)) this.#add(nodes, at);
   }
 
-  /** Addresses to start from whose ids nobody knows; they are asked first. */
+  /** Adds start addresses whose ids are unknown. They are queried first. */
   addSeeds(addresses: Iterable<Address>): void {
     for (const { host, port } of addresses) {
       if (this.#seeds.length === MAX_CANDIDATES) return;
@@ -126,7 +128,9 @@ export class Lookup {
     }
   }
 
-  /** Whom to query now; undefined if nobody: not yet or, once `done`, never again. Counts as asked from here on. */
+  /**
+   * Returns the next node to query and marks it as in flight. Returns undefined if none can be queried now.
+   */
   next(): Candidate | undefined {
     if (this.#inFlight >= this.#parallelism) return undefined;
     const row = this.#pick();
@@ -134,7 +138,7 @@ export class Lookup {
     let asked = this.#askedAt(row);
     if (asked === undefined) {
       const words = this.#words;
-      asked = new Asked(row, { host: hostOf(words[row + IP]!), port: words[row + PORT]! });
+      asked = new QueriedNode(row, { host: hostOf(words[row + IP]!), port: words[row + PORT]! });
       this.#asked.push(asked);
     } else asked.isRetried = true;
     this.#words[row + STATE] = ASKED;
@@ -143,19 +147,19 @@ export class Lookup {
     return asked;
   }
 
-  /** Nothing is under way that is not slow, and `next` has nobody. */
+  /** True when no node is left to query and only slow queries are pending. */
   get done(): boolean {
     return this.#inFlight === 0 && this.#pick() < 0;
   }
 
-  /** `candidate` answered as `id` and named `nodes` (compact node info, a multiple of 26 bytes). */
+  /** Records a response. `id` is the responder's id and `nodes` is compact node info. */
   answered(
     candidate: Candidate,
     id: Uint8Array,
     nodes: Uint8Array | undefined,
     token: Uint8Array | undefined,
   ): void {
-    const asked = candidate as Asked;
+    const asked = candidate as QueriedNode;
     const { row } = asked;
     const state = this.#words[row + STATE];
     if (state !== ASKED && state !== SLOW) return;
@@ -168,51 +172,54 @@ export class Lookup {
     if (nodes !== undefined) this.addNodes(nodes, Math.min(nodes.length, BUCKET_SIZE * NODE_INFO_LENGTH));
   }
 
-  /** `candidate` takes long: others go on in its place, but its answer still counts if it comes before the end. */
+  /** Lets another query start in place of a slow one. A late response still counts. */
   slow(candidate: Candidate): void {
-    const { row } = candidate as Asked;
+    const { row } = candidate as QueriedNode;
     if (this.#words[row + STATE] !== ASKED) return;
     this.#inFlight--;
     this.#words[row + STATE] = SLOW;
   }
 
-  /** `candidate` answered with an error or not at all. */
+  /** Records an error response or a timeout. */
   failed(candidate: Candidate): void {
-    const { row } = candidate as Asked;
-    if (this.#words[row + STATE] !== ANSWERED) this.#giveUp(row);
+    const { row } = candidate as QueriedNode;
+    if (this.#words[row + STATE] !== ANSWERED) this.#markFailed(row);
   }
 
-  /** The k nearest that have answered, the nearest first. */
+  /** Returns the k nearest nodes that have responded, nearest first. */
   nearest(): Candidate[] {
     const answered: Candidate[] = [];
-    for (let place = 0; place < this.#count && answered.length < BUCKET_SIZE; place++) {
-      const row = this.#words[ORDER + place]!;
+    for (let index = 0; index < this.#count && answered.length < BUCKET_SIZE; index++) {
+      const row = this.#words[ORDER + index]!;
       if (this.#words[row + STATE] === ANSWERED) answered.push(this.#askedAt(row)!);
     }
     return answered;
   }
 
-  // -------------------------------------------------------------- choice
+  // -------------------------------------------------------------- selection
 
-  /** The row of whom to ask: seeds first, then the k nearest that may still answer, then the slow ones among them once more; -1 if none. */
+  /**
+   * Returns the row to query next, or -1. Start addresses come first, then new nodes among the k nearest,
+   * then one retry for each slow node.
+   */
   #pick(): number {
     if (this.#queries >= this.#maxQueries) return -1;
-    for (const seed of this.#seeds) if (this.#isAskable(seed)) return seed;
+    for (const seed of this.#seeds) if (this.#isQueryable(seed)) return seed;
     const words = this.#words;
-    let hopeful = 0;
+    let live = 0;
     let slow = -1;
-    for (let place = 0; place < this.#count && hopeful < BUCKET_SIZE; place++) {
-      const row = words[ORDER + place]!;
-      if (this.#isAskable(row)) return row;
+    for (let index = 0; index < this.#count && live < BUCKET_SIZE; index++) {
+      const row = words[ORDER + index]!;
+      if (this.#isQueryable(row)) return row;
       const state = words[row + STATE];
       if (slow < 0 && state === SLOW && !this.#askedAt(row)!.isRetried) slow = row;
-      if (state === ANSWERED || state === ASKED) hopeful++;
+      if (state === ANSWERED || state === ASKED) live++;
     }
     return slow;
   }
 
-  /** Strikes off whose address was asked under another id. */
-  #isAskable(row: number): boolean {
+  /** Also marks the row as failed if its address was already queried under another id. */
+  #isQueryable(row: number): boolean {
     const words = this.#words;
     if (words[row + STATE] !== FRESH) return false;
     for (const other of this.#asked) {
@@ -224,38 +231,40 @@ export class Lookup {
     return true;
   }
 
-  #askedAt(row: number): Asked | undefined {
+  #askedAt(row: number): QueriedNode | undefined {
     for (const asked of this.#asked) if (asked.row === row) return asked;
     return undefined;
   }
 
   // -------------------------------------------------------------- candidates
 
-  /** The node in the 26 bytes at `at`, unless it is known, ourselves, or too far. */
+  /** Adds the compact node at offset `at`, unless it is known, has our id, or is too far away. */
   #add(nodes: Uint8Array, at: number): void {
     this.#readDistance(nodes, at);
-    const place = this.#placeOfDistance();
-    if (place < 0) return;
+    const index = this.#indexOfDistance();
+    if (index < 0) return;
     const row = this.#newRow(ipAt(nodes, at + ID_LENGTH), portAt(nodes, at + ID_LENGTH));
-    this.#insertAt(place, row);
+    this.#insertAt(index, row);
   }
 
-  /** What others said about ids is dropped where it clashes with what a node said itself, which is in `distance`. */
+  /**
+   * Moves a row to `distance`, which comes from the node's own response. If another row has the same id, the
+   * first one to respond keeps it.
+   */
   #moveTo(row: number): void {
-    this.#takeOut(this.#placeOfRow(row));
-    for (let place = 0; place < this.#count; place++) {
-      const other = this.#words[ORDER + place]!;
+    this.#removeAt(this.#indexOfRow(row));
+    for (let index = 0; index < this.#count; index++) {
+      const other = this.#words[ORDER + index]!;
       if (this.#compare(other) !== 0) continue;
       if (this.#words[other + STATE] === ANSWERED) return;
-      this.#takeOut(place);
-      this.#giveUp(other);
+      this.#removeAt(index);
+      this.#markFailed(other);
     }
-    const place = this.#placeOfDistance();
-    if (place >= 0) this.#insertAt(place, row);
+    const index = this.#indexOfDistance();
+    if (index >= 0) this.#insertAt(index, row);
   }
 
-  /** Its answer is not waited for any more. */
-  #giveUp(row: number): void {
+  #markFailed(row: number): void {
     if (this.#words[row + STATE] === ASKED) this.#inFlight--;
     this.#words[row + STATE] = FAILED;
   }
@@ -265,7 +274,7 @@ export class Lookup {
     for (let word = 0; word < ID_WORDS; word++) distance[word]! ^= this.#words[TARGET + word]!;
   }
 
-  /** Compares `distance` with that of a row, or of our own: negative if it is nearer. */
+  /** Compares `distance` with a row's distance, or with OWN. Negative means that `distance` is nearer. */
   #compare(row: number): number {
     const words = this.#words;
     for (let word = 0; word < ID_WORDS; word++) {
@@ -276,12 +285,12 @@ export class Lookup {
     return 0;
   }
 
-  /** Where in the order `distance` belongs; -1 if it has no place. */
-  #placeOfDistance(): number {
+  /** Returns the insertion index for `distance`, or -1 if it is a duplicate, our own, or too far away. */
+  #indexOfDistance(): number {
     const words = this.#words;
     let low = 0;
     let high = this.#count;
-    // Most of those named late are farther than all that count.
+    // Fast path: late in a lookup, most new nodes are farther away than every candidate.
     if (high === MAX_CANDIDATES && this.#compare(words[ORDER + high - 1]!) > 0) return -1;
     while (low < high) {
       const middle = (low + high) >> 1;
@@ -293,32 +302,32 @@ export class Lookup {
     return low === MAX_CANDIDATES || this.#compare(OWN) === 0 ? -1 : low;
   }
 
-  #placeOfRow(row: number): number {
-    for (let place = 0; place < this.#count; place++) if (this.#words[ORDER + place] === row) return place;
+  #indexOfRow(row: number): number {
+    for (let index = 0; index < this.#count; index++) if (this.#words[ORDER + index] === row) return index;
     return -1;
   }
 
-  #takeOut(place: number): void {
-    if (place < 0) return;
-    this.#words.copyWithin(ORDER + place, ORDER + place + 1, ORDER + this.#count--);
+  #removeAt(index: number): void {
+    if (index < 0) return;
+    this.#words.copyWithin(ORDER + index, ORDER + index + 1, ORDER + this.#count--);
   }
 
-  /** Puts a row in its place, at `distance`. */
-  #insertAt(place: number, row: number): void {
+  /** Stores `distance` in the row and inserts the row into the sorted list. */
+  #insertAt(index: number, row: number): void {
     this.#words.set(distance, row);
     if (this.#count === MAX_CANDIDATES) this.#drop(this.#words[ORDER + --this.#count]!);
-    this.#words.copyWithin(ORDER + place + 1, ORDER + place, ORDER + this.#count++);
-    this.#words[ORDER + place] = row;
+    this.#words.copyWithin(ORDER + index + 1, ORDER + index, ORDER + this.#count++);
+    this.#words[ORDER + index] = row;
   }
 
   #drop(row: number): void {
     const state = this.#words[row + STATE];
-    // Rows of those that were asked stay: their answers may still come.
+    // Do not reuse the row of a queried node, because its response may still arrive.
     if (state === FRESH) this.#freeRow = row;
-    else if (state !== ANSWERED) this.#giveUp(row);
+    else if (state !== ANSWERED) this.#markFailed(row);
   }
 
-  /** A row for a candidate that has no distance yet. */
+  /** Allocates a row without setting its distance. */
   #newRow(ip: number, port: number): number {
     let row = this.#freeRow;
     this.#freeRow = 0;

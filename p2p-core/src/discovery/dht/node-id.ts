@@ -1,30 +1,29 @@
 /**
  * Kademlia node ids: 160-bit points under the XOR metric (BEP 5, "Overview"; Maymounkov and Mazières 2002).
- * Those that are compared much are kept as 32-bit words, packed into larger arrays and compared where they lie.
+ * Hot paths pack ids into arrays of 32-bit words and compare them in place.
  */
 import type { Random } from '../../host/host.ts';
 
 export const ID_LENGTH = 20;
 export const ID_BITS = ID_LENGTH * 8;
-/** An id as signed 32-bit words, the most significant first. */
+/** Length of an id in 32-bit words. The most significant word comes first. */
 export const ID_WORDS = ID_LENGTH / 4;
 
-/** A uniformly random id of 20 bytes. */
 export function randomNodeId(random: Random): Uint8Array {
   return random.bytes(ID_LENGTH);
 }
 
-/** The id of 20 bytes at `at` as words, to the start of `words`. */
+/** Copies the 20-byte id at offset `at` to the start of `words`. */
 export function readIdWords(bytes: Uint8Array, at: number, words: Int32Array): void {
   for (let word = 0; word < ID_WORDS; word++) words[word] = readWord(bytes, at + word * 4);
 }
 
-/** The signed 32-bit word in the 4 bytes at `at`, in network order. */
+/** Reads a signed 32-bit big-endian word. */
 export function readWord(bytes: Uint8Array, at: number): number {
   return (bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!;
 }
 
-/** Writes a word as `readWord` reads it. */
+/** Writes a 32-bit big-endian word. */
 export function writeWord(word: number, bytes: Uint8Array, at: number): void {
   bytes[at] = word >>> 24;
   bytes[at + 1] = word >>> 16;
@@ -32,7 +31,7 @@ export function writeWord(word: number, bytes: Uint8Array, at: number): void {
   bytes[at + 3] = word;
 }
 
-/** How many leading bits the ids in the 5 words at the start of `left` and at `rightAt` of `right` share, 0 to 160. */
+/** Counts the common leading bits (0 to 160) of the ids at `left[0]` and `right[rightAt]`. */
 export function sharedPrefixBits(left: Int32Array, right: Int32Array, rightAt: number): number {
   for (let word = 0; word < ID_WORDS; word++) {
     const difference = left[word]! ^ right[rightAt + word]!;

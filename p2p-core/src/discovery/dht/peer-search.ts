@@ -1,7 +1,4 @@
-/**
- * Peers of one infohash, looked for once or again and again while there are too few; and the announcement of our own
- * peer, kept alive. Both wait until the node has joined.
- */
+/** Peer searches and periodic announcements for one infohash. Both wait until the node has joined the DHT. */
 import { formatAddress } from '../../host/address.ts';
 import type { Address, Clock, Timer } from '../../host/host.ts';
 import type { DhtNode } from './dht-node.ts';
@@ -9,35 +6,35 @@ import type { DhtNode } from './dht-node.ts';
 export interface SearchComponents {
   readonly clock: Clock;
   readonly node: DhtNode;
-  /** Calls back as soon as a lookup has somewhere to start; returns what cancels that. */
+  /** Calls `callback` once the routing table has a node. Returns a function that cancels the wait. */
   readonly whenJoined: (callback: () => void) => () => void;
-  /** Addresses that help a thin routing table. */
+  /** Extra start addresses for lookups while the routing table has few nodes. */
   readonly seeds: () => readonly Address[];
 }
 
 export interface RepeatOptions {
-  /** Search again while a round finds fewer peers than this. */
+  /** Search again sooner if a round finds fewer peers than this. */
   readonly wantedPeers: number;
-  /** The wait after the first round; it doubles from round to round. Default 500. */
+  /** Delay after the first round. It doubles after each round. Default 500. */
   readonly firstDelayMs?: number;
-  /** Default 60 000; also the wait while there are enough peers. */
+  /** Max delay between rounds, also used when there are enough peers. Default 60,000. */
   readonly maxDelayMs?: number;
-  /** Counts and tells of what other nodes name, and not of what was announced to this one. Default false. */
+  /** Ignore this node's own peer store and report only peers from other nodes. Default false. */
   readonly fromOthersOnly?: boolean;
 }
 
 export interface PeerSearchOptions {
   readonly infoHash: Uint8Array;
-  /** New peers of this round, as soon as a node names them. */
+  /** Receives peers as they arrive, each at most once per round. */
   readonly onPeers: (peers: Address[]) => void;
-  /** A round is over; `found` different peers were named in it. */
+  /** Called after each round with the number of distinct peers found. */
   readonly onDone?: (found: number) => void;
-  /** Without it one round is all. */
+  /** If omitted, the search runs one round. */
   readonly repeat?: RepeatOptions;
 }
 
-/** A round tells of no more: enough for any swarm, and a bound on what liars can make us hold. */
-const MAX_PEERS_A_ROUND = 2_000;
+/** Enough for any swarm. It limits the memory that malicious nodes can make us use. */
+const MAX_PEERS_PER_ROUND = 2_000;
 
 export class PeerSearch {
   readonly #components: SearchComponents;
@@ -53,7 +50,7 @@ export class PeerSearch {
     this.#cancelStep = components.whenJoined(() => this.#round());
   }
 
-  /** Nothing is called after this. */
+  /** Stops the search. No callbacks run afterwards. */
   cancel(): void {
     this.#isCancelled = true;
     this.#cancelStep();
@@ -62,28 +59,28 @@ export class PeerSearch {
   #round(): void {
     const { node, clock, seeds } = this.#components;
     const { infoHash, onPeers, onDone, repeat } = this.#options;
-    const told = new Set<string>();
-    const tell = (peers: readonly Address[]): void => {
-      const news: Address[] = [];
+    const reported = new Set<string>();
+    const report = (peers: readonly Address[]): void => {
+      const newPeers: Address[] = [];
       for (const peer of peers) {
         const key = formatAddress(peer);
-        if (told.has(key) || told.size >= MAX_PEERS_A_ROUND) continue;
-        told.add(key);
-        news.push(peer);
+        if (reported.has(key) || reported.size >= MAX_PEERS_PER_ROUND) continue;
+        reported.add(key);
+        newPeers.push(peer);
       }
-      if (news.length > 0) onPeers(news);
+      if (newPeers.length > 0) onPeers(newPeers);
     };
     this.#cancelStep = node.lookup({
       target: infoHash,
       method: 'get_peers',
       seeds: seeds(),
-      onPeers: tell,
+      onPeers: report,
       onDone: () => {
-        if (!this.#isCancelled) this.#scheduleNext(told.size);
-        if (!this.#isCancelled) onDone?.(told.size);
+        if (!this.#isCancelled) this.#scheduleNext(reported.size);
+        if (!this.#isCancelled) onDone?.(reported.size);
       },
     });
-    if (repeat?.fromOthersOnly !== true) tell(node.peers.sampleAddresses(infoHash, clock.now()));
+    if (repeat?.fromOthersOnly !== true) report(node.peers.sampleAddresses(infoHash, clock.now()));
   }
 
   #scheduleNext(found: number): void {
@@ -99,21 +96,21 @@ export class PeerSearch {
 
 export interface AnnouncementOptions {
   readonly infoHash: Uint8Array;
-  /** Of our peer, 1 to 65535. */
+  /** TCP port of our peer, 1 to 65535. */
   readonly port: number;
-  /** Where others reach our peer, if we know: we may be among the nodes that should remember it. */
+  /** Our IP address, if known. We store our own peer too, because we may be one of the nearest nodes. */
   readonly ownHost: string | undefined;
-  /** A round is over; so many nodes accepted. */
+  /** Called after each round with the number of nodes that accepted. */
   readonly onAnnounced?: (accepted: number) => void;
 }
 
-/** Announced peers are forgotten after 30 minutes or more, so half of that leaves one round to be lost. */
+/** Nodes keep announced peers for at least 30 minutes, so this interval tolerates one lost round. */
 const REANNOUNCE_MS = 15 * 60_000;
 
-/** Soon after joining a better table finds nearer nodes: the first repetitions come early and then ever later. */
+/** The interval starts short, because the routing table improves quickly after joining. */
 const FIRST_REANNOUNCE_MS = 5_000;
 
-/** Where nobody accepted, the next try comes sooner still. */
+/** First retry delay if no node accepted the announcement. */
 const FIRST_RETRY_MS = 500;
 
 export class Announcement {
@@ -127,17 +124,17 @@ export class Announcement {
   constructor(components: SearchComponents, options: AnnouncementOptions) {
     this.#components = components;
     this.#options = options;
-    this.#rememberOwn();
+    this.#storeOwnPeer();
     this.#cancelStep = components.whenJoined(() => this.#round());
   }
 
-  /** Announces no more; what others remember fades. */
+  /** Stops announcing. The entries on other nodes expire on their own. */
   cancel(): void {
     this.#isCancelled = true;
     this.#cancelStep();
   }
 
-  #rememberOwn(): void {
+  #storeOwnPeer(): void {
     const { node, clock } = this.#components;
     const { infoHash, port, ownHost } = this.#options;
     if (ownHost !== undefined) node.peers.announce(infoHash, { host: ownHost, port }, clock.now());
@@ -146,18 +143,18 @@ export class Announcement {
   #round(): void {
     const { node, seeds } = this.#components;
     const { infoHash, port } = this.#options;
-    this.#rememberOwn();
+    this.#storeOwnPeer();
     this.#cancelStep = node.lookup({
       target: infoHash,
       method: 'get_peers',
       keepsTokens: true,
       seeds: seeds(),
       onDone: (nearest) => {
-        const willing = nearest.filter((candidate) => candidate.token !== undefined);
-        let pending = willing.length;
+        const withToken = nearest.filter((candidate) => candidate.token !== undefined);
+        let pending = withToken.length;
         let accepted = 0;
         if (pending === 0) this.#finish(0);
-        for (const candidate of willing)
+        for (const candidate of withToken)
           node.announceTo(candidate, infoHash, port, (isAccepted) => {
             pending--;
             if (isAccepted) accepted++;

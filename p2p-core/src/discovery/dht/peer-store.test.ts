@@ -13,7 +13,7 @@ const texts = (store: PeerStore, index: number, nowMs: number): string[] =>
   store.sampleAddresses(hash(index), nowMs).map(formatAddress).sort();
 
 describe('the peer store', () => {
-  it('gives back who announced, each once', () => {
+  it('returns each announced peer once', () => {
     const store = make();
     for (const index of [1, 2, 1]) store.announce(hash(0), peer(index), 0);
     expect(texts(store, 0, 0)).toEqual(['10.0.0.1:5', '10.0.0.2:5']);
@@ -21,7 +21,7 @@ describe('the peer store', () => {
     expect(store.peerCount).toBe(2);
   });
 
-  it('forgets who does not announce again', () => {
+  it('expires peers that do not announce again', () => {
     const store = make({ lifetimeMs: 1_000 });
     store.announce(hash(0), peer(1), 0);
     store.announce(hash(0), peer(2), 0);
@@ -31,7 +31,7 @@ describe('the peer store', () => {
     expect([store.peerCount, store.infoHashCount]).toEqual([0, 0]);
   });
 
-  it('answers with a random 50 of many', () => {
+  it('returns a random sample of 50 from a large swarm', () => {
     const store = make();
     for (let index = 0; index < 300; index++) store.announce(hash(0), peer(index), 0);
     const seen = new Set<string>();
@@ -43,7 +43,7 @@ describe('the peer store', () => {
     expect(seen.size).toBe(300);
   });
 
-  it('refuses new peers when an infohash, or the whole store, is full', () => {
+  it('rejects new peers when an infohash or the whole store is full', () => {
     const store = make({ maxPeersPerInfoHash: 10, maxPeers: 15 });
     for (let index = 0; index < 20; index++) store.announce(hash(0), peer(index), index);
     const first = Array.from({ length: 10 }, (_, index) => `10.0.0.${index}:5`);
@@ -55,7 +55,7 @@ describe('the peer store', () => {
     expect(store.peerCount).toBe(15);
   });
 
-  it('lets no host push out the peers of others, nor fill the store for itself', () => {
+  it('keeps and accepts the peers of other hosts while one host floods it', () => {
     const store = make({ maxPeersPerInfoHash: 10, maxPeers: 100 });
     const flooder = (port: number) => ({ host: '9.9.9.9', port: port + 1 });
     for (let index = 0; index < 5; index++) store.announce(hash(0), peer(index), 0);
@@ -71,7 +71,7 @@ describe('the peer store', () => {
     expect(store.peerCount).toBe(100);
   });
 
-  it('takes what a host announces that has filled the store with nonsense', () => {
+  it('accepts a new peer from a host that has filled the store', () => {
     const store = make({ maxPeers: 100 });
     for (let index = 0; index < 500; index++)
       store.announce(hash(index), { host: '9.9.9.9', port: 1 }, index);
@@ -81,7 +81,7 @@ describe('the peer store', () => {
     expect(store.peerCount).toBe(100);
   });
 
-  it('takes no peer that it could not name', () => {
+  it('ignores peers without a valid IPv4 address and port', () => {
     const store = make();
     for (const bad of [
       { host: '::1', port: 5 },

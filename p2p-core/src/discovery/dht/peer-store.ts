@@ -1,10 +1,11 @@
 /**
- * Peers that others announced to this node, by infohash (BEP 5, "announce_peer"). There is a limit per infohash and one
- * for all. When a limit is reached, a new peer replaces one of the host that has announced most. If its own host has
- * announced about as many, it replaces one of its own host. If its own host has none, it is refused. So no host can push out
- * what others have announced, and a host that has announced nonsense can still announce real peers.
+ * Peers announced to this node, by infohash (BEP 5, "announce_peer").
  *
- * Peers lie packed, 6 bytes and a time each: a node may hold thousands, and answers copy the bytes as they are.
+ * The store has a limit per infohash and a total limit. At a limit, a new peer evicts a peer of the host with
+ * the most entries. If the new peer's host has about as many entries, it replaces one of its own, or is
+ * rejected if it has none. A flooding host therefore cannot evict the peers of other hosts.
+ *
+ * A node may store thousands of peers, so they are kept in the compact 6-byte form that responses use.
  */
 import { toHex } from '../../bytes.ts';
 import type { Address, Random } from '../../host/host.ts';
@@ -14,11 +15,11 @@ import { ENDPOINT_LENGTH, ipAt, packEndpoint, unpackEndpoint } from './endpoint.
 export interface PeerStoreOptions {
   readonly maxPeersPerInfoHash?: number;
   readonly maxPeers?: number;
-  /** Announcers repeat themselves every 15 minutes or so; default 45 minutes. */
+  /** Time until a peer expires. Peers announce about every 15 minutes. Default 45 minutes. */
   readonly lifetimeMs?: number;
 }
 
-/** Fills 50 × 8 bytes of an answer, which with 8 nodes stays below 800 bytes: no fragmentation anywhere. */
+/** A response with 50 peers and 8 nodes stays below 800 bytes, which avoids IP fragmentation. */
 export const MAX_SAMPLED_PEERS = 50;
 
 const NONE: readonly Uint8Array[] = [];
@@ -51,7 +52,7 @@ class Swarm {
     this.announcedAtMs[index] = nowMs;
   }
 
-  /** The last takes the freed place. */
+  /** Moves the last peer into the gap. */
   remove(index: number): void {
     const last = --this.count;
     this.announcedAtMs[index] = this.announcedAtMs[last]!;
@@ -62,7 +63,7 @@ class Swarm {
     return ipAt(this.endpoints, index * ENDPOINT_LENGTH);
   }
 
-  /** The peer of this host that announced itself longest ago. */
+  /** Returns the index of this host's least recently announced peer, or -1. */
   oldestOf(ip: number): number {
     let oldest = -1;
     for (let index = 0; index < this.count; index++) {
@@ -73,12 +74,12 @@ class Swarm {
   }
 }
 
-/** How many peers each host has announced. Knows the largest of these numbers without a search. */
+/** Counts the peers of each host and tracks the highest count. */
 class HostCounts {
   readonly #counts = new Map<number, number>();
-  /** How many hosts have announced so many peers. */
+  /** Element n is the number of hosts that have n peers. */
   readonly #hostsWith: number[] = [];
-  most = 0;
+  max = 0;
 
   of(ip: number): number {
     return this.#counts.get(ip) ?? 0;
@@ -92,15 +93,15 @@ class HostCounts {
       this.#counts.set(ip, now);
       this.#hostsWith[now] = (this.#hostsWith[now] ?? 0) + 1;
     } else this.#counts.delete(ip);
-    if (now > this.most) this.most = now;
-    while (this.most > 0 && this.#hostsWith[this.most] === 0) this.most--;
+    if (now > this.max) this.max = now;
+    while (this.max > 0 && this.#hostsWith[this.max] === 0) this.max--;
   }
 
-  /** The host that loses a peer when `ip` announces a new one. Undefined if the new one must be refused. */
-  giverFor(ip: number): number | undefined {
-    // No host would still have as many peers as that host afterwards.
-    if (this.of(ip) + 1 >= this.most) return this.of(ip) > 0 ? ip : undefined;
-    for (const [host, count] of this.#counts) if (count === this.most) return host;
+  /** Returns the host that loses a peer to make room for `ip`, or undefined to reject the new peer. */
+  evictionHostFor(ip: number): number | undefined {
+    // Do not evict from another host if that would leave it with fewer peers than `ip`.
+    if (this.of(ip) + 1 >= this.max) return this.of(ip) > 0 ? ip : undefined;
+    for (const [host, count] of this.#counts) if (count === this.max) return host;
     return undefined;
   }
 }
@@ -130,7 +131,7 @@ export class PeerStore {
     return this.#swarms.size;
   }
 
-  /** Keeps a peer, or keeps it longer, if there is room. What isn't a reachable IPv4 address is ignored. */
+  /** Renews a peer, or adds it if there is room. Ignores peers without a valid IPv4 address and port. */
   announce(infoHash: Uint8Array, peer: Address, nowMs: number): void {
     if (!packEndpoint(peer, this.#packed, 0)) return;
     const key = toHex(infoHash);
@@ -149,7 +150,7 @@ export class PeerStore {
     this.#hosts.change(ip, 1);
   }
 
-  /** Up to `limit` live peers of an infohash, a random choice of them, as 6 bytes each. */
+  /** Returns a random sample of up to `limit` unexpired peers, 6 bytes each. */
   sample(infoHash: Uint8Array, nowMs: number, limit: number = MAX_SAMPLED_PEERS): readonly Uint8Array[] {
     if (this.#peerCount === 0) return NONE;
     const key = toHex(infoHash);
@@ -167,12 +168,12 @@ export class PeerStore {
     return chosen;
   }
 
-  /** The same as addresses. */
+  /** Like `sample`, but returns decoded addresses. */
   sampleAddresses(infoHash: Uint8Array, nowMs: number): Address[] {
     return this.sample(infoHash, nowMs).map((endpoint) => unpackEndpoint(endpoint, 0));
   }
 
-  /** Forgets who has not announced for the lifetime. Called now and then; answers never hold expired peers anyway. */
+  /** Frees expired peers. `sample` checks expiry itself, so this only needs to run occasionally. */
   expire(nowMs: number): void {
     for (const [key, swarm] of this.#swarms) this.#expireSwarm(key, swarm, nowMs);
   }
@@ -192,22 +193,22 @@ export class PeerStore {
     if (swarm.count === 0) this.#swarms.delete(key);
   }
 
-  /** Whether there is room now for a peer of the host `ip` in a swarm that was full. */
+  /** Tries to evict a peer from a full swarm for the host `ip`. Returns true on success. */
   #makeRoomIn(key: string, swarm: Swarm, ip: number): boolean {
     const hosts = new HostCounts();
     for (let index = 0; index < swarm.count; index++) hosts.change(swarm.ipOf(index), 1);
-    const giver = hosts.giverFor(ip);
-    if (giver === undefined) return false;
-    this.#remove(key, swarm, swarm.oldestOf(giver));
+    const evictionHost = hosts.evictionHostFor(ip);
+    if (evictionHost === undefined) return false;
+    this.#remove(key, swarm, swarm.oldestOf(evictionHost));
     return true;
   }
 
-  /** Whether there is room now for a peer of the host `ip` in a store that was full. */
+  /** Tries to evict a peer from the full store for the host `ip`. Returns true on success. */
   #makeRoom(ip: number): boolean {
-    const giver = this.#hosts.giverFor(ip);
-    if (giver === undefined) return false;
+    const evictionHost = this.#hosts.evictionHostFor(ip);
+    if (evictionHost === undefined) return false;
     for (const [key, swarm] of this.#swarms) {
-      const oldest = swarm.oldestOf(giver);
+      const oldest = swarm.oldestOf(evictionHost);
       if (oldest < 0) continue;
       this.#remove(key, swarm, oldest);
       return true;

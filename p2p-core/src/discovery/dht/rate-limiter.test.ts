@@ -16,7 +16,7 @@ function allowed(
 }
 
 describe('the rate limiter', () => {
-  it('allows a burst and then the rate', () => {
+  it('allows a burst, then the steady rate', () => {
     const limiter = make();
     const source = (): { host: string; port: number } => ({ host: '10.0.0.1', port: 1 });
     expect(allowed(limiter, 5_000, source)).toBe(20);
@@ -25,15 +25,15 @@ describe('the rate limiter', () => {
     expect(allowed(limiter, 60_000, source)).toBe(20);
   });
 
-  it('bounds an address with all its ports', () => {
+  it('limits the queries from one IP address across all ports', () => {
     const limiter = make();
     const count = allowed(limiter, 5_000, (index) => ({ host: '10.0.0.1', port: index + 1 }));
-    // The address may share its cell with a port or two.
+    // The hash of the address may collide with that of one or two ports.
     expect(count).toBeGreaterThanOrEqual(90);
     expect(count).toBeLessThanOrEqual(100);
   });
 
-  it('does not let a host with many ports use up what others are allowed', () => {
+  it('does not let a host with many ports use up the allowance of other hosts', () => {
     const limiter = make();
     for (let round = 0; round < 20; round++)
       allowed(limiter, 5_000, (index) => ({ host: '10.0.0.1', port: 1 + index + round * 1_000 }));
@@ -43,7 +43,7 @@ describe('the rate limiter', () => {
     expect(refused).toBeLessThan(5);
   });
 
-  it('limits the bytes that go to one address with all its ports', () => {
+  it('limits the bytes sent to one IP address, except on loopback', () => {
     const limiter = make();
     const bytesTo = (host: string) => {
       let bytes = 0;
@@ -57,7 +57,7 @@ describe('the rate limiter', () => {
     expect(bytesTo('127.0.0.1')).toBeGreaterThan(40_000);
   });
 
-  it('lets many sources each have their share, but for chance collisions', () => {
+  it('serves other sources during a flood, apart from hash collisions', () => {
     const limiter = make();
     const flooder = { host: '9.9.9.9', port: 9 };
     allowed(limiter, 5_000, () => flooder);

@@ -1,13 +1,13 @@
 /**
- * How many queries a second one source may have answered, and how many bytes of answers go to one address. The sender's
- * address is easily forged, so that the answers would flood somebody else. The table has a fixed size.
+ * Limits the queries answered per source and the response bytes sent per IP address. Without limits, an
+ * attacker could forge a source address and flood a victim with our responses.
  *
- * Each source hashes, under a seed nobody else knows, to a cell that holds one number, the theoretical arrival time of
- * the generic cell rate algorithm (ITU-T I.371): a token bucket without a count. Sources that share a cell
- * share its rate; an attacker can't choose whom to share with.
+ * Each source hashes to a cell in a fixed-size table. The cell holds the theoretical arrival time of the
+ * generic cell rate algorithm (ITU-T I.371), which is equivalent to a token bucket. Sources in the same cell
+ * share one limit. The hash seed is secret, so an attacker cannot choose collisions.
  *
- * A source is an address and port, and, with a larger share, the address alone: many nodes live behind one address, but
- * one that is spoofed with changing ports must not be flooded with answers.
+ * One limit applies per address and port. A higher one applies per IP address: many nodes may share an
+ * address, but an attacker must not escape the limit by changing ports.
  */
 import type { Address, Random } from '../../host/host.ts';
 import { ipOf } from './endpoint.ts';
@@ -15,26 +15,26 @@ import { ipOf } from './endpoint.ts';
 const CELLS = 256;
 /** Many nodes may join at once behind one address. */
 const ANSWER_BURST_MS = 8_000;
-/** First octet. */
+/** First octet of loopback addresses. */
 const LOOPBACK = 127;
-/** Keeps the count of answers apart from that of queries. */
+/** Hash salt that separates response counters from query counters. */
 const ANSWERS = 0x5bd1e995;
 
 export interface RateLimits {
-  /** Answered from one address and port. */
+  /** Limit per address and port. */
   readonly queriesPerSecond: number;
-  /** How many times its rate an address with all its ports may ask. */
+  /** The limit per IP address, as a multiple of `queriesPerSecond`. */
   readonly hostFactor: number;
-  /** How many seconds' worth may come at once. */
+  /** Burst size, in seconds of the allowed rate. */
   readonly burstSeconds: number;
-  /** Bytes of answers to one address with all its ports. Loopback addresses have no limit. */
+  /** Limit on response bytes per IP address. Loopback addresses are exempt. */
   readonly answerBytesPerSecond: number;
 }
 
 export class RateLimiter {
   readonly #random: Random;
   readonly #limits: RateLimits;
-  /** Made with the first query: most of many idle nodes never need it. */
+  /** Allocated on the first query, to save memory on idle nodes. */
   #arrivalsMs: Float64Array | undefined;
   #seed = 0;
 
@@ -43,7 +43,7 @@ export class RateLimiter {
     this.#limits = limits;
   }
 
-  /** Whether a query from this source, which has an IPv4 address, may be answered now; counts it if so. */
+  /** Counts a query and returns true if it is within the limits. `source` must be an IPv4 address. */
   allow(source: Address, nowMs: number): boolean {
     if (this.#arrivalsMs === undefined) {
       this.#arrivalsMs = new Float64Array(CELLS);
@@ -52,16 +52,16 @@ export class RateLimiter {
     const { queriesPerSecond, hostFactor, burstSeconds } = this.#limits;
     const hostHash = mix(ipOf(source.host) ^ this.#seed);
     const latestMs = nowMs + burstSeconds * 1000;
-    const ofHost = this.#next(mix(~hostHash), 1000 / (queriesPerSecond * hostFactor), nowMs);
-    const ofPort = this.#next(mix(hostHash ^ source.port), 1000 / queriesPerSecond, nowMs);
-    // Nothing is counted before both allow it: else one host could use up what others are allowed, port by port.
-    if (ofHost.arrivalMs > latestMs || ofPort.arrivalMs > latestMs) return false;
-    this.#arrivalsMs[ofHost.cell] = ofHost.arrivalMs;
-    this.#arrivalsMs[ofPort.cell] = ofPort.arrivalMs;
+    const perHost = this.#next(mix(~hostHash), 1000 / (queriesPerSecond * hostFactor), nowMs);
+    const perPort = this.#next(mix(hostHash ^ source.port), 1000 / queriesPerSecond, nowMs);
+    // Count only if both limits allow it. Otherwise one host could fill every cell by changing ports.
+    if (perHost.arrivalMs > latestMs || perPort.arrivalMs > latestMs) return false;
+    this.#arrivalsMs[perHost.cell] = perHost.arrivalMs;
+    this.#arrivalsMs[perPort.cell] = perPort.arrivalMs;
     return true;
   }
 
-  /** Whether an answer of so many bytes may be sent to this address now; counts it if so. To be called after `allow`. */
+  /** Counts a response and returns true if it is within the byte limit. Call `allow` first. */
   allowAnswer(to: Address, bytes: number, nowMs: number): boolean {
     const ip = ipOf(to.host);
     if (ip >>> 24 === LOOPBACK) return true;
@@ -79,7 +79,7 @@ export class RateLimiter {
   }
 }
 
-/** The finisher of MurmurHash3: every input bit reaches every output bit. */
+/** The MurmurHash3 finalizer: every input bit affects every output bit. */
 function mix(value: number): number {
   let hash = value;
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);

@@ -1,7 +1,6 @@
 /**
- * Answers the four queries of BEP 5 from what this node knows. Decides and encodes; sends nothing. An answer is never more
- * than one datagram below 1 KiB, and errors and answers are never answered, so two nodes can't be made to
- * talk to each other for ever.
+ * Builds the responses to the four BEP 5 queries. Each response is one datagram below 1 KiB. Only queries get
+ * a response, so an attacker cannot start an endless exchange between two nodes.
  */
 import type { Address } from '../../host/host.ts';
 import {
@@ -24,7 +23,7 @@ export interface ResponderComponents {
 
 /** Filled and encoded within one synchronous call, so all nodes of a process share it. */
 const closestNodes = new Uint8Array(BUCKET_SIZE * NODE_INFO_LENGTH);
-/** The first so many of them: making a view costs more than filling it. */
+/** Views of `closestNodes`, indexed by node count. Creating a view costs more than filling the buffer. */
 const closestViews = Array.from({ length: BUCKET_SIZE + 1 }, (_, count) =>
   closestNodes.subarray(0, count * NODE_INFO_LENGTH),
 );
@@ -76,7 +75,7 @@ export class Responder {
   }
 }
 
-/** All responses have one shape, the one that the decoder makes too: code that sees only one is fast. */
+/** Builds every response with the same object shape as the decoder, so that V8 can optimize its users. */
 function responseOf(
   transactionId: Uint8Array,
   id: Uint8Array,

@@ -1,18 +1,20 @@
 /**
- * Queries sent and answers awaited: transactions with one timer for all of them. Every asker hears exactly once
- * of its answer or failure, and possibly before that that the answer is slow.
+ * Sends queries and dispatches responses, with one timer for all timeouts. Each query results in exactly one
+ * `onResponse` or `onFailure` call. An `onSlow` call may come first.
  */
 import type { Address, Clock, Random, Timer } from '../../host/host.ts';
 import { encodeQuery, type KrpcError, type KrpcResponse, type QueryBody } from './krpc.ts';
 import { type Transaction, Transactions } from './transactions.ts';
 
-/** Who waits for answers. One may wait for many: it is told of each with what it named the query by. */
-export interface Asker<S> {
+/**
+ * Receives the results of queries. `subject` is the value passed to `Rpc.query`, and identifies the query.
+ */
+export interface ResponseHandler<S> {
   /** `response` holds views of the datagram, valid during the call only. */
   onResponse(response: KrpcResponse, subject: S): void;
-  /** No answer yet, though others would have answered by now. */
+  /** The response is taking longer than usual, but may still arrive. */
   onSlow?(subject: S): void;
-  /** An error was answered, or nothing in 4 seconds. */
+  /** The node returned an error, or the query timed out after 4 seconds. */
   onFailure(subject: S): void;
 }
 
@@ -23,18 +25,18 @@ export interface RpcComponents {
 }
 
 export interface RpcOwner {
-  /** Sends a datagram that is borrowed for the duration of the call. */
+  /** Sends a datagram. The buffer is valid only during the call. */
   send(datagram: Uint8Array, to: Address): void;
-  /** A node answered, before its asker is told. */
+  /** Called for each response, before the query's handler. */
   onAnswered(id: Uint8Array, from: Address, nowMs: number): void;
-  /** A node left a query unanswered; its asker has been told. */
+  /** Called for each timeout, after the query's handler. */
   onUnanswered(address: Address): void;
 }
 
 export class Rpc {
   readonly #clock: Clock;
   readonly #owner: RpcOwner;
-  readonly #transactions: Transactions<Asker<unknown>>;
+  readonly #transactions: Transactions<ResponseHandler<unknown>>;
   #timer: Timer | undefined;
   #timerAtMs = Number.POSITIVE_INFINITY;
   #isClosed = false;
@@ -50,22 +52,30 @@ export class Rpc {
     return this.#transactions.outstanding;
   }
 
-  /** Sends a query. False, with `asker` never called, if 512 are under way, this is closed, or the address is not IPv4. */
-  query<S>(address: Address, body: QueryBody, asker: Asker<S>, subject: S): boolean {
+  /**
+   * Sends a query. Returns false and never calls `handler` if 512 queries are pending, this Rpc is closed, or
+   * the address is not IPv4.
+   */
+  query<S>(address: Address, body: QueryBody, handler: ResponseHandler<S>, subject: S): boolean {
     if (this.#isClosed) return false;
     const nowMs = this.#clock.now();
-    const transactionId = this.#transactions.begin(address, asker as Asker<unknown>, nowMs, subject);
+    const transactionId = this.#transactions.begin(
+      address,
+      handler as ResponseHandler<unknown>,
+      nowMs,
+      subject,
+    );
     if (transactionId === undefined) return false;
     this.#owner.send(encodeQuery(body, transactionId), address);
     this.#wakeBy(nowMs + this.#transactions.slowAfterMs, nowMs);
     return true;
   }
 
-  /** Hands an answer to whoever asked. False if nobody did. */
+  /** Passes a response or error to its handler. Returns false if it matches no pending query. */
   receive(answer: KrpcResponse | KrpcError, from: Address, nowMs: number): boolean {
     const transaction = this.#transactions.match(answer.transactionId, from, nowMs);
     if (transaction === undefined) return false;
-    // What was just learnt about round trips may make others slow sooner.
+    // The new round-trip sample may have lowered the threshold for slow queries.
     if (this.#transactions.outstanding > 0) this.#wakeBy(nowMs + this.#transactions.slowAfterMs, nowMs);
     if (answer.kind === 'response') {
       this.#owner.onAnswered(answer.id, from, nowMs);
@@ -74,14 +84,16 @@ export class Rpc {
     return true;
   }
 
-  /** Ends all without telling anyone. */
+  /** Drops all pending queries without calling their handlers. */
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
     this.#transactions.clear();
   }
 
-  /** The timer is left to run when answers come: it finds nothing then, which is cheaper than setting it anew each time. */
+  /**
+   * Only moves the timer earlier. A needless wake-up is cheaper than resetting the timer for each response.
+   */
   #wakeBy(deadlineMs: number, nowMs: number): void {
     if (this.#isClosed || this.#timerAtMs <= deadlineMs) return;
     this.#timer?.cancel();
@@ -99,7 +111,7 @@ export class Rpc {
     if (deadlineMs !== undefined) this.#wakeBy(deadlineMs, nowMs);
   }
 
-  #fail({ address, context, subject }: Transaction<Asker<unknown>>): void {
+  #fail({ address, context, subject }: Transaction<ResponseHandler<unknown>>): void {
     context.onFailure(subject);
     this.#owner.onUnanswered(address);
   }

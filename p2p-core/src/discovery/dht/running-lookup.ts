@@ -1,33 +1,33 @@
-/** A lookup on its way: asks whom the state machine of lookup.ts names, and tells it what comes of it. */
+/** Drives the state machine in lookup.ts: sends its queries and reports the results to it. */
 import type { Address } from '../../host/host.ts';
 import { ENDPOINT_LENGTH, isSendable, unpackEndpoint } from './endpoint.ts';
 import type { KrpcResponse, QueryBody } from './krpc.ts';
 import type { Candidate, Lookup } from './lookup.ts';
-import type { Asker, Rpc } from './rpc.ts';
+import type { ResponseHandler, Rpc } from './rpc.ts';
 
 export interface LookupTask {
   /** 20 bytes. */
   readonly target: Uint8Array;
-  /** get_peers collects peers and tokens on the way, find_node only nodes. */
+  /** get_peers collects nodes, peers and tokens. find_node collects only nodes. */
   readonly method: 'find_node' | 'get_peers';
-  /** Addresses to start from beside the routing table. */
+  /** Start addresses in addition to those from the routing table. */
   readonly seeds?: readonly Address[];
-  /** Nodes asked in all; default 100. */
+  /** Max total queries. Default 100. */
   readonly maxQueries?: number;
-  /** Whether `nearest` come with the tokens that they gave; default false. */
+  /** Include each node's token in the result. Default false. */
   readonly keepsTokens?: boolean;
-  /** Peers that one node named: as they come, duplicates included. */
+  /** Receives the peers from each response. Duplicates are not removed. */
   onPeers?(peers: Address[]): void;
-  /** Over; `nearest` have answered, `answers` did in all. Not called after a cancel. */
+  /** Receives the nearest nodes that responded and the total number of responses. Not called if cancelled. */
   onDone(nearest: Candidate[], answers: number): void;
 }
 
-export class RunningLookup implements Asker<Candidate> {
+export class RunningLookup implements ResponseHandler<Candidate> {
   readonly #rpc: Rpc;
   readonly #lookup: Lookup;
   readonly #task: LookupTask;
   readonly #query: QueryBody;
-  #isOver = false;
+  #isFinished = false;
 
   constructor({ rpc, lookup }: { rpc: Rpc; lookup: Lookup }, task: LookupTask, query: QueryBody) {
     this.#rpc = rpc;
@@ -36,41 +36,41 @@ export class RunningLookup implements Asker<Candidate> {
     this.#query = query;
   }
 
-  /** Asks whom it can, and ends if there is nobody left. */
+  /** Sends as many queries as the lookup allows, and calls `onDone` if it has finished. */
   advance(): void {
     const lookup = this.#lookup;
     for (let next = lookup.next(); next !== undefined; next = lookup.next())
       if (!this.#rpc.query(next.address, this.#query, this, next)) lookup.failed(next);
-    if (this.#isOver || !lookup.done) return;
-    this.#isOver = true;
+    if (this.#isFinished || !lookup.done) return;
+    this.#isFinished = true;
     this.#task.onDone(lookup.nearest(), lookup.answers);
   }
 
-  /** Nothing is asked or told after this. */
+  /** Stops further queries and callbacks. */
   cancel(): void {
-    this.#isOver = true;
+    this.#isFinished = true;
   }
 
   onResponse({ id, nodes, token, values }: KrpcResponse, candidate: Candidate): void {
-    if (this.#isOver) return;
+    if (this.#isFinished) return;
     this.#lookup.answered(candidate, id, nodes, token);
     const peers = values === undefined ? [] : peersOf(values);
     if (peers.length > 0) this.#task.onPeers?.(peers);
-    if (!this.#isOver) this.advance();
+    if (!this.#isFinished) this.advance();
   }
 
   onSlow(candidate: Candidate): void {
     this.#lookup.slow(candidate);
-    if (!this.#isOver) this.advance();
+    if (!this.#isFinished) this.advance();
   }
 
   onFailure(candidate: Candidate): void {
     this.#lookup.failed(candidate);
-    if (!this.#isOver) this.advance();
+    if (!this.#isFinished) this.advance();
   }
 }
 
-/** IPv4 peers among `values` of a get_peers response that something can be sent to. */
+/** Decodes the usable IPv4 peers in a get_peers response. */
 function peersOf(values: readonly Uint8Array[]): Address[] {
   const peers: Address[] = [];
   for (const value of values)

@@ -22,7 +22,7 @@ const VECTORS = [
   'e545be4961ca29a1',
 ];
 
-it('gives what its authors published', () => {
+it('matches the reference test vectors', () => {
   const key = Uint8Array.from({ length: 16 }, (_, index) => index);
   const out = new Uint8Array(8);
   for (const [length, expected] of VECTORS.entries()) {

@@ -1,15 +1,16 @@
 /**
- * SipHash-2-4 (Aumasson and Bernstein 2012): a keyed hash of 64 bits that nobody without the key can predict, some
- * ten times cheaper for a few bytes than a cryptographic hash through the Host. Words of 64 bits are pairs of 32.
+ * SipHash-2-4 (Aumasson and Bernstein 2012), a keyed 64-bit hash. For short inputs it is about ten times
+ * faster than a cryptographic hash through the Host interface. Each 64-bit word is stored as two 32-bit
+ * words.
  */
 
-/** Bytes of a key. */
+/** Key length in bytes. */
 export const SIPHASH_KEY_LENGTH = 16;
 
-/** The state v0 to v3 as four pairs, low halves first: hashing is synchronous, so one serves all. */
+/** The state v0 to v3 as four pairs, low half first. Hashing is synchronous, so all calls share it. */
 const v = new Int32Array(8);
 
-/** Writes the hash of `message` under a key of 16 bytes to the first 8 bytes of `out`, the least significant first. */
+/** Hashes `message` with a 16-byte key and writes 8 little-endian bytes to `out`. */
 export function sipHash(key: Uint8Array, message: Uint8Array, out: Uint8Array): void {
   const k0 = wordAt(key, 0);
   const k1 = wordAt(key, 4);
@@ -37,7 +38,7 @@ export function sipHash(key: Uint8Array, message: Uint8Array, out: Uint8Array): 
   }
 }
 
-/** 4 bytes, little endian; what lies behind the end counts as zeros. */
+/** Reads a little-endian 32-bit word. Bytes past the end count as zero. */
 function wordAt(bytes: Uint8Array, at: number): number {
   let word = 0;
   for (let index = Math.min(3, bytes.length - 1 - at); index >= 0; index--)

@@ -5,7 +5,7 @@ import { TOKEN_SECRET_LIFETIME_MS, Tokens } from './tokens.ts';
 describe('tokens', () => {
   const make = (seed = 1): Tokens => new Tokens({ random: seededRandom(seed) });
 
-  it('hold for the address that they were issued to, and no other', () => {
+  it('are valid only for the address they were issued to', () => {
     const tokens = make();
     const token = tokens.issue('10.0.0.1', 0).slice();
     expect(tokens.verify(token, '10.0.0.1', 0)).toBe(true);
@@ -13,7 +13,7 @@ describe('tokens', () => {
     expect(make(2).verify(token, '10.0.0.1', 0)).toBe(false);
   });
 
-  it('outlive one change of the secret, and not two', () => {
+  it('survive one secret rotation, but not two', () => {
     const tokens = make();
     tokens.issue('10.0.0.9', 0);
     const token = tokens.issue('10.0.0.1', TOKEN_SECRET_LIFETIME_MS - 1).slice();
@@ -23,13 +23,13 @@ describe('tokens', () => {
     expect(tokens.verify(token, '10.0.0.1', 2 * TOKEN_SECRET_LIFETIME_MS)).toBe(false);
   });
 
-  it('are forgotten after a long silence', () => {
+  it('expire even if the node was idle', () => {
     const tokens = make();
     const token = tokens.issue('10.0.0.1', 0).slice();
     expect(tokens.verify(token, '10.0.0.1', 2 * TOKEN_SECRET_LIFETIME_MS)).toBe(false);
   });
 
-  it('of a wrong length are none', () => {
+  it('are rejected if their length is wrong', () => {
     const tokens = make();
     const token = tokens.issue('10.0.0.1', 0).slice();
     for (const wrong of [new Uint8Array(0), token.subarray(1), Uint8Array.of(...token, 0)])

@@ -1,6 +1,6 @@
 /**
- * Tokens prove that an announcer can receive at the address that it announces: only who got a token in a get_peers
- * response can send it back (BEP 5, "get_peers"). A token is a keyed hash of the address, so nothing is stored.
+ * A node gets a token in a get_peers response and must send it back to announce (BEP 5). This proves that the
+ * node controls its source address. A token is a keyed hash of the address, so tokens need no storage.
  */
 import { equalBytes } from '../../bytes.ts';
 import type { Random } from '../../host/host.ts';
@@ -8,7 +8,7 @@ import { ipOf } from './endpoint.ts';
 import { writeWord } from './node-id.ts';
 import { SIPHASH_KEY_LENGTH, sipHash } from './siphash.ts';
 
-/** The secret changes this often; tokens of the one before are still taken, so a token lives 5 to 10 minutes. */
+/** Interval between secret rotations. The previous secret stays valid, so a token lasts 5 to 10 minutes. */
 export const TOKEN_SECRET_LIFETIME_MS = 5 * 60_000;
 
 const TOKEN_LENGTH = 8;
@@ -23,7 +23,7 @@ export class Tokens {
     this.#random = random;
   }
 
-  /** The token for whoever asks from this IPv4 address: 8 bytes, borrowed until the next call. */
+  /** Returns the 8-byte token for an IPv4 address. The next call overwrites the buffer. */
   issue(host: string, nowMs: number): Uint8Array {
     this.#rotate(nowMs);
     return this.#hash(this.#current!, host, issued);
@@ -39,14 +39,14 @@ export class Tokens {
     );
   }
 
-  /** Done when needed rather than by a timer: an idle node has nothing to do. */
+  /** Rotates on demand, so that an idle node needs no timer. */
   #rotate(nowMs: number): void {
     const ageMs = nowMs - this.#rotatedAtMs;
     if (this.#current !== undefined && ageMs < TOKEN_SECRET_LIFETIME_MS) return;
-    const wasNeededInTime = ageMs < 2 * TOKEN_SECRET_LIFETIME_MS;
-    this.#previous = wasNeededInTime ? this.#current : undefined;
+    const isStillValid = ageMs < 2 * TOKEN_SECRET_LIFETIME_MS;
+    this.#previous = isStillValid ? this.#current : undefined;
     this.#current = this.#random.bytes(SIPHASH_KEY_LENGTH);
-    this.#rotatedAtMs = wasNeededInTime ? this.#rotatedAtMs + TOKEN_SECRET_LIFETIME_MS : nowMs;
+    this.#rotatedAtMs = isStillValid ? this.#rotatedAtMs + TOKEN_SECRET_LIFETIME_MS : nowMs;
   }
 
   #hash(secret: Uint8Array, host: string, out: Uint8Array): Uint8Array {
@@ -56,7 +56,7 @@ export class Tokens {
   }
 }
 
-/** Hashing is synchronous, and what it gives is compared or sent at once. */
+/** Shared scratch buffers. Each result is compared or sent before the next call. */
 const issued = new Uint8Array(TOKEN_LENGTH);
 const expected = new Uint8Array(TOKEN_LENGTH);
 const input = new Uint8Array(4);

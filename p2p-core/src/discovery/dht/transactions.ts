@@ -1,36 +1,35 @@
 /**
- * Queries under way: who was asked, and when to stop waiting. An answer counts only if it brings the transaction id
- * and comes from the address that was asked.
+ * Tracks pending queries. A response must have the right transaction id and come from the queried address.
  *
- * There are two waits. After the short one, learnt from measured round trips as TCP does it (RFC 6298), a query is
- * slow: whoever waits for it goes on with others, but a late answer is still welcome. After the long one it has failed.
+ * Each query has two timeouts. The short one adapts to measured round-trip times, as in TCP (RFC 6298). After
+ * it, the query is slow: the caller continues with other nodes but still accepts a late response. After the
+ * long timeout, the query has failed.
  */
 import type { Address, Random } from '../../host/host.ts';
 import { ipOf, NOT_IPV4 } from './endpoint.ts';
 
 export const TRANSACTION_ID_LENGTH = 4;
 
-/** After this a query has failed. */
-export const ANSWER_TIMEOUT_MS = 4_000;
+export const RESPONSE_TIMEOUT_MS = 4_000;
 
 const INITIAL_SLOW_AFTER_MS = 500;
 const MIN_SLOW_AFTER_MS = 50;
 const MAX_SLOW_AFTER_MS = 2_000;
 
-/** A node that needs more at once than this is being used to send, not to look up. */
+/** Normal lookups never need this many pending queries. The limit prevents abuse as a traffic source. */
 export const MAX_OUTSTANDING = 512;
 
-/** Random bytes are drawn in batches: one call to the Host for 32 transaction ids. */
+/** Number of random transaction ids to generate per call to the Host. */
 const BATCH = 32;
 
 export interface Transaction<T> {
   /** The transaction id as a number. */
   readonly key: number;
   readonly address: Address;
-  /** Of `address`. */
+  /** `address.host` as a number. */
   readonly ip: number;
   readonly context: T;
-  /** What the context knows this query by. */
+  /** A value from the caller that identifies this query. */
   readonly subject: unknown;
   readonly sentAtMs: number;
   isSlow: boolean;
@@ -43,14 +42,14 @@ export interface Expired<T> {
 
 const NOTHING: Expired<never> = { slow: [], failed: [] };
 
-/** The id that was made last: `begin` is synchronous and its result goes straight into a datagram. */
+/** Scratch buffer for the result of `begin`, which the caller encodes immediately. */
 const newId = new Uint8Array(TRANSACTION_ID_LENGTH);
 
 export class Transactions<T> {
   readonly #random: Random;
   /**
-   * In the order they began. Seldom more than a few, for which a list is the fastest table; and a Map that is filled
-   * and emptied all the time leaves tables behind, each holding on to what came after it.
+   * Oldest first. There are usually few, so an array is fastest. A Map with constant inserts and deletes
+   * would also leave chains of old hash tables for the garbage collector.
    */
   readonly #outstanding: Transaction<T>[] = [];
   #drawn: Uint8Array = new Uint8Array(0);
@@ -67,14 +66,14 @@ export class Transactions<T> {
     return this.#outstanding.length;
   }
 
-  /** How long an answer may take before its query counts as slow, in ms; what is learnt holds for queries under way too. */
+  /** Time after which a query counts as slow. Changes also apply to pending queries. */
   get slowAfterMs(): number {
     return this.#slowAfterMs;
   }
 
   /**
-   * Opens a transaction; undefined if too many are open or the address is not IPv4. The id is 4 random bytes, so that it
-   * can't be guessed; it is borrowed until the next call.
+   * Opens a transaction and returns its id, which is random so that attackers cannot guess it. The next call
+   * overwrites the buffer. Returns undefined if too many are open or the address is not IPv4.
    */
   begin(address: Address, context: T, nowMs: number, subject?: unknown): Uint8Array | undefined {
     const ip = ipOf(address.host);
@@ -86,7 +85,7 @@ export class Transactions<T> {
     return newId;
   }
 
-  /** Closes and returns the transaction that this answer belongs to; undefined if it belongs to none. */
+  /** Closes and returns the transaction that matches a response, if there is one. */
   match(id: Uint8Array, from: Address, nowMs: number): Transaction<T> | undefined {
     if (id.length !== TRANSACTION_ID_LENGTH) return undefined;
     const index = this.#indexOf(numberOf(id));
@@ -98,35 +97,34 @@ export class Transactions<T> {
     return transaction;
   }
 
-  /** When `expire` has something to do next; undefined if nothing is under way. */
+  /** The next time to call `expire`, or undefined if no query is pending. */
   nextDeadlineMs(): number | undefined {
     let earliestMs: number | undefined;
     for (const { isSlow, sentAtMs } of this.#outstanding) {
-      const deadlineMs = sentAtMs + (isSlow ? ANSWER_TIMEOUT_MS : this.#slowAfterMs);
+      const deadlineMs = sentAtMs + (isSlow ? RESPONSE_TIMEOUT_MS : this.#slowAfterMs);
       if (earliestMs === undefined || deadlineMs < earliestMs) earliestMs = deadlineMs;
     }
     return earliestMs;
   }
 
-  /** Closes what has failed by now, and marks what has become slow; both are returned for their askers to be told. */
+  /** Closes timed-out transactions, marks newly slow ones, and returns both. */
   expire(nowMs: number): Expired<T> {
     const deadlineMs = this.nextDeadlineMs();
     if (deadlineMs === undefined || nowMs < deadlineMs) return NOTHING;
     const slow: Transaction<T>[] = [];
     const failed: Transaction<T>[] = [];
     for (const transaction of this.#outstanding) {
-      if (nowMs >= transaction.sentAtMs + ANSWER_TIMEOUT_MS) failed.push(transaction);
+      if (nowMs >= transaction.sentAtMs + RESPONSE_TIMEOUT_MS) failed.push(transaction);
       else if (!transaction.isSlow && nowMs >= transaction.sentAtMs + this.#slowAfterMs) {
         transaction.isSlow = true;
         slow.push(transaction);
       }
     }
-    // They began in order of time, so those that have failed lie in front.
+    // The list is sorted by start time, so the failed transactions are at the front.
     this.#outstanding.splice(0, failed.length);
     return { slow, failed };
   }
 
-  /** Forgets all; nobody is told. */
   clear(): void {
     this.#outstanding.length = 0;
   }
@@ -138,7 +136,7 @@ export class Transactions<T> {
     return -1;
   }
 
-  /** By hand: splice would make an array of what it takes out. */
+  /** Avoids `splice`, which allocates an array for the removed elements. */
   #remove(index: number): void {
     const outstanding = this.#outstanding;
     for (let later = index + 1; later < outstanding.length; later++)
@@ -155,7 +153,7 @@ export class Transactions<T> {
       newId[index] = this.#drawn[this.#nextDrawn++]!;
   }
 
-  /** RFC 6298, section 2, with the clock's granularity left to the minimum. */
+  /** RFC 6298, section 2. MIN_SLOW_AFTER_MS replaces the term for clock granularity. */
   #measure(roundTripMs: number): void {
     if (this.#smoothedMs === 0) {
       this.#smoothedMs = roundTripMs;

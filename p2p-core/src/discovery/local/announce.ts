@@ -1,4 +1,4 @@
-/** The message of local service discovery (BEP 14): a multicast announcement of torrents, shaped like an HTTP request. */
+/** Codec for local service discovery (BEP 14). Announcements are multicast and look like HTTP requests. */
 import { formatAddress } from '../../host/address.ts';
 import type { Address } from '../../host/host.ts';
 
@@ -7,11 +7,11 @@ export interface LocalAnnounce {
   readonly port: number;
   /** In lower-case hex. */
   readonly infoHashes: readonly string[];
-  /** The sender's mark, by which it recognises its own messages. */
+  /** Lets the sender recognise and ignore its own messages. */
   readonly cookie?: string;
 }
 
-/** `group` is where the message will be sent. */
+/** `group` is the multicast destination. */
 export function encodeLocalAnnounce(group: Address, { port, infoHashes, cookie }: LocalAnnounce): Uint8Array {
   const lines = [
     'BT-SEARCH * HTTP/1.1',
@@ -23,7 +23,9 @@ export function encodeLocalAnnounce(group: Address, { port, infoHashes, cookie }
   return new TextEncoder().encode(`${lines.join('\r\n')}\r\n\r\n\r\n`);
 }
 
-/** Undefined if the message is no announcement, or names no port. Ignores unknown headers and invalid infohashes. */
+/**
+ * Returns undefined if the request line or port is invalid. Ignores unknown headers and invalid infohashes.
+ */
 export function decodeLocalAnnounce(message: Uint8Array): LocalAnnounce | undefined {
   const [request = '', ...lines] = new TextDecoder().decode(message).split('\n');
   if (!/^bt-search\b/i.test(request)) return undefined;

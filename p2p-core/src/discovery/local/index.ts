@@ -1,4 +1,4 @@
-/** Local service discovery (BEP 14): finds the peers of our torrents on this machine and in its local network. */
+/** Local service discovery (BEP 14): finds peers on this machine and on the local network. */
 import { toHex } from '../../bytes.ts';
 import { addressFamily, formatAddress } from '../../host/address.ts';
 import type { Address, Host, Timer, UdpSocket } from '../../host/host.ts';
@@ -10,9 +10,9 @@ const GROUPS = {
   6: { host: 'ff15::efc0:988f', port: 6771 },
 };
 const ANNOUNCE_INTERVAL_MS = 5 * 60_000;
-/** No torrent is announced more often, however many new peers appear. */
-const LEAST_INTERVAL_MS = 60_000;
-const MOST_KNOWN_PEERS = 1_000;
+/** Min interval between announcements of a torrent, even when new peers appear. */
+const MIN_INTERVAL_MS = 60_000;
+const MAX_KNOWN_PEERS = 1_000;
 
 /** Shared by all torrents of a node. */
 export class LocalDiscovery implements PeerSourceKind {
@@ -27,14 +27,14 @@ export class LocalDiscovery implements PeerSourceKind {
     this.#cookie = toHex(host.random.bytes(8));
   }
 
-  /** Joins the groups on the interfaces where peers reach us. Resolves with the error if it could join none. */
+  /** Joins the multicast groups for the listen address. Resolves with an error if every join fails. */
   async open(listen: Address): Promise<Error | undefined> {
     // A listener at `::` accepts IPv4 too.
-    const places = listen.host === '::' ? ['0.0.0.0', '::'] : [listen.host];
-    const joined = places.map(async (place) => {
-      const group = GROUPS[addressFamily(place) ?? 4];
+    const localHosts = listen.host === '::' ? ['0.0.0.0', '::'] : [listen.host];
+    const joined = localHosts.map(async (localHost) => {
+      const group = GROUPS[addressFamily(localHost) ?? 4];
       const receive = (message: Uint8Array, from: Address) => this.#receive(message, from);
-      this.#groups.push({ group, socket: await this.#host.net.joinMulticast(group, place, receive) });
+      this.#groups.push({ group, socket: await this.#host.net.joinMulticast(group, localHost, receive) });
     });
     const [first] = await Promise.allSettled(joined);
     return this.#groups.length === 0 && first?.status === 'rejected' ? first.reason : undefined;
@@ -64,11 +64,14 @@ export class LocalDiscovery implements PeerSourceKind {
     const announce = decodeLocalAnnounce(message);
     if (announce === undefined || announce.cookie === this.#cookie) return;
     for (const infoHash of announce.infoHashes)
-      this.#torrents.get(infoHash)?.heard({ host: from.host, port: announce.port });
+      this.#torrents.get(infoHash)?.onPeer({ host: from.host, port: announce.port });
   }
 }
 
-/** Announces one torrent at once, every five minutes, and soon after a new peer has appeared, which may not know us yet. */
+/**
+ * Announces a torrent at the start and every five minutes. Announces sooner when a new peer appears, because
+ * that peer may not know us yet.
+ */
 class LocalTorrent {
   readonly #host: Pick<Host, 'clock'>;
   readonly #feed: SourceFeed;
@@ -84,12 +87,12 @@ class LocalTorrent {
     this.#announce();
   }
 
-  heard(peer: Address): void {
+  onPeer(peer: Address): void {
     this.#feed.onPeers([peer], { isFirstHand: true });
     const key = formatAddress(peer);
-    if (this.#known.has(key) || this.#known.size === MOST_KNOWN_PEERS) return;
+    if (this.#known.has(key) || this.#known.size === MAX_KNOWN_PEERS) return;
     this.#known.add(key);
-    this.#announceIn(this.#announcedMs + LEAST_INTERVAL_MS - this.#host.clock.now());
+    this.#announceIn(this.#announcedMs + MIN_INTERVAL_MS - this.#host.clock.now());
   }
 
   stop(): void {

@@ -1,4 +1,4 @@
-/** Local discovery between whole nodes on loopback, and its rates on a clock of our own. */
+/** Tests local discovery between real nodes on loopback, and its announce intervals with a fake clock. */
 import { randomBytes } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -35,7 +35,7 @@ describe('two nodes', () => {
   }
 
   test.each(['127.0.0.1', '127.0.0.2', '0.0.0.0', '::'])(
-    'at %s find each other by a magnet alone',
+    'listening on %s find each other with only a magnet link',
     async (at) => {
       await mkdir(join(scratch, 'seed'));
       await writeFile(join(scratch, 'seed/file'), randomBytes(100_000));
@@ -50,7 +50,7 @@ describe('two nodes', () => {
     },
   );
 
-  test('meet again when a new download uses the port of a finished one', { timeout: 40_000 }, async () => {
+  test('reconnect when a new download reuses the port of a finished one', { timeout: 40_000 }, async () => {
     await writeFile(join(scratch, 'file'), randomBytes(100_000));
     const metainfo = await createMetainfo(host, join(scratch, 'file'), {});
     const seed = await (await makeNode('127.0.0.1')).add({ metainfo, contentRoot: scratch, mode: 'seed' });
@@ -71,7 +71,7 @@ describe('two nodes', () => {
     expect((await makeNode('127.0.0.1')).localDiscoveryError?.message).toBe('The port is in use.');
   });
 
-  test('connect while both have nothing yet', async () => {
+  test('connect even if neither has the metadata', async () => {
     const magnet = formatMagnet({ infoHash: randomBytes(20), trackers: [], peers: [] });
     for (const name of ['first', 'second']) {
       const node = await makeNode('127.0.0.1');
@@ -94,7 +94,7 @@ describe('one torrent', () => {
   let found: Address[] = [];
 
   /** Runs the timers of the next `ms`, in order. */
-  function pass(ms: number): void {
+  function advance(ms: number): void {
     const endMs = nowMs + ms;
     for (;;) {
       const next = timers.filter(({ atMs }) => atMs <= endMs).sort((a, b) => a.atMs - b.atMs)[0];
@@ -106,8 +106,8 @@ describe('one torrent', () => {
     nowMs = endMs;
   }
 
-  const hear = (port: number, from = '192.0.2.1', mark = 'other') =>
-    receive(encodeLocalAnnounce(group, { port, infoHashes: [infoHash], cookie: mark }), {
+  const receiveAnnounce = (port: number, from = '192.0.2.1', senderCookie = 'other') =>
+    receive(encodeLocalAnnounce(group, { port, infoHashes: [infoHash], cookie: senderCookie }), {
       host: from,
       port: 6771,
     });
@@ -153,23 +153,23 @@ describe('one torrent', () => {
     discovery.start(feed);
   });
 
-  test('is announced at once and every five minutes', () => {
-    pass(11 * 60_000);
+  test('is announced immediately and every five minutes', () => {
+    advance(11 * 60_000);
     expect(sentMs).toEqual([0, 300_000, 600_000]);
   });
 
-  test('is announced to a new peer, but once a minute at most', () => {
-    pass(100_000);
-    hear(1001);
-    pass(1_000);
-    for (let port = 2_000; port < 4_000; port++) hear(port);
-    pass(100_000);
+  test('is announced when a new peer appears, at most once a minute', () => {
+    advance(100_000);
+    receiveAnnounce(1001);
+    advance(1_000);
+    for (let port = 2_000; port < 4_000; port++) receiveAnnounce(port);
+    advance(100_000);
     expect(sentMs).toEqual([0, 100_000, 160_000]);
     expect(found[0]).toEqual({ host: '192.0.2.1', port: 1001 });
   });
 
-  test('ignores its own announcements, other torrents and nonsense', () => {
-    hear(6881, '192.0.2.2', cookie);
+  test('ignores its own announcements, other torrents and malformed messages', () => {
+    receiveAnnounce(6881, '192.0.2.2', cookie);
     const other = { port: 1, infoHashes: ['cd'.repeat(20)] };
     receive(encodeLocalAnnounce(group, other), { host: '192.0.2.1', port: 6771 });
     receive(randomBytes(500), { host: '192.0.2.1', port: 6771 });

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { AnnounceSchedule } from './announce-schedule.ts';
 
-/** The middle of every range: jitter is none, and shuffling of pairs keeps their order. */
+/** Always returns 0.5, so there is no jitter and shuffling keeps pairs in order. */
 const random = { float: () => 0.5, bytes: (length: number) => new Uint8Array(length) };
 const MINUTE = 60_000;
 
@@ -10,23 +10,23 @@ function scheduleOf(...tiers: string[][]): AnnounceSchedule {
   return new AnnounceSchedule({ random }, tiers, 0);
 }
 
-/** Takes the next announce, which must be due exactly at `now`, and settles it. */
+/** Expects an announce to be due exactly at `now`, and reports `response` as its result. */
 function step(
   schedule: AnnounceSchedule,
   now: number,
-  answer: 'fails' | { intervalMs?: number; minIntervalMs?: number },
+  response: 'fails' | { intervalMs?: number; minIntervalMs?: number },
 ) {
   expect(schedule.dueAt).toBe(now);
   if (now > 0) expect(schedule.next(now - 1)).toBeUndefined();
   const announce = schedule.next(now)!;
   expect(schedule.dueAt).toBe(Number.POSITIVE_INFINITY);
   expect(schedule.next(now)).toBeUndefined();
-  if (answer === 'fails') schedule.failed(announce, now);
-  else schedule.succeeded(announce, now, answer);
+  if (response === 'fails') schedule.failed(announce, now);
+  else schedule.succeeded(announce, now, response);
   return announce.event === undefined ? announce.url : `${announce.url} ${announce.event}`;
 }
 
-test('started, then at the interval, completed once, stopped', () => {
+test('sends started, periodic announces, one completed, then stopped', () => {
   const schedule = scheduleOf(['a']);
   expect(step(schedule, 0, { intervalMs: 10 * MINUTE })).toBe('a started');
   expect(step(schedule, 10 * MINUTE, {})).toBe('a');
@@ -38,7 +38,7 @@ test('started, then at the interval, completed once, stopped', () => {
   expect(schedule.next(43 * MINUTE)).toBeUndefined();
 });
 
-test('failures walk the tiers; who answers moves to the front of its tier, and the walk begins anew', () => {
+test('tries the tiers in order and moves a working tracker to the front of its tier', () => {
   const schedule = scheduleOf(['a', 'b'], ['c', 'd']);
   const first = step(schedule, 0, 'fails');
   const second = step(schedule, 0, 'fails');
@@ -54,7 +54,7 @@ test('failures walk the tiers; who answers moves to the front of its tier, and t
   expect(step(schedule, 3 * MINUTE, { intervalMs: MINUTE })).toBe(second.split(' ')[0]);
 });
 
-test('when all fail the pause doubles up to its limit, and is short again after a success', () => {
+test('backs off up to a limit while all trackers fail, and resets after a success', () => {
   const schedule = scheduleOf(['a']);
   let now = 0;
   const pauses: number[] = [];
@@ -69,7 +69,7 @@ test('when all fail the pause doubles up to its limit, and is short again after 
   expect(schedule.dueAt).toBe(now + MINUTE + 15_000);
 });
 
-test('jitter spreads retries by a quarter either way', () => {
+test('adds up to 25 % jitter to retries in either direction', () => {
   for (const [float, pause] of [
     [0, 11_250],
     [0.999999, 18_750],
@@ -80,7 +80,7 @@ test('jitter spreads retries by a quarter either way', () => {
   }
 });
 
-test('intervals are bounded, and wanting peers does not break the minimum', () => {
+test('clamps intervals, and respects the min interval when more peers are wanted', () => {
   const schedule = scheduleOf(['a']);
   step(schedule, 0, { intervalMs: 1 });
   expect(schedule.dueAt).toBe(30_000);
@@ -94,7 +94,7 @@ test('intervals are bounded, and wanting peers does not break the minimum', () =
   expect(schedule.dueAt).toBe(75_000 + 5 * MINUTE);
 });
 
-test('completing while started is under way is told right after', () => {
+test('sends completed next if the download finishes while started is in flight', () => {
   const schedule = scheduleOf(['a']);
   const started = schedule.next(0)!;
   schedule.completed(1);
@@ -102,14 +102,14 @@ test('completing while started is under way is told right after', () => {
   expect(step(schedule, 2, {})).toBe('a completed');
 });
 
-test('a seed from the start never says completed', () => {
+test('never sends completed for a torrent that was complete at the start', () => {
   const schedule = scheduleOf(['a']);
   schedule.completed(0);
   expect(step(schedule, 0, { intervalMs: MINUTE })).toBe('a started');
   expect(step(schedule, MINUTE, {})).toBe('a');
 });
 
-test('stopping in the middle of the first announce still says goodbye, and late outcomes are ignored', () => {
+test('sends stopped and ignores the late result if stopped during the first announce', () => {
   const schedule = scheduleOf(['a'], ['b']);
   const started = schedule.next(0)!;
   schedule.stop();
@@ -118,14 +118,14 @@ test('stopping in the middle of the first announce still says goodbye, and late 
   expect(schedule.dueAt).toBe(Number.POSITIVE_INFINITY);
 });
 
-test('without trackers, or never started, there is nothing to do', () => {
+test('sends nothing without trackers, or if stopped before the first announce', () => {
   expect(scheduleOf().dueAt).toBe(Number.POSITIVE_INFINITY);
   const schedule = scheduleOf(['a']);
   schedule.stop();
   expect(schedule.next(0)).toBeUndefined();
 });
 
-test('whatever happens: never two at once, started first, stopped only to who may know of us', () => {
+test('always sends started first, and sends stopped only to trackers that received started', () => {
   const action = fc.oneof(
     fc.record({
       kind: fc.constant('outcome' as const),
@@ -142,7 +142,7 @@ test('whatever happens: never two at once, started first, stopped only to who ma
         return state / 0x80000000;
       };
       const schedule = new AnnounceSchedule({ random: { ...random, float } }, [['a', 'b', 'c'], ['d']], 0);
-      const heard = new Set<string>();
+      const started = new Set<string>();
       let now = 0;
       for (const act of actions) {
         if (act.kind !== 'outcome') {
@@ -152,20 +152,20 @@ test('whatever happens: never two at once, started first, stopped only to who ma
         expect(schedule.dueAt).toBeLessThan(now + 25 * 60 * MINUTE);
         now = Math.max(now, schedule.dueAt);
         const announce = schedule.next(now)!;
-        expect(announce.event === 'started').toBe(!heard.has(announce.url));
+        expect(announce.event === 'started').toBe(!started.has(announce.url));
         if (act.ok) {
           schedule.succeeded(announce, now, { intervalMs: act.intervalMs });
-          heard.add(announce.url);
+          started.add(announce.url);
         } else schedule.failed(announce, now);
       }
       schedule.stop();
-      const told: string[] = [];
+      const stopped: string[] = [];
       for (let last = schedule.next(now); last !== undefined; last = schedule.next(now)) {
-        if (last.event === 'stopped') told.push(last.url);
+        if (last.event === 'stopped') stopped.push(last.url);
         else expect(last.event).toBe('completed');
         schedule.failed(last, now);
       }
-      expect(told.sort()).toEqual([...heard].sort());
+      expect(stopped.sort()).toEqual([...started].sort());
     }),
   );
 });

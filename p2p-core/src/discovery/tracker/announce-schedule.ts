@@ -1,58 +1,59 @@
 /**
- * When to announce what to which tracker (BEP 3 and 12), as a state machine that is told the time.
+ * Decides when to announce, and to which tracker (BEP 3 and 12). This state machine does no I/O.
  *
- * Trackers stand in tiers, shuffled within each. One announce at a time walks them in order until one answers;
- * that one moves to the front of its tier, and the next announce, an interval later, starts at the front again.
- * When all have failed there is a pause that doubles from round to round, with jitter so that a swarm does not
- * return to a recovering tracker in step. Each tracker hears `started` first, `completed` once if the download
- * completes meanwhile, and `stopped` at the end if it ever heard `started`.
+ * Trackers are grouped in tiers and shuffled within each tier. Each round tries them in order until one
+ * responds. That tracker moves to the front of its tier. If all fail, the retry delay doubles. Jitter keeps a
+ * whole swarm from contacting a recovering tracker at the same moment.
+ *
+ * Each tracker that we use receives `started` first, `completed` if the download finishes, and `stopped`
+ * last.
  */
 import type { Random } from '../../host/host.ts';
 import { shuffle } from '../../host/random.ts';
 import type { AnnounceEvent } from './http-tracker.ts';
 
-/** One announce to be made; handed back with its outcome. */
+/** An announce to send. Pass the same object to `succeeded` or `failed`. */
 export interface Announce {
   readonly url: string;
   readonly event: AnnounceEvent | undefined;
 }
 
 export interface AnnounceScheduleOptions {
-  /** Used when a tracker gives no interval; default 30 minutes. */
+  /** Used if the tracker's response has no interval. Default 30 minutes. */
   readonly defaultIntervalMs?: number;
-  /** Trackers that ask for more frequent announces are not obeyed; default 30 s. */
+  /** Lower limit for the intervals that trackers request. Default 30 s. */
   readonly shortestIntervalMs?: number;
-  /** Pause after the first round in which every tracker failed; default 15 s. */
+  /** Delay after the first round in which every tracker failed. Default 15 s. */
   readonly firstRetryMs?: number;
-  /** The pause does not grow beyond this; default 30 minutes. */
-  readonly longestRetryMs?: number;
+  /** Max retry delay, before jitter. Default 30 minutes. */
+  readonly maxRetryMs?: number;
 }
 
 interface Tracker {
   readonly url: string;
-  /** Heard `started`, or may have. */
+  /** The tracker has received `started`, or may have. */
   started: boolean;
-  /** Is to hear `completed`. */
-  owedCompleted: boolean;
+  /** We still have to send `completed`. */
+  needsCompleted: boolean;
 }
 
-const LONGEST_INTERVAL_MS = 24 * 3_600_000;
+const MAX_INTERVAL_MS = 24 * 3_600_000;
 
 export class AnnounceSchedule {
   readonly #tiers: readonly Tracker[][];
   readonly #random: Random;
   readonly #options: Required<AnnounceScheduleOptions>;
-  /** Place in the walk over all tiers. */
+  /** Index in `#order()` of the next tracker to try. */
   #cursor = 0;
   #failedRounds = 0;
   #dueAt: number;
-  /** Earliest time for an announce that only wants more peers. */
+  /** Earliest time at which `wantPeers` may schedule an announce. */
   #notBefore: number;
-  #underWay: { readonly announce: Announce; readonly tracker: Tracker } | undefined;
-  /** The last announces, once it is stopped. */
-  #farewells: { readonly tracker: Tracker; readonly event: AnnounceEvent }[] | undefined;
+  #inFlight: { readonly announce: Announce; readonly tracker: Tracker } | undefined;
+  /** The announces that remain after `stop`. Undefined until then. */
+  #finalAnnounces: { readonly tracker: Tracker; readonly event: AnnounceEvent }[] | undefined;
 
-  /** Starts due at `now`. Draws from `random` for the order within tiers and for jitter. */
+  /** The first announce is due at `now`. `random` is used for shuffling and jitter. */
   constructor(
     components: { readonly random: Random },
     tiers: readonly (readonly string[])[],
@@ -61,107 +62,108 @@ export class AnnounceSchedule {
   ) {
     this.#random = components.random;
     this.#tiers = tiers.map((tier) => {
-      const trackers = tier.map((url) => ({ url, started: false, owedCompleted: false }));
+      const trackers = tier.map((url) => ({ url, started: false, needsCompleted: false }));
       return shuffle(this.#random, trackers);
     });
     this.#options = {
       defaultIntervalMs: options.defaultIntervalMs ?? 30 * 60_000,
       shortestIntervalMs: options.shortestIntervalMs ?? 30_000,
       firstRetryMs: options.firstRetryMs ?? 15_000,
-      longestRetryMs: options.longestRetryMs ?? 30 * 60_000,
+      maxRetryMs: options.maxRetryMs ?? 30 * 60_000,
     };
     this.#dueAt = now;
     this.#notBefore = now;
   }
 
-  /** When `next` will have something to do; Infinity while an announce is under way, or nothing is left. */
+  /** Time of the next announce. Infinity while one is in flight or if none remain. */
   get dueAt(): number {
-    if (this.#underWay !== undefined) return Number.POSITIVE_INFINITY;
-    if (this.#farewells !== undefined) return this.#farewells.length > 0 ? 0 : Number.POSITIVE_INFINITY;
+    if (this.#inFlight !== undefined) return Number.POSITIVE_INFINITY;
+    if (this.#finalAnnounces !== undefined)
+      return this.#finalAnnounces.length > 0 ? 0 : Number.POSITIVE_INFINITY;
     return this.#order().length > 0 ? this.#dueAt : Number.POSITIVE_INFINITY;
   }
 
-  /** The announce to make now, if one is due. Its outcome must be told by `succeeded` or `failed`. */
+  /** Returns the announce that is due, if any. Report its result with `succeeded` or `failed`. */
   next(now: number): Announce | undefined {
     if (now < this.dueAt) return undefined;
     let tracker: Tracker;
     let event: AnnounceEvent | undefined;
-    if (this.#farewells !== undefined) {
-      ({ tracker, event } = this.#farewells.shift()!);
+    if (this.#finalAnnounces !== undefined) {
+      ({ tracker, event } = this.#finalAnnounces.shift()!);
     } else {
       tracker = this.#order()[this.#cursor]!;
-      event = !tracker.started ? 'started' : tracker.owedCompleted ? 'completed' : undefined;
+      event = !tracker.started ? 'started' : tracker.needsCompleted ? 'completed' : undefined;
     }
     const announce = { url: tracker.url, event };
-    this.#underWay = { announce, tracker };
+    this.#inFlight = { announce, tracker };
     return announce;
   }
 
-  /** The tracker answered. Outcomes of announces that are not under way any more are ignored. */
+  /** Records a response. Ignores announces that are no longer in flight. */
   succeeded(
     announce: Announce,
     now: number,
-    answer: { readonly intervalMs?: number; readonly minIntervalMs?: number } = {},
+    response: { readonly intervalMs?: number; readonly minIntervalMs?: number } = {},
   ): void {
     const tracker = this.#settle(announce);
-    if (tracker === undefined || this.#farewells !== undefined) return;
+    if (tracker === undefined || this.#finalAnnounces !== undefined) return;
     if (announce.event === 'started') tracker.started = true;
-    if (announce.event === 'completed') tracker.owedCompleted = false;
+    if (announce.event === 'completed') tracker.needsCompleted = false;
     this.#moveToFront(tracker);
     this.#cursor = 0;
     this.#failedRounds = 0;
 
     const { defaultIntervalMs, shortestIntervalMs } = this.#options;
-    const minIntervalMs = bounded(answer.minIntervalMs ?? shortestIntervalMs, shortestIntervalMs);
-    const intervalMs = bounded(answer.intervalMs ?? defaultIntervalMs, minIntervalMs);
+    const minIntervalMs = bounded(response.minIntervalMs ?? shortestIntervalMs, shortestIntervalMs);
+    const intervalMs = bounded(response.intervalMs ?? defaultIntervalMs, minIntervalMs);
     this.#notBefore = now + minIntervalMs;
-    // `completed` may have become due while `started` was under way.
-    this.#dueAt = tracker.owedCompleted ? now : now + intervalMs;
+    // The download may have finished while `started` was in flight.
+    this.#dueAt = tracker.needsCompleted ? now : now + intervalMs;
   }
 
-  /** The tracker refused, or gave no usable answer. */
+  /** Records a failure and moves on to the next tracker. */
   failed(announce: Announce, now: number): void {
     const tracker = this.#settle(announce);
-    if (tracker === undefined || this.#farewells !== undefined) return;
+    if (tracker === undefined || this.#finalAnnounces !== undefined) return;
     this.#cursor++;
     this.#dueAt = now;
     if (this.#cursor < this.#order().length) return;
-    const { firstRetryMs, longestRetryMs } = this.#options;
-    const pauseMs = Math.min(longestRetryMs, firstRetryMs * 2 ** Math.min(this.#failedRounds, 30));
+    const { firstRetryMs, maxRetryMs } = this.#options;
+    const pauseMs = Math.min(maxRetryMs, firstRetryMs * 2 ** Math.min(this.#failedRounds, 30));
     this.#cursor = 0;
     this.#failedRounds++;
     this.#dueAt = now + pauseMs * (0.75 + this.#random.float() / 2);
     this.#notBefore = this.#dueAt;
   }
 
-  /** The download became complete: announces soon, and each tracker that knows of it is told when talked to. */
+  /**
+   * Schedules an announce now, unless backing off. Each started tracker gets `completed` in its next
+   * announce.
+   */
   completed(now: number): void {
-    let owed = false;
+    let isNeeded = false;
     for (const tracker of this.#order()) {
-      // One that has not been started with yet learns from left=0 that this peer is a seed.
-      tracker.owedCompleted = tracker.started || this.#underWay?.tracker === tracker;
-      owed ||= tracker.owedCompleted;
+      // The other trackers will see from left=0 that we are a seed.
+      tracker.needsCompleted = tracker.started || this.#inFlight?.tracker === tracker;
+      isNeeded ||= tracker.needsCompleted;
     }
-    if (owed && this.#failedRounds === 0) this.#dueAt = Math.min(this.#dueAt, now);
+    if (isNeeded && this.#failedRounds === 0) this.#dueAt = Math.min(this.#dueAt, now);
   }
 
-  /** More peers are wanted: announces as soon as the tracker's minimum interval allows. */
+  /** Schedules an announce as soon as the tracker's min interval allows. */
   wantPeers(now: number): void {
     this.#dueAt = Math.min(this.#dueAt, Math.max(now, this.#notBefore));
   }
 
-  /**
-   * From here on only `stopped` is sent, once, to each tracker that heard, or may have heard, `started`. A tracker that is
-   * owed `completed` gets that first.
-   */
+  /** Queues `stopped` for each tracker that may have received `started`, after any pending `completed`. */
   stop(): void {
-    if (this.#farewells !== undefined) return;
-    if (this.#underWay !== undefined) this.#underWay.tracker.started = true;
-    this.#underWay = undefined;
-    this.#farewells = this.#order()
+    if (this.#finalAnnounces !== undefined) return;
+    if (this.#inFlight !== undefined) this.#inFlight.tracker.started = true;
+    this.#inFlight = undefined;
+    this.#finalAnnounces = this.#order()
       .filter((tracker) => tracker.started)
       .flatMap((tracker) => [
-        ...(tracker.owedCompleted ? [{ tracker, event: 'completed' as const }] : []),
+        ...(tracker.needsCompleted ? [{ tracker, event: 'completed' as const }] : []),
         { tracker, event: 'stopped' as const },
       ]);
   }
@@ -171,9 +173,9 @@ export class AnnounceSchedule {
   }
 
   #settle(announce: Announce): Tracker | undefined {
-    if (this.#underWay?.announce !== announce) return undefined;
-    const { tracker } = this.#underWay;
-    this.#underWay = undefined;
+    if (this.#inFlight?.announce !== announce) return undefined;
+    const { tracker } = this.#inFlight;
+    this.#inFlight = undefined;
     return tracker;
   }
 
@@ -184,6 +186,6 @@ export class AnnounceSchedule {
   }
 }
 
-function bounded(intervalMs: number, lowestMs: number): number {
-  return Math.min(LONGEST_INTERVAL_MS, Math.max(lowestMs, intervalMs));
+function bounded(intervalMs: number, minMs: number): number {
+  return Math.min(MAX_INTERVAL_MS, Math.max(minMs, intervalMs));
 }

@@ -17,7 +17,7 @@ describe('request', () => {
     );
   });
 
-  test('optional fields, and a URL with a query and a fragment', () => {
+  test('appends optional fields, keeps the query and drops the fragment', () => {
     const url = announceUrl('https://t/a?passkey=x#frag', {
       ...request,
       event: 'started',
@@ -41,14 +41,14 @@ describe('request', () => {
   );
 });
 
-describe('answer', () => {
-  const parse = (answer: EncodableValue) => parseAnnounceResponse(encodeBencode(answer));
+describe('response', () => {
+  const parse = (response: EncodableValue) => parseAnnounceResponse(encodeBencode(response));
 
-  test('compact peers of both families', () => {
+  test('parses compact IPv4 and IPv6 peers', () => {
     const v6 = new Uint8Array(18);
     v6[15] = 1;
     v6[17] = 80;
-    const answer = parse({
+    const response = parse({
       interval: 1800,
       'min interval': 60,
       complete: 5,
@@ -58,7 +58,7 @@ describe('answer', () => {
       peers: Uint8Array.of(127, 0, 0, 1, 0x1a, 0xe1, 10, 0, 0, 1, 0, 0),
       peers6: v6,
     });
-    expect(answer).toEqual({
+    expect(response).toEqual({
       intervalMs: 1_800_000,
       minIntervalMs: 60_000,
       seeds: 5,
@@ -72,7 +72,7 @@ describe('answer', () => {
     });
   });
 
-  test('peers as dictionaries; those that cannot be used are left out', () => {
+  test('parses dictionary peers and skips invalid ones', () => {
     const peers = [
       { ip: '1.2.3.4', port: 5, 'peer id': peerId },
       { ip: '::1', port: 6 },
@@ -90,19 +90,19 @@ describe('answer', () => {
     expect(parse({ peers: names }).peers).toHaveLength(8);
   });
 
-  test('nonsense in optional fields is as if absent', () => {
-    const answer = parse({
+  test('ignores invalid optional fields', () => {
+    const response = parse({
       interval: -1,
       'min interval': 'x',
       complete: -3,
       incomplete: [],
       'tracker id': 4,
     });
-    expect(Object.values(answer).filter((value) => value !== undefined)).toEqual([[]]);
+    expect(Object.values(response).filter((value) => value !== undefined)).toEqual([[]]);
     expect(parse({ interval: 2 ** 40 }).intervalMs).toBeUndefined();
   });
 
-  test('a stranger cannot make us hold more than 2000 peers', () => {
+  test('limits a peer list to 2000 entries', () => {
     expect(parse({ peers: new Uint8Array(6 * 3000).fill(1) }).peers).toHaveLength(2000);
     const dictionaries = Array.from({ length: 3000 }, () => ({ ip: '1.1.1.1', port: 1 }));
     expect(parse({ peers: dictionaries }).peers).toHaveLength(2000);
@@ -113,36 +113,36 @@ describe('answer', () => {
   const mapped = Uint8Array.of(...new Uint8Array(10), 255, 255, ...good);
 
   test.each<[string, EncodableValue]>([
-    ['a byte too many', { peers: Uint8Array.of(...good, 9) }],
+    ['an extra byte', { peers: Uint8Array.of(...good, 9) }],
     ['peers6 as a list', { peers: good, peers6: [] }],
     ['peers6 as a number', { peers: good, peers6: 6 }],
-    ['peers6 of an odd length', { peers: good, peers6: 'abc' }],
+    ['peers6 of invalid length', { peers: good, peers6: 'abc' }],
     ['IPv4 inside compact IPv6', { peers: 0, peers6: mapped }],
     ['IPv4 inside IPv6 text', { peers: [{ ip: '::ffff:1.2.3.4', port: 5 }] }],
     ['a peer without a port', { peers: [{ ip: '9.9.9.9' }, { ip: '1.2.3.4', port: 5 }] }],
     ['a peer that is text', { peers: ['x', { ip: '1.2.3.4', port: 5 }] }],
     ['a port as text', { peers: [{ ip: '1.2.3.4', port: '5' }] }],
     ['dictionaries in peers6', { peers6: [{ ip: '1.2.3.4', port: 5 }] }],
-  ])('the good peer is taken in spite of %s', (_, answer) => {
-    expect(parse(answer).peers).toEqual([{ host: '1.2.3.4', port: 5 }]);
+  ])('keeps the valid peer despite %s', (_, response) => {
+    expect(parse(response).peers).toEqual([{ host: '1.2.3.4', port: 5 }]);
   });
 
   test.each([
     ['bytes after the dictionary', 'd8:intervali90e5:peers6:\x01\x02\x03\x04\x00\x05e\r\n6:peers60:'],
-    ['a key that comes twice', 'd8:intervali90e8:intervali1e5:peers6:\x01\x02\x03\x04\x00\x05e'],
+    ['a duplicate key', 'd8:intervali90e8:intervali1e5:peers6:\x01\x02\x03\x04\x00\x05e'],
     ['leading zeros', 'd8:intervali0090e5:peers06:\x01\x02\x03\x04\x00\x05e'],
     ['a number as text', 'd8:interval2:905:peers6:\x01\x02\x03\x04\x00\x05e'],
     [
       'a number beyond 64 bits',
       'd8:completei99999999999999999999e8:intervali90e5:peers6:\x01\x02\x03\x04\x00\x05e',
     ],
-  ])('an answer is read in spite of %s', (_, text) => {
-    const answer = parseAnnounceResponse(Uint8Array.from(text, (character) => character.charCodeAt(0)));
-    expect(answer).toMatchObject({ intervalMs: 90_000, peers: [{ host: '1.2.3.4', port: 5 }] });
-    expect(answer.seeds).toBeUndefined();
+  ])('tolerates %s', (_, text) => {
+    const response = parseAnnounceResponse(Uint8Array.from(text, (character) => character.charCodeAt(0)));
+    expect(response).toMatchObject({ intervalMs: 90_000, peers: [{ host: '1.2.3.4', port: 5 }] });
+    expect(response.seeds).toBeUndefined();
   });
 
-  test('odd peers do not hide good peers6', () => {
+  test('reads peers6 even if peers is invalid', () => {
     expect(parse({ peers: 'abc', peers6: goodV6 }).peers).toEqual([{ host: '::1', port: 5 }]);
   });
 
@@ -150,17 +150,17 @@ describe('answer', () => {
     [{ 'failure reason': 'go away', peers: '' }, 'refused', /go away/],
     [{ 'failure reason': 5 }, 'refused', /no reason/],
     [[], 'malformed', /dictionary/],
-  ])('%j is %s', (answer, code, message) => {
-    expect(() => parse(answer)).toThrow(
+  ])('%j is %s', (response, code, message) => {
+    expect(() => parse(response)).toThrow(
       expect.objectContaining({ code, message: expect.stringMatching(message) }),
     );
   });
 
-  test('ignores a failure reason that is not text if the answer lists peers', () => {
+  test('ignores a failure reason that is not text if the response lists peers', () => {
     expect(parse({ 'failure reason': 0, peers: [{ ip: '1.2.3.4', port: 5 }] }).peers).toHaveLength(1);
   });
 
-  test('damaged answers give peers or a TrackerError', () => {
+  test('throws only TrackerError for corrupt responses', () => {
     const valid = encodeBencode({
       interval: 1800,
       peers: [{ ip: '1.2.3.4', port: 5 }],
@@ -182,47 +182,47 @@ describe('answer', () => {
   });
 });
 
-describe('exchange', () => {
-  const over = (respond: () => Response | Promise<Response>) =>
+describe('announce', () => {
+  const announceWith = (respond: () => Response | Promise<Response>) =>
     announce({ fetch: async () => respond() } as unknown as Http, 'http://t/announce', request);
 
-  test('an answer', async () => {
+  test('returns the parsed response', async () => {
     const body = encodeBencode({
       interval: 9,
       peers: Uint8Array.of(1, 1, 1, 1, 0, 1),
     }) as Uint8Array<ArrayBuffer>;
-    expect(await over(() => new Response(body))).toMatchObject({
+    expect(await announceWith(() => new Response(body))).toMatchObject({
       intervalMs: 9000,
       peers: [{ host: '1.1.1.1', port: 1 }],
     });
   });
 
-  test('what goes wrong is a TrackerError', async () => {
-    await expect(over(() => new Response('no', { status: 404 }))).rejects.toMatchObject({
+  test('rejects with a TrackerError for each kind of failure', async () => {
+    await expect(announceWith(() => new Response('no', { status: 404 }))).rejects.toMatchObject({
       code: 'http-status',
     });
     const banned = encodeBencode({ 'failure reason': 'banned' }) as Uint8Array<ArrayBuffer>;
-    await expect(over(() => new Response(banned, { status: 400 }))).rejects.toMatchObject({
+    await expect(announceWith(() => new Response(banned, { status: 400 }))).rejects.toMatchObject({
       code: 'refused',
       message: 'The tracker refused: banned',
     });
     const noPeers = encodeBencode({ peers: '' }) as Uint8Array<ArrayBuffer>;
-    await expect(over(() => new Response(noPeers, { status: 500 }))).rejects.toMatchObject({
+    await expect(announceWith(() => new Response(noPeers, { status: 500 }))).rejects.toMatchObject({
       code: 'http-status',
     });
-    await expect(over(() => new Response('<html>'))).rejects.toMatchObject({ code: 'malformed' });
-    await expect(over(() => new Response(null))).rejects.toMatchObject({ code: 'malformed' });
+    await expect(announceWith(() => new Response('<html>'))).rejects.toMatchObject({ code: 'malformed' });
+    await expect(announceWith(() => new Response(null))).rejects.toMatchObject({ code: 'malformed' });
     await expect(
-      over(() => {
+      announceWith(() => {
         throw new HostError('refused', 'http://user:secret@t/ is down');
       }),
     ).rejects.toMatchObject({
       code: 'unreachable',
-      message: 'The tracker could not be reached: nothing listens there.',
+      message: 'The tracker could not be reached: the connection was refused.',
     });
   });
 
-  test('an endless answer is given up at the limit', async () => {
+  test('stops reading a response at the size limit', async () => {
     let sent = 0;
     let cancelled = false;
     const body = new ReadableStream<Uint8Array<ArrayBuffer>>({
@@ -234,7 +234,7 @@ describe('exchange', () => {
         cancelled = true;
       },
     });
-    await expect(over(() => new Response(body))).rejects.toMatchObject({ code: 'too-large' });
+    await expect(announceWith(() => new Response(body))).rejects.toMatchObject({ code: 'too-large' });
     expect(cancelled).toBe(true);
     expect(sent).toBeLessThan(2 * 1024 * 1024);
   });

@@ -1,6 +1,6 @@
 /**
- * One announce to an HTTP tracker (BEP 3, compact answers by BEP 23 and BEP 7): the request as a URL, and the
- * answer as values. Trackers are strangers: answers are bounded before they are read, and every field is checked.
+ * Sends one announce to an HTTP tracker (BEP 3; compact peer lists from BEP 23 and BEP 7). Trackers are
+ * untrusted, so the response size is limited and every field is validated.
  */
 import { concatBytes } from '../../bytes.ts';
 import { decodeCompactAddresses, formatIp, isHostName, parseIp } from '../../host/address.ts';
@@ -23,26 +23,26 @@ export interface AnnounceRequest {
   readonly infoHash: Uint8Array;
   /** 20 bytes. */
   readonly peerId: Uint8Array;
-  /** Where this peer accepts connections. */
+  /** TCP port that our peer listens on. */
   readonly port: number;
   readonly uploadedBytes: number;
   readonly downloadedBytes: number;
   readonly leftBytes: number;
   readonly event?: AnnounceEvent;
-  /** How many peers to send at most; the tracker may send fewer. */
+  /** Max number of peers that the tracker should return. */
   readonly peersWanted?: number;
-  /** Tells this peer from others behind one address; the same for every announce. */
+  /** Distinguishes our peer from others at the same address. Use the same key for every announce. */
   readonly key?: string;
-  /** What the tracker's last answer gave, to be sent back. */
+  /** The tracker id from an earlier response. */
   readonly trackerId?: Uint8Array;
 }
 
 export interface AnnounceResponse {
-  /** The host of a few may be a name, which must be resolved first. */
+  /** `host` may be a host name, which the caller must resolve. */
   readonly peers: readonly Address[];
-  /** When to announce again; undefined if the tracker gave no usable interval. */
+  /** Delay until the next announce. Undefined if the tracker sent no valid interval. */
   readonly intervalMs?: number;
-  /** Not to be announced to more often. */
+  /** Min interval between announces. */
   readonly minIntervalMs?: number;
   readonly seeds?: number;
   readonly leeches?: number;
@@ -58,7 +58,7 @@ export type TrackerErrorCode =
   | 'malformed'
   | 'refused';
 
-/** An announce that failed; `refused` carries the tracker's own reason. */
+/** A failed announce. For the code `refused`, the message includes the tracker's reason. */
 export class TrackerError extends Error {
   readonly code: TrackerErrorCode;
   constructor(code: TrackerErrorCode, message: string, options?: ErrorOptions) {
@@ -69,16 +69,16 @@ export class TrackerError extends Error {
 }
 
 const MAX_RESPONSE_BYTES = 1024 * 1024;
-const ANSWER_LIMITS = {
+const RESPONSE_LIMITS = {
   maxBytes: MAX_RESPONSE_BYTES,
   maxDepth: 10,
   maxTokens: 100_000,
   allowTrailing: true,
   tolerant: true,
 };
-/** In each of the two lists of an answer. */
+/** Applies separately to `peers` and `peers6`. */
 const MAX_PEERS = 2000;
-/** So that a stranger cannot make us look up thousands of them. */
+/** Max host names per peer list, so that a tracker cannot trigger thousands of DNS lookups. */
 const MAX_NAMES = 8;
 const MAX_TEXT_LENGTH = 300;
 const MAX_TRACKER_ID_BYTES = 256;
@@ -86,8 +86,11 @@ const DEFAULT_TIMEOUT_MS = 45_000;
 const USER_AGENT = 'Skep/0.1.0';
 
 /**
- * Announces to the tracker at `url`. Rejects with TrackerError: `unsupported` (no http or https URL), `unreachable`
- * (no answer in time; aborted), `http-status`, `too-large`, `malformed`, `refused` (the tracker's failure reason).
+ * Announces to the tracker at `url`. Rejects with a TrackerError:
+ * - `unsupported`: the URL is not http or https.
+ * - `unreachable`: the request failed, timed out or was aborted.
+ * - `http-status`, `too-large`, `malformed`: the response is unusable.
+ * - `refused`: the tracker sent a failure reason.
  */
 export async function announce(
   http: Http,
@@ -116,16 +119,16 @@ export async function announce(
     if (response.ok || (error as TrackerError).code === 'refused') throw error;
   }
   const advice =
-    response.status === 401 ? ' It wants a user name and password: http://NAME:PASSWORD@HOST/…' : '';
-  throw new TrackerError('http-status', `The tracker answered with HTTP status ${response.status}.${advice}`);
+    response.status === 401 ? ' Add a user name and password to the URL: http://NAME:PASSWORD@HOST/…' : '';
+  throw new TrackerError('http-status', `The tracker returned HTTP status ${response.status}.${advice}`);
 }
 
 const REASONS: Partial<Record<HostErrorCode, string>> = {
-  refused: 'nothing listens there',
-  timeout: 'it did not answer in time',
+  refused: 'the connection was refused',
+  timeout: 'the request timed out',
   reset: 'it closed the connection',
   'name-not-found': 'its host name could not be looked up',
-  untrusted: 'its certificate is not trusted. If you trust it, name its file in NODE_EXTRA_CA_CERTS',
+  untrusted: 'its certificate is not trusted. To trust it, set NODE_EXTRA_CA_CERTS to the certificate file',
 };
 
 function reasonOf(error: unknown): string {
@@ -161,19 +164,19 @@ export function isHttpTracker(url: string): boolean {
   return /^\s*https?:\/\//i.test(url) && URL.canParse(url);
 }
 
-/** Reads a tracker's answer. Throws TrackerError `malformed`, or `refused` if it is a failure reason. */
+/** Throws TrackerError `malformed`, or `refused` if the response has a failure reason. */
 export function parseAnnounceResponse(body: Uint8Array): AnnounceResponse {
   let answer: BencodeDict | undefined;
   try {
-    answer = dictOf(decodeBencode(body, ANSWER_LIMITS).value);
+    answer = dictOf(decodeBencode(body, RESPONSE_LIMITS).value);
   } catch {
-    throw malformed('it is not in the format of trackers. Check the URL');
+    throw malformed('it is not bencoded. Check the URL');
   }
   if (answer === undefined) throw malformed('it is not a dictionary');
   const failure = answer.get('failure reason');
-  // Some trackers send the number 0 beside their peers to mean success.
+  // Some trackers send a failure reason of 0 in successful responses.
   if (bytesOf(failure) !== undefined || (failure !== undefined && !answer.has('peers'))) {
-    const reason = readText(answer, 'failure reason') || 'it gives no reason';
+    const reason = readText(answer, 'failure reason') || 'no reason given';
     throw new TrackerError('refused', `The tracker refused: ${reason}`);
   }
   const trackerId = bytesOf(answer.get('tracker id'));
@@ -188,7 +191,7 @@ export function parseAnnounceResponse(body: Uint8Array): AnnounceResponse {
   };
 }
 
-/** All usable peers in `value`: compact addresses of `family`, or dictionaries with an address each. */
+/** Reads a peer list in compact or dictionary form. Skips invalid entries. */
 function readPeers(value: BencodeValue | undefined, family: 4 | 6): Address[] {
   if (value instanceof Uint8Array) {
     return decodeCompactAddresses(value.subarray(0, MAX_PEERS * (family === 4 ? 6 : 18)), family);
@@ -207,7 +210,7 @@ function readPeers(value: BencodeValue | undefined, family: 4 | 6): Address[] {
   return peers;
 }
 
-/** A whole number, also one that was sent as text; NaN if it is none. */
+/** Reads an integer, even if it was sent as text. Returns NaN if it is missing or invalid. */
 function numberOf(value: BencodeValue | undefined): number {
   return Math.trunc(Number(integerOf(value) ?? textOf(value)));
 }
@@ -224,14 +227,14 @@ function readCount(answer: BencodeDict, field: string): number | undefined {
 
 const lossyUtf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 
-/** A text to show: bounded, and without what would move a terminal's cursor. */
+/** Reads text for display. Truncates it and replaces control characters, which could affect a terminal. */
 function readText(answer: BencodeDict, field: string): string | undefined {
   const bytes = bytesOf(answer.get(field));
   if (bytes === undefined) return undefined;
   return lossyUtf8.decode(bytes.subarray(0, MAX_TEXT_LENGTH)).replace(/\p{Cc}/gu, ' ');
 }
 
-/** The body, given up as soon as it is longer than an honest tracker's would be. */
+/** Reads the body. Cancels the download and throws if it exceeds MAX_RESPONSE_BYTES. */
 async function readBounded(response: Response): Promise<Uint8Array> {
   if (response.body === null) return new Uint8Array();
   const reader: ReadableStreamDefaultReader<Uint8Array> = response.body.getReader();
@@ -243,13 +246,16 @@ async function readBounded(response: Response): Promise<Uint8Array> {
     length += value.length;
     if (length > MAX_RESPONSE_BYTES) {
       await reader.cancel();
-      throw new TrackerError('too-large', `The tracker's answer is longer than ${MAX_RESPONSE_BYTES} bytes.`);
+      throw new TrackerError(
+        'too-large',
+        `The tracker's response is larger than ${MAX_RESPONSE_BYTES} bytes.`,
+      );
     }
     parts.push(value);
   }
 }
 
-/** Each byte as itself if a URL may hold it, else as %XX; unlike encodeURIComponent not by way of UTF-8. */
+/** Percent-encodes raw bytes. `encodeURIComponent` would convert them to UTF-8 first. */
 function percentEncode(bytes: Uint8Array): string {
   let text = '';
   for (const byte of bytes) {
@@ -262,5 +268,5 @@ function percentEncode(bytes: Uint8Array): string {
 }
 
 function malformed(what: string): TrackerError {
-  return new TrackerError('malformed', `The tracker's answer is not valid: ${what}.`);
+  return new TrackerError('malformed', `The tracker's response is not valid: ${what}.`);
 }

@@ -1,4 +1,4 @@
-/** Trackers: finding peers through an HTTP server that was named in the torrent (BEP 3, 7, 12, 23). */
+/** HTTP tracker client (BEP 3, 7, 12, 23). */
 export { type Announce, AnnounceSchedule, type AnnounceScheduleOptions } from './announce-schedule.ts';
 export {
   type AnnounceEvent,

@@ -3,11 +3,11 @@ import type { Address, Host, HttpInit } from '../../host/host.ts';
 import { type EncodableValue, encodeBencode } from '../../wire/bencode.ts';
 import { TrackerAnnouncer, type TrackerAnnouncerOptions } from './index.ts';
 
-/** Virtual time, and trackers that answer by script; keeps a transcript of what was asked. */
+/** A Host with virtual time and scripted trackers. Records each request in `transcript`. */
 class FakeHost {
   now = 0;
   readonly transcript: string[] = [];
-  answers = new Map<string, EncodableValue | 'hang' | 'refuse'>();
+  responses = new Map<string, EncodableValue | 'hang' | 'refuse'>();
   readonly #timers = new Set<{ at: number; callback: () => void }>();
 
   readonly host = {
@@ -28,7 +28,7 @@ class FakeHost {
     return this.#timers.size;
   }
 
-  /** Lets everything happen that is due up to `time`. */
+  /** Runs all timers that are due up to `time`. */
   async runTo(time: number): Promise<void> {
     for (;;) {
       await new Promise((resolve) => setImmediate(resolve));
@@ -49,13 +49,13 @@ class FakeHost {
     this.transcript.push(
       `${this.now / 1000} ${host}${field('event')}${field('left')}${field('numwant')}${field('trackerid')}`,
     );
-    const answer = this.answers.get(host) ?? 'refuse';
-    if (answer === 'refuse') throw new Error('refused');
-    if (answer !== 'hang') return new Response(encodeBencode(answer) as Uint8Array<ArrayBuffer>);
+    const response = this.responses.get(host) ?? 'refuse';
+    if (response === 'refuse') throw new Error('refused');
+    if (response !== 'hang') return new Response(encodeBencode(response) as Uint8Array<ArrayBuffer>);
     return new Promise((_, reject) => {
-      const give = () => reject(new Error('given up'));
-      init?.signal?.addEventListener('abort', give);
-      this.host.clock.setTimer(init?.timeoutMs ?? 0, give);
+      const fail = () => reject(new Error('aborted or timed out'));
+      init?.signal?.addEventListener('abort', fail);
+      this.host.clock.setTimer(init?.timeoutMs ?? 0, fail);
     });
   }
 }
@@ -82,9 +82,9 @@ function announcerOn(fake: FakeHost, trackers: string[][], more: Partial<Tracker
   };
 }
 
-test('the life of a download', async () => {
+test('announces each stage of a download and falls back to a working tracker', async () => {
   const fake = new FakeHost();
-  fake.answers.set('b', { interval: 600, peers: Uint8Array.of(1, 2, 3, 4, 0, 5), 'tracker id': 'T' });
+  fake.responses.set('b', { interval: 600, peers: Uint8Array.of(1, 2, 3, 4, 0, 5), 'tracker id': 'T' });
   const { announcer, peers, complete } = announcerOn(fake, [
     ['udp://u:1'],
     ['http://a/announce'],
@@ -108,9 +108,9 @@ test('the life of a download', async () => {
   expect(fake.timerCount).toBe(0);
 });
 
-test('completed is announced at once, and only once', async () => {
+test('sends completed immediately and only once', async () => {
   const fake = new FakeHost();
-  fake.answers.set('a', { interval: 600, peers: '' });
+  fake.responses.set('a', { interval: 600, peers: '' });
   const { announcer, complete } = announcerOn(fake, [['http://a/announce']]);
   await fake.runTo(10_000);
   complete();
@@ -123,9 +123,9 @@ test('completed is announced at once, and only once', async () => {
   await announcer.stop();
 });
 
-test('a download that stops as soon as it is complete still announces that', async () => {
+test('sends completed even if stopped right after the download finishes', async () => {
   const fake = new FakeHost();
-  fake.answers.set('a', { interval: 600, peers: '' });
+  fake.responses.set('a', { interval: 600, peers: '' });
   const { announcer, complete } = announcerOn(fake, [['http://a/announce']]);
   await fake.runTo(10_000);
   complete();
@@ -136,11 +136,11 @@ test('a download that stops as soon as it is complete still announces that', asy
   ]);
 });
 
-test('outcomes are told: warnings, refusals, silence', async () => {
+test('reports refusals, timeouts and warnings', async () => {
   const fake = new FakeHost();
-  fake.answers.set('a', { 'failure reason': 'unregistered' });
-  fake.answers.set('b', 'hang');
-  fake.answers.set('c', { interval: 60, 'warning message': 'slow down', peers: '' });
+  fake.responses.set('a', { 'failure reason': 'unregistered' });
+  fake.responses.set('b', 'hang');
+  fake.responses.set('c', { interval: 60, 'warning message': 'slow down', peers: '' });
   const outcomes: string[] = [];
   const { announcer } = announcerOn(fake, [['http://a/x'], ['http://b/x'], ['http://c/x']], {
     timeoutMs: 5000,
@@ -156,9 +156,9 @@ test('outcomes are told: warnings, refusals, silence', async () => {
   await announcer.stop();
 });
 
-test('stopping while a tracker is silent ends at once what is under way, and the goodbye in 3 s', async () => {
+test('stop aborts a pending announce and waits at most 3 s for an unresponsive tracker', async () => {
   const fake = new FakeHost();
-  fake.answers.set('a', 'hang');
+  fake.responses.set('a', 'hang');
   const { announcer, peers } = announcerOn(fake, [['http://a/announce']]);
   await fake.runTo(1000);
   let stopped = false;

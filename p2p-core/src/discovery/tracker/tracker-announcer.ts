@@ -1,6 +1,5 @@
 /**
- * Keeps one torrent announced at its trackers: AnnounceSchedule decides, this makes the requests over the Host and
- * hands on the peers that come back.
+ * Announces one torrent to its trackers when AnnounceSchedule requires it, and reports the returned peers.
  */
 import { toHex } from '../../bytes.ts';
 import type { Address, Host, Timer } from '../../host/host.ts';
@@ -18,13 +17,13 @@ export interface TrackerAnnouncerOptions {
   readonly infoHash: Uint8Array;
   /** 20 bytes. */
   readonly peerId: Uint8Array;
-  /** Where this peer accepts connections. */
+  /** TCP port that our peer listens on. */
   readonly port: number;
-  /** Tiers of URLs (BEP 12); those of other schemes than http and https are left out. */
+  /** Tiers of tracker URLs (BEP 12). Only http and https URLs are used. */
   readonly trackers: readonly (readonly string[])[];
-  /** Read at each announce. */
+  /** Called for each announce. */
   readonly counts: () => TransferCounts;
-  /** Peers that a tracker sent, this one possibly among them. */
+  /** Receives the peers from a tracker, which may include our own. */
   readonly onPeers: (peers: readonly Address[], trackerUrl: string) => void;
   /** The outcome of each announce, for logs and status. */
   readonly onOutcome?: (trackerUrl: string, outcome: AnnounceResponse | TrackerError) => void;
@@ -35,7 +34,7 @@ export interface TrackerAnnouncerOptions {
 
 const DEFAULT_PEERS_WANTED = 80;
 const DEFAULT_TIMEOUT_MS = 45_000;
-/** Leaving is not worth waiting long for. */
+/** Short, so that an unresponsive tracker does not delay shutdown. */
 const STOP_TIMEOUT_MS = 3000;
 
 export class TrackerAnnouncer {
@@ -48,7 +47,7 @@ export class TrackerAnnouncer {
   #timer: Timer | undefined;
   #stopped: Promise<void> | undefined;
 
-  /** Announces `started` soon after it is made. */
+  /** Schedules the `started` announce immediately. */
   constructor(host: Pick<Host, 'http' | 'clock' | 'random'>, options: TrackerAnnouncerOptions) {
     this.#host = host;
     this.#options = options;
@@ -60,19 +59,19 @@ export class TrackerAnnouncer {
     this.#arm();
   }
 
-  /** The download became complete. */
+  /** Notifies the trackers that the download has finished. */
   completed(): void {
     this.#schedule.completed(this.#host.clock.now());
     this.#arm();
   }
 
-  /** Asks for peers sooner than the interval, as far as the tracker allows. */
+  /** Requests more peers as soon as the tracker's min interval allows. */
   wantPeers(): void {
     this.#schedule.wantPeers(this.#host.clock.now());
     this.#arm();
   }
 
-  /** Ends what is under way and tells the trackers; resolves when they answered or do not answer in time. Never rejects. */
+  /** Aborts any pending announce and sends `stopped`. Waits for responses or timeouts. Never rejects. */
   stop(): Promise<void> {
     this.#stopped ??= this.#leave();
     return this.#stopped;
@@ -114,16 +113,16 @@ export class TrackerAnnouncer {
     this.#abort.abort();
     this.#schedule.stop();
     const now = this.#host.clock.now();
-    const farewells = new Map<string, Announce[]>();
+    const finalAnnounces = new Map<string, Announce[]>();
     for (let due = this.#schedule.next(now); due !== undefined; due = this.#schedule.next(now)) {
-      farewells.set(due.url, [...(farewells.get(due.url) ?? []), due]);
+      finalAnnounces.set(due.url, [...(finalAnnounces.get(due.url) ?? []), due]);
       this.#schedule.succeeded(due, now);
     }
-    await Promise.all([...farewells.values()].map((announces) => this.#sayGoodbye(announces)));
+    await Promise.all([...finalAnnounces.values()].map((announces) => this.#sendFinalAnnounces(announces)));
   }
 
-  /** One after the other, until one fails: the tracker would not hear the next one either. */
-  async #sayGoodbye(announces: readonly Announce[]): Promise<void> {
+  /** Sends in order and stops at the first failure, because the next announce would probably fail too. */
+  async #sendFinalAnnounces(announces: readonly Announce[]): Promise<void> {
     for (const announce of announces)
       if ((await this.#announce(announce, STOP_TIMEOUT_MS)) instanceof TrackerError) return;
   }

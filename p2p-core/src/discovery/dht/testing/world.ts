@@ -1,12 +1,12 @@
 /**
- * A little world for tests of the DHT: virtual time, seeded chance, and UDP with latency, loss and deaths. Just the
- * parts of Host that the DHT uses; the full simulator lives in sim/, which this package may not import.
+ * A small simulator for DHT tests: virtual time, seeded random numbers, and UDP with latency and loss. It
+ * exists because this package may not import the full simulator in sim/.
  */
 import { createHash } from 'node:crypto';
 import { formatAddress } from '../../../host/address.ts';
 import { type Address, type Host, HostError, type Random, type UdpSocket } from '../../../host/host.ts';
 
-/** mulberry32: small, fast, and good enough to decide who loses a datagram. */
+/** The mulberry32 generator: small, fast and good enough for tests. */
 export function seededRandom(seed: number): Random {
   let state = seed >>> 0;
   const float = (): number => {
@@ -21,7 +21,7 @@ export function seededRandom(seed: number): Random {
 export const compute: Host['compute'] = {
   hash: (algorithm, bytes) => new Uint8Array(createHash(algorithm).update(bytes).digest()),
   hmacSha256: () => {
-    throw new Error('the DHT has no use for HMAC');
+    throw new Error('The DHT test world does not support HMAC.');
   },
   parallelism: 1,
 };
@@ -35,9 +35,9 @@ interface Event {
 export interface WorldOptions {
   readonly seed?: number;
   readonly latencyMs?: number;
-  /** Up to so much more, at random, for each datagram. */
+  /** Max random extra delay per datagram. */
   readonly jitterMs?: number;
-  /** 0 to 1. */
+  /** Probability of dropping a datagram, 0 to 1. */
   readonly loss?: number;
 }
 
@@ -58,7 +58,7 @@ export class World {
     this.random = seededRandom(options.seed ?? 1);
   }
 
-  /** A machine in this world; only what the DHT needs of a Host is there. */
+  /** Creates a partial Host with only the features that the DHT uses. */
   host(seed: number): Host {
     const clock: Host['clock'] = {
       now: () => this.nowMs,
@@ -76,7 +76,7 @@ export class World {
     return { clock, random: seededRandom(seed), net, compute } as unknown as Host;
   }
 
-  /** Injects a datagram from anywhere. */
+  /** Injects a datagram with any source address. */
   send(message: Uint8Array, from: Address, to: Address): void {
     this.datagrams++;
     if (this.random.float() < this.loss) return;
@@ -87,12 +87,12 @@ export class World {
     );
   }
 
-  /** What is sent to this address vanishes from now on. */
+  /** Drops all further datagrams to this address. */
   kill(address: Address): void {
     this.#sockets.delete(formatAddress(address));
   }
 
-  /** Lets `ms` pass, or less if `until` holds before. Returns whether it came to hold. */
+  /** Advances time by `ms`. Stops early and returns true if `until` becomes true. */
   run(ms: number, until: () => boolean = () => false): boolean {
     const endMs = this.nowMs + ms;
     if (until()) return true;
