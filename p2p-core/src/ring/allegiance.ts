@@ -1,7 +1,7 @@
 /**
- * Whom a node holds for the leader, and how long it waits for that one: while it hears it, or while the lease runs that it
- * was shown, by the leader or by others that were. What is passed on of a leader ends with its lease, which a later word
- * of the same grant does not lengthen.
+ * Tracks which member this node considers the leader. The node starts no election and grants no vote while it
+ * receives messages from the leader or while the leader's lease is valid. It learns about the lease from the
+ * leader or from other members. A relayed report of a grant that it already knows does not extend the lease.
  */
 import { type MemberId, sameMember } from './member.ts';
 import type { LeaderShown } from './messages.ts';
@@ -10,49 +10,48 @@ export class Allegiance {
   #leader: MemberId | undefined;
   #heardMs = Number.NEGATIVE_INFINITY;
   #leaseUntilMs = Number.NEGATIVE_INFINITY;
-  /** In which it was shown to lead; a node's own term may have gone on since. */
+  /** The leader's term. This node's own term may be higher by now. */
   #term = 0;
   #grant = 0;
   #former: MemberId | undefined;
-  /** Until this term, word of others that someone leads is out of date. */
+  /** Relayed reports of a leader in this term or an earlier one are out of date. */
   #vacatedTerm = -1;
 
   get leader(): MemberId | undefined {
     return this.#leader;
   }
 
-  /** Who led before the place was last open. */
+  /** The leader at the last call to `end`. */
   get former(): MemberId | undefined {
     return this.#former;
   }
 
-  /** By when the lease that was shown last ends, if it is not shown again. */
+  /** Expiry time of the most recently reported lease. */
   get leaseUntilMs(): number {
     return this.#leaseUntilMs;
   }
 
-  /** Whether that is another than before. */
+  /** Returns true if the leader changed. */
   becomes(leader: MemberId | undefined): boolean {
     if (leader === this.#leader || sameMember(leader, this.#leader)) return false;
     this.#leader = leader;
     return true;
   }
 
-  /** `itself`: the leader has said so, and not another for it. */
-  shown(now: number, { leaseMs, grant, term }: LeaderShown, itself: boolean): void {
-    if (itself) this.#heardMs = now;
+  /** Records a leader's lease. `direct` is true if the report came from the leader itself. */
+  recordLease(now: number, { leaseMs, grant, term }: LeaderShown, direct: boolean): void { if (direct) this.#heardMs = now;
     this.#leaseUntilMs = now + leaseMs;
     this.#term = term;
     this.#grant = grant;
   }
 
-  /** Whether another's word of a leader says more than is known in `term`. */
+  /** Whether a relayed report of a leader is newer than the one that this node has. */
   isNews({ term, grant, leaseMs }: LeaderShown, ownTerm: number): boolean {
     if (leaseMs <= 0 || term <= this.#vacatedTerm) return false;
     return term > ownTerm || this.#leader === undefined || grant > this.#grant;
   }
 
-  /** The place is known to be open, in `term`. Who led is named until `becomes` says otherwise. */
+  /** Records that `term` no longer has a leader. `leader` keeps its value until `setLeader` is called. */
   end(term: number): void {
     this.#former = this.#leader;
     this.#vacatedTerm = term;
@@ -60,12 +59,12 @@ export class Allegiance {
     this.#heardMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Whether the leader is to be waited for, who was heard that lately or whose lease runs. */
-  holds(now: number, patienceMs: number): boolean {
+  /** Whether the lease is still valid, or the leader sent a message within the last `timeoutMs`. */
+  isActive(now: number, timeoutMs: number): boolean {
     return now < this.#leaseUntilMs || (this.#leader !== undefined && now - this.#heardMs < patienceMs);
   }
 
-  /** To be passed on, while the lease that was shown runs. */
+  /** The leader information to relay to other members. Undefined once the lease has expired. */
   toShow(now: number): LeaderShown | undefined {
     if (this.#leader === undefined || now >= this.#leaseUntilMs) return undefined;
     return { member: this.#leader, term: this.#term, grant: this.#grant, leaseMs: this.#leaseUntilMs - now };

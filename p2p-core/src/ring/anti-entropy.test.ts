@@ -11,14 +11,14 @@ const claim = (slot: string, incarnation: number, standing: Standing = 'alive', 
 });
 
 describe('a digest', () => {
-  it('does not depend on the order, nor on what everyone assumes', () => {
+  it('ignores claim order and members that are alive at incarnation 0', () => {
     const claims = [claim('a', 1), claim('b', 2, 'dead'), claim('c', 0, 'left')];
     expect(digestOf(claims)).toBe(digestOf([...claims].reverse()));
     expect(digestOf([...claims, claim('d', 0)])).toBe(digestOf(claims));
     expect(digestOf([])).toBe(0);
   });
 
-  it('differs with slot, generation, incarnation and lasting standing, but not with suspicion', () => {
+  it('changes with slot, generation, incarnation, death and departure, but not with suspicion', () => {
     const different = [
       claim('a', 1),
       claim('b', 1),
@@ -33,7 +33,7 @@ describe('a digest', () => {
   });
 });
 
-it('is exchanged in pages that have room for it', () => {
+it('splits claims into pages that fit the size limit', () => {
   const claims = Array.from({ length: 100 }, (_, index) => claim(`bootstrap-${index}`, 1));
   const pages = pagesOf(claims, 490);
   expect(pages.flat()).toEqual(claims);
@@ -43,14 +43,13 @@ it('is exchanged in pages that have room for it', () => {
   expect(pagesOf([], 490)).toEqual([[]]);
 });
 
-/** Two halves that know different things, when nothing is left to be gossiped. */
+/** A ring in which only half of the nodes know about a death, and the gossip about it has stopped. */
 function diverged(syncIntervalMs: number): World {
   const slots = Array.from({ length: 8 }, (_, index) => `bootstrap-${index + 1}`);
-  // So long a grace that silence teaches nobody anything.
+  // Use a very long grace period, so that no node detects the death by silence.
   const timing = { syncIntervalMs, graceMs: 600_000 };
   const world = new World({ seed: 3, slots, connectForEvidence: false, timing });
   world.run(3_000);
-  // Its death is known to one half, who told each other; its machine answers nobody.
   world.crash('bootstrap-8');
   world.partition([slots.slice(0, 4), slots.slice(4)]);
   const member = world.node('bootstrap-8').id;
@@ -70,14 +69,14 @@ function knowing(world: World): number {
     ).length;
 }
 
-it('brings together what gossip left apart, within an interval', () => {
+it('delivers an update that gossip lost within one sync interval', () => {
   const world = diverged(10_000);
   expect(knowing(world)).toBe(4);
   world.run(15_000);
   expect(knowing(world)).toBe(7);
 });
 
-it('is what does it', () => {
+it('does not deliver that update if no sync takes place', () => {
   const world = diverged(1_000_000);
   world.run(60_000);
   expect(knowing(world)).toBe(4);

@@ -1,8 +1,10 @@
 /**
- * Anti-entropy (Demers and others 1987): two nodes compare a digest of what they hold of all members, and only if
- * these differ exchange it. It finds what gossip failed to bring: news is told only so often and then never again.
+ * Anti-entropy (Demers et al. 1987). Two nodes compare digests of their member lists and exchange the lists
+ * if the digests differ. This recovers updates that gossip lost, because gossip sends each update only a few
+ * times.
  *
- * Suspicion and verdicts by silence are each node's own and pass; they do not count as a difference.
+ * The digest treats `suspect` and `silent` as `alive`. Those states are temporary, and each node decides them
+ * for itself.
  */
 import type { Random } from '../host/index.ts';
 import type { Claim, MemberId } from './member.ts';
@@ -13,15 +15,15 @@ const MODULUS = 2 ** 48;
 
 export interface AntiEntropyComponents {
   readonly random: Random;
-  /** All that this node holds of the members, itself included; how old a silence is does not matter here. */
+  /** This node's claims about all members, including itself. */
   readonly claims: (now: number) => Iterable<Claim>;
-  /** Some member that is up, if there is one. */
+  /** Picks a random live member, if there is one. */
   readonly partner: () => MemberId | undefined;
-  /** `claims` go with it instead of the news. */
+  /** Sends a message. If `claims` is set, it replaces the usual gossip. */
   readonly send: (to: MemberId, message: RingMessage, claims?: readonly Claim[]) => void;
 }
 
-/** Begins an exchange with some member from time to time, and answers those that others begin. */
+/** Periodically starts an exchange with a random member, and responds to exchanges that others start. */
 export class AntiEntropy {
   readonly #components: AntiEntropyComponents;
   readonly #intervalMs: number;
@@ -32,7 +34,7 @@ export class AntiEntropy {
     this.#intervalMs = syncIntervalMs;
   }
 
-  /** When `wake` is due: never before somebody was heard, and `begin` was called for it. */
+  /** When to call `wake` next. Infinity until the first call to `begin`. */
   get nextDueMs(): number {
     return this.#nextMs;
   }
@@ -45,7 +47,7 @@ export class AntiEntropy {
   }
 
   begin(now: number, partner: MemberId): void {
-    // Not all at the same time.
+    // Add jitter so that the nodes do not all sync at once.
     this.#nextMs = now + this.#intervalMs * (0.75 + this.#components.random.float() / 2);
     this.#components.send(partner, { kind: 'sync', digest: digestOf(this.#components.claims(now)) });
   }
@@ -64,14 +66,17 @@ export class AntiEntropy {
   }
 }
 
-/** Of what is worth telling, in any order: less than 2^48. */
+/** An order-independent 48-bit digest of the claims that need syncing. */
 export function digestOf(claims: Iterable<Claim>): number {
   let sum = 0;
   for (const claim of claims) if (isWorthTelling(claim)) sum = (sum + hashOf(claim)) % MODULUS;
   return sum;
 }
 
-/** What is worth telling, cut into datagrams with so much room; at least one, which may be empty. */
+/**
+ * Splits the claims that need syncing into pages of at most `roomBytes`. Returns at least one page, which may
+ * be empty.
+ */
 export function pagesOf(claims: Iterable<Claim>, roomBytes: number): Claim[][] {
   const pages: Claim[][] = [[]];
   let room = roomBytes;
@@ -88,12 +93,12 @@ export function pagesOf(claims: Iterable<Claim>, roomBytes: number): Claim[][] {
   return pages;
 }
 
-/** That a member lives which never had to say so is what everyone assumes. */
+/** Every node assumes that a member is alive at incarnation 0, so that state needs no syncing. */
 function isWorthTelling({ incarnation, standing }: Claim): boolean {
   return incarnation > 0 || standing === 'dead' || standing === 'left';
 }
 
-/** FNV-1a, twice with different beginnings, for 48 bits of both. */
+/** A 48-bit hash, built from two FNV-1a hashes with different initial values. */
 function hashOf({ member, incarnation, standing }: Claim): number {
   const lasting = standing === 'dead' || standing === 'left' ? standing : '';
   const text = `${member.slot} ${member.generation} ${incarnation} ${lasting}`;

@@ -1,12 +1,11 @@
-/** What may be said of a vote, and when. */
 import { describe, expect, it } from 'vitest';
 import { Ballot } from './ballot.ts';
 
 const a = { slot: 'a', generation: 1 };
 const b = { slot: 'b', generation: 1 };
 
-describe('a vote on its way to disk', () => {
-  it('holds back what is said after it, until it is durable', () => {
+describe('Ballot', () => {
+  it('holds back outputs until the vote is on disk', () => {
     const ballot = new Ballot<string>({ term: 0, votedFor: undefined }, 0);
     ballot.enter(1);
     const first = ballot.vote(a);
@@ -18,7 +17,7 @@ describe('a vote on its way to disk', () => {
     expect(ballot.holds('I live')).toBe(false);
   });
 
-  it('is never told of if the disk refuses it, and no other is given in its term', () => {
+  it('drops deferred outputs but keeps the vote if the write fails', () => {
     const ballot = new Ballot<string>({ term: 0, votedFor: undefined }, 0);
     ballot.enter(1);
     const refused = ballot.vote(b);

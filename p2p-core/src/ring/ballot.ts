@@ -1,17 +1,21 @@
 /**
- * The vote of the present term, and disk. A vote is told of only once it is durable: whatever is said after `persist` is
- * held back until `persisted` comes. A term that was merely heard of is not persisted: forgetting it can cost a round,
- * never a second vote.
+ * This node's current term and vote. Other members must not learn of a vote before it is on disk, so outputs
+ * are held back between `persist` and `persisted`.
+ *
+ * A term in which this node has not voted is not saved. Forgetting it can cost an election round, but cannot
+ * cause a second vote.
  */
 import { type MemberId, sameMember } from './member.ts';
 
-/** The vote given last, as it is on disk. */
+/** The most recent vote, as stored on disk. */
 export interface VoteRecord {
   readonly term: number;
   readonly votedFor: MemberId | undefined;
 }
 
-/** To be made durable; answered by `persisted` or `persistFailed` with `seq`, in order. */
+/**
+ * A request to save a vote. The caller reports each result, in order, with `persisted` or `persistFailed`.
+ */
 export interface PersistOutput {
   readonly type: 'persist';
   readonly seq: number;
@@ -26,7 +30,7 @@ export class Ballot<Output> {
   readonly #persisting = new Map<number, VoteRecord>();
   #held: { readonly seq: number; readonly output: Output }[] = [];
 
-  /** `leastTerm`: one that this node must not vote in, nor before it. */
+  /** Starts at the saved term or at `minTerm`, whichever is higher. */
   constructor(durable: VoteRecord, leastTerm: number) {
     this.#durable = durable;
     this.#term = Math.max(durable.term, leastTerm);
@@ -41,13 +45,13 @@ export class Ballot<Output> {
     return this.#votedFor;
   }
 
-  /** What is on disk, or on its way there, has the vote as it is. */
+  /** Whether the current vote is on disk or is being written. */
   get isSaved(): boolean {
     if (this.#persisting.size > 0) return true;
     return this.#durable.term === this.#term && sameMember(this.#durable.votedFor, this.#votedFor);
   }
 
-  /** A higher term, in which no vote is given yet. */
+  /** Moves to a higher term and clears the vote. */
   enter(term: number): void {
     this.#term = term;
     this.#votedFor = undefined;
@@ -65,14 +69,14 @@ export class Ballot<Output> {
     return { type: 'persist', seq: this.#seq, record };
   }
 
-  /** Whether `output` was kept, to be said once what is being persisted is durable. */
-  holds(output: Output): boolean {
+  /** Queues `output` and returns true if a write is in progress. `persisted` releases it. */
+  defer(output: Output): boolean {
     if (this.#persisting.size === 0) return false;
     this.#held.push({ seq: this.#seq, output });
     return true;
   }
 
-  /** What is durable now, and what may be said. */
+  /** Completes a write. Returns the saved record and the outputs that were waiting for it. */
   persisted(seq: number): { record: VoteRecord; ready: Output[] } | undefined {
     const record = this.#persisting.get(seq);
     if (record === undefined) return undefined;
@@ -83,7 +87,10 @@ export class Ballot<Output> {
     return { record, ready };
   }
 
-  /** What did not become durable: nothing held back for it may be said any more. The vote stays given, for safety. */
+  /**
+   * Drops the outputs that were waiting for a failed write, and returns its record. The vote stays in memory,
+   * because the write may still have reached the disk.
+   */
   persistFailed(seq: number): VoteRecord | undefined {
     const record = this.#persisting.get(seq);
     if (record === undefined) return undefined;

@@ -1,13 +1,13 @@
 /**
- * Which machines make up the ring, and which of them vote. The record is the control API's; nodes only
- * adopt it, newer versions over older ones, one slot's change at a time, because two majorities are sure to
- * share a voter only while neighbouring versions differ in one.
+ * The ring's members and voters. The control API owns the configuration, and nodes adopt newer versions of
+ * it. Each version changes at most one slot, so that the majorities of two consecutive versions share a
+ * voter.
  */
 import type { Address } from '../host/index.ts';
 import { formatMember, type MemberId, sameMember } from './member.ts';
 
 export interface RingConfiguration {
-  /** Grows by one with each change. */
+  /** Increases by one with each change. */
   readonly version: number;
   readonly members: readonly RingMember[];
 }
@@ -16,7 +16,7 @@ export interface RingMember extends MemberId {
   /** Where the member's agent listens: UDP for the ring, TCP on the same port number. */
   readonly address: Address;
   readonly voter: boolean;
-  /** This generation votes only in terms above this one: what its predecessors voted it cannot know. */
+  /** This generation votes only in later terms, because it does not know how its predecessors voted. */
   readonly admittedAtTerm: number;
 }
 
@@ -31,16 +31,16 @@ export class RingError extends Error {
   }
 }
 
-/** More than any sensible ring; every table of the ring is bounded by it. */
+/** Bounds the size of the ring's per-member tables. Real rings are much smaller. */
 export const MAX_MEMBERS = 128;
-/** Terms, versions, generations and incarnations above this are refused: no honest ring counts that far. */
+/** Upper limit for terms, versions, generations and incarnations. Normal operation never reaches it. */
 export const MAX_COUNT = 2 ** 48;
 
 const SLOT_NAME = /^[\x21-\x7e]{1,64}$/;
 
-/** Throws RingError `bad-configuration` with a sentence that names the first thing wrong. */
+/** Throws RingError `bad-configuration`, which describes the first problem found. */
 export function checkConfiguration(configuration: RingConfiguration): void {
-  if (!isCount(configuration.version)) throw bad(`its version is ${configuration.version}, not a count`);
+  if (!isCount(configuration.version)) throw bad(`its version is ${configuration.version}, but must be an integer from 0 to 2^48`);
   if (configuration.members.length > MAX_MEMBERS) {
     throw bad(`it has ${configuration.members.length} members, more than ${MAX_MEMBERS}`);
   }
@@ -49,21 +49,21 @@ export function checkConfiguration(configuration: RingConfiguration): void {
     const name = formatMember(member);
     if (!SLOT_NAME.test(member.slot))
       throw bad(`slot "${member.slot}" is not 1 to 64 visible ASCII characters`);
-    if (slots.has(member.slot)) throw bad(`slot ${member.slot} is in it twice`);
+    if (slots.has(member.slot)) throw bad(`slot ${member.slot} appears twice`);
     slots.add(member.slot);
     if (!isCount(member.generation) || member.generation < 1)
-      throw bad(`${name} has no generation from 1 up`);
-    if (!isCount(member.admittedAtTerm)) throw bad(`${name} has no term of admission`);
+      throw bad(`the generation of ${name} must be an integer from 1 to 2^48`);
+    if (!isCount(member.admittedAtTerm)) throw bad(`${name} has an invalid admittedAtTerm`);
     const { host, port } = member.address;
     if (host === '' || !Number.isInteger(port) || port < 1 || port > 65_535) {
-      throw bad(`${name} has no usable address ("${host}", port ${port})`);
+      throw bad(`${name} has an invalid address ("${host}", port ${port})`);
     }
   }
 }
 
 /**
- * Whether `next` is to take the place of `current`: false if it is not newer. Throws RingError
- * `configuration-jump` if a generation goes back, or if the very next version changes more than one slot.
+ * Returns whether `next` is newer than `current`. Throws RingError `configuration-jump` if a generation
+ * decreases, or if consecutive versions differ in more than one slot.
  */
 export function replacesConfiguration(current: RingConfiguration, next: RingConfiguration): boolean {
   checkConfiguration(next);
@@ -80,7 +80,7 @@ export function replacesConfiguration(current: RingConfiguration, next: RingConf
   }
   changes += before.size;
   if (changes > 1 && current.members.length > 0 && next.version === current.version + 1) {
-    throw jump(next, `it changes ${changes} slots at once; change one slot a version`);
+    throw jump(next, `it changes ${changes} slots at once. Change one slot per version`);
   }
   return true;
 }
@@ -90,12 +90,12 @@ export function findMember(configuration: RingConfiguration, member: MemberId): 
   return found?.generation === member.generation ? found : undefined;
 }
 
-/** Whatever generation of `slot` belongs to the ring. */
+/** The member that currently occupies `slot`. */
 export function memberInSlot(configuration: RingConfiguration, slot: string): RingMember | undefined {
   return indexOf(configuration).bySlot.get(slot);
 }
 
-/** How many votes elect: more than half of all configured voters, dead ones counted. */
+/** The number of votes needed to win: more than half of the configured voters, including dead ones. */
 export function majorityOf(configuration: RingConfiguration): number {
   return indexOf(configuration).majority;
 }
@@ -105,9 +105,9 @@ interface Index {
   readonly majority: number;
 }
 
-/** Looked into for every datagram; a configuration never changes, so this is made once. */
+/** Every datagram needs a lookup. Configurations are immutable, so each index is built only once. */
 const indexes = new WeakMap<RingConfiguration, Index>();
-/** The one looked into last: nearly always the one asked for. */
+/** The most recently used configuration. It saves almost every WeakMap lookup. */
 let indexed: RingConfiguration | undefined;
 let indexOfIt: Index;
 
@@ -125,7 +125,7 @@ function indexOf(configuration: RingConfiguration): Index {
   return index;
 }
 
-/** The members in ring order (by slot name) from the one after `self`, without `self`'s own slot. */
+/** The members of all other slots in ring order (by slot name), starting after `self`. */
 export function successorsOf(configuration: RingConfiguration, self: MemberId): RingMember[] {
   const others = configuration.members.filter((member) => member.slot !== self.slot);
   others.sort((a, b) => (a.slot < b.slot ? -1 : 1));
@@ -138,9 +138,9 @@ export function isCount(value: number): boolean {
 }
 
 function bad(what: string): RingError {
-  return new RingError('bad-configuration', `The ring's configuration cannot be used: ${what}.`);
+  return new RingError('bad-configuration', `Invalid ring configuration: ${what}.`);
 }
 
 function jump(next: RingConfiguration, what: string): RingError {
-  return new RingError('configuration-jump', `Version ${next.version} of the ring is refused: ${what}.`);
+  return new RingError('configuration-jump', `Cannot adopt version ${next.version} of the ring configuration: ${what}.`);
 }

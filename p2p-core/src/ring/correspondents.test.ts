@@ -25,9 +25,9 @@ function received(changes: Partial<Envelope>): Envelope {
 
 it.each<[string, (term: number) => Partial<Envelope>]>([
   ['term', (term) => ({ term })],
-  ['term of a leader', (term) => ({ leader: { member: other, term, grant: 0, leaseMs: 0 } })],
-  ['round of a vote', (round) => ({ message: { kind: 'vote', round } })],
-])('refuses a %s that the cluster cannot have reached', (_, changes) => {
+  ['leader term', (term) => ({ leader: { member: other, term, grant: 0, leaseMs: 0 } })],
+  ['vote round', (round) => ({ message: { kind: 'vote', round } })],
+])('rejects a %s that is too high for the age of the cluster', (_, changes) => {
   const correspondents = new Correspondents(self, { version: 1, members });
   const term = greatestTerm(ageMs);
   expect(correspondents.accept(received(changes(term)), ageMs)?.fresh).toBe(true);

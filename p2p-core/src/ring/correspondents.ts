@@ -1,6 +1,6 @@
 /**
- * Which datagrams are taken: those of the present generation of each other member, each once, and none that claims a
- * term that the cluster cannot have reached. It counts the rejected datagrams by reason.
+ * Filters incoming datagrams and counts the dropped ones by reason. A datagram must be addressed to this
+ * node, come from a current member, not be a replay, and have a term that is plausible for the cluster's age.
  */
 import { memberInSlot, type RingConfiguration } from './configuration.ts';
 import { type Acceptance, ReplayWindow } from './lamport.ts';
@@ -9,18 +9,16 @@ import type { Envelope } from './messages.ts';
 import { greatestTerm } from './pace.ts';
 import type { DropCause } from './step.ts';
 
-/** What is remembered of a member's datagrams. */
 interface Correspondent {
   readonly generation: number;
   readonly window: ReplayWindow;
-  /** Of the configuration that it had adopted when it was heard last. */
+  /** The highest configuration version that this sender has reported. */
   version: number;
 }
 
 export class Correspondents {
   readonly #self: MemberId;
   #configuration: RingConfiguration;
-  /** By slot. */
   readonly #bySlot = new Map<string, Correspondent>();
   readonly #dropped: Record<DropCause, number> = {
     'too-long': 0,
@@ -49,7 +47,7 @@ export class Correspondents {
     }
   }
 
-  /** Undefined if the datagram is not to be acted on. `ageMs`: of the cluster, if it is known. */
+  /** Returns undefined if the datagram must be dropped. `ageMs` is the cluster's age, if known. */
   accept(envelope: Envelope, ageMs: number | undefined): Acceptance | undefined {
     const drop = this.#screen(envelope) ?? (isTooFarAhead(envelope, ageMs) ? 'too-far-ahead' : undefined);
     if (drop !== undefined) {
@@ -66,7 +64,9 @@ export class Correspondents {
     return acceptance;
   }
 
-  /** Of the configuration that the member in `slot` had adopted when it was heard last; -1 before that. */
+  /**
+   * The highest configuration version that the member in `slot` has reported, or -1 if it has sent nothing.
+   */
   versionOf(slot: string): number {
     return this.#bySlot.get(slot)?.version ?? -1;
   }

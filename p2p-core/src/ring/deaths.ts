@@ -1,6 +1,6 @@
 /**
- * All that wants a new machine: dead members of the ring, as the detector has them, and dead slots reported from outside.
- * Also what the evidence was, where this node has seen it.
+ * Collects the machines that need redeployment: dead ring members from the detector, and dead machines that
+ * the control API reports. Also stores the evidence of death that this node observed.
  */
 import { memberInSlot, type RingConfiguration } from './configuration.ts';
 import type { Death } from './detector.ts';
@@ -9,7 +9,7 @@ import { formatMember, type MemberId, sameMember } from './member.ts';
 
 export class Deaths {
   #configuration: RingConfiguration;
-  /** Of members, by `formatMember`. */
+  /** Keyed by `formatMember`. */
   readonly #evidence = new Map<string, string>();
   #reported: readonly SlotDeath[] = [];
   #reportedMs = 0;
@@ -32,18 +32,21 @@ export class Deaths {
     this.#evidence.delete(formatMember(member));
   }
 
-  /** Undefined if it was seen by another, or by nobody. */
+  /** Returns undefined unless this node observed the evidence itself. */
   evidenceOf(member: MemberId): string | undefined {
     return this.#evidence.get(formatMember(member));
   }
 
-  /** All slots that are known dead or silent at `now`, as the control API has it. */
+  /** Replaces the control API's list of dead and silent machines. */
   reported(now: number, deaths: readonly SlotDeath[]): void {
     this.#reported = deaths;
     this.#reportedMs = now;
   }
 
-  /** `hasLeft`: whether a member said that it leaves the ring, which judges it no more. */
+  /**
+   * Merges the detector's deaths with the reported ones. `hasLeft` returns whether a member has left the
+   * ring.
+   */
   all(
     now: number,
     ofMembers: readonly Death[],
@@ -57,7 +60,7 @@ export class Deaths {
     for (const death of this.#reported) {
       const member = memberInSlot(this.#configuration, death.slot);
       if (member !== undefined && !sameMember(member, death)) continue;
-      // The ring judges the silence of its members itself, until they leave.
+      // The ring's own detector decides whether a member is silent, unless that member has left.
       if (member !== undefined && death.cause === 'silence' && !hasLeft(member)) continue;
       const { silentMs } = death;
       deaths.push(silentMs === undefined ? death : { ...death, silentMs: silentMs + now - this.#reportedMs });
@@ -66,7 +69,7 @@ export class Deaths {
   }
 
   #reasonOf(member: MemberId, cause: Death['cause']): string {
-    if (cause === 'silence') return 'it was silent for longer than the grace';
+    if (cause === 'silence') return 'it was silent for longer than the grace period';
     return this.evidenceOf(member) ?? 'another member of the ring has evidence of its death';
   }
 }

@@ -1,4 +1,3 @@
-/** The detector by itself: whom it asks, what it believes, and what it does before a verdict. */
 import { describe, expect, it } from 'vitest';
 import { Detector, type DetectorOutput } from './detector.ts';
 import type { Claim, MemberId } from './member.ts';
@@ -14,7 +13,10 @@ const members = Array.from({ length: 10 }, (_, index) => ({
 }));
 const [self, victim, ...others] = members.map(({ slot, generation }): MemberId => ({ slot, generation }));
 
-/** A node among ten, woken when it asks for it; all answer its pings after 10 ms but those that are `mute`. */
+/**
+ * Runs one detector in a ring of ten. The other members respond to pings after 10 ms, unless they are in
+ * `mute`.
+ */
 class Bench {
   now = 0;
   readonly mute = new Set<string>();
@@ -90,7 +92,7 @@ function accusation(accuser: MemberId, silentMs: number): Claim {
 }
 
 describe('probing', () => {
-  it('asks the successor each interval, and each other once in a round of all', () => {
+  it('pings the successor every interval and every other member once per cycle', () => {
     const bench = new Bench();
     bench.run(9 * DEFAULT_TIMING.probeIntervalMs - 1);
     const pinged = bench.pinged(0).map(({ slot }) => slot);
@@ -98,7 +100,7 @@ describe('probing', () => {
     for (const { slot } of others) expect(pinged.filter((each) => each === slot).length, slot).toBe(1);
   });
 
-  it('asks again and through others, drawn at random, before it suspects', () => {
+  it('retries through random other members before it suspects a member', () => {
     const bench = new Bench();
     bench.run(5_000);
     bench.mute.add('n1');
@@ -111,7 +113,7 @@ describe('probing', () => {
     expect(relays.every(({ to }) => to.slot !== 'n1')).toBe(true);
   });
 
-  it('is quiet at rest: two pings an interval, and no news', () => {
+  it('sends two pings per interval and no gossip when idle', () => {
     const bench = new Bench();
     bench.run(30_000);
     const sent = bench.log.filter(({ atMs, output }) => atMs >= 10_000 && output.type === 'send').length;
@@ -120,8 +122,8 @@ describe('probing', () => {
   });
 });
 
-describe('a verdict by silence', () => {
-  it('waits the longer the fewer confirm it', () => {
+describe('death by silence', () => {
+  it('takes longer without confirmations', () => {
     const alone = new Bench();
     alone.run(5_000);
     alone.mute.add('n1');
@@ -143,7 +145,7 @@ describe('a verdict by silence', () => {
     expect(waited).toBeLessThan(9_500);
   });
 
-  it('is not made by hearsay: who is accused by everyone, and heard, lives', () => {
+  it('is not declared for a responsive member, even if all others accuse it', () => {
     const bench = new Bench();
     bench.run(5_000);
     for (let second = 0; second < 20; second += 1) {
@@ -155,7 +157,7 @@ describe('a verdict by silence', () => {
     expect(bench.standings(victim!).some(([, standing]) => standing === 'silent')).toBe(false);
   });
 
-  it('is later if anyone knows that the silence began later', () => {
+  it('is delayed if an accuser reports a shorter silence', () => {
     const bench = new Bench();
     bench.run(5_000);
     bench.mute.add('n1');
@@ -167,7 +169,7 @@ describe('a verdict by silence', () => {
     expect(silentMs - 8_000).toBeLessThan(6_600);
   });
 
-  it('is made by nobody that hears nobody, unless its lease proves it connected', () => {
+  it('is not declared by an isolated node unless it holds the lease', () => {
     for (const acting of [false, true]) {
       const bench = new Bench();
       bench.acting = acting;
@@ -180,7 +182,7 @@ describe('a verdict by silence', () => {
     }
   });
 
-  it('is acted on by a leader only after a last call in vain, made while the grace runs out', () => {
+  it('leads to redeployment only after the leader\'s final check fails', () => {
     const bench = new Bench();
     bench.acting = true;
     bench.run(5_000);
@@ -194,14 +196,14 @@ describe('a verdict by silence', () => {
     const calls = bench.sent('ping', silentAtMs - 1_000).filter(({ to }) => to.slot === 'n1');
     expect(calls.length).toBeGreaterThanOrEqual(8);
     expect([...bench.detector.deaths(bench.now)]).toMatchObject([{ member: victim, cause: 'silence' }]);
-    // Whatever is heard of it now takes that back, before it has refuted anything.
+    // Any message from the member cancels the redeployment, even without a refutation.
     bench.hear(victim!, []);
     expect([...bench.detector.deaths(bench.now)]).toEqual([]);
   });
 });
 
-describe('a node that stood still', () => {
-  it('holds its own absence against nobody, and says unasked that it lives', () => {
+describe('a paused node', () => {
+  it('does not count the pause as silence of others, and announces that it is alive', () => {
     const bench = new Bench();
     bench.run(5_000);
     bench.mute.add('n1');
@@ -220,8 +222,8 @@ describe('a node that stood still', () => {
   });
 });
 
-describe('evidence', () => {
-  it('is passed on at once by whoever learns it, and outweighs everything but a refutation', () => {
+describe('evidence of death', () => {
+  it('is forwarded immediately, and only a higher incarnation revives the member', () => {
     const bench = new Bench();
     bench.run(5_000);
     bench.hear(others[0]!, [{ member: victim!, incarnation: 0, standing: 'dead' }]);
@@ -235,7 +237,7 @@ describe('evidence', () => {
   });
 });
 
-it('refutes each false claim about itself, but tells of it seldom', () => {
+it('refutes every false claim about itself, but limits the rate of events', () => {
   const bench = new Bench();
   const claims = Array.from({ length: 30 }, (_, incarnation) => {
     return { member: self!, incarnation, standing: 'left' } as const;

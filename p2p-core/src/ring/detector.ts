@@ -1,17 +1,19 @@
 /**
- * Failure detector of the ring: SWIM (Das, Gupta, Motivala 2002) with Lifeguard's refinements (Dadgar, Phillips,
- * Currey 2018), as a pure machine that is told the time and returns what to do.
+ * The ring's failure detector: SWIM (Das, Gupta, Motivala 2002) with the Lifeguard extensions (Dadgar,
+ * Phillips, Currey 2018). It is a pure state machine that takes the time and returns actions.
  *
- * A member that does not answer this node, nor others in its place, is suspected, and the suspicion is told with its
- * age and its accuser. It is called dead only once nobody has heard it for the whole grace, this node itself has asked
- * in vain, and others say the same; alone, a node waits longer. A member that hears of its own suspicion refutes it
- * with a higher incarnation, and every message to it says that it is suspected. A connection is tried too, since a refusal proves
- * that its process is gone: such evidence counts at once, and is passed on at once.
+ * A member becomes suspect when it answers neither direct nor indirect probes. Every message to a suspect
+ * includes the suspicion, so that it can refute it with a higher incarnation. A member is declared dead by:
+ * - Silence: it was silent for the whole grace period, and this node's own probes failed too. The wait is
+ *   longer if other members do not confirm the suspicion.
+ * - Evidence, such as a refused TCP connection. Evidence takes effect and is gossiped immediately.
  *
- * A node also doubts itself. If it was woken late, it was the one that was away: that time counts against nobody, and it
- * says that it lives before anyone asks. If none of its probes is answered, it waits longer; if it hears nobody at all
- * (and no lease proves it connected), it calls nobody dead. A member never heard of is still starting: its silence means
- * nothing, unless the control API says that it had joined.
+ * The detector also allows for faults of this node:
+ * - A late wake-up means that this node was paused. The pause does not count as silence of other members.
+ * - If all of its probes fail, it increases its timeouts.
+ * - If it receives no messages and holds no lease, it declares no deaths by silence.
+ *
+ * A member that no node has seen is assumed to be starting, until the control API reports that it has joined.
  */
 import type { Address, Random } from '../host/index.ts';
 import { AntiEntropy } from './anti-entropy.ts';
@@ -27,7 +29,7 @@ import { newSuspicion } from './suspicion.ts';
 import type { RingTiming } from './timing.ts';
 
 export type DetectorOutput =
-  /** `claims` are what it carries, instead of the news. */
+  /** If `claims` is set, it replaces the usual gossip. */
   | {
       readonly type: 'send';
       readonly to: MemberId;
@@ -42,7 +44,7 @@ export interface StandingChange {
   readonly member: MemberId;
   readonly incarnation: number;
   readonly standing: Standing;
-  /** Of a verdict by silence: how many others had said so, and how long it was. */
+  /** For `silent` only: the number of accusers after the first. `silentMs` is the length of the silence. */
   readonly confirmations?: number;
   readonly silentMs?: number;
 }
@@ -51,21 +53,21 @@ export interface DetectorOptions {
   readonly self: MemberId;
   readonly configuration: RingConfiguration;
   readonly timing: RingTiming;
-  /** Whether to try connections for positive evidence of death. */
+  /** Whether to open a TCP connection to an unresponsive member. A refusal is evidence of death. */
   readonly connectForEvidence: boolean;
 }
 
-/** A dead member, as the leader has it redeployed. */
+/** A dead member that the leader should redeploy. */
 export interface Death {
   readonly member: MemberId;
   readonly cause: 'evidence' | 'silence';
-  /** Of a silence: how long it lasts by now. */
+  /** How long the member has been silent. Set only if the cause is `silence`. */
   readonly silentMs?: number;
 }
 
-/** Claims ride on this many messages, times the logarithm of the ring's size (memberlist's and SWIM's lambda). */
+/** A claim is sent this many times, multiplied by log2 of the ring's size. SWIM calls this factor lambda. */
 const TOLD_FACTOR = 3;
-/** Who learns a death by evidence tells so many others at once; the rest hear it on what is sent anyway. */
+/** Number of members to notify immediately of a death by evidence. The others learn of it through gossip. */
 const SPREAD = 3;
 const NOTHING: readonly DetectorOutput[] = [];
 const NO_DEATHS: readonly Death[] = [];
@@ -78,15 +80,15 @@ export class Detector {
   readonly #prober: Prober;
   readonly #news: Dissemination;
   readonly #antiEntropy: AntiEntropy;
-  /** By slot, of which the ring has one generation. */
+  /** Keyed by slot. */
   #peers = new Map<string, Peer>();
-  /** Of them, those that are suspect or dead. */
+  /** The peers that are suspect, silent or dead. */
   readonly #doubtful = new Set<Peer>();
   #incarnation = 0;
-  /** When it last told that it refuted a claim about itself. */
+  /** When this node last emitted an event for refuting a claim about itself. */
   #refutedMs = Number.NEGATIVE_INFINITY;
   #left = false;
-  /** This node may act as the leader: its lease proves it connected, and it makes last calls. */
+  /** True while this node holds the lease. The lease proves that it is not isolated. */
   #acting = false;
   #heardMs = Number.NEGATIVE_INFINITY;
   #judgedMs = Number.NEGATIVE_INFINITY;
@@ -122,7 +124,7 @@ export class Detector {
     return this.#prober.roundTrips;
   }
 
-  /** Takes up the members of `configuration`; what was known of a generation that goes on is kept. */
+  /** Adopts the members of `configuration`. Members whose generation is unchanged keep their state. */
   configure(configuration: RingConfiguration): void {
     const peers = new Map<string, Peer>();
     for (const member of successorsOf(configuration, this.#self)) {
@@ -139,21 +141,21 @@ export class Detector {
     this.#prober.configure([...peers.values()]);
   }
 
-  /** When `wake` is due; a later wake means that this node stood still. */
+  /** When to call `wake` next. */
   nextDueMs(): number {
     if (this.#left) return Number.POSITIVE_INFINITY;
     let dueMs = Math.min(this.#prober.nextDueMs(), this.#antiEntropy.nextDueMs);
     for (const peer of this.#doubtful) {
       if (peer.standing === 'dead') continue;
       const judgeMs = verdictMs(peer, this.#prober.distrust);
-      // One that was due before, and not passed, waits for something to be heard.
+      // An overdue verdict needs no timer. It is waiting for a message or for a probe to time out.
       if (peer.standing === 'suspect' && judgeMs > this.#judgedMs) dueMs = Math.min(dueMs, judgeMs);
       if (this.#acting) dueMs = Math.min(dueMs, nextCallMs(peer));
     }
     return dueMs;
   }
 
-  /** `acting`: this node leads, and its lease is good. */
+  /** `acting` is true if this node is the leader and its lease is valid. */
   wake(now: number, acting: boolean): readonly DetectorOutput[] {
     if (this.#left) return NOTHING;
     this.#acting = acting;
@@ -164,7 +166,10 @@ export class Detector {
     return this.#take();
   }
 
-  /** This node stood still for `awayMs`: shifts every measure of others' silence, and tells that it is back. */
+  /**
+   * Handles a pause of this node: subtracts it from every member's silence and announces that this node is
+   * alive.
+   */
   wasAway(now: number, awayMs: number): readonly DetectorOutput[] {
     if (this.#left) return NOTHING;
     this.#prober.forgive(now, awayMs);
@@ -177,7 +182,7 @@ export class Detector {
     return this.#take();
   }
 
-  /** An authentic message of `from` has come, with `claims`. Call before its own content is looked at. */
+  /** Records an authenticated message from `from` and merges its gossip. Call this before `receive`. */
   heard(now: number, from: MemberId, claims: readonly Claim[]): readonly DetectorOutput[] {
     const peer = this.#peer(from);
     if (peer !== undefined) {
@@ -220,8 +225,9 @@ export class Detector {
   }
 
   /**
-   * Positive evidence that `member` has died. `startedMs` is given for evidence that means nothing of a
-   * member never heard, or heard since that time: a refused connection.
+   * Records evidence that `member` has died. For a refused connection, pass the start of the attempt as
+   * `startedMs`. The refusal is then ignored if the member has never been seen, or has been seen since that
+   * time.
    */
   observeDeath(now: number, member: MemberId, startedMs?: number): readonly DetectorOutput[] {
     const peer = this.#peer(member);
@@ -232,32 +238,37 @@ export class Detector {
     return this.#take();
   }
 
-  /** `member` has started, so its silence counts from now on, even if nobody in the ring has ever heard it. */
+  /** Marks `member` as started, so that it can be suspected even if it has never sent a message. */
   hasStarted(member: MemberId): void {
     const peer = this.#peer(member);
     if (peer !== undefined) peer.known = true;
   }
 
-  /** Pings every other member, beside the probes; their answers show in `members`. */
+  /**
+   * Pings every other member, in addition to the regular probes. `members` reports the time of each response.
+   */
   pingAll(): readonly DetectorOutput[] {
     if (this.#left) return NOTHING;
     for (const peer of this.#peers.values()) this.#prober.call(peer);
     return this.#take();
   }
 
-  /** Tells all at once what would else ride on the next messages to them. */
+  /** Sends the current leader and pending gossip to all live members immediately. */
   tell(): readonly DetectorOutput[] {
-    // Who is leaving waits to hear that another leads.
+    // Include members that have left: a departing leader waits to learn of its successor.
     this.#tell([...this.#peers.values()].filter((peer) => isUp(peer) || peer.standing === 'left'));
     return this.#take();
   }
 
-  /** This node goes, on purpose: it says so in whatever it still sends, and watches nobody. */
+  /** Stops monitoring. The gossip of later messages announces that this node has left. */
   leave(): void {
     this.#left = true;
   }
 
-  /** What a message to `to` carries: what `to` must refute, what its sender says of itself, and news. */
+  /**
+   * The claims to attach to a message: any claim that `to` should refute, this node's departure, the state of
+   * `about`, and pending updates.
+   */
   gossip(now: number, to: MemberId, about?: MemberId): readonly Claim[] {
     const recipient = this.#peer(to);
     if (recipient?.standing === 'alive' && !this.#left && about === undefined && this.#news.isEmpty)
@@ -273,18 +284,18 @@ export class Detector {
     return [...claims, ...this.#news.take(now, to, room)];
   }
 
-  /** Undefined for who is not a member; this node itself is alive until it leaves. */
+  /** Returns undefined for non-members. This node itself is `alive` until it leaves. */
   standingOf(member: MemberId): Standing | undefined {
     if (sameMember(member, this.#self)) return this.#left ? 'left' : 'alive';
     return this.#peer(member)?.standing;
   }
 
-  /** Whether `member` was ever heard, by this node or another. */
+  /** Whether `member` is known to have started. */
   knows(member: MemberId): boolean {
     return this.#peer(member)?.known === true;
   }
 
-  /** Every other member, as held now, in ring order. */
+  /** The current state of all other members, in ring order. */
   members(): (Claim & Pick<Peer, 'lastAnswerMs'>)[] {
     return [...this.#peers.values()].map(({ id, incarnation, standing, lastAnswerMs }) => ({
       member: id,
@@ -294,7 +305,10 @@ export class Detector {
     }));
   }
 
-  /** The members to be redeployed: dead by evidence, or by a silence in which this node's last call was in vain too. */
+  /**
+   * The members to redeploy: those dead by evidence, and silent ones that also failed this node's final
+   * check.
+   */
   deaths(now: number): readonly Death[] {
     if (this.#doubtful.size === 0) return NO_DEATHS;
     const deaths: Death[] = [];
@@ -328,15 +342,15 @@ export class Detector {
     if (peer.standing === 'suspect') this.#accuse(now, peer, this.#self);
   }
 
-  // ---- judgement
+  // ---- suspicion
 
   #suspect(now: number, peer: Peer, incarnation: number, sinceMs: number): void {
-    // Neither this node nor the suspect can confirm.
+    // The first accuser and the suspect cannot confirm the suspicion.
     peer.suspicion = newSuspicion(sinceMs, this.#timing.graceMs, this.#peers.size - 1);
     this.#change(now, peer, incarnation, 'suspect');
   }
 
-  /** Accusations are told on while they matter. */
+  /** Records an accusation, and gossips it if the suspicion still needed it. */
   #accuse(now: number, peer: Peer, accuser: MemberId): void {
     if (peer.suspicion?.confirm(formatMember(accuser)))
       this.#news.put(now, this.#claimOf(now, peer, accuser));
@@ -347,7 +361,7 @@ export class Detector {
     const hearsSomeone = this.#acting || now - this.#heardMs <= 3 * this.#timing.probeIntervalMs;
     if (!hearsSomeone) return;
     for (const peer of this.#doubtful) {
-      // Not by hearsay alone: this node must have asked in vain itself.
+      // Gossip is not enough: one of this node's own probes must have timed out too.
       if (peer.standing !== 'suspect' || peer.silentSinceMs === undefined) continue;
       if (now >= verdictMs(peer, this.#prober.distrust)) this.#change(now, peer, peer.incarnation, 'silent');
     }
@@ -372,10 +386,10 @@ export class Detector {
     else if (outranks(claim, peer)) this.#change(now, peer, claim.incarnation, claim.standing);
   }
 
-  /** Another's word that `peer` is silent, be it long enough for a verdict, makes it suspect here and no more. */
+  /** Handles another member's accusation. Even a `silent` claim only makes `peer` suspect on this node. */
   #accused(now: number, peer: Peer, claim: Claim): void {
     if (claim.incarnation < peer.incarnation || claim.accuser === undefined) return;
-    // Own ears are better evidence than another's silence.
+    // Recent contact with the peer outweighs the accusation.
     if (now - peer.lastHeardMs < 2 * this.#timing.probeIntervalMs) return;
     const sinceMs = Math.max(now - (claim.silentMs ?? 0), peer.lastHeardMs);
     if (claim.incarnation > peer.incarnation || peer.standing === 'alive') {
@@ -392,7 +406,7 @@ export class Detector {
     } else if (claim.incarnation >= this.#incarnation) {
       this.#incarnation = claim.incarnation + 1;
       this.#news.put(now, this.#ownClaim());
-      // A liar could fill the journal with these events.
+      // Limit the event rate, or a malicious member could flood the journal.
       if (now - this.#refutedMs < this.#timing.probeIntervalMs) return;
       this.#refutedMs = now;
       const incarnation = this.#incarnation;
@@ -408,7 +422,7 @@ export class Detector {
     else this.#doubtful.add(peer);
     if (standing === 'alive') notSuspected(peer);
     if (standing === 'dead') this.#spreads = true;
-    // Suspicions are told by their accusers' names.
+    // `#accuse` gossips suspicions, because each one must name its accuser.
     if (standing !== 'suspect') this.#news.put(now, this.#claimOf(now, peer));
     if (standing === before) return;
     const verdict =
@@ -445,8 +459,7 @@ export class Detector {
     this.#outputs.push({ type: 'send', to, message, claims });
   }
 
-  #tell(listeners: readonly Peer[]): void {
-    for (const peer of listeners) this.#send(peer.id, { kind: 'news' });
+  #sendGossip(recipients: readonly Peer[]): void { for (const peer of recipients) this.#send(peer.id, { kind: 'news' });
   }
 
   #take(): readonly DetectorOutput[] {

@@ -23,15 +23,15 @@ function taken(news: Dissemination, times: number, room = 1_000): string[][] {
   );
 }
 
-describe('news', () => {
-  it('is told so often, and then no more', () => {
+describe('Dissemination', () => {
+  it('sends each claim a limited number of times', () => {
     const news = new Dissemination({ copies: () => 3 });
     news.put(0, alive('a'));
     expect(taken(news, 5)).toEqual([['a1'], ['a1'], ['a1'], [], []]);
     expect(news.isEmpty).toBe(true);
   });
 
-  it('goes least told first where there is no room for all', () => {
+  it('prefers the claims sent least often when space is limited', () => {
     const news = new Dissemination({ copies: () => 2 });
     const room = claimBytes(alive('a'));
     news.put(0, alive('a'));
@@ -41,7 +41,7 @@ describe('news', () => {
     expect(taken(news, 6, room)).toEqual([['b1'], ['c1'], ['a1'], ['b1'], ['c1'], []]);
   });
 
-  it('is overtaken by newer news of the same member, but accusers stand beside each other', () => {
+  it('replaces older claims about a member, but keeps one for each accuser', () => {
     const news = new Dissemination({ copies: () => 9 });
     news.put(0, alive('a', 1));
     news.put(0, suspect('a', 'b'));
@@ -56,14 +56,14 @@ describe('news', () => {
     expect(news.isEmpty).toBe(true);
   });
 
-  it('is not told to whom it is about, and does not count as told then', () => {
+  it('skips claims about the recipient without counting them as sent', () => {
     const news = new Dissemination({ copies: () => 1 });
     news.put(0, alive('z'));
     expect(news.take(0, id('z'), 1_000)).toEqual([]);
     expect(news.take(0, id('y'), 1_000)).toEqual([alive('z')]);
   });
 
-  it('tells of a silence how long it is by then', () => {
+  it('adds the time spent in the queue to silentMs', () => {
     const news = new Dissemination({ copies: () => 1 });
     news.put(1_000, suspect('a', 'b', 300));
     expect(news.take(1_500, id('z'), 1_000)[0]!.silentMs).toBe(800);

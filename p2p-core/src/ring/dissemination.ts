@@ -1,6 +1,6 @@
 /**
- * News on its way through the ring: each claim rides on as many messages as it takes to reach everyone with high
- * probability, some multiple of log N (SWIM, section 4.1), those told least often first, and then never again.
+ * The gossip queue (SWIM, section 4.1). Each claim is attached to O(log N) outgoing messages, which reaches
+ * all members with high probability. Claims that have been sent least often go first.
  */
 import { type Claim, formatMember, type MemberId, sameMember } from './member.ts';
 import { claimBytes } from './messages.ts';
@@ -8,18 +8,18 @@ import { claimBytes } from './messages.ts';
 interface News {
   readonly claim: Claim;
   readonly putMs: number;
-  /** Overtaken by a newer claim about the same member. */
+  /** True if the claim was replaced or forgotten. */
   stale: boolean;
 }
 
 export class Dissemination {
   readonly #copies: () => number;
-  /** By how often they were told. */
+  /** Queued claims, indexed by how often they have been sent. */
   readonly #levels: News[][] = [];
-  /** What is held of each member: one claim, or one for each accuser. */
+  /** Queued claims by member, then by accuser. Claims without an accuser use the empty string. */
   readonly #byMember = new Map<string, Map<string, News>>();
 
-  /** `copies`: on how many messages a claim rides. */
+  /** `copies` returns how many times to send each claim. */
   constructor({ copies }: { readonly copies: () => number }) {
     this.#copies = copies;
   }
@@ -28,7 +28,9 @@ export class Dissemination {
     return this.#byMember.size === 0;
   }
 
-  /** Takes the place of what was to be told of the member, except that accusers of one suspicion stand beside each other. */
+  /**
+   * Queues a claim and replaces older ones about the member. One suspicion can have a claim for each accuser.
+   */
   put(now: number, claim: Claim): void {
     const key = formatMember(claim.member);
     let held = this.#byMember.get(key);
@@ -53,13 +55,13 @@ export class Dissemination {
     this.#byMember.delete(key);
   }
 
-  /** What to tell `to` in so much room, each silence as old as it is now. */
+  /** Returns up to `roomBytes` of claims for a message to `to`, with `silentMs` brought up to date. */
   take(now: number, to: MemberId, roomBytes: number): Claim[] {
     if (this.isEmpty) return [];
     const claims: Claim[] = [];
     const copies = this.#copies();
     let room = roomBytes;
-    // From the most told down to the least, nothing is moved up twice in one taking.
+    // Move claims to the next level only after the loop, so that none is picked twice.
     const picked: { news: News; told: number }[] = [];
     for (let told = 0; told < this.#levels.length && room > 0; told += 1) {
       const kept: News[] = [];

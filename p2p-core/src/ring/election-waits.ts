@@ -1,20 +1,20 @@
 /**
- * How long an election waits for what, each time drawn anew, so that two seldom stand together. Measured round trips scale
- * the usual waits, since what counts is that whoever stands first has won before the next one stands.
+ * Election timeouts. They are random, so that two nodes rarely campaign at once. They scale with the measured
+ * round-trip times, so that the first candidate can win before the next one starts.
  */
 import type { Random } from '../host/index.ts';
 import type { RingTiming } from './timing.ts';
 
 type Range = readonly [number, number];
 
-/** The wait after a lost candidacy doubles at most this often. */
+/** Maximum number of times that the retry delay doubles. */
 const MAX_DOUBLINGS = 3;
-/** In round trips to a majority. */
+/** These four are measured in round trips to a majority. */
 const STAGGER_TRIPS = [1, 3] as const;
 const CANDIDACY_TRIPS = [10, 20] as const;
 const RETRY_TRIPS = [2, 8] as const;
 const RESEND_TRIPS = 1.5;
-/** How far measured round trips move a wait from its usual length. */
+/** Limits on how much round-trip times can scale a configured timeout. */
 const LEAST_SCALE = 0.5;
 const MOST_SCALE = 8;
 
@@ -23,42 +23,45 @@ export class ElectionWaits {
   readonly #quorumMs: () => number | undefined;
   readonly #timing: RingTiming;
 
-  /** `quorumMs`: by when a majority has usually answered; undefined while too few round trips are known. */
+  /**
+   * `quorumMs` returns the expected time for a majority to respond, or undefined if there are too few
+   * samples.
+   */
   constructor(components: { random: Random; quorumMs: () => number | undefined }, timing: RingTiming) {
     this.#random = components.random;
     this.#quorumMs = components.quorumMs;
     this.#timing = timing;
   }
 
-  /** For a leader to be heard. */
+  /** How long to wait for a message from a leader. */
   timeoutMs(): number {
     return this.#between(this.#timing.electionTimeoutMs);
   }
 
-  /** Before standing where the place is known to be open. */
+  /** Delay before campaigning when the leader is known to be gone. */
   staggerMs(): number {
     return this.#between(this.#scaled(this.#timing.staggerMs, STAGGER_TRIPS));
   }
 
-  /** For a majority of votes. */
+  /** How long to wait for a majority of votes. */
   candidacyMs(): number {
     return this.#between(this.#scaled(this.#timing.candidacyMs, CANDIDACY_TRIPS));
   }
 
-  /** Before standing again, after so many candidacies lost in a row before this one. */
+  /** Delay after a lost election. `losses` counts the consecutive losses before this one. */
   retryMs(losses = 0): number {
     const [least, most] = this.#scaled(this.#timing.retryMs, RETRY_TRIPS);
     const factor = 2 ** Math.min(losses, MAX_DOUBLINGS);
     return this.#between([least * factor, most * factor]);
   }
 
-  /** For an answer, before asking again. */
+  /** How long to wait for a response before resending a vote request. */
   resendMs(): number {
     const { resendMs } = this.#timing;
     return this.#scaled([resendMs, resendMs], [RESEND_TRIPS, RESEND_TRIPS])[0];
   }
 
-  /** So many round trips to a majority, or the usual wait while these are not known. */
+  /** Converts `trips` to milliseconds. Returns `usual` until round-trip times are known. */
   #scaled(usual: Range, trips: Range): Range {
     const tripMs = this.#quorumMs();
     if (tripMs === undefined) return usual;

@@ -1,4 +1,4 @@
-/** How votes are counted while the configuration changes under a candidate. */
+/** Tests voting while the ring configuration changes. */
 import { describe, expect, it } from 'vitest';
 import type { RingConfiguration, RingMember } from './configuration.ts';
 import { Election, type ElectionOutput } from './election.ts';
@@ -20,7 +20,7 @@ const ringOf = (version: number, members: readonly Partial<RingMember>[]): RingC
 const five = ringOf(1, [{}, {}, {}, {}, {}]);
 const withNewB = ringOf(2, [{}, { generation: 2 }, {}, {}, {}]);
 
-/** `a`, which has heard nothing yet. */
+/** Returns node `a` before it has received any message. */
 function follower(configuration: RingConfiguration) {
   const { generation } = configuration.members[0]!;
   const election = new Election(
@@ -34,7 +34,7 @@ function follower(configuration: RingConfiguration) {
   return election;
 }
 
-/** `a` after it has asked for votes in term 1, its own being durable. */
+/** Returns node `a` as a candidate in term 1, with its own vote saved. */
 function candidate(configuration: RingConfiguration) {
   const election = follower(configuration);
   let version = configuration.version;
@@ -58,8 +58,8 @@ function candidate(configuration: RingConfiguration) {
 
 const isElected = (outputs: readonly ElectionOutput[]) => outputs.some(({ type }) => type === 'elected');
 
-describe('a candidate that hears of another configuration', () => {
-  it('counts no vote of a generation that is over, beside that of the next', () => {
+describe('a candidate that adopts a new configuration', () => {
+  it('discards the vote of a replaced generation', () => {
     const { election, votes, configure } = candidate(five);
     votes('b', 1);
     configure(withNewB);
@@ -68,14 +68,14 @@ describe('a candidate that hears of another configuration', () => {
     expect(isElected(votes('c'))).toBe(true);
   });
 
-  it('keeps the votes of those who are still voters', () => {
+  it('keeps the votes of the remaining voters', () => {
     const { votes, configure } = candidate(five);
     votes('c');
     configure(withNewB);
     expect(isElected(votes('d'))).toBe(true);
   });
 
-  it('asks the new generation, though the old one had answered', () => {
+  it('asks a new generation for its vote even if the old one has responded', () => {
     const { election, votes, configure } = candidate(five);
     votes('b', 1);
     configure(withNewB);
@@ -83,13 +83,13 @@ describe('a candidate that hears of another configuration', () => {
     expect(asked).toContainEqual(expect.objectContaining({ slot: 'b', generation: 2 }));
   });
 
-  it('is elected at once where its votes are now a majority', () => {
+  it('wins immediately if its votes are now a majority', () => {
     const { votes, configure } = candidate(ringOf(1, [{}, {}, {}, {}]));
     votes('b');
     expect(isElected(configure(ringOf(2, [{}, {}, {}, { voter: false }])))).toBe(true);
   });
 
-  it('is not where the vote was of who has none any more', () => {
+  it('discards the vote of a member that is no longer a voter', () => {
     const { votes, configure } = candidate(ringOf(1, [{}, {}, {}, {}]));
     votes('d');
     expect(isElected(configure(ringOf(2, [{}, {}, {}, { voter: false }])))).toBe(false);
@@ -97,7 +97,7 @@ describe('a candidate that hears of another configuration', () => {
     expect(isElected(votes('b'))).toBe(true);
   });
 
-  it('gives up where it votes no more itself', () => {
+  it('withdraws if it is no longer a voter', () => {
     const { election, votes, configure } = candidate(five);
     votes('b');
     configure(ringOf(2, [{ voter: false }, {}, {}, {}, {}]));
@@ -106,8 +106,8 @@ describe('a candidate that hears of another configuration', () => {
   });
 });
 
-describe('a node that took the place of another', () => {
-  /** Whether it asks its disk to keep a vote for `b`. */
+describe('a replacement node', () => {
+  /** Whether the node saves a vote for `b` in `round`. */
   const votesIn = (round: number) => {
     const election = follower(ringOf(2, [{ generation: 2, admittedAtTerm: 4 }, {}, {}]));
     const outputs = election.receive(3_000, { slot: 'b', generation: 1 }, { kind: 'vote', round }, sender);
@@ -115,11 +115,11 @@ describe('a node that took the place of another', () => {
   };
   const sender = { term: 4, version: 2 };
 
-  it('does not vote in the term of its admission, in which the one before it may have voted', () => {
+  it('does not vote in its admission term, in which its predecessor may have voted', () => {
     expect(votesIn(4)).toBe(false);
   });
 
-  it('votes in the next', () => {
+  it('votes in the next term', () => {
     expect(votesIn(5)).toBe(true);
   });
 });

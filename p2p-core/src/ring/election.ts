@@ -1,13 +1,14 @@
 /**
- * Election among the configured voters: who tries for the lease. Raft's (Ongaro 2014, chapters 3, 4.2.3, 9.6)
- * without its log, as a pure machine.
+ * Elects the node that may request the lease. This is Raft's leader election without the log (Ongaro 2014,
+ * sections 3, 4.2.3 and 9.6), as a pure state machine.
  *
- * Each term has at most one node elected, because a voter votes once a term, and says so only after the vote
- * is on disk: everything said after a `persist` is held back until `persisted` is told. A pre-vote asks first
- * who would vote, so that a node cut off raises nobody's term. A voter sticks to its leader while it hears it
- * or while the lease it was shown, by the leader or by others that were, runs; proof of the leader's death ends both at
- * once. Only a node that has lately reached the control API stands, since without it an elected node could do nothing.
- * A leader that leaves names who is to stand at once.
+ * - Each term has at most one winner, because a voter votes once per term and saves the vote before sending
+ *   it.
+ * - A pre-vote comes first, so that an isolated node cannot raise the term of the others.
+ * - A voter rejects candidates while it receives messages from the leader or the leader's lease is valid,
+ *   unless it has evidence that the leader is dead.
+ * - A node campaigns only if it reached the control API recently, because a leader can do nothing without it.
+ * - A departing leader chooses a successor, which campaigns immediately.
  */
 import type { Random } from '../host/index.ts';
 import { Allegiance } from './allegiance.ts';
@@ -26,14 +27,14 @@ export type ElectionOutput =
   | PersistOutput
   | { readonly type: 'send'; readonly to: MemberId; readonly message: RingMessage }
   | { readonly type: 'elected'; readonly term: number }
-  /** This node led, and does no more. */
+  /** This node is no longer the leader. */
   | { readonly type: 'deposed'; readonly term: number }
   | { readonly type: 'event'; readonly event: RingFact };
 
 export interface ElectionOptions {
   readonly self: MemberId;
   readonly configuration: RingConfiguration;
-  /** What disk holds of this generation's votes; `lost` makes it a non-voter for good. */
+  /** This generation's saved vote. If it is `lost`, this generation never votes again. */
   readonly record: VoteRecord | undefined | 'lost';
   readonly timing: RingTiming;
 }
@@ -41,7 +42,7 @@ export interface ElectionOptions {
 export interface ElectionComponents {
   readonly random: Random;
   readonly standingOf: (member: MemberId) => Standing | undefined;
-  /** By when a majority has usually answered; undefined while too few round trips are known. */
+  /** The expected time for a majority to respond, or undefined if there are too few samples. */
   readonly quorumMs: () => number | undefined;
 }
 
@@ -61,13 +62,13 @@ export class Election {
   readonly #allegiance = new Allegiance();
   #resigned = false;
   #authorityReachedMs = Number.NEGATIVE_INFINITY;
-  /** When to stand, as a follower; when to give up, as a candidate. Set at the first tick. */
+  /** When a follower starts to campaign, or a candidate gives up. NaN until it is first set. */
   #deadlineMs = Number.NaN;
   #resendMs = 0;
   readonly #tally = new Tally();
-  /** Candidacies lost since the last leader; each makes the next wait longer. */
+  /** Elections lost since the last leader. Each loss increases the retry delay. */
   #losses = 0;
-  /** Stood back once already for another's pre-vote since the last leader. */
+  /** Whether this node has yielded to another node's pre-vote since the last leader. */
   #yielded = false;
   #outputs: ElectionOutput[] = [];
 
@@ -95,17 +96,17 @@ export class Election {
     return this.#allegiance.leader;
   }
 
-  /** Whose place is open: what is known of it must go with every request for a vote. */
+  /** The previous leader. Every vote request must include its state. */
   get formerLeader(): MemberId | undefined {
     return this.#allegiance.former;
   }
 
-  /** The leader this node follows, to be passed on while the lease it was shown runs. */
+  /** The leader information that a follower relays while the lease is valid. */
   leaderShown(now: number): LeaderShown | undefined {
     return this.#role === 'leader' ? undefined : this.#allegiance.toShow(now);
   }
 
-  /** When `wake` is due, if nothing else happens. */
+  /** When to call `wake` next, unless another input arrives first. */
   nextDueMs(now: number): number {
     if (Number.isNaN(this.#deadlineMs)) return now;
     if (this.#role === 'leader') return Number.POSITIVE_INFINITY;
@@ -126,7 +127,7 @@ export class Election {
     return this.#take();
   }
 
-  /** The control API was reached now, or could not be. */
+  /** Records whether the latest request reached the control API. */
   setAuthorityReachable(now: number, reachable: boolean): void {
     this.#authorityReachedMs = reachable ? now : Number.NEGATIVE_INFINITY;
   }
@@ -148,19 +149,20 @@ export class Election {
     return this.#take();
   }
 
-  /** What every message of `from` shows: its term, and who leads as far as it knows. */
+  /** Handles the term and leader that every message carries. */
   hear(now: number, from: MemberId, shown: Pick<Envelope, 'term' | 'leader'>): readonly ElectionOutput[] {
     const { leader, term } = shown;
     const itself = sameMember(leader?.member, from);
     if (!itself && term >= this.term && sameMember(from, this.leader)) this.#vacate(now);
     if (leader === undefined || leader.term < this.term || this.#voter(leader.member) === undefined)
       return this.#take();
-    // Word of a dead leader, its own too, was on its way when it died. One that lives refutes its death first.
+    // Ignore reports of a dead leader: they were in flight when it died. A live leader refutes its death
+    // first.
     if (this.#isGone(leader.member)) return this.#take();
     const isOwn = sameMember(leader.member, this.#self);
     if (!itself && (isOwn || !this.#allegiance.isNews(leader, this.term))) return this.#take();
     if (leader.term > this.term) this.#adoptTerm(now, leader.term);
-    // Two cannot be elected in one term; if a broken ring does it, the lease decides, not a heartbeat.
+    // A term cannot have two winners. If a bug causes that anyway, let the lease decide between them.
     if (this.#role !== 'leader') this.#followLeader(now, leader, itself);
     return this.#take();
   }
@@ -205,14 +207,14 @@ export class Election {
     return this.#take();
   }
 
-  /** Leads no more and stands for nothing; `term` is a higher one learnt from the authority, if any. */
+  /** Becomes a follower. Adopts `term`, which comes from the control API, if it is higher. */
   stepDown(now: number, term = 0): readonly ElectionOutput[] {
     if (term > this.term) this.#adoptTerm(now, term);
     else this.#follow(now);
     return this.#take();
   }
 
-  /** Leads no more and never stands again, but votes on. */
+  /** Steps down and never campaigns again. The node still votes. */
   resign(now: number): readonly ElectionOutput[] {
     this.#resigned = true;
     return this.stepDown(now);
@@ -227,13 +229,13 @@ export class Election {
     return found?.voter ? found : undefined;
   }
 
-  /** Proof of death ends the leader's claim to be waited for. */
+  /** Stops waiting for a leader that is known to be gone. */
   #noticeDeadLeader(now: number): void {
     if (this.#role === 'leader' || this.leader === undefined) return;
     if (this.#isGone(this.leader)) this.#vacate(now);
   }
 
-  /** Known for certain, and not by silence, to be here no more. */
+  /** Whether `member` has left or is dead by evidence. Silence does not count. */
   #isGone(member: MemberId): boolean {
     const standing = this.#standingOf(member);
     return standing === 'dead' || standing === 'left';
@@ -242,12 +244,12 @@ export class Election {
   #followLeader(now: number, shown: LeaderShown, itself: boolean): void {
     this.#role = 'follower';
     this.#setLeader(shown.member);
-    this.#allegiance.shown(now, shown, itself);
+    this.#allegiance.recordLease(now, shown, itself);
     this.#deadlineMs = now + this.#waits.timeoutMs();
     this.#startAfresh();
   }
 
-  /** The leadership is known to be open: elect soon, with a small stagger against split votes. */
+  /** Forgets the leader and schedules an election. A short random delay avoids split votes. */
   #vacate(now: number): void {
     this.#allegiance.end(this.term);
     this.#setLeader(undefined);
@@ -255,14 +257,14 @@ export class Election {
     if (this.#role === 'follower') this.#deadlineMs = now + this.#waits.staggerMs();
   }
 
-  /** Whether this node is one to stand at all, when its time has come. */
+  /** Whether this node may campaign once its deadline has passed. */
   #wouldStand(now: number): boolean {
     if (!this.#isVoter || this.#resigned) return false;
     if (now - this.#authorityReachedMs > this.#timing.authorityFreshMs) return false;
     return this.leader === undefined || this.#standingOf(this.leader) !== 'alive';
   }
 
-  /** The leader goes and has chosen this node: nobody else stands at this moment, so no pre-vote is needed. */
+  /** Handles a leadership transfer. No other node is campaigning yet, so the pre-vote is skipped. */
   #standNow(now: number, from: MemberId, round: number): void {
     if (!sameMember(from, this.leader) && !sameMember(from, this.formerLeader)) return;
     if (round <= this.term || this.#role === 'leader') return;
@@ -285,7 +287,7 @@ export class Election {
     this.#setLeader(undefined);
     this.#outputs.push(this.#ballot.vote(this.#self));
     this.#fact({ type: 'election-started', term: this.term, phase: 'vote' });
-    // Its own vote counts once it is durable, as the others' do.
+    // The candidate's own vote also counts only once it is on disk. See `persisted`.
     this.#startRound(now);
   }
 
@@ -309,13 +311,13 @@ export class Election {
     }
   }
 
-  /** The rules by which a vote is given, except for those of terms. */
+  /** Whether this node may vote for `candidate`. The caller must compare `round` with the current term. */
   #wouldVote(now: number, candidate: MemberId, round: number, version: number): boolean {
     const me = this.#me;
     if (me === undefined || !this.#isVoter || round <= me.admittedAtTerm) return false;
-    // A candidate with an older configuration may count voters that are no more.
+    // A candidate with an older configuration might count voters that have been removed.
     if (this.#voter(candidate) === undefined || version < this.#configuration.version) return false;
-    return this.#role !== 'leader' && !this.#allegiance.holds(now, this.#timing.electionTimeoutMs[0]);
+    return this.#role !== 'leader' && !this.#allegiance.isActive(now, this.#timing.electionTimeoutMs[0]);
   }
 
   #voteRequested(now: number, candidate: MemberId, round: number, version: number): void {
@@ -328,7 +330,7 @@ export class Election {
       this.#answer(candidate, 'vote-answer', round, true);
       return;
     }
-    // The same question again, its answer having been lost: say again what disk says.
+    // A candidate repeats its request if the response was lost. Grant the same vote again once it is on disk.
     const again =
       round === this.term && sameMember(candidate, this.#ballot.votedFor) && this.#role === 'follower';
     if (again && !this.#ballot.isSaved) this.#outputs.push(this.#ballot.persist());
@@ -352,16 +354,16 @@ export class Election {
 
   #canStillWin(): boolean {
     return this.#tally.canReachMajority(this.#configuration, (voter) => {
-      // Its own vote, when not counted yet, is still being persisted.
+      // If this node's own vote is not counted yet, it is still being saved.
       if (sameMember(voter, this.#self)) return true;
       return !this.#tally.hasAnswered(voter) && !isDead(this.#standingOf(voter) ?? 'dead');
     });
   }
 
   /**
-   * Who promises a pre-vote does not stand at the same moment, and of two that ask for pre-votes in one round
-   * the one later in the order of slots stands back; else both would go on to split the vote. Once only:
-   * the other may be asking without being able to hear.
+   * Avoids split votes. A follower that receives a pre-vote request delays its own campaign. Of two
+   * pre-candidates in the same round, the one with the higher slot name withdraws. A node yields only once,
+   * because the other node may be able to send but not receive.
    */
   #yieldTo(now: number, other: MemberId, round: number): void {
     if (this.#yielded || round !== this.term + 1 || this.#voter(other) === undefined) return;
@@ -373,7 +375,7 @@ export class Election {
     if (!standsLater) this.#deadlineMs = Math.max(deadlineMs, this.#deadlineMs);
   }
 
-  /** A candidacy has failed: waits longer from time to time, so that a ring without a majority is quiet. */
+  /** Backs off exponentially after a lost election, so that a ring without a majority sends few messages. */
   #lose(now: number): void {
     this.#losses += 1;
     this.#follow(now, this.#waits.retryMs(this.#losses - 1));
@@ -431,9 +433,9 @@ export class Election {
     this.#say({ type: 'event', event });
   }
 
-  /** At once, or after what is being persisted. */
+  /** Emits `output`, after any vote that is being written has reached the disk. */
   #say(output: ElectionOutput): void {
-    if (!this.#ballot.holds(output)) this.#outputs.push(output);
+    if (!this.#ballot.defer(output)) this.#outputs.push(output);
   }
 
   #take(): readonly ElectionOutput[] {

@@ -1,4 +1,4 @@
-/** What the ring tells its owner: facts for the journal, each with its place in the order of all nodes' events. */
+/** Events that the ring emits for the journal. Their Lamport timestamps order them across nodes. */
 import type { StandingChange } from './detector.ts';
 import type { DeathCause, MemberId } from './member.ts';
 
@@ -7,8 +7,8 @@ export type RingFact =
   | { readonly type: 'member-refuted'; readonly member: MemberId; readonly incarnation: number }
   | { readonly type: 'member-left'; readonly member: MemberId }
   /**
-   * `detail` says what the evidence was, where this node saw it itself. Of a silence: how long it was, and how many
-   * others had said so beside the first.
+   * `detail` describes the evidence, if this node observed it. For a death by silence, `silentMs` is the
+   * length of the silence and `confirmations` is the number of accusers after the first.
    */
   | {
       readonly type: 'member-dead';
@@ -20,12 +20,12 @@ export type RingFact =
     }
   | { readonly type: 'election-started'; readonly term: number; readonly phase: 'pre-vote' | 'vote' }
   | { readonly type: 'vote-granted'; readonly term: number; readonly candidate: MemberId }
-  /** This node's vote record is missing or damaged although it has voted: it will not vote in this generation. */
+  /** This node has voted, but its vote record is missing or damaged. This generation will not vote again. */
   | { readonly type: 'vote-record-lost'; readonly detail: string }
   | { readonly type: 'vote-not-saved'; readonly term: number; readonly detail: string }
   | { readonly type: 'elected'; readonly term: number }
   | { readonly type: 'leader-changed'; readonly term: number; readonly leader: MemberId | undefined }
-  /** This node leads and leaves: it has asked `to` to stand in its place. */
+  /** This node is leaving as the leader and has asked `to` to campaign. */
   | { readonly type: 'leader-transfer'; readonly term: number; readonly to: MemberId }
   | { readonly type: 'lease-granted'; readonly term: number; readonly durationMs: number }
   | { readonly type: 'lease-refused'; readonly term: number; readonly currentTerm: number }
@@ -47,13 +47,13 @@ export type RingFact =
       readonly code?: string;
     }
   | { readonly type: 'configuration-adopted'; readonly version: number }
-  /** A newer generation of this node's own slot exists: this node must stop itself. */
+  /** A newer generation has replaced this node, so it must stop. */
   | { readonly type: 'generation-over'; readonly member: MemberId; readonly newGeneration: number };
 
-/** `atMs` is this node's monotonic clock. */
+/** `atMs` is the time on this node's monotonic clock. */
 export type RingEvent = RingFact & { readonly lamport: number; readonly atMs: number };
 
-/** `evidence`: what it was, where this node saw it itself. */
+/** Converts a member's state change to an event. `evidence` is set if this node observed the death itself. */
 export function factOf(change: StandingChange, evidence: string | undefined): RingFact {
   const { member, incarnation, standing, silentMs, confirmations } = change;
   switch (standing) {

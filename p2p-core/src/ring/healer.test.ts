@@ -11,7 +11,7 @@ function leadingHealer(): Healer {
 }
 
 describe('the healer', () => {
-  it('asks only while it leads', () => {
+  it('requests redeployments only on the leader', () => {
     const healer = new Healer(DEFAULT_TIMING);
     expect(healer.wake(0, [death])).toEqual([]);
     healer.lead(4);
@@ -22,7 +22,7 @@ describe('the healer', () => {
     expect(healer.wake(1, [death])).toEqual([]);
   });
 
-  it('has one request a slot in flight, and repeats it with growing pauses', () => {
+  it('keeps one request per slot in flight and retries with exponential backoff', () => {
     const healer = leadingHealer();
     const pauses = [];
     let now = 0;
@@ -36,7 +36,7 @@ describe('the healer', () => {
     expect(pauses).toEqual([0, 250, 500, 1_000, 2_000, 4_000, 5_000, 5_000]);
   });
 
-  it('reminds the control API of what it accepted', () => {
+  it('repeats an accepted request after redeployReminderMs', () => {
     const healer = leadingHealer();
     healer.wake(0, [death]);
     healer.answered(10, 1, { accepted: true });
@@ -44,7 +44,7 @@ describe('the healer', () => {
     expect(healer.wake(15_010, [death]).length).toBe(1);
   });
 
-  it('forgets a slot that moved on or came back, and takes up its next generation at once', () => {
+  it('forgets a death that is no longer listed, and handles the next generation immediately', () => {
     const healer = leadingHealer();
     healer.wake(0, [death]);
     expect(healer.wake(1, [])).toEqual([]);
@@ -54,7 +54,7 @@ describe('the healer', () => {
     ]);
   });
 
-  it('has few requests in flight at once, however many slots are dead', () => {
+  it('limits the number of requests in flight', () => {
     const healer = leadingHealer();
     const deaths = Array.from({ length: 100 }, (_, index) => ({ ...death, slot: `s${index}` }));
     const asked = healer.wake(0, deaths);

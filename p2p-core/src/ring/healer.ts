@@ -1,9 +1,9 @@
 /**
- * The leader's work list: which slots' generations are dead, and asking the control API to redeploy them
- * until the configuration or the report of deaths has moved on. A pure machine.
+ * A pure state machine that runs on the leader. It asks the control API to redeploy each dead machine, until
+ * that machine is no longer listed as dead.
  *
- * Each slot has one request in flight at most, repeated with growing pauses. Asking twice does no harm: the
- * request names slot, generation and term, and the control API makes one replacement of it.
+ * Each slot has at most one request in flight, retried with exponential backoff. Retries are safe because the
+ * control API replaces each generation of a slot only once.
  */
 import type { DeathCause } from './member.ts';
 import type { RingTiming } from './timing.ts';
@@ -13,7 +13,7 @@ export interface SlotDeath {
   readonly generation: number;
   readonly reason: string;
   readonly cause: DeathCause;
-  /** Of a silence: how long it has lasted. */
+  /** How long the machine has been silent. Set only if the cause is `silence`. */
   readonly silentMs?: number;
 }
 
@@ -23,9 +23,11 @@ export interface RedeploymentRequest extends SlotDeath {
 
 export interface RedeploymentAnswer {
   readonly accepted: boolean;
-  /** Why not, as the control API's problem code. */
+  /** The control API's error code, if it rejected the request. */
   readonly code?: string;
-  /** The lease's present term: if higher than the request's, the asker leads no more. */
+  /**
+   * The lease's current term. If it is higher than the request's term, the sender is no longer the leader.
+   */
   readonly term?: number;
 }
 
@@ -35,7 +37,7 @@ export interface HealerOutput {
   readonly redeployment: RedeploymentRequest;
 }
 
-/** Beyond this many deaths the rest waits until the report has shrunk. */
+/** Maximum number of deaths to track. Further deaths wait until there is room. */
 const MAX_CASES = 4_096;
 const MAX_IN_FLIGHT = 16;
 const NOTHING: readonly HealerOutput[] = [];
@@ -58,7 +60,7 @@ export class Healer {
     this.#timing = timing;
   }
 
-  /** Starts over: what an earlier leadership asked for is asked again, under the new term. */
+  /** Starts a new term. Requests from an earlier term are sent again. */
   lead(term: number): void {
     this.stop();
     this.#term = term;
@@ -70,7 +72,7 @@ export class Healer {
     this.#cases.clear();
   }
 
-  /** When a death known by now is to be asked for again. */
+  /** When the next request is due. */
   nextDueMs(): number {
     let dueMs = Number.POSITIVE_INFINITY;
     if (this.#inFlight >= MAX_IN_FLIGHT) return dueMs;
@@ -80,7 +82,7 @@ export class Healer {
     return dueMs;
   }
 
-  /** `deaths` is the whole truth of now: a death no longer in it is forgotten. */
+  /** `deaths` must list all current deaths. The healer forgets any that are missing. */
   wake(now: number, deaths: readonly SlotDeath[]): readonly HealerOutput[] {
     if (this.#term === undefined || (this.#cases.size === 0 && deaths.length === 0)) return NOTHING;
     this.#takeUp(now, deaths);
@@ -97,7 +99,10 @@ export class Healer {
     return outputs;
   }
 
-  /** `answer` undefined: unreachable. Gives the death that it is about, if that is still of interest. */
+  /**
+   * Handles a response, or undefined if the control API was unreachable. Returns the request's death if it is
+   * still tracked.
+   */
   answered(now: number, request: number, answer: RedeploymentAnswer | undefined): SlotDeath | undefined {
     for (const item of this.#cases.values()) {
       if (item.inFlight !== request) continue;

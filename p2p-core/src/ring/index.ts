@@ -1,4 +1,4 @@
-/** The ring of bootstrap nodes: they watch each other, elect who leads, and the leader has dead slots redeployed. */
+/** The ring of bootstrap nodes. They monitor each other and elect a leader, which redeploys dead machines. */
 export {
   checkConfiguration,
   type RingConfiguration,

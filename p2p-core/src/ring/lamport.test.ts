@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { LamportClock, ReplayWindow } from './lamport.ts';
 
-it('a Lamport clock stamps a receipt after its sending', () => {
+it('a Lamport clock advances past every timestamp that it receives', () => {
   const [a, b] = [new LamportClock(), new LamportClock()];
   for (let count = 0; count < 5; count += 1) a.tick();
   const sent = a.tick();
@@ -11,7 +11,7 @@ it('a Lamport clock stamps a receipt after its sending', () => {
   expect(b.time).toBe(8);
 });
 
-it('a replay window takes each stamp once, in any order within its size', () => {
+it('a replay window accepts each sequence number once and allows reordering within the window', () => {
   const window = new ReplayWindow();
   expect(window.accept(5)).toEqual({ fresh: true, newest: true });
   expect(window.accept(3)).toEqual({ fresh: true, newest: false });
@@ -23,7 +23,7 @@ it('a replay window takes each stamp once, in any order within its size', () => 
   expect(window.accept(0).fresh).toBe(false);
 });
 
-it('a replay window remembers the stamps that came last, whatever their order', () => {
+it('a replay window evicts sequence numbers in arrival order', () => {
   fc.assert(
     fc.property(fc.array(fc.nat({ max: 400 }), { minLength: 300, maxLength: 600 }), (stamps) => {
       const window = new ReplayWindow();

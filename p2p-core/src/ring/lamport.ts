@@ -1,23 +1,23 @@
 /**
- * Lamport's logical clock (Communications of the ACM 21(7), 1978): every event of the ring is stamped with
- * it, so that the merged log of all nodes has one order that never shows an effect before its cause.
+ * Lamport's logical clock (Communications of the ACM 21(7), 1978). Every ring event has a timestamp from it,
+ * so the merged log of all nodes never shows an effect before its cause.
  */
 
 export class LamportClock {
   #time = 0;
 
-  /** The stamp given last. */
+  /** The most recent timestamp. */
   get time(): number {
     return this.#time;
   }
 
-  /** The stamp of a local event or of a message being sent. */
+  /** Returns the timestamp for a local event or an outgoing message. */
   tick(): number {
     this.#time += 1;
     return this.#time;
   }
 
-  /** Moves past the stamp of a received message and returns the stamp of its receipt. */
+  /** Advances past the timestamp of a received message and returns the new time. */
   merge(seen: number): number {
     if (seen > this.#time) this.#time = seen;
     return this.tick();
@@ -34,18 +34,20 @@ const LATE: Acceptance = { fresh: true, newest: false };
 const NEWEST: Acceptance = { fresh: true, newest: true };
 
 /**
- * Accepts each datagram of one sender once, by its sequence number: a replayed or doubled one differs from a reordered
- * one. It remembers the last numbers accepted and takes nothing at or below those it has forgotten.
+ * Rejects replayed and duplicated datagrams from one sender, but accepts reordered ones. It stores the most
+ * recently accepted sequence numbers, and rejects any number at or below one that it has evicted.
  */
 export class ReplayWindow {
   static readonly size = 128;
-  /** In the order of their coming; once full, the oldest at `#next`. */
+  /** A circular buffer in arrival order. Once it is full, `#next` points at the oldest entry. */
   readonly #recent: number[] = [];
   #next = 0;
   #floor = 0;
   #newest = 0;
 
-  /** Whether `sequence` was not seen before; `newest` tells if it is also the latest yet. */
+  /**
+   * Records `sequence`. It is `fresh` if it was not seen before, and `newest` if it is the highest so far.
+   */
   accept(sequence: number): Acceptance {
     const newest = sequence > this.#newest;
     if (!newest && (sequence <= this.#floor || this.#recent.includes(sequence))) return SEEN;

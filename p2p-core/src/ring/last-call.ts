@@ -1,6 +1,6 @@
 /**
- * When a silence has lasted long enough, and the last call: before a leader acts on a silence, it pings the silent one
- * itself, again and again, in the last second before the verdict.
+ * Decides when a silent member is declared dead (the verdict), and schedules the final check. In that check,
+ * the leader pings the member repeatedly during the last second before the verdict.
  */
 import type { Peer } from './peer.ts';
 import { MAX_DISTRUST } from './prober.ts';
@@ -8,18 +8,18 @@ import { MAX_DISTRUST } from './prober.ts';
 const PINGS = 8;
 const CALL_MS = 1_000;
 
-/** Since when nobody has heard a suspect, as far as this node knows. */
+/** The start of a suspect's silence, as far as this node knows. */
 export function silenceStartMs(peer: Peer): number {
   return Math.max(peer.lastHeardMs, peer.suspicion?.sinceMs ?? Number.NEGATIVE_INFINITY);
 }
 
-/** When a suspect is called dead, if it is not heard; later, the more this node doubts itself. */
+/** When a suspect is declared dead if it stays silent. This node's health penalty can double the timeout. */
 export function verdictMs(peer: Peer, distrust: number): number {
   const timeoutMs = peer.suspicion?.timeoutMs ?? Number.POSITIVE_INFINITY;
   return silenceStartMs(peer) + timeoutMs * (1 + distrust / MAX_DISTRUST);
 }
 
-/** When `callLast` is due. */
+/** When to call `callLast` next. */
 export function nextCallMs(peer: Peer): number {
   if (peer.standing === 'suspect' && peer.silentSinceMs === undefined) return Number.POSITIVE_INFINITY;
   const call = peer.lastCall;
@@ -27,7 +27,10 @@ export function nextCallMs(peer: Peer): number {
   return call.sent <= PINGS ? call.nextMs : Number.POSITIVE_INFINITY;
 }
 
-/** Goes on with the last call of `peer`. Returns whether it is to be pinged now; the last ping's answer is waited for `timeoutMs`. */
+/**
+ * Advances the final check and returns whether to ping `peer` now. `timeoutMs` is the wait after the last
+ * ping.
+ */
 export function callLast(now: number, peer: Peer, timeoutMs: number): boolean {
   if (peer.standing === 'dead' || now < nextCallMs(peer)) return false;
   peer.lastCall ??= { sent: 0, nextMs: now };

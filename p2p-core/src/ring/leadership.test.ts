@@ -4,7 +4,7 @@ import { DEFAULT_TIMING } from './timing.ts';
 
 const granted = (term: number, durationMs = 3_000) => ({ granted: true, term, durationMs }) as const;
 
-/** Elected in term 5 at time 0, and granted the lease at time 40 for 3 s from time 0. */
+/** A node elected in term 5 at 0 ms. At 40 ms it receives a 3 s lease, which counts from 0 ms. */
 function leading(): Leadership {
   const leadership = new Leadership(DEFAULT_TIMING);
   expect(leadership.elected(0, 5)).toEqual([{ type: 'lease', method: 'acquire', term: 5, request: 1 }]);
@@ -14,14 +14,14 @@ function leading(): Leadership {
 }
 
 describe('the lease', () => {
-  it('is counted from before its request, and used to 80 %', () => {
+  it('starts when the request is sent, and is used for 80% of its duration', () => {
     const leadership = leading();
     expect(leadership.mayAct(2_399)).toBe(true);
     expect(leadership.mayAct(2_400)).toBe(false);
     expect(leadership.remainingMs(2_400)).toBe(600);
   });
 
-  it('is renewed at a third, again counted from before the request', () => {
+  it('is renewed after a third of its duration, and restarts when the renewal is sent', () => {
     const leadership = leading();
     expect(leadership.wake(999)).toEqual([]);
     expect(leadership.wake(1_000)).toEqual([{ type: 'lease', method: 'renew', term: 5, request: 2 }]);
@@ -31,7 +31,7 @@ describe('the lease', () => {
     expect(leadership.mayAct(3_400)).toBe(false);
   });
 
-  it('is kept while the authority is away, to its own end', () => {
+  it('is kept until it expires while the control API is unreachable', () => {
     const leadership = leading();
     leadership.wake(1_000);
     expect(leadership.answered(1_010, 2, undefined)).toEqual([]);
@@ -42,7 +42,7 @@ describe('the lease', () => {
     expect(leadership.remainingMs(2_500)).toBe(0);
   });
 
-  it('ends when it is refused', () => {
+  it('is lost when a renewal is rejected', () => {
     const leadership = leading();
     leadership.wake(1_000);
     const refusal = { granted: false, term: 8 } as const;
@@ -50,14 +50,14 @@ describe('the lease', () => {
     expect(leadership.mayAct(1_011)).toBe(false);
   });
 
-  it('cannot be had by an answer that comes too late', () => {
+  it('is not used if the grant arrives too late', () => {
     const leadership = new Leadership(DEFAULT_TIMING);
     leadership.elected(0, 5);
     expect(leadership.answered(2_500, 1, granted(5))).toMatchObject([{ type: 'lost', term: 5 }]);
     expect(leadership.mayAct(2_500)).toBe(false);
   });
 
-  it('may be ours although the answer was lost: then it is renewed', () => {
+  it('is recovered by a renewal if the response to the first request was lost', () => {
     const leadership = new Leadership(DEFAULT_TIMING);
     leadership.elected(0, 5);
     leadership.answered(10, 1, undefined);
@@ -68,13 +68,13 @@ describe('the lease', () => {
     expect(leadership.answered(280, 3, granted(5))).toMatchObject([{ type: 'granted' }]);
   });
 
-  it('of the same term, refused without an unknown outcome, is another node’s', () => {
+  it('is not retried after a rejection in the same term if no response was lost', () => {
     const leadership = new Leadership(DEFAULT_TIMING);
     leadership.elected(0, 5);
     expect(leadership.answered(10, 1, { granted: false, term: 5 })).toMatchObject([{ type: 'refused' }]);
   });
 
-  it('is not taken from an answer to an earlier election', () => {
+  it('is not accepted from a response for an earlier election', () => {
     const leadership = new Leadership(DEFAULT_TIMING);
     leadership.elected(0, 5);
     leadership.elected(10, 6);
@@ -82,7 +82,7 @@ describe('the lease', () => {
     expect(leadership.mayAct(20)).toBe(false);
   });
 
-  it('is given up if the authority stays away from the start', () => {
+  it('is abandoned if it cannot be acquired in time', () => {
     const leadership = new Leadership(DEFAULT_TIMING);
     leadership.elected(0, 5);
     leadership.answered(4_900, 1, undefined);

@@ -1,20 +1,20 @@
 /**
- * Holding the lease: the elected node asks the authority, leads only once granted, and stops acting before
- * the lease can have ended. A pure machine.
+ * A pure state machine that acquires and renews the lease. An elected node acts as the leader only after the
+ * control API grants the lease, and stops before the lease can expire.
  *
- * A lease's duration is counted from before its request was sent, by this node's own monotonic clock, and
- * only 80 % of it are used, so that clocks that run at slightly different rates do no harm. No clocks are
- * compared. The authority grants a term only above the lease's present one, and a renewal only to its holder.
+ * The node measures the lease on its own monotonic clock, from the moment it sent the request. It uses only
+ * 80% of the duration, to allow for clock drift. The control API grants a new lease only for a higher term,
+ * and a renewal only to the lease holder.
  */
 import type { RingTiming } from './timing.ts';
 
 export type LeaseAnswer =
   | { readonly granted: true; readonly term: number; readonly durationMs: number }
-  /** `term` is the term of the lease as it stands. */
+  /** `term` is the lease's current term. */
   | { readonly granted: false; readonly term: number };
 
 export type LeadershipOutput =
-  /** To be answered by `answered` with `request`. */
+  /** A lease request. Pass the response and `request` to `answered`. */
   | {
       readonly type: 'lease';
       readonly method: 'acquire' | 'renew';
@@ -33,11 +33,11 @@ interface Tenure {
   readonly term: number;
   readonly sinceMs: number;
   grants: number;
-  /** Of the grant counted from latest; undefined until the first. */
+  /** The most recent grant, or undefined before the first. */
   grant: { readonly sentMs: number; readonly durationMs: number } | undefined;
   nextAskMs: number;
   method: 'acquire' | 'renew';
-  /** An acquisition went unanswered, so the lease may already be ours. */
+  /** A request got no response, so this node may already hold the lease. */
   outcomeUnknown: boolean;
   inFlight: { readonly request: number; readonly sentMs: number } | undefined;
 }
@@ -51,24 +51,24 @@ export class Leadership {
     this.#timing = timing;
   }
 
-  /** Whether this node may act as leader at this instant: ask before every act. */
+  /** Whether this node may act as the leader at `now`. Check this before every action. */
   mayAct(now: number): boolean {
     const grant = this.#tenure?.grant;
     return grant !== undefined && now < grant.sentMs + grant.durationMs * USED_SHARE;
   }
 
-  /** How long others must still respect the lease; 0 without one. */
+  /** Time until the lease expires, or 0 if there is no lease. */
   remainingMs(now: number): number {
     const grant = this.#tenure?.grant;
     return grant === undefined ? 0 : Math.max(0, grant.sentMs + grant.durationMs - now);
   }
 
-  /** How often this lease was granted, renewals included. */
+  /** How many times this lease has been granted, including renewals. */
   get grants(): number {
     return this.#tenure?.grants ?? 0;
   }
 
-  /** When `wake` is due. */
+  /** When to call `wake` next. */
   nextDueMs(): number {
     const tenure = this.#tenure;
     if (tenure === undefined) return Number.POSITIVE_INFINITY;
@@ -113,7 +113,7 @@ export class Leadership {
     return [{ type: 'lease', method: tenure.method, term: tenure.term, request: this.#request }];
   }
 
-  /** `answer` undefined: the authority could not be reached, or did not answer in time. */
+  /** `answer` is undefined if the control API was unreachable or the request timed out. */
   answered(now: number, request: number, answer: LeaseAnswer | undefined): readonly LeadershipOutput[] {
     const tenure = this.#tenure;
     if (tenure === undefined || tenure.inFlight?.request !== request) return NOTHING;
@@ -134,7 +134,7 @@ export class Leadership {
       return first ? [{ type: 'granted', term: tenure.term, durationMs: answer.durationMs }] : NOTHING;
     }
     if (tenure.method === 'acquire' && tenure.outcomeUnknown && answer.term === tenure.term) {
-      // Perhaps the unanswered acquisition came through: only its holder can renew it.
+      // The unanswered request may have succeeded. Find out by renewing, which only the lease holder can do.
       tenure.method = 'renew';
       tenure.nextAskMs = now;
       return this.wake(now);

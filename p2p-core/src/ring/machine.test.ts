@@ -1,4 +1,4 @@
-/** How a whole ring behaves under its default times. */
+/** Tests whole rings with the default timing. */
 import { describe, expect, it } from 'vitest';
 import { MAX_COUNT } from './configuration.ts';
 import { greatestIncarnation, greatestLamportTime } from './pace.ts';
@@ -20,7 +20,7 @@ function deathsOf(world: World, slot: string) {
 const seeds = Array.from({ length: 20 }, (_, index) => index + 1);
 
 describe('detection', () => {
-  it('survives a pause of 5 s of any node', () => {
+  it('tolerates a 5 s pause of any node', () => {
     for (const seed of seeds) {
       for (const slot of ['a', 'b', 'c']) {
         const { world } = settledRing(seed);
@@ -35,7 +35,7 @@ describe('detection', () => {
     }
   });
 
-  it('calls a node dead that is silent for 60 s, after the grace, and has it redeployed once', () => {
+  it('declares a silent node dead after the grace period and redeploys it once', () => {
     for (const seed of seeds) {
       const { world, followers } = settledRing(seed);
       const pausedMs = world.nowMs;
@@ -49,7 +49,7 @@ describe('detection', () => {
     }
   });
 
-  it('calls nobody dead that lives, among twenty that lose three datagrams in ten', () => {
+  it('declares no false deaths in a ring of 20 with 30% packet loss', () => {
     const slots = Array.from({ length: 20 }, (_, index) => `bootstrap-${index + 1}`);
     const world = new World({ seed: 7, slots, latencyMs: [25, 25], loss: 0.3, leaseMs: 5_000 });
     world.run(77_000);
@@ -57,7 +57,7 @@ describe('detection', () => {
     expect(world.eventsOf('member-dead')).toEqual([]);
   });
 
-  it('takes back a death by silence when the member is heard again', () => {
+  it('marks a silent member as alive when it responds again', () => {
     const { world, followers } = settledRing(3);
     world.pause(followers[0]!, 15_000);
     world.run(20_000);
@@ -68,7 +68,7 @@ describe('detection', () => {
     }
   });
 
-  it('finds a crash by a refused connection within two probe intervals', () => {
+  it('detects a crash from a refused connection within two probe intervals', () => {
     for (const seed of seeds) {
       const { world, followers } = settledRing(seed);
       const crashedMs = world.nowMs;
@@ -80,7 +80,7 @@ describe('detection', () => {
     }
   });
 
-  it('says nothing of a member that has never been heard', () => {
+  it('does not suspect a member that has never been seen', () => {
     const { world, followers } = settledRing(5);
     const slot = followers[0]!;
     world.crash(slot);
@@ -97,7 +97,7 @@ describe('detection', () => {
     expect(about).toEqual([]);
   });
 
-  it('lets a node that hears nobody call nobody dead', () => {
+  it('declares no deaths on an isolated follower', () => {
     const { world, leader, followers } = settledRing(6);
     const [alone, other] = followers as [string, string];
     world.partition([[alone], [leader, other]]);
@@ -108,7 +108,7 @@ describe('detection', () => {
   });
 });
 
-describe('succession', () => {
+describe('leader failover', () => {
   it('has a new leader with a lease within 500 ms of the evidence', () => {
     for (const seed of Array.from({ length: 200 }, (_, index) => index + 1)) {
       const { world, leader, followers } = settledRing(seed, { persistMs: [2, 20] });
@@ -123,7 +123,7 @@ describe('succession', () => {
     }
   });
 
-  it('passes the leadership on when the leader loses the control API', () => {
+  it('elects a new leader when the leader cannot reach the control API', () => {
     for (const seed of seeds) {
       const { world, leader } = settledRing(seed);
       world.cutAuthority(leader, true);
@@ -133,7 +133,7 @@ describe('succession', () => {
     }
   });
 
-  it('passes it on when the leader leaves, who is not replaced', () => {
+  it('transfers leadership when the leader leaves, without redeploying it', () => {
     const { world, leader } = settledRing(2);
     world.tell(leader, { type: 'leave' });
     expect(world.runUntil(() => ![undefined, leader].includes(world.leader()), 1_000)).toBe(true);
@@ -142,7 +142,7 @@ describe('succession', () => {
     expect(world.eventsOf('member-left').length).toBe(2);
   });
 
-  it('elects nobody without a majority, and nobody who cannot reach the control API', () => {
+  it('elects a node only if it has a majority and can reach the control API', () => {
     const { world, leader, followers } = settledRing(7);
     for (const slot of followers) world.cutAuthority(slot, true);
     world.run(1_100);
@@ -157,7 +157,7 @@ describe('succession', () => {
     expect(world.leader()).toBe(undefined);
   });
 
-  it('never has two that act in one term, and a leader cut off stops before its lease has ended', () => {
+  it('has at most one active leader per term, and stops an isolated leader before its lease expires', () => {
     for (const seed of seeds) {
       const { world, leader, followers } = settledRing(seed, { loss: 0.2, duplication: 0.2 });
       world.partition([[leader], followers]);
@@ -175,8 +175,8 @@ describe('succession', () => {
   });
 });
 
-describe('a replaced slot', () => {
-  it('joins under its new generation, and the old one is told that it is over', () => {
+describe('after a slot is replaced', () => {
+  it('the new generation joins and the old one emits generation-over', () => {
     const { world, followers } = settledRing(8);
     const slot = followers[0]!;
     const old = world.node(slot).machine!;
@@ -194,7 +194,7 @@ describe('a replaced slot', () => {
     expect(world.asked).toEqual([]);
   });
 
-  it('does not listen to its former generation', () => {
+  it('members drop datagrams from the old generation', () => {
     const { world, followers } = settledRing(9);
     const [slot, other] = followers as [string, string];
     const old = world.node(slot).machine!;
@@ -210,7 +210,7 @@ describe('a replaced slot', () => {
   });
 });
 
-it('heals slots outside the ring that are reported dead, and forgets those that are not any more', () => {
+it('redeploys slots outside the ring only while they are reported dead', () => {
   const { world, leader } = settledRing(10);
   const deaths = [
     { slot: 'peer-1', generation: 3, reason: 'exit 1', cause: 'evidence' as const },
@@ -227,7 +227,7 @@ it('heals slots outside the ring that are reported dead, and forgets those that 
   expect(world.asked.length).toBe(2);
 });
 
-it.each(['evidence', 'silence'] as const)('has a member replaced that left, once there is %s', (cause) => {
+it.each(['evidence', 'silence'] as const)('redeploys a departed member that is reported dead by %s', (cause) => {
   const { world, leader } = settledRing(2);
   world.tell(leader, { type: 'leave' });
   expect(world.runUntil(() => ![undefined, leader].includes(world.leader()), 1_000)).toBe(true);
@@ -242,7 +242,7 @@ it.each(['evidence', 'silence'] as const)('has a member replaced that left, once
   expect(world.asked).toMatchObject([{ slot: leader, generation: 1, cause }]);
 });
 
-it('does not take the control API’s word that a member is silent which the ring hears', () => {
+it('ignores a silence reported by the control API if the member still responds', () => {
   const { world, leader, followers } = settledRing(2);
   const deaths = [{ slot: followers[0]!, generation: 1, reason: 'unheard', cause: 'silence' as const }];
   world.tell(leader, { type: 'slot-deaths', deaths });
@@ -250,7 +250,7 @@ it('does not take the control API’s word that a member is silent which the rin
   expect(world.asked).toEqual([]);
 });
 
-it('stamps events so that an effect never precedes its cause', () => {
+it('timestamps events so that an effect never precedes its cause', () => {
   const { world } = settledRing(11);
   const elected = world.eventsOf('elected')[0]!.event.lamport;
   const granted = world.eventsOf('lease-granted')[0]!.event.lamport;
@@ -261,7 +261,7 @@ it('stamps events so that an effect never precedes its cause', () => {
   expect(learnt.length).toBe(2);
 });
 
-it('pings all at once where that is asked for, and tells who answered', () => {
+it('pings all members on request and reports which ones responded', () => {
   const slots = Array.from({ length: 9 }, (_, index) => `n${index}`);
   const world = new World({ seed: 4, slots, latencyMs: [1, 5], leaseMs: 5_000 });
   world.run(5_000);
@@ -274,8 +274,8 @@ it('pings all at once where that is asked for, and tells who answered', () => {
   expect(silent.map(({ member }) => member.slot)).toEqual(['n3']);
 });
 
-describe('a hostile member', () => {
-  it('is not waited for longer than a lease of the cluster lasts', () => {
+describe('a malicious member', () => {
+  it('cannot delay an election by claiming an overlong lease', () => {
     const { world, leader, followers } = settledRing(12);
     const { id } = world.node(leader);
     const term = world.lease.term + 1;
@@ -286,7 +286,7 @@ describe('a hostile member', () => {
     expect(world.runUntil(() => followers.includes(world.leader() ?? ''), 10_000)).toBe(true);
   });
 
-  it('is heard, but moves no clock to where the cluster cannot have come', () => {
+  it('cannot push the Lamport clock past its limit, although its datagrams are accepted', () => {
     const { world, leader, followers } = settledRing(14);
     const [liar, victim] = followers as [string, string];
     for (const lamport of [greatestLamportTime(world.nowMs) + 1_000, MAX_COUNT - 1]) {
@@ -301,14 +301,14 @@ describe('a hostile member', () => {
   });
 
   it.each(['dead', 'left'] as const)(
-    'cannot call another %s in an incarnation that leaves no room for a refutation',
+    'cannot mark another member as %s with an incarnation that is too high to refute',
     (standing) => {
       const { world, leader, followers } = settledRing(13);
       const [liar, victim] = followers as [string, string];
       const { id: member } = world.node(victim);
       const lie = (to: string, incarnation: number) =>
         world.lie(liar, to, { gossip: [{ member, incarnation, standing }] });
-      // The victim learns of the first from the leader.
+      // The leader accepts the first claim and forwards it to the victim.
       lie(leader, greatestIncarnation(world.nowMs));
       lie(leader, MAX_COUNT - 1);
       lie(victim, MAX_COUNT - 1);

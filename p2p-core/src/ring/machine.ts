@@ -1,10 +1,12 @@
 /**
- * One node of the ring as a pure machine: detector, election, leadership and healer, wired together.
+ * One ring node as a pure state machine. `step` takes the time and one input, and returns the actions to
+ * perform. It does no I/O and is synchronous, so tests can run whole rings in virtual time.
  *
- * It is told the time and one thing that happened (`step`), and returns what is to be done, in order. It
- * does no I/O and holds no promise, so tests run whole rings of it in virtual time. Death, as the detector
- * sees it, moves the election; winning that asks for the lease; holding the lease sets the healer to work;
- * and every loss on the way stops all that follows from it.
+ * It connects four parts:
+ * 1. The detector notices that the leader has died.
+ * 2. The election chooses a new leader.
+ * 3. The leadership acquires and renews the lease.
+ * 4. The healer requests redeployments for as long as the lease is valid.
  */
 import type { Random } from '../host/index.ts';
 import type { VoteRecord } from './ballot.ts';
@@ -34,20 +36,23 @@ import { chooseSuccessor, Transfer } from './transfer.ts';
 export interface RingMachineOptions {
   readonly self: MemberId;
   readonly configuration: RingConfiguration;
-  /** What disk holds of this generation's votes. */
+  /** This generation's saved vote. */
   readonly record: VoteRecord | undefined | 'lost';
   readonly timing: RingTiming;
   readonly connectForEvidence: boolean;
-  /** How often this generation has started, this time included. */
+  /** How many times this generation has started, including this start. */
   readonly starts: number;
-  /** When the cluster was created, by the clock of `now`. Without it, any clock, term and incarnation are believed. */
+  /**
+   * When the cluster was created, on the same clock as `now`. If unset, the limits in age-limits.ts do not
+   * apply.
+   */
   readonly createdMs?: number | undefined;
 }
 
-/** Of the probe interval: who is woken later than this was away. */
+/** A wake-up that is late by this fraction of the probe interval means that the node was paused. */
 const AWAY_SHARE = 1 / 2;
 const LEAST_SLEEP_MS = 1;
-/** More datagrams than a node sends before it starts again. */
+/** Sequence numbers reserved for each start. A process never sends this many datagrams. */
 const DATAGRAMS_PER_START = 2 ** 32;
 const NOTHING: readonly RingOutput[] = [];
 
@@ -62,15 +67,15 @@ export class RingMachine {
   readonly #correspondents: Correspondents;
   readonly #deaths: Deaths;
   readonly #createdMs: number | undefined;
-  /** The number of the last datagram. */
+  /** Sequence number of the last datagram sent. */
   #sequence: number;
   #configuration: RingConfiguration;
   #transfer: Transfer | undefined;
   #left = false;
   #dueMs = Number.POSITIVE_INFINITY;
-  /** What comes right after this node stood still may have waited for it all that time. */
+  /** Datagrams that arrive just after a pause may have been queued for the whole pause. */
   #backlog = { waitedMs: 0, untilMs: Number.NEGATIVE_INFINITY };
-  /** Of its own slot, until told of; and whether it is one of the members itself. */
+  /** The generation that replaced this node, until the event for it is emitted. */
   #successorGeneration: number | undefined;
   #isMember = false;
   #over = false;
@@ -97,12 +102,14 @@ export class RingMachine {
     this.#election = new Election({ random: components.random, standingOf, quorumMs }, options);
   }
 
-  /** When to wake it, if nothing happens before; it notices if that is late. Far off once it has left. */
+  /**
+   * When to send the next `wake` input. A late wake-up counts as a pause. Infinity after leaving the ring.
+   */
   get nextDueMs(): number {
     return this.#dueMs;
   }
 
-  /** What is to be done, in order, after `input` happened at `now`. Throws RingError for a `configure` only. */
+  /** Handles `input` and returns the actions to perform, in order. Only `configure` can throw RingError. */
   step(now: number, input: RingInput): readonly RingOutput[] {
     if (this.#successorGeneration !== undefined) this.#noticeEnd(now);
     const awayMs = now - this.#dueMs;
@@ -172,7 +179,7 @@ export class RingMachine {
         this.#deathProven(now, input.member, input.evidence);
         break;
       case 'slot-deaths':
-        // The control API calls a machine silent only after it has joined.
+        // The control API reports a machine as silent only after it has joined.
         for (const death of input.deaths) if (death.cause === 'silence') this.#detector.hasStarted(death);
         this.#deaths.reported(now, input.deaths);
         break;
@@ -200,18 +207,19 @@ export class RingMachine {
     );
     if (this.#leadership.mayAct(now)) dueMs = Math.min(dueMs, this.#healer.nextDueMs());
     if (this.#transfer !== undefined) dueMs = Math.min(dueMs, this.#transfer.nextDueMs);
-    // All that was due has been done: what rounding makes due at this very instant again has time.
+    // Sleep briefly in any case. Rounding can make finished work look due again, which would cause a busy
+    // loop.
     return Math.max(dueMs, now + LEAST_SLEEP_MS);
   }
 
-  /** Everything whose time has come: after each input, since each may have brought it nearer. */
+  /** Runs all work that is due. Called after every input, because any input can move a deadline. */
   #wake(now: number): void {
     if (!this.#recordLossTold) {
       this.#recordLossTold = true;
       this.#emit(now, {
         type: 'vote-record-lost',
         detail:
-          'Its record is missing or damaged although it has voted; it votes again once its slot is redeployed.',
+          'This node has voted, but its vote record is missing or damaged. Redeploy its slot to restore voting.',
       });
     }
     this.#doLeadership(now, this.#leadership.wake(now));
@@ -228,14 +236,14 @@ export class RingMachine {
     }
   }
 
-  /** A leader goes on purpose: asks the best placed to stand, and stays to vote until that one leads. */
+  /** Leaves the ring. A leader first asks a successor to campaign, and stays to vote for it. */
   #leave(now: number): void {
     if (this.#transfer !== undefined) return;
     const leads = this.#election.role === 'leader';
     const to = leads ? this.#successor() : undefined;
     const round = this.#election.term + 1;
     this.#detector.leave();
-    // A leader's end is told to all anyway.
+    // For a leader, resigning also notifies all members.
     this.#doElection(now, this.#election.resign(now));
     if (!leads) this.#doDetector(now, this.#detector.tell());
     if (to === undefined) {
@@ -271,7 +279,7 @@ export class RingMachine {
     );
   }
 
-  /** By when a majority has usually answered this node. */
+  /** The expected time for a majority to respond to this node. */
   #quorumMs(): number | undefined {
     const others = majorityOf(this.#configuration) - 1;
     if (others === 0) return undefined;
@@ -281,7 +289,7 @@ export class RingMachine {
     return this.#detector.roundTrips.quorumMs(voters, others);
   }
 
-  /** `startedMs`: when the attempt began that gave the evidence; a member heard since then is not dead. */
+  /** `startedMs` is the start of the refused connection attempt. A member seen since then is not dead. */
   #deathProven(now: number, member: MemberId, evidence: string, startedMs?: number): void {
     const outputs = this.#detector.observeDeath(now, member, startedMs);
     if (outputs.length === 0) return;
@@ -294,20 +302,23 @@ export class RingMachine {
     const ageMs = this.#createdMs === undefined ? undefined : now - this.#createdMs;
     const accepted = this.#correspondents.accept(envelope, ageMs);
     if (accepted === undefined) return;
-    // A stamp or a claim that is too great is ignored, but the datagram counts. It may come from an honest member that
-    // believes the cluster to be older, for example after somebody set the control API's wall clock forward.
+    // Ignore a timestamp or incarnation that is too high, but accept the datagram. An honest sender may
+    // overestimate the cluster's age, for example after the control API's wall clock was set forward.
     const believedMs = ageMs ?? Number.POSITIVE_INFINITY;
     this.#lamport.merge(envelope.lamport <= greatestLamportTime(believedMs) ? envelope.lamport : 0);
     const greatest = greatestIncarnation(believedMs);
     const claims = envelope.gossip.filter(({ incarnation }) => incarnation <= greatest);
     this.#doDetector(now, this.#detector.heard(now, from, claims));
-    // What an overtaken message shows of the leader is out of date.
+    // The leader information in a reordered message is out of date.
     if (accepted.newest) this.#doElection(now, this.#election.hear(now, from, this.#dated(now, envelope)));
     this.#doDetector(now, this.#detector.receive(now, from, message));
     this.#doElection(now, this.#election.receive(now, from, message, envelope));
   }
 
-  /** What an envelope shows of a lease: at most a whole one, less the time that it may have waited for this node. */
+  /**
+   * Caps the reported lease at the maximum duration, and subtracts the time that the datagram may have been
+   * queued.
+   */
   #dated(now: number, { term, leader }: Envelope): Pick<Envelope, 'term' | 'leader'> {
     const { waitedMs, untilMs } = this.#backlog;
     if (leader === undefined) return { term, leader };
@@ -347,7 +358,7 @@ export class RingMachine {
     if (generation > this.#self.generation && !this.#over) this.#successorGeneration = generation;
   }
 
-  /** A newer machine in its own slot ends this one's time, whether that is learnt at the start or later. */
+  /** Emits `generation-over` once if a newer generation occupies this node's slot. */
   #noticeEnd(now: number): void {
     const newGeneration = this.#successorGeneration;
     if (newGeneration === undefined) return;
@@ -393,11 +404,11 @@ export class RingMachine {
     }
   }
 
-  /** Everything that follows from leading ends with it; the others learn at once that the place is free. */
+  /** Stops all leader work and notifies the other members immediately. */
   #deposed(now: number, term: number): void {
     if (this.#leadership.mayAct(now)) {
       const { term: higher } = this.#election;
-      const reason = higher > term ? `a leader of term ${higher} is known` : 'this node gave it up';
+      const reason = higher > term ? `a leader of term ${higher} is known` : 'this node stepped down';
       this.#emit(now, { type: 'lease-lost', term, reason });
     }
     this.#leadership.stop();
@@ -432,7 +443,7 @@ export class RingMachine {
   #send(now: number, to: MemberId, message: RingMessage, claims?: readonly Claim[]): void {
     const member = findMember(this.#configuration, to);
     if (member === undefined) return;
-    // Who is asked for a vote must know, as the candidate does, why the place is open.
+    // Attach the previous leader's state to vote requests, so that voters also learn that it is gone.
     const asks = message.kind === 'pre-vote' || message.kind === 'vote';
     const about = asks ? this.#election.formerLeader : undefined;
     this.#sequence += 1;

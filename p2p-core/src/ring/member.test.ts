@@ -8,7 +8,7 @@ const claim: fc.Arbitrary<Claim> = fc
   .map(([incarnation, standing]) => ({ member, incarnation, standing }));
 
 describe('claims about a member', () => {
-  it('end up the same in whatever order and however often they come', () => {
+  it('merge to the same result regardless of order and duplicates', () => {
     const merged = (claims: readonly Claim[]) =>
       claims.reduce((held, next) => (outranks(next, held) ? next : held));
     fc.assert(
@@ -31,7 +31,7 @@ describe('claims about a member', () => {
     ['dead', 1, 'silent', 1, true],
     ['dead', 1, 'alive', 2, false],
     ['left', 1, 'dead', 1, true],
-  ] as const)('%s %i over %s %i: %s', (standing, incarnation, heldStanding, heldIncarnation, wins) => {
+  ] as const)('%s at incarnation %i outranks %s at incarnation %i: %s', (standing, incarnation, heldStanding, heldIncarnation, wins) => {
     expect(
       outranks({ standing, incarnation }, { standing: heldStanding, incarnation: heldIncarnation }),
     ).toBe(wins);

@@ -1,12 +1,12 @@
 /**
- * Who is in the ring, and which of two claims about a member wins.
+ * Member identities, and the rule that decides between two claims about a member.
  *
- * Claims form a total order (incarnation first, then the graver standing), so merging them is commutative,
- * associative and idempotent: gossip may arrive in any order, any number of times. Only the member itself
- * raises its incarnation, and that is how it refutes a wrong claim (SWIM, section 4.2).
+ * Claims are totally ordered, by incarnation and then by severity. Merging is therefore commutative,
+ * associative and idempotent, and gossip may be reordered or duplicated. An incarnation is a counter that
+ * only the member itself raises, to refute a false claim (SWIM, section 4.2).
  */
 
-/** One machine's life: a slot has one generation after another, numbered from 1. */
+/** Identifies a machine. The generations of a slot are numbered from 1. */
 export interface MemberId {
   readonly slot: string;
   readonly generation: number;
@@ -14,25 +14,28 @@ export interface MemberId {
 
 export type MemberState = 'alive' | 'suspect' | 'dead' | 'left';
 
-/** What death was learnt from: positive evidence is acted on at once, silence only after the grace. */
+/** How a death was detected. Evidence counts immediately, and silence only after the grace period. */
 export type DeathCause = 'evidence' | 'silence';
 
-/** State and cause in one, in rising gravity; the index is what goes over the wire. */
+/**
+ * Member states in order of severity. `silent` means dead by silence, and `dead` means dead by evidence. The
+ * wire format uses the index.
+ */
 export const STANDINGS = ['alive', 'suspect', 'silent', 'dead', 'left'] as const;
 export type Standing = (typeof STANDINGS)[number];
 
-/** A claim about a member, as gossip carries it. */
+/** A gossiped statement about a member's state. */
 export interface Claim {
   readonly member: MemberId;
   readonly incarnation: number;
   readonly standing: Standing;
-  /** Of `suspect` and `silent`: who says so of its own probes. */
+  /** For `suspect` and `silent`: the member that reports the silence. */
   readonly accuser?: MemberId;
-  /** Of `suspect` and `silent`: for how long nobody is known to have heard the member. */
+  /** For `suspect` and `silent`: the time since the last known contact with the member. */
   readonly silentMs?: number;
 }
 
-/** Whether `claim` overrides what is held of the same member. */
+/** Whether `claim` overrides `held`, the stored claim about the same member. */
 export function outranks(
   claim: Pick<Claim, 'incarnation' | 'standing'>,
   held: Pick<Claim, 'incarnation' | 'standing'>,
@@ -45,12 +48,12 @@ export function stateOf(standing: Standing): MemberState {
   return standing === 'silent' ? 'dead' : standing;
 }
 
-/** Dead by evidence or by silence outlasting the grace. */
+/** Whether the member is dead, by evidence or by silence. */
 export function isDead(standing: Standing): boolean {
   return standing === 'dead' || standing === 'silent';
 }
 
-/** `slot@generation`: the key of a member in maps, and its name in messages to people. */
+/** Returns `slot@generation`, for use as a map key and in messages. */
 export function formatMember(member: MemberId): string {
   return `${member.slot}@${member.generation}`;
 }

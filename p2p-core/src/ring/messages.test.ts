@@ -14,7 +14,7 @@ const compute: Compute = {
   parallelism: 1,
 };
 const key = new Uint8Array(32).fill(7);
-/** As a node has it that shares `key` with the member in `slot` alone. */
+/** The codec of a node that shares `key` with the member in `slot` and has no other keys. */
 const codecWith = (slot: string) => createDatagramCodec(compute, new Map([[slot, key]]));
 const sender = codecWith('bootstrap-2');
 const codec = codecWith('bootstrap-1');
@@ -93,7 +93,7 @@ const ping: Envelope = {
 };
 
 describe('datagrams', () => {
-  it('are the name of a key, a tag and a dictionary in canonical order', () => {
+  it('consist of a key ID, a tag and a dictionary in canonical order', () => {
     const bytes = sender.encode(ping);
     const body =
       'd1:fl11:bootstrap-1i2ee1:gll11:bootstrap-1i2ei1ei0eee1:hl11:bootstrap-1i2ei5ei7ei2000ee' +
@@ -104,7 +104,7 @@ describe('datagrams', () => {
     expect(Buffer.from(bytes.subarray(0, 22)).toString('hex')).toBe(name + tag);
   });
 
-  it('come back as they were', () => {
+  it('are unchanged by encoding and decoding', () => {
     fc.assert(
       fc.property(envelope, (sent) => {
         const bytes = codecWith(sent.to.slot).encode(sent);
@@ -114,12 +114,12 @@ describe('datagrams', () => {
     );
   });
 
-  it('under another key are dropped', () => {
+  it('are dropped if they use an unknown key', () => {
     const strangers = createDatagramCodec(compute, new Map([['bootstrap-1', new Uint8Array(32)]]));
     expect(strangers.decode(sender.encode(ping))).toBe('wrong-key');
   });
 
-  it('in which one member speaks for another are dropped', () => {
+  it('are dropped if the sender impersonates another member', () => {
     const other = new Uint8Array(32).fill(8);
     const keys = new Map([
       ['bootstrap-1', key],
@@ -134,7 +134,7 @@ describe('datagrams', () => {
     expect(recipient.decode(liar.encode(ping))).toBe('malformed');
   });
 
-  it('changed in any one bit are dropped', () => {
+  it('are dropped if any bit is flipped', () => {
     const bytes = sender.encode(ping);
     for (let bit = 0; bit < bytes.length * 8; bit += 1) {
       const changed = bytes.slice();
@@ -143,7 +143,7 @@ describe('datagrams', () => {
     }
   });
 
-  it('that are too long, cut short, or nonsense under the right key are dropped without a throw', () => {
+  it('are dropped without throwing if they are too long, truncated or malformed', () => {
     expect(codec.decode(new Uint8Array(1_201))).toBe('too-long');
     for (const length of [0, 1, 21, 22]) expect(codec.decode(new Uint8Array(length))).toBe('malformed');
     const forge = (body: Uint8Array) => {
@@ -177,7 +177,7 @@ describe('datagrams', () => {
     }
   });
 
-  it('stay within their limit with the longest names and a full ring', () => {
+  it('stay within the size limit in a large ring with the longest names', () => {
     const name = (index: number) => `${String(index).padStart(2, '0')}${'x'.repeat(62)}`;
     const members = Array.from({ length: 64 }, (_, index) => ({
       slot: name(index),
@@ -217,7 +217,7 @@ describe('datagrams', () => {
       expect(bytes.length).toBeLessThanOrEqual(MAX_DATAGRAM_BYTES);
     }
     expect(told.size).toBe(62);
-    // All is told, and told no more.
+    // Every claim has been sent often enough, so the queue is empty.
     expect(detector.gossip(0, members[1]!)).toEqual([]);
   });
 });

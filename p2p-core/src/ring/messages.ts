@@ -1,9 +1,9 @@
 /**
- * The ring's datagrams: the name of a key (6 bytes), a tag (HMAC-SHA-256, cut to 16 bytes) and one bencoded dictionary.
+ * The ring's wire format: a key ID (6 bytes), a tag (HMAC-SHA-256, truncated to 16 bytes) and a bencoded
+ * dictionary that holds an `Envelope`.
  *
- * Each two members share a key that nobody else has. So no member can speak for another, and a machine that was replaced
- * is heard no more. Nothing is parsed before the tag fits. Every datagram names its sender and its recipient. Besides its
- * message it carries a number of its own, the sender's Lamport stamp, who leads as far as the sender knows, and news of members.
+ * Each pair of members shares its own key. A member therefore cannot impersonate another, and datagrams from
+ * a replaced machine are rejected. The tag is verified before anything is parsed.
  */
 import type { Compute } from '../host/index.ts';
 import {
@@ -18,72 +18,74 @@ import {
 import { isCount, MAX_COUNT } from './configuration.ts';
 import { type Claim, type MemberId, STANDINGS } from './member.ts';
 
-/** Fits every network's smallest usual path without fragments. */
+/** Small enough to avoid IP fragmentation on common networks. */
 export const MAX_DATAGRAM_BYTES = 1_200;
 export const RING_KEY_BYTES = 32;
 const KEY_NAME_BYTES = 6;
 const TAG_BYTES = 16;
 const HEAD_BYTES = KEY_NAME_BYTES + TAG_BYTES;
 
-/** The key (32 bytes) that a node shares with the member in each other slot, by the slot's name. */
+/** The 32-byte keys that a node shares with the other members, by slot name. */
 export type RingKeys = ReadonlyMap<string, Uint8Array>;
 
 export type RingMessage =
   | { readonly kind: 'ping'; readonly seq: number }
   | { readonly kind: 'ack'; readonly seq: number }
-  /** Asks the recipient to probe `member` in the sender's place. */
+  /** Asks the recipient to probe `member` on the sender's behalf. */
   | { readonly kind: 'ping-request'; readonly seq: number; readonly member: MemberId }
-  /** `member` answered the probe made for the request `seq`. */
+  /** Reports that `member` responded to the probe for `ping-request` number `seq`. */
   | { readonly kind: 'vouch'; readonly seq: number; readonly member: MemberId }
-  /** Only what every datagram carries; not answered. */
+  /** Delivers only the envelope's gossip and leader information. It has no response. */
   | { readonly kind: 'news' }
-  /** Asks for what the recipient holds of the members, if its digest differs. */
+  /** Requests the recipient's member list if its digest differs. */
   | { readonly kind: 'sync'; readonly digest: number }
-  /** The gossip is a part of all that the sender holds; `wanted`: it wants the recipient's too. */
+  /** The gossip is one page of the sender's member list. `wanted` requests the recipient's list in return. */
   | { readonly kind: 'sync-page'; readonly wanted: boolean }
-  /** `round` is the term stood for. A pre-vote asks who would vote, and changes nothing (Raft thesis, 9.6). */
+  /**
+   * `round` is the term that the sender wants to win. A pre-vote changes no term or vote (Raft thesis, 9.6).
+   */
   | { readonly kind: 'pre-vote' | 'vote'; readonly round: number }
   | { readonly kind: 'pre-vote-answer' | 'vote-answer'; readonly round: number; readonly granted: boolean }
-  /** From a leader that leaves: stand in term `round` at once (Raft thesis, 3.10). */
+  /** A departing leader asks the recipient to campaign for term `round` immediately (Raft thesis, 3.10). */
   | { readonly kind: 'start-election'; readonly round: number };
 
-/** Who leads, as its sender knows it: a leader says it of itself, the others pass it on. */
+/** The current leader as the sender knows it. The leader announces itself, and other members relay that. */
 export interface LeaderShown {
   readonly member: MemberId;
   readonly term: number;
-  /** Counts the grants of this lease, so that an older one is not taken for a newer. 0 before the first. */
+  /** How many times the lease has been granted or renewed. Distinguishes newer reports from older ones. */
   readonly grant: number;
-  /** How long the leader's lease has left, counted so that it can only end sooner. 0 if it has none. */
+  /** An upper bound on the time for which the leader can still use its lease. 0 if it has none. */
   readonly leaseMs: number;
 }
 
 export interface Envelope {
   readonly from: MemberId;
   readonly to: MemberId;
-  /** Grows with each datagram of the sender, over restarts too, so that none is taken twice. */
+  /** Increases with each datagram from the sender, even across restarts. Used to reject replays. */
   readonly sequence: number;
   readonly lamport: number;
   /** Version of the configuration that the sender has adopted. */
   readonly version: number;
   /** The sender's term. */
   readonly term: number;
-  /** The sender leads if this is itself. */
+  /** Names the sender itself if the sender is the leader. */
   readonly leader: LeaderShown | undefined;
   readonly gossip: readonly Claim[];
   readonly message: RingMessage;
 }
 
 export interface DatagramCodec {
-  /** To a member whose key is known. */
+  /** The codec must have a key for the recipient. */
   encode(envelope: Envelope): Uint8Array;
-  /** Never throws: hostile bytes give the reason why they are dropped. */
+  /** Returns the reason for dropping an invalid datagram. Never throws. */
   decode(bytes: Uint8Array): Envelope | DropReason;
 }
 
-/** `wrong-key`: from nobody who shares a key with this node. */
+/** `wrong-key` means that the key ID is unknown or the tag does not match. */
 export type DropReason = 'too-long' | 'wrong-key' | 'malformed';
 
-/** What a claim adds to a datagram, in bytes, or a little more. */
+/** An upper bound on the encoded size of a claim, in bytes. */
 export function claimBytes({ member, incarnation, accuser, silentMs }: Claim): number {
   const accusation = accuser === undefined ? 0 : memberBytes(accuser) + numberBytes(Math.ceil(silentMs ?? 0));
   return 2 + memberBytes(member) + numberBytes(incarnation) + 3 + accusation;
@@ -97,7 +99,7 @@ function numberBytes(value: number): number {
   return 3 + Math.floor(Math.log10(Math.max(1, value)));
 }
 
-/** Room for gossip in a datagram whose other fields are as long as they can be. */
+/** The space left for gossip when all other fields have their maximum length. */
 export const GOSSIP_BYTES = 470;
 
 export function createDatagramCodec(compute: Compute, keys: RingKeys): DatagramCodec {
@@ -138,7 +140,7 @@ export function createDatagramCodec(compute: Compute, keys: RingKeys): DatagramC
   };
 }
 
-/** Big-endian, of at most 6 bytes. */
+/** Reads a big-endian integer of at most 6 bytes. */
 function numberOf(bytes: Uint8Array): number {
   return bytes.reduce((number, byte) => number * 256 + byte, 0);
 }
@@ -148,7 +150,7 @@ function toFields({ message, leader, gossip, ...envelope }: Envelope) {
     ...('digest' in message ? { d: message.digest } : {}),
     f: idOf(envelope.from),
     ...(gossip.length > 0 ? { g: gossip.map(toList) } : {}),
-    // What is left of a lease is rounded up: a follower may wait too long for its end, never too short.
+    // Round the remaining lease up. A follower may wait too long, but must never stop waiting early.
     ...(leader === undefined
       ? {}
       : { h: [...idOf(leader.member), leader.term, leader.grant, Math.ceil(leader.leaseMs)] }),
@@ -172,7 +174,7 @@ function idOf({ slot, generation }: MemberId): [string, number] {
 
 function toList({ member, incarnation, standing, accuser, silentMs }: Claim) {
   const claim = [...idOf(member), incarnation, STANDINGS.indexOf(standing)];
-  // Rounded down: a silence may be taken for shorter than it is, never for longer.
+  // Round down, so that a silence is never overestimated.
   return accuser === undefined ? claim : [...claim, ...idOf(accuser), Math.floor(silentMs ?? 0)];
 }
 
@@ -275,14 +277,14 @@ function countOf(value: BencodeValue | undefined): number | undefined {
   return count !== undefined && isCount(count) && count < MAX_COUNT ? count : undefined;
 }
 
-/** Short visible ASCII: names of slots and kinds. Anything else could only be forged or broken. */
+/** Decodes a slot name or message kind: 1 to 64 visible ASCII characters. */
 function asciiOf(value: BencodeValue | undefined): string | undefined {
   const bytes = bytesOf(value);
   if (bytes === undefined || bytes.length === 0 || bytes.length > 64) return undefined;
   return bytes.every((byte) => byte > 0x20 && byte < 0x7f) ? String.fromCharCode(...bytes) : undefined;
 }
 
-/** In constant time, so that how long it takes tells nothing about the tag. */
+/** Compares in constant time to prevent timing attacks. */
 function sameTag(digest: Uint8Array, datagram: Uint8Array): boolean {
   let difference = 0;
   for (let index = 0; index < TAG_BYTES; index += 1)

@@ -1,30 +1,29 @@
 /**
- * How far a cluster's Lamport clock, its terms and its members' incarnations can have come. They only grow, and every
- * node takes over the greatest value that it hears, so a hostile node could push them to where counting ends. An honest
- * cluster stays far below these limits, and nodes ignore greater values. The limits follow from the cluster's age alone,
- * so many small steps lead no further than a large one.
+ * Upper limits for Lamport timestamps, terms and incarnations. Every node adopts the highest value that it
+ * receives, so a malicious node could otherwise exhaust these counters. Nodes ignore values above the limits,
+ * and a normal cluster stays far below them.
+ *
+ * The limits depend only on `ageMs`, the time since the cluster was created. An attacker therefore cannot get
+ * past them with many small increments.
  */
 
-/** Each message adds one. A cluster of 1,000 nodes sends a few thousand a second. */
+/** Each message adds one tick. A cluster of 1,000 nodes sends a few thousand messages per second. */
 const TICKS_PER_MS = 1_000;
 /** An election takes 100 ms or more. */
 const TERMS_PER_MS = 0.1;
-/** A member raises its incarnation by one to refute a claim, or when it was away: seldom more than once a second. */
+/** An incarnation rises after a refutation or a pause, rarely more than once per second. */
 const INCARNATIONS_PER_MS = 1;
-/** Nodes learn the age from an answer, so they take the cluster for a little too young. */
+/** Nodes learn the age from a control API response, so they underestimate it slightly. */
 const MARGIN_MS = 60_000;
 
-/** `ageMs`: since the cluster was created. */
 export function greatestLamportTime(ageMs: number): number {
   return Math.floor((ageMs + MARGIN_MS) * TICKS_PER_MS);
 }
 
-/** `ageMs`: since the cluster was created. */
 export function greatestTerm(ageMs: number): number {
   return Math.floor((ageMs + MARGIN_MS) * TERMS_PER_MS);
 }
 
-/** `ageMs`: since the cluster was created. */
 export function greatestIncarnation(ageMs: number): number {
   return Math.floor((ageMs + MARGIN_MS) * INCARNATIONS_PER_MS);
 }

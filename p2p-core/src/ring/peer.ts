@@ -1,29 +1,29 @@
-/** What a node knows of another member. */
+/** The state that the detector keeps for each other member. */
 import type { Address } from '../host/index.ts';
 import { formatMember, isDead, type MemberId, type Standing } from './member.ts';
 import type { Suspicion } from './suspicion.ts';
 
 export interface Peer {
   readonly id: MemberId;
-  /** `formatMember` of it. */
+  /** Cached result of `formatMember(id)`. */
   readonly key: string;
   address: Address;
   incarnation: number;
   standing: Standing;
-  /** Heard by this node, or by one that gossiped of it. */
+  /** Whether the member is known to have started. */
   known: boolean;
   lastHeardMs: number;
-  /** When it last answered a ping that this node sent it. */
+  /** When the member last responded to a ping from this node. */
   lastAnswerMs: number | undefined;
-  /** When the first of this node's probes was sent that have gone unanswered since it was last heard. */
+  /** When this node sent the first unanswered probe since the last contact. */
   silentSinceMs: number | undefined;
-  /** While it is suspect, and after a verdict by silence. */
+  /** Set when the member becomes suspect, and cleared when it refutes the suspicion. */
   suspicion: Suspicion | undefined;
   lastConnectMs: number;
   lastCall: LastCall | undefined;
 }
 
-/** A leader's own pings, close together, before it acts on a silence. */
+/** Progress of the pings that the leader sends before it redeploys a silent member. */
 export interface LastCall {
   sent: number;
   nextMs: number;
@@ -47,7 +47,7 @@ export function newPeer({ slot, generation, address }: MemberId & { address: Add
   };
 }
 
-/** It is heard: what was held against it for its silence begins anew. */
+/** Records contact with the peer, which resets its silence. */
 export function notSilent(peer: Peer, now: number): void {
   peer.lastHeardMs = now;
   peer.silentSinceMs = undefined;
@@ -55,14 +55,14 @@ export function notSilent(peer: Peer, now: number): void {
   peer.known = true;
 }
 
-/** It has refuted the silence that this node remembers, which must not count when the next one begins. */
+/** Clears a refuted suspicion, so that the old silence does not count towards the next one. */
 export function notSuspected(peer: Peer): void {
   peer.suspicion = undefined;
   peer.silentSinceMs = undefined;
   peer.lastCall = undefined;
 }
 
-/** So much of what this node takes for its silence was this node's own. */
+/** Subtracts a pause of this node from the peer's silence. */
 export function silentForLess(peer: Peer, now: number, byMs: number): void {
   peer.lastHeardMs = Math.min(now, peer.lastHeardMs + byMs);
   peer.lastCall = undefined;
@@ -70,12 +70,12 @@ export function silentForLess(peer: Peer, now: number, byMs: number): void {
   peer.suspicion?.startsLater(Math.min(now, peer.suspicion.sinceMs + byMs));
 }
 
-/** Suspected, or of those whose silence has not been long yet. */
+/** Whether the peer is suspect, or is alive but has missed a probe. */
 export function isDoubted(peer: Peer): boolean {
   return peer.standing === 'suspect' || (peer.silentSinceMs !== undefined && isUp(peer));
 }
 
-/** Neither dead nor gone, as far as is known. */
+/** Whether the peer is alive or suspect. */
 export function isUp(peer: Peer): boolean {
   return !isDead(peer.standing) && peer.standing !== 'left';
 }

@@ -1,10 +1,10 @@
 /**
- * Whom to ping and when an answer is overdue. Each interval the successor in ring order is pinged, one other member in a
- * random order of all (SWIM, section 4.3: each is met once in a round), and whoever is silent. Who does not answer in
- * the time that its round trips suggest is pinged again, and through random others, before the probe has failed.
+ * Schedules probes and detects timeouts. In each interval, a node pings its successor in the ring, the next
+ * member of a shuffled list (SWIM, section 4.3), and unresponsive members. After a timeout, it retries both
+ * directly and through random other members before the probe fails.
  *
- * It also measures how far this node itself can be trusted (Lifeguard's local health): if none of its own probes is
- * answered, the fault may be its own, and everything waits longer.
+ * The prober also keeps a health penalty (Lifeguard's local health multiplier). If no probe gets a response,
+ * this node itself may be faulty, so the penalty rises and lengthens its timeouts.
  */
 import { type Random, randomInt, shuffle } from '../host/index.ts';
 import { formatMember, type MemberId } from './member.ts';
@@ -13,35 +13,36 @@ import { isDoubted, isUp, type Peer } from './peer.ts';
 import { RoundTrips } from './round-trips.ts';
 import type { RingTiming } from './timing.ts';
 
-/** What becomes of probes. */
 export interface ProbeListener {
   send(to: MemberId, message: RingMessage): void;
-  /** `peer` has not answered in time, but there is hope. */
+  /** A ping to `peer` timed out and will be retried. */
   unanswered(now: number, peer: Peer, sinceMs: number): void;
-  /** Neither it nor anyone for it has answered. */
+  /** All direct and indirect pings of a probe timed out. */
   failed(now: number, peer: Peer): void;
 }
 
 export const MAX_DISTRUST = 4;
-/** Members asked at a time to probe a silent one. */
+/** Number of members to ask for an indirect probe. */
 const RELAYS = 3;
-/** Suspects pinged in one interval beside the two. */
+/** Maximum number of unresponsive members to ping per interval, in addition to the two regular targets. */
 const MAX_SUSPECTS = 8;
-/** Probes made on behalf of others that may be open at once. */
+/** Maximum number of pending probes on behalf of other members. */
 const MAX_RELAYED = 256;
-/** A probe has failed after so many times the usual wait, but not before the interval is over. */
+/** A probe fails after this many ping timeouts, but lasts at least one probe interval. */
 const WAITS = 3;
 
 interface Probe {
   readonly peer: Peer;
   readonly sentMs: number;
   readonly failMs: number;
-  /** When it will be tried again; each time the wait doubles. */
+  /** Time of the next retry. The wait doubles each time. */
   nextMs: number;
   waitMs: number;
 }
 
-/** Each sending has its own number, so that an answer tells which it belongs to. */
+/**
+ * One attempt of a probe. Each has its own sequence number, so that a response matches exactly one attempt.
+ */
 interface Ping {
   readonly probe: Probe;
   readonly sentMs: number;
@@ -61,15 +62,18 @@ export class Prober {
   /** In ring order. */
   #peers: readonly Peer[] = [];
   #order: Peer[] = [];
-  /** Those whose outcome is open. */
+  /** Pending probes. */
   readonly #probes = new Set<Probe>();
-  /** By number. Kept until the probe's time is over: a late answer still tells of the way that it came. */
+  /**
+   * Keyed by sequence number. Kept until the probe's deadline, because a late response is still a round-trip
+   * sample.
+   */
   readonly #pings = new Map<number, Ping>();
   readonly #relayed = new Map<number, RelayedProbe>();
   #seq = 0;
   #distrust = 0;
   #roundStartMs = Number.NEGATIVE_INFINITY;
-  /** Pinged in this round, and expected to answer. */
+  /** The members that were pinged in this round and should respond. */
   #expected: Peer[] = [];
 
   constructor(components: { random: Random; listener: ProbeListener }, timing: RingTiming) {
@@ -79,7 +83,7 @@ export class Prober {
     this.roundTrips = new RoundTrips(timing.probeTimeoutMs);
   }
 
-  /** 0 to MAX_DISTRUST. */
+  /** From 0 (healthy) to MAX_DISTRUST. */
   get distrust(): number {
     return this.#distrust;
   }
@@ -109,11 +113,11 @@ export class Prober {
     if (now >= this.#roundStartMs + this.#timing.probeIntervalMs) this.#startRound(now);
   }
 
-  /** This node stood still for so long: nobody else is to blame for it. */
+  /** Handles a pause of this node, so that it does not count against other members. */
   forgive(now: number, awayMs: number): void {
     const missedRounds = Math.ceil(awayMs / this.#timing.probeIntervalMs);
     this.#distrust = Math.min(MAX_DISTRUST, this.#distrust + missedRounds);
-    // What came in time was heard; the rest was asked by a node that was not there to hear the answer.
+    // Drop pending probes, because this node could not receive their responses while it was paused.
     this.#probes.clear();
     this.#pings.clear();
     this.#expected = [];
@@ -134,13 +138,13 @@ export class Prober {
     this.roundTrips.sample(peer.id, now - ping.sentMs);
   }
 
-  /** Whether the word of another answers a probe of this node. */
+  /** Handles the response to an indirect probe. Returns true if it completed a pending probe. */
   vouched(peer: Peer, seq: number): boolean {
     const ping = this.#pings.get(seq);
     return ping?.probe.peer === peer && this.#probes.delete(ping.probe);
   }
 
-  /** `origin` asks that `target` be probed for it. */
+  /** Probes `target` on behalf of `origin`. */
   relay(now: number, origin: MemberId, originSeq: number, target: Peer): void {
     if (this.#relayed.size >= MAX_RELAYED) return;
     this.#seq += 1;
@@ -148,7 +152,7 @@ export class Prober {
     this.#listener.send(target.id, { kind: 'ping', seq: this.#seq });
   }
 
-  /** A ping whose answer is waited for. */
+  /** Starts a probe, with retries and a deadline. */
   probe(now: number, peer: Peer): void {
     const patience = 1 + this.#distrust;
     const waitMs = this.roundTrips.timeoutMs(peer.id) * patience;
@@ -158,15 +162,14 @@ export class Prober {
     this.#ping(now, probe);
   }
 
-  /** A ping whose answer only shows that the member lives. */
-  call(peer: Peer): void {
+  /** Sends a single ping, without retries or a deadline. */
+  pingOnce(peer: Peer): void {
     this.#seq += 1;
     this.#listener.send(peer.id, { kind: 'ping', seq: this.#seq });
   }
 
-  /** Up to `count` members, known and up, drawn at random. */
-  draw(count: number, but?: Peer): Peer[] {
-    const fit = this.#peers.filter((peer) => peer !== but && peer.known && peer.standing === 'alive');
+  /** Picks up to `count` random members that have started and are alive. */
+  draw(count: number, except?: Peer): Peer[] { const fit = this.#peers.filter((peer) => peer !== except && peer.known && peer.standing === 'alive');
     for (let index = 0; index < Math.min(count, fit.length); index += 1) {
       const other = index + randomInt(this.#random, fit.length - index);
       [fit[index], fit[other]] = [fit[other]!, fit[index]!];
@@ -192,7 +195,7 @@ export class Prober {
     if (!peer.known || !isUp(peer)) return;
     this.#listener.unanswered(now, peer, probe.sentMs);
     const seq = this.#ping(now, probe);
-    // Once it is suspected, many ask at once; the others' roundabout pings would only be more of the same.
+    // Many members already ping a suspect directly, so indirect probes would add nothing.
     if (peer.standing !== 'alive') return;
     for (const relay of this.draw(RELAYS, peer)) {
       this.#listener.send(relay.id, { kind: 'ping-request', seq, member: peer.id });
@@ -220,7 +223,7 @@ export class Prober {
     const targets = successor === undefined ? [] : [successor];
     const next = this.#next();
     if (next !== undefined && next !== successor) targets.push(next);
-    // That a suspect does not answer says nothing against this node.
+    // An unresponsive suspect must not raise this node's health penalty.
     this.#expected = targets.filter((peer) => peer.known && peer.standing === 'alive');
     const most = targets.length + MAX_SUSPECTS;
     for (const peer of this.#peers) {
@@ -230,7 +233,10 @@ export class Prober {
     for (const peer of targets) this.probe(now, peer);
   }
 
-  /** Dead ones too are met in turn: one may have come back, or never have been away. */
+  /**
+   * Returns the next probe target. Includes dead members, which may have restarted or been declared dead by
+   * mistake.
+   */
   #next(): Peer | undefined {
     if (this.#order.length === 0) this.#order = shuffle(this.#random, [...this.#peers]);
     return this.#order.pop();

@@ -1,11 +1,11 @@
 /**
- * What must hold of a ring whatever happens to it, looked for over many seeds of crashes, pauses, partitions,
- * loss and duplication. Each rule is taken away once, to show that these worlds would notice.
+ * Checks election safety over many seeds with crashes, pauses, partitions, packet loss and duplication. The
+ * last tests each break one safety rule, to prove that these runs can detect a violation.
  */
 import { describe, expect, it } from 'vitest';
 import { type Planted, World } from './testing/world.ts';
 
-/** A rough history; returns the terms in which more than one node was elected. */
+/** Runs a ring under random faults. Returns the terms in which more than one node was elected. */
 function splitTerms(seed: number, planted: Planted = {}, replacing = true): number[] {
   const slots = seed % 3 === 0 ? ['a', 'b', 'c', 'd', 'e'] : ['a', 'b', 'c'];
   const world = new World({
@@ -49,14 +49,14 @@ function splitTerms(seed: number, planted: Planted = {}, replacing = true): numb
         if (slot !== target) world.tell(slot, { type: 'death-observed', member, evidence: 'said so' });
       }
     } else if (what < 0.98) {
-      // A leader hands over; who has left comes back only after a crash.
+      // Trigger a leadership transfer. The node rejoins only after a crash and restart.
       world.tell(world.leader() ?? pick(), { type: 'leave' });
     } else if (replacing) world.replace(pick(), highestTerm(world));
   }
   return [...world.elected].filter(([, who]) => who.size > 1).map(([term]) => term);
 }
 
-/** The admission term that covers every vote the replaced generation can have given. */
+/** An admission term that covers the votes of the replaced generation. */
 function highestTerm(world: World): number {
   return Math.max(
     world.lease.term,
@@ -71,8 +71,9 @@ function seedsThatFail(count: number, planted: Planted): number {
 }
 
 /**
- * An election of five, of whom slots are replaced while they vote, admitted at the lease's term as the control API does
- * it: a new generation may vote where the old one has. Returns of how many slots the votes were that elected each.
+ * Runs an election among five nodes and replaces voters during it. Like the control API, it admits
+ * replacements at the lease's term, so two generations of a slot may vote in one term. Returns the number of
+ * distinct slots that voted for each winner.
  */
 function slotsThatElected(seed: number): number[] {
   const slots = ['a', 'b', 'c', 'd', 'e'];
@@ -102,25 +103,25 @@ function slotsThatElected(seed: number): number[] {
 }
 
 describe('a ring under faults', () => {
-  it('elects at most one a term', () => {
+  it('elects at most one leader per term', () => {
     for (let seed = 1; seed <= 300; seed += 1) expect(splitTerms(seed), `seed ${seed}`).toEqual([]);
   });
 
-  it('elects by votes of most slots, though some are replaced meanwhile', () => {
+  it('requires a majority of distinct slots even if voters are replaced during the election', () => {
     for (let seed = 1; seed <= 100; seed += 1) {
       expect(Math.min(...slotsThatElected(seed)), `seed ${seed}`).toBeGreaterThanOrEqual(3);
     }
   });
 
-  it('would not, if votes were not persisted', () => {
+  it('elects two leaders in a term if votes are not saved', () => {
     expect(seedsThatFail(300, { skipPersistence: true })).toBeGreaterThan(0);
   });
 
-  it('would not, if a new generation voted at or below its admission term', () => {
+  it('elects two leaders in a term if a new generation ignores its admission term', () => {
     expect(seedsThatFail(300, { hideAdmission: true })).toBeGreaterThan(0);
   });
 
-  it('would not, if one vote too few were enough', () => {
+  it('elects two leaders in a term if candidates count forged votes', () => {
     expect(seedsThatFail(100, { forgeOneVote: true })).toBeGreaterThan(0);
   });
 });

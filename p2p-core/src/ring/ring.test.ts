@@ -1,4 +1,4 @@
-/** The driver on real sockets and files: rings on loopback, with an authority in memory. */
+/** Tests `createRing` with real loopback sockets, real files and an in-memory control API. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,7 +18,7 @@ import {
 } from './index.ts';
 import { createDatagramCodec } from './messages.ts';
 
-/** What the node in `slot` shares with each other one. */
+/** The keys that the node in `slot` shares with the other nodes. */
 const keysOf = (slot: string): RingKeys =>
   new Map(
     ['a', 'b', 'c'].map((other) => [
@@ -26,7 +26,7 @@ const keysOf = (slot: string): RingKeys =>
       new Uint8Array(32).fill(slot.charCodeAt(0) * other.charCodeAt(0)),
     ]),
   );
-/** The default waits, cut down: these tests wait for events on a real clock. */
+/** Shortened timeouts, because these tests run on a real clock. */
 const timing = {
   electionTimeoutMs: [150, 300],
   candidacyMs: [150, 300],
@@ -53,7 +53,7 @@ beforeEach(async () => {
   listeners = new Map();
   const members = [];
   for (const slot of ['a', 'b', 'c']) {
-    // Stands for the agent's own TCP port, whose number the ring shares.
+    // Simulates the agent's TCP listener. The ring uses the same port number for UDP.
     const listener = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, () => ({
       onBytes: (view) => view.length,
       onClose() {},
@@ -114,7 +114,7 @@ async function enter(
   return ring;
 }
 
-/** The first event that fits, past or to come. */
+/** Resolves with the first matching event, including past ones. */
 function seen(
   fits: (event: RingEvent, slot: string) => boolean,
 ): Promise<{ slot: string; event: RingEvent }> {
@@ -131,7 +131,7 @@ function seen(
 }
 
 describe('a ring on loopback', () => {
-  it('elects a leader, replaces it when its process is gone, and has it redeployed', async () => {
+  it('elects a new leader and redeploys the old one when its process exits', async () => {
     for (const slot of ['a', 'b', 'c']) await enter(slot);
     const first = await seen((event) => event.type === 'lease-granted');
     for (const slot of ['a', 'b', 'c']) {
@@ -149,7 +149,7 @@ describe('a ring on loopback', () => {
     expect(rings.get(next.slot)!.status()).toMatchObject({ role: 'leader', leading: true, term: lease.term });
   });
 
-  it('hands the leadership over when its leader leaves, which waits for it, and others leave at once', async () => {
+  it('waits for a successor when the leader leaves, but not when a follower leaves', async () => {
     const patient = { ...timing, transferMs: 60_000 };
     for (const slot of ['a', 'b', 'c']) await enter(slot, { timing: patient });
     const first = await seen((event) => event.type === 'lease-granted');
@@ -169,7 +169,7 @@ describe('a ring on loopback', () => {
     await rings.get(last)!.leave();
   });
 
-  it('drops datagrams under another key, and counts them', async () => {
+  it('drops and counts invalid datagrams', async () => {
     const ring = await enter('a');
     const stranger = await host.net.bindUdp({ host: '127.0.0.1', port: 0 }, () => {});
     stranger.send(new Uint8Array(40), ring.local);
@@ -187,14 +187,14 @@ describe('a ring on loopback', () => {
     const message = { kind: 'ping', seq: 1 } as const;
     const shown = { sequence: 1, lamport: 1, version: 1, term: 0, leader: undefined, gossip: [suspicion] };
     const codec = createDatagramCodec(host.compute, keysOf('b'));
-    // Sent last, so the others have been looked at once this is answered.
+    // This valid datagram is sent last, so its event shows that the others have been processed.
     stranger.send(codec.encode({ from: friend, to: self, ...shown, message }), ring.local);
     await seen((event) => event.type === 'member-refuted');
     expect(ring.status().dropped).toMatchObject({ 'wrong-key': 1, 'too-long': 1, malformed: 1 });
     stranger.close();
   });
 
-  it('keeps its vote over a restart', async () => {
+  it('keeps its vote across a restart', async () => {
     configuration = { version: 1, members: configuration.members.slice(0, 1) };
     const before = await enter('a');
     await seen((event) => event.type === 'lease-granted');
@@ -204,7 +204,7 @@ describe('a ring on loopback', () => {
     expect(after.status().term).toBe(term);
   });
 
-  it('says that its record is lost', async () => {
+  it('reports a lost vote record', async () => {
     configuration = { version: 1, members: configuration.members.slice(0, 1) };
     const ring = await enter('a');
     await seen((event) => event.type === 'lease-granted');
@@ -214,7 +214,7 @@ describe('a ring on loopback', () => {
     await seen((event) => event.type === 'vote-record-lost');
   });
 
-  it('gives up a lease that the authority neither grants nor refuses', async () => {
+  it('steps down if the control API never responds to lease requests', async () => {
     configuration = { version: 1, members: configuration.members.slice(0, 1) };
     const never = () => new Promise<never>(() => {});
     const authority = { acquire: never, renew: never, requestRedeployment: never };
@@ -225,7 +225,7 @@ describe('a ring on loopback', () => {
     expect(ring.status()).toMatchObject({ role: 'follower', leading: false });
   });
 
-  it('tells what is wrong with its options', async () => {
+  it('rejects invalid options', async () => {
     const options = {
       self: configuration.members[0]!,
       local: configuration.members[0]!.address,

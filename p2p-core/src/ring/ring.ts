@@ -1,6 +1,6 @@
 /**
- * The ring on a Host: gives the pure machine its clock, datagrams, disk and authority, and carries out what
- * it returns. All decisions are the machine's; this file has none.
+ * Runs `RingMachine` on a Host. This file connects it to the clock, network, disk and control API, and
+ * performs the actions that it returns. The state machine makes all protocol decisions.
  */
 import type { Address, Host, TcpConnection, Timer, UdpSocket } from '../host/index.ts';
 import {
@@ -21,22 +21,22 @@ import { DEFAULT_TIMING, type RingTiming } from './timing.ts';
 import { VoteStore } from './vote-store.ts';
 
 /**
- * The control API as the ring needs it. Each call is made for this node; a rejection means that the control
- * API could not be reached, and says nothing of whether the call had its effect.
+ * The control API calls that the ring makes on behalf of this node. A rejected promise means that the control
+ * API was unreachable. The call may still have taken effect.
  */
 export interface Authority {
   /** Granted only if the lease's term is lower than `term`. */
   acquire(term: number): Promise<LeaseAnswer>;
-  /** Granted only if this very node holds the lease in `term`. */
+  /** Granted only if this node holds the lease in `term`. */
   renew(term: number): Promise<LeaseAnswer>;
-  /** Idempotent: one replacement is made of (slot, generation), however often it is asked for. */
+  /** Idempotent: each generation of a slot is replaced only once. */
   requestRedeployment(request: RedeploymentRequest): Promise<RedeploymentAnswer>;
 }
 
 export interface RingComponents {
   readonly host: Host;
   readonly authority: Authority;
-  /** The clock of a node that stamps more than the ring's events. @default one of the ring's own */
+  /** A clock to share with the node's other event sources. @default a new clock */
   readonly lamport?: LamportClock;
 }
 
@@ -44,20 +44,20 @@ export interface RingOptions {
   readonly self: MemberId;
   /** Where to listen for datagrams. */
   readonly local: Address;
-  /** Votes are kept below it. It must outlive the process. */
+  /** Directory for the vote record. It must survive restarts of the process. */
   readonly stateDirectory: string;
   readonly configuration: RingConfiguration;
-  /** For all other members of `configuration`. */
+  /** One key for each other member of `configuration`. */
   readonly keys: RingKeys;
   /**
-   * How old the cluster is. The ring ignores clocks, terms and incarnations that are greater than a cluster of that age
-   * can have reached. @default any clock, term and incarnation are believed
+   * The cluster's age. The ring ignores Lamport timestamps, terms and incarnations that are implausibly high
+   * for that age. @default no limits
    */
   readonly ageMs?: number;
   readonly timing?: Partial<RingTiming>;
   /**
-   * Try a TCP connection to a silent member's address: a refusal is evidence of death. So every member must
-   * listen there before it joins, and must leave before it stops listening. @default true
+   * Whether to open a TCP connection to an unresponsive member and treat a refusal as evidence of death.
+   * Every member must then listen before it joins, and leave before it stops listening. @default true
    */
   readonly connectForEvidence?: boolean;
   readonly onEvent: (event: RingEvent) => void;
@@ -66,29 +66,34 @@ export interface RingOptions {
 export interface Ring {
   readonly local: Address;
   /**
-   * Adopts `configuration` if it is newer, with the keys for all its other members. Throws RingError if it is not fit to
-   * be adopted.
+   * Adopts `configuration` if it is newer. `keys` must cover all its other members. Throws RingError if the
+   * configuration or a key is invalid.
    */
   configure(configuration: RingConfiguration, keys: RingKeys): void;
-  /** Positive evidence that a member has died, such as the launcher having seen it exit. */
+  /** Reports evidence that a member has died, for example that the launcher saw it exit. */
   observeDeath(member: MemberId, evidence: string): void;
-  /** All slots outside the ring whose generation is dead or silent now; replaces what was told before. */
+  /** Reports all machines that the control API considers dead or silent. Replaces the previous report. */
   observeSlotDeaths(deaths: readonly SlotDeath[]): void;
-  /** To be told at each answer of the control API, and at each failure to get one; only who reaches it stands for election. */
+  /** Call this after every control API request. A node campaigns only if it can reach the control API. */
   setAuthorityReachable(reachable: boolean): void;
   status(): RingStatus;
-  /** Pings every other member at once, beside the probes that go on anyway: `status` tells when each last answered. */
+  /**
+   * Pings every other member, in addition to the regular probes. `status` reports the time of each response.
+   */
   pingAll(): void;
   /**
-   * Tells the others that this node goes on purpose; it takes no part afterwards. If it leads, another is asked to: resolves
-   * once one does, or `transferMs` (500 by default) have passed, else at once.
+   * Leaves the ring and notifies the other members. On a follower, this resolves immediately. A leader asks a
+   * successor to take over, and resolves once there is a new leader or after `transferMs`.
    */
   leave(): Promise<void>;
-  /** Releases everything; resolves once nothing is being written any more. */
+  /** Releases all resources. Resolves once pending writes have finished. */
   close(): Promise<void>;
 }
 
-/** Joins the ring. Rejects RingError (a bad configuration or key) or HostError (the local address is in use). */
+/**
+ * Joins the ring. Rejects with RingError if the configuration or a key is invalid, and with HostError if the
+ * local address is in use.
+ */
 export async function createRing(components: RingComponents, options: RingOptions): Promise<Ring> {
   checkConfiguration(options.configuration);
   checkKeys(options);
@@ -140,7 +145,7 @@ class RingDriver implements Ring {
   #socket: UdpSocket | undefined;
   #timer: Timer | undefined;
   #armedMs = Number.POSITIVE_INFINITY;
-  /** Waits and attempts under way, ended by `close`. */
+  /** Pending request timeouts and connection attempts, which `close` cancels. */
   readonly #deadlines = new Set<Timer>();
   readonly #attempts = new Set<TcpConnection>();
   #closed = false;
@@ -202,7 +207,7 @@ class RingDriver implements Ring {
   leave(): Promise<void> {
     const gone = new Promise<void>((resolve) => this.#whenGone.push(resolve));
     this.#step({ type: 'leave' });
-    // It may have been gone before, or be no member of the ring.
+    // No `gone` output follows if the node has already left, is closed or is not a member.
     if (this.#gone || this.#closed || this.#machine.nextDueMs === Number.POSITIVE_INFINITY) this.#tellGone();
     return gone;
   }
@@ -223,7 +228,10 @@ class RingDriver implements Ring {
     this.#whenGone = [];
   }
 
-  /** One timer, for whatever of the machine's is due first. One that is due later than its timer is asked for anew then. */
+  /**
+   * Keeps one timer for the next deadline. If the deadline moves later, the timer fires early and is set
+   * again.
+   */
   #arm(): void {
     const dueMs = this.#machine.nextDueMs;
     if (this.#closed || dueMs >= this.#armedMs) return;
@@ -288,7 +296,7 @@ class RingDriver implements Ring {
     }
   }
 
-  /** Undefined if the call fails or takes too long: both leave its outcome unknown. */
+  /** Resolves to undefined if the call fails or times out. In both cases its outcome is unknown. */
   #ask<Answer>(call: () => Promise<Answer>): Promise<Answer | undefined> {
     return new Promise((resolve) => {
       const settle = (answer: Answer | undefined) => {

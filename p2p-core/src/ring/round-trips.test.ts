@@ -11,21 +11,21 @@ function measured(...samples: number[]): RoundTrips {
   return trips;
 }
 
-describe('round trips', () => {
-  it('follow RFC 6298', () => {
+describe('RoundTrips', () => {
+  it('follows RFC 6298', () => {
     // SRTT 100, RTTVAR 50; then RTTVAR 50 + (|100 - 60| - 50) / 4 and SRTT 100 + (60 - 100) / 8.
     expect(measured(100).timeoutMs(a)).toBe(300);
     expect(measured(100, 60).timeoutMs(a)).toBe(95 + 4 * 47.5);
     expect(measured(100, 60).averageMs(a)).toBe(95);
   });
 
-  it('leave a margin where they never vary, and stay within 50 and 450 ms', () => {
+  it('adds a margin on stable links and keeps the timeout between 50 and 450 ms', () => {
     expect(measured(...Array(100).fill(80)).timeoutMs(a)).toBeCloseTo(100);
     expect(measured(...Array(100).fill(1)).timeoutMs(a)).toBe(50);
     expect(measured(400).timeoutMs(a)).toBe(450);
   });
 
-  it('are each member’s own, and unknown before the first', () => {
+  it('keeps one estimate per member and ignores invalid samples', () => {
     const trips = measured(100);
     expect(trips.timeoutMs(b)).toBe(200);
     expect(trips.averageMs(b)).toBe(undefined);
@@ -36,7 +36,7 @@ describe('round trips', () => {
     expect(trips.averageMs(a)).toBe(undefined);
   });
 
-  it('begin anew with the slot’s next generation', () => {
+  it('resets the estimate for a new generation', () => {
     const trips = measured(100);
     const next = { slot: 'a', generation: 2 };
     expect(trips.averageMs(next)).toBe(undefined);
@@ -46,7 +46,7 @@ describe('round trips', () => {
     expect(trips.averageMs(next)).toBe(undefined);
   });
 
-  it('tell by when so many have answered', () => {
+  it('estimates the time for a quorum to respond', () => {
     const trips = measured(...Array(100).fill(10));
     for (let count = 0; count < 100; count += 1) {
       trips.sample(b, 300);

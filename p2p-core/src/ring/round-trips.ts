@@ -1,6 +1,6 @@
 /**
- * How long answers take, member by member: an average and its spread, moved by each measured round trip (RFC 6298,
- * section 2). Only answers that can belong to one sending alone are samples (Karn), which the caller sees to.
+ * Estimates the round-trip time to each member and its variation (RFC 6298, section 2). The caller must
+ * sample only responses that match exactly one request (Karn's algorithm).
  */
 import { formatMember, type MemberId } from './member.ts';
 
@@ -8,7 +8,7 @@ import { formatMember, type MemberId } from './member.ts';
 const AVERAGE_GAIN = 1 / 8;
 const SPREAD_GAIN = 1 / 4;
 const SPREADS = 4;
-/** Round trips that never vary must not make every small delay a timeout. */
+/** Without a minimum margin, any small delay on a very stable link would cause a timeout. */
 const LEAST_MARGIN_MS = 20;
 const LEAST_TIMEOUT_MS = 50;
 const MOST_TIMEOUT_MS = 450;
@@ -20,11 +20,11 @@ interface Estimate {
 }
 
 export class RoundTrips {
-  /** By slot. */
+  /** Keyed by slot. */
   readonly #estimates = new Map<string, Estimate>();
   readonly #defaultTimeoutMs: number;
 
-  /** `defaultTimeoutMs` stands for members not measured yet. */
+  /** `defaultTimeoutMs` applies to members that have no samples yet. */
   constructor(defaultTimeoutMs: number) {
     this.#defaultTimeoutMs = defaultTimeoutMs;
   }
@@ -41,19 +41,19 @@ export class RoundTrips {
     held.averageMs += AVERAGE_GAIN * (roundTripMs - held.averageMs);
   }
 
-  /** When an answer of `member` is overdue, from 50 to 450 ms after it was asked for. */
+  /** How long to wait for a response from `member`. Measured timeouts range from 50 to 450 ms. */
   timeoutMs(member: MemberId): number {
     const waitMs = this.#waitMs(member, LEAST_MARGIN_MS);
     if (waitMs === undefined) return this.#defaultTimeoutMs;
     return Math.min(MOST_TIMEOUT_MS, Math.max(LEAST_TIMEOUT_MS, waitMs));
   }
 
-  /** The smoothed round trip; undefined before the first. */
+  /** The smoothed round-trip time, or undefined before the first sample. */
   averageMs(member: MemberId): number | undefined {
     return this.#estimate(member)?.averageMs;
   }
 
-  /** By when `count` of `members` will have answered; undefined while fewer are measured. */
+  /** The expected time for `count` of `members` to respond. Undefined if fewer than `count` have samples. */
   quorumMs(members: Iterable<MemberId>, count: number): number | undefined {
     const waits: number[] = [];
     for (const member of members) {
@@ -63,7 +63,7 @@ export class RoundTrips {
     return waits.sort((a, b) => a - b)[count - 1];
   }
 
-  /** Forgets all but these, by `formatMember`. */
+  /** Drops the estimates of all members whose `formatMember` key is not in `members`. */
   keep(members: { has(key: string): boolean }): void {
     for (const [slot, { generation }] of this.#estimates)
       if (!members.has(formatMember({ slot, generation }))) this.#estimates.delete(slot);

@@ -1,4 +1,4 @@
-/** What can happen to a ring machine, what it then wants done, and how it stands. */
+/** The inputs, outputs and status of `RingMachine`. */
 import type { Address } from '../host/index.ts';
 import type { PersistOutput } from './ballot.ts';
 import type { RingConfiguration } from './configuration.ts';
@@ -10,13 +10,13 @@ import type { MemberId, MemberState } from './member.ts';
 import type { DropReason, Envelope } from './messages.ts';
 
 export type RingInput =
-  /** To be told at `nextDueMs`. */
+  /** Send this input at `nextDueMs`. */
   | { readonly type: 'wake' }
-  /** An authentic datagram. */
+  /** An authenticated datagram. */
   | { readonly type: 'received'; readonly envelope: Envelope }
   | { readonly type: 'persisted'; readonly seq: number }
   | { readonly type: 'persist-failed'; readonly seq: number; readonly detail: string }
-  /** `answer` undefined: the authority could not be reached. */
+  /** `answer` is undefined if the control API was unreachable. */
   | { readonly type: 'lease-answered'; readonly request: number; readonly answer: LeaseAnswer | undefined }
   | {
       readonly type: 'redeployment-answered';
@@ -25,11 +25,11 @@ export type RingInput =
     }
   | { readonly type: 'connection-refused'; readonly member: MemberId; readonly startedMs: number }
   | { readonly type: 'death-observed'; readonly member: MemberId; readonly evidence: string }
-  /** All slots outside the ring that are known dead or silent now. */
+  /** All machines that the control API currently considers dead or silent. */
   | { readonly type: 'slot-deaths'; readonly deaths: readonly SlotDeath[] }
   | { readonly type: 'authority-reachable'; readonly reachable: boolean }
   | { readonly type: 'configure'; readonly configuration: RingConfiguration }
-  /** Pings every other member now, whoever's turn it is. */
+  /** Pings every other member immediately. */
   | { readonly type: 'ping-all' }
   | { readonly type: 'leave' };
 
@@ -39,7 +39,7 @@ export type RingOutput =
   | PersistOutput
   | Extract<LeadershipOutput, { type: 'lease' }>
   | { readonly type: 'redeploy'; readonly request: number; readonly redeployment: RedeploymentRequest }
-  /** What `leave` began is over. */
+  /** The node has finished leaving the ring. */
   | { readonly type: 'gone' }
   | { readonly type: 'event'; readonly event: RingEvent };
 
@@ -47,7 +47,10 @@ export interface RingMemberStatus {
   readonly member: MemberId;
   readonly state: MemberState;
   readonly incarnation: number;
-  /** When it last answered a ping that this node sent it, by the host's monotonic clock; undefined if it never did. */
+  /**
+   * When the member last responded to a ping from this node, on the host's monotonic clock. Undefined if
+   * never.
+   */
   readonly lastAnswerMs: number | undefined;
 }
 
@@ -56,17 +59,17 @@ export interface RingStatus {
   readonly term: number;
   readonly role: ElectionRole;
   readonly leader: MemberId | undefined;
-  /** This node leads, and its lease lets it act now. */
+  /** True if this node is the leader and its lease is valid. */
   readonly leading: boolean;
   readonly configurationVersion: number;
-  /** The others in ring order. */
+  /** The other members, in ring order. */
   readonly members: readonly RingMemberStatus[];
   readonly lamport: number;
-  /** Datagrams not acted on, by reason. */
+  /** Number of dropped datagrams, by reason. */
   readonly dropped: Readonly<Record<DropCause, number>>;
 }
 
-/** `too-far-ahead`: its term is greater than the cluster can have reached. */
+/** `too-far-ahead` means that the datagram's term is implausibly high for the cluster's age. */
 export type DropCause =
   | DropReason
   | 'unknown-member'

@@ -4,7 +4,7 @@ import { Suspicion } from './suspicion.ts';
 const options = { sinceMs: 1_000, minMs: 6_000, maxMs: 8_400, wanted: 3 };
 
 describe('a suspicion', () => {
-  it('waits the less the more say the same, by the logarithm, and never less than the grace', () => {
+  it('shortens its timeout logarithmically with confirmations, down to the grace period', () => {
     const suspicion = new Suspicion(options);
     const waits = ['a', 'b', 'c', 'd', 'e'].map((accuser) => {
       suspicion.confirm(accuser);
@@ -13,7 +13,7 @@ describe('a suspicion', () => {
     expect(waits).toEqual([8_400, 7_200, 6_498, 6_000, 6_000]);
   });
 
-  it('counts each accuser once, and no more than it needs', () => {
+  it('counts each accuser once and stops when it has enough', () => {
     const suspicion = new Suspicion(options);
     expect(['a', 'a', 'b', 'c', 'd', 'e'].map((accuser) => suspicion.confirm(accuser))).toEqual([
       true,
@@ -27,12 +27,12 @@ describe('a suspicion', () => {
     expect(suspicion.wantsMore).toBe(false);
   });
 
-  it('waits the grace alone where nobody else could confirm', () => {
+  it('uses the minimum timeout if no other member could confirm it', () => {
     expect(new Suspicion({ ...options, wanted: 0 }).timeoutMs).toBe(6_000);
     expect(new Suspicion({ ...options, wanted: -1 }).timeoutMs).toBe(6_000);
   });
 
-  it('is moved to a later beginning, never to an earlier one', () => {
+  it('can move its start later but not earlier', () => {
     const suspicion = new Suspicion(options);
     suspicion.startsLater(500);
     expect(suspicion.sinceMs).toBe(1_000);

@@ -1,20 +1,20 @@
 /**
- * How long one suspected member is waited for: Lifeguard's dynamic suspicion timeout (Dadgar, Phillips, Currey 2018,
- * section 4.2). It begins long and falls to its minimum with the logarithm of how many others say the same of their
- * own probes. The minimum is the grace, so that no number of accusers makes a pause deadly.
+ * Lifeguard's dynamic suspicion timeout (Dadgar, Phillips, Currey 2018, section 4.2). The timeout starts at
+ * its maximum and falls logarithmically as other members confirm the suspicion. The minimum is the grace
+ * period, so a member survives a shorter pause no matter how many members accuse it.
  */
 
-/** Others' suspicions that bring the wait down from its longest to the grace. */
+/** Number of confirmations that reduce the timeout to the grace period. */
 const CONFIRMATIONS = 3;
-/** Of the grace, without any confirmation. */
+/** The timeout without confirmations, as a multiple of the grace period. */
 const LONGEST_GRACES = 1.4;
 
 export interface SuspicionOptions {
-  /** When the silence began, as far as anyone knows. */
+  /** Start of the silence. */
   readonly sinceMs: number;
   readonly minMs: number;
   readonly maxMs: number;
-  /** Confirmations, beside the first accusation, that bring the wait down to its minimum. */
+  /** Number of confirmations that reduce the timeout to `minMs`. */
   readonly wanted: number;
 }
 
@@ -32,7 +32,7 @@ export class Suspicion {
     this.#wanted = Math.max(0, wanted);
   }
 
-  /** Accusations beside the first one, of different members. */
+  /** Number of distinct accusers after the first. */
   get confirmations(): number {
     return Math.max(0, this.#accusers.size - 1);
   }
@@ -46,27 +46,30 @@ export class Suspicion {
     return this.#sinceMs;
   }
 
-  /** How long the silence must last. */
+  /** How long the member must be silent to be declared dead. */
   get timeoutMs(): number {
     if (this.#wanted === 0) return this.#minMs;
     const share = Math.log(this.confirmations + 1) / Math.log(this.#wanted + 1);
     return Math.max(this.#minMs, this.#maxMs - (this.#maxMs - this.#minMs) * share);
   }
 
-  /** Whether this accusation is new and counts. */
+  /** Records an accusation. Returns false if it is a duplicate or there are already enough. */
   confirm(accuser: string): boolean {
     if (!this.wantsMore || this.#accusers.has(accuser)) return false;
     this.#accusers.add(accuser);
     return true;
   }
 
-  /** Someone knows that the silence began only then, or this node's own absence is not to count. */
+  /** Moves the start of the silence later, after a report of more recent contact or a pause of this node. */
   startsLater(sinceMs: number): void {
     this.#sinceMs = Math.max(this.#sinceMs, sinceMs);
   }
 }
 
-/** Of one silent since `sinceMs`, which `others` could confirm. */
+/**
+ * Creates a suspicion for a member silent since `sinceMs`. `others` is the number of members that could
+ * confirm it.
+ */
 export function newSuspicion(sinceMs: number, graceMs: number, others: number): Suspicion {
   const wanted = Math.min(CONFIRMATIONS, others);
   return new Suspicion({ sinceMs, minMs: graceMs, maxMs: LONGEST_GRACES * graceMs, wanted });

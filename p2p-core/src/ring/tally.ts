@@ -1,4 +1,4 @@
-/** Who has answered in a round of votes, and who of them has granted it. */
+/** Tracks the responses and granted votes of one election round. */
 import { majorityOf, type RingConfiguration } from './configuration.ts';
 import { formatMember, type MemberId } from './member.ts';
 
@@ -6,7 +6,7 @@ export class Tally {
   #grants = new Set<string>();
   #answered = new Set<string>();
 
-  /** A new round, in which `self` needs not be asked. */
+  /** Starts a round. `self` counts as having responded, so that it is not sent a request. */
   begin(self: MemberId): void {
     this.#grants = new Set();
     this.#answered = new Set([formatMember(self)]);
@@ -24,7 +24,7 @@ export class Tally {
     return this.#answered.has(formatMember(voter));
   }
 
-  /** Of those who are voters now: a slot must not be counted twice, by a generation that is over and by the next. */
+  /** Drops votes from former voters. Otherwise two generations of one slot could both be counted. */
   recount({ members }: RingConfiguration): void {
     const voters = members.filter(({ voter }) => voter).map(formatMember);
     this.#grants = new Set(voters.filter((voter) => this.#grants.has(voter)));
@@ -35,7 +35,7 @@ export class Tally {
     return this.#grants.size >= majorityOf(configuration);
   }
 
-  /** Whether those who granted, and those who still may, make a majority. */
+  /** Whether the granted votes and the votes that are still possible add up to a majority. */
   canReachMajority(configuration: RingConfiguration, mayGrant: (voter: MemberId) => boolean): boolean {
     const possible = configuration.members.filter(
       (member) => member.voter && (this.#grants.has(formatMember(member)) || mayGrant(member)),

@@ -1,43 +1,49 @@
-/** The ring's times, all in milliseconds of the monotonic clock, and their defaults. */
+/** The ring's intervals and timeouts, in milliseconds on the monotonic clock. Pairs are [min, max] ranges. */
 export interface RingTiming {
   /** How often each node probes its successor and one other member. */
   readonly probeIntervalMs: number;
-  /** A probe not answered by then is tried through others, as long as no round trip to the member was measured. */
+  /**
+   * Ping timeout before indirect probes start. Applies until the member's round-trip time has been measured.
+   */
   readonly probeTimeoutMs: number;
-  /** From the first silence to death, if others confirm it: longer than any pause that must be survived. */
+  /**
+   * The grace period: the minimum silence before a member is declared dead. Members survive shorter pauses.
+   */
   readonly graceMs: number;
-  /** How often a node compares what it holds of all members with one of them. */
+  /** How often a node compares its member list with that of a random member. */
   readonly syncIntervalMs: number;
-  /** At most one connection attempt (for evidence) per member in this time. */
+  /** Minimum interval between TCP connection attempts to an unresponsive member. */
   readonly connectIntervalMs: number;
-  /** Without a leader's heartbeat for a random time from this range, and the leader suspect, a node stands. */
+  /**
+   * A node campaigns after this long without news of a leader, unless it still considers the leader alive.
+   */
   readonly electionTimeoutMs: readonly [number, number];
-  /** The same when the leader is known to be gone: small, and random so that two seldom stand together. */
+  /** Random delay before campaigning when the leader is known to be gone. It makes split votes rare. */
   readonly staggerMs: readonly [number, number];
   /**
-   * A candidacy without a majority by then ends. This, `staggerMs`, `retryMs` and `resendMs` hold where round trips are
-   * not known yet; measured ones scale them, from half of these times to eight times.
+   * How long a candidate waits for a majority. Measured round-trip times scale this value, `staggerMs`,
+   * `retryMs` and `resendMs` by a factor of 0.5 to 8.
    */
   readonly candidacyMs: readonly [number, number];
-  /** After a lost candidacy the next one waits this long, and up to eight times that after more of them. */
+  /** Delay after a lost election. It doubles with each further loss, up to eight times this value. */
   readonly retryMs: readonly [number, number];
-  /** Vote requests without an answer are sent again. */
+  /** Interval at which unanswered vote requests are resent. */
   readonly resendMs: number;
-  /** How long a sign that the control API was reached stays good enough to stand for election. */
+  /** A node campaigns only if it has reached the control API within this time. */
   readonly authorityFreshMs: number;
-  /** A call of the authority not answered by then counts as unreachable. */
+  /** Timeout for a control API request. */
   readonly authorityTimeoutMs: number;
-  /** An elected node that cannot reach the authority for this long gives up. */
+  /** An elected node steps down if it cannot acquire the lease within this time. */
   readonly acquirePatienceMs: number;
-  /** The longest lease that the authority grants. A leader that claims a longer one is not waited for beyond this. */
+  /** The longest lease that the control API grants. Followers cap reported leases at this duration. */
   readonly leaseMs: number;
-  /** Pause before a failed lease call is tried again. */
+  /** Delay before retrying a failed lease request. */
   readonly leaseRetryMs: number;
-  /** First and longest pause between two requests to redeploy one slot. */
+  /** Initial and maximum delay before retrying a redeployment request. */
   readonly redeployRetryMs: readonly [number, number];
-  /** How long a leader that leaves waits for another to lead. */
+  /** How long a departing leader waits for a new leader. */
   readonly transferMs: number;
-  /** An accepted request is repeated if the configuration has not moved on by then. */
+  /** Delay before repeating an accepted redeployment request if the machine has not been replaced. */
   readonly redeployReminderMs: number;
 }
 

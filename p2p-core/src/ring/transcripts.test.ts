@@ -1,12 +1,17 @@
 /**
- * Golden transcripts: each file of `testdata/` is a script (lines that begin with `>`; `#` is a remark) with
- * what the ring did after each line, in order and without times. `vitest run --update=all FILE` writes what it does now; read the difference before you keep it.
+ * Golden transcripts. Each file in `testdata/` has commands (`>`), comments (`#`) and the ring's output. To
+ * update the output, run `vitest run --update=all FILE` and review the diff.
  *
- *   ring SLOT… [seed=N] [lease=MS] [latency=MS]   run MS   crash|restart SLOT   pause SLOT MS
- *   partition SLOT… | SLOT…  /  heal    evidence SLOT DEAD                       cut|mend SLOT (the control API)
- *   leave SLOT                         cut-link SLOT SLOT (both ways; healed by heal)
- *   lease TERM (taken by another)       lose-record SLOT  replace SLOT TERM      ask FROM TO KIND ROUND
- *   status
+ * Commands:
+ * - `ring SLOT… [seed=N] [lease=MS] [latency=MS]` creates the ring.
+ * - `run MS` advances the time, and `status` prints each node's state.
+ * - `crash SLOT`, `restart SLOT`, `pause SLOT MS`, `leave SLOT` and `lose-record SLOT` act on one node.
+ * - `partition SLOT… | SLOT…` and `cut-link SLOT SLOT` block traffic until `heal`.
+ * - `cut SLOT` and `reconnect SLOT` block and restore access to the control API.
+ * - `evidence SLOT DEAD` reports to SLOT that DEAD has exited.
+ * - `lease TERM` assigns the lease to the watchdog.
+ * - `replace SLOT TERM` starts the next generation with that admission term.
+ * - `ask FROM TO KIND ROUND` injects a vote or pre-vote request.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -17,7 +22,7 @@ import { World } from './testing/world.ts';
 const directory = fileURLToPath(new URL('testdata/', import.meta.url));
 
 for (const name of readdirSync(directory)) {
-  it(`follows ${name}`, async () => {
+  it(`matches ${name}`, async () => {
     const path = `${directory}${name}`;
     const script = readFileSync(path, 'utf8')
       .split('\n')
@@ -44,7 +49,7 @@ function play(script: readonly string[]): string {
         slots: words.filter((word) => !word.includes('=')),
         onLine: (text) => lines.push(text.replace(/^ *\d+ /, '  ')),
       });
-    } else if (world === undefined) throw new Error('a script begins with `> ring`');
+    } else if (world === undefined) throw new Error('A script must begin with `> ring`.');
     else lines.push(...obey(world, command!, words));
   }
   return `${lines.join('\n')}\n`;
@@ -104,7 +109,8 @@ function obey(world: World, command: string, words: readonly string[]): string[]
       const { id: from, sequence } = world.node(first);
       const { version } = world.configuration;
       const shown = {
-        // Between what the node sent last and what it sends next.
+        // Use a number between the node's last and next sequence numbers, so that neither looks like a
+        // replay.
         sequence: sequence + 0.5,
         lamport: 1_000_000 + world.nowMs,
         version,

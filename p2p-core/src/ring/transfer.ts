@@ -1,9 +1,11 @@
-/** A leader that leaves: it has one member stand in its place, and waits for a while for another to lead. */
+/**
+ * Leadership transfer: a departing leader asks one member to campaign, and waits briefly for a new leader.
+ */
 import type { MemberId } from './member.ts';
 
 export class Transfer {
   readonly to: MemberId;
-  /** The term to be stood for. */
+  /** The term that the successor should campaign for. */
   readonly round: number;
   readonly #untilMs: number;
   #nextMs: number;
@@ -23,7 +25,7 @@ export class Transfer {
     return now >= this.#untilMs;
   }
 
-  /** Whether `to` is to be asked at `now`; it is asked again after `waitMs`. */
+  /** Returns whether to send the request now. If so, schedules a retry after `waitMs`. */
   asksNow(now: number, waitMs: number): boolean {
     if (now < this.#nextMs) return false;
     this.#nextMs = now + waitMs;
@@ -31,7 +33,7 @@ export class Transfer {
   }
 }
 
-/** Of those that could lead, one with the newest configuration heard of, and of these the nearest. */
+/** Chooses the member with the newest configuration. The shortest round-trip time breaks ties. */
 export function chooseSuccessor(
   fit: readonly MemberId[],
   versionOf: (member: MemberId) => number,

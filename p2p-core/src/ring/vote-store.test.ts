@@ -24,7 +24,7 @@ afterEach(async () => {
 const load = () => new VoteStore(host, { stateDirectory, self }).load();
 
 describe('the vote record', () => {
-  it('is none before the first vote, and the last one saved after it', async () => {
+  it('is undefined before the first vote, then holds the most recent vote', async () => {
     expect(await load()).toBe(undefined);
     const store = new VoteStore(host, { stateDirectory, self });
     await Promise.all([store.save({ term: 3, votedFor: undefined }), store.save(record)]);
@@ -34,13 +34,13 @@ describe('the vote record', () => {
     );
   });
 
-  it('is lost if it is missing after a vote was given', async () => {
+  it('is lost if the file is missing after a vote', async () => {
     await new VoteStore(host, { stateDirectory, self }).save(record);
     await rm(path);
     expect(await load()).toBe('lost');
   });
 
-  it('is lost if any of its bytes changed, or if it was cut short or grew', async () => {
+  it('is lost if the file is corrupted, truncated or too large', async () => {
     await new VoteStore(host, { stateDirectory, self }).save(record);
     const good = await readFile(path);
     for (let index = 0; index < good.length; index += 1) {
@@ -65,7 +65,7 @@ describe('the vote record', () => {
     expect(await start()).toBe(1);
   });
 
-  it('rejects a save that did not reach the disk, and goes on with the next', async () => {
+  it('can be saved again after a failed write', async () => {
     const store = new VoteStore(host, { stateDirectory: join(stateDirectory, 'file'), self });
     await writeFile(join(stateDirectory, 'file'), 'in the way');
     await expect(store.save(record)).rejects.toThrow();

@@ -1,10 +1,10 @@
 /**
- * Where a generation's vote is kept, so that no crash can make it vote twice in one term.
+ * Stores a generation's vote on disk, so that it cannot vote twice in one term after a crash.
  *
- * A directory marks, before the first vote is written, that there is something to lose: a record that is
- * missing after that, or does not fit its digest, is lost, and its owner must not vote again.
+ * A marker directory is created before the first vote is written. The record is lost if it fails its
+ * checksum, or if it is missing while the marker exists. The generation must then never vote again.
  *
- * The store also counts the starts of a generation, so that the numbers of its datagrams go on after a restart.
+ * The store also counts process starts, so that datagram sequence numbers keep increasing after a restart.
  */
 import { type Host, HostError } from '../host/index.ts';
 import {
@@ -29,7 +29,7 @@ export class VoteStore {
   readonly #markerPath: string;
   #writing: Promise<void> = Promise.resolve();
 
-  /** Keeps its files in `stateDirectory`/ring, named by `self`. */
+  /** Stores its files in `<stateDirectory>/ring`. Their names include the slot and generation. */
   constructor(host: Pick<Host, 'files' | 'compute'>, options: { stateDirectory: string; self: MemberId }) {
     const { slot, generation } = options.self;
     this.#host = host;
@@ -37,7 +37,7 @@ export class VoteStore {
     this.#markerPath = `${this.#path}.given`;
   }
 
-  /** The vote given last; undefined if none ever was; `lost` if there was one that cannot be read. */
+  /** Returns the most recent vote, undefined if there never was one, or `lost` if it cannot be read. */
   async load(): Promise<VoteRecord | undefined | 'lost'> {
     try {
       return this.#parse(await this.#host.files.read(this.#path, MAX_FILE_BYTES)) ?? 'lost';
@@ -49,20 +49,20 @@ export class VoteStore {
   }
 
   /**
-   * How often this generation has started, this time included. If the count is lost, the others take this node's datagrams
-   * for repeated ones, hold it for dead, and have it replaced.
+   * Increments and returns this generation's start count. If the count is lost, other members drop this
+   * node's datagrams as replays, declare it dead and redeploy it.
    */
   async countStart(): Promise<number> {
     const path = `${this.#path}.starts`;
     const before = await this.#host.files.read(path, MAX_FILE_BYTES).catch(() => undefined);
     const count = before === undefined ? 0 : Number(new TextDecoder().decode(before));
     const starts = Number.isSafeInteger(count) ? count + 1 : 1;
-    // With a full disk the ring works on; the next start would only be counted wrong.
+    // Keep running if the disk is full. Only the count of the next start would be wrong.
     await this.#host.files.writeAtomic(path, new TextEncoder().encode(String(starts))).catch(() => {});
     return starts;
   }
 
-  /** Resolves once the record survives power loss. Calls keep their order. */
+  /** Resolves once the record would survive a power loss. Writes run in call order. */
   save(record: VoteRecord): Promise<void> {
     const done = this.#writing.then(async () => {
       await this.#host.files.makeDirectory(this.#markerPath);
@@ -72,7 +72,7 @@ export class VoteStore {
     return done;
   }
 
-  /** Resolves when nothing is being written. */
+  /** Resolves once all pending writes have finished. */
   settled(): Promise<void> {
     return this.#writing;
   }

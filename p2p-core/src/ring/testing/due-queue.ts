@@ -1,8 +1,8 @@
-/** What is to happen in a test world, in the order of its times. */
+/** The test world's queue of scheduled tasks. */
 
 export interface Timed {
   readonly atMs: number;
-  /** Decides between those of the same time. */
+  /** Breaks ties between tasks with the same time. */
   readonly order: number;
 }
 

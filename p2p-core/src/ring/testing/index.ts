@@ -1,2 +1,2 @@
-/** A ring with modelled links, for benchmarks and soak runs of other packages. */
+/** A simulated ring for benchmarks and soak tests in other packages. */
 export { type FalseVerdicts, falseVerdicts, type LongRunOptions } from './long-run.ts';

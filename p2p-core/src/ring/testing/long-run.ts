@@ -1,6 +1,6 @@
 /**
- * How often a ring of the living is wrong about its members, over many node-hours: what a detector's rules are
- * judged by. Nobody dies in these worlds, so every verdict is false, and every redeployment asked for is worse.
+ * Measures the failure detector's false positives over many simulated node-hours. No node dies in these runs,
+ * so every declared death (verdict) and every redeployment is a mistake.
  */
 import type { RingTiming } from '../timing.ts';
 import { World } from './world.ts';
@@ -9,28 +9,31 @@ export interface LongRunOptions {
   readonly members: number;
   readonly seed: number;
   readonly nodeHours: number;
-  /** Share of datagrams lost, 0 to 1. @default 0 */
+  /** Fraction of datagrams lost, from 0 to 1. @default 0 */
   readonly loss?: number;
-  /** One way. @default 25 */
+  /** One-way latency. @default 25 */
   readonly latencyMs?: number;
-  /** Every so often in the whole ring, one node, drawn at random, stands still for so long. */
+  /** Pauses one random node for `forMs`, once every `everyMs`. */
   readonly pauses?: { readonly everyMs: number; readonly forMs: number };
-  /** This many nodes stand still for 0.9 s of each second, and their timers run ten times late. @default 0 */
+  /**
+   * Number of CPU-starved nodes. They pause for 0.9 s of each second, and their timers take ten times as
+   * long. @default 0
+   */
   readonly starved?: number;
   readonly timing?: Partial<RingTiming>;
 }
 
 export interface FalseVerdicts {
-  /** Simulated; at least what was asked for. */
+  /** Simulated node-hours. May slightly exceed the requested number. */
   readonly nodeHours: number;
-  /** Members were called dead so often, counted once for each node that did. */
+  /** Number of `member-dead` events, summed over all nodes. */
   readonly verdicts: number;
-  /** Redeployments of the living that a leader asked for. */
+  /** Number of accepted redeployment requests. */
   readonly replacements: number;
   readonly suspicions: number;
-  /** Changes of the leader after the first. */
+  /** Number of leader changes after the first election. */
   readonly elections: number;
-  /** Of the seed: when the first verdict was, by virtual time. */
+  /** Virtual time of the first verdict. */
   readonly firstVerdictMs: number | undefined;
 }
 
@@ -40,7 +43,7 @@ const HOUR_MS = 3_600_000;
 const SLICE_MS = 1_000;
 const STARVED_MS = 900;
 
-/** One world of one seed for as long as it takes. */
+/** Simulates one ring for `nodeHours` and counts its mistakes. */
 export function falseVerdicts(options: LongRunOptions): FalseVerdicts {
   const { members, seed, pauses, starved = 0, latencyMs = 25 } = options;
   const slots = Array.from({ length: members }, (_, index) => `bootstrap-${index + 1}`);

@@ -1,8 +1,6 @@
 /**
- * A ring in a world of its own, for the ring's tests: pure machines under virtual time, with a network that
- * delays, loses and doubles, disks that forget what was not yet durable, and a control API that holds the
- * lease. One seed gives one history. Wrong implementations are made by wrapping what passes between a
- * machine and this world (`Planted`), never inside the machine.
+ * A deterministic simulation of `RingMachine` instances in virtual time. The network delays, loses and
+ * duplicates datagrams, and disks can lose unfinished writes. A fake control API grants the lease.
  */
 
 import type { VoteRecord } from '../ballot.ts';
@@ -21,7 +19,7 @@ export interface WorldOptions {
   readonly seed: number;
   readonly slots: readonly string[];
   readonly latencyMs?: readonly [number, number];
-  /** Share of datagrams lost, and of those that arrive twice. */
+  /** Fraction of datagrams that are lost. `duplication` is the fraction that is sent twice. */
   readonly loss?: number;
   readonly duplication?: number;
   readonly persistMs?: readonly [number, number];
@@ -29,41 +27,41 @@ export interface WorldOptions {
   readonly connectForEvidence?: boolean;
   readonly timing?: Partial<RingTiming>;
   readonly planted?: Planted;
-  /** Slots whose nodes' timers run late, by this factor. */
+  /** Multiplier for timer delays, by slot. */
   readonly slowTimers?: ReadonlyMap<string, number>;
-  /** Hears of everything worth a line in a transcript. */
+  /** Receives each transcript line. */
   readonly onLine?: (line: string) => void;
-  /** Hears of the nodes' events, which are then not kept: for worlds that last. */
+  /** Receives events instead of `events`, which saves memory in long runs. */
   readonly onEvent?: (seen: SeenEvent) => void;
 }
 
-/** Faults of an implementation, as seen from outside it. */
+/** Deliberate bugs. The world injects them through a state machine's inputs and outputs. */
 export interface Planted {
-  /** Claims that a vote is durable without having stored it. */
+  /** Reports a vote as saved without storing it. */
   readonly skipPersistence?: boolean;
-  /** Hides from a machine at which term it was admitted. */
+  /** Hides a node's admission term from it. */
   readonly hideAdmission?: boolean;
-  /** Makes one vote too few enough, by granting each candidate a vote that nobody gave. */
+  /** Answers each vote request with a forged vote. */
   readonly forgeOneVote?: boolean;
 }
 
 interface Node {
   readonly id: MemberId;
   machine: RingMachine | undefined;
-  /** Grows with each crash: what was under way for an earlier life is void. */
+  /** Increases with each crash, which cancels the node's scheduled tasks. */
   life: number;
   pausedUntilMs: number;
-  /** What its one timer is set for. */
+  /** The deadline of the node's timer. */
   wakeMs: number;
   reachesAuthority: boolean;
   record: VoteRecord | undefined;
   hasVoted: boolean;
   writing: VoteRecord[];
-  /** The number of its last datagram. */
+  /** Sequence number of the last datagram sent. */
   sequence: number;
 }
 
-/** Void if its node has had another life since. */
+/** A scheduled task. It is skipped if its node has crashed in the meantime. */
 interface Due {
   readonly atMs: number;
   readonly order: number;
@@ -80,7 +78,7 @@ export interface SeenEvent {
 export class World {
   nowMs = 0;
   readonly events: SeenEvent[] = [];
-  /** Who was elected in each term, by `formatMember`. */
+  /** The winners of each term, as `formatMember` strings. */
   readonly elected = new Map<number, Set<string>>();
   readonly asked: RedeploymentRequest[] = [];
   lease: { term: number; holder: string } = { term: 0, holder: '' };
@@ -102,7 +100,7 @@ export class World {
     for (const member of this.configuration.members) this.#join(member);
   }
 
-  /** Uniform in [0, 1), of this world's seed. */
+  /** A seeded random number, uniform in [0, 1). */
   chance(): number {
     return this.#random();
   }
@@ -123,14 +121,14 @@ export class World {
     this.nowMs = endMs;
   }
 
-  /** Runs until `holds`, at most `limitMs`; tells whether it came to hold. */
+  /** Runs until `holds` returns true, for at most `limitMs`. Returns false on timeout. */
   runUntil(holds: () => boolean, limitMs: number): boolean {
     const endMs = this.nowMs + limitMs;
     while (!holds() && this.nowMs < endMs) this.run(1);
     return holds();
   }
 
-  /** The process dies: memory is gone, and so may be what was being written. */
+  /** Kills the node's process. Unfinished writes may be lost. */
   crash(slot: string): void {
     const node = this.node(slot);
     for (const record of node.writing) {
@@ -154,13 +152,13 @@ export class World {
     node.pausedUntilMs = Math.max(node.pausedUntilMs, this.nowMs + durationMs);
   }
 
-  /** Only within a group do datagrams arrive; undefined heals, cut links too. The authority is another matter. */
+  /** Blocks traffic between the groups, but not to the control API. Pass undefined to restore all links. */
   partition(groups: string[][] | undefined): void {
     this.#groups = groups;
     if (groups === undefined) this.#cutLinks.clear();
   }
 
-  /** Nothing passes between two, who both reach the others. */
+  /** Blocks traffic between two nodes in both directions. */
   cutLink(a: string, b: string): void {
     this.#cutLinks.add(`${a} ${b}`).add(`${b} ${a}`);
   }
@@ -169,12 +167,12 @@ export class World {
     this.node(slot).reachesAuthority = !cut;
   }
 
-  /** The vote record is deleted; that there was one stays known. */
+  /** Deletes the vote record, but keeps the marker that the node has voted. */
   loseRecord(slot: string): void {
     this.node(slot).record = undefined;
   }
 
-  /** The dead machine in `slot` is replaced by its next generation, in a new configuration. */
+  /** Replaces the machine in `slot` with the next generation and distributes the new configuration. */
   replace(slot: string, admittedAtTerm: number): void {
     const old = this.node(slot);
     old.machine = undefined;
@@ -200,7 +198,7 @@ export class World {
     this.#tell(this.node(slot), input);
   }
 
-  /** `from` sends `to` a datagram that says what no honest node would. */
+  /** Delivers a datagram with arbitrary content, as a malicious member could. */
   lie(from: string, to: string, content: Partial<Envelope>): void {
     const liar = this.node(from);
     liar.sequence += 1;
@@ -233,7 +231,7 @@ export class World {
     return this.events.filter(({ event }) => event.type === type);
   }
 
-  /** The slot of who leads by a valid lease, if exactly one node thinks so. */
+  /** The leader's slot, if exactly one node believes that it holds a valid lease. */
   leader(): string | undefined {
     const leaders = this.nodes().filter((node) => node.machine?.status(this.nowMs).leading);
     return leaders.length === 1 ? leaders[0]!.id.slot : undefined;
@@ -274,7 +272,7 @@ export class World {
       this.#tell(node, { type: 'authority-reachable', reachable: node.reachesAuthority });
     };
     node.wakeMs = Number.POSITIVE_INFINITY;
-    // Not all begin their rounds at the same moment.
+    // Stagger the nodes' probe rounds.
     const startMs = this.#random() * this.#timing.probeIntervalMs;
     this.#put(this.#due(node, startMs, () => this.#tell(node, { type: 'wake' })));
     this.#put(this.#due(node, startMs, report));
@@ -294,7 +292,7 @@ export class World {
     this.#arm(node);
   }
 
-  /** As the ring's driver does it: one timer, set anew only for something sooner. */
+  /** Like `RingDriver`, keeps one timer and resets it only for an earlier deadline. */
   #arm(node: Node): void {
     const dueMs = node.machine?.nextDueMs ?? Number.POSITIVE_INFINITY;
     if (dueMs >= node.wakeMs) return;
@@ -475,7 +473,7 @@ function newMember(slot: string, generation: number, admittedAtTerm: number): Ri
   return { slot, generation, address: { host: '10.0.0.1', port }, voter: true, admittedAtTerm };
 }
 
-/** A small generator with a 32-bit state: enough to choose delays. */
+/** A small random generator with 32 bits of state. */
 export function mulberry32(seed: number): () => number {
   let state = seed >>> 0;
   return () => {
