@@ -1,7 +1,7 @@
 /**
- * Explores a world of the model breadth-first, every state once, until there are no more. The first thing found
- * wrong is told with the shortest way to it. That it heals is asked at the end, of all states: each must lead to
- * one in which all is well, by steps with which nothing goes wrong.
+ * A breadth-first model checker. It visits every reachable state once, and reports the first violated
+ * invariant with the shortest trace to it. It then checks liveness: from every state, steps without faults
+ * must be able to reach a healthy state.
  */
 
 import { currentMachine, isHeld } from '@skep/control-api/decisions';
@@ -18,10 +18,10 @@ export interface World {
 export interface Explored {
   readonly states: number;
   readonly steps: number;
-  /** Of the shortest way to the farthest state. */
+  /** Number of steps from the start to the most distant state. */
   readonly depth: number;
   readonly found?: Finding & { readonly way: readonly string[] };
-  /** Whether there was no state that was not looked at. */
+  /** Whether all states were visited without finding a violation. */
   readonly complete: boolean;
 }
 
@@ -36,12 +36,12 @@ class Exploration {
   readonly #world: World;
   readonly #steps: Steps;
   readonly #ids = new Map<string, number>();
-  /** By id: the state that it was first reached from, and by which of its steps. */
+  /** Each state's parent, indexed by state ID. `#by` holds the index of the step taken from that parent. */
   readonly #parents: number[] = [];
   readonly #by: number[] = [];
   readonly #depths: number[] = [];
   readonly #isWell: boolean[] = [];
-  /** Benign steps: pairs of ids. */
+  /** The steps without faults, as a flat list of (from, to) state IDs. */
   readonly #benign: number[] = [];
   #frontier: (readonly [id: number, state: ModelState])[] = [];
   #count = 0;
@@ -65,7 +65,7 @@ class Exploration {
     const stuck = this.#frontier.length > 0 ? undefined : this.#stuck();
     return stuck === undefined
       ? this.#told()
-      : this.#told({ invariant: heals, detail: 'no way leads on', way: this.#wayTo(stuck) });
+      : this.#told({ invariant: heals, detail: 'no healthy state is reachable', way: this.#wayTo(stuck) });
   }
 
   #follow(id: number, state: ModelState): Explored['found'] {
@@ -98,7 +98,7 @@ class Exploration {
     return { id, isNew: true };
   }
 
-  /** Nothing is left to be done, or nobody may do it within the bounds. */
+  /** Whether the cluster needs no more repairs, or the bounds allow none. */
   #allIsWell(state: ModelState): boolean {
     if (state.about.state === 'deleting') return this.#rules.decisions.isEnded(state);
     if (this.#outOfTerms(state)) return true;
@@ -112,7 +112,7 @@ class Exploration {
     return true;
   }
 
-  /** Whoever could heal would need a term beyond the bounds. */
+  /** Whether a repair would need a term beyond the bounds. */
   #outOfTerms({ lease, slots, bodies, machines }: ModelState): boolean {
     const { terms } = this.#world.bounds;
     if (terms === 0 || lease.term < terms) return false;
@@ -125,7 +125,7 @@ class Exploration {
     );
   }
 
-  /** A state from which no benign steps lead to one in which all is well. */
+  /** Finds a state from which steps without faults cannot reach a healthy state. */
   #stuck(): number | undefined {
     const before: number[][] = this.#parents.map(() => []);
     for (let at = 0; at < this.#benign.length; at += 2) {
@@ -144,7 +144,7 @@ class Exploration {
     return stuck < 0 ? undefined : stuck;
   }
 
-  /** The labels of the steps from the start, found by taking them again. */
+  /** Replays the steps from the start to state `id` and returns their labels. */
   #wayTo(id: number): string[] {
     const ids: number[] = [];
     for (let at = id; this.#parents[at]! >= 0; at = this.#parents[at]!) ids.unshift(at);

@@ -1,4 +1,4 @@
-/** What must hold in every state of the model, and over every step. */
+/** The invariants that every state and every step of the model must satisfy. */
 import type { RingConfiguration } from '@skep/contract';
 import { isHeld, machineKey, watchdogHolder } from '@skep/control-api/decisions';
 import { bodyKey, isLiving, longAgo, type ModelState, now } from './state.ts';
@@ -18,7 +18,7 @@ const ofStates: readonly Rule<[ModelState, boolean]>[] = [
       const living = new Set<string>();
       for (const body of bodies.values()) {
         if (!isLiving(body)) continue;
-        if (living.has(body.slot)) return `${bodyKey(body)} is not the only one in ${body.slot}`;
+        if (living.has(body.slot)) return `${bodyKey(body)} is a second live machine in ${body.slot}`;
         living.add(body.slot);
       }
       return undefined;
@@ -27,7 +27,7 @@ const ofStates: readonly Rule<[ModelState, boolean]>[] = [
   [
     'a token makes one machine',
     ({ bodies }) => {
-      for (const body of bodies.values()) if (body.twins > 0) return `${bodyKey(body)} has a twin`;
+      for (const body of bodies.values()) if (body.twins > 0) return `${bodyKey(body)} was launched twice`;
       return undefined;
     },
   ],
@@ -43,7 +43,7 @@ const ofStates: readonly Rule<[ModelState, boolean]>[] = [
         const known = [...effects.values()].some(
           (effect) => effect.slot === slot && effect.generation === generation && effect.attempt === attempt,
         );
-        if (!known) return `no row knows of ${bodyKey(body)}, which is ${body.life}`;
+        if (!known) return `no row tracks ${bodyKey(body)}, which is ${body.life}`;
       }
       return undefined;
     },
@@ -72,7 +72,7 @@ const ofStates: readonly Rule<[ModelState, boolean]>[] = [
       for (const { slot, generation } of ring.members) {
         const row = slots.get(slot);
         if (row?.generation !== generation)
-          return `the ring has ${slot}@${generation}, the slot is in ${row?.generation}`;
+          return `the ring has ${slot}@${generation}, but the slot is at generation ${row?.generation}`;
       }
       return undefined;
     },
@@ -92,7 +92,7 @@ const ofStates: readonly Rule<[ModelState, boolean]>[] = [
       for (const machine of machines.values()) {
         const life = bodies.get(bodyKey(machine))?.life;
         if (machine.gone && life !== 'off' && life !== 'exited') {
-          return `${bodyKey(machine)} counts as gone and is ${life ?? 'not called off'}`;
+          return `${bodyKey(machine)} is marked as gone but is ${life ?? 'not cancelled'}`;
         }
       }
       return undefined;
@@ -137,9 +137,9 @@ const ofStates: readonly Rule<[ModelState, boolean]>[] = [
       const electing = [...rings].filter((ring) => mayElect(ring, bodies));
       for (const one of electing) {
         for (const other of electing) {
-          // Where generations went on, the lease alone decides.
+          // If a generation has changed, the lease alone prevents two leaders.
           if (one === other || !sameGenerations(one, other) || shareAVoter(one, other)) continue;
-          return `by versions ${one.version} and ${other.version}`;
+          return `versions ${one.version} and ${other.version} have disjoint majorities`;
         }
       }
       return undefined;
@@ -177,14 +177,14 @@ const ofSteps: readonly Rule<[ModelState, Step]>[] = [
       const isPast = (slot: string, generation: number) => slots.get(slot)?.generation !== generation;
       if (after.lease.untilMs > longAgo && after.lease !== lease && after.lease.holder !== watchdogHolder) {
         const [slot = '', generation] = after.lease.holder.split('@');
-        if (isPast(slot, Number(generation))) return `the lease was given to ${after.lease.holder}`;
+        if (isPast(slot, Number(generation))) return `the lease was granted to ${after.lease.holder}`;
       }
       if (move.kind === 'lease' && isPast(move.holder.slot, move.holder.generation)) {
         return `${move.holder.slot}@${move.holder.generation} asked for the lease and got it`;
       }
       if (move.kind === 'ask' && move.by !== watchdogHolder) {
         const [slot = '', generation] = move.by.split('@');
-        if (isPast(slot, Number(generation))) return `${move.by} had a machine replaced`;
+        if (isPast(slot, Number(generation))) return `${move.by} redeployed a machine`;
       }
       if (move.kind !== 'report') return undefined;
       const { slot, generation, state, gone } = machines.get(
@@ -209,9 +209,9 @@ const ofSteps: readonly Rule<[ModelState, Step]>[] = [
     (_, { move }) => {
       if (move.kind !== 'ask') return undefined;
       const { slot, generation, fromGeneration, toGeneration } = move;
-      // A launch under way is the answer to an impatient leader.
+      // A request for a generation that is still launching returns the redeployment in progress.
       if (generation === fromGeneration || generation === toGeneration) return undefined;
-      return `${slot}@${generation} was named, ${fromGeneration} replaced`;
+      return `the request named ${slot}@${generation}, but generation ${fromGeneration} was replaced`;
     },
   ],
   [
@@ -221,7 +221,7 @@ const ofSteps: readonly Rule<[ModelState, Step]>[] = [
         const before = slots.get(slot)?.generation ?? generation;
         if (generation === before) continue;
         if (generation !== before + 1) return `${slot} from ${before} to ${generation}`;
-        if (move.kind !== 'ask' && move.kind !== 'redeploy-node') return `${slot} without being asked`;
+        if (move.kind !== 'ask' && move.kind !== 'redeploy-node') return `${slot} changed without a request`;
       }
       return undefined;
     },
@@ -251,7 +251,7 @@ const ofSteps: readonly Rule<[ModelState, Step]>[] = [
       for (const { members } of [ring, after.ring]) {
         const voters = members.filter(({ voter }) => voter);
         const know = voters.filter((member) => (adoptedBy(member, bodies)?.version ?? 0) >= ring.version);
-        if (know.length * 2 <= voters.length) return `${know.length} of ${voters.length} do`;
+        if (know.length * 2 <= voters.length) return `only ${know.length} of ${voters.length} voters have it`;
       }
       return undefined;
     },
@@ -261,7 +261,7 @@ const ofSteps: readonly Rule<[ModelState, Step]>[] = [
     ({ ring, lease }, { after }) => {
       if (after.ring === ring || differing(ring, after.ring) === 0) return undefined;
       const early = after.ring.members.find(({ admittedAtTerm }) => admittedAtTerm < lease.term);
-      return early && `${early.slot} votes above ${early.admittedAtTerm}, in term ${lease.term}`;
+      return early && `${early.slot} has admission term ${early.admittedAtTerm} in term ${lease.term}`;
     },
   ],
   [
@@ -284,11 +284,11 @@ const ofSteps: readonly Rule<[ModelState, Step]>[] = [
       for (const { slot, generation, attempt, tokenSha256 } of after.machines.values()) {
         const before = machines.get(machineKey(slot, generation));
         if (before?.attempt !== attempt || before.tokenSha256 === undefined) continue;
-        if (before.tokenSha256 !== tokenSha256) return `${slot}@${generation} has a second one`;
+        if (before.tokenSha256 !== tokenSha256) return `${slot}@${generation} has a second credential`;
       }
       if (move.kind !== 'join') return undefined;
       const bound = after.machines.get(machineKey(move.body.slot, move.body.generation))?.tokenSha256;
-      return bound === move.credential ? undefined : `${bodyKey(move.body)} joined with another`;
+      return bound === move.credential ? undefined : `${bodyKey(move.body)} joined with a different credential`;
     },
   ],
   [
@@ -310,7 +310,7 @@ const ofSteps: readonly Rule<[ModelState, Step]>[] = [
 type Bodies = ModelState['bodies'];
 type Member = RingConfiguration['members'][number];
 
-/** By the first attempt that has any: of one generation one attempt lives. */
+/** The configuration that a member has adopted. Only one launch attempt per generation can have one. */
 function adoptedBy({ slot, generation }: Member, bodies: Bodies): RingConfiguration | undefined {
   for (const body of bodies.values()) {
     if (body.slot === slot && body.generation === generation && body.ring !== undefined) return body.ring;
@@ -318,7 +318,7 @@ function adoptedBy({ slot, generation }: Member, bodies: Bodies): RingConfigurat
   return undefined;
 }
 
-/** Whether somebody has it whom most of its voters would still vote for: those that have no newer one. */
+/** Whether `ring` could still elect a leader: a majority of its voters have this version or an older one. */
 function mayElect(ring: RingConfiguration, bodies: Bodies): boolean {
   const voters = ring.members.filter(({ voter }) => voter);
   const willing = voters.filter((member) => {
@@ -331,17 +331,17 @@ function mayElect(ring: RingConfiguration, bodies: Bodies): boolean {
 const votersOf = ({ members }: RingConfiguration): ReadonlySet<string> =>
   new Set(members.filter(({ voter }) => voter).map(({ slot }) => slot));
 
-/** Whether any two majorities, one of each, do. */
+/** Whether every majority of `one` overlaps every majority of `other`. */
 function shareAVoter(one: RingConfiguration, other: RingConfiguration): boolean {
   const [here, there] = [votersOf(one), votersOf(other)];
   const both = [...here].filter((slot) => there.has(slot)).length;
-  /** Of the shared voters, how many a majority needs at least. */
+  /** The minimum number of shared voters in a majority. */
   const needed = (voters: ReadonlySet<string>) =>
     Math.max(0, Math.floor(voters.size / 2) + 1 - (voters.size - both));
   return needed(here) + needed(there) > both;
 }
 
-/** How many slots vote by one ring and not by the other. */
+/** The number of slots that vote in only one of the two configurations. */
 function differing(one: RingConfiguration, other: RingConfiguration): number {
   const [here, there] = [votersOf(one), votersOf(other)];
   return (

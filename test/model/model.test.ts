@@ -1,6 +1,6 @@
 /**
- * The control API's decisions about leases, launches and redeployments, explored in small worlds until there is no
- * state left that was not looked at; and that each rule, once taken away, is missed.
+ * Model-checks the control API's decisions about leases, launches and redeployments in small clusters. It
+ * also removes each safety rule in turn, to prove that the checker detects the resulting violation.
  */
 import { describe, expect, it } from 'vitest';
 import { runsAll } from '../thorough.ts';
@@ -12,20 +12,20 @@ const limitMs = 120_000;
 const mostStates = 200_000;
 
 describe('a small world', () => {
-  // The largest takes as long as all others.
+  // The `races` world takes as long as all the others together.
   const searched = Object.entries(small).filter(([name]) => runsAll || name !== 'races');
-  it.each(searched)('(%s) holds in all of its states', { timeout: limitMs }, (name, world) => {
+  it.each(searched)('(%s) satisfies all invariants', { timeout: limitMs }, (name, world) => {
     const { found, complete, states, steps, depth } = explore(world, allRules, mostStates);
     expect(found).toBeUndefined();
     expect(complete).toBe(true);
-    // A world in which nothing much can happen proves nothing.
+    // Guard against a world that is too small to prove anything.
     expect(states).toBeGreaterThan(1_000);
-    console.log(`${name}: ${states} states, ${steps} steps, at most ${depth} from the start`);
+    console.log(`${name}: ${states} states, ${steps} steps, depth ${depth}`);
   });
 });
 
-describe('a rule that is taken away', () => {
-  it.each(Object.entries(removed))('(%s) is missed', { timeout: limitMs }, (_, { world, rules, finds }) => {
+describe('removing a safety rule', () => {
+  it.each(Object.entries(removed))('(%s) causes a violation', { timeout: limitMs }, (_, { world, rules, finds }) => {
     const { found } = explore(small[world]!, rules, mostStates);
     expect(found?.invariant).toMatch(finds);
     expect(found?.way.length).toBeGreaterThan(0);

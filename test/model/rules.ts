@@ -1,6 +1,6 @@
 /**
- * What the model is made of that can be bent: the control API's own decisions, and the promises of what surrounds
- * them. Each entry of `removed` takes one safety rule away from outside, and what must then be found.
+ * The replaceable parts of the model: the control API's decisions, and the guarantees that they rely on. Each
+ * entry of `removed` disables one safety rule and names the invariant that must then fail.
  */
 import {
   type ClusterState,
@@ -48,21 +48,21 @@ export const production = {
 };
 export type Decisions = typeof production;
 
-/** What decisions rely on. */
+/** Guarantees from the reconciler, the launcher, the agents and the store. */
 export interface Surroundings {
-  /** A slot's effects are carried out one after the other, in the order of their keys. */
+  /** A slot's effects run one at a time, in key order. */
   readonly effectsInOrder: boolean;
-  /** A launch tried again with the same token makes no other machine. */
+  /** Retrying a launch with the same token does not create a second machine. */
   readonly tokensAreUnique: boolean;
-  /** A token that was called off gets no machine any more. */
+  /** A cancelled token never creates a machine. */
   readonly callOffLasts: boolean;
-  /** A stop is over only when the machine is. */
+  /** A stop completes only after the machine has exited. */
   readonly stopsProve: boolean;
-  /** Only machines that ended are said to have. */
+  /** The launcher reports an exit only if the machine has exited. */
   readonly exitsAreTrue: boolean;
-  /** Of the ring a member reports what it has adopted. */
+  /** A member reports the ring version that it has actually adopted. */
   readonly reportsAreTrue: boolean;
-  /** A commit fails if a row has changed since it was decided that it writes; or also one that it relies on. */
+  /** The rows that a commit checks for concurrent changes. */
   readonly commitsCompare: 'written-and-relied-on' | 'written' | 'nothing';
 }
 
@@ -85,7 +85,7 @@ export const allRules: Rules = { decisions: production, surroundings: asPromised
 
 export interface Removal {
   readonly rules: Rules;
-  /** The world that finds it. */
+  /** The name of the world in which the violation appears. */
   readonly world: string;
   readonly finds: RegExp;
 }
@@ -98,7 +98,7 @@ function surroundedBy(surroundings: Partial<Surroundings>): Rules {
   return { decisions: production, surroundings: { ...asPromised, ...surroundings } };
 }
 
-/** As if the slot were in the generation that is named. */
+/** Returns `state` with `slot` set to `generation`. */
 function inGeneration(state: ClusterState, slot: string, generation: number): ClusterState {
   const row = state.slots.get(slot);
   return row === undefined
@@ -120,7 +120,7 @@ const isEffect =
     table === 'effects' && value?.kind === kind;
 
 export const removed: Readonly<Record<string, Removal>> = {
-  'the lease is given once a term': {
+  'each term has only one lease': {
     world: 'leaders',
     finds: /^a term has one holder$/,
     rules: deciding({
@@ -128,7 +128,7 @@ export const removed: Readonly<Record<string, Removal>> = {
         decideLease({ ...state, lease: { ...state.lease, term: state.lease.term - 1 } }, request, now),
     }),
   },
-  'a higher term ends a lease for good': {
+  'a lease request with an old term is rejected': {
     world: 'leaders',
     finds: /^(terms only grow|a term has one holder)$/,
     rules: deciding({
@@ -136,7 +136,7 @@ export const removed: Readonly<Record<string, Removal>> = {
         decideLease({ ...state, lease: { ...state.lease, term: 0 } }, request, now),
     }),
   },
-  'only the present generation gets the lease': {
+  'only the current generation gets the lease': {
     world: 'leaders',
     finds: /^an old generation is accepted by nobody$/,
     rules: deciding({
@@ -144,7 +144,7 @@ export const removed: Readonly<Record<string, Removal>> = {
         decideLease(inGeneration(state, request.holder.slot, request.holder.generation), request, now),
     }),
   },
-  'only the holder of the lease has machines replaced': {
+  'only the lease holder can redeploy machines': {
     world: 'leaders',
     finds: /^only the holder of the lease acts$/,
     rules: deciding({
@@ -152,7 +152,7 @@ export const removed: Readonly<Record<string, Removal>> = {
         decideRedeployment(state, { ...ask, by: state.lease.holder, term: state.lease.term }, now),
     }),
   },
-  'who was fenced has nothing replaced, though its lease still runs': {
+  'a replaced leader cannot redeploy machines, even with a valid lease': {
     world: 'budget',
     finds: /^an old generation is accepted by nobody$/,
     rules: deciding({
@@ -175,7 +175,7 @@ export const removed: Readonly<Record<string, Removal>> = {
         ),
     }),
   },
-  'the watchdog takes the lease by the same rule': {
+  'the watchdog also needs a new term to take the lease': {
     world: 'leaders',
     finds: /^a term has one holder$/,
     rules: deciding({
@@ -190,7 +190,7 @@ export const removed: Readonly<Record<string, Removal>> = {
       },
     }),
   },
-  'the ring swaps the member with the slot': {
+  'a redeployment updates the ring and the slot together': {
     world: 'leaders',
     finds: /^the ring is of the present generations$/,
     rules: deciding({
@@ -198,7 +198,7 @@ export const removed: Readonly<Record<string, Removal>> = {
         withoutChanges(decideRedeployment(...args), ({ table }) => table === 'ring'),
     }),
   },
-  'a new generation votes only above the term that admitted it': {
+  'a new generation votes only after its admission term': {
     world: 'leaders',
     finds: /^a new generation is admitted above all terms before$/,
     rules: deciding({
@@ -225,7 +225,7 @@ export const removed: Readonly<Record<string, Removal>> = {
         decideRedeployment({ ...state, redeployments: new Map() }, ask, now),
     }),
   },
-  'a report of an old generation is refused': {
+  'a report from an old generation is rejected': {
     world: 'launches',
     finds: /^(an old generation is accepted by nobody)$/,
     rules: deciding({
@@ -258,7 +258,7 @@ export const removed: Readonly<Record<string, Removal>> = {
     finds: /^who joins has the secret$/,
     rules: deciding({ decideJoin: (state, request, _, now) => decideJoin(state, request, true, now) }),
   },
-  'an attempt that is over does not join': {
+  'an old launch attempt cannot join': {
     world: 'launches',
     finds: /^(who joins is the present attempt|a machine has one credential)$/,
     rules: deciding({
@@ -277,7 +277,7 @@ export const removed: Readonly<Record<string, Removal>> = {
       decideRedeployment: (...args) => withoutChanges(decideRedeployment(...args), isEffect('stop')),
     }),
   },
-  'the launch is written down in the same commit': {
+  'the launch is recorded in the same commit': {
     world: 'launches',
     finds: /^it heals if nothing more goes wrong$/,
     rules: deciding({
@@ -292,7 +292,7 @@ export const removed: Readonly<Record<string, Removal>> = {
       decideGivenUp: (...args) => withoutChanges(decideGivenUp(...args), isEffect('stop')),
     }),
   },
-  'launches that are not wanted any more are called back': {
+  'cancelling a redeployment cancels its launch': {
     world: 'operators',
     finds:
       /^(a slot that is held stays empty|nothing launched is forgotten|a slot has at most one machine|it heals if nothing more goes wrong)$/,
@@ -316,12 +316,12 @@ export const removed: Readonly<Record<string, Removal>> = {
         ),
     }),
   },
-  'a cluster ends when all of its machines are proven gone': {
+  'deletion completes only after all machines are gone': {
     world: 'deletion',
     finds: /^nothing outlives its cluster$/,
     rules: deciding({ isEnded: (state) => state.about.state === 'deleting' }),
   },
-  'effects of a slot happen in their order': {
+  'the effects of a slot run in order': {
     world: 'launches',
     finds: /^a slot has at most one machine$/,
     rules: surroundedBy({ effectsInOrder: false }),
@@ -331,17 +331,17 @@ export const removed: Readonly<Record<string, Removal>> = {
     finds: /^a token makes one machine$/,
     rules: surroundedBy({ tokensAreUnique: false }),
   },
-  'what was called off stays so': {
+  'a cancelled launch stays cancelled': {
     world: 'launches',
     finds: /^(a slot has at most one machine|nothing launched is forgotten|gone is gone)$/,
     rules: surroundedBy({ callOffLasts: false }),
   },
-  'a stop is over only when the machine is': {
+  'a stop completes only after the machine has exited': {
     world: 'launches',
     finds: /^(gone is gone|nothing launched is forgotten)$/,
     rules: surroundedBy({ stopsProve: false }),
   },
-  'evidence of death is of the dead': {
+  'only real exits are reported': {
     world: 'launches',
     finds: /^only the dead are called dead$/,
     rules: surroundedBy({ exitsAreTrue: false }),
@@ -391,7 +391,7 @@ export const removed: Readonly<Record<string, Removal>> = {
       },
     }),
   },
-  'the machine of a slot that is removed is stopped': {
+  'removing a slot stops its machine': {
     world: 'sizes',
     finds: /^(it heals if nothing more goes wrong|nothing launched is forgotten)$/,
     rules: deciding({

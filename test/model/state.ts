@@ -1,6 +1,6 @@
 /**
- * A state of the model: a cluster's rows, as the control API holds them, and the truth that surrounds them (what
- * the launcher made, what nodes know). Time has stopped: a lease is held or over, a redeployment recent or not.
+ * A model state consists of the control API's rows and the actual state of the machines. The model has no
+ * clock: a lease is either valid or expired, and a redeployment is either recent or old.
  */
 import type { RingConfiguration } from '@skep/contract';
 import type { SlotAddresses } from '@skep/control-api';
@@ -13,13 +13,13 @@ import {
   type TableName,
 } from '@skep/control-api/decisions';
 
-/** All that ever happens, happens now; what is over was long ago. */
+/** Every step happens at `now`. Expired leases and old redeployments use `longAgo`. */
 export const now = 10_000_000;
 export const longAgo = 0;
 
 /**
- * What became of an attempt's token at the launcher: a launch was begun and is under way, which it may be for ever
- * (`asked`); a machine starts, runs, ended; or it was called off, so that there never will be one.
+ * The actual state of a launch attempt. `asked` means that the launch is pending, possibly forever. `off`
+ * means that it was cancelled and will never create a machine.
  */
 export type Life = 'asked' | 'booting' | 'alive' | 'exited' | 'off';
 
@@ -28,16 +28,16 @@ export interface Body {
   readonly generation: number;
   readonly attempt: number;
   readonly life: Life;
-  /** Which credential its disk holds: another after its disk was lost. */
+  /** Which credential is on the disk: 1 at first, and 2 after the disk is lost. */
   readonly credential: number;
-  /** More machines that the same token made: none, if the launcher keeps its promise. */
+  /** Extra machines created with the same token. Always 0 with a correct launcher. */
   readonly twins: number;
-  /** The ring as it has adopted it; missing before it has one. */
+  /** The ring configuration that this machine has adopted, if any. */
   readonly ring?: RingConfiguration;
 }
 
 export interface ModelState extends ClusterState {
-  /** By attempt, as `bodyKey` has it. */
+  /** One entry for each launch attempt, keyed by `bodyKey`. */
   readonly bodies: ReadonlyMap<string, Body>;
 }
 
@@ -57,7 +57,7 @@ export function isLiving(body: Body | undefined): boolean {
   return body !== undefined && (body.life === 'booting' || body.life === 'alive');
 }
 
-/** The state with rows as a commit leaves them. Untouched tables are shared. */
+/** Returns the state after committing `changes`. Unchanged tables are shared. */
 export function committed(state: ModelState, changes: readonly Change[]): ModelState {
   const tables: Partial<Record<TableName, unknown>> = {};
   for (const { table, id, value } of changes) {
@@ -80,7 +80,7 @@ export function withBody(state: ModelState, body: Body): ModelState {
   return { ...state, bodies: new Map(state.bodies).set(bodyKey(body), body) };
 }
 
-/** Equal for states that differ in nothing that any decision or invariant here looks at. */
+/** A key for deduplicating states. It covers only the fields that affect decisions and invariants. */
 export function canonical(state: ModelState): string {
   const { about, lease, ring } = state;
   return [
@@ -95,7 +95,7 @@ export function canonical(state: ModelState): string {
   ].join('|');
 }
 
-/** Rows are shared by very many states. */
+/** Cached, because many states share the same row objects. */
 const encodings = new WeakMap<object, string>();
 
 function encoded(row: object): string {

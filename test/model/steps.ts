@@ -1,7 +1,7 @@
 /**
- * All that can happen next in a state of the model. Whoever asks is as unkind as can be: every machine that ever
- * joined may ask for anything in any order, late, twice, after its death; launches land late; the control API may
- * crash between doing and saying, which is why both are steps of their own.
+ * Generates all possible steps from a state. Any machine that has joined may send any request: out of order,
+ * late, twice or after its death. Launches may complete late. Performing an effect and recording it are
+ * separate steps, because the control API can crash between them.
  */
 import type { MachineId, Report } from '@skep/contract';
 import {
@@ -33,19 +33,19 @@ export interface Bounds {
   readonly generations: number;
   readonly terms: number;
   readonly attempts: number;
-  /** Whether disks are lost, so that a machine comes back without its credential. */
+  /** Whether a machine can lose its disk and restart without its credential. */
   readonly reboots?: boolean;
-  /** Whether an operator cancels redeployments and has nodes redeployed. */
+  /** Whether an operator can cancel and request redeployments. */
   readonly operator?: boolean;
-  /** Whether the cluster is deleted. */
+  /** Whether the cluster can be deleted. */
   readonly deletion?: boolean;
-  /** Whether an operator has slots added to the ring and removed: to so many, and how often one is added. */
+  /** Lets an operator resize the ring between `min` and `max` slots, with at most `added` additions. */
   readonly sizes?: { readonly least: number; readonly most: number; readonly added: number };
-  /** Whether two processes of the control API decide at once. */
+  /** Whether two control API processes can decide concurrently. */
   readonly races?: boolean;
 }
 
-/** What happened, as far as invariants ask for it. */
+/** The details of a step that the invariants need. */
 export type Move =
   | { readonly kind: 'world' }
   | { readonly kind: 'rows' }
@@ -72,11 +72,11 @@ export interface Step {
   readonly label: string;
   readonly move: Move;
   readonly after: ModelState;
-  /** Where a commit overtook it, the state that it left; else where the step began. */
+  /** In a race, the state after the first commit. Defaults to the step's starting state. */
   readonly before?: ModelState;
-  /** Nothing goes wrong with it: what heals does so by such steps alone. */
+  /** True if the step is not a fault. The liveness check uses only these steps. */
   readonly benign: boolean;
-  /** Of a commit: what it wrote, and what it relied on. */
+  /** The rows that a commit wrote. `guards` lists the tables that it relied on. */
   readonly changes?: readonly Change[];
   readonly guards?: Decided<unknown>['guards'];
 }
@@ -98,7 +98,7 @@ export class Steps {
     this.#steps = [];
     this.#state = state;
     if (this.#rules.decisions.isEnded(state)) {
-      // The rows are forgotten; what was begun may still land.
+      // The rows are deleted, but pending launches may still complete.
       this.#launcher();
       return this.#steps;
     }
@@ -116,14 +116,14 @@ export class Steps {
     return this.#steps;
   }
 
-  // ---- the world around
+  // ---- launcher and machines
 
   #launcher(): void {
     const { callOffLasts } = this.#rules.surroundings;
     for (const body of this.#state.bodies.values()) {
       const key = bodyKey(body);
       if (body.life === 'asked' || (body.life === 'off' && !callOffLasts)) {
-        this.#world(`the launch of ${key} lands`, true, { ...body, life: 'booting' });
+        this.#world(`the launch of ${key} completes`, true, { ...body, life: 'booting' });
       }
     }
   }
@@ -135,7 +135,7 @@ export class Steps {
       if (body.life === 'booting') this.#world(`${key} boots`, true, { ...body, life: 'alive' });
       if (body.life !== 'alive') continue;
       if (!this.#mayEnd(body)) continue;
-      // Refused for its credential, or having said that it stops, it ends itself.
+      // An exit is expected if the machine has reported `stopping` or has lost its credential.
       const stops = this.#state.machines.get(machineKey(body.slot, body.generation))?.state === 'stopping';
       this.#world(`${key} exits`, stops || body.credential === 2, { ...body, life: 'exited' });
       if (reboots && body.credential === 1) {
@@ -144,7 +144,7 @@ export class Steps {
     }
   }
 
-  /** What could not be replaced any more within the bounds does not end by itself. */
+  /** A machine may exit by itself only if it needs no replacement or the bounds allow one. */
   #mayEnd({ slot, generation, attempt }: Attempt): boolean {
     const row = this.#state.slots.get(slot);
     const machine = this.#state.machines.get(machineKey(slot, generation));
@@ -155,7 +155,7 @@ export class Steps {
       : generation < this.#bounds.generations;
   }
 
-  // ---- the reconciler, which does and then says
+  // ---- reconciler
 
   #effects(): void {
     const { surroundings, decisions } = this.#rules;
@@ -198,7 +198,7 @@ export class Steps {
     } else if (body.life === 'off') {
       if (attempt < this.#bounds.attempts) {
         this.#decided(
-          `${key} is told to be called off`,
+          `${key} is recorded as cancelled`,
           told,
           true,
           decisions.decideGivenUp(this.#state, effect, 'called off', 0, now),
@@ -206,7 +206,7 @@ export class Steps {
       }
     } else if (body.life !== 'asked') {
       this.#decided(
-        `${key} is told to be launched`,
+        `${key} is recorded as launched`,
         told,
         true,
         decisions.decideLaunched(this.#state, effect, 'machine', now),
@@ -235,7 +235,7 @@ export class Steps {
     }
     if (isOver || !this.#rules.surroundings.stopsProve) {
       this.#decided(
-        `${key} is told to be gone`,
+        `${key} is recorded as gone`,
         { kind: 'rows' },
         true,
         this.#rules.decisions.decideStopped(this.#state, effect, now),
@@ -248,21 +248,21 @@ export class Steps {
     const unjoined = machine?.attempt === body.attempt && machine.tokenSha256 === undefined;
     if (unjoined && body.attempt >= this.#bounds.attempts) return;
     this.#decided(
-      `${bodyKey(body)} is told to have exited`,
+      `${bodyKey(body)} is recorded as exited`,
       { kind: 'rows' },
       true,
       this.#rules.decisions.decideExit(this.#state, body, 'exited', 0, now),
     );
   }
 
-  // ---- what machines ask
+  // ---- requests from machines
 
   #agents(): void {
     const { decisions } = this.#rules;
     for (const body of this.#state.bodies.values()) {
       if (body.life !== 'alive' && body.life !== 'exited') continue;
       const { slot, generation, attempt } = body;
-      // Its join may have been on its way as it ended.
+      // A join request may still be in flight when its machine exits.
       if (body.life === 'exited' && generation >= this.#bounds.generations) continue;
       const credential = `${bodyKey(body)}:${secretName(body.credential)}`;
       for (const hasSecret of [true, false]) {
@@ -280,7 +280,7 @@ export class Steps {
       if (machine.tokenSha256 === undefined) continue;
       for (const state of ['serving', 'stopping'] as const) {
         const { slot, generation, attempt } = machine;
-        // It says so as it ends.
+        // Only a machine that is about to exit reports `stopping`.
         if (state === 'stopping' && !this.#mayEnd(machine)) continue;
         const report = { machine: { slot, generation }, attempt, state, events: [] } as unknown as Report;
         const move: Move = { kind: 'report', machine };
@@ -294,7 +294,7 @@ export class Steps {
     }
   }
 
-  /** Everybody who ever joined, as a leader. */
+  /** Lets every bootstrap machine that has ever joined act as a leader. */
   #leaders(): void {
     const { decisions } = this.#rules;
     const { lease, slots, machines } = this.#state;
@@ -318,7 +318,7 @@ export class Steps {
     if (isHeld(lease, now) && lease.term < this.#bounds.terms) {
       const ended = { ...lease, untilMs: longAgo };
       this.#steps.push({
-        label: `the lease of ${lease.holder} runs out`,
+        label: `the lease of ${lease.holder} expires`,
         move: { kind: 'world' },
         benign: true,
         after: { ...this.#state, lease: ended },
@@ -349,7 +349,7 @@ export class Steps {
     );
     if (!('answer' in decision)) return;
     const { fromGeneration, toGeneration } = decision.answer;
-    // Whoever is alive is replaced only because something went wrong.
+    // Replacing a live machine counts as a fault.
     const dead = currentMachine(this.#state, row).state === 'dead';
     this.#decided(
       `${by} asks under term ${term} to replace ${slot}@${generation}`,
@@ -382,7 +382,7 @@ export class Steps {
       longAgo,
       now,
     );
-    this.#decided('the watchdog looks', { kind: 'rows' }, true, decision);
+    this.#decided('the watchdog runs', { kind: 'rows' }, true, decision);
   }
 
   #operator(): void {
@@ -399,7 +399,7 @@ export class Steps {
       if (generation >= this.#bounds.generations) continue;
       const ask = { slot, heard: false, drainMs: 0, reportedTerm: 0 };
       this.#decided(
-        `an operator wants ${slot} anew`,
+        `an operator redeploys ${slot}`,
         { kind: 'redeploy-node' },
         true,
         decisions.decideRedeployNode(this.#state, ask, now),
@@ -407,7 +407,7 @@ export class Steps {
     }
   }
 
-  /** The ring grows and shrinks, and its members adopt it when they like. */
+  /** Resizes the ring. Members may adopt the new configuration at any time. */
   #sizes({ least, most, added }: NonNullable<Bounds['sizes']>): void {
     const { decisions, surroundings } = this.#rules;
     const { ring, about, slots, bodies } = this.#state;
@@ -441,7 +441,7 @@ export class Steps {
       const decision = decisions.decideRemoveNode(this.#state, slot, reports, 0, now);
       this.#decided(`${slot} is removed`, told, false, decision);
     }
-    this.#decided('the ring goes on', told, true, decisions.decideRingStep(this.#state, reports, 0, now));
+    this.#decided('the ring change advances', told, true, decisions.decideRingStep(this.#state, reports, 0, now));
   }
 
   /** Two processes decide in this state, and commit one after the other. */
@@ -453,7 +453,7 @@ export class Steps {
         if (first === second || conflicts(first, second, commitsCompare)) continue;
         this.#steps.push({
           ...second,
-          label: `${first.label}, and at once ${second.label}`,
+          label: `${first.label}, and concurrently ${second.label}`,
           benign: false,
           before: first.after,
           after: committed(first.after, second.changes!),
@@ -466,7 +466,7 @@ export class Steps {
     this.#steps.push({ label, move: { kind: 'world' }, benign, after: withBody(this.#state, body) });
   }
 
-  /** Refusals change nothing here: what they remember is times. */
+  /** Adds a step for a decision. Skips rejections, which change only timestamps. */
   #decided(label: string, move: Move, benign: boolean, decision: Decision<unknown>): void {
     if (!('answer' in decision)) return;
     const { changes = [], guards = [] } = decision;
@@ -479,7 +479,7 @@ function isMember({ members }: ModelState['ring'], { slot, generation }: Body): 
   return members.some((member) => member.slot === slot && member.generation === generation);
 }
 
-/** Whether what the first commit wrote makes the second one's fail. */
+/** Whether the first commit's writes make the second commit fail. */
 function conflicts(first: Step, second: Step, compared: Surroundings['commitsCompare']): boolean {
   if (compared === 'nothing') return false;
   const written = new Set(first.changes!.map(({ table, id }) => `${table}/${id}`));

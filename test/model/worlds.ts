@@ -1,4 +1,6 @@
-/** The small worlds that the model explores: few slots, few generations, terms and attempts, all that can happen. */
+/**
+ * The worlds to explore. Each is an initial cluster with bounds on generations, terms and launch attempts.
+ */
 import { ClusterSpec } from '@skep/contract';
 import { decideCreateCluster, watchdogHolder } from '@skep/control-api/decisions';
 import type { World } from './explore.ts';
@@ -8,7 +10,7 @@ import type { Bounds } from './steps.ts';
 interface Shape extends Bounds {
   readonly bootstrap: number;
   readonly peers: number;
-  /** From the moment when it was asked for, or when all of it serves. */
+  /** The initial state: just created, or with all nodes serving. */
   readonly from: 'created' | 'serving';
   readonly redeploymentsPerCluster?: number;
 }
@@ -34,7 +36,7 @@ export function worldOf({ bootstrap, peers, from, redeploymentsPerCluster = 100,
   });
   const addresses = Array.from({ length: bootstrap + peers }, (_, index) => addressesOf(index + 1));
   const { changes = [] } = decideCreateCluster(spec, 'uid', addresses, now);
-  // Where nobody can lead any more, the watchdog does.
+  // If the bounds allow no elections, the watchdog holds the lease.
   const { lease: none } = blank;
   const lease = bounds.terms === 0 ? { term: 1, holder: watchdogHolder, untilMs: now + 1 } : none;
   const created: ModelState = { ...committed(blank, changes), lease };
@@ -67,7 +69,7 @@ const one: Shape = { bootstrap: 1, peers: 0, from: 'created', generations: 2, te
 const two: Shape = { bootstrap: 2, peers: 0, from: 'serving', generations: 2, terms: 2, attempts: 1 };
 const mixed: Shape = { bootstrap: 1, peers: 1, from: 'serving', generations: 2, terms: 2, attempts: 1 };
 
-/** What there is in each, to the bounds within which every state is explored in `npm test`. */
+/** These bounds are small enough for `npm test` to visit every state. */
 const shapes = {
   leaders: two,
   launches: { ...one, terms: 2, reboots: true },
@@ -78,10 +80,9 @@ const shapes = {
   sizes: { ...two, generations: 1, terms: 0, sizes: { least: 1, most: 3, added: 1 } },
 } satisfies Record<string, Shape>;
 
-/** Explored in every `npm test`. */
 export const small: Readonly<Record<string, World>> = worldsOf(shapes);
 
-/** Explored by `npm run soak -- model`: the same to wider bounds. */
+/** The same worlds with wider bounds, for `npm run soak -- model`. */
 export const large: Readonly<Record<string, World>> = worldsOf({
   leaders: { ...shapes.leaders, terms: 3 },
   launches: { ...shapes.launches, generations: 3, reboots: false },
