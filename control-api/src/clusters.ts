@@ -5,7 +5,7 @@
  * the same store; then the rows are read again and the decision is taken again.
  */
 import type { Clock, Host } from '@skep/p2p-core/host';
-import { greatestLamportTime } from '@skep/p2p-core/ring';
+import { maxLamportTimeAtAge } from '@skep/p2p-core/ring';
 import { goneRow, madeRow, makingRow, sweepLeftovers } from './cluster-leftovers.ts';
 import { ClusterRecord } from './cluster-record.ts';
 import {
@@ -226,7 +226,7 @@ export class Clusters {
 
   /** Takes over a Lamport time seen, unless the cluster cannot have reached it. */
   mergeLamport(record: ClusterRecord, lamport: number): void {
-    const greatest = greatestLamportTime(this.now() - record.about.createdAtMs);
+    const greatest = maxLamportTimeAtAge(this.now() - record.about.createdAtMs);
     if (lamport > record.lamport && lamport <= greatest) record.lamport = lamport;
   }
 

@@ -3,7 +3,7 @@
  * looks at once where the evidence of a death shows that a majority is lost.
  */
 import type { Clock, Timer } from '@skep/p2p-core/host';
-import { greatestTerm } from '@skep/p2p-core/ring';
+import { maxTermAtAge } from '@skep/p2p-core/ring';
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Clusters } from './clusters.ts';
 import { currentMachine, type Decision } from './decisions/decision.ts';
@@ -134,7 +134,7 @@ export class Healing {
 
   /** The highest term that a bootstrap node has reported, and that the cluster can have reached. */
   reportedTerm(record: ClusterRecord): number {
-    const greatest = greatestTerm(this.#components.clusters.now() - record.about.createdAtMs);
+    const greatest = maxTermAtAge(this.#components.clusters.now() - record.about.createdAtMs);
     const terms = record.ring.members.map(
       (member) => this.#components.liveness.of(record.uid, member)?.report.ring?.term ?? 0,
     );

@@ -5,9 +5,9 @@
  */
 
 import { currentMachine, isHeld } from '@skep/control-api/decisions';
-import { type Finding, findingIn, findingOver } from './invariants.ts';
+import { checkState, checkStep, type Finding } from './invariants.ts';
 import type { Rules } from './rules.ts';
-import { bodyKey, canonical, isLiving, type ModelState, now } from './state.ts';
+import { canonical, isLiving, type ModelState, now, vmKey } from './state.ts';
 import { type Bounds, Steps } from './steps.ts';
 
 export interface World {
@@ -18,17 +18,17 @@ export interface World {
 export interface Explored {
   readonly states: number;
   readonly steps: number;
-  /** Number of steps from the start to the most distant state. */
+  /** Number of steps from the start to the max distant state. */
   readonly depth: number;
-  readonly found?: Finding & { readonly way: readonly string[] };
+  readonly found?: Finding & { readonly trace: readonly string[] };
   /** Whether all states were visited without finding a violation. */
   readonly complete: boolean;
 }
 
-const heals = 'it heals if nothing more goes wrong';
+const heals = 'the cluster heals once faults stop';
 
-export function explore(world: World, rules: Rules, mostStates = Number.POSITIVE_INFINITY): Explored {
-  return new Exploration(world, rules).run(mostStates);
+export function explore(world: World, rules: Rules, maxStates = Number.POSITIVE_INFINITY): Explored {
+  return new Exploration(world, rules).run(maxStates);
 }
 
 class Exploration {
@@ -40,7 +40,7 @@ class Exploration {
   readonly #parents: number[] = [];
   readonly #by: number[] = [];
   readonly #depths: number[] = [];
-  readonly #isWell: boolean[] = [];
+  readonly #healthy: boolean[] = [];
   /** The steps without faults, as a flat list of (from, to) state IDs. */
   readonly #benign: number[] = [];
   #frontier: (readonly [id: number, state: ModelState])[] = [];
@@ -52,34 +52,38 @@ class Exploration {
     this.#steps = new Steps(rules, world.bounds);
   }
 
-  run(mostStates: number): Explored {
+  run(maxStates: number): Explored {
     this.#frontier = [[this.#idOf(this.#world.start, -1, -1).id, this.#world.start]];
-    while (this.#frontier.length > 0 && this.#ids.size < mostStates) {
+    while (this.#frontier.length > 0 && this.#ids.size < maxStates) {
       const layer = this.#frontier;
       this.#frontier = [];
       for (const [id, state] of layer) {
         const found = this.#follow(id, state);
-        if (found !== undefined) return this.#told(found);
+        if (found !== undefined) return this.#result(found);
       }
     }
     const stuck = this.#frontier.length > 0 ? undefined : this.#stuck();
     return stuck === undefined
-      ? this.#told()
-      : this.#told({ invariant: heals, detail: 'no healthy state is reachable', way: this.#wayTo(stuck) });
+      ? this.#result()
+      : this.#result({
+          invariant: heals,
+          detail: 'no healthy state is reachable',
+          trace: this.#traceTo(stuck),
+        });
   }
 
   #follow(id: number, state: ModelState): Explored['found'] {
     const steps = this.#steps.from(state);
     this.#count += steps.length;
     for (const [index, step] of steps.entries()) {
-      const wrong = findingOver(step.before ?? state, step);
-      if (wrong !== undefined) return { ...wrong, way: [...this.#wayTo(id), step.label] };
+      const wrong = checkStep(step.before ?? state, step);
+      if (wrong !== undefined) return { ...wrong, trace: [...this.#traceTo(id), step.label] };
       if (step.after === state) continue;
       const { id: to, isNew } = this.#idOf(step.after, id, index);
       if (step.benign) this.#benign.push(id, to);
       if (!isNew) continue;
-      const finding = findingIn(step.after, this.#rules.decisions.isEnded(step.after));
-      if (finding !== undefined) return { ...finding, way: this.#wayTo(to) };
+      const finding = checkState(step.after, this.#rules.decisions.isEnded(step.after));
+      if (finding !== undefined) return { ...finding, trace: this.#traceTo(to) };
       this.#frontier.push([to, step.after]);
     }
     return undefined;
@@ -94,26 +98,26 @@ class Exploration {
     this.#parents.push(parent);
     this.#by.push(by);
     this.#depths.push(parent < 0 ? 0 : this.#depths[parent]! + 1);
-    this.#isWell.push(this.#allIsWell(state));
+    this.#healthy.push(this.#isHealthy(state));
     return { id, isNew: true };
   }
 
   /** Whether the cluster needs no more repairs, or the bounds allow none. */
-  #allIsWell(state: ModelState): boolean {
+  #isHealthy(state: ModelState): boolean {
     if (state.about.state === 'deleting') return this.#rules.decisions.isEnded(state);
     if (this.#outOfTerms(state)) return true;
     if (state.effects.size > 0 || state.ring.members.some(({ voter }) => !voter)) return false;
     for (const slot of state.slots.values()) {
       if (slot.leaving) return false;
       const machine = currentMachine(state, slot);
-      const lives = isLiving(state.bodies.get(bodyKey(machine)));
+      const lives = isLiving(state.vms.get(vmKey(machine)));
       if (slot.held ? lives : machine.state !== 'serving' || !lives) return false;
     }
     return true;
   }
 
   /** Whether a repair would need a term beyond the bounds. */
-  #outOfTerms({ lease, slots, bodies, machines }: ModelState): boolean {
+  #outOfTerms({ lease, slots, vms, machines }: ModelState): boolean {
     const { terms } = this.#world.bounds;
     if (terms === 0 || lease.term < terms) return false;
     if (!isHeld(lease, now)) return true;
@@ -121,7 +125,7 @@ class Exploration {
     if (machine === undefined) return false;
     return (
       slots.get(machine.slot)?.generation !== machine.generation ||
-      bodies.get(bodyKey(machine))?.life !== 'alive'
+      vms.get(vmKey(machine))?.status !== 'alive'
     );
   }
 
@@ -131,21 +135,21 @@ class Exploration {
     for (let at = 0; at < this.#benign.length; at += 2) {
       before[this.#benign[at + 1]!]!.push(this.#benign[at]!);
     }
-    const leads = [...this.#isWell];
-    const open = leads.flatMap((isWell, id) => (isWell ? [id] : []));
+    const canHeal = [...this.#healthy];
+    const open = canHeal.flatMap((healthy, id) => (healthy ? [id] : []));
     for (let id = open.pop(); id !== undefined; id = open.pop()) {
       for (const from of before[id]!) {
-        if (leads[from]) continue;
-        leads[from] = true;
+        if (canHeal[from]) continue;
+        canHeal[from] = true;
         open.push(from);
       }
     }
-    const stuck = leads.indexOf(false);
+    const stuck = canHeal.indexOf(false);
     return stuck < 0 ? undefined : stuck;
   }
 
   /** Replays the steps from the start to state `id` and returns their labels. */
-  #wayTo(id: number): string[] {
+  #traceTo(id: number): string[] {
     const ids: number[] = [];
     for (let at = id; this.#parents[at]! >= 0; at = this.#parents[at]!) ids.unshift(at);
     let state = this.#world.start;
@@ -156,11 +160,11 @@ class Exploration {
     });
   }
 
-  #told(found?: Explored['found']): Explored {
+  #result(found?: Explored['found']): Explored {
     return {
       states: this.#ids.size,
       steps: this.#count,
-      depth: this.#depths.reduce((most, depth) => Math.max(most, depth), 0),
+      depth: this.#depths.reduce((max, depth) => Math.max(max, depth), 0),
       complete: found === undefined && this.#frontier.length === 0,
       ...(found === undefined ? {} : { found }),
     };

@@ -1,7 +1,7 @@
 /** The invariants that every state and every step of the model must satisfy. */
 import type { RingConfiguration } from '@skep/contract';
 import { isHeld, machineKey, watchdogHolder } from '@skep/control-api/decisions';
-import { bodyKey, isLiving, longAgo, type ModelState, now } from './state.ts';
+import { isLiving, longAgo, type ModelState, now, vmKey } from './state.ts';
 import type { Step } from './steps.ts';
 
 export interface Finding {
@@ -11,55 +11,55 @@ export interface Finding {
 
 type Rule<A extends unknown[]> = readonly [invariant: string, check: (...about: A) => string | undefined];
 
-const ofStates: readonly Rule<[ModelState, boolean]>[] = [
+const stateInvariants: readonly Rule<[ModelState, boolean]>[] = [
   [
     'a slot has at most one machine',
-    ({ bodies }) => {
+    ({ vms }) => {
       const living = new Set<string>();
-      for (const body of bodies.values()) {
-        if (!isLiving(body)) continue;
-        if (living.has(body.slot)) return `${bodyKey(body)} is a second live machine in ${body.slot}`;
-        living.add(body.slot);
+      for (const vm of vms.values()) {
+        if (!isLiving(vm)) continue;
+        if (living.has(vm.slot)) return `${vmKey(vm)} is a second live machine in ${vm.slot}`;
+        living.add(vm.slot);
       }
       return undefined;
     },
   ],
   [
-    'a token makes one machine',
-    ({ bodies }) => {
-      for (const body of bodies.values()) if (body.twins > 0) return `${bodyKey(body)} was launched twice`;
+    'a token creates at most one machine',
+    ({ vms }) => {
+      for (const vm of vms.values()) if (vm.duplicates > 0) return `${vmKey(vm)} was launched twice`;
       return undefined;
     },
   ],
   [
-    'nothing launched is forgotten',
-    ({ bodies, machines, effects }, ended) => {
+    'every launched machine is tracked',
+    ({ vms, machines, effects }, ended) => {
       if (ended) return undefined;
-      for (const body of bodies.values()) {
-        if (!isLiving(body) && body.life !== 'asked') continue;
-        const { slot, generation, attempt } = body;
+      for (const vm of vms.values()) {
+        if (!isLiving(vm) && vm.status !== 'pending') continue;
+        const { slot, generation, attempt } = vm;
         const row = machines.get(machineKey(slot, generation));
         if (row?.attempt === attempt && !row.gone) continue;
         const known = [...effects.values()].some(
           (effect) => effect.slot === slot && effect.generation === generation && effect.attempt === attempt,
         );
-        if (!known) return `no row tracks ${bodyKey(body)}, which is ${body.life}`;
+        if (!known) return `no row tracks ${vmKey(vm)}, which is ${vm.status}`;
       }
       return undefined;
     },
   ],
   [
-    'nothing outlives its cluster',
-    ({ bodies }, ended) => {
+    'no machine outlives its cluster',
+    ({ vms }, ended) => {
       if (!ended) return undefined;
-      for (const body of bodies.values()) {
-        if (isLiving(body) || body.life === 'asked') return `${bodyKey(body)} is ${body.life}`;
+      for (const vm of vms.values()) {
+        if (isLiving(vm) || vm.status === 'pending') return `${vmKey(vm)} is ${vm.status}`;
       }
       return undefined;
     },
   ],
   [
-    'what is being deleted launches nothing',
+    'no launches happen during deletion',
     ({ about, effects }) => {
       if (about.state !== 'deleting') return undefined;
       for (const [key, { kind }] of effects) if (kind === 'launch') return key;
@@ -67,7 +67,7 @@ const ofStates: readonly Rule<[ModelState, boolean]>[] = [
     },
   ],
   [
-    'the ring is of the present generations',
+    'the ring contains only current generations',
     ({ ring, slots }) => {
       for (const { slot, generation } of ring.members) {
         const row = slots.get(slot);
@@ -78,28 +78,28 @@ const ofStates: readonly Rule<[ModelState, boolean]>[] = [
     },
   ],
   [
-    'only the dead are called dead',
-    ({ bodies, machines }) => {
+    'no live machine is marked as dead',
+    ({ vms, machines }) => {
       for (const machine of machines.values()) {
-        if (machine.state === 'dead' && isLiving(bodies.get(bodyKey(machine)))) return bodyKey(machine);
+        if (machine.state === 'dead' && isLiving(vms.get(vmKey(machine)))) return vmKey(machine);
       }
       return undefined;
     },
   ],
   [
-    'gone is gone',
-    ({ bodies, machines }) => {
+    'a machine marked as gone has stopped',
+    ({ vms, machines }) => {
       for (const machine of machines.values()) {
-        const life = bodies.get(bodyKey(machine))?.life;
-        if (machine.gone && life !== 'off' && life !== 'exited') {
-          return `${bodyKey(machine)} is marked as gone but is ${life ?? 'not cancelled'}`;
+        const status = vms.get(vmKey(machine))?.status;
+        if (machine.gone && status !== 'cancelled' && status !== 'exited') {
+          return `${vmKey(machine)} is marked as gone but is ${status ?? 'not cancelled'}`;
         }
       }
       return undefined;
     },
   ],
   [
-    'complete is what serves and has its predecessor gone',
+    'a redeployment completes only when the new machine serves and the old one is gone',
     ({ redeployments, machines }) => {
       for (const { id, state, times, slot, fromGeneration } of redeployments.values()) {
         if (state !== 'complete') continue;
@@ -110,7 +110,7 @@ const ofStates: readonly Rule<[ModelState, boolean]>[] = [
     },
   ],
   [
-    'a slot that is held stays empty',
+    'a held slot stays empty',
     ({ slots, effects }) => {
       for (const { slot, generation, held } of slots.values()) {
         if (!held) continue;
@@ -123,18 +123,18 @@ const ofStates: readonly Rule<[ModelState, boolean]>[] = [
     },
   ],
   [
-    'one slot at a time is on its way',
+    'at most one slot is joining or leaving the ring',
     ({ ring }) => {
       const moving = ring.members.filter(({ voter }) => !voter);
       return moving.length > 1 ? moving.map(({ slot }) => slot).join() : undefined;
     },
   ],
   [
-    'two rings that may elect share a voter',
-    ({ bodies }) => {
+    'majorities of active configurations overlap',
+    ({ vms }) => {
       const rings = new Set<RingConfiguration>();
-      for (const { ring } of bodies.values()) if (ring !== undefined) rings.add(ring);
-      const electing = [...rings].filter((ring) => mayElect(ring, bodies));
+      for (const { ring } of vms.values()) if (ring !== undefined) rings.add(ring);
+      const electing = [...rings].filter((ring) => mayElect(ring, vms));
       for (const one of electing) {
         for (const other of electing) {
           // If a generation has changed, the lease alone prevents two leaders.
@@ -146,7 +146,7 @@ const ofStates: readonly Rule<[ModelState, boolean]>[] = [
     },
   ],
   [
-    'redeployments keep within their budget',
+    'redeployments stay within their budget',
     ({ redeployments, about }) => {
       let recent = 0;
       for (const { times, askedBy } of redeployments.values()) {
@@ -158,9 +158,9 @@ const ofStates: readonly Rule<[ModelState, boolean]>[] = [
   ],
 ];
 
-const ofSteps: readonly Rule<[ModelState, Step]>[] = [
+const stepInvariants: readonly Rule<[ModelState, Step]>[] = [
   [
-    'terms only grow',
+    'terms never decrease',
     ({ lease }, { after }) =>
       after.lease.term < lease.term ? `from ${lease.term} to ${after.lease.term}` : undefined,
   ],
@@ -172,7 +172,7 @@ const ofSteps: readonly Rule<[ModelState, Step]>[] = [
         : undefined,
   ],
   [
-    'an old generation is accepted by nobody',
+    'requests from old generations are rejected',
     ({ slots, machines, lease }, { move, after }) => {
       const isPast = (slot: string, generation: number) => slots.get(slot)?.generation !== generation;
       if (after.lease.untilMs > longAgo && after.lease !== lease && after.lease.holder !== watchdogHolder) {
@@ -196,7 +196,7 @@ const ofSteps: readonly Rule<[ModelState, Step]>[] = [
     },
   ],
   [
-    'only the holder of the lease acts',
+    'only the lease holder acts',
     ({ lease }, { move }) => {
       if (move.kind !== 'ask') return undefined;
       const { by, term } = move;
@@ -205,7 +205,7 @@ const ofSteps: readonly Rule<[ModelState, Step]>[] = [
     },
   ],
   [
-    'only the generation that was named is replaced',
+    'only the requested generation is replaced',
     (_, { move }) => {
       if (move.kind !== 'ask') return undefined;
       const { slot, generation, fromGeneration, toGeneration } = move;
@@ -215,7 +215,7 @@ const ofSteps: readonly Rule<[ModelState, Step]>[] = [
     },
   ],
   [
-    'a slot moves on one generation at a time, when somebody may ask for it',
+    'a slot advances one generation at a time, and only on request',
     ({ slots }, { move, after }) => {
       for (const { slot, generation } of after.slots.values()) {
         const before = slots.get(slot)?.generation ?? generation;
@@ -227,7 +227,7 @@ const ofSteps: readonly Rule<[ModelState, Step]>[] = [
     },
   ],
   [
-    'the ring changes one member a version',
+    'the ring changes one member per version',
     ({ ring }, { after }) => {
       if (after.ring === ring) return undefined;
       if (after.ring.version !== ring.version + 1)
@@ -245,19 +245,19 @@ const ofSteps: readonly Rule<[ModelState, Step]>[] = [
     },
   ],
   [
-    'who may vote changes only when most voters have the ring as it is',
-    ({ ring, bodies }, { after }) => {
+    'voters change only after a majority has the current configuration',
+    ({ ring, vms }, { after }) => {
       if (after.ring === ring || differing(ring, after.ring) === 0) return undefined;
       for (const { members } of [ring, after.ring]) {
         const voters = members.filter(({ voter }) => voter);
-        const know = voters.filter((member) => (adoptedBy(member, bodies)?.version ?? 0) >= ring.version);
+        const know = voters.filter((member) => (adoptedBy(member, vms)?.version ?? 0) >= ring.version);
         if (know.length * 2 <= voters.length) return `only ${know.length} of ${voters.length} voters have it`;
       }
       return undefined;
     },
   ],
   [
-    'after a change of voters all vote above the terms before',
+    'after a voter change, members vote only in later terms',
     ({ ring, lease }, { after }) => {
       if (after.ring === ring || differing(ring, after.ring) === 0) return undefined;
       const early = after.ring.members.find(({ admittedAtTerm }) => admittedAtTerm < lease.term);
@@ -265,7 +265,7 @@ const ofSteps: readonly Rule<[ModelState, Step]>[] = [
     },
   ],
   [
-    'a new generation is admitted above all terms before',
+    'a new generation votes only in later terms',
     ({ ring, lease }, { after }) => {
       if (after.ring === ring) return undefined;
       for (const { slot, generation, admittedAtTerm } of after.ring.members) {
@@ -287,42 +287,42 @@ const ofSteps: readonly Rule<[ModelState, Step]>[] = [
         if (before.tokenSha256 !== tokenSha256) return `${slot}@${generation} has a second credential`;
       }
       if (move.kind !== 'join') return undefined;
-      const bound = after.machines.get(machineKey(move.body.slot, move.body.generation))?.tokenSha256;
-      return bound === move.credential ? undefined : `${bodyKey(move.body)} joined with a different credential`;
+      const bound = after.machines.get(machineKey(move.vm.slot, move.vm.generation))?.tokenSha256;
+      return bound === move.credential ? undefined : `${vmKey(move.vm)} joined with a different credential`;
     },
   ],
   [
-    'who joins has the secret',
-    (_, { move }) => (move.kind === 'join' && !move.hasSecret ? bodyKey(move.body) : undefined),
+    'joining requires the secret',
+    (_, { move }) => (move.kind === 'join' && !move.hasSecret ? vmKey(move.vm) : undefined),
   ],
   [
-    'who joins is the present attempt',
+    'only the current launch attempt can join',
     ({ slots, machines }, { move }) => {
       if (move.kind !== 'join') return undefined;
-      const { slot, generation, attempt } = move.body;
+      const { slot, generation, attempt } = move.vm;
       const machine = machines.get(machineKey(slot, generation));
       const present = slots.get(slot)?.generation === generation && machine?.attempt === attempt;
-      return present && machine.state !== 'dead' ? undefined : bodyKey(move.body);
+      return present && machine.state !== 'dead' ? undefined : vmKey(move.vm);
     },
   ],
 ];
 
-type Bodies = ModelState['bodies'];
+type Vms = ModelState['vms'];
 type Member = RingConfiguration['members'][number];
 
 /** The configuration that a member has adopted. Only one launch attempt per generation can have one. */
-function adoptedBy({ slot, generation }: Member, bodies: Bodies): RingConfiguration | undefined {
-  for (const body of bodies.values()) {
-    if (body.slot === slot && body.generation === generation && body.ring !== undefined) return body.ring;
+function adoptedBy({ slot, generation }: Member, vms: Vms): RingConfiguration | undefined {
+  for (const vm of vms.values()) {
+    if (vm.slot === slot && vm.generation === generation && vm.ring !== undefined) return vm.ring;
   }
   return undefined;
 }
 
 /** Whether `ring` could still elect a leader: a majority of its voters have this version or an older one. */
-function mayElect(ring: RingConfiguration, bodies: Bodies): boolean {
+function mayElect(ring: RingConfiguration, vms: Vms): boolean {
   const voters = ring.members.filter(({ voter }) => voter);
   const willing = voters.filter((member) => {
-    const adopted = adoptedBy(member, bodies);
+    const adopted = adoptedBy(member, vms);
     return adopted !== undefined && adopted.version <= ring.version;
   });
   return willing.length * 2 > voters.length;
@@ -355,16 +355,16 @@ function sameGenerations(one: RingConfiguration, other: RingConfiguration): bool
   );
 }
 
-export function findingIn(state: ModelState, ended: boolean): Finding | undefined {
-  for (const [invariant, check] of ofStates) {
+export function checkState(state: ModelState, ended: boolean): Finding | undefined {
+  for (const [invariant, check] of stateInvariants) {
     const detail = check(state, ended);
     if (detail !== undefined) return { invariant, detail };
   }
   return undefined;
 }
 
-export function findingOver(before: ModelState, step: Step): Finding | undefined {
-  for (const [invariant, check] of ofSteps) {
+export function checkStep(before: ModelState, step: Step): Finding | undefined {
+  for (const [invariant, check] of stepInvariants) {
     const detail = check(before, step);
     if (detail !== undefined) return { invariant, detail };
   }

@@ -9,13 +9,13 @@ import { allRules, removed } from './rules.ts';
 import { small } from './worlds.ts';
 
 const limitMs = 120_000;
-const mostStates = 200_000;
+const maxStates = 200_000;
 
 describe('a small world', () => {
   // The `races` world takes as long as all the others together.
   const searched = Object.entries(small).filter(([name]) => runsAll || name !== 'races');
   it.each(searched)('(%s) satisfies all invariants', { timeout: limitMs }, (name, world) => {
-    const { found, complete, states, steps, depth } = explore(world, allRules, mostStates);
+    const { found, complete, states, steps, depth } = explore(world, allRules, maxStates);
     expect(found).toBeUndefined();
     expect(complete).toBe(true);
     // Guard against a world that is too small to prove anything.
@@ -25,9 +25,13 @@ describe('a small world', () => {
 });
 
 describe('removing a safety rule', () => {
-  it.each(Object.entries(removed))('(%s) causes a violation', { timeout: limitMs }, (_, { world, rules, finds }) => {
-    const { found } = explore(small[world]!, rules, mostStates);
-    expect(found?.invariant).toMatch(finds);
-    expect(found?.way.length).toBeGreaterThan(0);
-  });
+  it.each(Object.entries(removed))(
+    '(%s) causes a violation',
+    { timeout: limitMs },
+    (_, { world, rules, finds }) => {
+      const { found } = explore(small[world]!, rules, maxStates);
+      expect(found?.invariant).toMatch(finds);
+      expect(found?.trace.length).toBeGreaterThan(0);
+    },
+  );
 });

@@ -49,15 +49,15 @@ export const production = {
 export type Decisions = typeof production;
 
 /** Guarantees from the reconciler, the launcher, the agents and the store. */
-export interface Surroundings {
+export interface Guarantees {
   /** A slot's effects run one at a time, in key order. */
   readonly effectsInOrder: boolean;
   /** Retrying a launch with the same token does not create a second machine. */
   readonly tokensAreUnique: boolean;
   /** A cancelled token never creates a machine. */
-  readonly callOffLasts: boolean;
+  readonly cancelIsFinal: boolean;
   /** A stop completes only after the machine has exited. */
-  readonly stopsProve: boolean;
+  readonly stopWaitsForExit: boolean;
   /** The launcher reports an exit only if the machine has exited. */
   readonly exitsAreTrue: boolean;
   /** A member reports the ring version that it has actually adopted. */
@@ -66,11 +66,11 @@ export interface Surroundings {
   readonly commitsCompare: 'written-and-relied-on' | 'written' | 'nothing';
 }
 
-export const asPromised: Surroundings = {
+export const allGuarantees: Guarantees = {
   effectsInOrder: true,
   tokensAreUnique: true,
-  callOffLasts: true,
-  stopsProve: true,
+  cancelIsFinal: true,
+  stopWaitsForExit: true,
   exitsAreTrue: true,
   reportsAreTrue: true,
   commitsCompare: 'written-and-relied-on',
@@ -78,10 +78,10 @@ export const asPromised: Surroundings = {
 
 export interface Rules {
   readonly decisions: Decisions;
-  readonly surroundings: Surroundings;
+  readonly guarantees: Guarantees;
 }
 
-export const allRules: Rules = { decisions: production, surroundings: asPromised };
+export const allRules: Rules = { decisions: production, guarantees: allGuarantees };
 
 export interface Removal {
   readonly rules: Rules;
@@ -90,12 +90,12 @@ export interface Removal {
   readonly finds: RegExp;
 }
 
-function deciding(decisions: Partial<Decisions>): Rules {
-  return { decisions: { ...production, ...decisions }, surroundings: asPromised };
+function withDecisions(decisions: Partial<Decisions>): Rules {
+  return { decisions: { ...production, ...decisions }, guarantees: allGuarantees };
 }
 
-function surroundedBy(surroundings: Partial<Surroundings>): Rules {
-  return { decisions: production, surroundings: { ...asPromised, ...surroundings } };
+function withGuarantees(guarantees: Partial<Guarantees>): Rules {
+  return { decisions: production, guarantees: { ...allGuarantees, ...guarantees } };
 }
 
 /** Returns `state` with `slot` set to `generation`. */
@@ -123,39 +123,39 @@ export const removed: Readonly<Record<string, Removal>> = {
   'each term has only one lease': {
     world: 'leaders',
     finds: /^a term has one holder$/,
-    rules: deciding({
+    rules: withDecisions({
       decideLease: (state, request, now) =>
         decideLease({ ...state, lease: { ...state.lease, term: state.lease.term - 1 } }, request, now),
     }),
   },
   'a lease request with an old term is rejected': {
     world: 'leaders',
-    finds: /^(terms only grow|a term has one holder)$/,
-    rules: deciding({
+    finds: /^(terms never decrease|a term has one holder)$/,
+    rules: withDecisions({
       decideLease: (state, request, now) =>
         decideLease({ ...state, lease: { ...state.lease, term: 0 } }, request, now),
     }),
   },
   'only the current generation gets the lease': {
     world: 'leaders',
-    finds: /^an old generation is accepted by nobody$/,
-    rules: deciding({
+    finds: /^requests from old generations are rejected$/,
+    rules: withDecisions({
       decideLease: (state, request, now) =>
         decideLease(inGeneration(state, request.holder.slot, request.holder.generation), request, now),
     }),
   },
   'only the lease holder can redeploy machines': {
     world: 'leaders',
-    finds: /^only the holder of the lease acts$/,
-    rules: deciding({
+    finds: /^only the lease holder acts$/,
+    rules: withDecisions({
       decideRedeployment: (state, ask, now) =>
         decideRedeployment(state, { ...ask, by: state.lease.holder, term: state.lease.term }, now),
     }),
   },
   'a replaced leader cannot redeploy machines, even with a valid lease': {
     world: 'budget',
-    finds: /^an old generation is accepted by nobody$/,
-    rules: deciding({
+    finds: /^requests from old generations are rejected$/,
+    rules: withDecisions({
       decideRedeployment: (state, ask, now) => {
         const [slot = '', generation] = ask.by.split('@');
         if (slot === ask.slot) return decideRedeployment(state, ask, now);
@@ -163,10 +163,10 @@ export const removed: Readonly<Record<string, Removal>> = {
       },
     }),
   },
-  'only the generation that was named is replaced': {
+  'only the requested generation is replaced': {
     world: 'leaders',
-    finds: /^only the generation that was named is replaced$/,
-    rules: deciding({
+    finds: /^only the requested generation is replaced$/,
+    rules: withDecisions({
       decideRedeployment: (state, ask, now) =>
         decideRedeployment(
           state,
@@ -178,7 +178,7 @@ export const removed: Readonly<Record<string, Removal>> = {
   'the watchdog also needs a new term to take the lease': {
     world: 'leaders',
     finds: /^a term has one holder$/,
-    rules: deciding({
+    rules: withDecisions({
       decideWatchdog: (state, ...rest) => {
         const decision = decideWatchdog(state, ...rest);
         const changes = (decision.changes ?? []).map((change) =>
@@ -192,16 +192,16 @@ export const removed: Readonly<Record<string, Removal>> = {
   },
   'a redeployment updates the ring and the slot together': {
     world: 'leaders',
-    finds: /^the ring is of the present generations$/,
-    rules: deciding({
+    finds: /^the ring contains only current generations$/,
+    rules: withDecisions({
       decideRedeployment: (...args) =>
         withoutChanges(decideRedeployment(...args), ({ table }) => table === 'ring'),
     }),
   },
   'a new generation votes only after its admission term': {
     world: 'leaders',
-    finds: /^a new generation is admitted above all terms before$/,
-    rules: deciding({
+    finds: /^a new generation votes only in later terms$/,
+    rules: withDecisions({
       decideRedeployment: (state, ask, now) => {
         const decision = decideRedeployment(state, ask, now);
         if (!('answer' in decision)) return decision;
@@ -219,16 +219,16 @@ export const removed: Readonly<Record<string, Removal>> = {
   },
   'redeployments have a budget': {
     world: 'budget',
-    finds: /^redeployments keep within their budget$/,
-    rules: deciding({
+    finds: /^redeployments stay within their budget$/,
+    rules: withDecisions({
       decideRedeployment: (state, ask, now) =>
         decideRedeployment({ ...state, redeployments: new Map() }, ask, now),
     }),
   },
   'a report from an old generation is rejected': {
     world: 'launches',
-    finds: /^(an old generation is accepted by nobody)$/,
-    rules: deciding({
+    finds: /^(requests from old generations are rejected)$/,
+    rules: withDecisions({
       decideReport: (state, report, now) => {
         const { slot, generation } = report.machine;
         const machine = state.machines.get(machineKey(slot, generation));
@@ -242,7 +242,7 @@ export const removed: Readonly<Record<string, Removal>> = {
   'a machine has one credential': {
     world: 'launches',
     finds: /^a machine has one credential$/,
-    rules: deciding({
+    rules: withDecisions({
       decideJoin: (state, request, ...rest) => {
         const { slot, generation } = request.machine;
         const machine = state.machines.get(machineKey(slot, generation));
@@ -255,13 +255,13 @@ export const removed: Readonly<Record<string, Removal>> = {
   },
   'a join needs the secret of its attempt': {
     world: 'launches',
-    finds: /^who joins has the secret$/,
-    rules: deciding({ decideJoin: (state, request, _, now) => decideJoin(state, request, true, now) }),
+    finds: /^joining requires the secret$/,
+    rules: withDecisions({ decideJoin: (state, request, _, now) => decideJoin(state, request, true, now) }),
   },
   'an old launch attempt cannot join': {
     world: 'launches',
-    finds: /^(who joins is the present attempt|a machine has one credential)$/,
-    rules: deciding({
+    finds: /^(only the current launch attempt can join|a machine has one credential)$/,
+    rules: withDecisions({
       decideJoin: (state, request, ...rest) => {
         const { slot, generation } = request.machine;
         const machine = state.machines.get(machineKey(slot, generation));
@@ -272,22 +272,22 @@ export const removed: Readonly<Record<string, Removal>> = {
   },
   'the old machine is stopped in the same commit': {
     world: 'launches',
-    finds: /^(nothing launched is forgotten|a slot has at most one machine)$/,
-    rules: deciding({
+    finds: /^(every launched machine is tracked|a slot has at most one machine)$/,
+    rules: withDecisions({
       decideRedeployment: (...args) => withoutChanges(decideRedeployment(...args), isEffect('stop')),
     }),
   },
   'the launch is recorded in the same commit': {
     world: 'launches',
-    finds: /^it heals if nothing more goes wrong$/,
-    rules: deciding({
+    finds: /^the cluster heals once faults stop$/,
+    rules: withDecisions({
       decideRedeployment: (...args) => withoutChanges(decideRedeployment(...args), isEffect('launch')),
     }),
   },
   'a failed attempt is stopped before the next one': {
     world: 'launches',
-    finds: /^(nothing launched is forgotten|a slot has at most one machine)$/,
-    rules: deciding({
+    finds: /^(every launched machine is tracked|a slot has at most one machine)$/,
+    rules: withDecisions({
       decideExit: (...args) => withoutChanges(decideExit(...args), isEffect('stop')),
       decideGivenUp: (...args) => withoutChanges(decideGivenUp(...args), isEffect('stop')),
     }),
@@ -295,8 +295,8 @@ export const removed: Readonly<Record<string, Removal>> = {
   'cancelling a redeployment cancels its launch': {
     world: 'operators',
     finds:
-      /^(a slot that is held stays empty|nothing launched is forgotten|a slot has at most one machine|it heals if nothing more goes wrong)$/,
-    rules: deciding({
+      /^(a held slot stays empty|every launched machine is tracked|a slot has at most one machine|the cluster heals once faults stop)$/,
+    rules: withDecisions({
       decideCancelRedeployment: (...args) =>
         withoutChanges(
           decideCancelRedeployment(...args),
@@ -304,11 +304,11 @@ export const removed: Readonly<Record<string, Removal>> = {
         ),
     }),
   },
-  'what is being deleted launches nothing': {
+  'no launches happen during deletion': {
     world: 'deletion',
     finds:
-      /^(nothing outlives its cluster|what is being deleted launches nothing|it heals if nothing more goes wrong)$/,
-    rules: deciding({
+      /^(no machine outlives its cluster|no launches happen during deletion|the cluster heals once faults stop)$/,
+    rules: withDecisions({
       decideDelete: (...args) =>
         withoutChanges(
           decideDelete(...args),
@@ -318,54 +318,55 @@ export const removed: Readonly<Record<string, Removal>> = {
   },
   'deletion completes only after all machines are gone': {
     world: 'deletion',
-    finds: /^nothing outlives its cluster$/,
-    rules: deciding({ isEnded: (state) => state.about.state === 'deleting' }),
+    finds: /^no machine outlives its cluster$/,
+    rules: withDecisions({ isEnded: (state) => state.about.state === 'deleting' }),
   },
   'the effects of a slot run in order': {
     world: 'launches',
     finds: /^a slot has at most one machine$/,
-    rules: surroundedBy({ effectsInOrder: false }),
+    rules: withGuarantees({ effectsInOrder: false }),
   },
-  'a token makes one machine': {
+  'a token creates at most one machine': {
     world: 'launches',
-    finds: /^a token makes one machine$/,
-    rules: surroundedBy({ tokensAreUnique: false }),
+    finds: /^a token creates at most one machine$/,
+    rules: withGuarantees({ tokensAreUnique: false }),
   },
   'a cancelled launch stays cancelled': {
     world: 'launches',
-    finds: /^(a slot has at most one machine|nothing launched is forgotten|gone is gone)$/,
-    rules: surroundedBy({ callOffLasts: false }),
+    finds:
+      /^(a slot has at most one machine|every launched machine is tracked|a machine marked as gone has stopped)$/,
+    rules: withGuarantees({ cancelIsFinal: false }),
   },
   'a stop completes only after the machine has exited': {
     world: 'launches',
-    finds: /^(gone is gone|nothing launched is forgotten)$/,
-    rules: surroundedBy({ stopsProve: false }),
+    finds: /^(a machine marked as gone has stopped|every launched machine is tracked)$/,
+    rules: withGuarantees({ stopWaitsForExit: false }),
   },
   'only real exits are reported': {
     world: 'launches',
-    finds: /^only the dead are called dead$/,
-    rules: surroundedBy({ exitsAreTrue: false }),
+    finds: /^no live machine is marked as dead$/,
+    rules: withGuarantees({ exitsAreTrue: false }),
   },
   'a commit fails if a row that it writes has changed': {
     world: 'races',
     finds: /./,
-    rules: surroundedBy({ commitsCompare: 'nothing' }),
+    rules: withGuarantees({ commitsCompare: 'nothing' }),
   },
   'a commit fails if a row that it relies on has changed': {
     world: 'races',
     finds: /./,
-    rules: surroundedBy({ commitsCompare: 'written' }),
+    rules: withGuarantees({ commitsCompare: 'written' }),
   },
-  'who may vote changes only when most voters have the ring as it is': {
+  'voters change only after a majority has the current configuration': {
     world: 'sizes',
     finds:
-      /^(who may vote changes only when most voters have the ring as it is|two rings that may elect share a voter)$/,
-    rules: surroundedBy({ reportsAreTrue: false }),
+      /^(voters change only after a majority has the current configuration|majorities of active configurations overlap)$/,
+    rules: withGuarantees({ reportsAreTrue: false }),
   },
   'the ring changes one slot at a time': {
     world: 'sizes',
-    finds: /^one slot at a time is on its way$/,
-    rules: deciding({
+    finds: /^at most one slot is joining or leaving the ring$/,
+    rules: withDecisions({
       decideAddNode: (state, ...rest) => {
         const moving = state.ring.members.filter(({ voter }) => !voter);
         const members = state.ring.members.filter(({ voter }) => voter);
@@ -380,28 +381,31 @@ export const removed: Readonly<Record<string, Removal>> = {
       },
     }),
   },
-  'after a change of voters all vote above the terms before': {
+  'after a voter change, members vote only in later terms': {
     world: 'sizes',
-    finds: /^after a change of voters all vote above the terms before$/,
-    rules: deciding({
-      decideRingStep: (state, ...rest) => admitting(decideRingStep(state, ...rest), 0),
+    finds: /^after a voter change, members vote only in later terms$/,
+    rules: withDecisions({
+      decideRingStep: (state, ...rest) => withAdmissionTerm(decideRingStep(state, ...rest), 0),
       decideRemoveNode: (state, ...rest) => {
         const decision = decideRemoveNode(state, ...rest);
-        return 'answer' in decision ? admitting(decision, 0) : decision;
+        return 'answer' in decision ? withAdmissionTerm(decision, 0) : decision;
       },
     }),
   },
   'removing a slot stops its machine': {
     world: 'sizes',
-    finds: /^(it heals if nothing more goes wrong|nothing launched is forgotten)$/,
-    rules: deciding({
+    finds: /^(the cluster heals once faults stop|every launched machine is tracked)$/,
+    rules: withDecisions({
       decideRingStep: (...args) => withoutChanges(decideRingStep(...args), isEffect('stop')),
       decideRemoveNode: (...args) => withoutChanges(decideRemoveNode(...args), isEffect('stop')),
     }),
   },
 };
 
-function admitting<D extends Pick<Decided<unknown>, 'changes'> | object>(decision: D, term: number): D {
+function withAdmissionTerm<D extends Pick<Decided<unknown>, 'changes'> | object>(
+  decision: D,
+  term: number,
+): D {
   if (!('changes' in decision) || decision.changes === undefined) return decision;
   const changes = decision.changes.map((change) =>
     change.table === 'ring' && change.value !== undefined

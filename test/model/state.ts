@@ -18,43 +18,40 @@ export const now = 10_000_000;
 export const longAgo = 0;
 
 /**
- * The actual state of a launch attempt. `asked` means that the launch is pending, possibly forever. `off`
+ * The actual state of a launch attempt. `pending` means that the launch is pending, possibly forever. `cancelled`
  * means that it was cancelled and will never create a machine.
  */
-export type Life = 'asked' | 'booting' | 'alive' | 'exited' | 'off';
+export type VmStatus = 'pending' | 'booting' | 'alive' | 'exited' | 'cancelled';
 
-export interface Body {
+/** The actual machine behind one launch attempt. The control API's row for it may be out of date. */
+export interface Vm {
   readonly slot: string;
   readonly generation: number;
   readonly attempt: number;
-  readonly life: Life;
+  readonly status: VmStatus;
   /** Which credential is on the disk: 1 at first, and 2 after the disk is lost. */
   readonly credential: number;
   /** Extra machines created with the same token. Always 0 with a correct launcher. */
-  readonly twins: number;
+  readonly duplicates: number;
   /** The ring configuration that this machine has adopted, if any. */
   readonly ring?: RingConfiguration;
 }
 
 export interface ModelState extends ClusterState {
-  /** One entry for each launch attempt, keyed by `bodyKey`. */
-  readonly bodies: ReadonlyMap<string, Body>;
+  /** One entry for each launch attempt, keyed by `vmKey`. */
+  readonly vms: ReadonlyMap<string, Vm>;
 }
 
 export function addressesOf(host: number): SlotAddresses {
   return { listen: { host: `10.0.0.${host}`, port: 1 }, ringPort: 2, healthPort: 3 };
 }
 
-export function bodyKey({
-  slot,
-  generation,
-  attempt,
-}: Pick<Body, 'slot' | 'generation' | 'attempt'>): string {
+export function vmKey({ slot, generation, attempt }: Pick<Vm, 'slot' | 'generation' | 'attempt'>): string {
   return `${slot}@${generation}.${attempt}`;
 }
 
-export function isLiving(body: Body | undefined): boolean {
-  return body !== undefined && (body.life === 'booting' || body.life === 'alive');
+export function isLiving(vm: Vm | undefined): boolean {
+  return vm !== undefined && (vm.status === 'booting' || vm.status === 'alive');
 }
 
 /** Returns the state after committing `changes`. Unchanged tables are shared. */
@@ -76,8 +73,8 @@ export function committed(state: ModelState, changes: readonly Change[]): ModelS
   return { ...state, ...(tables as Partial<ClusterState>) };
 }
 
-export function withBody(state: ModelState, body: Body): ModelState {
-  return { ...state, bodies: new Map(state.bodies).set(bodyKey(body), body) };
+export function withVm(state: ModelState, vm: Vm): ModelState {
+  return { ...state, vms: new Map(state.vms).set(vmKey(vm), vm) };
 }
 
 /** A key for deduplicating states. It covers only the fields that affect decisions and invariants. */
@@ -91,7 +88,7 @@ export function canonical(state: ModelState): string {
     table(state.machines),
     table(state.redeployments),
     [...state.effects.keys()].sort().join(),
-    table(state.bodies),
+    table(state.vms),
   ].join('|');
 }
 
@@ -128,15 +125,15 @@ function encode(row: object): string {
     const reached = Object.keys(times).map((name) => name.slice(0, 2));
     return `${id}${state[0]}${state[1]}${reached.sort().join('')}${times.acceptedMs > longAgo ? '!' : ''}${askedBy === 'operator' ? 'o' : ''}`;
   }
-  if ('life' in row) {
-    const body = row as Body;
-    const ring = body.ring === undefined ? '' : encoded(body.ring);
-    return `${bodyKey(body)}${body.life[0]}${body.life[1]}${body.credential}${body.twins}${ring}`;
+  if ('status' in row) {
+    const vm = row as Vm;
+    const ring = vm.ring === undefined ? '' : encoded(vm.ring);
+    return `${vmKey(vm)}${vm.status[0]}${vm.status[1]}${vm.credential}${vm.duplicates}${ring}`;
   }
   if ('eventsTaken' in row) {
     const machine = row as MachineRow;
     const state = numbered.indexOf(machine.state);
-    return `${bodyKey(machine)}${state}${machine.tokenSha256 ?? ''}${machine.gone ? 'g' : ''}${machine.name ? 'n' : ''}`;
+    return `${vmKey(machine)}${state}${machine.tokenSha256 ?? ''}${machine.gone ? 'g' : ''}${machine.name ? 'n' : ''}`;
   }
   const { slot, generation, held, leaving } = row as {
     slot: string;

@@ -17,17 +17,8 @@ import {
   type RingReports,
   watchdogHolder,
 } from '@skep/control-api/decisions';
-import type { Rules, Surroundings } from './rules.ts';
-import {
-  addressesOf,
-  type Body,
-  bodyKey,
-  committed,
-  longAgo,
-  type ModelState,
-  now,
-  withBody,
-} from './state.ts';
+import type { Guarantees, Rules } from './rules.ts';
+import { addressesOf, committed, longAgo, type ModelState, now, type Vm, vmKey, withVm } from './state.ts';
 
 export interface Bounds {
   readonly generations: number;
@@ -40,7 +31,7 @@ export interface Bounds {
   /** Whether the cluster can be deleted. */
   readonly deletion?: boolean;
   /** Lets an operator resize the ring between `min` and `max` slots, with at most `added` additions. */
-  readonly sizes?: { readonly least: number; readonly most: number; readonly added: number };
+  readonly sizes?: { readonly min: number; readonly max: number; readonly added: number };
   /** Whether two control API processes can decide concurrently. */
   readonly races?: boolean;
 }
@@ -62,7 +53,7 @@ export type Move =
   | { readonly kind: 'redeploy-node' }
   | {
       readonly kind: 'join';
-      readonly body: Body;
+      readonly vm: Vm;
       readonly hasSecret: boolean;
       readonly credential: string;
     }
@@ -119,33 +110,33 @@ export class Steps {
   // ---- launcher and machines
 
   #launcher(): void {
-    const { callOffLasts } = this.#rules.surroundings;
-    for (const body of this.#state.bodies.values()) {
-      const key = bodyKey(body);
-      if (body.life === 'asked' || (body.life === 'off' && !callOffLasts)) {
-        this.#world(`the launch of ${key} completes`, true, { ...body, life: 'booting' });
+    const { cancelIsFinal } = this.#rules.guarantees;
+    for (const vm of this.#state.vms.values()) {
+      const key = vmKey(vm);
+      if (vm.status === 'pending' || (vm.status === 'cancelled' && !cancelIsFinal)) {
+        this.#world(`the launch of ${key} completes`, true, { ...vm, status: 'booting' });
       }
     }
   }
 
   #machines(): void {
     const { reboots } = this.#bounds;
-    for (const body of this.#state.bodies.values()) {
-      const key = bodyKey(body);
-      if (body.life === 'booting') this.#world(`${key} boots`, true, { ...body, life: 'alive' });
-      if (body.life !== 'alive') continue;
-      if (!this.#mayEnd(body)) continue;
+    for (const vm of this.#state.vms.values()) {
+      const key = vmKey(vm);
+      if (vm.status === 'booting') this.#world(`${key} boots`, true, { ...vm, status: 'alive' });
+      if (vm.status !== 'alive') continue;
+      if (!this.#mayExit(vm)) continue;
       // An exit is expected if the machine has reported `stopping` or has lost its credential.
-      const stops = this.#state.machines.get(machineKey(body.slot, body.generation))?.state === 'stopping';
-      this.#world(`${key} exits`, stops || body.credential === 2, { ...body, life: 'exited' });
-      if (reboots && body.credential === 1) {
-        this.#world(`${key} loses its disk`, false, { ...body, credential: 2 });
+      const stops = this.#state.machines.get(machineKey(vm.slot, vm.generation))?.state === 'stopping';
+      this.#world(`${key} exits`, stops || vm.credential === 2, { ...vm, status: 'exited' });
+      if (reboots && vm.credential === 1) {
+        this.#world(`${key} loses its disk`, false, { ...vm, credential: 2 });
       }
     }
   }
 
   /** A machine may exit by itself only if it needs no replacement or the bounds allow one. */
-  #mayEnd({ slot, generation, attempt }: Attempt): boolean {
+  #mayExit({ slot, generation, attempt }: Attempt): boolean {
     const row = this.#state.slots.get(slot);
     const machine = this.#state.machines.get(machineKey(slot, generation));
     if (row?.generation !== generation || machine?.attempt !== attempt) return true;
@@ -158,27 +149,27 @@ export class Steps {
   // ---- reconciler
 
   #effects(): void {
-    const { surroundings, decisions } = this.#rules;
+    const { guarantees, decisions } = this.#rules;
     const first = new Map<string, string>();
     for (const [key, { slot }] of this.#state.effects) {
       const known = first.get(slot);
       if (known === undefined || key < known) first.set(slot, key);
     }
     for (const [key, effect] of this.#state.effects) {
-      if (surroundings.effectsInOrder && first.get(effect.slot) !== key) continue;
+      if (guarantees.effectsInOrder && first.get(effect.slot) !== key) continue;
       if (effect.kind === 'launch') this.#launch(effect);
       else if (effect.kind === 'stop') this.#stop(effect);
     }
-    for (const body of this.#state.bodies.values()) {
-      const ended = body.life === 'exited' || body.life === 'off';
-      if (ended || !surroundings.exitsAreTrue) this.#exit(body);
+    for (const vm of this.#state.vms.values()) {
+      const ended = vm.status === 'exited' || vm.status === 'cancelled';
+      if (ended || !guarantees.exitsAreTrue) this.#exit(vm);
     }
     for (const slot of this.#state.slots.values()) {
       const machine = currentMachine(this.#state, slot);
       const unjoined = machine.name !== undefined && machine.tokenSha256 === undefined && !slot.held;
       if (!unjoined || machine.attempt >= this.#bounds.attempts) continue;
       this.#decided(
-        `${bodyKey(machine)} did not join in time`,
+        `${vmKey(machine)} did not join in time`,
         { kind: 'rows' },
         false,
         decisions.decideGivenUp(this.#state, machine, 'late', 0, now),
@@ -187,53 +178,53 @@ export class Steps {
   }
 
   #launch(effect: EffectRow): void {
-    const { decisions, surroundings } = this.#rules;
+    const { decisions, guarantees } = this.#rules;
     const { slot, generation, attempt } = effect;
-    const key = bodyKey(effect);
-    const body = this.#state.bodies.get(key);
-    const told: Move = { kind: 'rows' };
-    if (body === undefined) {
-      const asked: Body = { slot, generation, attempt, life: 'asked', credential: 1, twins: 0 };
+    const key = vmKey(effect);
+    const vm = this.#state.vms.get(key);
+    const move: Move = { kind: 'rows' };
+    if (vm === undefined) {
+      const asked: Vm = { slot, generation, attempt, status: 'pending', credential: 1, duplicates: 0 };
       this.#world(`${key} is launched`, true, asked);
-    } else if (body.life === 'off') {
+    } else if (vm.status === 'cancelled') {
       if (attempt < this.#bounds.attempts) {
         this.#decided(
           `${key} is recorded as cancelled`,
-          told,
+          move,
           true,
-          decisions.decideGivenUp(this.#state, effect, 'called off', 0, now),
+          decisions.decideGivenUp(this.#state, effect, 'cancelled', 0, now),
         );
       }
-    } else if (body.life !== 'asked') {
+    } else if (vm.status !== 'pending') {
       this.#decided(
         `${key} is recorded as launched`,
-        told,
+        move,
         true,
         decisions.decideLaunched(this.#state, effect, 'machine', now),
       );
-      if (!surroundings.tokensAreUnique && body.twins === 0) {
-        this.#world(`${key} is launched again`, true, { ...body, twins: 1 });
+      if (!guarantees.tokensAreUnique && vm.duplicates === 0) {
+        this.#world(`${key} is launched again`, true, { ...vm, duplicates: 1 });
       }
     }
     this.#decided(
       `the launch of ${key} has no known outcome`,
-      told,
+      move,
       false,
       decisions.decideLaunchTrouble(this.#state, effect, 'no answer'),
     );
   }
 
   #stop(effect: EffectRow): void {
-    const key = bodyKey(effect);
+    const key = vmKey(effect);
     const { slot, generation, attempt } = effect;
-    const body = this.#state.bodies.get(key);
-    const isOver = body?.life === 'off' || body?.life === 'exited';
-    if (!isOver) {
-      const life = body?.life === 'alive' ? 'exited' : 'off';
-      const ended: Body = { slot, generation, attempt, credential: 1, twins: 0, ...body, life };
+    const vm = this.#state.vms.get(key);
+    const isStopped = vm?.status === 'cancelled' || vm?.status === 'exited';
+    if (!isStopped) {
+      const status = vm?.status === 'alive' ? 'exited' : 'cancelled';
+      const ended: Vm = { slot, generation, attempt, credential: 1, duplicates: 0, ...vm, status };
       this.#world(`${key} is stopped`, true, ended);
     }
-    if (isOver || !this.#rules.surroundings.stopsProve) {
+    if (isStopped || !this.#rules.guarantees.stopWaitsForExit) {
       this.#decided(
         `${key} is recorded as gone`,
         { kind: 'rows' },
@@ -243,15 +234,15 @@ export class Steps {
     }
   }
 
-  #exit(body: Body): void {
-    const machine = this.#state.machines.get(machineKey(body.slot, body.generation));
-    const unjoined = machine?.attempt === body.attempt && machine.tokenSha256 === undefined;
-    if (unjoined && body.attempt >= this.#bounds.attempts) return;
+  #exit(vm: Vm): void {
+    const machine = this.#state.machines.get(machineKey(vm.slot, vm.generation));
+    const unjoined = machine?.attempt === vm.attempt && machine.tokenSha256 === undefined;
+    if (unjoined && vm.attempt >= this.#bounds.attempts) return;
     this.#decided(
-      `${bodyKey(body)} is recorded as exited`,
+      `${vmKey(vm)} is recorded as exited`,
       { kind: 'rows' },
       true,
-      this.#rules.decisions.decideExit(this.#state, body, 'exited', 0, now),
+      this.#rules.decisions.decideExit(this.#state, vm, 'exited', 0, now),
     );
   }
 
@@ -259,12 +250,12 @@ export class Steps {
 
   #agents(): void {
     const { decisions } = this.#rules;
-    for (const body of this.#state.bodies.values()) {
-      if (body.life !== 'alive' && body.life !== 'exited') continue;
-      const { slot, generation, attempt } = body;
+    for (const vm of this.#state.vms.values()) {
+      if (vm.status !== 'alive' && vm.status !== 'exited') continue;
+      const { slot, generation, attempt } = vm;
       // A join request may still be in flight when its machine exits.
-      if (body.life === 'exited' && generation >= this.#bounds.generations) continue;
-      const credential = `${bodyKey(body)}:${secretName(body.credential)}`;
+      if (vm.status === 'exited' && generation >= this.#bounds.generations) continue;
+      const credential = `${vmKey(vm)}:${secretName(vm.credential)}`;
       for (const hasSecret of [true, false]) {
         const decision = decisions.decideJoin(
           this.#state,
@@ -272,7 +263,7 @@ export class Steps {
           hasSecret,
           now,
         );
-        const move: Move = { kind: 'join', body, hasSecret, credential };
+        const move: Move = { kind: 'join', vm, hasSecret, credential };
         this.#decided(`${credential} joins${hasSecret ? '' : ' without the secret'}`, move, true, decision);
       }
     }
@@ -281,11 +272,11 @@ export class Steps {
       for (const state of ['serving', 'stopping'] as const) {
         const { slot, generation, attempt } = machine;
         // Only a machine that is about to exit reports `stopping`.
-        if (state === 'stopping' && !this.#mayEnd(machine)) continue;
+        if (state === 'stopping' && !this.#mayExit(machine)) continue;
         const report = { machine: { slot, generation }, attempt, state, events: [] } as unknown as Report;
         const move: Move = { kind: 'report', machine };
         this.#decided(
-          `${bodyKey(machine)} reports ${state}`,
+          `${vmKey(machine)} reports ${state}`,
           move,
           state === 'serving',
           decisions.decideReport(this.#state, report, now),
@@ -408,45 +399,50 @@ export class Steps {
   }
 
   /** Resizes the ring. Members may adopt the new configuration at any time. */
-  #sizes({ least, most, added }: NonNullable<Bounds['sizes']>): void {
-    const { decisions, surroundings } = this.#rules;
-    const { ring, about, slots, bodies } = this.#state;
-    for (const body of bodies.values()) {
-      const machine = this.#state.machines.get(machineKey(body.slot, body.generation));
-      const mayAdopt = body.life === 'alive' && machine?.tokenSha256 !== undefined && isMember(ring, body);
-      if (!mayAdopt || body.ring === ring) continue;
-      this.#world(`${bodyKey(body)} adopts version ${ring.version}`, true, { ...body, ring });
+  #sizes({ min, max, added }: NonNullable<Bounds['sizes']>): void {
+    const { decisions, guarantees } = this.#rules;
+    const { ring, about, slots, vms } = this.#state;
+    for (const vm of vms.values()) {
+      const machine = this.#state.machines.get(machineKey(vm.slot, vm.generation));
+      const mayAdopt = vm.status === 'alive' && machine?.tokenSha256 !== undefined && isMember(ring, vm);
+      if (!mayAdopt || vm.ring === ring) continue;
+      this.#world(`${vmKey(vm)} adopts version ${ring.version}`, true, { ...vm, ring });
     }
     const reports: RingReports = ({ slot, generation }) => {
       const machine = this.#state.machines.get(machineKey(slot, generation));
-      const adopted = machine === undefined ? undefined : bodies.get(bodyKey(machine))?.ring?.version;
+      const adopted = machine === undefined ? undefined : vms.get(vmKey(machine))?.ring?.version;
       if (machine?.tokenSha256 === undefined) return undefined;
-      const configurationVersion = surroundings.reportsAreTrue ? (adopted ?? 0) : ring.version;
+      const configurationVersion = guarantees.reportsAreTrue ? (adopted ?? 0) : ring.version;
       return { configurationVersion, term: this.#state.lease.term };
     };
-    const told: Move = { kind: 'rows' };
+    const move: Move = { kind: 'rows' };
     const present = [...slots.values()].filter(({ role, leaving }) => role === 'bootstrap' && !leaving);
     const begun = (about.nextBootstrap ?? about.spec.bootstrap + 1) - about.spec.bootstrap - 1;
-    if (present.length < most && begun < added) {
+    if (present.length < max && begun < added) {
       const node = { role: 'bootstrap' } as const;
       const addresses = addressesOf(about.spec.bootstrap + begun + 100);
       this.#decided(
         'a slot is added',
-        told,
+        move,
         false,
         decisions.decideAddNode(this.#state, node, addresses, now),
       );
     }
-    for (const { slot } of present.length > least ? present : []) {
+    for (const { slot } of present.length > min ? present : []) {
       const decision = decisions.decideRemoveNode(this.#state, slot, reports, 0, now);
-      this.#decided(`${slot} is removed`, told, false, decision);
+      this.#decided(`${slot} is removed`, move, false, decision);
     }
-    this.#decided('the ring change advances', told, true, decisions.decideRingStep(this.#state, reports, 0, now));
+    this.#decided(
+      'the ring change advances',
+      move,
+      true,
+      decisions.decideRingStep(this.#state, reports, 0, now),
+    );
   }
 
   /** Two processes decide in this state, and commit one after the other. */
   #races(): void {
-    const { commitsCompare } = this.#rules.surroundings;
+    const { commitsCompare } = this.#rules.guarantees;
     const decided = this.#steps.filter(({ changes = [] }) => changes.length > 0);
     for (const first of decided) {
       for (const second of decided) {
@@ -462,8 +458,8 @@ export class Steps {
     }
   }
 
-  #world(label: string, benign: boolean, body: Body): void {
-    this.#steps.push({ label, move: { kind: 'world' }, benign, after: withBody(this.#state, body) });
+  #world(label: string, benign: boolean, vm: Vm): void {
+    this.#steps.push({ label, move: { kind: 'world' }, benign, after: withVm(this.#state, vm) });
   }
 
   /** Adds a step for a decision. Skips rejections, which change only timestamps. */
@@ -475,12 +471,12 @@ export class Steps {
   }
 }
 
-function isMember({ members }: ModelState['ring'], { slot, generation }: Body): boolean {
+function isMember({ members }: ModelState['ring'], { slot, generation }: Vm): boolean {
   return members.some((member) => member.slot === slot && member.generation === generation);
 }
 
 /** Whether the first commit's writes make the second commit fail. */
-function conflicts(first: Step, second: Step, compared: Surroundings['commitsCompare']): boolean {
+function conflicts(first: Step, second: Step, compared: Guarantees['commitsCompare']): boolean {
   if (compared === 'nothing') return false;
   const written = new Set(first.changes!.map(({ table, id }) => `${table}/${id}`));
   if (second.changes!.some(({ table, id }) => written.has(`${table}/${id}`))) return true;

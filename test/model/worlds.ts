@@ -4,7 +4,7 @@
 import { ClusterSpec } from '@skep/contract';
 import { decideCreateCluster, watchdogHolder } from '@skep/control-api/decisions';
 import type { World } from './explore.ts';
-import { addressesOf, type Body, bodyKey, committed, type ModelState, now } from './state.ts';
+import { addressesOf, committed, type ModelState, now, type Vm, vmKey } from './state.ts';
 import type { Bounds } from './steps.ts';
 
 interface Shape extends Bounds {
@@ -23,7 +23,7 @@ const blank: ModelState = {
   torrents: new Map(),
   effects: new Map(),
   faults: new Map(),
-  bodies: new Map(),
+  vms: new Map(),
 } as unknown as ModelState;
 
 export function worldOf({ bootstrap, peers, from, redeploymentsPerCluster = 100, ...bounds }: Shape): World {
@@ -44,25 +44,25 @@ export function worldOf({ bootstrap, peers, from, redeploymentsPerCluster = 100,
 }
 
 function serving(state: ModelState): ModelState {
-  const bodies = new Map<string, Body>();
+  const vms = new Map<string, Vm>();
   const machines = new Map(
     [...state.machines].map(([key, machine]) => {
       const { slot, generation, attempt } = machine;
-      const body: Body = {
+      const vm: Vm = {
         slot,
         generation,
         attempt,
-        life: 'alive',
+        status: 'alive',
         credential: 1,
-        twins: 0,
+        duplicates: 0,
         ring: state.ring,
       };
-      bodies.set(bodyKey(body), body);
-      const tokenSha256 = `${bodyKey(body)}:one`;
+      vms.set(vmKey(vm), vm);
+      const tokenSha256 = `${vmKey(vm)}:one`;
       return [key, { ...machine, state: 'serving' as const, name: 'machine', tokenSha256 }];
     }),
   );
-  return { ...state, machines, bodies, effects: new Map() };
+  return { ...state, machines, vms, effects: new Map() };
 }
 
 const one: Shape = { bootstrap: 1, peers: 0, from: 'created', generations: 2, terms: 1, attempts: 2 };
@@ -77,7 +77,7 @@ const shapes = {
   operators: { ...one, operator: true },
   deletion: { ...one, operator: true, deletion: true },
   races: { ...mixed, terms: 1, operator: true, races: true },
-  sizes: { ...two, generations: 1, terms: 0, sizes: { least: 1, most: 3, added: 1 } },
+  sizes: { ...two, generations: 1, terms: 0, sizes: { min: 1, max: 3, added: 1 } },
 } satisfies Record<string, Shape>;
 
 export const small: Readonly<Record<string, World>> = worldsOf(shapes);

@@ -41,7 +41,7 @@ async function search({ world, mostStates }: Options): Promise<number> {
     );
     if (found !== undefined) {
       console.log(`  ${found.invariant}: ${found.detail}`);
-      for (const label of found.way) console.log(`    ${label}`);
+      for (const label of found.trace) console.log(`    ${label}`);
     }
     allHold &&= complete && found === undefined;
   }

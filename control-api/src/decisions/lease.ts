@@ -4,7 +4,7 @@
  * acquiring; it only bounds how long a holder is listened to, and when the watchdog may act.
  */
 import { formatMachineId, type LeaseAnswer, type LeaseRequest } from '@skep/contract';
-import { greatestTerm } from '@skep/p2p-core/ring';
+import { maxTermAtAge } from '@skep/p2p-core/ring';
 import { type ClusterState, type Decision, put, refuse } from './decision.ts';
 import type { LeaseRow } from './rows.ts';
 
@@ -36,7 +36,7 @@ export function decideLease(state: ClusterState, request: LeaseRequest, now: num
   if (member === undefined) return refuse('forbidden', `${holder} is no member of the ring any more`);
   const own = lease.term === request.term && lease.holder === holder;
   // A term near the end of counting would leave the others none to stand in.
-  const isPossible = request.term <= greatestTerm(now - about.createdAtMs);
+  const isPossible = request.term <= maxTermAtAge(now - about.createdAtMs);
   const higher = request.action === 'acquire' && request.term > lease.term && isPossible && member.voter;
   if (!own && !higher) {
     return {

@@ -24,7 +24,7 @@ import {
   type RingConfiguration,
   type Role,
 } from '@skep/contract';
-import { greatestTerm } from '@skep/p2p-core/ring';
+import { maxTermAtAge } from '@skep/p2p-core/ring';
 import type { SlotAddresses } from '../ports/launcher.ts';
 import { firstMachine, newSlot, ringAddress } from './cluster-creation.ts';
 import {
@@ -298,7 +298,7 @@ function withVoter(
   now: number,
 ): RingConfiguration {
   const terms = ring.members.map((member) => reports(member)?.term ?? 0);
-  const greatest = greatestTerm(now - about.createdAtMs);
+  const greatest = maxTermAtAge(now - about.createdAtMs);
   const known = Math.max(lease.term, ...terms.filter((term) => term <= greatest));
   return {
     version: ring.version + 1,

@@ -53,13 +53,13 @@ function diverged(syncIntervalMs: number): World {
   world.crash('bootstrap-8');
   world.partition([slots.slice(0, 4), slots.slice(4)]);
   const member = world.node('bootstrap-8').id;
-  world.tell('bootstrap-1', { type: 'death-observed', member, evidence: 'exit 1' });
+  world.step('bootstrap-1', { type: 'death-observed', member, evidence: 'exit 1' });
   world.run(5_000);
   world.partition(undefined);
   return world;
 }
 
-function knowing(world: World): number {
+function countInformed(world: World): number {
   return world
     .nodes()
     .filter(({ machine }) =>
@@ -71,13 +71,13 @@ function knowing(world: World): number {
 
 it('delivers an update that gossip lost within one sync interval', () => {
   const world = diverged(10_000);
-  expect(knowing(world)).toBe(4);
+  expect(countInformed(world)).toBe(4);
   world.run(15_000);
-  expect(knowing(world)).toBe(7);
+  expect(countInformed(world)).toBe(7);
 });
 
 it('does not deliver that update if no sync takes place', () => {
   const world = diverged(1_000_000);
   world.run(60_000);
-  expect(knowing(world)).toBe(4);
+  expect(countInformed(world)).toBe(4);
 });

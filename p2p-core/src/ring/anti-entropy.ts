@@ -69,7 +69,7 @@ export class AntiEntropy {
 /** An order-independent 48-bit digest of the claims that need syncing. */
 export function digestOf(claims: Iterable<Claim>): number {
   let sum = 0;
-  for (const claim of claims) if (isWorthTelling(claim)) sum = (sum + hashOf(claim)) % MODULUS;
+  for (const claim of claims) if (needsSync(claim)) sum = (sum + hashOf(claim)) % MODULUS;
   return sum;
 }
 
@@ -81,7 +81,7 @@ export function pagesOf(claims: Iterable<Claim>, roomBytes: number): Claim[][] {
   const pages: Claim[][] = [[]];
   let room = roomBytes;
   for (const claim of claims) {
-    if (!isWorthTelling(claim)) continue;
+    if (!needsSync(claim)) continue;
     const bytes = claimBytes(claim);
     if (bytes > room) {
       pages.push([]);
@@ -94,7 +94,7 @@ export function pagesOf(claims: Iterable<Claim>, roomBytes: number): Claim[][] {
 }
 
 /** Every node assumes that a member is alive at incarnation 0, so that state needs no syncing. */
-function isWorthTelling({ incarnation, standing }: Claim): boolean {
+function needsSync({ incarnation, standing }: Claim): boolean {
   return incarnation > 0 || standing === 'dead' || standing === 'left';
 }
 

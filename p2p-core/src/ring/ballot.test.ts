@@ -9,19 +9,19 @@ describe('Ballot', () => {
     const ballot = new Ballot<string>({ term: 0, votedFor: undefined }, 0);
     ballot.enter(1);
     const first = ballot.vote(a);
-    expect(ballot.holds('I vote for a')).toBe(true);
+    expect(ballot.defer('I vote for a')).toBe(true);
     const second = ballot.persist();
-    expect(ballot.holds('Again: for a')).toBe(true);
+    expect(ballot.defer('Again: for a')).toBe(true);
     expect(ballot.persisted(first.seq)?.ready).toEqual(['I vote for a']);
     expect(ballot.persisted(second.seq)?.ready).toEqual(['Again: for a']);
-    expect(ballot.holds('I live')).toBe(false);
+    expect(ballot.defer('ping')).toBe(false);
   });
 
   it('drops deferred outputs but keeps the vote if the write fails', () => {
     const ballot = new Ballot<string>({ term: 0, votedFor: undefined }, 0);
     ballot.enter(1);
     const refused = ballot.vote(b);
-    ballot.holds('I vote for b');
+    ballot.defer('I vote for b');
     ballot.persistFailed(refused.seq);
     expect(ballot.votedFor).toEqual(b);
     expect(ballot.isSaved).toBe(false);

@@ -31,9 +31,9 @@ export class Ballot<Output> {
   #held: { readonly seq: number; readonly output: Output }[] = [];
 
   /** Starts at the saved term or at `minTerm`, whichever is higher. */
-  constructor(durable: VoteRecord, leastTerm: number) {
+  constructor(durable: VoteRecord, minTerm: number) {
     this.#durable = durable;
-    this.#term = Math.max(durable.term, leastTerm);
+    this.#term = Math.max(durable.term, minTerm);
     if (durable.term === this.#term) this.#votedFor = durable.votedFor;
   }
 

@@ -40,7 +40,8 @@ const SLOT_NAME = /^[\x21-\x7e]{1,64}$/;
 
 /** Throws RingError `bad-configuration`, which describes the first problem found. */
 export function checkConfiguration(configuration: RingConfiguration): void {
-  if (!isCount(configuration.version)) throw bad(`its version is ${configuration.version}, but must be an integer from 0 to 2^48`);
+  if (!isCount(configuration.version))
+    throw bad(`its version is ${configuration.version}, but must be an integer from 0 to 2^48`);
   if (configuration.members.length > MAX_MEMBERS) {
     throw bad(`it has ${configuration.members.length} members, more than ${MAX_MEMBERS}`);
   }
@@ -109,10 +110,10 @@ interface Index {
 const indexes = new WeakMap<RingConfiguration, Index>();
 /** The most recently used configuration. It saves almost every WeakMap lookup. */
 let indexed: RingConfiguration | undefined;
-let indexOfIt: Index;
+let lastIndex: Index;
 
 function indexOf(configuration: RingConfiguration): Index {
-  if (configuration === indexed) return indexOfIt;
+  if (configuration === indexed) return lastIndex;
   let index = indexes.get(configuration);
   if (index === undefined) {
     const { members } = configuration;
@@ -121,7 +122,7 @@ function indexOf(configuration: RingConfiguration): Index {
     indexes.set(configuration, index);
   }
   indexed = configuration;
-  indexOfIt = index;
+  lastIndex = index;
   return index;
 }
 
@@ -142,5 +143,8 @@ function bad(what: string): RingError {
 }
 
 function jump(next: RingConfiguration, what: string): RingError {
-  return new RingError('configuration-jump', `Cannot adopt version ${next.version} of the ring configuration: ${what}.`);
+  return new RingError(
+    'configuration-jump',
+    `Cannot adopt version ${next.version} of the ring configuration: ${what}.`,
+  );
 }

@@ -49,11 +49,11 @@ export class Deaths {
    */
   all(
     now: number,
-    ofMembers: readonly Death[],
+    memberDeaths: readonly Death[],
     hasLeft: (member: MemberId) => boolean,
   ): readonly SlotDeath[] {
     const deaths: SlotDeath[] = [];
-    for (const { member, cause, silentMs } of ofMembers) {
+    for (const { member, cause, silentMs } of memberDeaths) {
       const silence = silentMs === undefined ? {} : { silentMs };
       deaths.push({ ...member, reason: this.#reasonOf(member, cause), cause, ...silence });
     }

@@ -17,7 +17,7 @@ const [self, victim, ...others] = members.map(({ slot, generation }): MemberId =
  * Runs one detector in a ring of ten. The other members respond to pings after 10 ms, unless they are in
  * `mute`.
  */
-class Bench {
+class Harness {
   now = 0;
   readonly mute = new Set<string>();
   readonly log: { atMs: number; output: DetectorOutput }[] = [];
@@ -34,7 +34,7 @@ class Bench {
   #answers: { atMs: number; from: MemberId; seq: number }[] = [];
 
   constructor() {
-    for (const member of members.slice(1)) this.take(this.detector.heard(0, member, []));
+    for (const member of members.slice(1)) this.take(this.detector.receiveGossip(0, member, []));
   }
 
   run(durationMs: number): void {
@@ -47,15 +47,15 @@ class Bench {
       this.now = nextMs;
       if (answer?.atMs === nextMs) {
         this.#answers.shift();
-        this.hear(answer.from, []);
+        this.receive(answer.from, []);
         this.take(this.detector.receive(this.now, answer.from, { kind: 'ack', seq: answer.seq }));
       } else this.take(this.detector.wake(this.now, this.acting));
     }
     this.now = endMs;
   }
 
-  hear(from: MemberId, claims: readonly Claim[]): void {
-    this.take(this.detector.heard(this.now, from, claims));
+  receive(from: MemberId, claims: readonly Claim[]): void {
+    this.take(this.detector.receiveGossip(this.now, from, claims));
   }
 
   take(outputs: readonly DetectorOutput[]): void {
@@ -93,20 +93,20 @@ function accusation(accuser: MemberId, silentMs: number): Claim {
 
 describe('probing', () => {
   it('pings the successor every interval and every other member once per cycle', () => {
-    const bench = new Bench();
-    bench.run(9 * DEFAULT_TIMING.probeIntervalMs - 1);
-    const pinged = bench.pinged(0).map(({ slot }) => slot);
+    const harness = new Harness();
+    harness.run(9 * DEFAULT_TIMING.probeIntervalMs - 1);
+    const pinged = harness.pinged(0).map(({ slot }) => slot);
     expect(pinged.filter((slot) => slot === 'n1').length).toBe(9);
     for (const { slot } of others) expect(pinged.filter((each) => each === slot).length, slot).toBe(1);
   });
 
   it('retries through random other members before it suspects a member', () => {
-    const bench = new Bench();
-    bench.run(5_000);
-    bench.mute.add('n1');
-    bench.run(3_000);
-    const [[suspectedMs]] = bench.standings(victim!) as [[number, string]];
-    const relays = bench.sent('ping-request', 5_000);
+    const harness = new Harness();
+    harness.run(5_000);
+    harness.mute.add('n1');
+    harness.run(3_000);
+    const [[suspectedMs]] = harness.standings(victim!) as [[number, string]];
+    const relays = harness.sent('ping-request', 5_000);
     expect(suspectedMs - relays[0]!.atMs).toBeGreaterThan(300);
     expect(relays.length).toBeGreaterThanOrEqual(3);
     expect(new Set(relays.map(({ to }) => to.slot)).size).toBeGreaterThan(3);
@@ -114,137 +114,137 @@ describe('probing', () => {
   });
 
   it('sends two pings per interval and no gossip when idle', () => {
-    const bench = new Bench();
-    bench.run(30_000);
-    const sent = bench.log.filter(({ atMs, output }) => atMs >= 10_000 && output.type === 'send').length;
+    const harness = new Harness();
+    harness.run(30_000);
+    const sent = harness.log.filter(({ atMs, output }) => atMs >= 10_000 && output.type === 'send').length;
     expect(sent).toBeLessThanOrEqual(2 * 40 + 3);
-    expect(bench.detector.gossip(bench.now, victim!)).toEqual([]);
+    expect(harness.detector.gossip(harness.now, victim!)).toEqual([]);
   });
 });
 
 describe('death by silence', () => {
   it('takes longer without confirmations', () => {
-    const alone = new Bench();
+    const alone = new Harness();
     alone.run(5_000);
     alone.mute.add('n1');
     alone.run(15_000);
-    const confirmed = new Bench();
+    const confirmed = new Harness();
     confirmed.run(5_000);
     confirmed.mute.add('n1');
     confirmed.run(2_000);
-    for (const accuser of others.slice(0, 3)) confirmed.hear(accuser, [accusation(accuser, 1_500)]);
+    for (const accuser of others.slice(0, 3)) confirmed.receive(accuser, [accusation(accuser, 1_500)]);
     confirmed.run(13_000);
-    const [waited, least] = [alone, confirmed].map((bench) => {
-      const [suspected, silent] = bench.standings(victim!);
+    const [aloneMs, confirmedMs] = [alone, confirmed].map((harness) => {
+      const [suspected, silent] = harness.standings(victim!);
       expect([suspected![1], silent![1]]).toEqual(['suspect', 'silent']);
       return silent![0] - 5_000;
     });
-    expect(least).toBeGreaterThanOrEqual(6_000);
-    expect(least).toBeLessThan(7_000);
-    expect(waited).toBeGreaterThanOrEqual(8_400);
-    expect(waited).toBeLessThan(9_500);
+    expect(confirmedMs).toBeGreaterThanOrEqual(6_000);
+    expect(confirmedMs).toBeLessThan(7_000);
+    expect(aloneMs).toBeGreaterThanOrEqual(8_400);
+    expect(aloneMs).toBeLessThan(9_500);
   });
 
   it('is not declared for a responsive member, even if all others accuse it', () => {
-    const bench = new Bench();
-    bench.run(5_000);
+    const harness = new Harness();
+    harness.run(5_000);
     for (let second = 0; second < 20; second += 1) {
-      for (const accuser of others) bench.hear(accuser, [accusation(accuser, 60_000)]);
+      for (const accuser of others) harness.receive(accuser, [accusation(accuser, 60_000)]);
       for (const accuser of others)
-        bench.hear(accuser, [{ ...accusation(accuser, 60_000), standing: 'silent' }]);
-      bench.run(1_000);
+        harness.receive(accuser, [{ ...accusation(accuser, 60_000), standing: 'silent' }]);
+      harness.run(1_000);
     }
-    expect(bench.standings(victim!).some(([, standing]) => standing === 'silent')).toBe(false);
+    expect(harness.standings(victim!).some(([, standing]) => standing === 'silent')).toBe(false);
   });
 
   it('is delayed if an accuser reports a shorter silence', () => {
-    const bench = new Bench();
-    bench.run(5_000);
-    bench.mute.add('n1');
-    bench.run(4_000);
-    for (const accuser of others.slice(0, 3)) bench.hear(accuser, [accusation(accuser, 1_000)]);
-    bench.run(11_000);
-    const silentMs = bench.standings(victim!).find(([, standing]) => standing === 'silent')![0];
+    const harness = new Harness();
+    harness.run(5_000);
+    harness.mute.add('n1');
+    harness.run(4_000);
+    for (const accuser of others.slice(0, 3)) harness.receive(accuser, [accusation(accuser, 1_000)]);
+    harness.run(11_000);
+    const silentMs = harness.standings(victim!).find(([, standing]) => standing === 'silent')![0];
     expect(silentMs - 8_000).toBeGreaterThanOrEqual(6_000);
     expect(silentMs - 8_000).toBeLessThan(6_600);
   });
 
   it('is not declared by an isolated node unless it holds the lease', () => {
     for (const acting of [false, true]) {
-      const bench = new Bench();
-      bench.acting = acting;
-      bench.run(5_000);
-      for (const { slot } of members) bench.mute.add(slot);
-      bench.run(60_000);
-      expect(bench.log.some(({ output }) => output.type === 'changed' && output.standing === 'silent')).toBe(
-        acting,
-      );
+      const harness = new Harness();
+      harness.acting = acting;
+      harness.run(5_000);
+      for (const { slot } of members) harness.mute.add(slot);
+      harness.run(60_000);
+      expect(
+        harness.log.some(({ output }) => output.type === 'changed' && output.standing === 'silent'),
+      ).toBe(acting);
     }
   });
 
-  it('leads to redeployment only after the leader\'s final check fails', () => {
-    const bench = new Bench();
-    bench.acting = true;
-    bench.run(5_000);
-    bench.mute.add('n1');
-    bench.run(2_000);
-    for (const accuser of others.slice(0, 3)) bench.hear(accuser, [accusation(accuser, 1_500)]);
-    bench.run(4_500);
-    expect([...bench.detector.deaths(bench.now)]).toEqual([]);
-    bench.run(1_500);
-    const [, [silentAtMs]] = bench.standings(victim!) as [unknown, [number, string]];
-    const calls = bench.sent('ping', silentAtMs - 1_000).filter(({ to }) => to.slot === 'n1');
+  it("leads to redeployment only after the leader's final check fails", () => {
+    const harness = new Harness();
+    harness.acting = true;
+    harness.run(5_000);
+    harness.mute.add('n1');
+    harness.run(2_000);
+    for (const accuser of others.slice(0, 3)) harness.receive(accuser, [accusation(accuser, 1_500)]);
+    harness.run(4_500);
+    expect([...harness.detector.deaths(harness.now)]).toEqual([]);
+    harness.run(1_500);
+    const [, [silentAtMs]] = harness.standings(victim!) as [unknown, [number, string]];
+    const calls = harness.sent('ping', silentAtMs - 1_000).filter(({ to }) => to.slot === 'n1');
     expect(calls.length).toBeGreaterThanOrEqual(8);
-    expect([...bench.detector.deaths(bench.now)]).toMatchObject([{ member: victim, cause: 'silence' }]);
+    expect([...harness.detector.deaths(harness.now)]).toMatchObject([{ member: victim, cause: 'silence' }]);
     // Any message from the member cancels the redeployment, even without a refutation.
-    bench.hear(victim!, []);
-    expect([...bench.detector.deaths(bench.now)]).toEqual([]);
+    harness.receive(victim!, []);
+    expect([...harness.detector.deaths(harness.now)]).toEqual([]);
   });
 });
 
 describe('a paused node', () => {
   it('does not count the pause as silence of others, and announces that it is alive', () => {
-    const bench = new Bench();
-    bench.run(5_000);
-    bench.mute.add('n1');
-    bench.run(2_000);
-    bench.now += 30_000;
-    bench.take(bench.detector.wasAway(bench.now, 30_000));
-    const told = bench.sent('news', bench.now).map(({ to }) => to);
-    expect(told.length).toBeGreaterThanOrEqual(5);
-    expect(bench.detector.gossip(bench.now, told[0]!)).toContainEqual({
+    const harness = new Harness();
+    harness.run(5_000);
+    harness.mute.add('n1');
+    harness.run(2_000);
+    harness.now += 30_000;
+    harness.take(harness.detector.handlePause(harness.now, 30_000));
+    const notified = harness.sent('news', harness.now).map(({ to }) => to);
+    expect(notified.length).toBeGreaterThanOrEqual(5);
+    expect(harness.detector.gossip(harness.now, notified[0]!)).toContainEqual({
       member: self,
       incarnation: 1,
       standing: 'alive',
     });
-    bench.run(2_000);
-    expect(bench.standings(victim!).some(([, standing]) => standing === 'silent')).toBe(false);
+    harness.run(2_000);
+    expect(harness.standings(victim!).some(([, standing]) => standing === 'silent')).toBe(false);
   });
 });
 
 describe('evidence of death', () => {
   it('is forwarded immediately, and only a higher incarnation revives the member', () => {
-    const bench = new Bench();
-    bench.run(5_000);
-    bench.hear(others[0]!, [{ member: victim!, incarnation: 0, standing: 'dead' }]);
-    expect(bench.sent('news', 5_000).length).toBe(3);
-    expect(bench.standings(victim!)).toEqual([[5_000, 'dead']]);
-    bench.hear(others[1]!, [accusation(others[1]!, 10)]);
-    bench.hear(others[1]!, [{ member: victim!, incarnation: 0, standing: 'alive' }]);
-    expect(bench.detector.standingOf(victim!)).toBe('dead');
-    bench.hear(others[1]!, [{ member: victim!, incarnation: 1, standing: 'alive' }]);
-    expect(bench.detector.standingOf(victim!)).toBe('alive');
+    const harness = new Harness();
+    harness.run(5_000);
+    harness.receive(others[0]!, [{ member: victim!, incarnation: 0, standing: 'dead' }]);
+    expect(harness.sent('news', 5_000).length).toBe(3);
+    expect(harness.standings(victim!)).toEqual([[5_000, 'dead']]);
+    harness.receive(others[1]!, [accusation(others[1]!, 10)]);
+    harness.receive(others[1]!, [{ member: victim!, incarnation: 0, standing: 'alive' }]);
+    expect(harness.detector.standingOf(victim!)).toBe('dead');
+    harness.receive(others[1]!, [{ member: victim!, incarnation: 1, standing: 'alive' }]);
+    expect(harness.detector.standingOf(victim!)).toBe('alive');
   });
 });
 
 it('refutes every false claim about itself, but limits the rate of events', () => {
-  const bench = new Bench();
+  const harness = new Harness();
   const claims = Array.from({ length: 30 }, (_, incarnation) => {
     return { member: self!, incarnation, standing: 'left' } as const;
   });
-  bench.hear(victim!, claims);
-  const told = bench.log.filter(({ output }) => output.type === 'changed' && output.member === self);
-  expect(told).toHaveLength(1);
-  const own = bench.detector.gossip(bench.now, others[0]!).find(({ member }) => member === self);
+  harness.receive(victim!, claims);
+  const notified = harness.log.filter(({ output }) => output.type === 'changed' && output.member === self);
+  expect(notified).toHaveLength(1);
+  const own = harness.detector.gossip(harness.now, others[0]!).find(({ member }) => member === self);
   expect(own).toMatchObject({ standing: 'alive', incarnation: 30 });
 });

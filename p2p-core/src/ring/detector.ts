@@ -19,10 +19,16 @@ import type { Address, Random } from '../host/index.ts';
 import { AntiEntropy } from './anti-entropy.ts';
 import { type RingConfiguration, successorsOf } from './configuration.ts';
 import { Dissemination } from './dissemination.ts';
-import { calledInVain, callLast, nextCallMs, silenceStartMs, verdictMs } from './last-call.ts';
+import {
+  advanceFinalCheck,
+  finalCheckDueMs,
+  finalCheckFailed,
+  silenceStartMs,
+  verdictMs,
+} from './final-check.ts';
 import { type Claim, formatMember, type MemberId, outranks, type Standing, sameMember } from './member.ts';
 import { claimBytes, GOSSIP_BYTES, type RingMessage } from './messages.ts';
-import { isUp, newPeer, notSilent, notSuspected, type Peer, silentForLess } from './peer.ts';
+import { clearSuspicion, discountPause, isUp, newPeer, type Peer, recordContact } from './peer.ts';
 import { Prober } from './prober.ts';
 import type { RoundTrips } from './round-trips.ts';
 import { newSuspicion } from './suspicion.ts';
@@ -66,9 +72,9 @@ export interface Death {
 }
 
 /** A claim is sent this many times, multiplied by log2 of the ring's size. SWIM calls this factor lambda. */
-const TOLD_FACTOR = 3;
+const RETRANSMIT_FACTOR = 3;
 /** Number of members to notify immediately of a death by evidence. The others learn of it through gossip. */
-const SPREAD = 3;
+const DEATH_FANOUT = 3;
 const NOTHING: readonly DetectorOutput[] = [];
 const NO_DEATHS: readonly Death[] = [];
 const NO_CLAIMS: readonly Claim[] = [];
@@ -78,12 +84,12 @@ export class Detector {
   readonly #timing: RingTiming;
   readonly #connectForEvidence: boolean;
   readonly #prober: Prober;
-  readonly #news: Dissemination;
+  readonly #gossipQueue: Dissemination;
   readonly #antiEntropy: AntiEntropy;
   /** Keyed by slot. */
   #peers = new Map<string, Peer>();
   /** The peers that are suspect, silent or dead. */
-  readonly #doubtful = new Set<Peer>();
+  readonly #unhealthy = new Set<Peer>();
   #incarnation = 0;
   /** When this node last emitted an event for refuting a claim about itself. */
   #refutedMs = Number.NEGATIVE_INFINITY;
@@ -91,16 +97,16 @@ export class Detector {
   /** True while this node holds the lease. The lease proves that it is not isolated. */
   #acting = false;
   #heardMs = Number.NEGATIVE_INFINITY;
-  #judgedMs = Number.NEGATIVE_INFINITY;
-  #spreads = false;
+  #checkedMs = Number.NEGATIVE_INFINITY;
+  #mustAnnounceDeath = false;
   #outputs: DetectorOutput[] = [];
 
   constructor({ random }: { readonly random: Random }, options: DetectorOptions) {
     this.#self = options.self;
     this.#timing = options.timing;
     this.#connectForEvidence = options.connectForEvidence;
-    this.#news = new Dissemination({
-      copies: () => TOLD_FACTOR * Math.ceil(Math.log2(this.#peers.size + 2)),
+    this.#gossipQueue = new Dissemination({
+      copies: () => RETRANSMIT_FACTOR * Math.ceil(Math.log2(this.#peers.size + 2)),
     });
     const listener = {
       send: (to: MemberId, message: RingMessage) => this.#send(to, message),
@@ -111,7 +117,7 @@ export class Detector {
       {
         random,
         claims: (now) => this.#allClaims(now),
-        partner: () => this.#prober.draw(1)[0]?.id,
+        partner: () => this.#prober.pickRandom(1)[0]?.id,
         send: (to, message, claims) => this.#send(to, message, claims),
       },
       options.timing,
@@ -134,8 +140,8 @@ export class Detector {
     }
     for (const [slot, peer] of this.#peers) {
       if (peers.get(slot) === peer) continue;
-      this.#doubtful.delete(peer);
-      this.#news.forget(peer.id);
+      this.#unhealthy.delete(peer);
+      this.#gossipQueue.forget(peer.id);
     }
     this.#peers = peers;
     this.#prober.configure([...peers.values()]);
@@ -145,12 +151,12 @@ export class Detector {
   nextDueMs(): number {
     if (this.#left) return Number.POSITIVE_INFINITY;
     let dueMs = Math.min(this.#prober.nextDueMs(), this.#antiEntropy.nextDueMs);
-    for (const peer of this.#doubtful) {
+    for (const peer of this.#unhealthy) {
       if (peer.standing === 'dead') continue;
-      const judgeMs = verdictMs(peer, this.#prober.distrust);
+      const judgeMs = verdictMs(peer, this.#prober.healthPenalty);
       // An overdue verdict needs no timer. It is waiting for a message or for a probe to time out.
-      if (peer.standing === 'suspect' && judgeMs > this.#judgedMs) dueMs = Math.min(dueMs, judgeMs);
-      if (this.#acting) dueMs = Math.min(dueMs, nextCallMs(peer));
+      if (peer.standing === 'suspect' && judgeMs > this.#checkedMs) dueMs = Math.min(dueMs, judgeMs);
+      if (this.#acting) dueMs = Math.min(dueMs, finalCheckDueMs(peer));
     }
     return dueMs;
   }
@@ -160,8 +166,8 @@ export class Detector {
     if (this.#left) return NOTHING;
     this.#acting = acting;
     this.#prober.wake(now);
-    this.#judge(now);
-    if (this.#acting) this.#callLast(now);
+    this.#checkTimeouts(now);
+    if (this.#acting) this.#advanceFinalCheck(now);
     this.#antiEntropy.wake(now);
     return this.#take();
   }
@@ -170,25 +176,25 @@ export class Detector {
    * Handles a pause of this node: subtracts it from every member's silence and announces that this node is
    * alive.
    */
-  wasAway(now: number, awayMs: number): readonly DetectorOutput[] {
+  handlePause(now: number, pausedMs: number): readonly DetectorOutput[] {
     if (this.#left) return NOTHING;
-    this.#prober.forgive(now, awayMs);
+    this.#prober.handlePause(now, pausedMs);
     for (const peer of this.#peers.values()) {
-      silentForLess(peer, now, awayMs);
+      discountPause(peer, now, pausedMs);
     }
     this.#incarnation += 1;
-    this.#news.put(now, this.#ownClaim());
-    this.#tell(this.#prober.draw(Math.ceil(Math.log2(this.#peers.size + 1)) + 2));
+    this.#gossipQueue.put(now, this.#ownClaim());
+    this.#sendGossip(this.#prober.pickRandom(Math.ceil(Math.log2(this.#peers.size + 1)) + 2));
     return this.#take();
   }
 
   /** Records an authenticated message from `from` and merges its gossip. Call this before `receive`. */
-  heard(now: number, from: MemberId, claims: readonly Claim[]): readonly DetectorOutput[] {
+  receiveGossip(now: number, from: MemberId, claims: readonly Claim[]): readonly DetectorOutput[] {
     const peer = this.#peer(from);
     if (peer !== undefined) {
       if (this.#heardMs === Number.NEGATIVE_INFINITY) this.#antiEntropy.begin(now, peer.id);
       this.#heardMs = now;
-      notSilent(peer, now);
+      recordContact(peer, now);
     }
     for (const claim of claims) this.#merge(now, claim);
     return this.#take();
@@ -213,7 +219,7 @@ export class Detector {
       }
       case 'vouch': {
         const target = this.#peer(message.member);
-        if (target !== undefined && this.#prober.vouched(target, message.seq)) notSilent(target, now);
+        if (target !== undefined && this.#prober.vouched(target, message.seq)) recordContact(target, now);
         break;
       }
       case 'sync':
@@ -249,14 +255,14 @@ export class Detector {
    */
   pingAll(): readonly DetectorOutput[] {
     if (this.#left) return NOTHING;
-    for (const peer of this.#peers.values()) this.#prober.call(peer);
+    for (const peer of this.#peers.values()) this.#prober.pingOnce(peer);
     return this.#take();
   }
 
   /** Sends the current leader and pending gossip to all live members immediately. */
-  tell(): readonly DetectorOutput[] {
+  broadcast(): readonly DetectorOutput[] {
     // Include members that have left: a departing leader waits to learn of its successor.
-    this.#tell([...this.#peers.values()].filter((peer) => isUp(peer) || peer.standing === 'left'));
+    this.#sendGossip([...this.#peers.values()].filter((peer) => isUp(peer) || peer.standing === 'left'));
     return this.#take();
   }
 
@@ -271,17 +277,17 @@ export class Detector {
    */
   gossip(now: number, to: MemberId, about?: MemberId): readonly Claim[] {
     const recipient = this.#peer(to);
-    if (recipient?.standing === 'alive' && !this.#left && about === undefined && this.#news.isEmpty)
+    if (recipient?.standing === 'alive' && !this.#left && about === undefined && this.#gossipQueue.isEmpty)
       return NO_CLAIMS;
     const claims: Claim[] = [];
     if (recipient !== undefined && recipient.standing !== 'alive') claims.push(this.#claimOf(now, recipient));
     if (this.#left) claims.push(this.#ownClaim());
     const subject = about && this.#peer(about);
     if (subject !== undefined && subject !== recipient) claims.push(this.#claimOf(now, subject));
-    if (this.#news.isEmpty) return claims;
+    if (this.#gossipQueue.isEmpty) return claims;
     let room = GOSSIP_BYTES;
     for (const claim of claims) room -= claimBytes(claim);
-    return [...claims, ...this.#news.take(now, to, room)];
+    return [...claims, ...this.#gossipQueue.take(now, to, room)];
   }
 
   /** Returns undefined for non-members. This node itself is `alive` until it leaves. */
@@ -310,11 +316,11 @@ export class Detector {
    * check.
    */
   deaths(now: number): readonly Death[] {
-    if (this.#doubtful.size === 0) return NO_DEATHS;
+    if (this.#unhealthy.size === 0) return NO_DEATHS;
     const deaths: Death[] = [];
-    for (const peer of this.#doubtful) {
+    for (const peer of this.#unhealthy) {
       if (peer.standing === 'dead') deaths.push({ member: peer.id, cause: 'evidence' });
-      else if (peer.standing === 'silent' && calledInVain(now, peer)) {
+      else if (peer.standing === 'silent' && finalCheckFailed(now, peer)) {
         const silentMs = Math.round(now - silenceStartMs(peer));
         deaths.push({ member: peer.id, cause: 'silence', silentMs });
       }
@@ -353,59 +359,60 @@ export class Detector {
   /** Records an accusation, and gossips it if the suspicion still needed it. */
   #accuse(now: number, peer: Peer, accuser: MemberId): void {
     if (peer.suspicion?.confirm(formatMember(accuser)))
-      this.#news.put(now, this.#claimOf(now, peer, accuser));
+      this.#gossipQueue.put(now, this.#claimOf(now, peer, accuser));
   }
 
-  #judge(now: number): void {
-    this.#judgedMs = now;
-    const hearsSomeone = this.#acting || now - this.#heardMs <= 3 * this.#timing.probeIntervalMs;
-    if (!hearsSomeone) return;
-    for (const peer of this.#doubtful) {
+  #checkTimeouts(now: number): void {
+    this.#checkedMs = now;
+    const isConnected = this.#acting || now - this.#heardMs <= 3 * this.#timing.probeIntervalMs;
+    if (!isConnected) return;
+    for (const peer of this.#unhealthy) {
       // Gossip is not enough: one of this node's own probes must have timed out too.
       if (peer.standing !== 'suspect' || peer.silentSinceMs === undefined) continue;
-      if (now >= verdictMs(peer, this.#prober.distrust)) this.#change(now, peer, peer.incarnation, 'silent');
+      if (now >= verdictMs(peer, this.#prober.healthPenalty))
+        this.#change(now, peer, peer.incarnation, 'silent');
     }
   }
 
-  #callLast(now: number): void {
-    for (const peer of this.#doubtful)
-      if (callLast(now, peer, this.roundTrips.timeoutMs(peer.id))) this.#prober.call(peer);
+  #advanceFinalCheck(now: number): void {
+    for (const peer of this.#unhealthy)
+      if (advanceFinalCheck(now, peer, this.roundTrips.timeoutMs(peer.id))) this.#prober.pingOnce(peer);
   }
 
   // ---- claims
 
   #merge(now: number, claim: Claim): void {
     if (sameMember(claim.member, this.#self)) {
-      this.#answerForSelf(now, claim);
+      this.#mergeOwnClaim(now, claim);
       return;
     }
     const peer = this.#peer(claim.member);
     if (peer === undefined) return;
     peer.known = true;
-    if (claim.standing === 'suspect' || claim.standing === 'silent') this.#accused(now, peer, claim);
+    if (claim.standing === 'suspect' || claim.standing === 'silent') this.#mergeAccusation(now, peer, claim);
     else if (outranks(claim, peer)) this.#change(now, peer, claim.incarnation, claim.standing);
   }
 
   /** Handles another member's accusation. Even a `silent` claim only makes `peer` suspect on this node. */
-  #accused(now: number, peer: Peer, claim: Claim): void {
+  #mergeAccusation(now: number, peer: Peer, claim: Claim): void {
     if (claim.incarnation < peer.incarnation || claim.accuser === undefined) return;
     // Recent contact with the peer outweighs the accusation.
     if (now - peer.lastHeardMs < 2 * this.#timing.probeIntervalMs) return;
     const sinceMs = Math.max(now - (claim.silentMs ?? 0), peer.lastHeardMs);
     if (claim.incarnation > peer.incarnation || peer.standing === 'alive') {
       this.#suspect(now, peer, claim.incarnation, sinceMs);
-    } else if (peer.standing === 'suspect') peer.suspicion?.startsLater(sinceMs);
+    } else if (peer.standing === 'suspect') peer.suspicion?.delayStart(sinceMs);
     else return;
     this.#accuse(now, peer, claim.accuser);
   }
 
-  #answerForSelf(now: number, claim: Claim): void {
+  #mergeOwnClaim(now: number, claim: Claim): void {
     if (this.#left) return;
     if (claim.standing === 'alive') {
       this.#incarnation = Math.max(this.#incarnation, claim.incarnation);
     } else if (claim.incarnation >= this.#incarnation) {
       this.#incarnation = claim.incarnation + 1;
-      this.#news.put(now, this.#ownClaim());
+      this.#gossipQueue.put(now, this.#ownClaim());
       // Limit the event rate, or a malicious member could flood the journal.
       if (now - this.#refutedMs < this.#timing.probeIntervalMs) return;
       this.#refutedMs = now;
@@ -418,12 +425,12 @@ export class Detector {
     const before = peer.standing;
     peer.incarnation = incarnation;
     peer.standing = standing;
-    if (standing === 'alive' || standing === 'left') this.#doubtful.delete(peer);
-    else this.#doubtful.add(peer);
-    if (standing === 'alive') notSuspected(peer);
-    if (standing === 'dead') this.#spreads = true;
+    if (standing === 'alive' || standing === 'left') this.#unhealthy.delete(peer);
+    else this.#unhealthy.add(peer);
+    if (standing === 'alive') clearSuspicion(peer);
+    if (standing === 'dead') this.#mustAnnounceDeath = true;
     // `#accuse` gossips suspicions, because each one must name its accuser.
-    if (standing !== 'suspect') this.#news.put(now, this.#claimOf(now, peer));
+    if (standing !== 'suspect') this.#gossipQueue.put(now, this.#claimOf(now, peer));
     if (standing === before) return;
     const verdict =
       standing === 'silent'
@@ -459,13 +466,14 @@ export class Detector {
     this.#outputs.push({ type: 'send', to, message, claims });
   }
 
-  #sendGossip(recipients: readonly Peer[]): void { for (const peer of recipients) this.#send(peer.id, { kind: 'news' });
+  #sendGossip(recipients: readonly Peer[]): void {
+    for (const peer of recipients) this.#send(peer.id, { kind: 'news' });
   }
 
   #take(): readonly DetectorOutput[] {
-    if (this.#spreads) {
-      this.#spreads = false;
-      this.#tell(this.#prober.draw(SPREAD));
+    if (this.#mustAnnounceDeath) {
+      this.#mustAnnounceDeath = false;
+      this.#sendGossip(this.#prober.pickRandom(DEATH_FANOUT));
     }
     const outputs = this.#outputs;
     if (outputs.length === 0) return NOTHING;

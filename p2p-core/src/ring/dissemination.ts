@@ -5,7 +5,7 @@
 import { type Claim, formatMember, type MemberId, sameMember } from './member.ts';
 import { claimBytes } from './messages.ts';
 
-interface News {
+interface Entry {
   readonly claim: Claim;
   readonly putMs: number;
   /** True if the claim was replaced or forgotten. */
@@ -15,9 +15,9 @@ interface News {
 export class Dissemination {
   readonly #copies: () => number;
   /** Queued claims, indexed by how often they have been sent. */
-  readonly #levels: News[][] = [];
+  readonly #levels: Entry[][] = [];
   /** Queued claims by member, then by accuser. Claims without an accuser use the empty string. */
-  readonly #byMember = new Map<string, Map<string, News>>();
+  readonly #byMember = new Map<string, Map<string, Entry>>();
 
   /** `copies` returns how many times to send each claim. */
   constructor({ copies }: { readonly copies: () => number }) {
@@ -35,8 +35,8 @@ export class Dissemination {
     const key = formatMember(claim.member);
     let held = this.#byMember.get(key);
     const [one] = held?.values() ?? [];
-    const beside = one?.claim.standing === claim.standing && one.claim.incarnation === claim.incarnation;
-    if (held === undefined || !beside) {
+    const sameState = one?.claim.standing === claim.standing && one.claim.incarnation === claim.incarnation;
+    if (held === undefined || !sameState) {
       this.forget(claim.member);
       held = new Map();
       this.#byMember.set(key, held);
@@ -44,14 +44,14 @@ export class Dissemination {
     const accuser = claim.accuser === undefined ? '' : formatMember(claim.accuser);
     const before = held.get(accuser);
     if (before !== undefined) before.stale = true;
-    const news = { claim, putMs: now, stale: false };
-    held.set(accuser, news);
-    this.#level(0).push(news);
+    const entry = { claim, putMs: now, stale: false };
+    held.set(accuser, entry);
+    this.#level(0).push(entry);
   }
 
   forget(member: MemberId): void {
     const key = formatMember(member);
-    for (const news of this.#byMember.get(key)?.values() ?? []) news.stale = true;
+    for (const entry of this.#byMember.get(key)?.values() ?? []) entry.stale = true;
     this.#byMember.delete(key);
   }
 
@@ -62,41 +62,41 @@ export class Dissemination {
     const copies = this.#copies();
     let room = roomBytes;
     // Move claims to the next level only after the loop, so that none is picked twice.
-    const picked: { news: News; told: number }[] = [];
-    for (let told = 0; told < this.#levels.length && room > 0; told += 1) {
-      const kept: News[] = [];
-      for (const news of this.#levels[told]!) {
-        if (news.stale) continue;
-        const claim = aged(news.claim, now - news.putMs);
+    const picked: { entry: Entry; sendCount: number }[] = [];
+    for (let sendCount = 0; sendCount < this.#levels.length && room > 0; sendCount += 1) {
+      const kept: Entry[] = [];
+      for (const entry of this.#levels[sendCount]!) {
+        if (entry.stale) continue;
+        const claim = aged(entry.claim, now - entry.putMs);
         const bytes = claimBytes(claim);
         if (bytes > room || sameMember(claim.member, to)) {
           if (bytes > room) room = 0;
-          kept.push(news);
+          kept.push(entry);
           continue;
         }
         room -= bytes;
         claims.push(claim);
-        picked.push({ news, told });
+        picked.push({ entry, sendCount });
       }
-      this.#levels[told] = kept;
+      this.#levels[sendCount] = kept;
     }
-    for (const { news, told } of picked) {
-      if (told + 1 < copies) this.#level(told + 1).push(news);
-      else this.#drop(news);
+    for (const { entry, sendCount } of picked) {
+      if (sendCount + 1 < copies) this.#level(sendCount + 1).push(entry);
+      else this.#drop(entry);
     }
     return claims;
   }
 
-  #level(told: number): News[] {
-    while (this.#levels.length <= told) this.#levels.push([]);
-    return this.#levels[told]!;
+  #level(sendCount: number): Entry[] {
+    while (this.#levels.length <= sendCount) this.#levels.push([]);
+    return this.#levels[sendCount]!;
   }
 
-  #drop(news: News): void {
-    const key = formatMember(news.claim.member);
+  #drop(entry: Entry): void {
+    const key = formatMember(entry.claim.member);
     const held = this.#byMember.get(key);
     if (held === undefined) return;
-    for (const [accuser, other] of held) if (other === news) held.delete(accuser);
+    for (const [accuser, other] of held) if (other === entry) held.delete(accuser);
     if (held.size === 0) this.#byMember.delete(key);
   }
 }

@@ -15,8 +15,8 @@ const CANDIDACY_TRIPS = [10, 20] as const;
 const RETRY_TRIPS = [2, 8] as const;
 const RESEND_TRIPS = 1.5;
 /** Limits on how much round-trip times can scale a configured timeout. */
-const LEAST_SCALE = 0.5;
-const MOST_SCALE = 8;
+const MIN_SCALE = 0.5;
+const MAX_SCALE = 8;
 
 export class ElectionWaits {
   readonly #random: Random;
@@ -50,9 +50,9 @@ export class ElectionWaits {
 
   /** Delay after a lost election. `losses` counts the consecutive losses before this one. */
   retryMs(losses = 0): number {
-    const [least, most] = this.#scaled(this.#timing.retryMs, RETRY_TRIPS);
+    const [min, max] = this.#scaled(this.#timing.retryMs, RETRY_TRIPS);
     const factor = 2 ** Math.min(losses, MAX_DOUBLINGS);
-    return this.#between([least * factor, most * factor]);
+    return this.#between([min * factor, max * factor]);
   }
 
   /** How long to wait for a response before resending a vote request. */
@@ -66,11 +66,11 @@ export class ElectionWaits {
     const tripMs = this.#quorumMs();
     if (tripMs === undefined) return usual;
     const scale = (usualMs: number, count: number) =>
-      Math.min(MOST_SCALE * usualMs, Math.max(LEAST_SCALE * usualMs, count * tripMs));
+      Math.min(MAX_SCALE * usualMs, Math.max(MIN_SCALE * usualMs, count * tripMs));
     return [scale(usual[0], trips[0]), scale(usual[1], trips[1])];
   }
 
-  #between([least, most]: Range): number {
-    return least + this.#random.float() * (most - least);
+  #between([min, max]: Range): number {
+    return min + this.#random.float() * (max - min);
   }
 }

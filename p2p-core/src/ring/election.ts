@@ -11,13 +11,13 @@
  * - A departing leader chooses a successor, which campaigns immediately.
  */
 import type { Random } from '../host/index.ts';
-import { Allegiance } from './allegiance.ts';
 import { Ballot, type PersistOutput, type VoteRecord } from './ballot.ts';
 import { findMember, type RingConfiguration, type RingMember } from './configuration.ts';
 import { ElectionWaits } from './election-waits.ts';
 import type { RingFact } from './events.ts';
+import { LeaderTracker } from './leader-tracker.ts';
 import { isDead, type MemberId, type Standing, sameMember } from './member.ts';
-import type { Envelope, LeaderShown, RingMessage } from './messages.ts';
+import type { Envelope, LeaderInfo, RingMessage } from './messages.ts';
 import { Tally } from './tally.ts';
 import type { RingTiming } from './timing.ts';
 
@@ -59,7 +59,7 @@ export class Election {
   readonly #ballot: Ballot<ElectionOutput>;
   readonly #recordLost: boolean;
   #role: ElectionRole = 'follower';
-  readonly #allegiance = new Allegiance();
+  readonly #leaderTracker = new LeaderTracker();
   #resigned = false;
   #authorityReachedMs = Number.NEGATIVE_INFINITY;
   /** When a follower starts to campaign, or a candidate gives up. NaN until it is first set. */
@@ -93,17 +93,17 @@ export class Election {
   }
 
   get leader(): MemberId | undefined {
-    return this.#allegiance.leader;
+    return this.#leaderTracker.leader;
   }
 
   /** The previous leader. Every vote request must include its state. */
   get formerLeader(): MemberId | undefined {
-    return this.#allegiance.former;
+    return this.#leaderTracker.former;
   }
 
   /** The leader information that a follower relays while the lease is valid. */
-  leaderShown(now: number): LeaderShown | undefined {
-    return this.#role === 'leader' ? undefined : this.#allegiance.toShow(now);
+  leaderInfo(now: number): LeaderInfo | undefined {
+    return this.#role === 'leader' ? undefined : this.#leaderTracker.toRelay(now);
   }
 
   /** When to call `wake` next, unless another input arrives first. */
@@ -111,8 +111,8 @@ export class Election {
     if (Number.isNaN(this.#deadlineMs)) return now;
     if (this.#role === 'leader') return Number.POSITIVE_INFINITY;
     if (this.#role !== 'follower') return Math.min(this.#deadlineMs, this.#resendMs);
-    const dueMs = Math.max(this.#deadlineMs, this.#allegiance.leaseUntilMs);
-    return this.#wouldStand(Math.max(now, dueMs)) ? dueMs : Number.POSITIVE_INFINITY;
+    const dueMs = Math.max(this.#deadlineMs, this.#leaderTracker.leaseUntilMs);
+    return this.#mayCampaign(Math.max(now, dueMs)) ? dueMs : Number.POSITIVE_INFINITY;
   }
 
   configure(now: number, configuration: RingConfiguration): readonly ElectionOutput[] {
@@ -137,8 +137,8 @@ export class Election {
     this.#noticeDeadLeader(now);
     switch (this.#role) {
       case 'follower':
-        if (now >= this.#deadlineMs && now >= this.#allegiance.leaseUntilMs && this.#wouldStand(now))
-          this.#stand(now);
+        if (now >= this.#deadlineMs && now >= this.#leaderTracker.leaseUntilMs && this.#mayCampaign(now))
+          this.#startPreVote(now);
         break;
       case 'pre-candidate':
       case 'candidate':
@@ -150,20 +150,24 @@ export class Election {
   }
 
   /** Handles the term and leader that every message carries. */
-  hear(now: number, from: MemberId, shown: Pick<Envelope, 'term' | 'leader'>): readonly ElectionOutput[] {
-    const { leader, term } = shown;
-    const itself = sameMember(leader?.member, from);
-    if (!itself && term >= this.term && sameMember(from, this.leader)) this.#vacate(now);
+  observeLeader(
+    now: number,
+    from: MemberId,
+    info: Pick<Envelope, 'term' | 'leader'>,
+  ): readonly ElectionOutput[] {
+    const { leader, term } = info;
+    const direct = sameMember(leader?.member, from);
+    if (!direct && term >= this.term && sameMember(from, this.leader)) this.#vacate(now);
     if (leader === undefined || leader.term < this.term || this.#voter(leader.member) === undefined)
       return this.#take();
     // Ignore reports of a dead leader: they were in flight when it died. A live leader refutes its death
     // first.
     if (this.#isGone(leader.member)) return this.#take();
     const isOwn = sameMember(leader.member, this.#self);
-    if (!itself && (isOwn || !this.#allegiance.isNews(leader, this.term))) return this.#take();
+    if (!direct && (isOwn || !this.#leaderTracker.isNewer(leader, this.term))) return this.#take();
     if (leader.term > this.term) this.#adoptTerm(now, leader.term);
     // A term cannot have two winners. If a bug causes that anyway, let the lease decide between them.
-    if (this.#role !== 'leader') this.#followLeader(now, leader, itself);
+    if (this.#role !== 'leader') this.#followLeader(now, leader, direct);
     return this.#take();
   }
 
@@ -181,7 +185,7 @@ export class Election {
         this.#voteRequested(now, from, message.round, sender.version);
         break;
       case 'start-election':
-        this.#standNow(now, from, message.round);
+        this.#acceptTransfer(now, from, message.round);
         break;
       case 'pre-vote-answer':
       case 'vote-answer':
@@ -241,42 +245,42 @@ export class Election {
     return standing === 'dead' || standing === 'left';
   }
 
-  #followLeader(now: number, shown: LeaderShown, itself: boolean): void {
+  #followLeader(now: number, info: LeaderInfo, direct: boolean): void {
     this.#role = 'follower';
-    this.#setLeader(shown.member);
-    this.#allegiance.recordLease(now, shown, itself);
+    this.#setLeader(info.member);
+    this.#leaderTracker.recordLease(now, info, direct);
     this.#deadlineMs = now + this.#waits.timeoutMs();
-    this.#startAfresh();
+    this.#resetBackoff();
   }
 
   /** Forgets the leader and schedules an election. A short random delay avoids split votes. */
   #vacate(now: number): void {
-    this.#allegiance.end(this.term);
+    this.#leaderTracker.end(this.term);
     this.#setLeader(undefined);
-    this.#startAfresh();
+    this.#resetBackoff();
     if (this.#role === 'follower') this.#deadlineMs = now + this.#waits.staggerMs();
   }
 
   /** Whether this node may campaign once its deadline has passed. */
-  #wouldStand(now: number): boolean {
+  #mayCampaign(now: number): boolean {
     if (!this.#isVoter || this.#resigned) return false;
     if (now - this.#authorityReachedMs > this.#timing.authorityFreshMs) return false;
     return this.leader === undefined || this.#standingOf(this.leader) !== 'alive';
   }
 
   /** Handles a leadership transfer. No other node is campaigning yet, so the pre-vote is skipped. */
-  #standNow(now: number, from: MemberId, round: number): void {
+  #acceptTransfer(now: number, from: MemberId, round: number): void {
     if (!sameMember(from, this.leader) && !sameMember(from, this.formerLeader)) return;
     if (round <= this.term || this.#role === 'leader') return;
     if (this.leader !== undefined) this.#vacate(now);
-    if (!this.#wouldStand(now)) return;
+    if (!this.#mayCampaign(now)) return;
     if (round > this.term + 1) this.#adoptTerm(now, round - 1);
     this.#campaign(now);
   }
 
-  #stand(now: number): void {
+  #startPreVote(now: number): void {
     this.#role = 'pre-candidate';
-    this.#fact({ type: 'election-started', term: this.term + 1, phase: 'pre-vote' });
+    this.#emitEvent({ type: 'election-started', term: this.term + 1, phase: 'pre-vote' });
     this.#startRound(now);
     this.#count(now, this.#self);
   }
@@ -286,7 +290,7 @@ export class Election {
     this.#role = 'candidate';
     this.#setLeader(undefined);
     this.#outputs.push(this.#ballot.vote(this.#self));
-    this.#fact({ type: 'election-started', term: this.term, phase: 'vote' });
+    this.#emitEvent({ type: 'election-started', term: this.term, phase: 'vote' });
     // The candidate's own vote also counts only once it is on disk. See `persisted`.
     this.#startRound(now);
   }
@@ -317,7 +321,7 @@ export class Election {
     if (me === undefined || !this.#isVoter || round <= me.admittedAtTerm) return false;
     // A candidate with an older configuration might count voters that have been removed.
     if (this.#voter(candidate) === undefined || version < this.#configuration.version) return false;
-    return this.#role !== 'leader' && !this.#allegiance.isActive(now, this.#timing.electionTimeoutMs[0]);
+    return this.#role !== 'leader' && !this.#leaderTracker.isActive(now, this.#timing.electionTimeoutMs[0]);
   }
 
   #voteRequested(now: number, candidate: MemberId, round: number, version: number): void {
@@ -326,7 +330,7 @@ export class Election {
       this.#adoptTerm(now, round);
       this.#deadlineMs = now + this.#waits.timeoutMs();
       this.#outputs.push(this.#ballot.vote(candidate));
-      this.#fact({ type: 'vote-granted', term: round, candidate });
+      this.#emitEvent({ type: 'vote-granted', term: round, candidate });
       this.#answer(candidate, 'vote-answer', round, true);
       return;
     }
@@ -367,12 +371,12 @@ export class Election {
    */
   #yieldTo(now: number, other: MemberId, round: number): void {
     if (this.#yielded || round !== this.term + 1 || this.#voter(other) === undefined) return;
-    const standsLater = this.#role === 'pre-candidate' && other.slot < this.#self.slot;
-    if (!standsLater && this.#role !== 'follower') return;
+    const withdraws = this.#role === 'pre-candidate' && other.slot < this.#self.slot;
+    if (!withdraws && this.#role !== 'follower') return;
     this.#yielded = true;
     const deadlineMs = this.#deadlineMs;
     this.#follow(now, this.#waits.retryMs());
-    if (!standsLater) this.#deadlineMs = Math.max(deadlineMs, this.#deadlineMs);
+    if (!withdraws) this.#deadlineMs = Math.max(deadlineMs, this.#deadlineMs);
   }
 
   /** Backs off exponentially after a lost election, so that a ring without a majority sends few messages. */
@@ -381,7 +385,7 @@ export class Election {
     this.#follow(now, this.#waits.retryMs(this.#losses - 1));
   }
 
-  #startAfresh(): void {
+  #resetBackoff(): void {
     this.#losses = 0;
     this.#yielded = false;
   }
@@ -397,7 +401,7 @@ export class Election {
     else if (this.#role === 'candidate') {
       this.#role = 'leader';
       this.#setLeader(this.#self);
-      this.#fact({ type: 'elected', term: this.term });
+      this.#emitEvent({ type: 'elected', term: this.term });
       this.#outputs.push({ type: 'elected', term: this.term });
     }
   }
@@ -417,7 +421,7 @@ export class Election {
   }
 
   #setLeader(leader: MemberId | undefined): void {
-    if (this.#allegiance.becomes(leader))
+    if (this.#leaderTracker.setLeader(leader))
       this.#outputs.push({ type: 'event', event: { type: 'leader-changed', term: this.term, leader } });
   }
 
@@ -426,15 +430,15 @@ export class Election {
   }
 
   #send(to: MemberId, message: RingMessage): void {
-    this.#say({ type: 'send', to, message });
+    this.#emit({ type: 'send', to, message });
   }
 
-  #fact(event: RingFact): void {
-    this.#say({ type: 'event', event });
+  #emitEvent(event: RingFact): void {
+    this.#emit({ type: 'event', event });
   }
 
   /** Emits `output`, after any vote that is being written has reached the disk. */
-  #say(output: ElectionOutput): void {
+  #emit(output: ElectionOutput): void {
     if (!this.#ballot.defer(output)) this.#outputs.push(output);
   }
 

@@ -85,7 +85,7 @@ export class Healer {
   /** `deaths` must list all current deaths. The healer forgets any that are missing. */
   wake(now: number, deaths: readonly SlotDeath[]): readonly HealerOutput[] {
     if (this.#term === undefined || (this.#cases.size === 0 && deaths.length === 0)) return NOTHING;
-    this.#takeUp(now, deaths);
+    this.#track(now, deaths);
     const outputs: HealerOutput[] = [];
     for (const item of this.#cases.values()) {
       if (this.#inFlight >= MAX_IN_FLIGHT) break;
@@ -116,7 +116,7 @@ export class Healer {
     return undefined;
   }
 
-  #takeUp(now: number, deaths: readonly SlotDeath[]): void {
+  #track(now: number, deaths: readonly SlotDeath[]): void {
     const present = new Set<string>();
     for (const death of deaths) {
       present.add(death.slot);

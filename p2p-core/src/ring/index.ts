@@ -1,4 +1,6 @@
 /** The ring of bootstrap nodes. They monitor each other and elect a leader, which redeploys dead machines. */
+
+export { maxLamportTimeAtAge, maxTermAtAge } from './age-limits.ts';
 export {
   checkConfiguration,
   type RingConfiguration,
@@ -12,7 +14,6 @@ export { LamportClock } from './lamport.ts';
 export type { LeaseAnswer } from './leadership.ts';
 export type { DeathCause, MemberId, MemberState } from './member.ts';
 export type { RingKeys } from './messages.ts';
-export { greatestLamportTime, greatestTerm } from './pace.ts';
 export { type Authority, createRing, type Ring, type RingComponents, type RingOptions } from './ring.ts';
 export type { DropCause, RingMemberStatus, RingStatus } from './step.ts';
 export { DEFAULT_TIMING, type RingTiming } from './timing.ts';

@@ -25,8 +25,8 @@ export type LeadershipOutput =
   | { readonly type: 'refused'; readonly term: number; readonly currentTerm: number }
   | { readonly type: 'lost'; readonly term: number; readonly reason: string };
 
-const USED_SHARE = 0.8;
-const RENEW_SHARE = 1 / 3;
+const USED_FRACTION = 0.8;
+const RENEW_FRACTION = 1 / 3;
 const NOTHING: readonly LeadershipOutput[] = [];
 
 interface Tenure {
@@ -54,7 +54,7 @@ export class Leadership {
   /** Whether this node may act as the leader at `now`. Check this before every action. */
   mayAct(now: number): boolean {
     const grant = this.#tenure?.grant;
-    return grant !== undefined && now < grant.sentMs + grant.durationMs * USED_SHARE;
+    return grant !== undefined && now < grant.sentMs + grant.durationMs * USED_FRACTION;
   }
 
   /** Time until the lease expires, or 0 if there is no lease. */
@@ -75,8 +75,8 @@ export class Leadership {
     const { grant, sinceMs, inFlight, nextAskMs } = tenure;
     const endMs =
       grant === undefined
-        ? sinceMs + this.#timing.acquirePatienceMs
-        : grant.sentMs + grant.durationMs * USED_SHARE;
+        ? sinceMs + this.#timing.acquireTimeoutMs
+        : grant.sentMs + grant.durationMs * USED_FRACTION;
     return inFlight === undefined ? Math.min(endMs, nextAskMs) : endMs;
   }
 
@@ -104,7 +104,7 @@ export class Leadership {
     if (tenure.grant !== undefined && !this.mayAct(now)) {
       return this.#end(tenure, 'the lease could not be renewed in time');
     }
-    if (tenure.grant === undefined && now >= tenure.sinceMs + this.#timing.acquirePatienceMs) {
+    if (tenure.grant === undefined && now >= tenure.sinceMs + this.#timing.acquireTimeoutMs) {
       return this.#end(tenure, 'the control API could not be reached');
     }
     if (tenure.inFlight !== undefined || now < tenure.nextAskMs) return NOTHING;
@@ -129,7 +129,7 @@ export class Leadership {
       tenure.grants += 1;
       tenure.grant = { sentMs, durationMs: answer.durationMs };
       tenure.method = 'renew';
-      tenure.nextAskMs = sentMs + answer.durationMs * RENEW_SHARE;
+      tenure.nextAskMs = sentMs + answer.durationMs * RENEW_FRACTION;
       if (!this.mayAct(now)) return this.#end(tenure, 'the grant came too late to be used');
       return first ? [{ type: 'granted', term: tenure.term, durationMs: answer.durationMs }] : NOTHING;
     }

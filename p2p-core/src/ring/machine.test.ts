@@ -1,7 +1,7 @@
 /** Tests whole rings with the default timing. */
 import { describe, expect, it } from 'vitest';
+import { maxIncarnationAtAge, maxLamportTimeAtAge } from './age-limits.ts';
 import { MAX_COUNT } from './configuration.ts';
-import { greatestIncarnation, greatestLamportTime } from './pace.ts';
 import { World } from './testing/world.ts';
 
 function settledRing(seed: number, options: Partial<ConstructorParameters<typeof World>[0]> = {}) {
@@ -102,8 +102,8 @@ describe('detection', () => {
     const [alone, other] = followers as [string, string];
     world.partition([[alone], [leader, other]]);
     world.run(30_000);
-    const said = world.eventsOf('member-dead').filter(({ node }) => node === alone);
-    expect(said).toEqual([]);
+    const deaths = world.eventsOf('member-dead').filter(({ node }) => node === alone);
+    expect(deaths).toEqual([]);
     expect(deathsOf(world, alone).length).toBe(2);
   });
 });
@@ -115,7 +115,7 @@ describe('leader failover', () => {
       const member = world.node(leader).id;
       world.crash(leader);
       const crashedMs = world.nowMs;
-      world.tell(followers[0]!, { type: 'death-observed', member, evidence: 'exit 137' });
+      world.step(followers[0]!, { type: 'death-observed', member, evidence: 'exit 137' });
       const leads = () => world.leader() !== undefined && world.leader() !== leader;
       expect(world.runUntil(leads, 500), `seed ${seed} took ${world.nowMs - crashedMs} ms`).toBe(true);
       world.run(1_000);
@@ -135,7 +135,7 @@ describe('leader failover', () => {
 
   it('transfers leadership when the leader leaves, without redeploying it', () => {
     const { world, leader } = settledRing(2);
-    world.tell(leader, { type: 'leave' });
+    world.step(leader, { type: 'leave' });
     expect(world.runUntil(() => ![undefined, leader].includes(world.leader()), 1_000)).toBe(true);
     world.run(30_000);
     expect(world.asked).toEqual([]);
@@ -182,8 +182,10 @@ describe('after a slot is replaced', () => {
     const old = world.node(slot).machine!;
     world.replace(slot, world.lease.term);
     world.run(3_000);
-    const told = old.step(world.nowMs, { type: 'configure', configuration: world.configuration });
-    expect(told.map((output) => output.type === 'event' && output.event.type)).toContain('generation-over');
+    const outputs = old.step(world.nowMs, { type: 'configure', configuration: world.configuration });
+    expect(outputs.map((output) => output.type === 'event' && output.event.type)).toContain(
+      'generation-over',
+    );
     expect(old.step(world.nowMs + 5_000, { type: 'wake' })).toEqual([]);
     const { members } = world.node(followers[1]!).machine!.status(world.nowMs);
     expect(members.find(({ member }) => member.slot === slot)).toMatchObject({
@@ -203,7 +205,7 @@ describe('after a slot is replaced', () => {
     const sent = old.step(world.nowMs, { type: 'wake' }).filter((output) => output.type === 'send');
     const before = world.node(other).machine!.status(world.nowMs).dropped['old-generation'];
     for (const { envelope } of sent)
-      world.tell(other, { type: 'received', envelope: { ...envelope, to: world.node(other).id } });
+      world.step(other, { type: 'received', envelope: { ...envelope, to: world.node(other).id } });
     const after = world.node(other).machine!.status(world.nowMs).dropped['old-generation'];
     expect(sent.length).toBeGreaterThan(0);
     expect(after - before).toBe(sent.length);
@@ -216,36 +218,39 @@ it('redeploys slots outside the ring only while they are reported dead', () => {
     { slot: 'peer-1', generation: 3, reason: 'exit 1', cause: 'evidence' as const },
     { slot: 'peer-2', generation: 1, reason: 'exit 1', cause: 'evidence' as const },
   ];
-  world.tell(leader, { type: 'slot-deaths', deaths });
+  world.step(leader, { type: 'slot-deaths', deaths });
   world.run(1_000);
   expect(world.asked.map(({ slot, generation, term }) => [slot, generation, term]).sort()).toEqual([
     ['peer-1', 3, 1],
     ['peer-2', 1, 1],
   ]);
-  world.tell(leader, { type: 'slot-deaths', deaths: [] });
+  world.step(leader, { type: 'slot-deaths', deaths: [] });
   world.run(20_000);
   expect(world.asked.length).toBe(2);
 });
 
-it.each(['evidence', 'silence'] as const)('redeploys a departed member that is reported dead by %s', (cause) => {
-  const { world, leader } = settledRing(2);
-  world.tell(leader, { type: 'leave' });
-  expect(world.runUntil(() => ![undefined, leader].includes(world.leader()), 1_000)).toBe(true);
-  const death = { slot: leader, generation: 1, reason: 'exit code 0' };
-  const tell = (generation: number) =>
-    world.tell(world.leader()!, { type: 'slot-deaths', deaths: [{ ...death, generation, cause }] });
-  tell(2);
-  world.run(1_000);
-  expect(world.asked).toEqual([]);
-  tell(1);
-  world.run(1_000);
-  expect(world.asked).toMatchObject([{ slot: leader, generation: 1, cause }]);
-});
+it.each(['evidence', 'silence'] as const)(
+  'redeploys a departed member that is reported dead by %s',
+  (cause) => {
+    const { world, leader } = settledRing(2);
+    world.step(leader, { type: 'leave' });
+    expect(world.runUntil(() => ![undefined, leader].includes(world.leader()), 1_000)).toBe(true);
+    const death = { slot: leader, generation: 1, reason: 'exit code 0' };
+    const report = (generation: number) =>
+      world.step(world.leader()!, { type: 'slot-deaths', deaths: [{ ...death, generation, cause }] });
+    report(2);
+    world.run(1_000);
+    expect(world.asked).toEqual([]);
+    report(1);
+    world.run(1_000);
+    expect(world.asked).toMatchObject([{ slot: leader, generation: 1, cause }]);
+  },
+);
 
 it('ignores a silence reported by the control API if the member still responds', () => {
   const { world, leader, followers } = settledRing(2);
   const deaths = [{ slot: followers[0]!, generation: 1, reason: 'unheard', cause: 'silence' as const }];
-  world.tell(leader, { type: 'slot-deaths', deaths });
+  world.step(leader, { type: 'slot-deaths', deaths });
   world.run(20_000);
   expect(world.asked).toEqual([]);
 });
@@ -267,7 +272,7 @@ it('pings all members on request and reports which ones responded', () => {
   world.run(5_000);
   world.pause('n3', 3_000);
   const askedMs = world.nowMs;
-  world.tell('n0', { type: 'ping-all' });
+  world.step('n0', { type: 'ping-all' });
   world.run(20);
   const { members } = world.node('n0').machine!.status(world.nowMs);
   const silent = members.filter(({ lastAnswerMs = 0 }) => lastAnswerMs < askedMs);
@@ -289,7 +294,7 @@ describe('a malicious member', () => {
   it('cannot push the Lamport clock past its limit, although its datagrams are accepted', () => {
     const { world, leader, followers } = settledRing(14);
     const [liar, victim] = followers as [string, string];
-    for (const lamport of [greatestLamportTime(world.nowMs) + 1_000, MAX_COUNT - 1]) {
+    for (const lamport of [maxLamportTimeAtAge(world.nowMs) + 1_000, MAX_COUNT - 1]) {
       world.lie(liar, leader, { lamport });
       world.run(1_000);
       expect(world.node(leader).machine!.status(world.nowMs).dropped['too-far-ahead']).toBe(0);
@@ -309,14 +314,14 @@ describe('a malicious member', () => {
       const lie = (to: string, incarnation: number) =>
         world.lie(liar, to, { gossip: [{ member, incarnation, standing }] });
       // The leader accepts the first claim and forwards it to the victim.
-      lie(leader, greatestIncarnation(world.nowMs));
+      lie(leader, maxIncarnationAtAge(world.nowMs));
       lie(leader, MAX_COUNT - 1);
       lie(victim, MAX_COUNT - 1);
       world.run(5_000);
       for (const node of world.nodes()) {
         for (const held of node.machine!.status(world.nowMs).members) {
           expect(held.state).toBe('alive');
-          expect(held.incarnation).toBeLessThan(greatestIncarnation(world.nowMs));
+          expect(held.incarnation).toBeLessThan(maxIncarnationAtAge(world.nowMs));
         }
       }
       expect(world.eventsOf('member-refuted').length).toBeGreaterThan(0);

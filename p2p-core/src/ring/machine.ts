@@ -9,6 +9,7 @@
  * 4. The healer requests redeployments for as long as the lease is valid.
  */
 import type { Random } from '../host/index.ts';
+import { maxIncarnationAtAge, maxLamportTimeAtAge } from './age-limits.ts';
 import type { VoteRecord } from './ballot.ts';
 import {
   checkConfiguration,
@@ -18,7 +19,7 @@ import {
   type RingConfiguration,
   replacesConfiguration,
 } from './configuration.ts';
-import { Correspondents } from './correspondents.ts';
+import { DatagramFilter } from './datagram-filter.ts';
 import { Deaths } from './deaths.ts';
 import { Detector, type DetectorOutput, type StandingChange } from './detector.ts';
 import { Election, type ElectionOutput } from './election.ts';
@@ -27,8 +28,7 @@ import { Healer, type RedeploymentAnswer } from './healer.ts';
 import { LamportClock } from './lamport.ts';
 import { Leadership, type LeadershipOutput } from './leadership.ts';
 import { type Claim, type MemberId, sameMember, stateOf } from './member.ts';
-import type { Envelope, LeaderShown, RingMessage } from './messages.ts';
-import { greatestIncarnation, greatestLamportTime } from './pace.ts';
+import type { Envelope, LeaderInfo, RingMessage } from './messages.ts';
 import type { DropCause, RingInput, RingOutput, RingStatus } from './step.ts';
 import type { RingTiming } from './timing.ts';
 import { chooseSuccessor, Transfer } from './transfer.ts';
@@ -50,8 +50,8 @@ export interface RingMachineOptions {
 }
 
 /** A wake-up that is late by this fraction of the probe interval means that the node was paused. */
-const AWAY_SHARE = 1 / 2;
-const LEAST_SLEEP_MS = 1;
+const PAUSE_FRACTION = 1 / 2;
+const MIN_SLEEP_MS = 1;
 /** Sequence numbers reserved for each start. A process never sends this many datagrams. */
 const DATAGRAMS_PER_START = 2 ** 32;
 const NOTHING: readonly RingOutput[] = [];
@@ -64,7 +64,7 @@ export class RingMachine {
   readonly #healer: Healer;
   readonly #lamport: LamportClock;
   readonly #timing: RingTiming;
-  readonly #correspondents: Correspondents;
+  readonly #filter: DatagramFilter;
   readonly #deaths: Deaths;
   readonly #createdMs: number | undefined;
   /** Sequence number of the last datagram sent. */
@@ -78,8 +78,8 @@ export class RingMachine {
   /** The generation that replaced this node, until the event for it is emitted. */
   #successorGeneration: number | undefined;
   #isMember = false;
-  #over = false;
-  #recordLossTold: boolean;
+  #replaced = false;
+  #recordLossReported: boolean;
   #outputs: RingOutput[] = [];
 
   constructor(components: { random: Random; lamport?: LamportClock }, options: RingMachineOptions) {
@@ -87,13 +87,13 @@ export class RingMachine {
     this.#lamport = components.lamport ?? new LamportClock();
     this.#self = options.self;
     this.#configuration = options.configuration;
-    this.#findOwnPlace();
-    this.#correspondents = new Correspondents(options.self, options.configuration);
+    this.#updateMembership();
+    this.#filter = new DatagramFilter(options.self, options.configuration);
     this.#deaths = new Deaths(options.configuration);
     this.#timing = options.timing;
     this.#createdMs = options.createdMs;
     this.#sequence = options.starts * DATAGRAMS_PER_START;
-    this.#recordLossTold = options.record !== 'lost';
+    this.#recordLossReported = options.record !== 'lost';
     this.#detector = new Detector(components, options);
     this.#leadership = new Leadership(options.timing);
     this.#healer = new Healer(options.timing);
@@ -111,18 +111,18 @@ export class RingMachine {
 
   /** Handles `input` and returns the actions to perform, in order. Only `configure` can throw RingError. */
   step(now: number, input: RingInput): readonly RingOutput[] {
-    if (this.#successorGeneration !== undefined) this.#noticeEnd(now);
-    const awayMs = now - this.#dueMs;
+    if (this.#successorGeneration !== undefined) this.#reportReplacement(now);
+    const pausedMs = now - this.#dueMs;
     if (input.type === 'configure') this.#configure(now, input.configuration);
-    if (this.#takesPart) {
-      if (awayMs >= AWAY_SHARE * this.#timing.probeIntervalMs) {
-        this.#backlog = { waitedMs: awayMs, untilMs: now + AWAY_SHARE * this.#timing.probeIntervalMs };
-        this.#doDetector(now, this.#detector.wasAway(now, awayMs));
+    if (this.#isActive) {
+      if (pausedMs >= PAUSE_FRACTION * this.#timing.probeIntervalMs) {
+        this.#backlog = { waitedMs: pausedMs, untilMs: now + PAUSE_FRACTION * this.#timing.probeIntervalMs };
+        this.#doDetector(now, this.#detector.handlePause(now, pausedMs));
       }
       if (input.type !== 'configure') this.#handle(now, input);
-      if (this.#takesPart) this.#wake(now);
+      if (this.#isActive) this.#wake(now);
     }
-    this.#dueMs = this.#takesPart ? this.#nextDueMs(now) : Number.POSITIVE_INFINITY;
+    this.#dueMs = this.#isActive ? this.#nextDueMs(now) : Number.POSITIVE_INFINITY;
     const outputs = this.#outputs;
     if (outputs.length === 0) return NOTHING;
     this.#outputs = [];
@@ -144,12 +144,12 @@ export class RingMachine {
         lastAnswerMs,
       })),
       lamport: this.#lamport.time,
-      dropped: this.#correspondents.dropped,
+      dropped: this.#filter.dropped,
     };
   }
 
   countDrop(reason: DropCause): void {
-    this.#correspondents.countDrop(reason);
+    this.#filter.countDrop(reason);
   }
 
   #handle(now: number, input: Exclude<RingInput, { type: 'configure' }>): void {
@@ -195,7 +195,7 @@ export class RingMachine {
     }
   }
 
-  get #takesPart(): boolean {
+  get #isActive(): boolean {
     return !this.#left && this.#isMember;
   }
 
@@ -209,13 +209,13 @@ export class RingMachine {
     if (this.#transfer !== undefined) dueMs = Math.min(dueMs, this.#transfer.nextDueMs);
     // Sleep briefly in any case. Rounding can make finished work look due again, which would cause a busy
     // loop.
-    return Math.max(dueMs, now + LEAST_SLEEP_MS);
+    return Math.max(dueMs, now + MIN_SLEEP_MS);
   }
 
   /** Runs all work that is due. Called after every input, because any input can move a deadline. */
   #wake(now: number): void {
-    if (!this.#recordLossTold) {
-      this.#recordLossTold = true;
+    if (!this.#recordLossReported) {
+      this.#recordLossReported = true;
       this.#emit(now, {
         type: 'vote-record-lost',
         detail:
@@ -245,19 +245,19 @@ export class RingMachine {
     this.#detector.leave();
     // For a leader, resigning also notifies all members.
     this.#doElection(now, this.#election.resign(now));
-    if (!leads) this.#doDetector(now, this.#detector.tell());
+    if (!leads) this.#doDetector(now, this.#detector.broadcast());
     if (to === undefined) {
       this.#finishLeaving();
       return;
     }
     this.#emit(now, { type: 'leader-transfer', term: round, to });
-    this.#transfer = new Transfer(now, { to, round, patienceMs: this.#timing.transferMs });
+    this.#transfer = new Transfer(now, { to, round, timeoutMs: this.#timing.transferMs });
   }
 
   #awaitSuccessor(now: number, transfer: Transfer): void {
     const { to, round } = transfer;
-    if (transfer.isVain(now) || this.#election.leader !== undefined) this.#finishLeaving();
-    else if (transfer.asksNow(now, this.#detector.roundTrips.timeoutMs(to)) && this.#election.term < round)
+    if (transfer.hasTimedOut(now) || this.#election.leader !== undefined) this.#finishLeaving();
+    else if (transfer.shouldSend(now, this.#detector.roundTrips.timeoutMs(to)) && this.#election.term < round)
       this.#send(now, to, { kind: 'start-election', round });
   }
 
@@ -274,7 +274,7 @@ export class RingMachine {
         const canLead = member.voter && !sameMember(member, this.#self);
         return canLead && detector.knows(member) && detector.standingOf(member) === 'alive';
       }),
-      (member) => this.#correspondents.versionOf(member.slot),
+      (member) => this.#filter.versionOf(member.slot),
       (member) => detector.roundTrips.averageMs(member),
     );
   }
@@ -300,17 +300,18 @@ export class RingMachine {
   #received(now: number, envelope: Envelope): void {
     const { from, message } = envelope;
     const ageMs = this.#createdMs === undefined ? undefined : now - this.#createdMs;
-    const accepted = this.#correspondents.accept(envelope, ageMs);
+    const accepted = this.#filter.accept(envelope, ageMs);
     if (accepted === undefined) return;
     // Ignore a timestamp or incarnation that is too high, but accept the datagram. An honest sender may
     // overestimate the cluster's age, for example after the control API's wall clock was set forward.
-    const believedMs = ageMs ?? Number.POSITIVE_INFINITY;
-    this.#lamport.merge(envelope.lamport <= greatestLamportTime(believedMs) ? envelope.lamport : 0);
-    const greatest = greatestIncarnation(believedMs);
-    const claims = envelope.gossip.filter(({ incarnation }) => incarnation <= greatest);
-    this.#doDetector(now, this.#detector.heard(now, from, claims));
+    const assumedAgeMs = ageMs ?? Number.POSITIVE_INFINITY;
+    this.#lamport.merge(envelope.lamport <= maxLamportTimeAtAge(assumedAgeMs) ? envelope.lamport : 0);
+    const limit = maxIncarnationAtAge(assumedAgeMs);
+    const claims = envelope.gossip.filter(({ incarnation }) => incarnation <= limit);
+    this.#doDetector(now, this.#detector.receiveGossip(now, from, claims));
     // The leader information in a reordered message is out of date.
-    if (accepted.newest) this.#doElection(now, this.#election.hear(now, from, this.#dated(now, envelope)));
+    if (accepted.newest)
+      this.#doElection(now, this.#election.observeLeader(now, from, this.#adjustLease(now, envelope)));
     this.#doDetector(now, this.#detector.receive(now, from, message));
     this.#doElection(now, this.#election.receive(now, from, message, envelope));
   }
@@ -319,7 +320,7 @@ export class RingMachine {
    * Caps the reported lease at the maximum duration, and subtracts the time that the datagram may have been
    * queued.
    */
-  #dated(now: number, { term, leader }: Envelope): Pick<Envelope, 'term' | 'leader'> {
+  #adjustLease(now: number, { term, leader }: Envelope): Pick<Envelope, 'term' | 'leader'> {
     const { waitedMs, untilMs } = this.#backlog;
     if (leader === undefined) return { term, leader };
     const leaseMs = Math.min(leader.leaseMs, this.#timing.leaseMs) - (now > untilMs ? 0 : waitedMs);
@@ -342,28 +343,28 @@ export class RingMachine {
   #configure(now: number, next: RingConfiguration): void {
     if (!replacesConfiguration(this.#configuration, next)) return;
     this.#configuration = next;
-    this.#correspondents.configure(next);
+    this.#filter.configure(next);
     this.#deaths.configure(next);
     this.#emit(now, { type: 'configuration-adopted', version: next.version });
     this.#detector.configure(next);
     this.#doElection(now, this.#election.configure(now, next));
-    this.#findOwnPlace();
+    this.#updateMembership();
     if (!this.#isMember) this.#doElection(now, this.#election.stepDown(now));
-    this.#noticeEnd(now);
+    this.#reportReplacement(now);
   }
 
-  #findOwnPlace(): void {
+  #updateMembership(): void {
     const generation = memberInSlot(this.#configuration, this.#self.slot)?.generation ?? 0;
     this.#isMember = generation === this.#self.generation;
-    if (generation > this.#self.generation && !this.#over) this.#successorGeneration = generation;
+    if (generation > this.#self.generation && !this.#replaced) this.#successorGeneration = generation;
   }
 
   /** Emits `generation-over` once if a newer generation occupies this node's slot. */
-  #noticeEnd(now: number): void {
+  #reportReplacement(now: number): void {
     const newGeneration = this.#successorGeneration;
     if (newGeneration === undefined) return;
     this.#successorGeneration = undefined;
-    this.#over = true;
+    this.#replaced = true;
     this.#emit(now, { type: 'generation-over', member: this.#self, newGeneration });
   }
 
@@ -395,7 +396,7 @@ export class RingMachine {
           break;
         case 'elected':
           this.#doLeadership(now, this.#leadership.elected(now, output.term));
-          this.#doDetector(now, this.#detector.tell());
+          this.#doDetector(now, this.#detector.broadcast());
           break;
         case 'deposed':
           this.#deposed(now, output.term);
@@ -413,7 +414,7 @@ export class RingMachine {
     }
     this.#leadership.stop();
     this.#healer.stop();
-    this.#doDetector(now, this.#detector.tell());
+    this.#doDetector(now, this.#detector.broadcast());
   }
 
   #doLeadership(now: number, outputs: readonly LeadershipOutput[]): void {
@@ -425,7 +426,7 @@ export class RingMachine {
         case 'granted':
           this.#emit(now, { type: 'lease-granted', term: output.term, durationMs: output.durationMs });
           this.#healer.lead(output.term);
-          this.#doDetector(now, this.#detector.tell());
+          this.#doDetector(now, this.#detector.broadcast());
           break;
         case 'refused':
           this.#emit(now, { type: 'lease-refused', term: output.term, currentTerm: output.currentTerm });
@@ -454,15 +455,15 @@ export class RingMachine {
       lamport: this.#lamport.tick(),
       version: this.#configuration.version,
       term: this.#election.term,
-      leader: this.#leaderShown(now),
+      leader: this.#leaderInfo(now),
       gossip: claims ?? this.#detector.gossip(now, to, about),
       message,
     };
     this.#outputs.push({ type: 'send', address: member.address, envelope });
   }
 
-  #leaderShown(now: number): LeaderShown | undefined {
-    if (this.#election.role !== 'leader') return this.#election.leaderShown(now);
+  #leaderInfo(now: number): LeaderInfo | undefined {
+    if (this.#election.role !== 'leader') return this.#election.leaderInfo(now);
     const { grants } = this.#leadership;
     const leaseMs = this.#leadership.remainingMs(now);
     return { member: this.#self, term: this.#election.term, grant: grants, leaseMs };

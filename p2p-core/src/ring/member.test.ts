@@ -31,9 +31,12 @@ describe('claims about a member', () => {
     ['dead', 1, 'silent', 1, true],
     ['dead', 1, 'alive', 2, false],
     ['left', 1, 'dead', 1, true],
-  ] as const)('%s at incarnation %i outranks %s at incarnation %i: %s', (standing, incarnation, heldStanding, heldIncarnation, wins) => {
-    expect(
-      outranks({ standing, incarnation }, { standing: heldStanding, incarnation: heldIncarnation }),
-    ).toBe(wins);
-  });
+  ] as const)(
+    '%s at incarnation %i outranks %s at incarnation %i: %s',
+    (standing, incarnation, heldStanding, heldIncarnation, wins) => {
+      expect(
+        outranks({ standing, incarnation }, { standing: heldStanding, incarnation: heldIncarnation }),
+      ).toBe(wins);
+    },
+  );
 });

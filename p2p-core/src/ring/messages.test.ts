@@ -191,32 +191,34 @@ describe('datagrams', () => {
       { random: { float: mulberry32(1), bytes: (length) => new Uint8Array(length) } },
       { self: members[0]!, configuration, timing: DEFAULT_TIMING, connectForEvidence: false },
     );
-    const most = 2 ** 48 - 1;
+    const max = 2 ** 48 - 1;
     members.slice(2).forEach((about, index) => {
       const standing = index % 2 === 0 ? 'suspect' : 'alive';
-      const accusation = standing === 'suspect' ? { accuser: members[1]!, silentMs: most } : {};
-      detector.heard(0, members[1]!, [{ member: about, incarnation: most - 1, standing, ...accusation }]);
+      const accusation = standing === 'suspect' ? { accuser: members[1]!, silentMs: max } : {};
+      detector.receiveGossip(0, members[1]!, [
+        { member: about, incarnation: max - 1, standing, ...accusation },
+      ]);
     });
-    const told = new Set<string>();
+    const sent = new Set<string>();
     const wide = createDatagramCodec(compute, new Map(members.map(({ slot }) => [slot, key])));
     for (let round = 0; round < 2_000; round += 1) {
       const to = members[1 + (round % 63)]!;
-      const gossip = detector.gossip(most, to);
-      for (const claim of gossip) told.add(claim.member.slot);
+      const gossip = detector.gossip(max, to);
+      for (const claim of gossip) sent.add(claim.member.slot);
       const bytes = wide.encode({
         from: members[0]!,
         to,
         sequence: Number.MAX_SAFE_INTEGER,
-        lamport: most,
-        version: most,
-        term: most,
-        leader: { member: members[3]!, term: most, grant: most, leaseMs: 600_000 },
+        lamport: max,
+        version: max,
+        term: max,
+        leader: { member: members[3]!, term: max, grant: max, leaseMs: 600_000 },
         gossip,
-        message: { kind: 'ping-request', seq: most, member: members[2]! },
+        message: { kind: 'ping-request', seq: max, member: members[2]! },
       });
       expect(bytes.length).toBeLessThanOrEqual(MAX_DATAGRAM_BYTES);
     }
-    expect(told.size).toBe(62);
+    expect(sent.size).toBe(62);
     // Every claim has been sent often enough, so the queue is empty.
     expect(detector.gossip(0, members[1]!)).toEqual([]);
   });

@@ -21,9 +21,9 @@ import { type Claim, type MemberId, STANDINGS } from './member.ts';
 /** Small enough to avoid IP fragmentation on common networks. */
 export const MAX_DATAGRAM_BYTES = 1_200;
 export const RING_KEY_BYTES = 32;
-const KEY_NAME_BYTES = 6;
+const KEY_ID_BYTES = 6;
 const TAG_BYTES = 16;
-const HEAD_BYTES = KEY_NAME_BYTES + TAG_BYTES;
+const HEAD_BYTES = KEY_ID_BYTES + TAG_BYTES;
 
 /** The 32-byte keys that a node shares with the other members, by slot name. */
 export type RingKeys = ReadonlyMap<string, Uint8Array>;
@@ -50,7 +50,7 @@ export type RingMessage =
   | { readonly kind: 'start-election'; readonly round: number };
 
 /** The current leader as the sender knows it. The leader announces itself, and other members relay that. */
-export interface LeaderShown {
+export interface LeaderInfo {
   readonly member: MemberId;
   readonly term: number;
   /** How many times the lease has been granted or renewed. Distinguishes newer reports from older ones. */
@@ -70,7 +70,7 @@ export interface Envelope {
   /** The sender's term. */
   readonly term: number;
   /** Names the sender itself if the sender is the leader. */
-  readonly leader: LeaderShown | undefined;
+  readonly leader: LeaderInfo | undefined;
   readonly gossip: readonly Claim[];
   readonly message: RingMessage;
 }
@@ -103,21 +103,19 @@ function numberBytes(value: number): number {
 export const GOSSIP_BYTES = 470;
 
 export function createDatagramCodec(compute: Compute, keys: RingKeys): DatagramCodec {
-  const correspondents = [...keys].map(([slot, key]) => {
-    const name = compute.hmacSha256(key, new Uint8Array(0)).subarray(0, KEY_NAME_BYTES);
-    return { slot, key, name };
+  const entries = [...keys].map(([slot, key]) => {
+    const keyId = compute.hmacSha256(key, new Uint8Array(0)).subarray(0, KEY_ID_BYTES);
+    return { slot, key, keyId };
   });
-  const bySlot = new Map(correspondents.map((correspondent) => [correspondent.slot, correspondent]));
-  const byKeyName = new Map(
-    correspondents.map((correspondent) => [numberOf(correspondent.name), correspondent]),
-  );
+  const bySlot = new Map(entries.map((entry) => [entry.slot, entry]));
+  const byKeyId = new Map(entries.map((entry) => [numberOf(entry.keyId), entry]));
   return {
     encode(envelope) {
-      const { key, name } = bySlot.get(envelope.to.slot)!;
+      const { key, keyId } = bySlot.get(envelope.to.slot)!;
       const body = encodeBencode(toFields(envelope));
       const datagram = new Uint8Array(HEAD_BYTES + body.length);
-      datagram.set(name);
-      datagram.set(compute.hmacSha256(key, body).subarray(0, TAG_BYTES), KEY_NAME_BYTES);
+      datagram.set(keyId);
+      datagram.set(compute.hmacSha256(key, body).subarray(0, TAG_BYTES), KEY_ID_BYTES);
       datagram.set(body, HEAD_BYTES);
       return datagram;
     },
@@ -125,7 +123,7 @@ export function createDatagramCodec(compute: Compute, keys: RingKeys): DatagramC
     decode(bytes) {
       if (bytes.length > MAX_DATAGRAM_BYTES) return 'too-long';
       if (bytes.length <= HEAD_BYTES) return 'malformed';
-      const sender = byKeyName.get(numberOf(bytes.subarray(0, KEY_NAME_BYTES)));
+      const sender = byKeyId.get(numberOf(bytes.subarray(0, KEY_ID_BYTES)));
       const body = bytes.subarray(HEAD_BYTES);
       if (sender === undefined || !sameTag(compute.hmacSha256(sender.key, body), bytes)) return 'wrong-key';
       try {
@@ -235,7 +233,7 @@ function messageOf(fields: Fields): RingMessage | undefined {
   }
 }
 
-function leaderOf(value: BencodeValue | undefined): LeaderShown | undefined {
+function leaderOf(value: BencodeValue | undefined): LeaderInfo | undefined {
   const list = listOf(value);
   if (list?.length !== 5) return undefined;
   const member = memberOf(list.slice(0, 2));
@@ -288,6 +286,6 @@ function asciiOf(value: BencodeValue | undefined): string | undefined {
 function sameTag(digest: Uint8Array, datagram: Uint8Array): boolean {
   let difference = 0;
   for (let index = 0; index < TAG_BYTES; index += 1)
-    difference |= digest[index]! ^ datagram[KEY_NAME_BYTES + index]!;
+    difference |= digest[index]! ^ datagram[KEY_ID_BYTES + index]!;
   return difference === 0;
 }

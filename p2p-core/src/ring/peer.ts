@@ -20,11 +20,11 @@ export interface Peer {
   /** Set when the member becomes suspect, and cleared when it refutes the suspicion. */
   suspicion: Suspicion | undefined;
   lastConnectMs: number;
-  lastCall: LastCall | undefined;
+  finalCheck: FinalCheck | undefined;
 }
 
 /** Progress of the pings that the leader sends before it redeploys a silent member. */
-export interface LastCall {
+export interface FinalCheck {
   sent: number;
   nextMs: number;
 }
@@ -43,35 +43,35 @@ export function newPeer({ slot, generation, address }: MemberId & { address: Add
     silentSinceMs: undefined,
     suspicion: undefined,
     lastConnectMs: Number.NEGATIVE_INFINITY,
-    lastCall: undefined,
+    finalCheck: undefined,
   };
 }
 
 /** Records contact with the peer, which resets its silence. */
-export function notSilent(peer: Peer, now: number): void {
+export function recordContact(peer: Peer, now: number): void {
   peer.lastHeardMs = now;
   peer.silentSinceMs = undefined;
-  peer.lastCall = undefined;
+  peer.finalCheck = undefined;
   peer.known = true;
 }
 
 /** Clears a refuted suspicion, so that the old silence does not count towards the next one. */
-export function notSuspected(peer: Peer): void {
+export function clearSuspicion(peer: Peer): void {
   peer.suspicion = undefined;
   peer.silentSinceMs = undefined;
-  peer.lastCall = undefined;
+  peer.finalCheck = undefined;
 }
 
 /** Subtracts a pause of this node from the peer's silence. */
-export function silentForLess(peer: Peer, now: number, byMs: number): void {
+export function discountPause(peer: Peer, now: number, byMs: number): void {
   peer.lastHeardMs = Math.min(now, peer.lastHeardMs + byMs);
-  peer.lastCall = undefined;
+  peer.finalCheck = undefined;
   if (peer.silentSinceMs !== undefined) peer.silentSinceMs = Math.min(now, peer.silentSinceMs + byMs);
-  peer.suspicion?.startsLater(Math.min(now, peer.suspicion.sinceMs + byMs));
+  peer.suspicion?.delayStart(Math.min(now, peer.suspicion.sinceMs + byMs));
 }
 
 /** Whether the peer is suspect, or is alive but has missed a probe. */
-export function isDoubted(peer: Peer): boolean {
+export function isUnresponsive(peer: Peer): boolean {
   return peer.standing === 'suspect' || (peer.silentSinceMs !== undefined && isUp(peer));
 }
 

@@ -9,7 +9,7 @@
 import { type Random, randomInt, shuffle } from '../host/index.ts';
 import { formatMember, type MemberId } from './member.ts';
 import type { RingMessage } from './messages.ts';
-import { isDoubted, isUp, type Peer } from './peer.ts';
+import { isUnresponsive, isUp, type Peer } from './peer.ts';
 import { RoundTrips } from './round-trips.ts';
 import type { RingTiming } from './timing.ts';
 
@@ -21,7 +21,7 @@ export interface ProbeListener {
   failed(now: number, peer: Peer): void;
 }
 
-export const MAX_DISTRUST = 4;
+export const MAX_HEALTH_PENALTY = 4;
 /** Number of members to ask for an indirect probe. */
 const RELAYS = 3;
 /** Maximum number of unresponsive members to ping per interval, in addition to the two regular targets. */
@@ -71,7 +71,7 @@ export class Prober {
   readonly #pings = new Map<number, Ping>();
   readonly #relayed = new Map<number, RelayedProbe>();
   #seq = 0;
-  #distrust = 0;
+  #healthPenalty = 0;
   #roundStartMs = Number.NEGATIVE_INFINITY;
   /** The members that were pinged in this round and should respond. */
   #expected: Peer[] = [];
@@ -83,9 +83,9 @@ export class Prober {
     this.roundTrips = new RoundTrips(timing.probeTimeoutMs);
   }
 
-  /** From 0 (healthy) to MAX_DISTRUST. */
-  get distrust(): number {
-    return this.#distrust;
+  /** From 0 (healthy) to MAX_HEALTH_PENALTY. */
+  get healthPenalty(): number {
+    return this.#healthPenalty;
   }
 
   /** `peers` are all other members in ring order. */
@@ -109,19 +109,19 @@ export class Prober {
   }
 
   wake(now: number): void {
-    this.#judge(now);
+    this.#checkTimeouts(now);
     if (now >= this.#roundStartMs + this.#timing.probeIntervalMs) this.#startRound(now);
   }
 
   /** Handles a pause of this node, so that it does not count against other members. */
-  forgive(now: number, awayMs: number): void {
-    const missedRounds = Math.ceil(awayMs / this.#timing.probeIntervalMs);
-    this.#distrust = Math.min(MAX_DISTRUST, this.#distrust + missedRounds);
+  handlePause(now: number, pausedMs: number): void {
+    const missedRounds = Math.ceil(pausedMs / this.#timing.probeIntervalMs);
+    this.#healthPenalty = Math.min(MAX_HEALTH_PENALTY, this.#healthPenalty + missedRounds);
     // Drop pending probes, because this node could not receive their responses while it was paused.
     this.#probes.clear();
     this.#pings.clear();
     this.#expected = [];
-    this.#roundStartMs = Math.min(now, this.#roundStartMs + awayMs);
+    this.#roundStartMs = Math.min(now, this.#roundStartMs + pausedMs);
   }
 
   acknowledged(now: number, peer: Peer, seq: number): void {
@@ -154,9 +154,9 @@ export class Prober {
 
   /** Starts a probe, with retries and a deadline. */
   probe(now: number, peer: Peer): void {
-    const patience = 1 + this.#distrust;
-    const waitMs = this.roundTrips.timeoutMs(peer.id) * patience;
-    const failMs = now + Math.max(this.#timing.probeIntervalMs * patience, WAITS * waitMs);
+    const multiplier = 1 + this.#healthPenalty;
+    const waitMs = this.roundTrips.timeoutMs(peer.id) * multiplier;
+    const failMs = now + Math.max(this.#timing.probeIntervalMs * multiplier, WAITS * waitMs);
     const probe = { peer, sentMs: now, failMs, nextMs: now + waitMs, waitMs };
     this.#probes.add(probe);
     this.#ping(now, probe);
@@ -169,15 +169,16 @@ export class Prober {
   }
 
   /** Picks up to `count` random members that have started and are alive. */
-  draw(count: number, except?: Peer): Peer[] { const fit = this.#peers.filter((peer) => peer !== except && peer.known && peer.standing === 'alive');
-    for (let index = 0; index < Math.min(count, fit.length); index += 1) {
-      const other = index + randomInt(this.#random, fit.length - index);
-      [fit[index], fit[other]] = [fit[other]!, fit[index]!];
+  pickRandom(count: number, except?: Peer): Peer[] {
+    const eligible = this.#peers.filter((peer) => peer !== except && peer.known && peer.standing === 'alive');
+    for (let index = 0; index < Math.min(count, eligible.length); index += 1) {
+      const other = index + randomInt(this.#random, eligible.length - index);
+      [eligible[index], eligible[other]] = [eligible[other]!, eligible[index]!];
     }
-    return fit.slice(0, count);
+    return eligible.slice(0, count);
   }
 
-  #judge(now: number): void {
+  #checkTimeouts(now: number): void {
     for (const probe of this.#probes) {
       const { peer } = probe;
       if (peer.lastHeardMs > probe.sentMs) this.#probes.delete(probe);
@@ -197,7 +198,7 @@ export class Prober {
     const seq = this.#ping(now, probe);
     // Many members already ping a suspect directly, so indirect probes would add nothing.
     if (peer.standing !== 'alive') return;
-    for (const relay of this.draw(RELAYS, peer)) {
+    for (const relay of this.pickRandom(RELAYS, peer)) {
       this.#listener.send(relay.id, { kind: 'ping-request', seq, member: peer.id });
     }
   }
@@ -213,7 +214,10 @@ export class Prober {
     const { probeIntervalMs } = this.#timing;
     if (this.#expected.length > 0) {
       const answered = this.#expected.some((peer) => peer.lastHeardMs >= this.#roundStartMs);
-      this.#distrust = Math.min(MAX_DISTRUST, Math.max(0, this.#distrust + (answered ? -1 : 1)));
+      this.#healthPenalty = Math.min(
+        MAX_HEALTH_PENALTY,
+        Math.max(0, this.#healthPenalty + (answered ? -1 : 1)),
+      );
     }
     for (const [seq, relay] of this.#relayed) if (now >= relay.untilMs) this.#relayed.delete(seq);
     for (const [seq, { probe }] of this.#pings) if (now >= probe.failMs) this.#pings.delete(seq);
@@ -225,10 +229,10 @@ export class Prober {
     if (next !== undefined && next !== successor) targets.push(next);
     // An unresponsive suspect must not raise this node's health penalty.
     this.#expected = targets.filter((peer) => peer.known && peer.standing === 'alive');
-    const most = targets.length + MAX_SUSPECTS;
+    const maxTargets = targets.length + MAX_SUSPECTS;
     for (const peer of this.#peers) {
-      if (targets.length >= most) break;
-      if (isDoubted(peer) && peer !== successor && peer !== next) targets.push(peer);
+      if (targets.length >= maxTargets) break;
+      if (isUnresponsive(peer) && peer !== successor && peer !== next) targets.push(peer);
     }
     for (const peer of targets) this.probe(now, peer);
   }

@@ -28,15 +28,15 @@ function splitTerms(seed: number, planted: Planted = {}, replacing = true): numb
       graceMs: 1_000,
     },
   });
-  const pick = () => slots[Math.floor(world.chance() * slots.length)]!;
+  const pick = () => slots[Math.floor(world.random() * slots.length)]!;
   for (let round = 0; round < 60; round += 1) {
-    world.run(world.chance() * 120);
-    const what = world.chance();
+    world.run(world.random() * 120);
+    const what = world.random();
     if (what < 0.25) world.crash(pick());
     else if (what < 0.6) for (const slot of slots) world.restart(slot);
-    else if (what < 0.7) world.pause(pick(), world.chance() * 800);
+    else if (what < 0.7) world.pause(pick(), world.random() * 800);
     else if (what < 0.78) {
-      const side = new Set(slots.filter(() => world.chance() < 0.5));
+      const side = new Set(slots.filter(() => world.random() < 0.5));
       world.partition([[...side], slots.filter((slot) => !side.has(slot))]);
     } else if (what < 0.85) {
       const one = pick();
@@ -46,11 +46,12 @@ function splitTerms(seed: number, planted: Planted = {}, replacing = true): numb
       const target = pick();
       for (const slot of slots) {
         const member = world.node(target).id;
-        if (slot !== target) world.tell(slot, { type: 'death-observed', member, evidence: 'said so' });
+        if (slot !== target)
+          world.step(slot, { type: 'death-observed', member, evidence: 'injected by the test' });
       }
     } else if (what < 0.98) {
       // Trigger a leadership transfer. The node rejoins only after a crash and restart.
-      world.tell(world.leader() ?? pick(), { type: 'leave' });
+      world.step(world.leader() ?? pick(), { type: 'leave' });
     } else if (replacing) world.replace(pick(), highestTerm(world));
   }
   return [...world.elected].filter(([, who]) => who.size > 1).map(([term]) => term);
@@ -79,16 +80,17 @@ function slotsThatElected(seed: number): number[] {
   const slots = ['a', 'b', 'c', 'd', 'e'];
   const latencyMs = [1, 60] as const;
   const world = new World({ seed, slots, latencyMs, persistMs: [1, 20], leaseMs: 2_000, loss: 0.5 });
-  const pick = () => slots[Math.floor(world.chance() * slots.length)]!;
+  const pick = () => slots[Math.floor(world.random() * slots.length)]!;
   world.runUntil(() => world.leader() !== undefined, 10_000);
   const leader = world.leader() ?? pick();
   const member = world.node(leader).id;
   world.crash(leader);
-  for (const slot of slots) world.tell(slot, { type: 'death-observed', member, evidence: 'said so' });
+  for (const slot of slots)
+    world.step(slot, { type: 'death-observed', member, evidence: 'injected by the test' });
   for (let replaced = 0; replaced < 4; replaced += 1) {
     const before = world.eventsOf('vote-granted').length;
     world.runUntil(() => world.eventsOf('vote-granted').length > before, 1_000);
-    world.run(world.chance() * 60);
+    world.run(world.random() * 60);
     world.replace(world.eventsOf('vote-granted').at(-1)!.node, world.lease.term);
   }
   world.run(2_000);

@@ -87,7 +87,7 @@ function authorityOf(slot: string): Authority {
   };
 }
 
-async function enter(
+async function startNode(
   slot: string,
   options: Partial<RingOptions> = {},
   authority = authorityOf(slot),
@@ -116,11 +116,11 @@ async function enter(
 
 /** Resolves with the first matching event, including past ones. */
 function seen(
-  fits: (event: RingEvent, slot: string) => boolean,
+  matches: (event: RingEvent, slot: string) => boolean,
 ): Promise<{ slot: string; event: RingEvent }> {
   return new Promise((resolve) => {
     const check = () => {
-      const found = events.find(({ slot, event }) => fits(event, slot));
+      const found = events.find(({ slot, event }) => matches(event, slot));
       if (found === undefined) return;
       waiting = waiting.filter((other) => other !== check);
       resolve(found);
@@ -132,7 +132,7 @@ function seen(
 
 describe('a ring on loopback', () => {
   it('elects a new leader and redeploys the old one when its process exits', async () => {
-    for (const slot of ['a', 'b', 'c']) await enter(slot);
+    for (const slot of ['a', 'b', 'c']) await startNode(slot);
     const first = await seen((event) => event.type === 'lease-granted');
     for (const slot of ['a', 'b', 'c']) {
       await seen(
@@ -150,8 +150,8 @@ describe('a ring on loopback', () => {
   });
 
   it('waits for a successor when the leader leaves, but not when a follower leaves', async () => {
-    const patient = { ...timing, transferMs: 60_000 };
-    for (const slot of ['a', 'b', 'c']) await enter(slot, { timing: patient });
+    const longTransfer = { ...timing, transferMs: 60_000 };
+    for (const slot of ['a', 'b', 'c']) await startNode(slot, { timing: longTransfer });
     const first = await seen((event) => event.type === 'lease-granted');
     for (const slot of ['a', 'b', 'c']) {
       await seen((event, by) => by === slot && event.type === 'leader-changed' && event.leader !== undefined);
@@ -170,7 +170,7 @@ describe('a ring on loopback', () => {
   });
 
   it('drops and counts invalid datagrams', async () => {
-    const ring = await enter('a');
+    const ring = await startNode('a');
     const stranger = await host.net.bindUdp({ host: '127.0.0.1', port: 0 }, () => {});
     stranger.send(new Uint8Array(40), ring.local);
     stranger.send(new Uint8Array(1_300), ring.local);
@@ -196,21 +196,21 @@ describe('a ring on loopback', () => {
 
   it('keeps its vote across a restart', async () => {
     configuration = { version: 1, members: configuration.members.slice(0, 1) };
-    const before = await enter('a');
+    const before = await startNode('a');
     await seen((event) => event.type === 'lease-granted');
     const { term } = before.status();
     await before.close();
-    const after = await enter('a');
+    const after = await startNode('a');
     expect(after.status().term).toBe(term);
   });
 
   it('reports a lost vote record', async () => {
     configuration = { version: 1, members: configuration.members.slice(0, 1) };
-    const ring = await enter('a');
+    const ring = await startNode('a');
     await seen((event) => event.type === 'lease-granted');
     await ring.close();
     await rm(join(stateDirectory, 'a', 'ring', 'vote-a-1'));
-    await enter('a');
+    await startNode('a');
     await seen((event) => event.type === 'vote-record-lost');
   });
 
@@ -218,8 +218,8 @@ describe('a ring on loopback', () => {
     configuration = { version: 1, members: configuration.members.slice(0, 1) };
     const never = () => new Promise<never>(() => {});
     const authority = { acquire: never, renew: never, requestRedeployment: never };
-    const patience = { ...timing, authorityTimeoutMs: 30, acquirePatienceMs: 100, leaseRetryMs: 5 };
-    const ring = await enter('a', { timing: patience }, authority);
+    const shortTimeouts = { ...timing, authorityTimeoutMs: 30, acquireTimeoutMs: 100, leaseRetryMs: 5 };
+    const ring = await startNode('a', { timing: shortTimeouts }, authority);
     const lost = await seen((event) => event.type === 'lease-lost');
     expect(lost.event).toMatchObject({ reason: 'the control API could not be reached' });
     expect(ring.status()).toMatchObject({ role: 'follower', leading: false });

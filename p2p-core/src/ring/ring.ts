@@ -208,13 +208,14 @@ class RingDriver implements Ring {
     const gone = new Promise<void>((resolve) => this.#whenGone.push(resolve));
     this.#step({ type: 'leave' });
     // No `gone` output follows if the node has already left, is closed or is not a member.
-    if (this.#gone || this.#closed || this.#machine.nextDueMs === Number.POSITIVE_INFINITY) this.#tellGone();
+    if (this.#gone || this.#closed || this.#machine.nextDueMs === Number.POSITIVE_INFINITY)
+      this.#finishLeaving();
     return gone;
   }
 
   async close(): Promise<void> {
     this.#closed = true;
-    this.#tellGone();
+    this.#finishLeaving();
     this.#timer?.cancel();
     this.#socket?.close();
     for (const deadline of this.#deadlines) deadline.cancel();
@@ -222,7 +223,7 @@ class RingDriver implements Ring {
     await this.#store.settled();
   }
 
-  #tellGone(): void {
+  #finishLeaving(): void {
     this.#gone = true;
     for (const resolve of this.#whenGone) resolve();
     this.#whenGone = [];
@@ -253,11 +254,11 @@ class RingDriver implements Ring {
 
   #step(input: RingInput): void {
     if (this.#closed) return;
-    for (const output of this.#machine.step(this.#host.clock.now(), input)) this.#carryOut(output);
+    for (const output of this.#machine.step(this.#host.clock.now(), input)) this.#perform(output);
     this.#arm();
   }
 
-  #carryOut(output: RingOutput): void {
+  #perform(output: RingOutput): void {
     switch (output.type) {
       case 'send':
         this.#socket?.send(this.#codec.encode(output.envelope), output.address);
@@ -266,7 +267,7 @@ class RingDriver implements Ring {
         this.#options.onEvent(output.event);
         break;
       case 'gone':
-        this.#tellGone();
+        this.#finishLeaving();
         break;
       case 'connect':
         this.#tryConnection(output.member, output.address);

@@ -9,9 +9,9 @@ const AVERAGE_GAIN = 1 / 8;
 const SPREAD_GAIN = 1 / 4;
 const SPREADS = 4;
 /** Without a minimum margin, any small delay on a very stable link would cause a timeout. */
-const LEAST_MARGIN_MS = 20;
-const LEAST_TIMEOUT_MS = 50;
-const MOST_TIMEOUT_MS = 450;
+const MIN_MARGIN_MS = 20;
+const MIN_TIMEOUT_MS = 50;
+const MAX_TIMEOUT_MS = 450;
 
 interface Estimate {
   readonly generation: number;
@@ -43,9 +43,9 @@ export class RoundTrips {
 
   /** How long to wait for a response from `member`. Measured timeouts range from 50 to 450 ms. */
   timeoutMs(member: MemberId): number {
-    const waitMs = this.#waitMs(member, LEAST_MARGIN_MS);
+    const waitMs = this.#waitMs(member, MIN_MARGIN_MS);
     if (waitMs === undefined) return this.#defaultTimeoutMs;
-    return Math.min(MOST_TIMEOUT_MS, Math.max(LEAST_TIMEOUT_MS, waitMs));
+    return Math.min(MAX_TIMEOUT_MS, Math.max(MIN_TIMEOUT_MS, waitMs));
   }
 
   /** The smoothed round-trip time, or undefined before the first sample. */
@@ -74,8 +74,8 @@ export class RoundTrips {
     return held?.generation === generation ? held : undefined;
   }
 
-  #waitMs(member: MemberId, leastMarginMs: number): number | undefined {
+  #waitMs(member: MemberId, minMarginMs: number): number | undefined {
     const held = this.#estimate(member);
-    return held && held.averageMs + Math.max(leastMarginMs, SPREADS * held.spreadMs);
+    return held && held.averageMs + Math.max(minMarginMs, SPREADS * held.spreadMs);
   }
 }

@@ -34,9 +34,9 @@ describe('a suspicion', () => {
 
   it('can move its start later but not earlier', () => {
     const suspicion = new Suspicion(options);
-    suspicion.startsLater(500);
+    suspicion.delayStart(500);
     expect(suspicion.sinceMs).toBe(1_000);
-    suspicion.startsLater(1_500);
+    suspicion.delayStart(1_500);
     expect(suspicion.sinceMs).toBe(1_500);
   });
 });

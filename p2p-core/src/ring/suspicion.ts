@@ -7,7 +7,7 @@
 /** Number of confirmations that reduce the timeout to the grace period. */
 const CONFIRMATIONS = 3;
 /** The timeout without confirmations, as a multiple of the grace period. */
-const LONGEST_GRACES = 1.4;
+const MAX_GRACE_FACTOR = 1.4;
 
 export interface SuspicionOptions {
   /** Start of the silence. */
@@ -61,7 +61,7 @@ export class Suspicion {
   }
 
   /** Moves the start of the silence later, after a report of more recent contact or a pause of this node. */
-  startsLater(sinceMs: number): void {
+  delayStart(sinceMs: number): void {
     this.#sinceMs = Math.max(this.#sinceMs, sinceMs);
   }
 }
@@ -72,5 +72,5 @@ export class Suspicion {
  */
 export function newSuspicion(sinceMs: number, graceMs: number, others: number): Suspicion {
   const wanted = Math.min(CONFIRMATIONS, others);
-  return new Suspicion({ sinceMs, minMs: graceMs, maxMs: LONGEST_GRACES * graceMs, wanted });
+  return new Suspicion({ sinceMs, minMs: graceMs, maxMs: MAX_GRACE_FACTOR * graceMs, wanted });
 }

@@ -34,7 +34,7 @@ export interface RingTiming {
   /** Timeout for a control API request. */
   readonly authorityTimeoutMs: number;
   /** An elected node steps down if it cannot acquire the lease within this time. */
-  readonly acquirePatienceMs: number;
+  readonly acquireTimeoutMs: number;
   /** The longest lease that the control API grants. Followers cap reported leases at this duration. */
   readonly leaseMs: number;
   /** Delay before retrying a failed lease request. */
@@ -60,7 +60,7 @@ export const DEFAULT_TIMING: RingTiming = {
   resendMs: 150,
   authorityFreshMs: 30_000,
   authorityTimeoutMs: 3_000,
-  acquirePatienceMs: 5_000,
+  acquireTimeoutMs: 5_000,
   leaseMs: 5_000,
   leaseRetryMs: 250,
   transferMs: 500,

@@ -50,12 +50,12 @@ function play(script: readonly string[]): string {
         onLine: (text) => lines.push(text.replace(/^ *\d+ /, '  ')),
       });
     } else if (world === undefined) throw new Error('A script must begin with `> ring`.');
-    else lines.push(...obey(world, command!, words));
+    else lines.push(...runCommand(world, command!, words));
   }
   return `${lines.join('\n')}\n`;
 }
 
-function obey(world: World, command: string, words: readonly string[]): string[] {
+function runCommand(world: World, command: string, words: readonly string[]): string[] {
   const [first = '', second = ''] = words;
   switch (command) {
     case 'run':
@@ -80,18 +80,18 @@ function obey(world: World, command: string, words: readonly string[]): string[]
       world.cutLink(first, second);
       return [];
     case 'leave':
-      world.tell(first, { type: 'leave' });
+      world.step(first, { type: 'leave' });
       return [];
     case 'heal':
       world.partition(undefined);
       return [];
     case 'evidence': {
       const member = world.node(second).id;
-      world.tell(first, { type: 'death-observed', member, evidence: 'its exit was seen' });
+      world.step(first, { type: 'death-observed', member, evidence: 'its exit was seen' });
       return [];
     }
     case 'cut':
-    case 'mend':
+    case 'reconnect':
       world.cutAuthority(first, command === 'cut');
       return [];
     case 'lease':
@@ -119,7 +119,7 @@ function obey(world: World, command: string, words: readonly string[]): string[]
         gossip: [],
       };
       const envelope = { from, to: world.node(second).id, ...shown, message: { kind, round } as const };
-      world.tell(second, { type: 'received', envelope });
+      world.step(second, { type: 'received', envelope });
       return [];
     }
     case 'status':

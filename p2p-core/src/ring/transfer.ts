@@ -10,10 +10,10 @@ export class Transfer {
   readonly #untilMs: number;
   #nextMs: number;
 
-  constructor(now: number, options: { to: MemberId; round: number; patienceMs: number }) {
+  constructor(now: number, options: { to: MemberId; round: number; timeoutMs: number }) {
     this.to = options.to;
     this.round = options.round;
-    this.#untilMs = now + options.patienceMs;
+    this.#untilMs = now + options.timeoutMs;
     this.#nextMs = now;
   }
 
@@ -21,12 +21,12 @@ export class Transfer {
     return Math.min(this.#nextMs, this.#untilMs);
   }
 
-  isVain(now: number): boolean {
+  hasTimedOut(now: number): boolean {
     return now >= this.#untilMs;
   }
 
   /** Returns whether to send the request now. If so, schedules a retry after `waitMs`. */
-  asksNow(now: number, waitMs: number): boolean {
+  shouldSend(now: number, waitMs: number): boolean {
     if (now < this.#nextMs) return false;
     this.#nextMs = now + waitMs;
     return true;
@@ -35,12 +35,12 @@ export class Transfer {
 
 /** Chooses the member with the newest configuration. The shortest round-trip time breaks ties. */
 export function chooseSuccessor(
-  fit: readonly MemberId[],
+  eligible: readonly MemberId[],
   versionOf: (member: MemberId) => number,
   distanceMs: (member: MemberId) => number | undefined,
 ): MemberId | undefined {
   const far = Number.MAX_VALUE;
-  const [best] = fit.toSorted(
+  const [best] = eligible.toSorted(
     (a, b) => versionOf(b) - versionOf(a) || (distanceMs(a) ?? far) - (distanceMs(b) ?? far),
   );
   return best && { slot: best.slot, generation: best.generation };

@@ -74,7 +74,7 @@ export function falseVerdicts(options: LongRunOptions): FalseVerdicts {
     world.run(Math.min(SLICE_MS, Math.max(1, nextPauseMs - world.nowMs)));
     if (pauses === undefined || world.nowMs < nextPauseMs) continue;
     nextPauseMs += pauses.everyMs;
-    world.pause(slots[Math.floor(world.chance() * members)]!, pauses.forMs);
+    world.pause(slots[Math.floor(world.random() * members)]!, pauses.forMs);
   }
   const nodeHours = (world.nowMs * members) / HOUR_MS;
   return { nodeHours, ...counts, replacements: world.asked.length, firstVerdictMs };

@@ -101,7 +101,7 @@ export class World {
   }
 
   /** A seeded random number, uniform in [0, 1). */
-  chance(): number {
+  random(): number {
     return this.#random();
   }
 
@@ -187,15 +187,15 @@ export class World {
       if (node.id.slot !== slot) {
         this.#put(
           this.#due(node, 5, () =>
-            this.#tell(node, { type: 'configure', configuration: this.configuration }),
+            this.#step(node, { type: 'configure', configuration: this.configuration }),
           ),
         );
       }
     }
   }
 
-  tell(slot: string, input: RingInput): void {
-    this.#tell(this.node(slot), input);
+  step(slot: string, input: RingInput): void {
+    this.#step(this.node(slot), input);
   }
 
   /** Delivers a datagram with arbitrary content, as a malicious member could. */
@@ -214,7 +214,7 @@ export class World {
       message: { kind: 'news' },
       ...content,
     };
-    this.tell(to, { type: 'received', envelope });
+    this.step(to, { type: 'received', envelope });
   }
 
   node(slot: string): Node {
@@ -269,12 +269,12 @@ export class World {
     );
     const report = () => {
       this.#put(this.#due(node, 1_000, report));
-      this.#tell(node, { type: 'authority-reachable', reachable: node.reachesAuthority });
+      this.#step(node, { type: 'authority-reachable', reachable: node.reachesAuthority });
     };
     node.wakeMs = Number.POSITIVE_INFINITY;
     // Stagger the nodes' probe rounds.
     const startMs = this.#random() * this.#timing.probeIntervalMs;
-    this.#put(this.#due(node, startMs, () => this.#tell(node, { type: 'wake' })));
+    this.#put(this.#due(node, startMs, () => this.#step(node, { type: 'wake' })));
     this.#put(this.#due(node, startMs, report));
   }
 
@@ -286,9 +286,9 @@ export class World {
     return { ...this.configuration, members };
   }
 
-  #tell(node: Node, input: RingInput): void {
+  #step(node: Node, input: RingInput): void {
     if (node.machine === undefined) return;
-    for (const output of node.machine.step(this.nowMs, input)) this.#carryOut(node, output);
+    for (const output of node.machine.step(this.nowMs, input)) this.#perform(node, output);
     this.#arm(node);
   }
 
@@ -301,13 +301,13 @@ export class World {
     const wake = () => {
       if (node.wakeMs !== dueMs) return;
       node.wakeMs = Number.POSITIVE_INFINITY;
-      if (this.nowMs >= node.machine!.nextDueMs) this.#tell(node, { type: 'wake' });
+      if (this.nowMs >= node.machine!.nextDueMs) this.#step(node, { type: 'wake' });
       else this.#arm(node);
     };
     this.#put(this.#due(node, Math.max(0, dueMs - this.nowMs) * factor, wake));
   }
 
-  #carryOut(node: Node, output: RingOutput): void {
+  #perform(node: Node, output: RingOutput): void {
     switch (output.type) {
       case 'send':
         this.#send(node, output.envelope);
@@ -323,7 +323,7 @@ export class World {
         const startedMs = this.nowMs;
         if (target.machine !== undefined || !this.#linked(node.id.slot, target.id.slot)) break;
         const input: RingInput = { type: 'connection-refused', member: output.member, startedMs };
-        this.#put(this.#due(node, this.#latency(), () => this.#tell(node, input)));
+        this.#put(this.#due(node, this.#latency(), () => this.#step(node, input)));
         break;
       }
       case 'lease': {
@@ -370,7 +370,7 @@ export class World {
         sequence: envelope.sequence + 1,
         message: { kind: 'vote-answer', round: message.round, granted: true },
       };
-      this.#tell(node, { type: 'received', envelope: forged });
+      this.#step(node, { type: 'received', envelope: forged });
     }
     const copies = this.#random() < (this.#options.duplication ?? 0) ? 2 : 1;
     for (let copy = 0; copy < copies; copy += 1) {
@@ -378,7 +378,7 @@ export class World {
       const target = this.#nodes.get(to.slot);
       if (target === undefined) continue;
       const arrive = () => {
-        if (this.#linked(from.slot, to.slot)) this.#tell(target, { type: 'received', envelope });
+        if (this.#linked(from.slot, to.slot)) this.#step(target, { type: 'received', envelope });
       };
       this.#put(this.#due(target, this.#latency(), arrive));
     }
@@ -386,7 +386,7 @@ export class World {
 
   #persist(node: Node, seq: number, record: VoteRecord): void {
     if (this.#options.planted?.skipPersistence) {
-      this.#put(this.#due(node, 0, () => this.#tell(node, { type: 'persisted', seq })));
+      this.#put(this.#due(node, 0, () => this.#step(node, { type: 'persisted', seq })));
       return;
     }
     const vote = record.votedFor === undefined ? 'nobody' : formatMember(record.votedFor);
@@ -396,7 +396,7 @@ export class World {
     const saved = () => {
       node.writing.shift();
       node.record = record;
-      this.#tell(node, { type: 'persisted', seq });
+      this.#step(node, { type: 'persisted', seq });
     };
     this.#put(this.#due(node, this.#within(this.#options.persistMs ?? [2, 2]), saved));
   }
@@ -412,7 +412,7 @@ export class World {
     this.#put({
       ...this.#due(undefined, half, () => {
         const answer = reached ? decide() : undefined;
-        this.#put({ ...this.#due(node, half, () => this.#tell(node, toInput(answer))), life });
+        this.#put({ ...this.#due(node, half, () => this.#step(node, toInput(answer))), life });
       }),
     });
   }
@@ -454,8 +454,8 @@ export class World {
     return this.#within(this.#options.latencyMs ?? [1, 1]);
   }
 
-  #within([least, most]: readonly [number, number]): number {
-    return least + this.#random() * (most - least);
+  #within([min, max]: readonly [number, number]): number {
+    return min + this.#random() * (max - min);
   }
 
   #due(node: Node | undefined, delayMs: number, run: () => void): Due {

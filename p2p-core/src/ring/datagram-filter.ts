@@ -2,24 +2,25 @@
  * Filters incoming datagrams and counts the dropped ones by reason. A datagram must be addressed to this
  * node, come from a current member, not be a replay, and have a term that is plausible for the cluster's age.
  */
+
+import { maxTermAtAge } from './age-limits.ts';
 import { memberInSlot, type RingConfiguration } from './configuration.ts';
 import { type Acceptance, ReplayWindow } from './lamport.ts';
 import { type MemberId, sameMember } from './member.ts';
 import type { Envelope } from './messages.ts';
-import { greatestTerm } from './pace.ts';
 import type { DropCause } from './step.ts';
 
-interface Correspondent {
+interface Sender {
   readonly generation: number;
   readonly window: ReplayWindow;
   /** The highest configuration version that this sender has reported. */
   version: number;
 }
 
-export class Correspondents {
+export class DatagramFilter {
   readonly #self: MemberId;
   #configuration: RingConfiguration;
-  readonly #bySlot = new Map<string, Correspondent>();
+  readonly #bySlot = new Map<string, Sender>();
   readonly #dropped: Record<DropCause, number> = {
     'too-long': 0,
     'wrong-key': 0,
@@ -49,18 +50,19 @@ export class Correspondents {
 
   /** Returns undefined if the datagram must be dropped. `ageMs` is the cluster's age, if known. */
   accept(envelope: Envelope, ageMs: number | undefined): Acceptance | undefined {
-    const drop = this.#screen(envelope) ?? (isTooFarAhead(envelope, ageMs) ? 'too-far-ahead' : undefined);
+    const drop =
+      this.#checkMembers(envelope) ?? (isTooFarAhead(envelope, ageMs) ? 'too-far-ahead' : undefined);
     if (drop !== undefined) {
       this.countDrop(drop);
       return undefined;
     }
-    const correspondent = this.#correspondent(envelope.from);
-    const acceptance = correspondent.window.accept(envelope.sequence);
+    const sender = this.#sender(envelope.from);
+    const acceptance = sender.window.accept(envelope.sequence);
     if (!acceptance.fresh) {
       this.countDrop('replayed');
       return undefined;
     }
-    correspondent.version = Math.max(correspondent.version, envelope.version);
+    sender.version = Math.max(sender.version, envelope.version);
     return acceptance;
   }
 
@@ -75,7 +77,7 @@ export class Correspondents {
     this.#dropped[reason] += 1;
   }
 
-  #screen({ from, to }: Envelope): DropCause | undefined {
+  #checkMembers({ from, to }: Envelope): DropCause | undefined {
     if (!sameMember(to, this.#self)) return 'not-for-us';
     const inSlot = memberInSlot(this.#configuration, from.slot);
     if (inSlot === undefined || from.slot === this.#self.slot) return 'unknown-member';
@@ -83,18 +85,18 @@ export class Correspondents {
     return from.generation > inSlot.generation ? 'unknown-member' : undefined;
   }
 
-  #correspondent({ slot, generation }: MemberId): Correspondent {
-    let correspondent = this.#bySlot.get(slot);
-    if (correspondent?.generation !== generation) {
-      correspondent = { generation, window: new ReplayWindow(), version: -1 };
-      this.#bySlot.set(slot, correspondent);
+  #sender({ slot, generation }: MemberId): Sender {
+    let sender = this.#bySlot.get(slot);
+    if (sender?.generation !== generation) {
+      sender = { generation, window: new ReplayWindow(), version: -1 };
+      this.#bySlot.set(slot, sender);
     }
-    return correspondent;
+    return sender;
   }
 }
 
 function isTooFarAhead({ term, leader, message }: Envelope, ageMs: number | undefined): boolean {
   if (ageMs === undefined) return false;
   const round = 'round' in message ? message.round : 0;
-  return Math.max(term, round, leader?.term ?? 0) > greatestTerm(ageMs);
+  return Math.max(term, round, leader?.term ?? 0) > maxTermAtAge(ageMs);
 }

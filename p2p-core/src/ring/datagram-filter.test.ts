@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { Correspondents } from './correspondents.ts';
+import { maxTermAtAge } from './age-limits.ts';
+import { DatagramFilter } from './datagram-filter.ts';
 import type { Envelope } from './messages.ts';
-import { greatestTerm } from './pace.ts';
 
 const [self, other] = ['a', 'b'].map((slot) => ({ slot, generation: 1 })) as [Envelope['to'], Envelope['to']];
 const address = { host: '10.0.0.1', port: 1 };
@@ -28,11 +28,11 @@ it.each<[string, (term: number) => Partial<Envelope>]>([
   ['leader term', (term) => ({ leader: { member: other, term, grant: 0, leaseMs: 0 } })],
   ['vote round', (round) => ({ message: { kind: 'vote', round } })],
 ])('rejects a %s that is too high for the age of the cluster', (_, changes) => {
-  const correspondents = new Correspondents(self, { version: 1, members });
-  const term = greatestTerm(ageMs);
-  expect(correspondents.accept(received(changes(term)), ageMs)?.fresh).toBe(true);
-  const tooGreat = received({ sequence: 2, ...changes(term + 1) });
-  expect(correspondents.accept(tooGreat, ageMs)).toBeUndefined();
-  expect(correspondents.dropped['too-far-ahead']).toBe(1);
-  expect(correspondents.accept(tooGreat, ageMs + 60_000)?.fresh).toBe(true);
+  const filter = new DatagramFilter(self, { version: 1, members });
+  const term = maxTermAtAge(ageMs);
+  expect(filter.accept(received(changes(term)), ageMs)?.fresh).toBe(true);
+  const tooHigh = received({ sequence: 2, ...changes(term + 1) });
+  expect(filter.accept(tooHigh, ageMs)).toBeUndefined();
+  expect(filter.dropped['too-far-ahead']).toBe(1);
+  expect(filter.accept(tooHigh, ageMs + 60_000)?.fresh).toBe(true);
 });

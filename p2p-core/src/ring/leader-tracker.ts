@@ -4,9 +4,9 @@
  * leader or from other members. A relayed report of a grant that it already knows does not extend the lease.
  */
 import { type MemberId, sameMember } from './member.ts';
-import type { LeaderShown } from './messages.ts';
+import type { LeaderInfo } from './messages.ts';
 
-export class Allegiance {
+export class LeaderTracker {
   #leader: MemberId | undefined;
   #heardMs = Number.NEGATIVE_INFINITY;
   #leaseUntilMs = Number.NEGATIVE_INFINITY;
@@ -32,21 +32,22 @@ export class Allegiance {
   }
 
   /** Returns true if the leader changed. */
-  becomes(leader: MemberId | undefined): boolean {
+  setLeader(leader: MemberId | undefined): boolean {
     if (leader === this.#leader || sameMember(leader, this.#leader)) return false;
     this.#leader = leader;
     return true;
   }
 
   /** Records a leader's lease. `direct` is true if the report came from the leader itself. */
-  recordLease(now: number, { leaseMs, grant, term }: LeaderShown, direct: boolean): void { if (direct) this.#heardMs = now;
+  recordLease(now: number, { leaseMs, grant, term }: LeaderInfo, direct: boolean): void {
+    if (direct) this.#heardMs = now;
     this.#leaseUntilMs = now + leaseMs;
     this.#term = term;
     this.#grant = grant;
   }
 
   /** Whether a relayed report of a leader is newer than the one that this node has. */
-  isNews({ term, grant, leaseMs }: LeaderShown, ownTerm: number): boolean {
+  isNewer({ term, grant, leaseMs }: LeaderInfo, ownTerm: number): boolean {
     if (leaseMs <= 0 || term <= this.#vacatedTerm) return false;
     return term > ownTerm || this.#leader === undefined || grant > this.#grant;
   }
@@ -61,11 +62,11 @@ export class Allegiance {
 
   /** Whether the lease is still valid, or the leader sent a message within the last `timeoutMs`. */
   isActive(now: number, timeoutMs: number): boolean {
-    return now < this.#leaseUntilMs || (this.#leader !== undefined && now - this.#heardMs < patienceMs);
+    return now < this.#leaseUntilMs || (this.#leader !== undefined && now - this.#heardMs < timeoutMs);
   }
 
   /** The leader information to relay to other members. Undefined once the lease has expired. */
-  toShow(now: number): LeaderShown | undefined {
+  toRelay(now: number): LeaderInfo | undefined {
     if (this.#leader === undefined || now >= this.#leaseUntilMs) return undefined;
     return { member: this.#leader, term: this.#term, grant: this.#grant, leaseMs: this.#leaseUntilMs - now };
   }

@@ -16,14 +16,14 @@ const INCARNATIONS_PER_MS = 1;
 /** Nodes learn the age from a control API response, so they underestimate it slightly. */
 const MARGIN_MS = 60_000;
 
-export function greatestLamportTime(ageMs: number): number {
+export function maxLamportTimeAtAge(ageMs: number): number {
   return Math.floor((ageMs + MARGIN_MS) * TICKS_PER_MS);
 }
 
-export function greatestTerm(ageMs: number): number {
+export function maxTermAtAge(ageMs: number): number {
   return Math.floor((ageMs + MARGIN_MS) * TERMS_PER_MS);
 }
 
-export function greatestIncarnation(ageMs: number): number {
+export function maxIncarnationAtAge(ageMs: number): number {
   return Math.floor((ageMs + MARGIN_MS) * INCARNATIONS_PER_MS);
 }
