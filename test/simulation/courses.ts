@@ -4,7 +4,8 @@
  */
 import { createNode, type Node } from '@skep/p2p-core';
 import { createMetainfo } from '@skep/p2p-core/metainfo';
-import { runSafety, type SimHost, SimWorld } from '@skep/sim';
+import { type SimHost, SimWorld } from '@skep/sim';
+import { runSafety } from '../safety/search.ts';
 
 const port = 6881;
 const addressOf = (number: number) => `10.0.0.${number}`;

@@ -92,7 +92,7 @@ describe('the size of the ring', () => {
         900 * seed,
         () => [...cluster.ledger.slots.values()].findLast(({ role }) => role === 'bootstrap')?.slot,
       );
-      cluster.in(600 * seed, () => cluster.crashControl());
+      cluster.in(600 * seed, () => cluster.control.crash());
       await insist(cluster, grow);
       await insist(cluster, grow);
       await settled(cluster);

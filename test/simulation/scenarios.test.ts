@@ -99,7 +99,7 @@ describe('healing', () => {
     async () => {
       const cluster = await serving({ spec: { bootstrap: 5, peers: 2 } });
       for (const slot of cluster.slots) cluster.crash(slot, 'machine');
-      cluster.crashControl(2_000);
+      cluster.control.crash(2_000);
       await pass(cluster, 3_000);
       await healed(cluster);
       expect(cluster.violations).toEqual([]);

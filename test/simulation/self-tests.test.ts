@@ -207,7 +207,7 @@ describe('a run', { timeout: limitMs }, () => {
     const world = await simulate({ seed: 10, cluster });
     const params = { cluster: world.cluster.spec.name };
     const { id } = await ask(world, (client) => client.runTests({ params }));
-    world.cluster.crashControl(1_000);
+    world.cluster.control.crash(1_000);
     await world.pass(20_000);
     const run = await ask(world, (client) => client.getTests({ params: { ...params, test: id } }));
     expect(complaints(run)).toEqual([]);

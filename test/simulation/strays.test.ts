@@ -1,6 +1,7 @@
 /** Machines out of the launcher's reach, of this cluster or of one before it, and launches that come late and twice. */
 import { type ClusterWorld, type FleetMachine, type Simulation, simulate } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
+import { Operator } from '../safety/operator.ts';
 
 const limitMs = 60_000;
 const served = (): Promise<Simulation> =>
@@ -47,8 +48,9 @@ async function madeAnew(): Promise<{ cluster: ClusterWorld; zombie: FleetMachine
   const { cluster } = simulation;
   const zombie = cluster.machineIn('peer-1')!;
   simulation.inject({ kind: 'stray', nodes: ['peer-1'], forMs: 30_000 });
-  cluster.operator.anew({ bootstrap: 2, peers: 1 });
-  await simulation.until(() => cluster.operator.wants === undefined);
+  const operator = new Operator(cluster);
+  operator.anew({ bootstrap: 2, peers: 1 });
+  await simulation.until(() => operator.wants === undefined);
   await simulation.healed();
   return { cluster, zombie };
 }

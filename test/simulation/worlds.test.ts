@@ -12,6 +12,7 @@ import {
   simulate,
 } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
+import { plants } from '../safety/planted.ts';
 
 const limitMs = 60_000;
 /** `SKEP_SEED=17 npx vitest run test/simulation/worlds.test.ts -t NAME` runs that seed alone. */
@@ -119,7 +120,7 @@ describe('a world', () => {
 
   it('finds a rule that is switched off from outside', { timeout: limitMs }, async () => {
     const invariants = safetyInvariants();
-    const faulty = simulate({ seed: 7, cluster: { bootstrap: 3 }, invariants, planted: 'majority' });
+    const faulty = simulate({ seed: 7, cluster: { bootstrap: 3 }, invariants, hooks: plants.majority });
     await expect(faulty.then((world) => world.pass(60_000))).rejects.toThrow('at most one is elected a term');
   });
 

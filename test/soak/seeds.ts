@@ -1,5 +1,6 @@
 /** One process of `npm run soak -- sim`: runs the seeds that it is sent, one after the other, and tells the outcomes. */
-import { type Planted, runSafety, type SafetyResult } from '@skep/sim';
+import type { Planted } from '../safety/planted.ts';
+import { runSafety, type SafetyResult } from '../safety/search.ts';
 
 export interface SeedAsk {
   readonly seed: number;

@@ -2,13 +2,13 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { allPlanted, type Planted } from '@skep/sim';
+import { allPlanted, type Planted } from '../safety/planted.ts';
 import { withOptions } from './options.ts';
 import { Ended, inProcesses } from './pool.ts';
 import { outcomeOf, type SeedAsk, type SeedOutcome } from './seeds.ts';
 
 const seedsPath = join(import.meta.dirname, 'seeds.ts');
-const foundPath = join(import.meta.dirname, '../simulation/found-seeds.json');
+const foundPath = join(import.meta.dirname, '../safety/found-seeds.json');
 /** `npm test` runs the seeds below this one. */
 const firstUntested = 201;
 const progressMs = 60_000;

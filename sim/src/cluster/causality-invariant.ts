@@ -23,7 +23,7 @@ export function effectsAreStampedAfterTheirCauses(): Invariant {
       log.newest.set(origin, event);
       const pairs = log.causes.add(event);
       // Two processes of the control API stamp as one and do not hear of each other.
-      const isOne = origin !== controlApiNode || !world.hadSecondControl;
+      const isOne = origin !== controlApiNode || !world.control.hadSecond;
       if (before !== undefined && isOne) pairs.push({ cause: before, effect: event });
       const wrong = pairs.find(({ cause, effect }) => cause.lamport >= effect.lamport);
       return wrong === undefined

@@ -1,11 +1,9 @@
 export {
   ClusterWorld,
   type ClusterWorldOptions,
-  type ControlOptions,
-  type Violation,
 } from './cluster-world.ts';
+export type { ControlOptions } from './control-plane.ts';
 export { type Distribution, drawMs } from './distribution.ts';
-export { type Course, type FaultPlan, type PlannedFault, planFaults, schedule } from './faults.ts';
 export {
   Fleet,
   type FleetChange,
@@ -13,11 +11,11 @@ export {
   type FleetOptions,
   fleetPresets,
 } from './fleet.ts';
+export type { WorldHooks } from './hooks.ts';
 export { type ClusterFault, leaderNode, type SurroundingsFault } from './injection.ts';
 export { type Finding, type Invariant, safetyInvariants } from './invariants.ts';
 export { SimLauncher } from './launcher.ts';
-export { allPlanted, type Planted } from './planted.ts';
-export { runSafety, type SafetyOptions, type SafetyResult } from './safety.ts';
+export type { Violation } from './monitor.ts';
 export {
   forSeeds,
   SharedContent,
@@ -26,3 +24,5 @@ export {
   type SimulationOptions,
   simulate,
 } from './simulate.ts';
+export { partsOf } from './watched-host.ts';
+export type { AgentRequest, Layer } from './wire.ts';

@@ -89,7 +89,7 @@ export class Injection {
         break;
       }
       case 'store-outage':
-        cluster.storeOutage(fault.way, fault.forMs);
+        cluster.rows.goOut(fault.way, cluster.nowMs, fault.forMs);
         break;
       case 'launcher-outage':
         cluster.fleet.goOut(fault.way, fault.forMs);
@@ -105,10 +105,10 @@ export class Injection {
         break;
       }
       case 'second-control':
-        cluster.secondControl(fault.forMs);
+        cluster.control.runSecond(fault.forMs);
         break;
       case 'terminate':
-        for (const node of this.#places(fault.nodes)) cluster.terminate(node);
+        for (const node of this.#places(fault.nodes)) this.#terminate(node);
         break;
       case 'lost-answers':
         for (const node of this.#places(fault.nodes)) cluster.wire.loseAnswers(node, fault.forMs);
@@ -143,8 +143,13 @@ export class Injection {
   }
 
   #crash(place: string, power: boolean): void {
-    if (place === controlApiNode) this.#cluster.crashControl();
+    if (place === controlApiNode) this.#cluster.control.crash();
     else this.#cluster.crash(place, power ? 'machine' : 'process');
+  }
+
+  #terminate(slot: string): void {
+    const machine = this.#cluster.machineIn(slot);
+    if (machine !== undefined) this.#cluster.fleet.terminate(machine);
   }
 
   #stray(slot: string): void {

@@ -4,10 +4,11 @@
  */
 import type { ClusterSpec } from '@skep/contract';
 import { describeContent, type ExperimentContent } from '@skep/experiments';
-import { ClusterWorld, type ClusterWorldOptions, type Violation } from './cluster-world.ts';
+import { ClusterWorld, type ClusterWorldOptions } from './cluster-world.ts';
 import { type FleetOptions, fleetPresets } from './fleet.ts';
 import type { ClusterFault } from './injection.ts';
 import { safetyInvariants } from './invariants.ts';
+import type { Violation } from './monitor.ts';
 
 export interface SimulationOptions extends Omit<ClusterWorldOptions, 'spec' | 'fleet' | 'onTrace'> {
   readonly cluster?: Partial<ClusterSpec>;

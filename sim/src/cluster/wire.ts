@@ -1,7 +1,7 @@
 /**
  * What goes over the wire to the control API, seen in front of its handler: who asks, under which term and
  * generation, and whether it is accepted. The judgement of a fence needs this view from outside, since what a
- * control API says of itself is only as good as its checks. Planted faults sit behind it.
+ * control API says of itself is only as good as its checks. Hooks sit behind it.
  */
 import type { JoinRequest, MachineId, Report } from '@skep/contract';
 import type { Address, HttpHandler } from '@skep/p2p-core/host';

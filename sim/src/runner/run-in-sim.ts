@@ -12,7 +12,7 @@ import {
   type ScenarioPlan,
 } from '@skep/contract';
 import { type ContentPort, describeContent, type ExperimentProgress, runExperiment } from '@skep/experiments';
-import { controlAddress } from '../cluster/cluster-world.ts';
+import { controlAddress } from '../cluster/control-plane.ts';
 import { ClusterWorld, safetyInvariants } from '../cluster/index.ts';
 import type { TraceEntry } from '../host/index.ts';
 import { linkOptions, networkOptions } from './network.ts';
@@ -52,8 +52,8 @@ export async function runInSim(plan: ScenarioPlan, options: SimRunOptions): Prom
     plan,
     {
       api: cluster.client,
-      clock: cluster.operatorHost.clock,
-      compute: cluster.operatorHost.compute,
+      clock: cluster.control.adminHost.clock,
+      compute: cluster.control.adminHost.compute,
       content: contentIn(cluster, options.seed),
       listener: outbox,
       violations: () => cluster.violations,

@@ -5,9 +5,10 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { allPlanted, type Planted, runSafety, type SafetyResult } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 import { runsAll } from '../thorough.ts';
+import { allPlanted, type Planted } from './planted.ts';
+import { runSafety, type SafetyResult } from './search.ts';
 
 const seeds = runsAll ? 50 : 4;
 const seedsPerTest = Math.min(25, seeds);

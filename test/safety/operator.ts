@@ -3,26 +3,10 @@
  * anew, or holds a redeployment back for a while, or has all of it deleted and made anew under the same name. It looks
  * at what there is, asks for the next step, and asks again until it has what it wants; an answer is not relied upon.
  */
-import { type ApiClient, ApiError, type ClusterSpec, type Role, type SlotName } from '@skep/contract';
+import { type ApiClient, ApiError, ClusterSpec, type Role, type SlotName } from '@skep/contract';
 import { HostError } from '@skep/p2p-core/host';
-import type { SimHost } from '../host/index.ts';
-import type { Ledger } from './ledger.ts';
-import { sleepOn } from './watched-host.ts';
-
-export interface OperatorComponents {
-  readonly host: SimHost;
-  readonly ledger: Ledger;
-  readonly client: () => ApiClient;
-  /** Of another process of the control API, if there is one. */
-  readonly secondClient: () => ApiClient | undefined;
-}
-
-export interface OperatorOptions {
-  readonly cluster: string;
-  /** A cluster was asked for anew, as this. */
-  readonly onAnew: (spec: Partial<ClusterSpec>) => void;
-  readonly onTold: (line: string) => void;
-}
+import type { ClusterWorld } from '@skep/sim';
+import { sleepOn } from '../../sim/src/cluster/watched-host.ts';
 
 interface Anew {
   /** The cluster that is to make room. */
@@ -39,8 +23,8 @@ interface Step {
 const everyMs = 300;
 
 export class Operator {
-  readonly #components: OperatorComponents;
-  readonly #options: OperatorOptions;
+  readonly #world: ClusterWorld;
+  readonly #onceReplaced = new Map<string, () => void>();
   /** Slots that the ring is to have; missing if it is not to change. */
   #ringSize: number | undefined;
   #anew: Anew | undefined;
@@ -52,9 +36,20 @@ export class Operator {
   readonly #holding = new Map<string, { readonly generation: number; readonly untilMs: number }>();
   #works = false;
 
-  constructor(components: OperatorComponents, options: OperatorOptions) {
-    this.#components = components;
-    this.#options = options;
+  constructor(world: ClusterWorld) {
+    this.#world = world;
+    world.watch({
+      id: 'operator',
+      onCommit: (_, change) => {
+        if (change.table === 'slots' && change.before !== undefined) this.#replaced(change.before.slot);
+        return undefined;
+      },
+    });
+  }
+
+  /** Calls `action` when the slot gets its next generation, before any node learns of it. */
+  onceReplaced(slot: string, action: () => void): void {
+    this.#onceReplaced.set(slot, action);
   }
 
   /** What it does not have yet; undefined if there is nothing. */
@@ -71,7 +66,7 @@ export class Operator {
 
   /** Wants another machine in a slot, whatever is in it now. */
   redeploy(slot: string): void {
-    const row = this.#components.ledger.slots.get(slot);
+    const row = this.#world.ledger.slots.get(slot);
     if (row === undefined) return;
     this.#redeploying.set(slot, row.generation);
     this.#work();
@@ -79,9 +74,9 @@ export class Operator {
 
   /** Gives up the redeployment that made the present generation of a slot, and has it filled after all later. */
   hold(slot: string, forMs: number): void {
-    const row = this.#components.ledger.slots.get(slot);
+    const row = this.#world.ledger.slots.get(slot);
     if (row === undefined) return;
-    const untilMs = this.#components.host.clock.now() + forMs;
+    const untilMs = this.#world.control.adminHost.clock.now() + forMs;
     this.#holding.set(slot, { generation: row.generation, untilMs });
     this.#work();
   }
@@ -96,8 +91,14 @@ export class Operator {
   /** Has the cluster deleted, and another one made under its name. */
   anew(spec: Partial<ClusterSpec>): void {
     if (this.#anew !== undefined) return;
-    this.#anew = { instead: this.#components.ledger.uid, spec };
+    this.#anew = { instead: this.#world.ledger.uid, spec };
     this.#work();
+  }
+
+  #replaced(slot: string): void {
+    const action = this.#onceReplaced.get(slot);
+    this.#onceReplaced.delete(slot);
+    if (action !== undefined) this.#world.in(0, action);
   }
 
   #next(): Step | undefined {
@@ -106,8 +107,8 @@ export class Operator {
   }
 
   #nextAnew({ instead, spec }: Anew): Step {
-    const { ledger } = this.#components;
-    const { cluster } = this.#options;
+    const { ledger } = this.#world;
+    const { cluster } = this.#params;
     const what = `${cluster} is to be made anew`;
     if (ledger.slots.size === 0)
       return { what, ask: () => this.#client.createCluster({ body: { name: cluster, ...spec } }) };
@@ -122,11 +123,11 @@ export class Operator {
     this.#leaving = undefined;
     this.#redeploying.clear();
     this.#holding.clear();
-    this.#options.onAnew(spec);
+    this.#world.spec = ClusterSpec.parse({ name: this.#world.spec.name, ...spec });
   }
 
   #nextRelease(): Step | undefined {
-    const { ledger, host } = this.#components;
+    const { ledger, control } = this.#world;
     for (const [slot, { generation, untilMs }] of this.#holding) {
       const row = ledger.slots.get(slot);
       const redeployment = ledger.redeployment(slot, generation);
@@ -144,7 +145,7 @@ export class Operator {
           ask: () => this.#client.cancelRedeployment({ params: { ...this.#params, redeployment: id } }),
         };
       }
-      if (host.clock.now() < untilMs) return { what };
+      if (control.adminHost.clock.now() < untilMs) return { what };
       return { what, ask: () => this.#client.redeployNode({ params }) };
     }
     return undefined;
@@ -152,7 +153,7 @@ export class Operator {
 
   #nextRedeployment(): Step | undefined {
     for (const [slot, generation] of this.#redeploying) {
-      const row = this.#components.ledger.slots.get(slot);
+      const row = this.#world.ledger.slots.get(slot);
       if (row === undefined || row.leaving || row.generation > generation) {
         this.#redeploying.delete(slot);
         continue;
@@ -164,13 +165,13 @@ export class Operator {
   }
 
   #nextSize(): Step | undefined {
-    const { ledger } = this.#components;
+    const { ledger } = this.#world;
     const size = this.#ringSize;
     if (size === undefined || ledger.slots.size === 0) return undefined;
     const present = [...ledger.slots.values()].filter(({ role, leaving }) => isRing(role) && !leaving);
     const what = `the ring is to have ${size} slots, not ${present.length}`;
     if (present.length < size) {
-      const client = this.#components.secondClient() ?? this.#client;
+      const client = this.#world.control.secondClient ?? this.#client;
       return { what, ask: () => client.addNode({ params: this.#params, body: { role: 'bootstrap' } }) };
     }
     if (present.length > size) {
@@ -194,7 +195,7 @@ export class Operator {
   async #untilDone(): Promise<void> {
     for (let step = this.#next(); step !== undefined; step = this.#next()) {
       if (step.ask !== undefined) await this.#asked(step.what, step.ask);
-      await sleepOn(this.#components.host, everyMs);
+      await sleepOn(this.#world.control.adminHost, everyMs);
     }
   }
 
@@ -202,18 +203,18 @@ export class Operator {
   async #asked(what: string, ask: () => Promise<unknown>): Promise<void> {
     try {
       await ask();
-      this.#options.onTold(`OPERATOR ${what}: asked`);
+      this.#world.tell(`OPERATOR ${what}: asked`);
     } catch (error) {
       if (!(error instanceof ApiError || error instanceof HostError)) throw error;
     }
   }
 
   get #client(): ApiClient {
-    return this.#components.client();
+    return this.#world.client;
   }
 
   get #params(): { readonly cluster: string } {
-    return { cluster: this.#options.cluster };
+    return { cluster: this.#world.spec.name };
   }
 }
 

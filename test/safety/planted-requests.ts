@@ -1,7 +1,6 @@
 /** Planted faults in front of the control API: requests passed on as what its checks ask for, answers bent. */
 import { type Command, lamportHeader, type ReportAnswer } from '@skep/contract';
-import type { ClusterWorld } from './cluster-world.ts';
-import type { AgentRequest, Layer } from './wire.ts';
+import type { AgentRequest, ClusterWorld, Layer } from '@skep/sim';
 
 interface Forged {
   readonly authorization?: string | undefined;

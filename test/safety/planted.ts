@@ -5,8 +5,7 @@
  */
 import type { Journal, Launcher, LaunchRequest, RedeploymentRow, Store, Write } from '@skep/control-api';
 import type { Host } from '@skep/p2p-core/host';
-import type { ClusterWorld } from './cluster-world.ts';
-import type { Fleet, FleetMachine } from './fleet.ts';
+import { type ClusterWorld, type Fleet, partsOf, type WorldHooks } from '@skep/sim';
 import {
   admitsWhoeverAsks,
   electsItself,
@@ -22,73 +21,58 @@ import {
   withTheCurrentRing,
 } from './planted-requests.ts';
 import { believingStrangers, keepingLeases, RingBending } from './planted-rings.ts';
-import { partsOf } from './watched-host.ts';
-import type { Layer } from './wire.ts';
 
-/** What is put between the parts of a world. */
-export interface Plant {
-  /** In front of the control API. */
-  readonly layer?: Layer;
-  readonly launcher?: (launcher: Launcher) => Launcher;
-  /** Below a control API's process, each time one starts. */
-  readonly rows?: (rows: Store & Journal) => Store & Journal;
-  /** Below a machine's agent. */
-  readonly host?: (host: Host, machine: FleetMachine) => Host;
-}
-
-const plants = {
+export const plants = {
   /** The control API hears leaders of old terms. */
-  term: (world: ClusterWorld): Plant => ({ layer: forging(world, underTheCurrentTerm) }),
+  term: (world: ClusterWorld): WorldHooks => ({ layer: forging(world, underTheCurrentTerm) }),
   /** The control API takes any generation for the present one. */
-  generation: (world: ClusterWorld): Plant => ({ layer: forging(world, ofTheCurrentGeneration) }),
+  generation: (world: ClusterWorld): WorldHooks => ({ layer: forging(world, ofTheCurrentGeneration) }),
   /** A launch that is tried again makes another machine. */
-  token: (world: ClusterWorld): Plant => ({ launcher: (launcher) => withoutTokens(launcher, world.fleet) }),
+  token: (world: ClusterWorld): WorldHooks => ({
+    launcher: (launcher) => withoutTokens(launcher, world.fleet),
+  }),
   /** Leaders go on acting when their lease has ended. */
-  lease: (): Plant => ({ layer: grantsLongLeases }),
+  lease: (): WorldHooks => ({ layer: grantsLongLeases }),
   /** Any one node is majority enough. */
-  majority: (): Plant => ({ layer: electsItself }),
+  majority: (): WorldHooks => ({ layer: electsItself }),
   /** A new generation votes in terms in which the one before may have voted. */
-  admission: (): Plant => ({ layer: hidesAdmission }),
+  admission: (): WorldHooks => ({ layer: hidesAdmission }),
   /** Votes are given before they are durable: what is said to be on disk is not there after a reboot. */
-  votes: (): Plant => ({ host: forgettingVotes }),
+  votes: (): WorldHooks => ({ host: forgettingVotes }),
   /** A machine counts as gone as soon as it was asked to stop. */
-  stop: (world: ClusterWorld): Plant => ({ launcher: (launcher) => stoppingTooEarly(launcher, world) }),
+  stop: (world: ClusterWorld): WorldHooks => ({ launcher: (launcher) => stoppingTooEarly(launcher, world) }),
   /** What was decided is kept in memory only: a control API that dies forgets what it had still to do. */
-  effects: (): Plant => ({ rows: forgettingEffects }),
+  effects: (): WorldHooks => ({ rows: forgettingEffects }),
   /** A control API that comes back finds none of the machines that run. */
-  adoption: (): Plant => ({ launcher: adoptingNothing }),
+  adoption: (): WorldHooks => ({ launcher: adoptingNothing }),
   /** Nodes wait for a silent one only a fifth of the grace. */
-  grace: (): Plant => ({ launcher: cuttingGrace }),
+  grace: (): WorldHooks => ({ launcher: cuttingGrace }),
   /** A machine that does not answer for a moment is told of as one that was seen to exit. */
-  evidence: (world: ClusterWorld): Plant => ({ launcher: (launcher) => takingForDead(launcher, world) }),
+  evidence: (world: ClusterWorld): WorldHooks => ({ launcher: (launcher) => takingForDead(launcher, world) }),
   /** A join secret admits any number of machines. */
-  credential: (): Plant => ({ layer: admitsWhoeverAsks() }),
+  credential: (): WorldHooks => ({ layer: admitsWhoeverAsks() }),
   /** Redeployments have no budget. */
-  budget: (): Plant => ({ layer: withoutBudgets }),
+  budget: (): WorldHooks => ({ layer: withoutBudgets }),
   /** The control API's Lamport clock does not go by what agents' calls are stamped with. */
-  lamport: (): Plant => ({ layer: hidesStamps }),
+  lamport: (): WorldHooks => ({ layer: hidesStamps }),
   /** The control API takes a machine of an earlier cluster for the one of now that is called the same. */
-  uid: (world: ClusterWorld): Plant => ({ layer: forging(world, ofTheCurrentCluster) }),
+  uid: (world: ClusterWorld): WorldHooks => ({ layer: forging(world, ofTheCurrentCluster) }),
   /** The ring's size changes without waiting until most have the ring as it is. */
-  'size-change': (world: ClusterWorld): Plant => ({ layer: forging(world, withTheCurrentRing) }),
+  'size-change': (world: ClusterWorld): WorldHooks => ({ layer: forging(world, withTheCurrentRing) }),
   /** A redeployment counts as complete when its machine is launched. */
-  complete: (): Plant => ({ rows: completingAtOnce }),
+  complete: (): WorldHooks => ({ rows: completingAtOnce }),
   /** A commit is made whatever the rows have become since it was decided. */
-  'compare-and-set': (): Plant => ({ rows: comparingNothing }),
+  'compare-and-set': (): WorldHooks => ({ rows: comparingNothing }),
   /** Who leads is passed on as it was heard, not as long as it lasts. */
-  'relayed-lease': (): Plant => bendingRings(new RingBending(keepingLeases)),
+  'relayed-lease': (): WorldHooks => bendingRings(new RingBending(keepingLeases)),
   /** One node's suspicion is enough for all others to hold a member dead. */
-  confirmations: (): Plant => bendingRings(new RingBending(believingStrangers)),
-} as const satisfies Record<string, (world: ClusterWorld) => Plant>;
+  confirmations: (): WorldHooks => bendingRings(new RingBending(believingStrangers)),
+} as const satisfies Record<string, (world: ClusterWorld) => WorldHooks>;
 
 /** Each takes away one rule. */
 export type Planted = keyof typeof plants;
 
 export const allPlanted = Object.keys(plants) as readonly Planted[];
-
-export function plantIn(world: ClusterWorld, planted: Planted): Plant {
-  return plants[planted](world);
-}
 
 /** A launcher with some of its methods replaced: a spread would miss those of a class. */
 function launcherWith(launcher: Launcher, replaced: Partial<Launcher>): Launcher {
@@ -206,7 +190,7 @@ function comparingNothing(rows: Store & Journal): Store & Journal {
   return rowsWith(rows, { commit });
 }
 
-function bendingRings(bending: RingBending): Plant {
+function bendingRings(bending: RingBending): WorldHooks {
   return {
     layer: readingCommands((command) => {
       if (command.kind === 'form-ring') bending.learn(command.keys);

@@ -1,7 +1,8 @@
 /** Planted faults below the agents' sockets: what the ring's datagrams say is bent on their way. */
 import type { Host, Network } from '@skep/p2p-core/host';
-import { Forger, shownIn } from './ring-datagrams.ts';
-import { partsOf } from './watched-host.ts';
+import { partsOf } from '@skep/sim';
+import { shownIn } from '../../sim/src/cluster/ring-datagrams.ts';
+import { Forger } from './forger.ts';
 
 /** What becomes of a datagram of one machine; the same one if nothing is bent. */
 interface Bending {

@@ -2,11 +2,10 @@
  * One seed of the safety search: a cluster, its network and its faults drawn from the seed, run until the
  * faults are over and the cluster has healed, under all invariants.
  */
-import { RandomStream } from '../host/index.ts';
-import { ClusterWorld, type Violation } from './cluster-world.ts';
-import { planFaults, schedule } from './faults.ts';
-import { safetyInvariants } from './invariants.ts';
-import type { Planted } from './planted.ts';
+import { ClusterWorld, RandomStream, safetyInvariants, type Violation } from '@skep/sim';
+import { planFaults, schedule } from './fault-plan.ts';
+import { Operator } from './operator.ts';
+import { type Planted, plants } from './planted.ts';
 
 export interface SafetyOptions {
   /** A check to take away; the run is then expected to find it. */
@@ -73,7 +72,7 @@ export async function runSafety(seed: number, options: SafetyOptions = {}): Prom
         : {}),
     },
     invariants: safetyInvariants(),
-    planted,
+    ...(planted === undefined ? {} : { hooks: plants[planted] }),
   });
   const search = new SafetySearch(cluster);
   await search.run(seed);
@@ -103,17 +102,19 @@ function drawTests(seed: number, endMs: number): readonly number[] {
 
 class SafetySearch {
   readonly #cluster: ClusterWorld;
+  readonly #operator: Operator;
 
   constructor(cluster: ClusterWorld) {
     this.#cluster = cluster;
+    this.#operator = new Operator(cluster);
   }
 
   async run(seed: number): Promise<void> {
     const cluster = this.#cluster;
     if (!(await this.#healedWithin('every slot is filled at first', startMs))) return;
     const plan = planFaults(seed, cluster.slots);
-    schedule(cluster, plan);
-    for (const atMs of drawTests(seed, plan.endMs)) cluster.in(atMs, () => cluster.operator.test());
+    schedule(cluster, this.#operator, plan);
+    for (const atMs of drawTests(seed, plan.endMs)) cluster.in(atMs, () => this.#operator.test());
     await this.#runFor(plan.endMs);
     if (cluster.violations.length > 0) return;
     cluster.tell('FAULTS over');
@@ -123,10 +124,11 @@ class SafetySearch {
 
   async #healedWithin(invariant: string, withinMs: number): Promise<boolean> {
     const cluster = this.#cluster;
+    const missing = () => this.#operator.wants ?? cluster.unhealed();
     const deadlineMs = cluster.nowMs + withinMs;
-    while (cluster.violations.length === 0 && cluster.unhealed() !== undefined) {
+    while (cluster.violations.length === 0 && missing() !== undefined) {
       if (cluster.nowMs >= deadlineMs) {
-        cluster.violate(invariant, `after ${withinMs} ms ${cluster.unhealed()}`);
+        cluster.monitor.record(invariant, `after ${withinMs} ms ${missing()}`);
         return false;
       }
       await this.#runFor(lookMs);

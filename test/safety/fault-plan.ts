@@ -1,8 +1,7 @@
 /** Faults by seed: what goes wrong with a cluster, when, and for how long. */
 import { controlApiNode } from '@skep/contract';
-import { RandomStream } from '../host/index.ts';
-import type { ClusterWorld } from './cluster-world.ts';
-import { type ClusterFault, leaderNode } from './injection.ts';
+import { type ClusterFault, type ClusterWorld, leaderNode, RandomStream } from '@skep/sim';
+import type { Operator } from './operator.ts';
 
 /** One thing that goes wrong, `atMs` after the cluster first served: a fault, or what makes several of it. */
 export interface PlannedFault {
@@ -15,7 +14,7 @@ export interface PlannedFault {
 /** A course of events that a single fault cannot make: it watches for its moment. */
 export interface Course {
   readonly name: string;
-  readonly begin: (world: ClusterWorld) => void;
+  readonly begin: (world: ClusterWorld, operator: Operator) => void;
 }
 
 export interface FaultPlan {
@@ -75,13 +74,13 @@ export function planFaults(seed: number | string, slots: readonly string[]): Fau
 }
 
 /** Has the world do what the plan says, from now on. */
-export function schedule(world: ClusterWorld, plan: FaultPlan): void {
+export function schedule(world: ClusterWorld, operator: Operator, plan: FaultPlan): void {
   for (const { atMs, what } of plan.faults) {
     world.in(atMs, () => {
       if ('kind' in what) world.inject(what);
       else {
         world.tell(`COURSE ${what.name}`);
-        what.begin(world);
+        what.begin(world, operator);
       }
     });
   }
@@ -219,8 +218,8 @@ function drawRestart(random: RandomStream, slots: readonly string[]): Drawn {
 function drawDeafLeader(random: RandomStream, slots: readonly string[]): Drawn {
   const victim = oneOf(random, slots);
   const forMs = duration(random, 1_000, 15_000);
-  const begin = (world: ClusterWorld) => {
-    world.onceReplaced(victim, () => world.inject({ kind: 'lost-answers', nodes: [leaderNode], forMs }));
+  const begin = (world: ClusterWorld, operator: Operator) => {
+    operator.onceReplaced(victim, () => world.inject({ kind: 'lost-answers', nodes: [leaderNode], forMs }));
     world.inject({ kind: 'crash', nodes: [victim] });
   };
   return [{ forMs: 20_000, what: { name: `${victim} dies under a leader that will be deaf`, begin } }];
@@ -280,7 +279,7 @@ function drawHandover(random: RandomStream): Drawn {
       ? { kind: 'terminate', nodes: [leaderNode] }
       : {
           name: 'an operator has the leader redeployed',
-          begin: (world) => world.operator.redeploy(world.leader ?? world.slots[0] ?? ''),
+          begin: (world, operator) => operator.redeploy(world.leader ?? world.slots[0] ?? ''),
         };
     return { atMs: index * everyMs, forMs: 0, what };
   });
@@ -301,12 +300,12 @@ function drawResize(random: RandomStream, slots: readonly string[]): Drawn {
     ),
   );
   const pauseMs = duration(random, 200, 8_000);
-  const begin = (world: ClusterWorld) => {
-    const resize = (size: number) => world.operator.resize(size, leaves ?? world.leader);
+  const begin = (world: ClusterWorld, operator: Operator) => {
+    const resize = (size: number) => operator.resize(size, leaves ?? world.leader);
     const [first, second] = sizes;
     if (victim === undefined) resize(first!);
     else {
-      world.onceReplaced(victim, () => resize(first!));
+      operator.onceReplaced(victim, () => resize(first!));
       world.inject({ kind: 'crash', nodes: [victim] });
     }
     if (second !== undefined) world.in(pauseMs, () => resize(second));
@@ -319,7 +318,7 @@ function drawResize(random: RandomStream, slots: readonly string[]): Drawn {
 
 function drawRedeploy(random: RandomStream, slots: readonly string[]): Drawn {
   const slot = oneOf(random, slots);
-  const begin = (world: ClusterWorld) => world.operator.redeploy(slot);
+  const begin = (_: ClusterWorld, operator: Operator) => operator.redeploy(slot);
   return [{ forMs: 0, what: { name: `an operator has ${slot} redeployed`, begin } }];
 }
 
@@ -328,8 +327,8 @@ function drawHold(random: RandomStream, slots: readonly string[]): Drawn {
   const slot = oneOf(random, slots);
   const afterMs = random.chance(0.4) ? 0 : duration(random, 20, 4_000);
   const forMs = duration(random, 200, 15_000);
-  const begin = (world: ClusterWorld) => {
-    world.onceReplaced(slot, () => world.in(afterMs, () => world.operator.hold(slot, forMs)));
+  const begin = (world: ClusterWorld, operator: Operator) => {
+    operator.onceReplaced(slot, () => world.in(afterMs, () => operator.hold(slot, forMs)));
     world.inject({ kind: 'crash', nodes: [slot] });
   };
   const name = `the redeployment of ${slot} is given up after ${afterMs} ms, for ${forMs} ms`;
@@ -347,9 +346,9 @@ function drawAnew(random: RandomStream, slots: readonly string[]): Drawn {
   const deletedMs = random.between(0, 3_000);
   const bootstrap = 2 + Math.floor(random.float() * 3);
   const peers = Math.floor(random.float() * 3);
-  const begin = (world: ClusterWorld) => {
+  const begin = (world: ClusterWorld, operator: Operator) => {
     world.inject({ kind: 'stray', nodes: strays, forMs: cutMs });
-    world.in(deletedMs, () => world.operator.anew({ ...world.asked, bootstrap, peers }));
+    world.in(deletedMs, () => operator.anew({ ...world.asked, bootstrap, peers }));
   };
   const name = `a new cluster of the name, of ${bootstrap} and ${peers}, beside ${strays.join()} of the old one`;
   return [{ forMs: Math.max(cutMs, 15_000), what: { name, begin } }];
@@ -362,10 +361,10 @@ function drawSecondControl(random: RandomStream, slots: readonly string[]): Draw
   const nodes = [oneOf(random, slots)];
   const size = ringOf(slots).length + 1;
   const grows = random.chance(0.5);
-  const begin = (world: ClusterWorld) => {
+  const begin = (world: ClusterWorld, operator: Operator) => {
     world.inject({ kind: 'second-control', forMs });
     world.in(deathMs, () => world.inject({ kind: 'crash', nodes }));
-    if (grows) world.in(deathMs * 2, () => world.operator.resize(size));
+    if (grows) world.in(deathMs * 2, () => operator.resize(size));
   };
   return [{ forMs, what: { name: `two control APIs, and ${nodes[0]} dies`, begin } }];
 }

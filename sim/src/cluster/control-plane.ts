@@ -1,0 +1,152 @@
+/** Runs the control API of a simulated cluster, and restarts it after a crash. */
+import { type ApiClient, createApiClient } from '@skep/contract';
+import { createControlApi } from '@skep/control-api';
+import type { Host, HttpHandler } from '@skep/p2p-core/host';
+import type { RandomStream, SimHost, SimWorld } from '../host/index.ts';
+import { type Distribution, drawMs } from './distribution.ts';
+import type { Fleet } from './fleet.ts';
+import type { WorldHooks } from './hooks.ts';
+import { SimLauncher } from './launcher.ts';
+import type { DurableRows } from './store.ts';
+import { sleepOn } from './watched-host.ts';
+import type { Layer } from './wire.ts';
+
+export interface ControlOptions {
+  /** Delay before the control API handles a request. @default none */
+  readonly latencyMs?: Distribution;
+  /** Delay between a crash and the restart. @default 100 to 5000 */
+  readonly restartMs?: Distribution;
+}
+
+interface ControlComponents {
+  readonly world: SimWorld;
+  readonly fleet: Fleet;
+  readonly rows: DurableRows;
+  readonly random: RandomStream;
+  readonly hooks: WorldHooks;
+  /** Sees each request before the delay and the hooks. */
+  readonly observe: Layer;
+  /** Applies injected faults to the host of a new process. */
+  readonly shape: (host: SimHost) => Host;
+  readonly log: (line: string) => void;
+}
+
+export const controlAddress = '10.0.0.1';
+const adminAddress = '10.0.0.2';
+const secondAddress = '10.0.0.3';
+const port = 7700;
+const adminToken = 'admin-token-of-the-simulation';
+const startRetryMs = 500;
+
+export class ControlPlane {
+  /** The machine that the clients run on. Faults never affect it. */
+  readonly adminHost: Host;
+  readonly #components: ControlComponents;
+  readonly #options: ControlOptions;
+  #host: SimHost;
+  #second: SimHost | undefined;
+
+  constructor(components: ControlComponents, options: ControlOptions = {}) {
+    this.#components = components;
+    this.#options = options;
+    this.#host = components.world.createHost({ address: controlAddress });
+    this.adminHost = components.world.createHost({ address: adminAddress });
+  }
+
+  get host(): SimHost {
+    return this.#host;
+  }
+
+  get client(): ApiClient {
+    return this.#clientOf(controlAddress);
+  }
+
+  /** A client of the second control API, while that runs. */
+  get secondClient(): ApiClient | undefined {
+    return this.#second?.state === 'running' ? this.#clientOf(secondAddress) : undefined;
+  }
+
+  /** Whether a second control API has ever run. */
+  get hadSecond(): boolean {
+    return this.#second !== undefined;
+  }
+
+  /** Resolves when the control API serves. */
+  start(): Promise<void> {
+    return this.#supervise(this.#host);
+  }
+
+  /** Kills the control API, and restarts it on the same store after `downMs`. */
+  crash(downMs = drawMs(this.#components.random, this.#options.restartMs ?? [100, 5_000])): void {
+    if (this.#host.state === 'dead') return;
+    const { world } = this.#components;
+    this.#host.crash();
+    world.at(world.nowMs + downMs, () => {
+      this.#host = this.#host.restart();
+      void this.start();
+    });
+  }
+
+  /** Runs a second control API on the same store, as an overlapping update would. No agent reports to it. */
+  runSecond(forMs: number): void {
+    if (this.#second?.state === 'running') return;
+    const { world } = this.#components;
+    const host = this.#second?.restart() ?? world.createHost({ address: secondAddress });
+    this.#second = host;
+    void this.#supervise(host);
+    world.at(world.nowMs + forMs, () => host.crash());
+  }
+
+  #clientOf(address: string): ApiClient {
+    return createApiClient({
+      baseUrl: `http://${address}:${port}`,
+      token: adminToken,
+      fetch: (url, init) => this.adminHost.http.fetch(url, init),
+    });
+  }
+
+  /** Retries, because the store may be down. */
+  async #supervise(host: SimHost): Promise<void> {
+    for (;;) {
+      try {
+        return await this.#serve(host);
+      } catch (error) {
+        this.#components.log(
+          `the control API could not start: ${error instanceof Error ? error.message : error}`,
+        );
+        await sleepOn(host, startRetryMs);
+      }
+    }
+  }
+
+  async #serve(machine: SimHost): Promise<void> {
+    const { fleet, rows, hooks, observe, shape, log } = this.#components;
+    const host = shape(machine);
+    const durable = rows.forProcess(host);
+    const store = hooks.rows?.(durable) ?? durable;
+    const launcher = new SimLauncher({ fleet, host });
+    const api = await createControlApi(
+      { host, store, journal: store, launcher: hooks.launcher?.(launcher) ?? launcher },
+      {
+        adminToken,
+        version: 'simulated',
+        baseUrl: () => `http://${controlAddress}:${port}`,
+        masterSecret: new Uint8Array(32).fill(7),
+        onTrouble: (message) => log(`control API: ${message}`),
+      },
+    );
+    await api.start();
+    const handler = this.#delayed(host, hooks.layer?.(api.handler) ?? api.handler);
+    await host.http.serve({ host: machine.address, port }, observe(handler));
+    log(machine === this.#second ? 'a second control API serves' : 'the control API serves');
+  }
+
+  #delayed(host: Host, handler: HttpHandler): HttpHandler {
+    const { latencyMs } = this.#options;
+    if (latencyMs === undefined) return handler;
+    return async (request, remote) => {
+      await sleepOn(host, drawMs(this.#components.random, latencyMs));
+      return handler(request, remote);
+    };
+  }
+}
