@@ -1,6 +1,6 @@
 /** Clock, Random and Compute: the parts of a Host that need no peer. */
 import { describe, expect } from 'vitest';
-import type { WorldTest } from '../compliance.ts';
+import type { WorldTest } from './index.ts';
 import { pause } from './probe.ts';
 
 const text = new TextEncoder();

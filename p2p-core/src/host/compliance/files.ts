@@ -1,6 +1,6 @@
 /** Files: small files whole, atomic replacement, order, and the codes of what can go wrong. */
 import { describe, expect } from 'vitest';
-import type { WorldTest } from '../compliance.ts';
+import type { WorldTest } from './index.ts';
 import { codeOf, pattern } from './probe.ts';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);

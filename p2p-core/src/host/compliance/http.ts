@@ -1,7 +1,7 @@
 /** Http: a fetch and a server that meet in the middle, whole bodies and streams, and every way to end early. */
 import { describe, expect } from 'vitest';
-import type { HostWorld, WorldTest } from '../compliance.ts';
 import type { HttpHandler, HttpServer } from '../host.ts';
+import type { HostWorld, WorldTest } from './index.ts';
 import { codeOf, pattern, sameBytes, unusedPort } from './probe.ts';
 
 async function serve(world: HostWorld, handler: HttpHandler): Promise<{ server: HttpServer; url: string }> {

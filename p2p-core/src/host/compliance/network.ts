@@ -1,6 +1,6 @@
 /** Network: TCP's order, ends and limits, UDP, names. */
 import { describe, expect } from 'vitest';
-import type { WorldTest } from '../compliance.ts';
+import type { WorldTest } from './index.ts';
 import { codeOf, connectPair, Probe, pattern, pause, sameBytes, unusedPort } from './probe.ts';
 
 export function describeNetwork(test: WorldTest): void {

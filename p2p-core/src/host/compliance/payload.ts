@@ -1,7 +1,7 @@
 /** Payload: blocks from file to socket, socket to piece, piece to file and hashed. */
 import { describe, expect } from 'vitest';
-import type { HostWorld, Machine, WorldTest } from '../compliance.ts';
 import type { Content, ContentLayout, OutgoingBlock, PieceBuffer } from '../host.ts';
+import type { HostWorld, Machine, WorldTest } from './index.ts';
 import { codeOf, connectPair, Probe, pattern, pause, sameBytes } from './probe.ts';
 
 const BLOCK = 16_384;

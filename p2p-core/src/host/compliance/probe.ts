@@ -1,7 +1,8 @@
 /** A TCP handler that remembers what it was told, and the few moves that most network tests begin with. */
-import type { HostWorld } from '../compliance.ts';
+
 import type { HostError, Network, TcpConnection, TcpHandler, TcpListener } from '../host.ts';
 import { HostError as HostErrorClass } from '../host.ts';
+import type { HostWorld } from './index.ts';
 
 /** Remembers every callback; `until` waits for a state of affairs, looked at after each of them. */
 export class Probe implements TcpHandler {

@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describeHost } from '../compliance.ts';
+import { describeHost } from '../compliance/index.ts';
 import { createNodeHost } from './index.ts';
 
 describeHost('NodeHost', async () => {

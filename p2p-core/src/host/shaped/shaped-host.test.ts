@@ -6,8 +6,8 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { describeHost } from '../compliance/index.ts';
 import { Probe, pattern, sameBytes } from '../compliance/probe.ts';
-import { describeHost } from '../compliance.ts';
 import { createNodeHost, type NodeHost } from '../node/index.ts';
 import { ShapedHost } from './index.ts';
 

@@ -1,0 +1,71 @@
+/** The import rules of docs/architecture.md, as a configuration for dependency-cruiser. */
+import type { IConfiguration, IForbiddenRuleType } from 'dependency-cruiser';
+
+/** The workspaces that each workspace may import. */
+export const allowedImports: Readonly<Record<string, readonly string[]>> = {
+  'p2p-core': [],
+  contract: ['p2p-core'],
+  'node-agent': ['p2p-core', 'contract'],
+  'control-api': ['p2p-core', 'contract'],
+  experiments: ['p2p-core', 'contract'],
+  sim: ['p2p-core', 'contract', 'node-agent', 'control-api', 'experiments'],
+  lambdas: ['p2p-core', 'contract', 'control-api'],
+  infra: ['lambdas'],
+  cli: ['p2p-core', 'contract', 'node-agent', 'control-api', 'experiments', 'sim'],
+};
+
+/** Matches tests and their helpers, which may import anything. */
+export const testCode = '\\.test\\.ts$|compliance|/(testing|testdata|fixtures|scripts)/';
+
+/** Matches the files that may do I/O directly: Host implementations, adapters and entry points. */
+export const directIo = [
+  '^p2p-core/src/host/node/',
+  '^node-agent/src/(main|orphan|health-check)\\.ts$',
+  '^control-api/src/main[./]',
+  '^control-api/src/stores/sqlite',
+  '^control-api/src/launchers/(process|docker-engine)',
+  '^sim/src/host/(real-world|real-world-trap|sim-host|digests)\\.ts$',
+  '^lambdas/src/[a-z-]+/handler\\.ts$',
+  '^(infra|cli)/',
+].join('|');
+
+const inAnyOf = (folders: readonly string[]) => `^(${folders.join('|')})/`;
+const workspaces = Object.keys(allowedImports);
+const product = { path: inAnyOf(workspaces), pathNot: testCode };
+
+const forbidden: IForbiddenRuleType[] = [
+  ...Object.entries(allowedImports).map(([name, allowed]) => ({
+    name: `layer-${name}`,
+    from: { ...product, path: inAnyOf([name]) },
+    to: { path: inAnyOf([...workspaces, 'test', 'bench']), pathNot: inAnyOf([name, ...allowed]) },
+  })),
+  { name: 'import-workspaces-by-name', from: product, to: { dependencyTypes: ['local'], pathNot: '^$1/' } },
+  { name: 'unresolved', from: product, to: { couldNotResolve: true } },
+  {
+    name: 'node-modules-only-in-hosts',
+    from: { ...product, pathNot: [testCode, directIo] },
+    to: { dependencyTypes: ['core'] },
+  },
+  {
+    // The simulator must create nodes through the agent, as production does.
+    name: 'no-protocols-in-sim',
+    from: { ...product, path: '^sim/' },
+    to: { path: '^p2p-core/', pathNot: '^p2p-core/src/(bytes|host/(shaped/|compliance/)?index)\\.ts$' },
+  },
+  {
+    name: 'no-cycles-between-folders',
+    from: { path: '^(.+)/[^/]+$' },
+    to: { circular: true, pathNot: '^$1/[^/]+$' },
+  },
+];
+
+export const importRules: IConfiguration = {
+  forbidden,
+  options: {
+    // dependency-cruiser cannot use the compiler of TypeScript 7.
+    parser: 'swc',
+    doNotFollow: { path: 'node_modules' },
+    exclude: { path: '^[^/]+/dist/|/\\.emulators' },
+    enhancedResolveOptions: { exportsFields: ['exports'], conditionNames: ['import', 'node', 'default'] },
+  },
+};

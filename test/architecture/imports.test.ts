@@ -1,0 +1,62 @@
+/** Checks the repository's imports, and checks that each rule finds a planted violation. */
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import type { ICruiseResult } from 'dependency-cruiser';
+import { afterAll, expect, it } from 'vitest';
+import { allowedImports, importRules } from './import-rules.ts';
+
+const root = join(import.meta.dirname, '../..');
+const scratch = mkdtempSync(join(tmpdir(), 'skep-imports-'));
+afterAll(() => rmSync(scratch, { recursive: true }));
+
+const run = (cwd: string, program: string, args: readonly string[]) =>
+  spawnSync(join(root, 'node_modules/.bin', program), args, { cwd, encoding: 'utf8', maxBuffer: 2 ** 28 });
+
+function violations(cwd: string, folders: readonly string[]): string[] {
+  const config = join(scratch, 'rules.json');
+  writeFileSync(config, JSON.stringify(importRules));
+  const { stdout, stderr } = run(cwd, 'depcruise', ['--config', config, '--output-type', 'json', ...folders]);
+  if (stdout === '') throw new Error(stderr);
+  const { summary } = JSON.parse(stdout) as ICruiseResult;
+  return summary.violations.map(({ rule, from, to }) => `${rule.name}: ${from} imports ${to}`);
+}
+
+/** Biome checks cycles within a folder, because it can tell type-only imports from others. */
+const runtimeCycles = (cwd: string) =>
+  run(cwd, 'biome', ['lint', '--error-on-warnings', '--only=suspicious/noImportCycles']);
+
+it('the repository follows the import rules', { timeout: 180_000 }, () => {
+  expect(violations(root, [...Object.keys(allowedImports), 'test', 'bench'])).toEqual([]);
+  const { status, stderr } = runtimeCycles(root);
+  expect(status, stderr).toBe(0);
+});
+
+it('each rule finds a violation', () => {
+  const files = {
+    'biome.json': '{}',
+    'p2p-core/src/a.ts': "import 'node:fs'; import './missing.ts'; await import('../../sim/src/a.ts');",
+    'sim/src/a.ts': "import type { A } from '../../p2p-core/src/a.ts';",
+    'sim/src/b.ts': "export * from './c.ts';",
+    'sim/src/c.ts': "export * from './b.ts';",
+  };
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(scratch, path)), { recursive: true });
+    writeFileSync(join(scratch, path), text);
+  }
+  expect(new Set(violations(scratch, ['p2p-core', 'sim']).map((line) => line.split(':')[0]))).toEqual(
+    new Set([
+      'layer-p2p-core',
+      'import-workspaces-by-name',
+      'unresolved',
+      'node-modules-only-in-hosts',
+      'no-protocols-in-sim',
+      'no-cycles-between-folders',
+    ]),
+  );
+  expect(runtimeCycles(scratch)).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining('sim/src/b.ts'),
+  });
+});

@@ -1,0 +1,61 @@
+/** Checks the rules of docs/architecture.md that the import graph cannot show. */
+import { existsSync, globSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { allowedImports, directIo, testCode } from './import-rules.ts';
+
+const root = join(import.meta.dirname, '../..');
+const read = (path: string) => readFileSync(join(root, path), 'utf8');
+const sources = globSync(`{${Object.keys(allowedImports)}}/{src,lib,bin}/**/*.{ts,js}`, { cwd: root }).filter(
+  (path) => !path.match(testCode),
+);
+
+/** Globals that bypass the Host, each with its replacement. */
+const forbiddenGlobals: readonly [RegExp, string][] = [
+  [/\bDate\.now\b|\bnew Date\(\)|\bperformance\b\./, 'host.clock'],
+  [/\b(setTimeout|setInterval|setImmediate|queueMicrotask)\(/, 'host.clock.setTimer'],
+  [/\bAbortSignal\.timeout\b/, 'timeoutMs of host.http, or host.clock'],
+  [/\bMath\.random\b|\bcrypto\.(getRandomValues|randomUUID|subtle)\b/, 'host.random or host.compute'],
+  [/(?:[=(,?]|=>|\breturn|\bawait)\s*fetch\(|\bnew (WebSocket|Worker|XMLHttpRequest)\(/, 'host.http'],
+  [/\bprocess\.(env|pid|cwd|exit|stdout|stderr|on|hrtime|memoryUsage)\b/, 'options from the entry point'],
+  [/\bBuffer\.(from|alloc|concat)/, 'Uint8Array'],
+  [/\bimport\(\s*[^'\s]|\brequire\(|\bimport\.meta\.resolve\b/, 'an import with a literal name'],
+];
+
+function violations(path: string, text: string): string[] {
+  if (path.match(directIo)) return [];
+  const code = text.replace(/\/\*[\s\S]*?\*\//g, '').replace(/(^|\s)\/\/.*$/gm, '$1');
+  return forbiddenGlobals.flatMap(([pattern, replacement]) => {
+    const found = pattern.exec(code);
+    return found ? [`${path} has ${found[0]}. Use ${replacement}.`] : [];
+  });
+}
+
+it('only Hosts and entry points use the clock, random numbers, the network and the process', () => {
+  expect(sources).toContain('p2p-core/src/node.ts');
+  expect(sources.flatMap((path) => violations(path, read(path)))).toEqual([]);
+});
+
+it.each(['Date.now()', 'setTimeout(tick, 1)', 'await fetch(url)', 'process.env.HOME', 'await import(name)'])(
+  'finds %s in protocol code',
+  (code) => {
+    expect(violations('p2p-core/src/ring/example.ts', code)).toHaveLength(1);
+  },
+);
+
+it('the contract imports only types from p2p-core', () => {
+  const importsCode = (path: string) => /^(import|export) (?!type )[^;]*'@skep\/p2p-core/m.test(read(path));
+  expect(sources.filter((path) => path.startsWith('contract/') && importsCode(path))).toEqual([]);
+});
+
+it('no source file has more than 500 lines', () => {
+  expect(sources.filter((path) => read(path).split('\n').length > 500)).toEqual([]);
+});
+
+it('the paths in docs/architecture.md exist', () => {
+  const paths = [...read('docs/architecture.md').matchAll(/`([\w./-]+(?:\.ts|\/))`/g)].map(
+    (match) => match[1]!,
+  );
+  expect(paths.length).toBeGreaterThan(10);
+  expect(paths.filter((path) => !existsSync(join(root, path)))).toEqual([]);
+});
