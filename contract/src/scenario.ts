@@ -10,7 +10,8 @@ import { Role, SlotName } from './identity.ts';
 import { NetworkSpec } from './network.ts';
 import { inSpokenWords, spoken, spokenField } from './spoken.ts';
 
-export const RunnerName = z.enum(['sim', 'process', 'docker']);
+/** The command line checks the name against its registry of runners. */
+export const RunnerName = z.string().regex(/^[a-z][a-z0-9-]{0,31}$/, 'the name of a runner, such as sim');
 export type RunnerName = z.infer<typeof RunnerName>;
 
 const longestMs = 30 * 86_400_000;

@@ -1,41 +1,26 @@
 /** `skep demo`, which `npm start` runs: the whole story on this machine, then a cluster to look at. */
 import { Command } from 'commander';
 import { absolutePath, parseWhole } from '../arguments.ts';
-import { type AppContext, costlyContext, parseContext } from '../aws/app-context.ts';
-import { ownHours } from '../aws/aws-session.ts';
-import { tellCost } from '../aws/cost-table.ts';
-import { meantDeployment } from '../aws/deployment.ts';
-import { deploymentSize } from '../aws/deployment-size.ts';
-import { type AwsFlags, withOptionalStack } from '../aws/flags.ts';
+import { parseContext } from '../aws/app-context.ts';
+import { withOptionalStack } from '../aws/flags.ts';
 import type { Context, Perform } from '../context.ts';
-import { requireContent, requireReadable } from '../demo/content.ts';
+import { requireContent } from '../demo/content.ts';
 import { Demo } from '../demo/demo.ts';
-import { awsStage, localStage, type Staged } from '../demo/stages.ts';
+import type { Staged, StageFlags } from '../demo/stages.ts';
 import { exitCodeHelp } from '../exit-codes.ts';
 import { describeFailure } from '../failure.ts';
-import { type RunnerChoice, type RunnerFlags, runnerChoice, withRunnerOptions } from '../runners/choice.ts';
-import { readSpec } from '../spec-file.ts';
+import { chosenRunner, type RunnerFlags, withRunnerOptions } from '../runners/registry.ts';
 import { createBoard } from '../terminal/board.ts';
-import { confirm } from '../terminal/confirm.ts';
 import { Interrupted } from '../terminal/interrupts.ts';
 import { aborted } from '../timing.ts';
 
-interface DemoFlags extends Omit<RunnerFlags, 'runner'>, AwsFlags {
-  readonly runner?: RunnerChoice['name'] | 'aws';
-  /** On AWS: the deployment to play on. */
-  readonly stack?: string;
-  readonly context?: AppContext;
-  readonly yes?: boolean;
+interface DemoFlags extends RunnerFlags, StageFlags {
   readonly content?: string;
-  readonly bootstrap: number;
-  readonly index: number;
-  readonly peers: number;
   readonly exit?: boolean;
-  readonly keep?: boolean;
 }
 
 export function demoCommand(perform: Perform): Command {
-  return withOptionalStack(withRunnerOptions(new Command('demo'), { aws: 'an EC2 instance' }))
+  return withOptionalStack(withRunnerOptions(new Command('demo'), 'demo'))
     .description('Stand up a cluster, spread a real file, kill the leader and watch it heal')
     .option('--content <path>', 'file or folder to spread (default: the running Node binary)', absolutePath)
     .option(
@@ -64,7 +49,8 @@ async function demonstrate(context: Context, flags: DemoFlags): Promise<undefine
   const { host, output, interrupts } = context;
   const contentPath = requireContent(flags.content ?? process.execPath);
   const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
-  const stage = await stageOf(context, flags, contentPath, (text) => board.print(text));
+  const note = (text: string) => board.print(text);
+  const stage = await chosenRunner('demo', flags).demo(context, { flags, contentPath, note });
   const { session } = stage;
   const signal = AbortSignal.any([interrupts.signal, session.failure]);
   const demo = new Demo(
@@ -98,37 +84,6 @@ async function demonstrate(context: Context, flags: DemoFlags): Promise<undefine
     else
       output.result({ ...demo.result, ok: false, error: { code: failure.code, message: failure.message } });
   }
-}
-
-/** Rejects with CliError if the story cannot be played there, or is not to be paid for. */
-async function stageOf(
-  context: Context,
-  flags: DemoFlags,
-  contentPath: string,
-  note: (text: string) => void,
-): Promise<Staged> {
-  if (flags.runner !== 'aws') {
-    const runner = runnerChoice({ ...flags, runner: flags.runner ?? 'process' }, [contentPath]);
-    if (runner.name === 'docker') requireReadable(contentPath);
-    return localStage(context, { runner, keep: flags.keep === true, note });
-  }
-  const stage = awsStage(context, { flags, note });
-  if (flags.stack === undefined) await agreeToCost(context, flags);
-  return stage;
-}
-
-async function agreeToCost(context: Context, flags: DemoFlags): Promise<void> {
-  const { bootstrap, index, peers } = flags;
-  const spec = await readSpec(context.host, undefined, { bootstrap, index, peers });
-  const { region } = await meantDeployment(context, { ...flags, stack: '' });
-  tellCost(
-    context.output,
-    deploymentSize(spec, { region, hours: ownHours, ...costlyContext(flags.context ?? {}) }),
-  );
-  await confirm(context, {
-    text: `Deploy that to ${region} for the story, and destroy it afterwards?`,
-    yes: flags.yes === true,
-  });
 }
 
 /** Until Ctrl-C, which is the good end here; rejects if the control API fails for good. */

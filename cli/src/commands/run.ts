@@ -1,8 +1,6 @@
 /** `skep run`: a scenario, in the simulator or on processes of this machine, and the bundle that it leaves. */
 import { join } from 'node:path';
-import { bundleName, RunnerName, type RunRecord, type ScenarioPlan } from '@skep/contract';
-import type { TraceEntry } from '@skep/sim';
-import { runInSim } from '@skep/sim';
+import { bundleName, type RunRecord, type ScenarioPlan } from '@skep/contract';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { absolutePath } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
@@ -10,16 +8,14 @@ import { exitCodeHelp, exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 import { readGiven } from '../given-file.ts';
 import { BundleWriter, LineFile } from '../run/bundle-writer.ts';
-import { runOnMachines } from '../run/machine-runner.ts';
 import { RunBoard } from '../run/run-board.ts';
+import type { RunListener } from '../run/run-options.ts';
 import { mostScenarioBytes, parseScenario } from '../run/scenario-file.ts';
 import { summaryLines } from '../run/summary.ts';
+import { chosenRunner, type RunnerFlags, withRunnerOptions } from '../runners/registry.ts';
 import { createBoard } from '../terminal/board.ts';
-import { version } from '../version.ts';
 
-interface RunFlags {
-  readonly runner: RunnerName;
-  readonly image?: string;
+interface RunFlags extends RunnerFlags {
   readonly seed: string;
   readonly out: string;
   readonly json?: boolean;
@@ -27,11 +23,9 @@ interface RunFlags {
 }
 
 export function runCommand(perform: Perform): Command {
-  return new Command('run')
+  return withRunnerOptions(new Command('run'), 'run')
     .description('Run a scenario and judge what it expects; leaves a bundle of what happened')
     .argument('<scenario>', 'YAML file that says what is done and what is expected', absolutePath)
-    .addOption(new Option('--runner <name>', 'where it runs').choices(RunnerName.options).default('sim'))
-    .option('--image <name>', `of containers, with the runner docker (default: "skep:${version}")`)
     .option('--seed <n>', 'decides all that chance decides', parseSeed, '1')
     .addOption(
       new Option('--out <dir>', 'where bundles go, as NAME-SEED-RUNNER')
@@ -66,13 +60,15 @@ function parseSeed(text: string): string {
   return text;
 }
 
-function requireRunnable(path: string, { runners }: ScenarioPlan, { runner, trace }: RunFlags): void {
+function requireRunnable(path: string, { runners }: ScenarioPlan, flags: RunFlags): void {
+  const runner = chosenRunner('run', flags);
   const refuse = (message: string) => new CliError('usage', exitCodes.usage, message);
-  if (runners?.includes(runner) === false) {
+  if (runners?.includes(runner.name) === false) {
     throw refuse(`${path} says that it runs on ${runners.join(' and ')}: give --runner ${runners[0]}.`);
   }
-  if (trace !== undefined && runner !== 'sim')
-    throw refuse('Only the runner sim has a trace: leave --trace out.');
+  if (flags.trace !== undefined && !runner.hasTrace) {
+    throw refuse(`The ${runner.name} runner has no trace: leave --trace out.`);
+  }
 }
 
 async function run(
@@ -81,43 +77,27 @@ async function run(
   scenario: Uint8Array,
   flags: RunFlags,
 ): Promise<RunRecord> {
-  const { host, output, interrupts } = context;
-  const { seed, runner } = flags;
+  const { host, output } = context;
+  const { seed } = flags;
+  const runner = chosenRunner('run', flags);
   const now = () => host.clock.now();
   const terminal = createBoard({ sink: output.progress, colour: output.colour, now });
   const board = new RunBoard(terminal, now);
-  const directory = join(flags.out, bundleName({ scenario: plan.name, seed, runner }));
+  const directory = join(flags.out, bundleName({ scenario: plan.name, seed, runner: runner.name }));
   const bundle = new BundleWriter(directory, scenario);
   const trace = flags.trace === undefined ? undefined : new LineFile(flags.trace);
-  const listener = {
-    onEvent: (event: Parameters<BundleWriter['event']>[0]) => {
+  const listener: RunListener = {
+    onEvent: (event) => {
       bundle.event(event);
       board.event(event);
     },
-    onSample: (sample: Parameters<BundleWriter['sample']>[0]) => bundle.sample(sample),
+    onSample: (sample) => bundle.sample(sample),
+    onProgress: (progress, virtualMs) => board.progress(progress, virtualMs),
+    ...(trace !== undefined && { onTrace: (entry) => trace.add(JSON.stringify(entry)) }),
   };
   try {
-    const record =
-      runner === 'sim'
-        ? await runInSim(plan, {
-            ...listener,
-            seed,
-            version,
-            signal: interrupts.signal,
-            onProgress: (progress) => board.progress(progress, progress.virtualMs),
-            ...(trace === undefined
-              ? {}
-              : { onTrace: (entry: TraceEntry) => trace.add(JSON.stringify(entry)) }),
-          })
-        : await runOnMachines(host, plan, {
-            runner,
-            ...(flags.image === undefined ? {} : { image: flags.image }),
-            seed,
-            version,
-            interrupts,
-            listener: { ...listener, onProgress: (progress) => board.progress(progress) },
-            note: (text) => terminal.print(text),
-          });
+    const note = (text: string) => terminal.print(text);
+    const record = await runner.run(context, plan, { seed, flags, listener, note });
     const place = bundle.finish(record);
     board.settle();
     for (const line of summaryLines(record)) output.line(line);

@@ -22,7 +22,7 @@ import { ensureDaemon, stopDaemon } from '../daemon/daemon.ts';
 import { deleteCluster } from '../daemon/delete-cluster.ts';
 import { exitCodeHelp, exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
-import { type RunnerFlags, runnerChoice, withRunnerOptions } from '../runners/choice.ts';
+import { chosenRunner, type RunnerFlags, withRunnerOptions } from '../runners/registry.ts';
 import { defaultClusterName, readSpec } from '../spec-file.ts';
 import { stateDirectory } from '../state-directory.ts';
 import { type BoardRow, createBoard } from '../terminal/board.ts';
@@ -44,7 +44,7 @@ interface UpFlags extends ApiFlags, RunnerFlags {
 }
 
 export function upCommand(perform: Perform): Command {
-  return withRunnerOptions(withApiOptions(new Command('up')))
+  return withRunnerOptions(withApiOptions(new Command('up')), 'up')
     .description('Create a cluster, and start a control API for it if none runs')
     .argument('[spec]', 'YAML file that says what the cluster should be', absolutePath)
     .option('--name <name>', `name of the cluster (default: "${defaultClusterName}")`)
@@ -133,7 +133,8 @@ async function reach(context: Context, flags: UpFlags): Promise<Reached> {
   }
   const directory = stateDirectory(env);
   const { runner, image, content = [] } = flags;
-  const asked = runner === undefined && image === undefined ? undefined : runnerChoice(flags, content);
+  const asked =
+    runner === undefined && image === undefined ? undefined : chosenRunner('up', flags).up(flags, content);
   const daemon = await ensureDaemon(directory, asked, host.clock, interrupts.signal);
   const { url, token } = daemon;
   const clearing = apiClient(host, url, token, interrupts.hurry, directory);

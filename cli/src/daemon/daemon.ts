@@ -168,15 +168,13 @@ function readRunner(directory: string): RunnerChoice | undefined {
   return kept.success ? kept.data : undefined;
 }
 
-function otherRunner(kept: RunnerChoice): CliError {
-  const how =
-    kept.name === 'process'
-      ? 'processes'
-      : `containers of ${kept.image}${kept.content.map((path) => ` with ${path}`).join('')}`;
+function otherRunner({ name, image, content = [] }: RunnerChoice): CliError {
+  const paths = content.map((path) => ` with ${path}`).join('');
+  const how = image === undefined ? `on the ${name} runner` : `as containers of ${image}${paths}`;
   return new CliError(
     'usage',
     exitCodes.usage,
-    `This user's clusters run as ${how}: leave --runner, --image and --content out, end them with \`skep down\`, or name another state directory in SKEP_STATE.`,
+    `This user's clusters run ${how}: leave --runner, --image and --content out, end them with \`skep down\`, or name another state directory in SKEP_STATE.`,
   );
 }
 

@@ -11,7 +11,7 @@ import { identifyProcess } from '@skep/p2p-core/process-identity';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError, describeFailure } from '../failure.ts';
 import { type RunnerChoice, runnerEnvironment } from '../runners/choice.ts';
-import { type OwnMachines, ownMachines } from '../runners/own-machines.ts';
+import type { OwnMachines } from '../runners/own-machines.ts';
 import { saveClusterLogs, saveTo } from './cluster-logs.ts';
 import { apiClient } from './connect.ts';
 import { type ControlApiProcess, startControlApi } from './control-api-process.ts';
@@ -30,6 +30,7 @@ export interface SessionOptions {
   /** Leave the directory, with the logs, where it is. */
   readonly keep: boolean;
   readonly runner: RunnerChoice;
+  readonly machines: OwnMachines;
   readonly note: (text: string) => void;
   /** Lends the control API to the user's other commands, through this state directory. */
   readonly lendIn?: string;
@@ -54,7 +55,7 @@ export class PrivateSession {
   constructor(host: Host, options: SessionOptions) {
     this.#host = host;
     this.#options = options;
-    this.#machines = ownMachines(options.runner, host.clock);
+    this.#machines = options.machines;
     this.directory = mkdtempSync(join(tmpdir(), `skep-${options.cluster}-`));
     this.contentDirectory = join(this.directory, 'content');
     mkdirSync(this.contentDirectory, { mode: 0o755 });
@@ -180,7 +181,7 @@ export class PrivateSession {
 
   #runnerEnvironment() {
     const { runner } = this.#options;
-    if (runner.name === 'process') return runnerEnvironment(runner);
+    if (runner.content === undefined) return runnerEnvironment(runner);
     return runnerEnvironment({ ...runner, content: [...runner.content, this.contentDirectory] });
   }
 

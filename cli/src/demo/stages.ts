@@ -1,13 +1,11 @@
-/** Where the demonstration can play: on machines of this computer, or on instances of AWS. */
+/** A stage is a place where the demo runs. This file has the interface and the stage on this computer. */
 
 import type { AppContext } from '../aws/app-context.ts';
-import { AwsSession } from '../aws/aws-session.ts';
-import type { StackFlags } from '../aws/flags.ts';
+import type { AwsFlags } from '../aws/flags.ts';
 import type { Context } from '../context.ts';
-import { PrivateSession } from '../daemon/private-session.ts';
-import type { RunnerChoice } from '../runners/choice.ts';
+import { PrivateSession, type SessionOptions } from '../daemon/private-session.ts';
 import { stateDirectory } from '../state-directory.ts';
-import { requireSpace } from './content.ts';
+import { requireReadable, requireSpace } from './content.ts';
 import type { DemoSession, DemoStage } from './demo.ts';
 
 /** Both ends of a stage. */
@@ -24,21 +22,38 @@ export interface Staged extends DemoStage {
   readonly session: StagedSession;
 }
 
-export interface LocalOptions {
-  readonly runner: RunnerChoice;
-  readonly keep: boolean;
+export interface StageFlags extends AwsFlags {
+  readonly bootstrap: number;
+  readonly index: number;
+  readonly peers: number;
+  readonly keep?: boolean;
+  readonly image?: string;
+  /** The AWS deployment to use. Without it, the demo deploys its own and destroys it at the end. */
+  readonly stack?: string;
+  readonly context?: AppContext;
+  readonly yes?: boolean;
+}
+
+export interface StageOptions {
+  readonly flags: StageFlags;
+  readonly contentPath: string;
   readonly note: (text: string) => void;
 }
+
+type LocalOptions = StageOptions & Pick<SessionOptions, 'runner' | 'machines'> & Pick<Staged, 'nodeIs'>;
 
 const name = 'demo';
 
 export function localStage({ host, env }: Context, options: LocalOptions): Staged {
+  const { runner, machines, nodeIs, flags, note } = options;
+  for (const path of runner.content ?? []) requireReadable(path);
+  const keep = flags.keep === true;
   const lendIn = stateDirectory(env);
-  const session = new PrivateSession(host, { cluster: name, lendIn, ...options });
+  const session = new PrivateSession(host, { cluster: name, lendIn, runner, machines, keep, note });
   return {
     session,
     cluster: name,
-    nodeIs: options.runner.name === 'docker' ? 'a container' : 'a process',
+    nodeIs,
     howKilled: 'with SIGKILL',
     servingMs: 60_000,
     healingMs: 90_000,
@@ -48,38 +63,5 @@ export function localStage({ host, env }: Context, options: LocalOptions): Stage
       requireSpace(session.directory, metainfo.info.length * copies);
       return { contentRoot };
     },
-  };
-}
-
-export interface AwsOptions {
-  /** The deployment to play on; missing for one of its own, which ends with the story. */
-  readonly flags: Omit<StackFlags, 'stack'> & { readonly stack?: string; readonly context?: AppContext };
-  readonly note: (text: string) => void;
-}
-
-/** Instances take minutes to start, and their addresses are private. */
-const instanceMs = 600_000;
-
-export function awsStage(context: Context, { flags, note }: AwsOptions): Staged {
-  const tail = Buffer.from(context.host.random.bytes(3)).toString('hex');
-  // Others may play on the same deployment.
-  const cluster = `${name}-${tail}`;
-  const session = new AwsSession(context, {
-    flags,
-    cluster,
-    ownStack: `SkepDemo-${tail}`,
-    context: flags.context ?? {},
-    note,
-  });
-  return {
-    session,
-    cluster,
-    nodeIs: 'an instance',
-    howKilled: 'by having its instance terminated',
-    servingMs: instanceMs,
-    healingMs: instanceMs,
-    orphanMs: 60_000,
-    reachesNodes: false,
-    offer: (content) => session.upload(content),
   };
 }

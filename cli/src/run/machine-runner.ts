@@ -6,33 +6,22 @@ import { createCipheriv, createHash } from 'node:crypto';
 import { closeSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import type { RunRecord, ScenarioPlan } from '@skep/contract';
-import { type ContentPort, describeContent, type ExperimentListener, runExperiment } from '@skep/experiments';
+import { type ContentPort, describeContent, runExperiment } from '@skep/experiments';
 import { type Host, sleep } from '@skep/p2p-core/host';
-import { PrivateSession } from '../daemon/private-session.ts';
+import type { Context } from '../context.ts';
+import { PrivateSession, type SessionOptions } from '../daemon/private-session.ts';
 import { requireSpace } from '../demo/content.ts';
-import { type RunnerChoice, runnerChoice } from '../runners/choice.ts';
-import type { Interrupts } from '../terminal/interrupts.ts';
-
-export interface MachineRunOptions {
-  readonly runner: RunnerChoice['name'];
-  /** Of containers. */
-  readonly image?: string;
-  readonly seed: string;
-  readonly version: string;
-  readonly interrupts: Interrupts;
-  readonly listener: ExperimentListener;
-  readonly note: (text: string) => void;
-}
+import { version } from '../version.ts';
+import type { RunOptions } from './run-options.ts';
 
 /** Rejects with Interrupted, or with CliError if the platform fails before or beside the run. */
 export async function runOnMachines(
-  host: Host,
+  { host, interrupts }: Context,
   plan: ScenarioPlan,
-  options: MachineRunOptions,
+  options: RunOptions & Pick<SessionOptions, 'runner' | 'machines'>,
 ): Promise<RunRecord> {
-  const { seed, version, interrupts, listener, note } = options;
-  const runner = runnerChoice(options, []);
-  const session = new PrivateSession(host, { cluster: 'run', keep: false, runner, note });
+  const { seed, runner, machines, listener, note } = options;
+  const session = new PrivateSession(host, { cluster: 'run', keep: false, runner, machines, note });
   const signal = AbortSignal.any([interrupts.signal, session.failure]);
   try {
     requireSpace(session.directory, spaceFor(plan));
@@ -47,8 +36,6 @@ export async function runOnMachines(
         content: contentIn(host, session.contentDirectory, seed, signal),
         listener: {
           ...listener,
-          onEvent: (event) => listener.onEvent(event),
-          onSample: (sample) => listener.onSample(sample),
           onProgress: (progress) => {
             listener.onProgress(progress);
             // Remembers who lives, for the end.

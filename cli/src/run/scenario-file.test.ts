@@ -22,6 +22,10 @@ describe('scenario files', () => {
     ['name: ab\nexpect: {}\n', /^s\.yaml:2: expect: A scenario that expects nothing/],
     ['name: ab\n', /^s\.yaml:1: expect: This must be given|^s\.yaml:1: expect: /],
     ['name: ab\nname: ac\n', /^s\.yaml:2: .*unique/],
+    [
+      'name: ab\nexpect: { healed: { within: 1m } }\nrunners: [sim, moon]\n',
+      /s\.yaml:3: runners\[1\]: Unknown runner\. Choose one of sim, process, docker/,
+    ],
     ['', /^s\.yaml: .*name/],
     ['- a\n- b\n', /^s\.yaml:1: /],
     [

@@ -3,11 +3,21 @@ import { Scenario, type ScenarioIssue, type ScenarioPlan, scenarioIssues } from 
 import { type Document, isMap, isScalar, isSeq, LineCounter, parseDocument } from 'yaml';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
+import { runnersFor } from '../runners/registry.ts';
 
 export const mostScenarioBytes = 1_000_000;
 /** A small file must not unfold to a huge one. */
 const mostAliases = 20;
 const mostShown = 5;
+
+const RunnableScenario = Scenario.superRefine(({ runners = [] }, context) => {
+  const names = runnersFor('run').map(({ name }) => name);
+  for (const [index, name] of runners.entries()) {
+    if (names.includes(name)) continue;
+    const message = `Unknown runner. Choose one of ${names.join(', ')}`;
+    context.addIssue({ code: 'custom', path: ['runners', index], message });
+  }
+});
 
 /** Parses and checks. Throws CliError `bad-scenario`, which names file, line and field. */
 export function parseScenario(path: string, bytes: Uint8Array): ScenarioPlan {
@@ -27,7 +37,7 @@ export function parseScenario(path: string, bytes: Uint8Array): ScenarioPlan {
   } catch {
     throw bad(`${path} has more aliases than ${mostAliases}: write them out.`);
   }
-  const parsed = Scenario.safeParse(value ?? {});
+  const parsed = RunnableScenario.safeParse(value ?? {});
   if (parsed.success) return parsed.data;
   const issues = scenarioIssues(parsed.error);
   const shown = issues.slice(0, mostShown).map((issue) => describeIssue(path, document, lines, issue));

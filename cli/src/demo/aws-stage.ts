@@ -1,0 +1,52 @@
+import { costlyContext } from '../aws/app-context.ts';
+import { AwsSession, ownHours } from '../aws/aws-session.ts';
+import { tellCost } from '../aws/cost-table.ts';
+import { meantDeployment } from '../aws/deployment.ts';
+import { deploymentSize } from '../aws/deployment-size.ts';
+import type { Context } from '../context.ts';
+import { readSpec } from '../spec-file.ts';
+import { confirm } from '../terminal/confirm.ts';
+import type { Staged, StageFlags, StageOptions } from './stages.ts';
+
+/** Instances take minutes to start, and their addresses are private. */
+const instanceMs = 600_000;
+
+/** Rejects with CliError if the user declines the cost. */
+export async function awsStage(context: Context, { flags, note }: StageOptions): Promise<Staged> {
+  const tail = Buffer.from(context.host.random.bytes(3)).toString('hex');
+  // Others may play on the same deployment.
+  const cluster = `demo-${tail}`;
+  const session = new AwsSession(context, {
+    flags,
+    cluster,
+    ownStack: `SkepDemo-${tail}`,
+    context: flags.context ?? {},
+    note,
+  });
+  if (flags.stack === undefined) await agreeToCost(context, flags);
+  return {
+    session,
+    cluster,
+    nodeIs: 'an instance',
+    howKilled: 'by having its instance terminated',
+    servingMs: instanceMs,
+    healingMs: instanceMs,
+    orphanMs: 60_000,
+    reachesNodes: false,
+    offer: (content) => session.upload(content),
+  };
+}
+
+async function agreeToCost(context: Context, flags: StageFlags): Promise<void> {
+  const { bootstrap, index, peers } = flags;
+  const spec = await readSpec(context.host, undefined, { bootstrap, index, peers });
+  const { region } = await meantDeployment(context, { ...flags, stack: '' });
+  tellCost(
+    context.output,
+    deploymentSize(spec, { region, hours: ownHours, ...costlyContext(flags.context ?? {}) }),
+  );
+  await confirm(context, {
+    text: `Deploy that to ${region} for the story, and destroy it afterwards?`,
+    yes: flags.yes === true,
+  });
+}

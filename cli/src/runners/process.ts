@@ -1,0 +1,48 @@
+import type { NodeView } from '@skep/contract';
+import { type Clock, sleep } from '@skep/p2p-core/host';
+import {
+  identifyProcess,
+  isAlive,
+  type ProcessIdentity,
+  signalProcess,
+} from '@skep/p2p-core/process-identity';
+import { localRunner } from './local.ts';
+import type { OwnMachines } from './own-machines.ts';
+
+export const processRunner = localRunner({
+  name: 'process',
+  nodeIs: 'a process',
+  up: () => ({ name: 'process' }),
+  ownMachines: (clock) => new OwnProcesses(clock),
+});
+
+const goneMs = 2_000;
+
+class OwnProcesses implements OwnMachines {
+  readonly environment = {};
+  readonly #clock: Clock;
+  readonly #processes = new Map<number, ProcessIdentity>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  async prepare(): Promise<void> {}
+
+  remember(nodes: readonly NodeView[]): void {
+    for (const { machine } of nodes) {
+      const pid = Number(machine);
+      if (!(pid > 1) || this.#processes.has(pid)) continue;
+      const identity = identifyProcess(pid);
+      if (identity !== undefined) this.#processes.set(pid, identity);
+    }
+  }
+
+  async endAll(): Promise<void> {
+    const processes = [...this.#processes.values()];
+    for (const machine of processes) signalProcess(machine, 'SIGKILL');
+    const giveUpAt = this.#clock.now() + goneMs;
+    const never = new AbortController().signal;
+    while (processes.some(isAlive) && this.#clock.now() < giveUpAt) await sleep(this.#clock, 20, never);
+  }
+}

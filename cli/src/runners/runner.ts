@@ -1,0 +1,23 @@
+import type { RunRecord, ScenarioPlan } from '@skep/contract';
+import type { Context } from '../context.ts';
+import type { Staged, StageOptions } from '../demo/stages.ts';
+import type { RunOptions } from '../run/run-options.ts';
+import type { RunnerChoice } from './choice.ts';
+
+/**
+ * A place where nodes run. Each command offers the runners that have its method. Commands load all runners
+ * at start, so a runner imports large modules inside its methods.
+ */
+export interface Runner {
+  readonly name: string;
+  /** Completes "each node is …" in the help. */
+  readonly nodeIs: string;
+  /** Whether `run` calls `onTrace`. */
+  readonly hasTrace?: boolean;
+  /** Runs a scenario for `skep run`. */
+  run?(context: Context, plan: ScenarioPlan, options: RunOptions): Promise<RunRecord>;
+  /** Prepares the stage for `skep demo`. Rejects with CliError if the demo cannot run there. */
+  demo?(context: Context, options: StageOptions): Promise<Staged>;
+  /** Returns the settings of the control API that `skep up` starts. Nodes may read the paths in `content`. */
+  up?(flags: { readonly image?: string }, content: readonly string[]): RunnerChoice;
+}
