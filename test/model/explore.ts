@@ -18,7 +18,7 @@ export interface World {
 export interface Explored {
   readonly states: number;
   readonly steps: number;
-  /** Number of steps from the start to the max distant state. */
+  /** Number of steps from the start to the most distant state. */
   readonly depth: number;
   readonly found?: Finding & { readonly trace: readonly string[] };
   /** Whether all states were visited without finding a violation. */

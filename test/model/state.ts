@@ -17,10 +17,7 @@ import {
 export const now = 10_000_000;
 export const longAgo = 0;
 
-/**
- * The actual state of a launch attempt. `pending` means that the launch is pending, possibly forever. `cancelled`
- * means that it was cancelled and will never create a machine.
- */
+/** The actual state of a launch attempt. It may stay `pending` forever. Once `cancelled`, it never runs. */
 export type VmStatus = 'pending' | 'booting' | 'alive' | 'exited' | 'cancelled';
 
 /** The actual machine behind one launch attempt. The control API's row for it may be out of date. */
