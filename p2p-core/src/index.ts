@@ -1,5 +1,7 @@
 export * from './host/index.ts';
 export * from './node.ts';
+export * from './torrent/choke-policy.ts';
+export type * from './torrent/extensions/extension.ts';
 export {
   type Torrent,
   TorrentError,

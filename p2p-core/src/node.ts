@@ -25,6 +25,9 @@ import {
   type Timer,
 } from './host/host.ts';
 import { type Metainfo, parseMagnet } from './metainfo/index.ts';
+import { type ChokePolicy, defaultChokePolicy } from './torrent/choke-policy.ts';
+import type { Extension } from './torrent/extensions/extension.ts';
+import { BUILT_IN_EXTENSIONS } from './torrent/extensions/index.ts';
 import { PeerConnection } from './torrent/peer-connection.ts';
 import { TokenBucket } from './torrent/rate.ts';
 import { TorrentError } from './torrent/status.ts';
@@ -47,6 +50,10 @@ export interface NodeOptions {
   readonly maxPeers?: number;
   /** First bytes of the peer id, at most 20 ASCII characters; the rest is random (BEP 20). @default '-SK0100-' */
   readonly peerIdPrefix?: string;
+  /** Wire extensions (BEP 10) in addition to the built-in ones. @default none */
+  readonly extensions?: readonly Extension[];
+  /** Ranks peers for upload slots. @default defaultChokePolicy */
+  readonly chokePolicy?: ChokePolicy;
 }
 
 export interface DhtChoice {
@@ -123,6 +130,7 @@ class TorrentNode implements Node {
   readonly torrents = new Map<string, Torrent>();
   readonly #host: Host;
   readonly #options: NodeOptions;
+  readonly #extensions: readonly Extension[];
   readonly #supports: HandshakeFlags;
   readonly #uploadLimit: TokenBucket;
   readonly #downloadLimit: TokenBucket;
@@ -137,6 +145,9 @@ class TorrentNode implements Node {
   constructor(host: Host, options: NodeOptions) {
     this.#host = host;
     this.#options = options;
+    this.#extensions = [...BUILT_IN_EXTENSIONS, ...(options.extensions ?? [])];
+    for (const [name, { length }] of Map.groupBy(this.#extensions, ({ name }) => name))
+      if (length > 1) throw new TorrentError('bad-options', `Two extensions are named ${name}. Rename one.`);
     const prefix = new TextEncoder()
       .encode(options.peerIdPrefix ?? PEER_ID_PREFIX)
       .subarray(0, PEER_ID_LENGTH);
@@ -237,6 +248,8 @@ class TorrentNode implements Node {
           ...(dht === undefined ? [] : [dhtSource(dht)]),
           ...(this.#localDiscovery === undefined ? [] : [this.#localDiscovery]),
         ],
+        extensions: this.#extensions,
+        chokePolicy: this.#options.chokePolicy ?? defaultChokePolicy,
         dhtPort: dht?.local.port,
         onDhtNode: (address) => dht?.addNodes([address]),
       },

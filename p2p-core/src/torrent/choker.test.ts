@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { defaultChokePolicy } from './choke-policy.ts';
 import { Choker, type ChokerPeer, slotsFor } from './choker.ts';
 
 interface TestPeer extends ChokerPeer {
@@ -14,6 +15,8 @@ interface TestPeer extends ChokerPeer {
 function peer(name: string, more: Partial<TestPeer> = {}): TestPeer {
   return {
     name,
+    peerIdHex: name,
+    address: { host: '10.0.0.1', port: 6881 },
     isInterested: true,
     isSnubbed: false,
     connectedMs: -1_000_000,
@@ -34,9 +37,9 @@ function peer(name: string, more: Partial<TestPeer> = {}): TestPeer {
 }
 
 /** Two slots and the optimistic one. */
-function makeChoker(draw = 0) {
+function makeChoker(draw = 0, policy = defaultChokePolicy) {
   const random = { float: () => draw, bytes: (length: number) => new Uint8Array(length) };
-  return new Choker<TestPeer>({ random }, { uploadBytesPerSecond: 1_000 });
+  return new Choker<TestPeer>({ random, policy }, { uploadBytesPerSecond: 1_000 });
 }
 
 const names = (choker: Choker<TestPeer>) => [...choker.unchoked.keys()].map(({ name }) => name).sort();
@@ -74,7 +77,10 @@ describe('as a leech', () => {
   test('the chance passes to another after 30 s', () => {
     let draw = 0;
     const random = { float: () => draw, bytes: () => new Uint8Array(0) };
-    const choker = new Choker<TestPeer>({ random }, { uploadBytesPerSecond: 1_000 });
+    const choker = new Choker<TestPeer>(
+      { random, policy: defaultChokePolicy },
+      { uploadBytesPerSecond: 1_000 },
+    );
     const peers = five();
     choker.tick(peers, false, 0);
     draw = 0.99;
@@ -159,7 +165,10 @@ describe('as a seed', () => {
   test('the optimistic slot is no turn: its peer makes way when the chance passes to another', () => {
     let draw = 0;
     const random = { float: () => draw, bytes: () => new Uint8Array(0) };
-    const choker = new Choker<TestPeer>({ random }, { uploadBytesPerSecond: 1_000 });
+    const choker = new Choker<TestPeer>(
+      { random, policy: defaultChokePolicy },
+      { uploadBytesPerSecond: 1_000 },
+    );
     const peers = [peer('a', { up: 9 }), peer('b', { up: 8 }), peer('c', { up: 7 }), peer('d'), peer('e')];
     choker.tick(peers, true, 0);
     expect(names(choker)).toEqual(['a', 'b', 'c']);
@@ -185,4 +194,14 @@ test('peers that take nothing need no slot until they do', () => {
   for (const each of suspended) each.takes = true;
   choker.tick(all, true, 30_000);
   expect(choker.unchoked.size).toBe(3);
+});
+
+test.each([true, false])('the policy decides who gets the regular slots (seeding: %s)', (isSeeding) => {
+  const choker = makeChoker(0, {
+    rank: (peers) => peers.toSorted((a, b) => b.peerIdHex.localeCompare(a.peerIdHex)),
+  });
+  const peers = [...'abcde'].map((name, index) => peer(name, { down: 9 - index, up: 9 - index }));
+  choker.tick(peers, isSeeding, 0);
+  // Peer a has the optimistic slot.
+  expect(names(choker)).toEqual(['a', 'd', 'e']);
 });

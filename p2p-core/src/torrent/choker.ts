@@ -1,13 +1,13 @@
 /**
  * Who gets our upload. A few peers are unchoked at a time, so that each gets a rate worth having:
- * - while we download, those that give us most (tit-for-tat);
- * - once we seed, those that take fastest, but each for a turn only, so that everyone is served;
+ * - the regular slots go to the peers that the `ChokePolicy` ranks highest;
  * - besides, one optimistic slot goes to a peer that has not shown yet what it gives, newcomers three
  *   times as likely as others (BEP 3, "Choking and Optimistic Unchoking").
  * This is decided every 10 s. A slot that becomes free in between goes to a waiting peer at once. An unchoked peer that takes
  * nothing needs no slot: it stays unchoked, and is counted again once it takes something.
  */
 import type { Random } from '../host/host.ts';
+import type { ChokePolicy, RankedPeer, Turn } from './choke-policy.ts';
 
 const RECHOKE_MS = 10_000;
 const OPTIMISTIC_MS = 30_000;
@@ -15,15 +15,10 @@ const NEWCOMER_MS = 60_000;
 const SEED_TURN_MS = 60_000;
 
 /** What the choker must know of a peer. */
-export interface ChokerPeer {
+export interface ChokerPeer extends RankedPeer {
   readonly isInterested: boolean;
-  /** We asked it for blocks and it has not delivered for long. */
-  readonly isSnubbed: boolean;
-  readonly connectedMs: number;
   /** We would send it data, and for some time it asked for none or took none. */
   takesNothing(nowMs: number): boolean;
-  downloadRate(nowMs: number): number;
-  uploadRate(nowMs: number): number;
 }
 
 export interface ChokerOptions {
@@ -43,6 +38,7 @@ export function slotsFor(uploadBytesPerSecond: number): number {
 
 export class Choker<P extends ChokerPeer> {
   readonly #random: Random;
+  readonly #policy: ChokePolicy;
   readonly #slots: number;
   /** Unchoked peers, with when each was. */
   readonly #unchoked = new Map<P, number>();
@@ -52,8 +48,9 @@ export class Choker<P extends ChokerPeer> {
   #nextRechokeMs = 0;
   #nextOptimisticMs = 0;
 
-  constructor(components: { random: Random }, options: ChokerOptions) {
+  constructor(components: { random: Random; policy: ChokePolicy }, options: ChokerOptions) {
     this.#random = components.random;
+    this.#policy = components.policy;
     this.#slots = slotsFor(options.uploadBytesPerSecond);
   }
 
@@ -106,11 +103,18 @@ export class Choker<P extends ChokerPeer> {
     if (nowMs < this.#nextRechokeMs) return false;
     this.#nextRechokeMs = nowMs + RECHOKE_MS;
     const interested = [...peers].filter((peer) => wants(peer, nowMs));
-    const candidates = interested.filter((peer) => isSeeding || !peer.isSnubbed);
-    const ranked = isSeeding ? this.#rankAsSeed(candidates, nowMs) : rankAsLeech(candidates, nowMs);
+    const ranked = this.#policy.rank(interested, {
+      nowMs,
+      isSeeding,
+      turnOf: (peer) => this.#turnOf(peer, nowMs),
+      lastServedMs: (peer) => this.#waitingSince(peer),
+    });
     const chosen = new Set(ranked.slice(0, this.#slots));
+    // A peer that keeps its slot after its turn begins a new one.
+    for (const peer of chosen)
+      if (isSeeding && this.#turnOf(peer, nowMs) === 'over') this.#unchoked.set(peer, nowMs);
 
-    const stillThere = this.#optimistic !== undefined && candidates.includes(this.#optimistic);
+    const stillThere = this.#optimistic !== undefined && ranked.includes(this.#optimistic);
     if (nowMs >= this.#nextOptimisticMs || !stillThere || chosen.has(this.#optimistic!)) {
       // A snubbed peer may still win here: it is how it gets a second chance.
       const rest = interested.filter((peer) => !chosen.has(peer));
@@ -126,23 +130,11 @@ export class Choker<P extends ChokerPeer> {
     return true;
   }
 
-  /** Those within their turn first, fastest first; then those that wait, longest first; then those that had their turn. */
-  #rankAsSeed(peers: P[], nowMs: number): P[] {
-    const standing = (peer: P): number => {
-      const sinceMs = this.#unchoked.get(peer);
-      if (sinceMs === undefined) return 1;
-      // The optimistic slot is no turn: its peer keeps no regular slot when the chance passes to another.
-      return peer !== this.#optimistic && nowMs - sinceMs < SEED_TURN_MS ? 0 : 2;
-    };
-    const served = (peer: P): number => (standing(peer) === 1 ? this.#waitingSince(peer) : 0);
-    const rates = new Map(peers.map((peer) => [peer, peer.uploadRate(nowMs)]));
-    const ranked = peers.sort(
-      (a, b) => standing(a) - standing(b) || served(a) - served(b) || rates.get(b)! - rates.get(a)!,
-    );
-    for (const peer of ranked.slice(0, this.#slots)) {
-      if (standing(peer) === 2) this.#unchoked.set(peer, nowMs);
-    }
-    return ranked;
+  #turnOf(peer: P, nowMs: number): Turn {
+    const sinceMs = this.#unchoked.get(peer);
+    if (sinceMs === undefined) return 'waiting';
+    // The optimistic slot is not a turn, or its peer would move on to a regular slot.
+    return peer !== this.#optimistic && nowMs - sinceMs < SEED_TURN_MS ? 'running' : 'over';
   }
 
   #draw(peers: P[], nowMs: number): P | undefined {
@@ -157,8 +149,3 @@ export class Choker<P extends ChokerPeer> {
 }
 
 const wants = (peer: ChokerPeer, nowMs: number): boolean => peer.isInterested && !peer.takesNothing(nowMs);
-
-function rankAsLeech<P extends ChokerPeer>(peers: P[], nowMs: number): P[] {
-  const rates = new Map(peers.map((peer) => [peer, peer.downloadRate(nowMs)]));
-  return peers.sort((a, b) => rates.get(b)! - rates.get(a)!);
-}

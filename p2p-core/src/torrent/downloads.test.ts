@@ -2,12 +2,12 @@ import { expect, test } from 'vitest';
 import { type Clock, HostError, type PieceBuffer } from '../host/host.ts';
 import { Bitfield } from './bitfield.ts';
 import { Downloads } from './downloads.ts';
-import type { Peer } from './peer.ts';
+import { Peer, type PeerSwarm } from './peer.ts';
+import type { PeerConnection } from './peer-connection.ts';
 import { Picker } from './picker.ts';
 import { BLOCK_LENGTH } from './picks.ts';
 import type { PieceStore } from './piece-store.ts';
 import { RateLimit } from './rate.ts';
-import { RequestPipeline } from './request-pipeline.ts';
 
 const block = { index: 0, begin: 0, length: BLOCK_LENGTH };
 
@@ -32,14 +32,14 @@ function makeScene(pieceCount = 1) {
   const reasons: string[] = [];
   const connection = {
     isClosed: false,
+    send: () => {},
     sendBytes: () => {},
     close: (reason: string) => reasons.push(reason),
   };
   const connect = () => {
-    const peer = { connection, amInterested: true, pipeline: new RequestPipeline(0) } as unknown as Peer;
-    peer.picks = picker.addPeer(peer, Bitfield.full(pieceCount));
-    peer.picks.isChoking = false;
-    downloads.addPeer(peer);
+    const peer = new Peer({} as PeerSwarm, connection as unknown as PeerConnection, 0);
+    downloads.addPeer(peer, Bitfield.full(pieceCount), { isChoking: false, allowedFast: [] });
+    downloads.updateInterest(peer);
     return peer;
   };
   return { time, downloads, connect, reasons, storeErrors };
@@ -67,14 +67,13 @@ test('a block that a peer sends although it has choked us is taken', () => {
   const { downloads, connect } = makeScene();
   const peer = connect();
   downloads.fill(peer);
-  peer.picks!.isChoking = true;
-  downloads.choked(peer);
+  downloads.onChoking(peer, true);
   expect(downloads.arriving(peer, block).discard).toBeUndefined();
 });
 
 test('of many pieces that cannot be stored, only the first calls for a repair', async () => {
   const { downloads, connect, storeErrors } = makeScene(3);
-  const peer = Object.assign(connect(), { blockReceived: () => {} });
+  const peer = connect();
   downloads.fill(peer);
   for (let index = 0; index < 3; index++) {
     expect(downloads.arriving(peer, { ...block, index }).discard).toBeUndefined();

@@ -4,6 +4,9 @@
  */
 import type { Clock, HostError, Timer } from '../host/host.ts';
 import { type Block, encodeBlocks, WireError } from '../wire/peer-messages.ts';
+import type { Bitfield } from './bitfield.ts';
+import { type DownloadState, MAX_ALLOWED_FAST } from './download-state.ts';
+import { claimed } from './early-claims.ts';
 import type { Peer } from './peer.ts';
 import type { Picker } from './picker.ts';
 import type { Arrival, PartialPiece } from './picks.ts';
@@ -37,6 +40,10 @@ export interface DownloadComponents {
   readonly events: DownloadEvents;
 }
 
+/** Only this file gets the writable state behind the view. */
+const stateOf = (peer: Peer) => peer.download as DownloadState<Peer>;
+const picksOf = (peer: Peer) => stateOf(peer).picks!;
+
 export class Downloads {
   readonly meter: RateMeter;
   /** Bytes that came twice, or that nobody asked for. */
@@ -60,27 +67,79 @@ export class Downloads {
     this.meter = new RateMeter(components.clock.now());
   }
 
-  addPeer(peer: Peer): void {
+  addPeer(peer: Peer, has: Bitfield, early: { isChoking: boolean; allowedFast: Iterable<number> }): void {
+    const { picker } = this.#parts;
+    const picks = picker.addPeer(peer, has);
+    stateOf(peer).picks = picks;
+    picker.setChoking(picks, early.isChoking);
+    for (const index of early.allowedFast) picker.allow(picks, index);
     this.#peers.add(peer);
   }
 
   removePeer(peer: Peer): void {
     if (!this.#peers.delete(peer)) return;
-    this.#parts.picker.removePeer(peer.picks!);
+    this.#parts.picker.removePeer(picksOf(peer));
     this.fillAll();
+  }
+
+  // -------------------------------------------------------------- the peer's pieces
+
+  /** Adds to earlier claims, because aria2 sends another bitfield instead of many haves. */
+  onClaim(peer: Peer, claim: boolean | Uint8Array): void {
+    const has = claimed(claim, picksOf(peer).has.size);
+    if (has === undefined) throw new WireError('bad-field', 'The peer sent a bitfield of the wrong size.');
+    this.#parts.picker.peerHasAll(picksOf(peer), has);
+    this.onNewPieces(peer);
+  }
+
+  onHave(peer: Peer, index: number): void {
+    const picks = picksOf(peer);
+    if (index >= picks.has.size)
+      throw new WireError('bad-field', 'The peer has a piece that does not exist.');
+    this.#parts.picker.peerHas(picks, index);
+    // Haves come in runs, so the requests wait for the end of the turn.
+    stateOf(peer).hasNews = true;
+  }
+
+  onAllowedFast(peer: Peer, index: number): void {
+    const { has, allowedFast } = picksOf(peer);
+    if (index >= has.size || allowedFast?.has(index) || (allowedFast?.size ?? 0) >= MAX_ALLOWED_FAST) return;
+    this.#parts.picker.allow(picksOf(peer), index);
+    stateOf(peer).hasNews = true;
+  }
+
+  onSuggest(peer: Peer, index: number): void {
+    if (index < picksOf(peer).has.size) this.#parts.picker.suggested(picksOf(peer), index);
+  }
+
+  onNewPieces(peer: Peer): void {
+    stateOf(peer).hasNews = false;
+    if (picksOf(peer).interesting === 0) return;
+    this.updateInterest(peer);
+    this.fill(peer);
+  }
+
+  /** Tells the peer whether it has anything that we want, if that has changed. */
+  updateInterest(peer: Peer): void {
+    const state = stateOf(peer);
+    const isInteresting = (state.picks?.interesting ?? 0) > 0;
+    if (isInteresting === state.amInterested) return;
+    state.amInterested = isInteresting;
+    peer.connection.send({ type: isInteresting ? 'interested' : 'not-interested' });
   }
 
   // -------------------------------------------------------------- requests
 
   /** Asks `peer` for as much as its pipeline holds. */
   fill(peer: Peer): void {
-    const picks = peer.picks!;
-    const mayAsk = peer.amInterested && (!picks.isChoking || picks.allowedFast !== undefined);
+    const state = stateOf(peer);
+    const picks = state.picks!;
+    const mayAsk = state.amInterested && (!picks.isChoking || picks.allowedFast !== undefined);
     if (!mayAsk || this.#isPaused || this.#isClosed || peer.connection.isClosed) return;
-    const room = peer.pipeline.depth - picks.asked.size;
-    if (room < Math.min(MAX_REFILL_BLOCKS, Math.ceil(peer.pipeline.depth / REFILL_PART))) return;
+    const room = state.pipeline.depth - picks.asked.size;
+    if (room < Math.min(MAX_REFILL_BLOCKS, Math.ceil(state.pipeline.depth / REFILL_PART))) return;
     const blocks: Block[] = [];
-    if (picks.asked.size === 0) peer.lastBlockMs = this.#parts.clock.now();
+    if (picks.asked.size === 0) state.waitingSinceMs = this.#parts.clock.now();
     if (this.#parts.limit.isUnlimited) this.#parts.picker.pick(picks, room, blocks);
     else this.#pickWithinLimit(peer, room, blocks);
     if (blocks.length > 0) peer.connection.sendBytes(encodeBlocks('request', blocks));
@@ -95,7 +154,7 @@ export class Downloads {
         return;
       }
       const before = blocks.length;
-      picker.pick(peer.picks!, 1, blocks);
+      picker.pick(picksOf(peer), 1, blocks);
       if (blocks.length === before) return;
       limit.spend(blocks.at(-1)!.length);
     }
@@ -116,16 +175,22 @@ export class Downloads {
     for (const peer of this.#peers) this.fill(peer);
   }
 
+  onChoking(peer: Peer, isChoking: boolean): void {
+    this.#parts.picker.setChoking(picksOf(peer), isChoking);
+    if (isChoking) this.#choked(peer);
+    else this.fill(peer);
+  }
+
   /** The peer choked us, so what was asked of it is asked of others. Some peers send it all the same. */
-  choked(peer: Peer): void {
+  #choked(peer: Peer): void {
     // With the fast extension each request is still answered, by a block or a reject (BEP 6).
     if (peer.connection.isFast) return;
-    this.#parts.picker.releaseAll(peer.picks!);
+    this.#parts.picker.releaseAll(picksOf(peer));
     this.#hasFreedBlocks = true;
   }
 
   rejected(peer: Peer, block: Block): void {
-    if (!this.#parts.picker.rejected(peer.picks!, block)) return;
+    if (!this.#parts.picker.rejected(picksOf(peer), block)) return;
     this.#parts.limit.spend(-block.length);
     this.#refusing.add(peer);
     this.#hasFreedBlocks = true;
@@ -135,7 +200,8 @@ export class Downloads {
    * Call this after all messages that a peer has sent at once. Only then are others asked for what it no longer gives,
    * because it may have sent thousands.
    */
-  turnEnded(): void {
+  turnEnded(sender: Peer): void {
+    if (stateOf(sender).hasNews) this.onNewPieces(sender);
     if (!this.#hasFreedBlocks) return;
     this.#hasFreedBlocks = false;
     for (const peer of this.#peers) if (!this.#refusing.has(peer)) this.fill(peer);
@@ -147,14 +213,14 @@ export class Downloads {
   arriving(peer: Peer, block: Block): Arrival<Peer> {
     const arrival = this.#isClosed
       ? ({ discard: 'duplicate' } as const)
-      : this.#parts.picker.arriving(peer.picks!, block);
+      : this.#parts.picker.arriving(picksOf(peer), block);
     if (arrival.discard !== undefined) {
       this.wastedBytes += block.length;
-      peer.blockDropped(block.length);
+      stateOf(peer).blockDropped(block.length);
       if (arrival.discard === 'wrong-length')
         throw new WireError('bad-field', 'The peer sent a block of another length than it was asked for.');
     } else {
-      peer.blockBegunMs = this.#parts.clock.now();
+      stateOf(peer).blockBegunMs = this.#parts.clock.now();
     }
     return arrival;
   }
@@ -162,10 +228,10 @@ export class Downloads {
   arrived(peer: Peer): void {
     const { clock, picker } = this.#parts;
     const nowMs = clock.now();
-    const length = peer.picks!.arriving?.length ?? 0;
+    const length = picksOf(peer).arriving?.length ?? 0;
     this.meter.add(length, nowMs);
-    peer.blockReceived(length, nowMs);
-    const { complete, cancel } = picker.arrived(peer.picks!);
+    stateOf(peer).blockReceived(length, nowMs);
+    const { complete, cancel } = picker.arrived(picksOf(peer));
     for (const other of cancel?.peers ?? []) {
       other.connection.sendBytes(encodeBlocks('cancel', [cancel!.block]));
     }
@@ -222,26 +288,26 @@ export class Downloads {
   /** To be called every few seconds: gives up waiting for peers that do not deliver, and has no peer idle that need not be. */
   tick(nowMs: number): void {
     for (const peer of this.#peers) {
-      const { asked, arriving } = peer.picks!;
-      const isReplaceable = this.#parts.picker.isReplaceable(peer.picks!);
+      const state = stateOf(peer);
+      const { asked, arriving } = picksOf(peer);
+      const isReplaceable = this.#parts.picker.isReplaceable(picksOf(peer));
       if (
         arriving !== undefined &&
-        nowMs - peer.blockBegunMs >= (isReplaceable ? REPLACEABLE_MS : STUCK_MS)
+        nowMs - state.blockBegunMs >= (isReplaceable ? REPLACEABLE_MS : STUCK_MS)
       ) {
         // Only an end of the connection frees the block: the rest of it would be written over another's.
         peer.connection.close('The peer stopped in the middle of a block.');
         continue;
       }
-      if (asked.size === 0 || nowMs - peer.lastBlockMs < (isReplaceable ? REPLACEABLE_MS : SNUB_MS)) {
+      if (asked.size === 0 || nowMs - state.waitingSinceMs < (isReplaceable ? REPLACEABLE_MS : SNUB_MS)) {
         // It may have been left with nothing to do by a block that was dropped, or by a rejected request.
         this.fill(peer);
         continue;
       }
       const blocks = [...asked].map((key) => this.#parts.picker.blockAt(key));
       peer.connection.sendBytes(encodeBlocks('cancel', blocks));
-      this.#parts.picker.releaseAll(peer.picks!);
-      peer.snub();
-      peer.lastBlockMs = nowMs;
+      this.#parts.picker.releaseAll(picksOf(peer));
+      state.snub(nowMs);
       // The others first, so that what was given up goes to them.
       for (const other of this.#peers) if (other !== peer) this.fill(other);
       this.fill(peer);

@@ -58,8 +58,8 @@ export class Figures {
       peers: {
         connected: swarm.peers.size,
         seeds: this.#countPeers((peer) => peer.isSeed),
-        useful: this.#countPeers((peer) => (peer.picks?.interesting ?? 0) > 0),
-        unchoked: this.#countPeers((peer) => !peer.amChoking),
+        useful: this.#countPeers((peer) => (peer.download.picks?.interesting ?? 0) > 0),
+        unchoked: this.#countPeers((peer) => !peer.upload.amChoking),
         known: swarm.book.size,
         failed: swarm.book.countFailed(),
         banned: swarm.book.countBanned(nowMs),

@@ -1,7 +1,8 @@
 /** The first words to a peer: what we have, which extensions we speak, where our DHT node is. */
-import { encodeExtensionHandshake, LOCAL_EXTENSIONS } from '../wire/extension-messages.ts';
+import { encodeExtensionHandshake } from '../wire/extension-messages.ts';
 import type { HandshakeFlags } from '../wire/peer-messages.ts';
 import type { Bitfield } from './bitfield.ts';
+import type { ExtensionRouter } from './extensions/router.ts';
 import type { Peer } from './peer.ts';
 import { MAX_QUEUED_REQUESTS } from './uploads.ts';
 
@@ -10,8 +11,7 @@ export interface Greeting {
   readonly clientName: string;
   readonly listenPort: number;
   readonly dhtPort: number | undefined;
-  /** Of the info dictionary, once it is known. */
-  readonly metadataSize: number | undefined;
+  readonly extensions: ExtensionRouter;
 }
 
 /** To be the first that is sent after the handshake. `have` is undefined until it is known. */
@@ -27,16 +27,13 @@ export function greet(peer: Peer, greeting: Greeting, have: Bitfield | undefined
 }
 
 /** The extension handshake (BEP 10); may be sent again when it says more than before. */
-export function sendExtensions(peer: Peer, { clientName, listenPort, metadataSize }: Greeting): void {
+export function sendExtensions(peer: Peer, { clientName, listenPort, extensions }: Greeting): void {
   if (!peer.connection.remoteSupports.extensions) return;
   const payload = encodeExtensionHandshake({
-    ids: LOCAL_IDS,
+    ...extensions.offer(),
     client: clientName,
     listenPort,
-    metadataSize,
     requestQueue: MAX_QUEUED_REQUESTS,
   });
   peer.connection.send({ type: 'extended', id: 0, payload });
 }
-
-const LOCAL_IDS = new Map(Object.entries(LOCAL_EXTENSIONS));

@@ -24,8 +24,10 @@ export interface HavesComponents {
 
 export class Haves {
   readonly #parts: HavesComponents;
-  /** Pieces that came while we were connected, in order; each peer knows up to its `toldHaves`. */
+  /** Pieces that came while we were connected, in order. */
   readonly #log: number[] = [];
+  /** The number of log entries that each peer knows. */
+  readonly #known = new WeakMap<Peer, number>();
   #nextBatchMs: number;
   #toldMs = Number.NEGATIVE_INFINITY;
   /** How much of the log there was then. */
@@ -40,7 +42,7 @@ export class Haves {
 
   /** The peer has just been told all that we have. */
   introduced(peer: Peer): void {
-    peer.toldHaves = this.#log.length;
+    this.#known.set(peer, this.#log.length);
   }
 
   /** A piece was stored. */
@@ -78,7 +80,7 @@ export class Haves {
     this.#told = this.#log.length;
     const hasRoom = this.#parts.hasRoom();
     this.#tell(this.#parts.peers, (peer) => {
-      const mayAsk = !peer.amChoking || (hasRoom && !peer.isInterested);
+      const mayAsk = !peer.upload.amChoking || (hasRoom && !peer.isInterested);
       return mayAsk && news.some((index) => !peer.hasPiece(index));
     });
   }
@@ -87,14 +89,16 @@ export class Haves {
     let bytes: Uint8Array | undefined;
     let from = -1;
     for (const peer of peers) {
-      if (peer.toldHaves === this.#log.length || !isTold(peer)) continue;
+      if (!isTold(peer)) continue;
+      const known = this.#known.get(peer) ?? 0;
+      if (known === this.#log.length) continue;
       // Most are told the same: it is encoded once.
-      if (bytes === undefined || from !== peer.toldHaves) {
-        from = peer.toldHaves;
+      if (bytes === undefined || from !== known) {
+        from = known;
         bytes = encodeHaves(this.#log, from);
       }
       peer.connection.sendBytes(bytes);
-      peer.toldHaves = this.#log.length;
+      this.#known.set(peer, this.#log.length);
     }
   }
 }

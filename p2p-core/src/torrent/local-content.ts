@@ -96,11 +96,10 @@ export class LocalContent {
     }
   }
 
-  /** The info dictionary that an earlier session fetched, if it was saved. */
-  async recallInfo(): Promise<Uint8Array | undefined> {
+  /** Loads the info dictionary that an earlier session fetched, if it was saved. */
+  async recallInfo(): Promise<void> {
     const infoBytes = await this.#resume?.loadInfo();
     if (infoBytes !== undefined) this.learn(infoBytes);
-    return infoBytes;
   }
 
   async recallPeers(): Promise<readonly Address[]> {

@@ -46,6 +46,8 @@ export class RateMeter {
   }
 }
 
+export type RateReading = Omit<RateMeter, 'add'>;
+
 const BURST_MS = 100;
 
 /**

@@ -8,12 +8,10 @@ import { createNodeHost } from '../host/node/index.ts';
 import { formatMagnet } from '../metainfo/index.ts';
 import type { Node } from '../node.ts';
 import { isDone, LocalSwarm } from '../testing/local-swarm.ts';
-import {
-  encodeExtensionHandshake,
-  encodeMetadataMessage,
-  LOCAL_EXTENSIONS,
-} from '../wire/extension-messages.ts';
+import { encodeExtensionHandshake } from '../wire/extension-messages.ts';
 import { encodeHandshake, encodeMessage } from '../wire/peer-messages.ts';
+import { BUILT_IN_EXTENSIONS } from './extensions/index.ts';
+import { encodeMetadataMessage, utMetadata } from './extensions/ut-metadata.ts';
 
 const swarm = new LocalSwarm();
 const sockets: Socket[] = [];
@@ -38,10 +36,17 @@ async function occupy(
 
 /** Answers `node`'s question for metadata with nonsense, as a peer that listens at `listenPort`. Resolves when it is cut off. */
 async function sendBadMetadata(socket: Socket, listenPort: number): Promise<void> {
-  const { ut_metadata: id } = LOCAL_EXTENSIONS;
+  const id = BUILT_IN_EXTENSIONS.indexOf(utMetadata) + 1;
   const send = (id: number, payload: Uint8Array) =>
     socket.write(encodeMessage({ type: 'extended', id, payload }));
-  send(0, encodeExtensionHandshake({ ids: new Map([['ut_metadata', id]]), listenPort, metadataSize: 10 }));
+  send(
+    0,
+    encodeExtensionHandshake({
+      ids: new Map([['ut_metadata', id]]),
+      listenPort,
+      fields: new Map([['metadata_size', 10]]),
+    }),
+  );
   let received = '';
   socket.on('data', (bytes) => {
     received += bytes.toString('latin1');

@@ -109,7 +109,7 @@ export class Swarm {
       old.connection.isOutgoing !== connection.isOutgoing;
     if (!isCrossing || connection.isOutgoing !== isOursHigher) {
       // Known now under this address too: no reason to try it again and again.
-      if (connection.isOutgoing) old.listenAddress ??= connection.remoteAddress;
+      if (connection.isOutgoing) old.learnListenAddress(connection.remoteAddress);
       return false;
     }
     old.connection.close('The peer connected twice.');

@@ -2,6 +2,8 @@
 import type { Address, Host } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import type { HandshakeFlags } from '../wire/peer-messages.ts';
+import type { ChokePolicy } from './choke-policy.ts';
+import type { Extension } from './extensions/extension.ts';
 import type { PeerSourceKind } from './peer-source.ts';
 import type { TokenBucket } from './rate.ts';
 
@@ -16,6 +18,8 @@ export interface TorrentComponents {
   readonly uploadLimit: TokenBucket;
   readonly downloadLimit: TokenBucket;
   readonly sources: readonly PeerSourceKind[];
+  readonly extensions: readonly Extension[];
+  readonly chokePolicy: ChokePolicy;
   readonly dhtPort: number | undefined;
   readonly onDhtNode: (address: Address) => void;
 }

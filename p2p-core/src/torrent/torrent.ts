@@ -1,19 +1,18 @@
 /**
  * One torrent of a node: finds peers, learns what the content is, fetches it, serves it.
  *
- * `Swarm` holds its peers, `MetadataSession` learns what the content is, `LocalContent` knows what is on disk, and `Transfer`
+ * `Swarm` holds its peers, `ExtensionRouter` runs its wire extensions, `LocalContent` knows what is on disk, and `Transfer`
  * fetches and serves. States: checking → (metadata → checking →) downloading → seeding; `error` when the disk fails, which
  * `resume` leaves again; `stopped` at the end.
  */
 import type { Address, HostError, Timer } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
-import type { MetadataMessage } from '../wire/extension-messages.ts';
 import { encodeHaves, type Handshake } from '../wire/peer-messages.ts';
 import { Checkpoints } from './checkpoints.ts';
+import { ExtensionRouter } from './extensions/router.ts';
 import { Figures } from './figures.ts';
 import { type Greeting, greet, sendExtensions } from './greeting.ts';
 import { LocalContent } from './local-content.ts';
-import { MetadataSession } from './metadata-session.ts';
 import { Peer, type PeerSwarm } from './peer.ts';
 import type { PeerConnection } from './peer-connection.ts';
 import type { PeerSource, PeerSourceKind } from './peer-source.ts';
@@ -41,11 +40,11 @@ const LOOK_MS = 5_000;
 
 export class Torrent implements PeerSwarm {
   readonly infoHash: Uint8Array;
+  readonly extensions: ExtensionRouter;
   readonly #parts: TorrentComponents;
   readonly #options: TorrentOptions;
   readonly #content: LocalContent;
   readonly #swarm: Swarm;
-  readonly #metadata: MetadataSession;
   readonly #figures: Figures;
   readonly #checkpoints: Checkpoints;
   readonly #uploadLimit: RateLimit;
@@ -93,16 +92,12 @@ export class Torrent implements PeerSwarm {
       onJoined: (peer) => this.#introduce(peer),
       onLeft: (peer) => this.#left(peer),
     };
-    this.#metadata = new MetadataSession(
-      {
-        host,
-        events: {
-          onInfoBytes: (infoBytes) => this.#onInfo(infoBytes),
-          onCulprit: (peer) => this.#swarm.ban(peer, 'The peer sent metadata that is not of this torrent.'),
-        },
-      },
-      { infoHash: options.infoHash, infoBytes: options.info?.infoBytes },
-    );
+    this.extensions = new ExtensionRouter(components.extensions, {
+      host,
+      infoHash: options.infoHash,
+      info: () => this.#content.info,
+      provideInfo: (infoBytes) => this.#onInfo(infoBytes),
+    });
     const { peerId, supports } = components;
     const { infoHash, maxPeers } = options;
     this.#swarm = new Swarm({ host, events }, { infoHash, peerId, supports, maxPeers });
@@ -180,10 +175,7 @@ export class Torrent implements PeerSwarm {
 
   async #begin(): Promise<void> {
     await this.#content.lock();
-    if (this.#content.info === undefined) {
-      const infoBytes = await this.#content.recallInfo();
-      if (infoBytes !== undefined) this.#metadata.provide(infoBytes);
-    }
+    if (this.#content.info === undefined) await this.#content.recallInfo();
     if (this.#stopping !== undefined) return;
     if (this.#content.info !== undefined) return this.#open(this.#content.info);
     const peers = await this.#content.recallPeers();
@@ -215,6 +207,7 @@ export class Torrent implements PeerSwarm {
       host,
       info,
       store,
+      chokePolicy: this.#parts.chokePolicy,
       suggests: this.#options.suggests,
       uploadLimit: this.#uploadLimit,
       downloadLimit: this.#downloadLimit,
@@ -318,7 +311,7 @@ export class Torrent implements PeerSwarm {
       }
     }
     this.#transfer?.tick(nowMs);
-    this.#metadata.requestMissing();
+    this.extensions.tick(nowMs);
     this.#swarm.connect();
     this.#checkpoints.tick(nowMs);
     this.#waiters.tell();
@@ -339,11 +332,11 @@ export class Torrent implements PeerSwarm {
 
   #greeting(): Greeting {
     const { supports, clientName, listenPort, dhtPort } = this.#parts;
-    return { supports, clientName, listenPort, dhtPort, metadataSize: this.#content.info?.infoBytes.length };
+    return { supports, clientName, listenPort, dhtPort, extensions: this.extensions };
   }
 
   #left(peer: Peer): void {
-    this.#metadata.removePeer(peer);
+    this.extensions.onPeerLeft(peer);
     this.#transfer?.leave(peer);
   }
 
@@ -355,9 +348,8 @@ export class Torrent implements PeerSwarm {
     this.#transfer?.fillSlots();
   }
 
-  onExtensions(peer: Peer): void {
+  onListening(peer: Peer): void {
     this.#swarm.noteListening(peer);
-    this.#metadata.onExtensions(peer);
   }
 
   onDhtNode(address: Address): void {
@@ -370,8 +362,8 @@ export class Torrent implements PeerSwarm {
       void this.#guard(() => this.#onReadError(readError));
   }
 
-  onMetadata(peer: Peer, message: MetadataMessage): void {
-    this.#metadata.onMessage(peer, message);
+  ban(peer: Peer, reason: string): void {
+    this.#swarm.ban(peer, reason);
   }
 
   #onInfo(infoBytes: Uint8Array): void {

@@ -4,6 +4,7 @@
  */
 import type { Host, HostError } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
+import type { ChokePolicy } from './choke-policy.ts';
 import { Choker } from './choker.ts';
 import { Downloads } from './downloads.ts';
 import { Haves } from './haves.ts';
@@ -35,6 +36,7 @@ export interface TransferComponents {
   readonly host: Host;
   readonly info: TorrentInfo;
   readonly store: PieceStore;
+  readonly chokePolicy: ChokePolicy;
   /** A seed suggests pieces. */
   readonly suggests: boolean;
   readonly uploadLimit: RateLimit;
@@ -86,7 +88,10 @@ export class Transfer {
         onStoreError: (error) => events.onStoreError(error),
       },
     });
-    this.#choker = new Choker(host, { uploadBytesPerSecond: uploadLimit.rateBytesPerSecond });
+    this.#choker = new Choker(
+      { random, policy: components.chokePolicy },
+      { uploadBytesPerSecond: uploadLimit.rateBytesPerSecond },
+    );
     this.#haves = new Haves({
       clock,
       peers: components.peers,
@@ -105,7 +110,7 @@ export class Transfer {
   leave(peer: Peer): void {
     this.#choker.gone(peer);
     this.uploads.drop(peer);
-    if (peer.picks !== undefined) this.downloads.removePeer(peer);
+    this.downloads.removePeer(peer);
     this.fillSlots();
   }
 
@@ -118,7 +123,7 @@ export class Transfer {
   /** Pieces that were stored are gone: fetches them again. */
   refetch(pieces: readonly number[]): void {
     for (const index of pieces) this.picker.vanished(index);
-    for (const peer of this.#parts.peers) peer.updateInterest();
+    for (const peer of this.#parts.peers) this.downloads.updateInterest(peer);
     this.downloads.fillAll();
   }
 
@@ -130,8 +135,8 @@ export class Transfer {
       this.downloads.tick(nowMs);
       // Not at once when nothing is left to want of a peer: most have something again a moment later.
       for (const peer of this.#parts.peers) {
-        peer.updateInterest();
-        peer.noteTaken(nowMs);
+        this.downloads.updateInterest(peer);
+        this.uploads.noteTaken(peer, nowMs);
       }
     }
     this.#haves.tick(nowMs);
@@ -150,16 +155,15 @@ export class Transfer {
     this.uploads.renewSuggestions();
     for (const peer of this.#parts.peers) {
       if (this.#choker.unchoked.has(peer)) this.#unchoke(peer);
-      else peer.choke();
+      else this.uploads.choke(peer);
     }
   }
 
   #unchoke(peer: Peer): void {
-    if (!peer.amChoking) return;
+    if (!peer.upload.amChoking) return;
     // It is about to ask: first it hears of everything that it can ask for.
     this.#haves.tell([peer]);
-    this.uploads.suggest(peer);
-    peer.unchoke(this.#parts.host.clock.now());
+    this.uploads.unchoke(peer);
   }
 
   #onVerified(index: number): void {
@@ -167,7 +171,7 @@ export class Transfer {
     this.#haves.add(index);
     events.onPiece();
     if (!this.picker.isComplete) return;
-    for (const peer of peers) peer.updateInterest();
+    for (const peer of peers) this.downloads.updateInterest(peer);
     this.#haves.tell(peers);
     events.onComplete();
   }

@@ -2,11 +2,11 @@ import { expect, test } from 'vitest';
 import type { Clock, OutgoingBlock, Random } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import { Bitfield } from './bitfield.ts';
-import type { Peer } from './peer.ts';
+import { Peer, type PeerSwarm } from './peer.ts';
+import type { PeerConnection } from './peer-connection.ts';
 import type { Picker } from './picker.ts';
 import type { PieceStore } from './piece-store.ts';
 import { RateLimit } from './rate.ts';
-import { RequestQueue } from './request-queue.ts';
 import { Uploads } from './uploads.ts';
 
 test('an old client gets what it asked for while the piece was hashed again', () => {
@@ -27,15 +27,10 @@ test('an old client gets what it asked for while the piece was hashed again', ()
     highWaterBytes: 1,
     sendBlocks: (_: unknown, blocks: OutgoingBlock[]) => sent.push(...blocks),
   };
-  const connection = { isFast: false, isClosed: false, tcp };
-  const peer = {
-    connection,
-    incoming: new RequestQueue(),
-    amChoking: false,
-    reject: () => {},
-    blocksSent: () => {},
-  };
-  uploads.request(peer as unknown as Peer, { index: 0, begin: 0, length: 16_384 });
+  const connection = { isFast: false, isClosed: false, tcp, send: () => {} };
+  const peer = new Peer({} as PeerSwarm, connection as unknown as PeerConnection, 0);
+  uploads.unchoke(peer);
+  uploads.request(peer, { index: 0, begin: 0, length: 16_384 });
   uploads.tick();
   expect(sent).toEqual([]);
   isHashed = true;

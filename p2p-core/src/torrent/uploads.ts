@@ -10,6 +10,7 @@ import type { Picker } from './picker.ts';
 import type { PieceStore } from './piece-store.ts';
 import { type RateLimit, RateMeter } from './rate.ts';
 import { Suggestions } from './suggestions.ts';
+import type { UploadState } from './upload-state.ts';
 
 /** Requests that are kept of one peer; told to it as `reqq`. */
 export const MAX_QUEUED_REQUESTS = 2048;
@@ -29,6 +30,9 @@ export interface UploadComponents {
   readonly suggests: boolean;
 }
 
+/** Only this file gets the writable state behind the view. */
+const stateOf = (peer: Peer) => peer.upload as UploadState;
+
 export class Uploads {
   readonly meter: RateMeter;
   readonly #parts: UploadComponents;
@@ -44,9 +48,29 @@ export class Uploads {
     this.meter = new RateMeter(components.clock.now());
   }
 
+  choke(peer: Peer): void {
+    if (peer.upload.amChoking) return;
+    stateOf(peer).amChoking = true;
+    peer.connection.send({ type: 'choke' });
+    this.drop(peer);
+  }
+
+  /** The peer must be choked. */
+  unchoke(peer: Peer): void {
+    this.#suggest(peer);
+    stateOf(peer).unchoke(this.#parts.clock.now());
+    peer.connection.send({ type: 'unchoke' });
+  }
+
+  /** Records whether the peer reads our data. Call it every few seconds. */
+  noteTaken(peer: Peer, nowMs: number): void {
+    stateOf(peer).noteTaken(peer.connection.tcp.queuedBytes, nowMs);
+  }
+
   /** Queues a request; `pump` serves it. What cannot be served is rejected, if the peer understands that. */
   request(peer: Peer, block: Block): void {
     const { info, store } = this.#parts;
+    const state = stateOf(peer);
     const isSane =
       block.index < info.pieceCount &&
       block.length > 0 &&
@@ -54,7 +78,7 @@ export class Uploads {
       block.begin + block.length <= pieceLengthAt(info, block.index);
     if (!isSane) throw new WireError('bad-field', 'The peer asked for bytes that no piece has.');
     const isServed =
-      !peer.amChoking && store.serves(block.index) && peer.incoming.length < MAX_QUEUED_REQUESTS;
+      !state.amChoking && store.serves(block.index) && state.requests.length < MAX_QUEUED_REQUESTS;
     if (!isServed) {
       const isDoubtful = store.have.has(block.index) && !store.serves(block.index);
       // Without the fast extension, a peer does not learn that it must ask again.
@@ -63,26 +87,26 @@ export class Uploads {
       else peer.reject([block]);
       return;
     }
-    peer.incoming.add(block);
+    state.requests.add(block);
     this.#waiting.add(peer);
-    if (block.index !== peer.lastAskedPiece) {
-      peer.lastAskedPiece = block.index;
+    if (block.index !== state.lastAskedPiece) {
+      state.lastAskedPiece = block.index;
       this.#suggestions?.asked(peer, block.index);
-      this.suggest(peer);
+      this.#suggest(peer);
     }
   }
 
   /** To be called every second or so. */
   tick(): void {
     for (const [peer, block] of this.#postponed.splice(0)) {
-      if (peer.connection.isClosed || peer.amChoking) continue;
+      if (peer.connection.isClosed || peer.upload.amChoking) continue;
       this.request(peer, block);
       this.pump(peer);
     }
   }
 
   /** A seed tells a peer that it serves, or is about to, what to ask for next. */
-  suggest(peer: Peer): void {
+  #suggest(peer: Peer): void {
     const { clock, info, store, random, picker, suggests } = this.#parts;
     if (!suggests || !store.have.isFull || !peer.connection.isFast || peer.isSeed) return;
     const { pieceCount, pieceLength } = info;
@@ -104,39 +128,40 @@ export class Uploads {
   }
 
   cancel(peer: Peer, block: Block): void {
-    if (peer.incoming.cancel(block)) peer.reject([block]);
+    if (stateOf(peer).requests.cancel(block)) peer.reject([block]);
   }
 
   /** We choke the peer, or it is gone: its requests are dropped. */
   drop(peer: Peer): void {
     this.#suggestions?.drop(peer);
     this.#waiting.delete(peer);
-    peer.reject(peer.incoming.take());
+    peer.reject(stateOf(peer).requests.take());
   }
 
   /** Sends what the connection and the limits take now. */
   pump(peer: Peer): void {
     const { clock, limit, store } = this.#parts;
+    const state = stateOf(peer);
     const { tcp } = peer.connection;
     const batch = limit.isUnlimited ? BATCH_BLOCKS : 1;
-    while (peer.incoming.length > 0 && !peer.connection.isClosed && tcp.queuedBytes < tcp.highWaterBytes) {
+    while (state.requests.length > 0 && !peer.connection.isClosed && tcp.queuedBytes < tcp.highWaterBytes) {
       const nowMs = clock.now();
       const waitMs = limit.waitMs(nowMs);
       if (waitMs > 0) {
         this.#limitTimer ??= clock.setTimer(waitMs, () => this.#limitLifted());
         return;
       }
-      const blocks = peer.incoming.take(batch);
+      const blocks = state.requests.take(batch);
       const bytes = blocks.reduce((sum, block) => sum + block.length, 0);
       limit.spend(bytes);
       this.meter.add(bytes, nowMs);
-      peer.blocksSent(bytes, nowMs);
+      state.blocksSent(bytes, nowMs);
       tcp.sendBlocks(
         store.content,
         blocks.map((block) => this.#outgoing(block)),
       );
     }
-    if (peer.incoming.length === 0) this.#waiting.delete(peer);
+    if (state.requests.length === 0) this.#waiting.delete(peer);
   }
 
   #outgoing(block: Block): OutgoingBlock {

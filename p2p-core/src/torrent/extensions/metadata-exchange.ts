@@ -6,10 +6,12 @@
  * nothing is allocated before it has come, and pieces are asked of several peers. If the whole turns out
  * wrong and one peer alone gave it, that peer is to blame; otherwise it is fetched from one peer next time.
  */
-import { equalBytes } from '../bytes.ts';
-import type { Compute } from '../host/host.ts';
-import { MAX_INFO_BYTES } from '../metainfo/index.ts';
-import { METADATA_PIECE_LENGTH } from '../wire/extension-messages.ts';
+import { equalBytes } from '../../bytes.ts';
+import type { Compute } from '../../host/host.ts';
+import { MAX_INFO_BYTES } from '../../metainfo/index.ts';
+
+/** Metadata travels in pieces of 16 KiB; the last one may be shorter. */
+export const METADATA_PIECE_LENGTH = 16 * 1024;
 
 const REQUESTS_PER_PEER = 4;
 const TIMEOUT_MS = 8_000;

@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import { METADATA_PIECE_LENGTH } from '../wire/extension-messages.ts';
-import { MetadataExchange } from './metadata-exchange.ts';
+import { METADATA_PIECE_LENGTH, MetadataExchange } from './metadata-exchange.ts';
 
 const info = Uint8Array.from({ length: 3 * METADATA_PIECE_LENGTH + 100 }, (_, i) => (i * 31) & 0xff);
 const sha1 = (bytes: Uint8Array) => new Uint8Array(createHash('sha1').update(bytes).digest());

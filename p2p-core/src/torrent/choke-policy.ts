@@ -1,0 +1,58 @@
+/** The ranking that decides which peers get the regular upload slots. */
+import type { Address } from '../host/host.ts';
+
+export interface RankedPeer {
+  readonly peerIdHex: string;
+  readonly address: Address;
+  /** The peer has not answered our requests for a long time. */
+  readonly isSnubbed: boolean;
+  readonly connectedMs: number;
+  /** Bytes per second from the peer. */
+  downloadRate(nowMs: number): number;
+  /** Bytes per second to the peer. */
+  uploadRate(nowMs: number): number;
+}
+
+/** A peer is `waiting` while choked. Its turn is `running` for a minute after that, and then `over`. */
+export type Turn = 'running' | 'waiting' | 'over';
+
+export interface ChokeRound<P> {
+  readonly nowMs: number;
+  readonly isSeeding: boolean;
+  turnOf(peer: P): Turn;
+  /** The time at which the peer last lost a slot, or -1. */
+  lastServedMs(peer: P): number;
+}
+
+export interface ChokePolicy {
+  /**
+   * Orders a torrent's interested peers, best first. Called every 10 s; must not throw. A peer that is left out
+   * loses its regular slot. It can still get the optimistic slot, or one that would stay empty.
+   */
+  rank<P extends RankedPeer>(peers: readonly P[], round: ChokeRound<P>): readonly P[];
+}
+
+const TURN_ORDER: Record<Turn, number> = { running: 0, waiting: 1, over: 2 };
+
+/**
+ * A leech prefers the peers that send it the most (tit-for-tat). A seed prefers the fastest receivers, but only
+ * for one turn each, so that it serves everyone.
+ */
+export const defaultChokePolicy: ChokePolicy = {
+  rank(peers, { nowMs, isSeeding, turnOf, lastServedMs }) {
+    if (!isSeeding)
+      return peers
+        .filter((peer) => !peer.isSnubbed)
+        .map((peer) => ({ peer, rate: peer.downloadRate(nowMs) }))
+        .sort((a, b) => b.rate - a.rate)
+        .map(({ peer }) => peer);
+    return peers
+      .map((peer) => {
+        const turn = turnOf(peer);
+        const servedMs = turn === 'waiting' ? lastServedMs(peer) : 0;
+        return { peer, order: TURN_ORDER[turn], servedMs, rate: peer.uploadRate(nowMs) };
+      })
+      .sort((a, b) => a.order - b.order || a.servedMs - b.servedMs || b.rate - a.rate)
+      .map(({ peer }) => peer);
+  },
+};

@@ -1,0 +1,53 @@
+/** The interface of a wire extension (BEP 10). To add one, write a file here and list it in `index.ts`. */
+import type { Address, Host } from '../../host/host.ts';
+import type { TorrentInfo } from '../../metainfo/index.ts';
+import type { BencodeDict } from '../../wire/bencode.ts';
+
+export interface Extension {
+  /** The name in the extension handshake. Unique within a node. */
+  readonly name: string;
+  /** Called once per torrent, before it has peers. Keep `context`, and call it from the session's hooks. */
+  start(context: ExtensionContext): ExtensionSession;
+}
+
+/**
+ * One extension of one torrent. The torrent guarantees:
+ * - A peer is the same object for as long as its connection lasts, so it can be a key.
+ * - `onPeerLeft` comes once for every peer, even one without this extension, and is the last call about it.
+ * - A `WireError` from `onHandshake` or `onMessage` disconnects only that peer. Other hooks must not throw.
+ *
+ * Received bytes are untrusted and valid only during the call. Copy any that you keep.
+ */
+export interface ExtensionSession {
+  /** Entries to add to our handshake. It is sent when a peer connects, and again when a transfer begins. */
+  handshakeFields?(): BencodeDict;
+  /** The peer sent a handshake that offers this extension. It may do so several times. */
+  onHandshake?(peer: ExtensionPeer, fields: BencodeDict): void;
+  /** A message for this extension. A peer may send one without a handshake. */
+  onMessage(peer: ExtensionPeer, payload: Uint8Array): void;
+  onPeerLeft?(peer: ExtensionPeer): void;
+  /** Called every second until the torrent stops, so a session needs no timers and no clean-up. */
+  tick?(nowMs: number): void;
+}
+
+export interface ExtensionPeer {
+  readonly peerIdHex: string;
+  readonly address: Address;
+  /** The address at which the peer accepts connections, if known. */
+  readonly listenAddress: Address | undefined;
+  /** The send queue is full. Sending much more disconnects the peer. */
+  readonly isCongested: boolean;
+  ban(reason: string): void;
+}
+
+/** The torrent, as an extension sees it. */
+export interface ExtensionContext {
+  readonly host: Host;
+  readonly infoHash: Uint8Array;
+  /** Undefined while a magnet has no metadata. */
+  info(): TorrentInfo | undefined;
+  /** Supplies the missing info dictionary. The caller must have checked it against `infoHash`. */
+  provideInfo(infoBytes: Uint8Array): void;
+  /** Does nothing unless the peer is connected and its latest handshake offers this extension. */
+  send(peer: ExtensionPeer, payload: Uint8Array): void;
+}

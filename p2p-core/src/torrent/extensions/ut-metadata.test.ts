@@ -1,0 +1,51 @@
+import fc from 'fast-check';
+import { describe, expect, test } from 'vitest';
+import type { ExtensionContext, ExtensionPeer } from './extension.ts';
+import { decodeMetadataMessage, encodeMetadataMessage, utMetadata } from './ut-metadata.ts';
+
+const ascii = (text: string) => new TextEncoder().encode(text);
+const text = (bytes: Uint8Array) => new TextDecoder('latin1').decode(bytes);
+
+describe('ut_metadata', () => {
+  test.each([
+    [{ type: 'request', piece: 0 } as const, 'd8:msg_typei0e5:piecei0ee'],
+    [{ type: 'reject', piece: 3 } as const, 'd8:msg_typei2e5:piecei3ee'],
+    [
+      { type: 'data', piece: 0, totalSize: 34256, data: ascii('xxxxxxxx') } as const,
+      'd8:msg_typei1e5:piecei0e10:total_sizei34256eexxxxxxxx',
+    ],
+  ])('%o as in BEP 9', (message, expected) => {
+    expect(text(encodeMetadataMessage(message))).toBe(expected);
+    expect(decodeMetadataMessage(ascii(expected))).toEqual(message);
+  });
+
+  test.each([
+    'd8:msg_typei9e5:piecei0ee',
+    'd8:msg_typei0e5:piecei-1ee',
+    'd8:msg_typei1e5:piecei0e10:total_sizei5ee',
+    'd5:piecei0ee',
+  ])('%s is none', (payload) => {
+    expect(decodeMetadataMessage(ascii(payload))).toBeUndefined();
+  });
+
+  test('any bytes are taken without a throw', () => {
+    fc.assert(
+      fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
+        decodeMetadataMessage(bytes);
+      }),
+    );
+  });
+});
+
+test.each([
+  [-1, 0],
+  [0, 0],
+  [ascii('1'), 0],
+  [1, 1],
+])('a metadata_size of %o leads to %i requests', (size, expected) => {
+  let requests = 0;
+  const context = { host: { clock: { now: () => 0 } }, info: () => undefined, send: () => requests++ };
+  const session = utMetadata.start(context as unknown as ExtensionContext);
+  session.onHandshake!({} as ExtensionPeer, new Map([['metadata_size', size]]));
+  expect(requests).toBe(expected);
+});
