@@ -2,7 +2,7 @@
  * A ring of bootstrap nodes and nothing else, in virtual time: a control API, a fleet, and the agents that it
  * launches, all started as in production. No peers, no content, no faults but those of the benchmark.
  */
-import { type ApiClient, type ClusterEvent, createApiClient } from '@skep/contract';
+import { type ApiClient, type ClusterEvent, createApiClient, parseMachineId } from '@skep/contract';
 import { createControlApi, MemoryStore } from '@skep/control-api';
 import { Fleet, type FleetMachine, fleetPresets, type SimHost, SimLauncher, SimWorld } from '@skep/sim';
 import { Traffic } from './traffic.ts';
@@ -92,7 +92,7 @@ export class RingWorld {
   /** The slot whose machine holds the lease. */
   async leader(): Promise<string> {
     const { lease } = await this.world.complete(this.client.getCluster({ params: { cluster } }));
-    return lease.holder?.split('@')[0] ?? '';
+    return parseMachineId(lease.holder)?.slot ?? '';
   }
 
   machines(): readonly FleetMachine[] {

@@ -49,6 +49,14 @@ export function formatMachineId(machine: MachineId): string {
   return `${machine.slot}@${machine.generation}`;
 }
 
+/** The inverse of `formatMachineId`. Returns undefined for any other text, such as the lease holder `watchdog`. */
+export function parseMachineId(text: string | undefined): MachineId | undefined {
+  const name = MachineName.safeParse(text);
+  if (!name.success) return undefined;
+  const [slot, generation] = name.data.split('@');
+  return { slot: slot!, generation: Number(generation) };
+}
+
 export const Address = z
   .object({ host: z.union([z.ipv4(), z.ipv6()]), port: z.int().min(1).max(65535) })
   .meta({ id: 'Address', description: 'An IP literal and a port.' });

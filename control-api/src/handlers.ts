@@ -15,6 +15,7 @@ import type { Allowance } from './allowance.ts';
 import type { ClusterRecord } from './cluster-record.ts';
 import { type Clusters, gone } from './clusters.ts';
 import { equalSecrets, joinSecret } from './credentials.ts';
+import { machineActor } from './decisions/actor.ts';
 import { decideCreateCluster, slotZones } from './decisions/cluster-creation.ts';
 import { currentMachine, type Decision } from './decisions/decision.ts';
 import { decideDelete } from './decisions/deletion.ts';
@@ -36,7 +37,16 @@ import type { Store } from './ports/store.ts';
 import { ProblemError, tooMany } from './problems.ts';
 import type { RingChanges } from './ring-changes.ts';
 import type { SelfTests } from './self-tests.ts';
-import { clusterView, faultView, leaseView, nodeView, nodeViews, selfTestRun, torrentView } from './views.ts';
+import {
+  clusterView,
+  faultView,
+  leaseView,
+  nodeView,
+  nodeViews,
+  redeploymentView,
+  selfTestRun,
+  torrentView,
+} from './views.ts';
 
 type Output<T> = T extends z.ZodType ? z.output<T> : undefined;
 type Part<E, K extends string> = E extends { readonly [P in K]: infer S } ? Output<S> : undefined;
@@ -248,23 +258,28 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
         const detail = `${formatMachineId(caller)} is over: ${caller.slot} is in generation ${generation}`;
         throw new ProblemError({ code: 'generation-over', detail, current: generation });
       }
-      const ask = { ...body, by: formatMachineId(caller) };
-      return healing.redeploy(record, ask, (decision) => withinAllowance(record, caller, decision));
+      const ask = { ...body, by: machineActor(caller) };
+      const row = await healing.redeploy(record, ask, (decision) =>
+        withinAllowance(record, caller, decision),
+      );
+      return redeploymentView(row);
     },
 
     async listRedeployments({ params }) {
       const rows = [...find(params.cluster).redeployments.values()];
-      return rows.sort((one, other) => other.times.acceptedMs - one.times.acceptedMs);
+      return rows.sort((one, other) => other.times.acceptedMs - one.times.acceptedMs).map(redeploymentView);
     },
 
     async cancelRedeployment({ params }) {
-      return clusters.transact(find(params.cluster), (state, at) =>
+      const row = await clusters.transact(find(params.cluster), (state, at) =>
         decideCancelRedeployment(state, params.redeployment, at),
       );
+      return redeploymentView(row);
     },
 
     async redeployNode({ params }) {
-      return healing.redeployNode(find(params.cluster), params.slot);
+      const row = await healing.redeployNode(find(params.cluster), params.slot);
+      return redeploymentView(row);
     },
 
     async addTorrent({ params, body }) {

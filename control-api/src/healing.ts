@@ -6,12 +6,13 @@ import type { Clock, Timer } from '@skep/p2p-core/host';
 import { maxTermAtAge } from '@skep/p2p-core/ring';
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Clusters } from './clusters.ts';
+import { isSameHolder, type LeaseHolder, machineActor } from './decisions/actor.ts';
 import { currentMachine, type Decision } from './decisions/decision.ts';
 import { isHeld } from './decisions/lease.ts';
 import { decideRedeployNode } from './decisions/operator.ts';
 import { decideRedeployment, type RedeploymentAsk } from './decisions/redeployment.ts';
 import { machineKey, type RedeploymentRow } from './decisions/rows.ts';
-import { decideWatchdog, lostVoters, watchdogHolder } from './decisions/watchdog.ts';
+import { decideWatchdog, lostVoters } from './decisions/watchdog.ts';
 import { Hearing } from './hearing.ts';
 import type { Liveness } from './liveness.ts';
 import { ProblemError } from './problems.ts';
@@ -97,7 +98,7 @@ export class Healing {
 
   #observed(
     record: ClusterRecord,
-    machine: { slot: string; generation: number; by?: string },
+    machine: { slot: string; generation: number; by?: LeaseHolder },
     now: number,
   ): Observed {
     const heardAtMs = this.#components.liveness.of(record.uid, machine)?.atMs;
@@ -115,13 +116,13 @@ export class Healing {
 
   #isHeardByOthers(
     record: ClusterRecord,
-    { slot, generation, by }: { slot: string; generation: number; by?: string },
+    { slot, generation, by }: { slot: string; generation: number; by?: LeaseHolder },
     sinceMs: number,
   ): boolean {
     let balance = 0;
     for (const member of record.ring.members) {
       const heard = this.#components.liveness.of(record.uid, member);
-      const isOther = member.slot !== slot && machineKey(member.slot, member.generation) !== by;
+      const isOther = member.slot !== slot && !isSameHolder(machineActor(member), by);
       if (!isOther || heard === undefined || heard.atMs < sinceMs || heard.report.ring === undefined)
         continue;
       const isDead = heard.report.ring.dead.some(
@@ -184,7 +185,12 @@ export class Healing {
     });
     for (const victim of order?.victims ?? []) {
       try {
-        await this.redeploy(record, { ...victim, cause: 'silence', term: order!.term, by: watchdogHolder });
+        await this.redeploy(record, {
+          ...victim,
+          cause: 'silence',
+          term: order!.term,
+          by: { kind: 'watchdog' },
+        });
       } catch (error) {
         // A budget or a race; the next tick looks again.
         if (!(error instanceof ProblemError)) throw error;
@@ -194,7 +200,7 @@ export class Healing {
 
   #ledMs(record: ClusterRecord, now: number): number {
     const { lease } = record;
-    if (isHeld(lease, now) && lease.holder !== watchdogHolder) this.#ledAtMs.set(record, now);
+    if (isHeld(lease, now) && lease.holder?.kind !== 'watchdog') this.#ledAtMs.set(record, now);
     return this.#ledAtMs.get(record) ?? 0;
   }
 

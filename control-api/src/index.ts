@@ -7,6 +7,7 @@ export {
   type ControlApiOptions,
   createControlApi,
 } from './control-api.ts';
+export { formatActor } from './decisions/actor.ts';
 export type { EffectRow, LeaseRow, MachineRow, RedeploymentRow, SlotRow } from './decisions/rows.ts';
 export { createPages, type Pages } from './page/pages.ts';
 export * from './ports/journal.ts';

@@ -5,12 +5,14 @@ import {
   type FaultView,
   type LeaseView,
   type NodeView,
+  type RedeploymentView,
   type SelfTestRun,
   type TorrentView,
 } from '@skep/contract';
+import { formatActor } from './decisions/actor.ts';
 import { type ClusterState, currentMachine } from './decisions/decision.ts';
 import { isHeld } from './decisions/lease.ts';
-import type { FaultRow, LeaseRow, SlotRow, TestRow, TorrentRow } from './decisions/rows.ts';
+import type { FaultRow, LeaseRow, RedeploymentRow, SlotRow, TestRow, TorrentRow } from './decisions/rows.ts';
 import { resultsOf } from './decisions/self-tests.ts';
 import { latenessMs } from './hearing.ts';
 import type { Liveness } from './liveness.ts';
@@ -22,8 +24,12 @@ export function leaseView(lease: LeaseRow, now: number): LeaseView {
   return {
     term: lease.term,
     held: isHeld(lease, now),
-    ...(lease.term === 0 ? {} : { holder: lease.holder }),
+    ...(lease.holder === undefined ? {} : { holder: formatActor(lease.holder) }),
   };
+}
+
+export function redeploymentView(row: RedeploymentRow): RedeploymentView {
+  return { ...row, askedBy: formatActor(row.askedBy) };
 }
 
 export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness, now: number): NodeView {

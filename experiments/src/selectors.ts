@@ -7,6 +7,7 @@ import {
   type FaultPlan,
   type NodeChoice,
   type NodeSelector,
+  parseMachineId,
   Role,
 } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
@@ -22,8 +23,7 @@ export function drawBySeed(compute: Pick<Compute, 'hash'>, seed: string): Draw {
 
 /** The slot whose machine holds the lease, if one of the ring does. */
 export function leaderSlot({ lease }: Pick<ClusterView, 'lease'>): string | undefined {
-  const [slot, generation] = lease.held && lease.holder !== undefined ? lease.holder.split('@') : [];
-  return generation === undefined ? undefined : slot;
+  return lease.held ? parseMachineId(lease.holder)?.slot : undefined;
 }
 
 /** Whether a selector can only be resolved while somebody leads. */

@@ -1,5 +1,5 @@
 /** A node that is told to stop, in a whole simulated cluster. */
-import { formatMachineId, originOf } from '@skep/contract';
+import { formatMachineId, originOf, parseMachineId } from '@skep/contract';
 import { ClusterWorld } from '@skep/sim';
 import { expect, it } from 'vitest';
 
@@ -20,7 +20,7 @@ it.each([1, 2, 3])(
     const { leader: successor } = told.findLast(({ kind }) => kind === 'leader-changed')!.data;
     expect(successor).toBe(to);
     await world.world.run({ untilMs: toldMs + 5_000, until: () => world.leader !== leader.ref.slot });
-    expect(world.ledger.lease!.holder).toBe(successor);
+    expect(world.ledger.lease!.holder).toEqual({ kind: 'machine', ...parseMachineId(String(successor)) });
     expect(world.nowMs - toldMs).toBeLessThan(1_000);
   },
 );

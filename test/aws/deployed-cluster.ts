@@ -19,6 +19,7 @@ import {
   type ClusterView,
   createApiClient,
   type NodeView,
+  parseMachineId,
   tagKeys,
 } from '@skep/contract';
 import type { NodeHost } from '@skep/p2p-core/host/node';
@@ -95,9 +96,9 @@ export class DeployedCluster {
   /** Returns the current lease holder. */
   async leader(): Promise<(Machine & { readonly term: number }) | undefined> {
     const { lease } = await this.view();
-    const [slot = '', generation] = lease.holder?.split('@') ?? [];
-    if (!lease.held || generation === undefined) return undefined;
-    return { slot, generation: Number(generation), term: lease.term };
+    const leader = parseMachineId(lease.holder);
+    if (!lease.held || leader === undefined) return undefined;
+    return { ...leader, term: lease.term };
   }
 
   /** The instance that a slot's machine runs on. */

@@ -15,6 +15,7 @@ import {
   type ClusterView,
   createApiClient,
   type NodeView,
+  parseMachineId,
   type RedeploymentView,
 } from '@skep/contract';
 import { createNodeHost, type NodeHost } from '@skep/p2p-core/host/node';
@@ -198,9 +199,9 @@ export class ChaosCluster {
   awaitLeader(aboveTerm = 0): Promise<{ slot: string; generation: number; term: number }> {
     const look = async () => {
       const { lease } = await this.view();
-      const [slot = '', generation] = lease.holder?.split('@') ?? [];
-      const leads = lease.held && generation !== undefined && lease.term > aboveTerm;
-      return leads && { slot, generation: Number(generation), term: lease.term };
+      const leader = parseMachineId(lease.holder);
+      const leads = lease.held && leader !== undefined && lease.term > aboveTerm;
+      return leads && { ...leader, term: lease.term };
     };
     return until('a leader of the ring', look, { state: () => this.describe() });
   }

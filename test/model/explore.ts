@@ -4,7 +4,7 @@
  * must be able to reach a healthy state.
  */
 
-import { currentMachine, isHeld } from '@skep/control-api/decisions';
+import { currentMachine, isHeld, machineKey } from '@skep/control-api/decisions';
 import { checkState, checkStep, type Finding } from './invariants.ts';
 import type { Rules } from './rules.ts';
 import { canonical, isLiving, type ModelState, now, vmKey } from './state.ts';
@@ -121,7 +121,8 @@ class Exploration {
     const { terms } = this.#world.bounds;
     if (terms === 0 || lease.term < terms) return false;
     if (!isHeld(lease, now)) return true;
-    const machine = machines.get(lease.holder);
+    if (lease.holder?.kind !== 'machine') return false;
+    const machine = machines.get(machineKey(lease.holder.slot, lease.holder.generation));
     if (machine === undefined) return false;
     return (
       slots.get(machine.slot)?.generation !== machine.generation ||

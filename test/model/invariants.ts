@@ -1,6 +1,6 @@
 /** The invariants that every state and every step of the model must satisfy. */
 import type { RingConfiguration } from '@skep/contract';
-import { isHeld, machineKey, watchdogHolder } from '@skep/control-api/decisions';
+import { formatActor, isHeld, isSameHolder, machineKey } from '@skep/control-api/decisions';
 import { isLiving, longAgo, type ModelState, now, vmKey } from './state.ts';
 import type { Step } from './steps.ts';
 
@@ -150,7 +150,7 @@ const stateInvariants: readonly Rule<[ModelState, boolean]>[] = [
     ({ redeployments, about }) => {
       let recent = 0;
       for (const { times, askedBy } of redeployments.values()) {
-        if (times.acceptedMs > longAgo && askedBy !== 'operator') recent += 1;
+        if (times.acceptedMs > longAgo && askedBy.kind !== 'operator') recent += 1;
       }
       const { redeploymentsPerCluster } = about.spec;
       return recent > redeploymentsPerCluster ? `${recent} in a minute` : undefined;
@@ -167,24 +167,24 @@ const stepInvariants: readonly Rule<[ModelState, Step]>[] = [
   [
     'a term has one holder',
     ({ lease }, { after }) =>
-      lease.term > 0 && after.lease.term === lease.term && after.lease.holder !== lease.holder
-        ? `term ${lease.term} went from ${lease.holder} to ${after.lease.holder}`
+      lease.term > 0 && after.lease.term === lease.term && !isSameHolder(after.lease.holder, lease.holder)
+        ? `term ${lease.term} went from ${formatActor(lease.holder)} to ${formatActor(after.lease.holder)}`
         : undefined,
   ],
   [
     'requests from old generations are rejected',
     ({ slots, machines, lease }, { move, after }) => {
       const isPast = (slot: string, generation: number) => slots.get(slot)?.generation !== generation;
-      if (after.lease.untilMs > longAgo && after.lease !== lease && after.lease.holder !== watchdogHolder) {
-        const [slot = '', generation] = after.lease.holder.split('@');
-        if (isPast(slot, Number(generation))) return `the lease was granted to ${after.lease.holder}`;
+      if (after.lease.untilMs > longAgo && after.lease !== lease && after.lease.holder?.kind === 'machine') {
+        const { slot, generation } = after.lease.holder;
+        if (isPast(slot, generation)) return `the lease was granted to ${formatActor(after.lease.holder)}`;
       }
       if (move.kind === 'lease' && isPast(move.holder.slot, move.holder.generation)) {
         return `${move.holder.slot}@${move.holder.generation} asked for the lease and got it`;
       }
-      if (move.kind === 'ask' && move.by !== watchdogHolder) {
-        const [slot = '', generation] = move.by.split('@');
-        if (isPast(slot, Number(generation))) return `${move.by} redeployed a machine`;
+      if (move.kind === 'ask' && move.by.kind === 'machine') {
+        const { slot, generation } = move.by;
+        if (isPast(slot, generation)) return `${formatActor(move.by)} redeployed a machine`;
       }
       if (move.kind !== 'report') return undefined;
       const { slot, generation, state, gone } = machines.get(
@@ -200,8 +200,8 @@ const stepInvariants: readonly Rule<[ModelState, Step]>[] = [
     ({ lease }, { move }) => {
       if (move.kind !== 'ask') return undefined;
       const { by, term } = move;
-      if (by === lease.holder && term === lease.term && isHeld(lease, now)) return undefined;
-      return `${by} acted under term ${term}, and ${lease.holder} has term ${lease.term}`;
+      if (isSameHolder(by, lease.holder) && term === lease.term && isHeld(lease, now)) return undefined;
+      return `${formatActor(by)} acted under term ${term}, and ${formatActor(lease.holder)} has term ${lease.term}`;
     },
   ],
   [

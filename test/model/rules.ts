@@ -149,7 +149,7 @@ export const removed: Readonly<Record<string, Removal>> = {
     finds: /^only the lease holder acts$/,
     rules: withDecisions({
       decideRedeployment: (state, ask, now) =>
-        decideRedeployment(state, { ...ask, by: state.lease.holder, term: state.lease.term }, now),
+        decideRedeployment(state, { ...ask, by: state.lease.holder ?? ask.by, term: state.lease.term }, now),
     }),
   },
   'a replaced leader cannot redeploy machines, even with a valid lease': {
@@ -157,9 +157,9 @@ export const removed: Readonly<Record<string, Removal>> = {
     finds: /^requests from old generations are rejected$/,
     rules: withDecisions({
       decideRedeployment: (state, ask, now) => {
-        const [slot = '', generation] = ask.by.split('@');
-        if (slot === ask.slot) return decideRedeployment(state, ask, now);
-        return decideRedeployment(inGeneration(state, slot, Number(generation)), ask, now);
+        const { by } = ask;
+        if (by.kind !== 'machine' || by.slot === ask.slot) return decideRedeployment(state, ask, now);
+        return decideRedeployment(inGeneration(state, by.slot, by.generation), ask, now);
       },
     }),
   },

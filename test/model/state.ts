@@ -7,6 +7,7 @@ import type { SlotAddresses } from '@skep/control-api';
 import {
   type Change,
   type ClusterState,
+  formatActor,
   isHeld,
   type MachineRow,
   type RedeploymentRow,
@@ -79,7 +80,7 @@ export function canonical(state: ModelState): string {
   const { about, lease, ring } = state;
   return [
     `${about.state}${about.nextBootstrap ?? 0}`,
-    `${lease.term}${lease.holder}${isHeld(lease, now) ? '!' : ''}`,
+    `${lease.term}${formatActor(lease.holder)}${isHeld(lease, now) ? '!' : ''}`,
     encoded(ring),
     table(state.slots),
     table(state.machines),
@@ -120,7 +121,7 @@ function encode(row: object): string {
   if ('askedBy' in row) {
     const { id, state, times, askedBy } = row as RedeploymentRow;
     const reached = Object.keys(times).map((name) => name.slice(0, 2));
-    return `${id}${state[0]}${state[1]}${reached.sort().join('')}${times.acceptedMs > longAgo ? '!' : ''}${askedBy === 'operator' ? 'o' : ''}`;
+    return `${id}${state[0]}${state[1]}${reached.sort().join('')}${times.acceptedMs > longAgo ? '!' : ''}${askedBy.kind === 'operator' ? 'o' : ''}`;
   }
   if ('status' in row) {
     const vm = row as Vm;

@@ -11,11 +11,13 @@ import {
   type Decided,
   type Decision,
   type EffectRow,
+  formatActor,
   isHeld,
+  type LeaseHolder,
   type MachineRow,
+  machineActor,
   machineKey,
   type RingReports,
-  watchdogHolder,
 } from '@skep/control-api/decisions';
 import type { Guarantees, Rules } from './rules.ts';
 import { addressesOf, committed, longAgo, type ModelState, now, type Vm, vmKey, withVm } from './state.ts';
@@ -43,7 +45,7 @@ export type Move =
   | { readonly kind: 'lease'; readonly holder: MachineId }
   | {
       readonly kind: 'ask';
-      readonly by: string;
+      readonly by: LeaseHolder;
       readonly term: number;
       readonly slot: string;
       readonly generation: number;
@@ -289,10 +291,10 @@ export class Steps {
   #leaders(): void {
     const { decisions } = this.#rules;
     const { lease, slots, machines } = this.#state;
-    const askers: string[] = lease.holder === watchdogHolder ? [watchdogHolder] : [];
+    const askers: LeaseHolder[] = lease.holder?.kind === 'watchdog' ? [{ kind: 'watchdog' }] : [];
     for (const { slot, generation, tokenSha256 } of machines.values()) {
       if (tokenSha256 === undefined || slots.get(slot)?.role !== 'bootstrap') continue;
-      askers.push(machineKey(slot, generation));
+      askers.push(machineActor({ slot, generation }));
       for (let term = 1; term <= Math.min(lease.term + 1, this.#bounds.terms); term++) {
         const request = { action: 'acquire' as const, holder: { slot, generation }, term };
         this.#decided(
@@ -309,7 +311,7 @@ export class Steps {
     if (isHeld(lease, now) && lease.term < this.#bounds.terms) {
       const ended = { ...lease, untilMs: longAgo };
       this.#steps.push({
-        label: `the lease of ${lease.holder} expires`,
+        label: `the lease of ${formatActor(lease.holder)} expires`,
         move: { kind: 'world' },
         benign: true,
         after: { ...this.#state, lease: ended },
@@ -320,7 +322,7 @@ export class Steps {
     this.#watchdog();
   }
 
-  #asks(by: string, term: number): void {
+  #asks(by: LeaseHolder, term: number): void {
     for (const slot of this.#state.slots.values()) {
       if (slot.generation >= this.#bounds.generations && slot.generation > 1) {
         this.#ask(by, term, slot.slot, slot.generation - 1);
@@ -331,7 +333,7 @@ export class Steps {
     }
   }
 
-  #ask(by: string, term: number, slot: string, generation: number): void {
+  #ask(by: LeaseHolder, term: number, slot: string, generation: number): void {
     const row = this.#state.slots.get(slot)!;
     const decision = this.#rules.decisions.decideRedeployment(
       this.#state,
@@ -343,7 +345,7 @@ export class Steps {
     // Replacing a live machine counts as a fault.
     const dead = currentMachine(this.#state, row).state === 'dead';
     this.#decided(
-      `${by} asks under term ${term} to replace ${slot}@${generation}`,
+      `${formatActor(by)} asks under term ${term} to replace ${slot}@${generation}`,
       { kind: 'ask', by, term, slot, generation, fromGeneration, toGeneration },
       dead,
       decision,
@@ -366,7 +368,8 @@ export class Steps {
 
   #watchdog(): void {
     const { lease, ring } = this.#state;
-    if (lease.term >= this.#bounds.terms && !(lease.holder === watchdogHolder && isHeld(lease, now))) return;
+    if (lease.term >= this.#bounds.terms && !(lease.holder?.kind === 'watchdog' && isHeld(lease, now)))
+      return;
     const decision = this.#rules.decisions.decideWatchdog(
       this.#state,
       new Set(ring.members.map(({ slot }) => slot)),

@@ -2,7 +2,7 @@
  * The worlds to explore. Each is an initial cluster with bounds on generations, terms and launch attempts.
  */
 import { ClusterSpec } from '@skep/contract';
-import { decideCreateCluster, watchdogHolder } from '@skep/control-api/decisions';
+import { decideCreateCluster } from '@skep/control-api/decisions';
 import type { World } from './explore.ts';
 import { addressesOf, committed, type ModelState, now, type Vm, vmKey } from './state.ts';
 import type { Bounds } from './steps.ts';
@@ -16,7 +16,7 @@ interface Shape extends Bounds {
 }
 
 const blank: ModelState = {
-  lease: { term: 0, holder: '', untilMs: 0 },
+  lease: { term: 0, untilMs: 0 },
   slots: new Map(),
   machines: new Map(),
   redeployments: new Map(),
@@ -38,7 +38,8 @@ export function worldOf({ bootstrap, peers, from, redeploymentsPerCluster = 100,
   const { changes = [] } = decideCreateCluster(spec, 'uid', addresses, now);
   // If the bounds allow no elections, the watchdog holds the lease.
   const { lease: none } = blank;
-  const lease = bounds.terms === 0 ? { term: 1, holder: watchdogHolder, untilMs: now + 1 } : none;
+  const lease =
+    bounds.terms === 0 ? { term: 1, holder: { kind: 'watchdog' } as const, untilMs: now + 1 } : none;
   const created: ModelState = { ...committed(blank, changes), lease };
   return { bounds, start: from === 'created' ? created : serving(created) };
 }

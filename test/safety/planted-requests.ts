@@ -24,13 +24,13 @@ export function forging(world: ClusterWorld, forge: Forge): Layer {
 export function underTheCurrentTerm(world: ClusterWorld, asked: AgentRequest): Forged | undefined {
   const { lease, uid } = world.ledger;
   if (asked.kind === 'report' || asked.kind === 'join') return undefined;
-  if (lease === undefined || asked.term >= lease.term) return undefined;
-  const authorization = world.wire.authorizationOf(uid, lease.holder);
+  if (lease?.holder?.kind !== 'machine' || asked.term >= lease.term) return undefined;
+  const { slot, generation } = lease.holder;
+  const authorization = world.wire.authorizationOf(uid, `${slot}@${generation}`);
   if (authorization === undefined) return undefined;
   const { term } = lease;
   if (asked.kind === 'redeployment') return { authorization, body: { term } };
-  const [slot, generation] = lease.holder.split('@');
-  return { authorization, body: { term, action: 'renew', holder: { slot, generation: Number(generation) } } };
+  return { authorization, body: { term, action: 'renew', holder: { slot, generation } } };
 }
 
 /** As if whatever generation is named, of the caller or of whom it is about, were the slot's present one. */

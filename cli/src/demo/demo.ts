@@ -2,7 +2,15 @@
  * The demonstration, phase by phase: a cluster, a real file through it, the ring's leader killed and
  * replaced, a newcomer served through the replacement alone. Each phase says what it awaits, and until when.
  */
-import { type ApiClient, ApiError, type ClusterEvent, type ClusterView, type NodeView } from '@skep/contract';
+import {
+  type ApiClient,
+  ApiError,
+  type ClusterEvent,
+  type ClusterView,
+  type MachineId,
+  type NodeView,
+  parseMachineId,
+} from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';
@@ -265,9 +273,9 @@ export class Demo {
       () => 'a leader of the ring',
       async () => leaderOf(await this.#cluster()),
     );
-    const [slot = '', generation = ''] = leader.split('@');
+    const { slot, generation } = leader;
     this.#say(`kills ${slot}, the leader of term ${term}, ${this.#stage.howKilled}`);
-    const kill = { slot, generation: Number(generation), atMs: host.clock.wallTime(), term };
+    const kill = { slot, generation, atMs: host.clock.wallTime(), term };
     this.#healing = beginHealing(kill);
     await this.#insist(`the control API to kill ${slot}`, async () => {
       const victim = (await session.nodes()).find((node) => node.slot === slot);
@@ -407,9 +415,10 @@ export class Demo {
 }
 
 /** The machine that holds the lease now; the watchdog is no machine. */
-function leaderOf({ lease }: ClusterView): { leader: string; term: number } | undefined {
+function leaderOf({ lease }: ClusterView): { leader: MachineId; term: number } | undefined {
   const { held, holder, term } = lease;
-  return held && holder?.includes('@') ? { leader: holder, term } : undefined;
+  const leader = parseMachineId(holder);
+  return held && leader !== undefined ? { leader, term } : undefined;
 }
 
 function definedOnly<T extends object>(fields: T): Partial<T> {

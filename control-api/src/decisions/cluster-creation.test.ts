@@ -1,4 +1,4 @@
-import { ClusterSpec } from '@skep/contract';
+import { ClusterSpec, parseMachineId } from '@skep/contract';
 import { expect, it } from 'vitest';
 import { decideCreateCluster, slotCount, slotZones } from './cluster-creation.ts';
 
@@ -23,7 +23,7 @@ it('wants each address in the zone in which the slot that takes it is first laun
     ]),
   );
   const wanted = rows('machines').map(({ id, value }) => [
-    id.split('@')[0],
+    parseMachineId(id)!.slot,
     String('abc'.indexOf((value as { placement: { zone: string } }).placement.zone)),
   ]);
   expect(wanted).toHaveLength(9);

@@ -44,7 +44,7 @@ export function decideCreateCluster(
         createdAtMs: now,
         nextPeer: spec.peers + 1,
       }),
-      put.lease({ term: 0, holder: '', untilMs: now }),
+      put.lease({ term: 0, untilMs: now }),
       put.ring(firstRing(slots)),
       ...slots.flatMap((slot) => firstMachine(spec, slot, now)),
     ],

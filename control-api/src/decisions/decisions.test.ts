@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from '../cluster-record.ts';
 import { apply, silentFollower as ask, serving, surroundings, t0 } from '../testing/serving-cluster.ts';
+import { machineActor } from './actor.ts';
 import { commandsFor, revisionOf } from './commands.ts';
 import { currentMachine, put } from './decision.ts';
 import { decideDelete, isEnded } from './deletion.ts';
@@ -46,7 +47,7 @@ describe('decideRedeployment', () => {
   it.each([
     ['an old term of the holder itself', { term: 4 }, 'old-term', 5],
     ['a term not yet acquired', { term: 6 }, 'old-term', 5],
-    ['another than the holder', { by: 'bootstrap-2@1' }, 'old-term', 5],
+    ['another than the holder', { by: machineActor({ slot: 'bootstrap-2', generation: 1 }) }, 'old-term', 5],
     ['an unknown slot', { slot: 'peer-9' }, 'node-not-found', undefined],
     ['a generation to come', { generation: 2 }, 'wrong-generation', 1],
   ] as const)('refuses %s', (_, change, code, current) => {
@@ -114,10 +115,21 @@ describe('decideRedeployment', () => {
       state,
       decideLease(state, { action: 'acquire', holder: { slot: 'bootstrap-2', generation: 1 }, term: 7 }, t0),
     );
-    const again = apply(state, decideRedeployment(state, { ...ask, term: 7, by: 'bootstrap-2@1' }, t0));
+    const again = apply(
+      state,
+      decideRedeployment(
+        state,
+        { ...ask, term: 7, by: machineActor({ slot: 'bootstrap-2', generation: 1 }) },
+        t0,
+      ),
+    );
     expect(again).toBe(first);
     // Generation 2 has not joined yet: it is the same redeployment that is under way.
-    const next = decideRedeployment(state, { ...ask, generation: 2, term: 7, by: 'bootstrap-2@1' }, t0);
+    const next = decideRedeployment(
+      state,
+      { ...ask, generation: 2, term: 7, by: machineActor({ slot: 'bootstrap-2', generation: 1 }) },
+      t0,
+    );
     expect(next).toEqual({ answer: first });
   });
 
@@ -291,8 +303,11 @@ describe('decideWatchdog', () => {
     const state = kill(serving(), 'bootstrap-1', 'bootstrap-2');
     const now = t0 + afterMs;
     apply(state, decideWatchdog(state, new Set(), t0, now));
-    expect(state.lease).toMatchObject({ term: 6, holder: 'watchdog' });
-    apply(state, decideRedeployment(state, { ...ask, slot: 'bootstrap-1', term: 6, by: 'watchdog' }, now));
+    expect(state.lease).toMatchObject({ term: 6, holder: { kind: 'watchdog' } });
+    apply(
+      state,
+      decideRedeployment(state, { ...ask, slot: 'bootstrap-1', term: 6, by: { kind: 'watchdog' } }, now),
+    );
     expect(decideWatchdog(state, new Set(), t0, now + 1_000)).toMatchObject({
       answer: { term: 6 },
       events: [],

@@ -11,7 +11,7 @@ import {
   put,
   remove,
 } from './decision.ts';
-import { faultPrefix, replace } from './redeployment.ts';
+import { replace } from './redeployment.ts';
 import {
   type Attempt,
   type EffectRow,
@@ -93,7 +93,7 @@ export class Strikes {
       term: this.#state.lease.term,
       reason: 'restarted',
       cause: 'fault' as const,
-      by: `${faultPrefix}${row.id}`,
+      by: { kind: 'fault', id: row.id } as const,
       heard: false,
       drainMs: 0,
       reportedTerm: this.#reportedTerm,

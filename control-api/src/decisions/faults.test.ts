@@ -166,7 +166,7 @@ describe('a pause', () => {
           slot: 'peer-1',
           generation: 1,
           term: lease.term,
-          by: lease.holder,
+          by: lease.holder!,
           reason: 'silent',
           cause: 'silence',
           heard: false,
@@ -199,7 +199,10 @@ describe('a restart', () => {
     expect(state.machines.get('peer-1@2')).toMatchObject({ state: 'launching', emptyDisk: true });
     expect(state.ring.members.map(({ generation }) => generation)).toEqual([2, 2, 1]);
     expect(state.ring.version).toBe(version + 2);
-    expect(state.redeployments.get('peer-1@2')).toMatchObject({ askedBy: 'fault 1', reason: 'restarted' });
+    expect(state.redeployments.get('peer-1@2')).toMatchObject({
+      askedBy: { kind: 'fault', id: '1' },
+      reason: 'restarted',
+    });
     inject(state, { kind: 'restart', nodes: ['peer-2'], disk: 'keep' });
     expect(state.machines.get('peer-2@2')).not.toHaveProperty('emptyDisk');
   });
@@ -214,7 +217,7 @@ describe('a restart', () => {
       slot: 'peer-2',
       generation: 1,
       term,
-      by,
+      by: by!,
       reason: 'silent',
       cause: 'silence' as const,
       heard: false,

@@ -1,4 +1,5 @@
 /** The decisions of the control API, for those that explore them state by state. */
+export * from './actor.ts';
 export * from './cluster-creation.ts';
 export * from './decision.ts';
 export * from './deletion.ts';

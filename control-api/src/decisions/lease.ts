@@ -5,6 +5,7 @@
  */
 import { formatMachineId, type LeaseAnswer, type LeaseRequest } from '@skep/contract';
 import { maxTermAtAge } from '@skep/p2p-core/ring';
+import { isSameHolder, machineActor } from './actor.ts';
 import { type ClusterState, type Decision, put, refuse } from './decision.ts';
 import type { LeaseRow } from './rows.ts';
 
@@ -17,7 +18,8 @@ export function isHeld(lease: LeaseRow, now: number): boolean {
 export function decideLease(state: ClusterState, request: LeaseRequest, now: number): Decision<LeaseAnswer> {
   const { about, lease } = state;
   const { slot, generation } = request.holder;
-  const holder = formatMachineId(request.holder);
+  const holder = machineActor(request.holder);
+  const name = formatMachineId(request.holder);
   const row = state.slots.get(slot);
   if (row?.role !== 'bootstrap') {
     return refuse('forbidden', `${slot} is no bootstrap node: only those lead`);
@@ -25,7 +27,7 @@ export function decideLease(state: ClusterState, request: LeaseRequest, now: num
   if (row.generation !== generation) {
     return refuse(
       'generation-over',
-      `${holder} is over: ${slot} is in generation ${row.generation}`,
+      `${name} is over: ${slot} is in generation ${row.generation}`,
       row.generation,
     );
   }
@@ -33,8 +35,8 @@ export function decideLease(state: ClusterState, request: LeaseRequest, now: num
     return refuse('cluster-deleting', `${about.name} is being deleted: nobody leads it any more`);
   }
   const member = state.ring.members.find((candidate) => candidate.slot === slot);
-  if (member === undefined) return refuse('forbidden', `${holder} is no member of the ring any more`);
-  const own = lease.term === request.term && lease.holder === holder;
+  if (member === undefined) return refuse('forbidden', `${name} is no member of the ring any more`);
+  const own = lease.term === request.term && isSameHolder(lease.holder, holder);
   // A term near the end of counting would leave the others none to stand in.
   const isPossible = request.term <= maxTermAtAge(now - about.createdAtMs);
   const higher = request.action === 'acquire' && request.term > lease.term && isPossible && member.voter;

@@ -9,7 +9,7 @@ import {
   refuse,
   remove,
 } from './decision.ts';
-import { operator, type RedeploymentAsk, replace } from './redeployment.ts';
+import { type RedeploymentAsk, replace } from './redeployment.ts';
 import { cancelled, isFinished } from './redeployment-course.ts';
 import { type MachineRow, machineKey, type RedeploymentRow, type SlotRow } from './rows.ts';
 
@@ -39,7 +39,7 @@ export function decideCancelRedeployment(
         kind: 'redeployment-cancelled',
         slot: row.slot,
         generation: row.toGeneration,
-        data: { by: operator },
+        data: { by: 'operator' },
       },
     ],
   };
@@ -80,6 +80,11 @@ export function decideRedeployNode(
       `${slot.slot}@${slot.generation} is still being launched, which is tried until it succeeds`,
     );
   }
-  const by = { by: operator, cause: 'operator', reason: 'an operator wants it', term: lease.term } as const;
+  const by = {
+    by: { kind: 'operator' },
+    cause: 'operator',
+    reason: 'an operator wants it',
+    term: lease.term,
+  } as const;
   return replace(state, slot, machine, { ...ask, ...by }, now);
 }

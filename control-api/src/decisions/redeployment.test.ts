@@ -244,7 +244,7 @@ describe('a redeployment', () => {
     const state = serving({ redeploymentsPerCluster: 1, redeploymentsPerSlot: 1 });
     const wanted = { slot: 'peer-1', heard: true, drainMs: 5_000, reportedTerm: 0 };
     const first = apply(state, decideRedeployNode(state, wanted, t0));
-    expect(first).toMatchObject({ askedBy: 'operator', cause: 'operator', state: 'stopping' });
+    expect(first).toMatchObject({ askedBy: { kind: 'operator' }, cause: 'operator', state: 'stopping' });
     expect(effectOf(state, 'stop').notBeforeMs).toBe(t0 + 5_000);
     expect(decideRedeployNode(state, wanted, t0 + 1)).toEqual({ answer: first });
     expect(decideRedeployment(state, ask, t0 + 1)).toHaveProperty('answer');

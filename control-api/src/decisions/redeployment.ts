@@ -10,6 +10,7 @@
  */
 
 import type { ClusterSpec, RingConfiguration } from '@skep/contract';
+import { type Actor, formatActor, isSameHolder, type LeaseHolder } from './actor.ts';
 import { ringAddress } from './cluster-creation.ts';
 import {
   type Change,
@@ -28,7 +29,6 @@ import { isHeld } from './lease.ts';
 import { placementFor } from './placement.ts';
 import { cancelled, isFinished } from './redeployment-course.ts';
 import { type MachineRow, machineKey, type RedeploymentRow, type SlotRow } from './rows.ts';
-import { watchdogHolder } from './watchdog.ts';
 
 export interface RedeploymentAsk {
   readonly slot: string;
@@ -39,8 +39,7 @@ export interface RedeploymentAsk {
   readonly cause: RedeploymentRow['cause'];
   /** Of a silence that the ring heard: how long it had lasted when this was asked. */
   readonly silentMs?: number;
-  /** Who asks: a slot@generation, `watchdog`, `operator`, or `fault ` and its id. */
-  readonly by: string;
+  readonly by: LeaseHolder;
   /** It still reports, so it is told to stop and given `drainMs` before it is made to. */
   readonly heard: boolean;
   /** Since its last report; missing if there was none, or nobody knows. */
@@ -52,9 +51,6 @@ export interface RedeploymentAsk {
   readonly reportedTerm: number;
 }
 
-/** Of whoever has a machine replaced on purpose: no storm, so no budget counts it. */
-export const faultPrefix = 'fault ';
-export const operator = 'operator';
 const budgetWindowMs = 60_000;
 /** Asked again within this it is the same need: a leader repeats itself every few seconds, a new one soon. */
 const needLastsMs = 30_000;
@@ -72,6 +68,7 @@ export function decideRedeployment(
   now: number,
 ): Decision<RedeploymentRow> {
   const { about, lease } = state;
+  const by = formatActor(ask.by);
   const refused = (...args: Parameters<typeof refuse>) => ({
     ...refuse(...args),
     events: [
@@ -79,19 +76,19 @@ export function decideRedeployment(
         kind: 'redeployment-refused',
         slot: ask.slot,
         generation: ask.generation,
-        data: { code: args[0], term: ask.term, by: ask.by },
+        data: { code: args[0], term: ask.term, by },
       },
     ],
   });
   if (about.state === 'deleting') {
     return refused('cluster-deleting', `${about.name} is being deleted: nothing is redeployed any more`);
   }
-  if (ask.term !== lease.term || ask.by !== lease.holder || !isHeld(lease, now)) {
-    const detail = `${ask.by} does not hold the lease of term ${ask.term}; it stands at term ${lease.term}: acquire it first`;
+  if (ask.term !== lease.term || !isSameHolder(ask.by, lease.holder) || !isHeld(lease, now)) {
+    const detail = `${by} does not hold the lease of term ${ask.term}; it stands at term ${lease.term}: acquire it first`;
     return refused('old-term', detail, lease.term);
   }
   if (!isPresent(state, ask.by)) {
-    return refused('generation-over', `${ask.by} is over: its slot has another machine, which leads or will`);
+    return refused('generation-over', `${by} is over: its slot has another machine, which leads or will`);
   }
   const slot = state.slots.get(ask.slot);
   if (slot === undefined) return refused('node-not-found', `${about.name} has no slot ${ask.slot}`);
@@ -131,9 +128,10 @@ export function decideRedeployment(
     const detail = `${ask.slot}@${ask.generation} reported ${Math.round(ask.heardAgoMs!)} ms ago, later than the ring says it fell silent: ask again if it lasts`;
     return delayed(refused('still-reporting', detail));
   }
+  // Deliberate replacements do not count against the budget.
   const recent = [...state.redeployments.values()].filter(
     ({ askedBy, times }) =>
-      times.acceptedMs > now - budgetWindowMs && askedBy !== operator && !askedBy.startsWith(faultPrefix),
+      times.acceptedMs > now - budgetWindowMs && askedBy.kind !== 'operator' && askedBy.kind !== 'fault',
   );
   const ofSlot = recent.filter((row) => row.slot === ask.slot).length;
   if (ofSlot >= about.spec.redeploymentsPerSlot || recent.length >= about.spec.redeploymentsPerCluster) {
@@ -149,9 +147,9 @@ export function decideRedeployment(
 }
 
 /** Whether a holder of the lease has not been replaced since it was given. */
-function isPresent({ machines, slots }: ClusterState, holder: string): boolean {
-  if (holder === watchdogHolder) return true;
-  const machine = machines.get(holder);
+function isPresent({ machines, slots }: ClusterState, holder: LeaseHolder): boolean {
+  if (holder.kind === 'watchdog') return true;
+  const machine = machines.get(machineKey(holder.slot, holder.generation));
   return machine !== undefined && slots.get(machine.slot)?.generation === machine.generation;
 }
 
@@ -177,7 +175,8 @@ function askedSinceMs({ asked }: MachineRow, now: number): number {
 }
 
 /** What follows once it is decided that a slot's machine is replaced, whoever wants it. */
-export type Replacement = Omit<RedeploymentAsk, 'slot' | 'generation'> & {
+export type Replacement = Omit<RedeploymentAsk, 'slot' | 'generation' | 'by'> & {
+  readonly by: Actor;
   /** The next machine does not find what this one's disk held. */
   readonly emptyDisk?: true;
 };
@@ -246,7 +245,7 @@ export function replace(
         data: {
           from: generation,
           term: ask.term,
-          by: ask.by,
+          by: formatActor(ask.by),
           cause: redeployment.cause,
           reason: ask.reason,
           heard: ask.heard,

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from '../cluster-record.ts';
 import { apply, serving, t0 } from '../testing/serving-cluster.ts';
+import { machineActor } from './actor.ts';
 import { commandsFor } from './commands.ts';
 import { currentMachine, type Decision } from './decision.ts';
 import { decideLease } from './lease.ts';
@@ -175,7 +176,12 @@ describe('a bootstrap slot that is removed', () => {
     const state = serving();
     apply(state, remove(state, 'bootstrap-3'));
     const observed = { heard: false, drainMs, reportedTerm: 5 };
-    const leader = { term: 5, by: 'bootstrap-1@1', reason: 'dead', cause: 'evidence' as const };
+    const leader = {
+      term: 5,
+      by: machineActor({ slot: 'bootstrap-1', generation: 1 }),
+      reason: 'dead',
+      cause: 'evidence' as const,
+    };
     const asked = { slot: 'bootstrap-3', generation: 1, ...leader, ...observed };
     expect(codeOf(decideRedeployment(state, asked, t0))).toBe('held');
     expect(codeOf(decideRedeployNode(state, { slot: 'bootstrap-3', ...observed }, t0))).toBe('held');

@@ -11,6 +11,7 @@ import type {
   SelfTestResult,
 } from '@skep/contract';
 import type { SlotAddresses } from '../ports/launcher.ts';
+import type { Actor, LeaseHolder } from './actor.ts';
 
 export interface AboutRow {
   readonly name: string;
@@ -31,8 +32,8 @@ export interface AboutRow {
 export interface LeaseRow {
   /** 0 before the first lease. */
   readonly term: number;
-  /** A slot@generation, or `watchdog`; empty before the first lease. */
-  readonly holder: string;
+  /** Missing before the first lease. */
+  readonly holder?: LeaseHolder;
   readonly untilMs: number;
 }
 
@@ -76,7 +77,9 @@ export interface MachineRow {
   readonly asked?: { readonly sinceMs: number; readonly lastMs: number };
 }
 
-export type RedeploymentRow = RedeploymentView;
+export interface RedeploymentRow extends Omit<RedeploymentView, 'askedBy'> {
+  readonly askedBy: Actor;
+}
 
 export interface TorrentRow {
   readonly infoHash: string;
@@ -111,7 +114,7 @@ export interface TestRow {
   readonly state: 'running' | 'done';
   readonly startedAtMs: number;
   readonly untilMs: number;
-  /** Keys of the machines that are tested, by role and ordinal. */
+  /** Keys of the tested machines, by role and ordinal. Keys are short, so 10,000 fit in one stored row. */
   readonly machines: readonly string[];
 }
 

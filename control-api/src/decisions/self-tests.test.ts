@@ -1,5 +1,5 @@
 /** A run of the self-tests: who is in it, what each is told, when it ends, and that it is forgotten in small steps. */
-import type { SelfTestCheck } from '@skep/contract';
+import { parseMachineId, type SelfTestCheck } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from '../cluster-record.ts';
 import { apply, serving, silentFollower, t0 } from '../testing/serving-cluster.ts';
@@ -47,7 +47,9 @@ describe('a run', () => {
         address: state.slots.get('bootstrap-3')!.addresses.listen,
       },
     });
-    const partners = machines.map((name) => commandOf(state, name.split('@')[0]!)?.partner?.machine.slot);
+    const partners = machines.map(
+      (name) => commandOf(state, parseMachineId(name)!.slot)?.partner?.machine.slot,
+    );
     expect(partners).toEqual(['bootstrap-3', 'index-1', 'peer-1', 'peer-2', 'bootstrap-1']);
     expect(commandOf(state, 'bootstrap-2')).toBeUndefined();
   });
@@ -141,7 +143,7 @@ describe('runs that are over', () => {
     for (let run = 1; run <= 7; run++) {
       begin(state, run, t0 + run);
       for (const name of state.tests.get(idOf(run))!.machines)
-        tell(state, name.split('@')[0]!, [passed], run);
+        tell(state, parseMachineId(name)!.slot, [passed], run);
       step(state, t0 + run);
     }
     let steps = 0;

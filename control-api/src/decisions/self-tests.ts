@@ -4,7 +4,13 @@
  * A run names its machines once, as it begins, so that one that dies meanwhile is missed and not forgotten. What each
  * tells is a row of its own, for there may be ten thousand; so a run that is forgotten goes in small steps.
  */
-import type { Command, MachineId, SelfTestReport, SelfTestResult } from '@skep/contract';
+import {
+  type Command,
+  type MachineId,
+  parseMachineId,
+  type SelfTestReport,
+  type SelfTestResult,
+} from '@skep/contract';
 import {
   type Change,
   type ClusterState,
@@ -119,8 +125,7 @@ export function resultsOf({ testResults }: ClusterState, row: TestRow): SelfTest
       return [{ ...result, checks: [...result.checks] }];
     }
     if (row.state === 'running') return [];
-    const [slot, generation] = name.split('@') as [string, string];
-    return [{ slot, generation: Number(generation), outcome: 'missing', checks: [] }];
+    return [{ ...parseMachineId(name)!, outcome: 'missing', checks: [] }];
   });
 }
 

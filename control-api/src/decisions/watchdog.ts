@@ -12,10 +12,10 @@
  * otherwise the ring can still elect; or if it could and has not for twice as long, as when its members do not hear
  * each other.
  */
+
+import { formatMachineId } from '@skep/contract';
 import { type Change, type ClusterState, currentMachine, type Decided, put } from './decision.ts';
 import { isHeld } from './lease.ts';
-
-export const watchdogHolder = 'watchdog';
 
 export interface WatchdogOrder {
   readonly term: number;
@@ -40,7 +40,7 @@ export function decideWatchdog(
   const nothing = { answer: undefined };
   const { about, lease } = state;
   if (about.state === 'deleting') return nothing;
-  const renewing = lease.holder === watchdogHolder && isHeld(lease, now);
+  const renewing = lease.holder?.kind === 'watchdog' && isHeld(lease, now);
   const provenLeaderless = !lostVoters(state).canElect && (!isHeld(lease, now) || isHolderDead(state));
   if (!renewing && !provenLeaderless && isHeld(lease, now)) return nothing;
   const leaderlessMs = now - (renewing ? sinceMs : Math.max(lease.untilMs, sinceMs));
@@ -48,12 +48,12 @@ export function decideWatchdog(
   const victims = victimsOf(state, silent, leaderlessMs >= 2 * about.spec.watchdogMs);
   if (victims.length === 0) return nothing;
   const term = renewing ? lease.term : lease.term + 1;
-  const taken: Change = put.lease({ term, holder: watchdogHolder, untilMs: now + about.spec.leaseMs });
+  const taken: Change = put.lease({ term, holder: { kind: 'watchdog' }, untilMs: now + about.spec.leaseMs });
   return {
     answer: { term, victims },
     changes: [taken],
     guards: ['about'],
-    events: renewing ? [] : [{ kind: 'lease-granted', data: { term, holder: watchdogHolder } }],
+    events: renewing ? [] : [{ kind: 'lease-granted', data: { term, holder: 'watchdog' } }],
   };
 }
 
@@ -95,6 +95,7 @@ function isDead(state: ClusterState, slot: string): boolean {
 }
 
 function isHolderDead({ lease, machines }: ClusterState): boolean {
-  const machine = machines.get(lease.holder);
+  if (lease.holder?.kind !== 'machine') return false;
+  const machine = machines.get(formatMachineId(lease.holder));
   return machine !== undefined && (machine.state === 'dead' || machine.gone);
 }

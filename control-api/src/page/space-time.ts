@@ -99,7 +99,7 @@ function subjectOf({ kind }: ClusterEvent): Subject {
 }
 
 function laneOf(event: ClusterEvent): string {
-  return originOf(event).split('@')[0]!;
+  return originOf(event) === controlApiNode ? controlApiNode : event.slot!;
 }
 
 /** A line of dots and one of lines, across the top. */

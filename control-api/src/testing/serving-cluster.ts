@@ -1,6 +1,7 @@
 /** A cluster's rows as they are once all is well: what tests of decisions begin with. */
 import { ClusterSpec, type Report } from '@skep/contract';
 import { ClusterRecord } from '../cluster-record.ts';
+import { machineActor } from '../decisions/actor.ts';
 import { decideCreateCluster, slotCount } from '../decisions/cluster-creation.ts';
 import type { Decision } from '../decisions/decision.ts';
 import { decideLease } from '../decisions/lease.ts';
@@ -17,7 +18,7 @@ export const silentFollower: RedeploymentAsk = {
   slot: 'bootstrap-3',
   generation: 1,
   term: 5,
-  by: 'bootstrap-1@1',
+  by: machineActor({ slot: 'bootstrap-1', generation: 1 }),
   reason: 'silent',
   cause: 'silence',
   heard: false,

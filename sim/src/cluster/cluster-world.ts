@@ -4,6 +4,7 @@
  * the truth that invariants are judged by.
  */
 import { type ApiClient, ApiError, ClusterSpec, controlApiNode } from '@skep/contract';
+import { formatActor } from '@skep/control-api';
 import type { Host } from '@skep/p2p-core/host';
 import type { FabricOptions, SimHost, TraceEntry } from '../host/index.ts';
 import { RandomStream, SimWorld } from '../host/index.ts';
@@ -143,7 +144,8 @@ export class ClusterWorld {
 
   /** The slot whose machine holds the lease, if any does. */
   get leader(): string | undefined {
-    const slot = this.ledger.lease?.holder.split('@')[0];
+    const holder = this.ledger.lease?.holder;
+    const slot = holder?.kind === 'machine' ? holder.slot : undefined;
     return slot !== undefined && this.ledger.slots.has(slot) ? slot : undefined;
   }
 
@@ -177,12 +179,13 @@ export class ClusterWorld {
         return `${slot.slot} has a machine of another generation`;
     }
     if (this.ledger.effectCount > 0) return `${this.ledger.effectCount} effects are not carried out`;
-    const { holder = '' } = this.ledger.lease ?? {};
+    const { holder } = this.ledger.lease ?? {};
     const holds = [...this.ledger.slots.values()].some(
-      (slot) => `${slot.slot}@${slot.generation}` === holder,
+      (slot) =>
+        holder?.kind === 'machine' && slot.slot === holder.slot && slot.generation === holder.generation,
     );
     if (!holds || this.nowMs > this.ledger.leaseGivenAtMs + this.spec.leaseMs)
-      return `nobody of the ring leads (${holder})`;
+      return `nobody of the ring leads (${formatActor(holder)})`;
     return undefined;
   }
 

@@ -1,5 +1,6 @@
 /** Invariants of who leads: votes, elections, terms, the lease. */
 import { formatMachineId, type MachineId } from '@skep/contract';
+import { formatActor } from '@skep/control-api';
 import type { Invariant } from './invariants.ts';
 
 /** A slot@generation is one voter, over all reboots. */
@@ -79,7 +80,8 @@ export function leadersActWithinTheirLease(): Invariant {
     id: 'a leader acts only while its lease runs',
     onCommit(world, change) {
       if (change.table !== 'lease' || change.after === undefined) return undefined;
-      const { term, holder } = change.after;
+      const { term } = change.after;
+      const holder = formatActor(change.after.holder);
       endsMs.set(`${change.uid} ${holder} in term ${term}`, world.nowMs + world.spec.leaseMs);
       return undefined;
     },
@@ -119,7 +121,8 @@ export function oneHolderPerTerm(): Invariant {
     id: 'one lease holder per term',
     onCommit(_world, change) {
       if (change.table !== 'lease' || change.after === undefined) return undefined;
-      const { term, holder } = change.after;
+      const { term } = change.after;
+      const holder = formatActor(change.after.holder);
       const before = holders.get(`${change.uid} ${term}`);
       holders.set(`${change.uid} ${term}`, holder);
       if (before !== undefined && before !== holder) {

@@ -9,10 +9,10 @@ export function oldGenerationsAreRefused(): Invariant {
   return {
     id: 'an old generation is accepted by nobody',
     onCommit(world, change) {
-      if (change.table === 'lease' && change.after !== undefined) {
-        const [slot = '', generation] = change.after.holder.split('@');
-        if (generation === undefined || Number(generation) === currentOf(world, slot)) return undefined;
-        return `the lease was given to ${change.after.holder}, whose slot is in generation ${currentOf(world, slot)}`;
+      if (change.table === 'lease' && change.after?.holder?.kind === 'machine') {
+        const { slot, generation } = change.after.holder;
+        if (generation === currentOf(world, slot)) return undefined;
+        return `the lease was given to ${slot}@${generation}, whose slot is in generation ${currentOf(world, slot)}`;
       }
       if (change.table !== 'machines' || change.after === undefined || change.before === undefined) {
         return undefined;
@@ -79,8 +79,6 @@ export function oneCredentialPerMachine(): Invariant {
 
 const budgetWindowMs = 60_000;
 const usualBudget = { perSlot: 4, perCluster: 20 };
-/** Whoever asks on purpose is not counted, and need not give a reason. */
-const operator = 'operator';
 
 /** By the control API's own clock: one that comes back with its wall clock set ahead forgives what was before. */
 export function budgetsAreKept(): Invariant {
@@ -92,7 +90,8 @@ export function budgetsAreKept(): Invariant {
         return undefined;
       const { uid } = change;
       const { slot, times, askedBy } = change.after;
-      if (askedBy === operator) return undefined;
+      // An operator's redeployments do not count against the budget.
+      if (askedBy.kind === 'operator') return undefined;
       begun.push({ uid, slot, atMs: times.acceptedMs });
       const recent = begun.filter((one) => one.uid === uid && one.atMs > times.acceptedMs - budgetWindowMs);
       const ofSlot = recent.filter((one) => one.slot === slot).length;
@@ -162,7 +161,8 @@ export function onlyTheDeadAreReplaced(): Invariant {
         return undefined;
       if (change.after.generation === change.before.generation) return undefined;
       const { slot, generation } = change.before;
-      if (world.ledger.redeployment(slot, change.after.generation)?.askedBy === operator) return undefined;
+      if (world.ledger.redeployment(slot, change.after.generation)?.askedBy.kind === 'operator')
+        return undefined;
       const machine = world.fleet
         .living()
         .find(({ ref }) => ref.slot === slot && ref.generation === generation);
