@@ -1,66 +1,204 @@
-/** The library as a stranger gets it: packed, installed from the tarball, type-checked and run. */
-import { execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+/**
+ * Packs the four packages, installs the tarballs into an empty project, and uses them with plain Node.
+ * Third-party dependencies come from npm's cache, or from the registry if they are not cached.
+ */
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  cpSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
+import { delimiter, dirname, join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { promisify } from 'node:util';
+import { ImageBuilder } from '@skep/infra';
+import { App, Stack } from 'aws-cdk-lib';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
 const root = join(import.meta.dirname, '..');
 const scratch = mkdtempSync(join(tmpdir(), 'skep-package-'));
-afterAll(() => rmSync(scratch, { recursive: true, force: true }));
+const clone = join(scratch, 'clone');
+const project = join(scratch, 'project');
+const read = (...path: string[]) => readFileSync(join(...path), 'utf8');
+const workspaces: string[] = JSON.parse(read(root, 'package.json')).workspaces;
 
-it('packs with types, and runs from its tarball', { timeout: 120_000 }, () => {
-  // From a copy: while npm packs, the package's exports name compiled files, which other tests must not see.
-  const copy = join(scratch, 'workspace');
-  for (const name of ['p2p-core', 'tsconfig.json', 'LICENSE']) {
-    cpSync(join(root, name), join(copy, name), {
+const projectFiles = {
+  'package.json': JSON.stringify({ type: 'module' }),
+  'tsconfig.json': JSON.stringify({
+    compilerOptions: { module: 'nodenext', types: ['node'], strict: true, noEmit: true },
+    include: ['*.ts'],
+  }),
+  'files/data.bin': 'bees'.repeat(25_000),
+  'example.ts': /```ts\n(.+?)```/s.exec(read(root, 'p2p-core/README.md'))![1]!.replaceAll('/srv', project),
+  'world.test.ts': `
+    import assert from 'node:assert/strict';
+    import { test } from 'node:test';
+    import { leaderNode, simulate } from '@skep/sim';
+    test('replaces a crashed leader', async () => {
+      const world = await simulate({ seed: 1, cluster: { bootstrap: 3, peers: 2 } });
+      const leader = world.leader!;
+      world.inject({ kind: 'crash', nodes: [leaderNode] });
+      await world.until(() => world.generationOf(leader) === 2);
+      assert.deepEqual(world.violations, []);
+    });
+    // @ts-expect-error The type of "peers" comes from @skep/contract, which is inside the package.
+    export const invalid = () => simulate({ seed: 1, cluster: { peers: 'two' } });`,
+  'app.ts': `
+    import { Cluster } from '@skep/infra';
+    import { App, Stack } from 'aws-cdk-lib';
+    import * as ec2 from 'aws-cdk-lib/aws-ec2';
+    const app = new App({ outdir: '../assembly' });
+    const stack = new Stack(app, 'Bees');
+    const cluster = new Cluster(stack, 'Cluster', {
+      network: {
+        vpc: new ec2.Vpc(stack, 'Vpc'),
+        nodeSubnets: { subnetType: ec2.SubnetType.PRIVATE_WITH_EGRESS },
+        controlSubnets: { subnetType: ec2.SubnetType.PUBLIC },
+      },
+      nodeInstanceType: new ec2.InstanceType('c7g.large'),
+    });
+    app.synth();
+    console.log(cluster.imageBuilder.sourceHash);`,
+};
+
+/** Acts as the registry for @skep packages, and as an AWS account that only answers GetCallerIdentity. */
+const requests: string[] = [];
+const server = createServer(async (request, response) => {
+  const body = await text(request);
+  requests.push(`${request.url} ${body}`);
+  if (body.includes('Action=GetCallerIdentity')) {
+    response.end(`<GetCallerIdentityResponse><GetCallerIdentityResult>
+      <Account>123456789012</Account><Arn>arn:aws:iam::123456789012:user/ada</Arn>
+      </GetCallerIdentityResult></GetCallerIdentityResponse>`);
+  } else response.writeHead(403).end();
+});
+const serverUrl = () => `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+
+/** Resolves with the standard output. Rejects with all output if the command fails. */
+async function run(command: string, args: string[], cwd = project): Promise<string> {
+  // These variables would lead back to the checkout, or to the user's AWS account.
+  const inherited = Object.entries(process.env).filter(
+    ([name]) => !/^(NODE_PATH|NODE_COMPILE_CACHE|npm_config_local_prefix|AWS_)/.test(name),
+  );
+  const path = process.env.PATH!.split(delimiter).filter((folder) => !folder.endsWith('node_modules/.bin'));
+  const env = {
+    ...Object.fromEntries(inherited),
+    PATH: [dirname(process.execPath), ...path].join(delimiter),
+    SKEP_STATE: join(scratch, 'state'),
+    XDG_CACHE_HOME: join(scratch, 'cache'),
+    CDK_HOME: join(scratch, 'cdk'),
+    AWS_ENDPOINT_URL: serverUrl(),
+    AWS_ACCESS_KEY_ID: 'test',
+    AWS_SECRET_ACCESS_KEY: 'test',
+  };
+  const { stdout } = await promisify(execFile)(command, args, { cwd, env }).catch((error) => {
+    throw new Error(`${error.message}${error.stdout}`);
+  });
+  return stdout.trim();
+}
+const skep = (...args: string[]) => run('npx', ['--no', '--', 'skep', ...args]);
+
+beforeAll(async () => {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  // Packing rewrites package.json for a moment, so it runs in a copy that other tests do not use.
+  const rootFiles = [...globSync('*.json', { cwd: root }), '.dockerignore', '.gitignore', 'LICENSE'];
+  for (const name of [...workspaces, 'scripts', ...rootFiles]) {
+    cpSync(join(root, name), join(clone, name), {
       recursive: true,
       filter: (path) => !/\/(dist|node_modules)$/.test(path),
     });
   }
-  symlinkSync(join(root, 'node_modules'), join(copy, 'node_modules'));
-  execFileSync('npm', ['pack', '--silent', '--pack-destination', scratch], {
-    cwd: join(copy, 'p2p-core'),
-    stdio: ['ignore', 'ignore', 'inherit'],
-  });
-  const tarball = readdirSync(scratch).find((name) => name.endsWith('.tgz'));
-  expect(tarball).toBeDefined();
-  const installed = join(scratch, 'node_modules/@skep/p2p-core');
-  mkdirSync(installed, { recursive: true });
-  execFileSync('tar', ['-xzf', join(scratch, tarball!), '-C', installed, '--strip-components=1']);
-  for (const dependency of ['bencode', 'uint8-util', '@types']) {
-    symlinkSync(join(root, 'node_modules', dependency), join(scratch, 'node_modules', dependency));
-  }
-  writeFileSync(
-    join(scratch, 'consumer.ts'),
-    `import { createNode, type Node } from '@skep/p2p-core';
-     import { createNodeHost } from '@skep/p2p-core/host/node';
-     const host = createNodeHost();
-     const node: Node = await createNode({ host }, { listen: { host: '127.0.0.1', port: 0 }, dht: false });
-     console.log(typeof node.listen.port);
-     await node.close();
-     await host.close();
-    `,
+  symlinkSync(join(root, 'node_modules'), join(clone, 'node_modules'));
+  const packages = ['skep', '@skep/p2p-core', '@skep/sim', '@skep/infra'];
+  await run('npm', ['pack', '--loglevel=error', ...packages.flatMap((name) => ['-w', name])], clone);
+
+  mkdirSync(join(project, 'files'), { recursive: true });
+  for (const [name, content] of Object.entries(projectFiles)) writeFileSync(join(project, name), content);
+  const pinned = ['aws-cdk', 'aws-cdk-lib', 'constructs', '@types/node'].map(
+    (name) => `${name}@${JSON.parse(read(root, 'node_modules', name, 'package.json')).version}`,
   );
-  writeFileSync(
-    join(scratch, 'tsconfig.json'),
-    JSON.stringify({
-      compilerOptions: {
-        module: 'nodenext',
-        target: 'es2024',
-        lib: ['es2024'],
-        types: ['node'],
-        strict: true,
-        outDir: 'out',
-        rootDir: '.',
-      },
-      files: ['consumer.ts'],
-    }),
-  );
-  writeFileSync(join(scratch, 'package.json'), JSON.stringify({ type: 'module' }));
-  execFileSync(process.execPath, [join(root, 'node_modules/typescript/bin/tsc'), '-p', scratch], {
-    stdio: 'inherit',
+  const flags = ['--prefer-offline', '--no-audit', '--ignore-scripts', `--@skep:registry=${serverUrl()}`];
+  await run('npm', ['install', ...flags, ...globSync(join(clone, '*.tgz')), ...pinned]);
+}, 600_000);
+
+afterAll(() => {
+  server.close();
+  rmSync(scratch, { recursive: true, force: true });
+});
+
+describe('the installed packages', { timeout: 180_000 }, () => {
+  it('need no @skep package from a registry', () => {
+    expect(requests).toEqual([]);
+    for (const name of ['skep', '@skep/p2p-core', '@skep/sim', '@skep/infra']) {
+      const { dependencies, peerDependencies } = JSON.parse(
+        read(project, 'node_modules', name, 'package.json'),
+      );
+      expect(JSON.stringify([dependencies, peerDependencies])).not.toContain('@skep/');
+    }
   });
-  const output = execFileSync(process.execPath, [join(scratch, 'out/consumer.js')], { encoding: 'utf8' });
-  expect(output.trim()).toBe('number');
+
+  it('were packed without a lasting change to the workspaces', () => {
+    for (const folder of workspaces) {
+      expect(read(clone, folder, 'package.json')).toBe(read(root, folder, 'package.json'));
+      expect(existsSync(join(clone, folder, 'dist/package'))).toBe(false);
+    }
+  });
+
+  it('have types that resolve', async () => {
+    expect(await run('node', [join(root, 'node_modules/typescript/bin/tsc')])).toBe('');
+  });
+
+  it('run the demo', async () => {
+    expect(await skep('demo', '--exit')).toContain('bootstrap-');
+  });
+
+  it('run the example from the library’s README', async () => {
+    await run('node', ['example.ts']);
+    expect(read(project, 'copy/data.bin')).toBe(projectFiles['files/data.bin']);
+  });
+
+  it('run a test in a simulated world', async () => {
+    expect(await run('node', ['--test', 'world.test.ts'])).toContain('pass 1');
+  });
+
+  it('synthesise a CDK app with the repository’s image source and loadable Lambda bundles', async () => {
+    const stack = new Stack(new App({ outdir: join(scratch, 'reference') }));
+    expect(await run('node', ['app.ts'])).toBe(new ImageBuilder(stack, 'Image').sourceHash);
+
+    // The assembly is outside the project, so the bundles cannot load anything from node_modules.
+    const bundle = dirname(globSync(join(scratch, 'assembly/asset.*/reap.mjs'))[0]!);
+    const handlers = read(scratch, 'assembly/Bees.template.json').matchAll(/"(?!index)([a-z-]+)\.handler"/g);
+    const script = [...handlers].map(
+      ([, name]) => `console.log(typeof (await import('./${name}.mjs')).handler);`,
+    );
+    const output = await run('node', ['--input-type=module', '-e', script.join('')], bundle);
+    expect(output.split('\n')).toEqual(Array(7).fill('function'));
+  });
+
+  it('run `skep deploy` as far as its first CloudFormation request', async () => {
+    await expect(skep('deploy', '--yes', '--region', 'eu-central-1')).rejects.toThrow();
+    expect(read(scratch, 'state/deployments/Skep.log')).toContain('Synthesis time');
+    expect(requests.join('\n')).toContain('Action=DescribeStacks');
+  });
+
+  it.each(['aws-cdk', '@skep/infra'])('say what to install if `skep deploy` cannot find %s', async (name) => {
+    const folder = join(project, 'node_modules', name);
+    renameSync(folder, `${folder}-hidden`);
+    try {
+      await expect(skep('deploy')).rejects.toThrow('npm install aws-cdk path/to/skep-infra');
+    } finally {
+      renameSync(`${folder}-hidden`, folder);
+    }
+  });
 });

@@ -21,6 +21,9 @@ function keepCompiledCode() {
 
 /** What to run: the bundle, or the sources with SKEP_DEBUG, because errors are easier to find there. */
 async function program() {
+  // An installed package contains only compiled code; see scripts/pack.ts.
+  const compiled = new URL('../src/command-line.js', import.meta.url);
+  if (existsSync(compiled)) return compiled.href;
   const sources = '../src/command-line.ts';
   if (process.env.SKEP_DEBUG) return sources;
   const { bundledCommandLine } = await import('../src/bundle.ts');

@@ -3,7 +3,8 @@
  * that own what it touches; here each has its program, its environment, its log, and the right to write there.
  */
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, parse } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { AssetHashType, Duration } from 'aws-cdk-lib';
 import * as iam from 'aws-cdk-lib/aws-iam';
 import * as lambda from 'aws-cdk-lib/aws-lambda';
@@ -49,7 +50,7 @@ export class Functions extends Construct {
 
   constructor(scope: Construct, id: string, props: FunctionsProps = {}) {
     super(scope, id);
-    const code = bundle(props.source ?? join(import.meta.dirname, '../..'));
+    const code = bundle(props.source);
     this.#functions = new Map(names.map((name) => [name, this.#make(name, code)]));
   }
 
@@ -83,16 +84,21 @@ export class Functions extends Construct {
 }
 
 /** One archive for all functions: esbuild starts once, and they share the files that several of them import. */
-function bundle(source: string): lambda.Code {
+function bundle(source: string | undefined): lambda.Code {
+  // The handlers are TypeScript in the repository and JavaScript in an installed package.
+  const { dir, ext } =
+    source === undefined
+      ? parse(fileURLToPath(import.meta.resolve('@skep/lambdas/instance-boot')))
+      : { dir: join(source, 'lambdas/src'), ext: '.ts' };
   const entryPoints = names.map((name) => ({
-    in: join(source, 'lambdas/src', name, 'handler.ts'),
+    in: join(dir, name, `handler${ext}`),
     out: name,
   }));
   for (const { in: entry, out: name } of entryPoints)
     if (!existsSync(entry)) throw new Error(`the function ${name} has no program: ${entry} is missing`);
   const tryBundle = (outdir: string) => {
     buildSync({
-      ...{ absWorkingDir: source, entryPoints, outdir, outExtension: { '.js': '.mjs' } },
+      ...{ absWorkingDir: join(dir, '../..'), entryPoints, outdir, outExtension: { '.js': '.mjs' } },
       ...{ bundle: true, splitting: true, platform: 'node', target: 'node24', format: 'esm' },
       ...{ mainFields: ['module', 'main'], sourcemap: true, sourcesContent: false, logLevel: 'warning' },
       // CommonJS packages load Node's own modules with `require`.
@@ -102,7 +108,7 @@ function bundle(source: string): lambda.Code {
     });
     return true;
   };
-  return lambda.Code.fromAsset(join(source, 'lambdas/src'), {
+  return lambda.Code.fromAsset(dir, {
     assetHashType: AssetHashType.OUTPUT,
     // CDK runs the image only if `tryBundle` gives false.
     bundling: { image: runtime.bundlingImage, local: { tryBundle } },

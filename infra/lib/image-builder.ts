@@ -5,7 +5,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Duration, IgnoreMode, RemovalPolicy, Validations } from 'aws-cdk-lib';
+import { type CopyOptions, Duration, IgnoreMode, RemovalPolicy, Validations } from 'aws-cdk-lib';
 import * as codebuild from 'aws-cdk-lib/aws-codebuild';
 import * as ecr from 'aws-cdk-lib/aws-ecr';
 import * as iam from 'aws-cdk-lib/aws-iam';
@@ -39,6 +39,11 @@ export interface ImageBuilderProps {
 
 /** The same as the image `node` of Docker Hub, without its limits on who may pull how often. */
 const defaultBaseImage = 'public.ecr.aws/docker/library/node:24-slim';
+/** The repository, or in an installed package the copy that scripts/pack.ts adds. */
+const defaultSource = join(
+  import.meta.dirname,
+  import.meta.url.endsWith('.js') ? '../image-source' : '../..',
+);
 const dockerfile = 'node-agent/Dockerfile';
 const buildTimeout = Duration.minutes(14);
 const untaggedImagesKeptDays = 1;
@@ -54,7 +59,7 @@ export class ImageBuilder extends Construct {
 
   constructor(scope: Construct, id: string, props: ImageBuilderProps = {}) {
     super(scope, id);
-    const { source = join(import.meta.dirname, '../..'), architecture = defaultArchitecture } = props;
+    const { source = defaultSource, architecture = defaultArchitecture } = props;
 
     this.repository = new ecr.Repository(this, 'Repository', {
       imageScanOnPush: true,
@@ -75,11 +80,7 @@ export class ImageBuilder extends Construct {
       ],
     });
 
-    const asset = new Asset(this, 'Source', {
-      path: source,
-      ignoreMode: IgnoreMode.DOCKER,
-      exclude: [...ignoredByDocker(source), `!${dockerfile}`, '!.dockerignore'],
-    });
+    const asset = new Asset(this, 'Source', { path: source, ...sourceFilter(source) });
     this.sourceHash = asset.assetHash;
 
     this.logGroup = deploymentLogs(this, 'Logs');
@@ -150,6 +151,14 @@ export class ImageBuilder extends Construct {
 /** The commands and their phases, as CodeBuild reads them. */
 export function readBuildSpec(): Record<string, unknown> {
   return parse(readFileSync(join(import.meta.dirname, 'buildspec.yml'), 'utf8'));
+}
+
+/** Selects the files in `source` that the image build needs. */
+export function sourceFilter(source: string): CopyOptions {
+  return {
+    ignoreMode: IgnoreMode.DOCKER,
+    exclude: [...ignoredByDocker(source), `!${dockerfile}`, '!.dockerignore'],
+  };
 }
 
 function ignoredByDocker(source: string): string[] {

@@ -30,20 +30,19 @@ export interface CdkEnd {
   readonly complaint: string;
 }
 
-/** The folder with cdk.json. */
-const appDirectory = fileURLToPath(new URL('../../../', import.meta.url));
 const mostComplaint = 20_000;
 
 /** Runs `cdk WORDS…` to its end. Rejects with CliError if it is not installed. */
 export async function runCdk(words: readonly string[], options: CdkOptions): Promise<CdkEnd> {
   options.signal.throwIfAborted();
+  const { program, appDirectory } = findCdk();
   mkdirSync(dirname(options.logFile), { recursive: true, mode: 0o700 });
   const log = openSync(options.logFile, 'w', 0o600);
   // Not in the app's own folder, where another command may be at it, and where this user may not write.
   const assembly = mkdtempSync(join(tmpdir(), 'skep-assembly-'));
   try {
     const told = [...words, ...flagsOf(options), '--output', assembly];
-    const child = spawn(process.execPath, [program(), ...told], {
+    const child = spawn(process.execPath, [program, ...told], {
       cwd: appDirectory,
       detached: true,
       stdio: ['ignore', 'pipe', 'pipe'],
@@ -93,15 +92,23 @@ function environment({ region }: CdkOptions): NodeJS.ProcessEnv {
   };
 }
 
-function program(): string {
+/** Finds the CDK CLI and the folder with cdk.json. Throws a `CliError` that says what to install. */
+export function findCdk(): { program: string; appDirectory: string } {
+  const folderOf = (file: string) => dirname(createRequire(import.meta.url).resolve(file));
+  // In the repository, this code runs from a .ts source or an .mjs bundle.
+  const isInstalled = import.meta.url.endsWith('.js');
   try {
-    return join(dirname(createRequire(import.meta.url).resolve('aws-cdk/package.json')), 'bin', 'cdk');
+    return {
+      program: join(folderOf('aws-cdk/package.json'), 'bin', 'cdk'),
+      appDirectory: isInstalled
+        ? folderOf('@skep/infra/cdk.json')
+        : fileURLToPath(new URL('../../../', import.meta.url)),
+    };
   } catch (cause) {
-    throw new CliError(
-      'no-cdk',
-      exitCodes.machine,
-      'The CDK CLI (aws-cdk) is not installed beside Skep: run `npm ci` in its folder.',
-      { cause },
-    );
+    const message = isInstalled
+      ? 'This command needs the CDK CLI and @skep/infra. Run `npm pack -w @skep/infra` in a clone of Skep, ' +
+        'then `npm install aws-cdk path/to/skep-infra-*.tgz` where you installed skep.'
+      : 'The CDK CLI (aws-cdk) is not installed. Run `npm ci` in your clone of Skep.';
+    throw new CliError('no-cdk', exitCodes.machine, message, { cause });
   }
 }

@@ -2,6 +2,7 @@
 import { Command } from 'commander';
 import { absolutePath, parseTimeToLive } from '../arguments.ts';
 import { type AppContext, costlyContext, parseContext } from '../aws/app-context.ts';
+import { findCdk } from '../aws/cdk.ts';
 import type { Cost } from '../aws/cost.ts';
 import { tellCost } from '../aws/cost-table.ts';
 import { meantDeployment } from '../aws/deployment.ts';
@@ -49,6 +50,8 @@ async function deploy(
   flags: DeployFlags,
 ): Promise<undefined> {
   const { host, output } = context;
+  // Report a missing CDK before asking for credentials or confirmation.
+  findCdk();
   const spec = await readSpec(host, specPath, {});
   const deployment = await meantDeployment(context, flags);
   const { account, stack, region } = deployment;

@@ -1,0 +1,145 @@
+/**
+ * The `prepack` and `postpack` hook of every package that users install. npm runs it in the package's folder.
+ *
+ * Node does not run TypeScript below node_modules, so `prepare` compiles the package to `dist/package` and
+ * points package.json there. No @skep package is on a registry, so the workspaces that the package needs go
+ * to `dist/package/node_modules`. `restore` undoes all this; `npm run postpack` also repairs a killed pack.
+ */
+import { execFileSync } from 'node:child_process';
+import {
+  cpSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { join, resolve } from 'node:path';
+
+interface Workspace {
+  readonly folder: string;
+  readonly manifest: {
+    readonly name: string;
+    readonly version: string;
+    readonly exports: Record<string, string>;
+    readonly bin?: Record<string, string>;
+    readonly dependencies?: Record<string, string>;
+  };
+}
+
+const root = join(import.meta.dirname, '..');
+const output = './dist/package/';
+const savedManifest = 'package.source.json';
+const testCode = /\.test\.ts$|\/(testing|testdata|fixtures)\/|compliance/;
+
+/**
+ * Workspaces that a package must share with the user's code. A simulated Host throws p2p-core's errors, and
+ * `instanceof` would fail with two copies. These are not declared as peer dependencies, because npm would
+ * look for a missing peer on the registry.
+ */
+const installedByUser: Record<string, string[]> = { '@skep/sim': ['@skep/p2p-core'] };
+
+const readJson = (path: string) => JSON.parse(readFileSync(path, 'utf8'));
+const writeJson = (path: string, value: unknown) =>
+  writeFileSync(path, `${JSON.stringify(value, null, 2)}\n`);
+
+async function prepare(): Promise<void> {
+  const manifest: Workspace['manifest'] = readJson('package.json');
+  const { workspaces, dependencies } = resolveDependencies(manifest.name);
+  const isLibrary = manifest.bin === undefined;
+  for (const workspace of workspaces) {
+    const { name } = workspace.manifest;
+    compile(workspace, resolve(output, name === manifest.name ? '.' : `node_modules/${name}`), isLibrary);
+  }
+  const exports = isLibrary ? compiledPaths(manifest.exports, output) : {};
+  if (manifest.name === '@skep/infra') {
+    await addDeploymentFiles();
+    exports['./cdk.json'] = `${output}cdk.json`;
+  }
+  cpSync(join(root, 'LICENSE'), 'LICENSE');
+  cpSync('package.json', savedManifest);
+  const bin = manifest.bin && compiledPaths(manifest.bin, output);
+  writeJson('package.json', { ...manifest, exports, bin, dependencies, files: ['dist/package'] });
+}
+
+function restore(): void {
+  if (existsSync(savedManifest)) renameSync(savedManifest, 'package.json');
+  for (const path of ['LICENSE', output]) rmSync(path, { recursive: true, force: true });
+}
+
+/** Returns the workspaces that go into a package, and all their third-party dependencies. */
+function resolveDependencies(packageName: string) {
+  const all = new Map<string, Workspace>();
+  for (const folder of readJson(join(root, 'package.json')).workspaces) {
+    const manifest = readJson(join(root, folder, 'package.json'));
+    all.set(manifest.name, { folder: join(root, folder), manifest });
+  }
+  const workspaces = new Set([all.get(packageName)!]);
+  const dependencies: Record<string, string> = {};
+  // This loop also visits the workspaces that it adds.
+  for (const { manifest } of workspaces) {
+    for (const [name, version] of Object.entries(manifest.dependencies ?? {})) {
+      if (installedByUser[packageName]?.includes(name)) continue;
+      if (all.has(name)) workspaces.add(all.get(name)!);
+      else if ((dependencies[name] ?? version) === version) dependencies[name] = version;
+      else throw new Error(`Workspaces need ${name} ${dependencies[name]} and ${version}. Use one version.`);
+    }
+  }
+  return { workspaces, dependencies };
+}
+
+/** Compiles a workspace's TypeScript to `outDir` and copies its other files there. Skips test code. */
+function compile({ folder, manifest }: Workspace, outDir: string, declaration: boolean): void {
+  mkdirSync(outDir, { recursive: true });
+  const files: string[] = [];
+  for (const name of globSync('{bin,lib,src}/**', { cwd: folder })) {
+    const path = join(folder, name);
+    if (testCode.test(name) || statSync(path).isDirectory()) continue;
+    if (name.endsWith('.ts')) files.push(path);
+    else cpSync(path, join(outDir, name));
+  }
+  const project = join(outDir, 'tsconfig.json');
+  writeJson(project, {
+    extends: join(root, 'tsconfig.json'),
+    // `npm run check` checks the types.
+    compilerOptions: { noEmit: false, noCheck: true, declaration, rootDir: folder, outDir },
+    files,
+    include: [],
+  });
+  execFileSync(process.execPath, [join(root, 'node_modules/typescript/bin/tsc'), '-p', project], {
+    stdio: 'inherit',
+  });
+  rmSync(project);
+  const { name, version, exports } = manifest;
+  writeJson(join(outDir, 'package.json'), {
+    name,
+    version,
+    type: 'module',
+    exports: compiledPaths(exports, './'),
+  });
+}
+
+function compiledPaths(paths: Record<string, string>, prefix: string): Record<string, string> {
+  return Object.fromEntries(
+    Object.entries(paths)
+      .filter(([, path]) => !testCode.test(path))
+      .map(([name, path]) => [name, path.replace('./', prefix).replace(/\.ts$/, '.js')]),
+  );
+}
+
+/** Adds the Docker build context of the image, and the cdk.json that `skep deploy` uses. */
+async function addDeploymentFiles(): Promise<void> {
+  const { FileSystem } = await import('aws-cdk-lib');
+  const { sourceFilter } = await import('@skep/infra/image-builder');
+  const source = resolve(output, 'image-source');
+  mkdirSync(source);
+  FileSystem.copyDirectory(root, source, sourceFilter(root));
+  writeJson(join(output, 'cdk.json'), { ...readJson(join(root, 'cdk.json')), app: 'node bin/skep.js' });
+}
+
+if (process.cwd() === root) throw new Error('Run this script through npm, for example: npm pack -w skep');
+restore();
+if (process.argv[2] === 'prepare') await prepare();
