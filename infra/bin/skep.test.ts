@@ -1,7 +1,4 @@
-/**
- * The app as `cdk` runs it: the same context gives the same assembly, byte for byte, wherever and whenever it is run; the
- * functions bundled, without Docker and without a network; what is wrong is told in a sentence.
- */
+/** Runs the app in a child process, as the CDK CLI does. */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,7 +7,7 @@ import { stackOutputs } from 'skep/aws/stack-outputs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
 const program = join(import.meta.dirname, 'skep.ts');
-const patienceMs = 180_000;
+const timeoutMs = 180_000;
 
 const scratch = mkdtempSync(join(tmpdir(), 'skep-synthesis-'));
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
@@ -27,7 +24,7 @@ function synthesise({ context, cwd = tmpdir(), environment = {} }: Run) {
     cwd,
     encoding: 'utf8',
     env: {
-      // No Docker, and no package manager that could fetch anything.
+      // Synthesis must work without Docker and without downloads.
       PATH: process.env.PATH,
       CDK_OUTDIR: directory,
       CDK_CONTEXT_JSON: JSON.stringify(context),
@@ -39,7 +36,7 @@ function synthesise({ context, cwd = tmpdir(), environment = {} }: Run) {
   return { status, stderr, directory };
 }
 
-/** What each file has in it, but for how long it took. */
+/** Reads all files of an assembly, except the one with timings. */
 function contents(directory: string): Record<string, string> {
   const files = readdirSync(directory, { recursive: true, encoding: 'utf8' })
     .map((name) => join(directory, name))
@@ -48,15 +45,15 @@ function contents(directory: string): Record<string, string> {
   return Object.fromEntries(files.filter(([name]) => name !== 'performance-counters.json'));
 }
 
-/** The templates have tests of their own, which take less time. */
+/** These tests are slow. The quicker tests in ../lib cover the templates. */
 describe.runIf(process.env.SKEP_TEST_ALL === '1')('the app', () => {
   const context = { stack: 'Bees', peers: '7', zones: 'eu-central-1a', expiresAt: '2027-01-31T18:00:00Z' };
   let first: ReturnType<typeof synthesise>;
   beforeAll(() => {
     first = synthesise({ context, environment: { TZ: 'Pacific/Auckland', LANG: 'C' } });
-  }, patienceMs);
+  }, timeoutMs);
 
-  it('gives the same assembly from another place, in another zone of time', { timeout: patienceMs }, () => {
+  it('produces the same assembly in another directory and time zone', { timeout: timeoutMs }, () => {
     expect(first).toMatchObject({ status: 0 });
     const second = synthesise({
       context,
@@ -69,7 +66,7 @@ describe.runIf(process.env.SKEP_TEST_ALL === '1')('the app', () => {
     for (const [name, content] of Object.entries(one)) expect(other[name] === content, name).toBe(true);
   });
 
-  it('bundles every function with all that it needs', () => {
+  it('bundles every function with its dependencies', () => {
     const template = JSON.parse(readFileSync(join(first.directory, 'Skep.template.json'), 'utf8'));
     const handlers = Object.values<{ Type: string; Properties: { Handler: string } }>(template.Resources)
       .filter(({ Type }) => Type === 'AWS::Lambda::Function')
@@ -90,16 +87,16 @@ describe.runIf(process.env.SKEP_TEST_ALL === '1')('the app', () => {
     }
   });
 
-  it('says of the stack what the command line asks for', () => {
+  it('defines the stack outputs that the CLI reads', () => {
     const template = JSON.parse(readFileSync(join(first.directory, 'Skep.template.json'), 'utf8'));
     const values = Object.keys(template.Outputs).map((name) => [name, 'some text']);
     expect(() => stackOutputs('Bees', Object.fromEntries(values))).not.toThrow();
   });
 });
 
-it('the app says what is wrong in one sentence, and makes nothing', { timeout: patienceMs }, () => {
+it('the app prints a one-line error and writes no assembly', { timeout: timeoutMs }, () => {
   const { status, stderr, directory } = synthesise({ context: { zones: 'Frankfurt' } });
   expect(status).toBe(1);
-  expect(stderr).toBe('there is no zone Frankfurt: give names as eu-central-1a\n');
+  expect(stderr).toBe('There is no zone Frankfurt. Use a name such as eu-central-1a.\n');
   expect(readdirSync(directory)).not.toContain('manifest.json');
 });

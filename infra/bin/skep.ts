@@ -1,4 +1,4 @@
-/** The CDK app: one stack, of what its context says (infra/lib/deployment-context.ts). */
+/** The CDK app. It defines one stack from the context keys in ../lib/deployment-context.ts. */
 import { readFileSync } from 'node:fs';
 import { Annotations, App } from 'aws-cdk-lib';
 import { readDeployment } from '../lib/deployment-context.ts';
@@ -13,11 +13,11 @@ try {
     ...props,
     stackName,
     ...(networkAttributes === undefined ? {} : { networkAttributes }),
-    description: 'A Skep cluster: its control API, its functions, what its machines are made of',
+    description: 'A Skep cluster: control API, Lambda functions and launch templates',
   });
-  // An error of the stack, and not of the app: `cdk destroy` must still work.
+  // Annotate the stack instead of throwing, so that `cdk destroy` still works.
   if (props.expiresAt !== undefined && Date.parse(props.expiresAt) <= Date.now())
-    Annotations.of(stack).addError(`expiresAt is over: ${props.expiresAt}. Give a later time.`);
+    Annotations.of(stack).addError(`expiresAt is in the past: ${props.expiresAt}. Choose a later time.`);
 } catch (error) {
   process.stderr.write(`${error instanceof Error ? error.message : String(error)}\n`);
   process.exit(1);

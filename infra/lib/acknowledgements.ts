@@ -1,26 +1,23 @@
-/**
- * Why a policy has a wildcard where it has one, said beside the grant that makes it: cdk-nag reports all others.
- * (AwsSolutions-IAM5 names each as `Resource::…`, with references as `<LogicalId.Attribute>`.)
- */
+/** Records the reason for each wildcard in an IAM policy. cdk-nag reports wildcards that have none. */
 import { Stack, Validations } from 'aws-cdk-lib';
 import type * as iam from 'aws-cdk-lib/aws-iam';
 import { Construct } from 'constructs';
 
-/** `resource` may have tokens, as it had in the policy. */
+/** Pass `resource` exactly as it appears in the policy, including CDK tokens. */
 export function acknowledgeWildcard(grantee: iam.IGrantable, resource: string, reason: string): void {
   const role = grantee.grantPrincipal;
-  // Roles of other stacks' making are not ours to judge.
+  // Only a construct can hold an acknowledgement.
   if (!Construct.isConstruct(role)) return;
-  const written = flat(Stack.of(role).resolve(resource));
+  const written = formatArn(Stack.of(role).resolve(resource));
   Validations.of(role).acknowledge({ id: `AwsSolutions-IAM5[Resource::${written}]`, reason });
 }
 
-/** An ARN as the rule writes it. */
-function flat(resolved: unknown): string {
+/** Formats an ARN as the rule AwsSolutions-IAM5 does, with references as `<LogicalId.Attribute>`. */
+function formatArn(resolved: unknown): string {
   if (typeof resolved === 'string') return resolved;
   const { Ref, 'Fn::GetAtt': attribute, 'Fn::Join': join } = resolved as Record<string, unknown>;
   if (typeof Ref === 'string') return `<${Ref}>`;
   if (Array.isArray(attribute)) return `<${attribute.join('.')}>`;
   const [separator, parts] = join as [string, unknown[]];
-  return parts.map(flat).join(separator);
+  return parts.map(formatArn).join(separator);
 }

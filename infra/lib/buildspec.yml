@@ -1,10 +1,9 @@
-# What CodeBuild does: the image of one source, built and pushed under the source's hash. The commands run as they are
-# anywhere that has Docker and the AWS CLI; test/aws runs them in a container.
+# CodeBuild builds the image and pushes it to ECR. test/aws runs the same commands in a container.
 #
-# SKEP_REPOSITORY   the repository's address, registry/name
+# SKEP_REPOSITORY   repository URI, as registry/name
 # SKEP_IMAGE_TAG    hash of the source, which becomes the image's tag
-# SKEP_BASE_IMAGE   image with Node 24 to build on
-# SKEP_VERSION      for the image's label
+# SKEP_BASE_IMAGE   base image with Node 24
+# SKEP_VERSION      value of the image's version label
 version: 0.2
 phases:
   pre_build:

@@ -1,20 +1,21 @@
 /**
- * The spec of a cluster as far as a deployment must know it: the file that `skep up` and `skep cost` read too. Whatever is
- * not needed here is known by name alone, so that a misspelt field is told before anything is deployed; its value is
- * judged by the control API. A test holds the names to the contract's.
+ * The cluster spec, in the format that `skep up` and `skep cost` read.
+ *
+ * This schema validates only the values that the constructs need; the control API validates the rest. It
+ * lists all field names so that a typo fails before deployment. A test compares the names with the contract.
  */
 import * as z from 'zod';
 
-/** `-c bootstrap=5` is text. */
-const count = (least: number, most: number) => z.coerce.number().int().min(least).max(most);
-const judgedLater = z.unknown().optional();
+/** Coerces because command-line values such as `-c bootstrap=5` are strings. */
+const count = (min: number, max: number) => z.coerce.number().int().min(min).max(max);
+const unchecked = z.unknown().optional();
 
 export const ClusterSpec = z.strictObject({
   name: z
     .string()
     .regex(
       /^[a-z][a-z0-9-]{0,38}[a-z0-9]$/,
-      'lower-case letters, digits and dashes, 2 to 40, starting with a letter',
+      'must be 2 to 40 lower-case letters, digits and dashes, start with a letter and not end with a dash',
     )
     .optional(),
   bootstrap: count(1, 100).optional(),
@@ -26,17 +27,17 @@ export const ClusterSpec = z.strictObject({
       zones: z.array(z.string().min(1)).min(1).max(8).optional(),
     })
     .optional(),
-  heal: judgedLater,
-  graceMs: judgedLater,
-  leaseMs: judgedLater,
-  watchdogMs: judgedLater,
-  reportIntervalMs: judgedLater,
-  orphanMs: judgedLater,
-  redeploymentsPerSlot: judgedLater,
-  redeploymentsPerCluster: judgedLater,
-  uploadBytesPerSecond: judgedLater,
-  downloadBytesPerSecond: judgedLater,
-  network: judgedLater,
-  ephemeral: judgedLater,
+  heal: unchecked,
+  graceMs: unchecked,
+  leaseMs: unchecked,
+  watchdogMs: unchecked,
+  reportIntervalMs: unchecked,
+  orphanMs: unchecked,
+  redeploymentsPerSlot: unchecked,
+  redeploymentsPerCluster: unchecked,
+  uploadBytesPerSecond: unchecked,
+  downloadBytesPerSecond: unchecked,
+  network: unchecked,
+  ephemeral: unchecked,
 });
 export type ClusterSpec = z.infer<typeof ClusterSpec>;

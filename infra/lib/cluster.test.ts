@@ -1,4 +1,4 @@
-/** A deployment as a whole: nothing untagged, nothing left behind, nothing open, in the order that its life needs. */
+/** Checks a complete deployment: tags, deletion, dependency order and network exposure. */
 
 import { tagKeys } from '@skep/contract';
 import type { Stack } from 'aws-cdk-lib';
@@ -27,19 +27,19 @@ const untaggable = [
   /^AWS::(S3::Bucket|SQS::Queue)Policy$/,
 ];
 
-/** In whichever of its forms a type has them. */
+/** Returns a resource's tags. The property that holds them depends on the resource type. */
 function tagsOf({ Type, Properties }: Resource): Record<string, unknown> {
   const [specification] = (Properties.TagSpecifications ?? []) as { Tags: unknown[] }[];
   const tags = (Properties.Tags ?? Properties.HostedZoneTags ?? specification?.Tags ?? []) as {
     Key: string;
     Value: unknown;
   }[];
-  if (!Array.isArray(tags)) throw new Error(`${Type} has tags of another form`);
+  if (!Array.isArray(tags)) throw new Error(`${Type} has an unsupported tag format`);
   return Object.fromEntries(tags.map(({ Key, Value }) => [Key, Value]));
 }
 
 describe('tags', () => {
-  it('are the contract’s', () => {
+  it('use the keys from the contract', () => {
     expect([deploymentTag, expiryTag, stackTag, machineTag]).toEqual([
       tagKeys.deployment,
       tagKeys.expiresAt,
@@ -61,7 +61,7 @@ describe('tags', () => {
     });
   });
 
-  it('are on what is launched from the templates', () => {
+  it('are on launched instances and volumes', () => {
     template.allResourcesProperties('AWS::EC2::LaunchTemplate', {
       LaunchTemplateData: {
         TagSpecifications: ['instance', 'volume'].map((ResourceType) => ({
@@ -72,25 +72,25 @@ describe('tags', () => {
     });
   });
 
-  it('say so if it may live for ever', () => {
+  it('use "never" if there is no expiry time', () => {
     const lasting = resourcesOf(Template.fromStack(skepStack({ expiresAt: undefined })));
     const table = Object.values(lasting).find(({ Type }) => Type === 'AWS::DynamoDB::Table');
     expect(tagsOf(table!)).toMatchObject({ 'skep:expires-at': 'never' });
   });
 });
 
-describe('the end', () => {
+describe('deleting the stack', () => {
   const keeping =
     /^AWS::(DynamoDB::Table|S3::Bucket|SecretsManager::Secret|ECR::Repository|Logs::LogGroup|SQS::Queue)$/;
 
   it.each(Object.entries(resources).filter(([, { Type }]) => keeping.test(Type)))(
-    'takes %s with it',
+    'deletes %s',
     (_, resource) => {
       expect(resource).toMatchObject({ DeletionPolicy: 'Delete', UpdateReplacePolicy: 'Delete' });
     },
   );
 
-  it('keeps nothing at all', () => {
+  it('retains no resources or snapshots', () => {
     expect(
       Object.entries(resources).filter(([, { DeletionPolicy }]) =>
         /Retain|Snapshot/.test(DeletionPolicy ?? ''),
@@ -98,22 +98,22 @@ describe('the end', () => {
     ).toEqual([]);
   });
 
-  it('empties bucket and repository, which would stay otherwise', () => {
+  it('empties the bucket and the repository so that they can be deleted', () => {
     template.resourceCountIs('Custom::S3AutoDeleteObjects', 1);
     template.hasResourceProperties('AWS::ECR::Repository', { EmptyOnDelete: true });
   });
 });
 
-describe('the running cluster', () => {
+describe('the cluster resource', () => {
   const [id, running] = Object.entries(resources).find(([, { Type }]) => Type === 'Custom::SkepCluster')!;
 
-  it('is asked for by its spec, as JSON', () => {
+  it('receives the spec as JSON', () => {
     expect(JSON.parse(running.Properties.Spec as string)).toEqual({
       name: 'bees',
       bootstrap: 3,
       peers: 2,
       graceMs: 9_000,
-      // Longer than a new control API takes to come.
+      // Longer than replacing the control API takes.
       orphanMs: 600_000,
     });
     expect(running.Properties).toMatchObject({ Kind: 'cluster', Deploy: {}, Teardown: {} });
@@ -122,7 +122,7 @@ describe('the running cluster', () => {
     expect(own.map(({ Properties }) => Properties.ServiceTimeout)).toEqual(['960', '960', '960']);
   });
 
-  it('comes after everything, and goes before it', () => {
+  it('depends on all other resources', () => {
     const needed = new Set<string>();
     const need = (needs: string): void => {
       if (needed.has(needs)) return;
@@ -133,7 +133,7 @@ describe('the running cluster', () => {
     expect(Object.keys(resources).filter((each) => !needed.has(each))).toEqual([]);
   });
 
-  it('is not stood up on a platform alone, but what was made there later is torn down', () => {
+  it('has no spec with cluster=false, but can still tear down', () => {
     const platform = Template.fromStack(skepStack({ cluster: false }));
     platform.hasResourceProperties('Custom::SkepCluster', {
       Spec: Match.absent(),
@@ -146,7 +146,7 @@ describe('the running cluster', () => {
 describe('the image', () => {
   const [id] = Object.entries(resources).find(([, { Type }]) => Type === 'Custom::SkepImage')!;
 
-  it('is built of the source before anything needs it', () => {
+  it('is built before the resources that use it', () => {
     template.hasResourceProperties('Custom::SkepImage', {
       Kind: 'image',
       SourceHash: stack.cluster.imageBuilder.sourceHash,
@@ -161,7 +161,7 @@ describe('the image', () => {
   });
 });
 
-describe('what is open', () => {
+describe('ingress rules', () => {
   const ingress = (of: Template) => [
     ...Object.values(of.findResources('AWS::EC2::SecurityGroupIngress')).map(({ Properties }) => Properties),
     ...Object.values(of.findResources('AWS::EC2::SecurityGroup')).flatMap(
@@ -169,7 +169,7 @@ describe('what is open', () => {
     ),
   ];
 
-  it('is nothing to the world, and SSH to nobody', () => {
+  it('allow neither internet traffic nor SSH by default', () => {
     for (const rule of ingress(template)) {
       expect(rule).not.toHaveProperty('CidrIp');
       expect(rule).not.toHaveProperty('CidrIpv6');
@@ -177,7 +177,7 @@ describe('what is open', () => {
     }
   });
 
-  it('is HTTPS to the load balancer, where the user asks for one', () => {
+  it('open only HTTPS to the internet if a domain is set', () => {
     const open = ingress(Template.fromStack(skepStack({ domain }))).filter((rule) => 'CidrIp' in rule);
     expect(open).toMatchObject([{ CidrIp: '0.0.0.0/0', FromPort: 443, ToPort: 443, IpProtocol: 'tcp' }]);
   });
@@ -195,12 +195,12 @@ describe('cdk-nag’s AwsSolutions', () => {
   it.each([
     ['a cluster', {}],
     ['a cluster on spot instances, with a domain', { spotRoles: ['peer' as const], domain }],
-    ['a platform alone', { cluster: false as const }],
-  ])('finds nothing that is not explained in %s', (_, props) => {
+    ['a deployment without a cluster', { cluster: false as const }],
+  ])('reports no unacknowledged findings for %s', (_, props) => {
     expect(findings(skepStack(props))).toEqual([]);
   });
 
-  it('would find a bucket that is open', async () => {
+  it('reports a bucket that does not require TLS', async () => {
     const { Bucket } = await import('aws-cdk-lib/aws-s3');
     const wrong = skepStack();
     new Bucket(wrong, 'Open');
@@ -208,25 +208,25 @@ describe('cdk-nag’s AwsSolutions', () => {
   });
 });
 
-describe('what is wrong', () => {
+describe('validation', () => {
   it.each([
     [{ cluster: { placement: { instanceTypes: ['m7i.large'] } } }, 'm7i.large is x86_64'],
-    [{ cluster: { placement: { zones: ['Frankfurt'] } } }, 'there is no zone Frankfurt'],
+    [{ cluster: { placement: { zones: ['Frankfurt'] } } }, 'There is no zone Frankfurt'],
     [{ controlInstanceType: new ec2.InstanceType('t3.small') }, 't3.small is x86_64'],
-    [{ expiresAt: 'soon' }, 'expiresAt is no time: soon'],
-  ])('is told at synthesis: %j', (props, sentence) => {
-    expect(() => skepStack(props)).toThrow(sentence);
+    [{ expiresAt: 'soon' }, 'expiresAt is not a valid time: soon'],
+  ])('rejects %j at synthesis', (props, message) => {
+    expect(() => skepStack(props)).toThrow(message);
   });
 
-  it('is warned of: an even number of voters, and no end', () => {
+  it('warns about an even number of bootstrap nodes and a missing expiry time', () => {
     const warned = Annotations.fromStack(skepStack({ cluster: { bootstrap: 4 }, expiresAt: undefined }));
-    warned.hasWarning('*', Match.stringLikeRegexp('4 bootstrap nodes bear no more deaths than 3'));
-    warned.hasWarning('*', Match.stringLikeRegexp('nothing ends this deployment by itself'));
+    warned.hasWarning('*', Match.stringLikeRegexp('4 bootstrap nodes tolerate no more failures than 3'));
+    warned.hasWarning('*', Match.stringLikeRegexp('This deployment never expires'));
     Annotations.fromStack(skepStack()).hasNoWarning('*', Match.anyValue());
   });
 });
 
-/** Logical ids that a resource names, in `DependsOn` or anywhere in its properties. */
+/** Returns the logical IDs that a resource refers to in `DependsOn` or its properties. */
 function dependenciesOf(all: Record<string, Resource>, id: string): string[] {
   const { DependsOn = [], Properties } = all[id]!;
   const text = JSON.stringify(Properties ?? {});

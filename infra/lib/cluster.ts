@@ -1,13 +1,13 @@
 /**
- * A whole deployment: network, image, functions, machines' templates, control API, schedules; and, unless it is told not to,
- * the cluster itself: stood up when all the rest is there, torn down before any of it goes.
+ * A complete deployment: network, image, Lambda functions, launch templates, control API and schedules. By
+ * default it also starts a cluster on this infrastructure.
  */
 import { CustomResource, Stack } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { Construct } from 'constructs';
 import type { ClusterSpec } from './cluster-spec.ts';
 import { type Architecture, checkInstanceType, defaultArchitecture } from './container-host.ts';
-import type { DomainProps } from './control-door.ts';
+import type { DomainProps } from './control-load-balancer.ts';
 import { ControlPlane } from './control-plane.ts';
 import { Functions, lifecycleTimeout } from './functions.ts';
 import { ImageBuilder } from './image-builder.ts';
@@ -15,38 +15,41 @@ import { type INetwork, Network } from './network.ts';
 import { NodeFleet, type NodeRole } from './node-fleet.ts';
 import { tagDeployment } from './tags.ts';
 import { Watchdog } from './watchdog.ts';
-import { connectFunctions, mayInvoke } from './wiring.ts';
+import { connectFunctions, invokePolicy } from './wiring.ts';
 
-/** Machines outlive a control API that is on its way to a new instance. */
+/** How long nodes keep running without the control API. Long enough to replace its instance. */
 const orphanMs = 600_000;
 
 export interface ClusterProps {
   /**
-   * What is to run in it, as the control API takes it; `false` for the platform alone, on which clusters are made later.
+   * The cluster to start. Pass `false` to deploy only the infrastructure and create clusters later.
    * @default - three bootstrap nodes and five peers
    */
   readonly cluster?: ClusterSpec | false;
   /**
-   * Value of the tag `skep:cluster` of all that belongs to it; its own within account and region.
-   * @default - name of the stack
+   * Value of the `skep:cluster` tag on all resources. Must be unique within the account and region.
+   * @default - the stack name
    */
   readonly deploymentName?: string;
   /**
-   * Until when it may live, ISO 8601; the reaper ends what is past it.
-   * @default - for ever
+   * Expiry time in ISO 8601. After it, the `reap` function terminates the deployment's instances.
+   * @default - never expires
    */
   readonly expiresAt?: string;
-  /** @default - an own network without NAT gateways, in the zones of the cluster's placement */
+  /**
+   * The VPC and subnets to deploy into.
+   * @default - a new VPC without NAT gateways, in the zones of the cluster's placement
+   */
   readonly network?: INetwork;
   /**
-   * IPv4 range of the own network, /16 to /18.
+   * IPv4 range of the new VPC, /16 to /18. Ignored if `network` is set.
    * @default 10.83.0.0/16
    */
   readonly cidr?: string;
   /** @default arm64 */
   readonly architecture?: Architecture;
   /**
-   * Roles whose machines are spot instances.
+   * Roles that run on spot instances.
    * @default - none
    */
   readonly spotRoles?: readonly NodeRole[];
@@ -66,13 +69,13 @@ export interface ClusterProps {
    */
   readonly machineImage?: ec2.IMachineImage;
   /**
-   * Image with Node 24 on Debian that the image is built on.
-   * @default - the official slim image, from AWS's public registry
+   * Docker base image. It must be Debian with Node 24.
+   * @default - node:24-slim from Amazon ECR Public
    */
   readonly baseImage?: string;
   /**
-   * A load balancer in front of the control API.
-   * @default - none: people come in by a tunnel of Session Manager
+   * Puts a public load balancer in front of the control API.
+   * @default - none; users connect through a Session Manager tunnel
    */
   readonly domain?: DomainProps;
 }
@@ -84,7 +87,7 @@ export class Cluster extends Construct {
   readonly fleet: NodeFleet;
   readonly controlPlane: ControlPlane;
   readonly watchdog: Watchdog;
-  /** The image that runs, by its digest. */
+  /** The container image, as `registry/repository@sha256:…`. */
   readonly image: string;
   readonly deploymentName: string;
 
@@ -157,7 +160,7 @@ export class Cluster extends Construct {
     this.#run(cluster, props.expiresAt);
   }
 
-  /** Has the image of the source built, or found, and is its name by digest. */
+  /** Builds the image during deployment unless it already exists. Returns its URI with the digest. */
   #buildImage(): string {
     const build = this.functions.get('build');
     const lifecycle = this.functions.get('lifecycle');
@@ -172,7 +175,7 @@ export class Cluster extends Construct {
       },
     });
     image.node.addDependency(
-      mayInvoke(this, 'LifecycleBuilds', lifecycle, [build]),
+      invokePolicy(this, 'LifecycleBuilds', lifecycle, [build]),
       build,
       this.imageBuilder,
     );
@@ -180,8 +183,9 @@ export class Cluster extends Construct {
   }
 
   /**
-   * Last of all at creation, first of all at deletion, for everything else is what it stands on. On a platform alone
-   * nothing is stood up, but what was made on it later is torn down.
+   * Adds the resource that starts the cluster. It depends on all other resources, so CloudFormation creates
+   * it last and deletes it first. Without a spec it starts nothing, but still tears down clusters created
+   * later.
    */
   #run(spec: ClusterSpec | false, expiresAt: string | undefined): void {
     const lifecycle = this.functions.get('lifecycle');
@@ -194,7 +198,7 @@ export class Cluster extends Construct {
       serviceTimeout: lifecycleTimeout,
       properties: {
         Kind: 'cluster',
-        // A longer life is a change, after which the cluster must serve again.
+        // A new expiry time triggers an update, which restores the cluster if it has expired.
         ...(expiresAt === undefined ? {} : { ExpiresAt: expiresAt }),
         ...(spec === false
           ? {}
@@ -203,7 +207,7 @@ export class Cluster extends Construct {
         Teardown: teardown.functionName,
       },
     });
-    cluster.node.addDependency(...others, mayInvoke(this, 'LifecycleRuns', lifecycle, [deploy, teardown]));
+    cluster.node.addDependency(...others, invokePolicy(this, 'LifecycleRuns', lifecycle, [deploy, teardown]));
     // The user's own VPC is not a child of this construct, but the nodes need its routes.
     const { vpc, nodeSubnets } = this.network;
     cluster.node.addDependency(vpc.selectSubnets(nodeSubnets).internetConnectivityEstablished);
@@ -215,6 +219,6 @@ function checkExpiry(expiresAt: string): void {
     !/^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/.test(expiresAt) ||
     Number.isNaN(Date.parse(expiresAt))
   ) {
-    throw new Error(`expiresAt is no time: ${expiresAt}; give one as 2027-01-31T18:00:00Z`);
+    throw new Error(`expiresAt is not a valid time: ${expiresAt}. Use the format 2027-01-31T18:00:00Z.`);
   }
 }

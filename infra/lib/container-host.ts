@@ -1,6 +1,6 @@
 /**
- * Instances that run a container: the AMI, the instance type, the volume. The AMI is the ECS-optimised Amazon Linux 2023,
- * for it comes with Docker and the agent of Session Manager, so that nothing of weight is installed at a start.
+ * The AMI, instance type and root volume of instances that run Skep's container. The default AMI already
+ * contains Docker and the Session Manager agent, which keeps the boot short.
  */
 import { Token } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
@@ -29,10 +29,10 @@ const amiParameters: Record<Architecture, string> = {
   arm64: '/aws/service/ecs/optimized-ami/amazon-linux-2023/arm64/recommended/image_id',
   x86_64: '/aws/service/ecs/optimized-ami/amazon-linux-2023/recommended/image_id',
 };
-/** Of Amazon Linux. */
+/** Root device name on Amazon Linux. */
 const rootDevice = '/dev/xvda';
 
-/** Properties of a launch template. Throws if the instance type is none, or of another architecture. */
+/** Returns launch template properties. Throws if the instance type does not fit the architecture. */
 export function containerHost({
   architecture = defaultArchitecture,
   instanceType = new ec2.InstanceType(defaultInstanceTypes[architecture]),
@@ -42,7 +42,7 @@ export function containerHost({
   return { machineImage, instanceType };
 }
 
-/** Throws unless instances of this type run programs of this architecture. */
+/** Throws if the instance type is malformed or has a different architecture. */
 export function checkInstanceType(instanceType: ec2.InstanceType, architecture: Architecture): void {
   // A value such as a stack parameter is not known until deployment.
   if (Token.isUnresolved(instanceType.toString())) return;
@@ -50,11 +50,13 @@ export function checkInstanceType(instanceType: ec2.InstanceType, architecture: 
   try {
     found = instanceType.architecture;
   } catch {
-    throw new Error(`${instanceType} is no instance type: give one as ${defaultInstanceTypes[architecture]}`);
+    throw new Error(
+      `${instanceType} is not an instance type. Use a name such as ${defaultInstanceTypes[architecture]}.`,
+    );
   }
   if (found !== (architecture as string)) {
     throw new Error(
-      `${instanceType} is ${found}, and the image is built for ${architecture}: give another type, or architecture=${found}`,
+      `${instanceType} is ${found}, but the image is built for ${architecture}. Choose another type, or set architecture=${found}.`,
     );
   }
 }

@@ -1,4 +1,4 @@
-/** What the control API's instance is told to become: valid, and free of secrets. */
+/** Checks the user data of the control API's instance. */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -25,17 +25,17 @@ describe('user data of the control plane', () => {
   const run = (program: string, args: readonly string[], text: string) => {
     writeFileSync(join(scratch, 'file'), text);
     const { status, stdout, stderr } = spawnSync(program, args, { cwd: scratch, encoding: 'utf8' });
-    return { status, said: `${stdout}${stderr}` };
+    return { status, output: `${stdout}${stderr}` };
   };
 
-  it('gives the container its environment by a file', () => {
+  it('passes the environment in a file that only root can read', () => {
     expect(files.get('/etc/skep/control-api.env')).toMatchObject({
       permissions: '0600',
       content: 'SKEP_RUNNER=aws\nSKEP_SUBNETS=[{"subnetId":"subnet-1"}]\n',
     });
   });
 
-  it('runs the image by its digest, locked down, and again whenever it ends', () => {
+  it('runs the image by digest, without privileges, and always restarts it', () => {
     const program = files.get('/usr/local/lib/skep/run-control-api')!.content;
     for (const part of [`'${image}' control-api`, '--read-only', '--cap-drop ALL', 'no-new-privileges']) {
       expect(program).toContain(part);
@@ -43,44 +43,46 @@ describe('user data of the control plane', () => {
     expect(files.get('/etc/systemd/system/skep-control-api.service')!.content).toContain('Restart=always');
   });
 
-  it('logs in to ECR by the instance’s own rights', () => {
+  it('logs in to ECR with the instance role', () => {
     expect(JSON.parse(files.get('/etc/skep/docker/config.json')!.content)).toEqual({
       credHelpers: { '123456789012.dkr.ecr.eu-west-1.amazonaws.com': 'ecr-login' },
     });
     expect(userData).not.toMatch(/set -[a-z]*x|xtrace|--password/);
   });
 
-  it('starts an unhealthy control API anew, five times in a row, and then gives the instance up', () => {
+  it('restarts an unhealthy control API five times, then powers off', () => {
     const count = join(scratch, 'unhealthy');
     const calls = join(scratch, 'calls');
-    const tend = files
-      .get('/usr/local/lib/skep/tend-control-api')!
+    const check = files
+      .get('/usr/local/lib/skep/check-control-api')!
       .content.replaceAll('/run/skep-unhealthy', count);
-    writeFileSync(join(scratch, 'tend'), tend, { mode: 0o700 });
+    writeFileSync(join(scratch, 'check'), check, { mode: 0o700 });
     writeFileSync(join(scratch, 'docker'), '#!/bin/sh\necho "$HEALTH"\n[ "$HEALTH" != none ]\n', {
       mode: 0o700,
     });
     for (const program of ['systemctl', 'poweroff']) {
       writeFileSync(join(scratch, program), `#!/bin/sh\necho ${program} "$@" >> ${calls}\n`, { mode: 0o700 });
     }
-    /** What it did in as many minutes, with such healths. */
-    const minutes = (...healths: string[]) => {
+    /** Runs the script once per health status and returns the commands that it called. */
+    const runChecks = (...statuses: string[]) => {
       writeFileSync(calls, '');
-      for (const health of healths) {
+      for (const health of statuses) {
         const env = { PATH: `${scratch}:${process.env.PATH}`, HEALTH: health };
-        expect(spawnSync('bash', ['tend'], { cwd: scratch, env }).status).toBe(0);
+        expect(spawnSync('bash', ['check'], { cwd: scratch, env }).status).toBe(0);
       }
       return readFileSync(calls, 'utf8').split('\n').filter(Boolean);
     };
-    const anew = 'systemctl restart skep-control-api.service';
-    expect(minutes('starting', 'healthy', 'none')).toEqual([]);
-    expect(minutes(...Array(4).fill('unhealthy'), 'healthy')).toEqual(Array(4).fill(anew));
-    // Between one and the next it is starting, and for a moment not there.
-    expect(minutes(...Array(5).fill(['unhealthy', 'none', 'starting']).flat())).toEqual(Array(5).fill(anew));
-    expect(minutes('unhealthy')).toEqual(['poweroff']);
+    const restart = 'systemctl restart skep-control-api.service';
+    expect(runChecks('starting', 'healthy', 'none')).toEqual([]);
+    expect(runChecks(...Array(4).fill('unhealthy'), 'healthy')).toEqual(Array(4).fill(restart));
+    // During a restart, the container is briefly missing and then starting.
+    expect(runChecks(...Array(5).fill(['unhealthy', 'none', 'starting']).flat())).toEqual(
+      Array(5).fill(restart),
+    );
+    expect(runChecks('unhealthy')).toEqual(['poweroff']);
   });
 
-  it.skipIf(isMissing('cloud-init'))('is what cloud-init’s schema asks for', () => {
+  it.skipIf(isMissing('matches the cloud-init schema'))('is what cloud-init’s schema asks for', () => {
     expect(run('cloud-init', ['schema', '--config-file', 'file'], userData)).toMatchObject({ status: 0 });
   });
 
@@ -88,6 +90,6 @@ describe('user data of the control plane', () => {
     const scripts = [...files.values()].filter(({ content }) => content.startsWith('#!/bin/bash\n'));
     expect(scripts).toHaveLength(3);
     for (const { content } of scripts)
-      expect(run('shellcheck', ['file'], content)).toEqual({ status: 0, said: '' });
+      expect(run('shellcheck', ['file'], content)).toEqual({ status: 0, output: '' });
   });
 });

@@ -1,15 +1,15 @@
 /**
- * User data of the control API's instance: a cloud-config document that has its container run by digest under systemd,
- * and always again. Nothing in it is secret: the container reads its secrets itself, by the instance's rights.
+ * The cloud-config user data that runs the control API's container under systemd. It contains no secrets: the
+ * container reads them with the instance role.
  *
- * One that stays unhealthy is started anew by a timer; if that does not help, the instance powers itself off, which
- * ends it, and its group makes another.
+ * A timer restarts an unhealthy container. If that does not help, the instance powers off and its Auto
+ * Scaling group replaces it.
  */
 import * as boot from '@skep/lambdas/instance-boot';
 import { Fn } from 'aws-cdk-lib';
 
 export interface ControlApiBoot {
-  /** `registry/repository@sha256:…`; may be a token. */
+  /** `registry/repository@sha256:…`. May be a CDK token. */
   readonly image: string;
   readonly environment: Readonly<Record<string, string>>;
 }
@@ -30,16 +30,16 @@ export function renderControlApiUserData({ image, environment }: ControlApiBoot)
         `{"credHelpers":{"${registry}":"ecr-login"}}\n`,
       ),
       boot.file(`${boot.programs}/run-control-api`, '0700', runControlApi(image)),
-      boot.file(`${boot.programs}/tend-control-api`, '0700', tendControlApi),
+      boot.file(`${boot.programs}/check-control-api`, '0700', healthCheckScript),
       boot.file(`/etc/systemd/system/${container}.service`, '0644', serviceUnit),
-      boot.file('/etc/systemd/system/skep-tend.service', '0644', tendUnit),
-      boot.file('/etc/systemd/system/skep-tend.timer', '0644', tendTimer),
+      boot.file('/etc/systemd/system/skep-health-check.service', '0644', healthCheckUnit),
+      boot.file('/etc/systemd/system/skep-health-check.timer', '0644', healthCheckTimer),
     ],
-    boot.file(`${boot.programs}/become-control-plane`, '0700', becomeControlPlane(image)),
+    boot.file(`${boot.programs}/become-control-plane`, '0700', setupScript(image)),
   );
 }
 
-/** Runs the container in the foreground. One that is left from before, as by a crash, makes room. */
+/** Runs the container in the foreground, after removing any container left by a crash. */
 function runControlApi(image: string): string {
   return `#!/bin/bash
 docker rm --force ${container} >/dev/null 2>&1
@@ -50,9 +50,9 @@ exec docker run --pull never --name ${container} --network host \\
 `;
 }
 
-const tendControlApi = `#!/bin/bash
-# Once a minute: a control API that its own health check finds unhealthy is started anew, five times at most until it is
-# healthy again. While it is starting, nothing is known yet.
+const healthCheckScript = `#!/bin/bash
+# Runs once a minute. Restarts an unhealthy control API up to five times in a row, then powers off. Only the
+# status "healthy" resets the count.
 set -euo pipefail
 count=/run/skep-unhealthy
 case "$(docker inspect --format '{{.State.Health.Status}}' ${container} 2>/dev/null || true)" in
@@ -60,7 +60,7 @@ case "$(docker inspect --format '{{.State.Health.Status}}' ${container} 2>/dev/n
   unhealthy)
     echo >> "$count"
     if [ "$(wc -l < "$count")" -gt 5 ]; then
-      echo 'skep: the control API stays unhealthy, so this instance powers itself off to be replaced' >&2
+      echo 'skep: the control API is still unhealthy; powering off so that this instance is replaced' >&2
       poweroff
     else
       systemctl restart ${container}.service
@@ -81,16 +81,16 @@ Restart=always
 RestartSec=2
 ${boot.serviceEnd}`;
 
-const tendUnit = `[Unit]
-Description=Starts the Skep control API anew while it is unhealthy
+const healthCheckUnit = `[Unit]
+Description=Restart the Skep control API if it is unhealthy
 
 [Service]
 Type=oneshot
-ExecStart=${boot.programs}/tend-control-api
+ExecStart=${boot.programs}/check-control-api
 `;
 
-const tendTimer = `[Unit]
-Description=Looks after the Skep control API once a minute
+const healthCheckTimer = `[Unit]
+Description=Check the Skep control API once a minute
 
 [Timer]
 OnBootSec=60
@@ -100,9 +100,9 @@ OnUnitActiveSec=60
 WantedBy=timers.target
 `;
 
-function becomeControlPlane(image: string): string {
+function setupScript(image: string): string {
   return `#!/bin/bash
-# Makes this instance the control plane. Fails only with the instance, which its group then replaces.
+# Sets up the control API. If this fails, the instance powers off and its Auto Scaling group replaces it.
 ${boot.start('the control API')}
 image='${image}'
 ${boot.startDocker}
@@ -115,7 +115,7 @@ esac
 retry docker --config ${boot.dockerConfigDirectory} pull --quiet "$image"
 
 ${boot.startUnits(
-  `${container}.service skep-tend.timer`,
+  `${container}.service skep-health-check.timer`,
   `while :; do ${boot.programs}/run-control-api; sleep 2; done`,
   `/var/log/${container}.log`,
 )}`;

@@ -1,4 +1,4 @@
-/** The control API's ground: one instance, its state, its name, and who may come in. */
+/** Checks the control API's instance, storage, DNS name and ingress rules. */
 
 import { Match, type Template } from 'aws-cdk-lib/assertions';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
@@ -38,18 +38,18 @@ function controlTemplate(props: Partial<ControlPlaneProps> = {}): Template {
 describe('a control plane', () => {
   const template = controlTemplate();
 
-  it('is a group of one, replaced rather than doubled', () => {
+  it('runs at most one instance, even during updates', () => {
     template.hasResource('AWS::AutoScaling::AutoScalingGroup', {
       Properties: { MinSize: '1', MaxSize: '1' },
       UpdatePolicy: {
         AutoScalingRollingUpdate: { MaxBatchSize: 1, MinInstancesInService: 0 },
-        // Or a new deployment would leave the group empty after the end of its time to live.
+        // Otherwise, redeploying an expired stack would leave the group empty.
         AutoScalingScheduledAction: Match.absent(),
       },
     });
   });
 
-  it('starts after its way to the internet is there, and ends before that goes', () => {
+  it('depends on its internet routes', () => {
     const routes = Object.keys(template.findResources('AWS::EC2::Route')).filter((id) =>
       id.includes('Control'),
     );
@@ -59,7 +59,7 @@ describe('a control plane', () => {
     });
   });
 
-  it('has an instance as locked down as any', () => {
+  it('requires IMDSv2, encrypts its volume and has no SSH key', () => {
     template.hasResourceProperties('AWS::EC2::LaunchTemplate', {
       LaunchTemplateData: {
         MetadataOptions: { HttpTokens: 'required', HttpPutResponseHopLimit: 1 },
@@ -70,7 +70,7 @@ describe('a control plane', () => {
     });
   });
 
-  it('keeps its rows in a table that forgets by time, can be put back, and is paid by use', () => {
+  it('uses an on-demand table with TTL and point-in-time recovery', () => {
     template.hasResource('AWS::DynamoDB::Table', {
       Properties: {
         KeySchema: [
@@ -85,14 +85,14 @@ describe('a control plane', () => {
     });
   });
 
-  it('keeps bundles to itself', () => {
+  it('stores bundles in a private, encrypted bucket', () => {
     template.hasResourceProperties('AWS::S3::Bucket', {
       PublicAccessBlockConfiguration: { BlockPublicAcls: true, RestrictPublicBuckets: true },
       BucketEncryption: Match.anyValue(),
     });
   });
 
-  it('has two secrets that nobody knows', () => {
+  it('generates two random secrets', () => {
     for (const key of ['token', 'seed']) {
       template.hasResourceProperties('AWS::SecretsManager::Secret', {
         GenerateSecretString: {
@@ -106,7 +106,7 @@ describe('a control plane', () => {
     template.resourceCountIs('AWS::SecretsManager::Secret', 2);
   });
 
-  it('is told of instances that end', () => {
+  it('receives events when instances stop or terminate', () => {
     template.hasResourceProperties('AWS::Events::Rule', {
       EventPattern: {
         source: ['aws.ec2'],
@@ -116,7 +116,7 @@ describe('a control plane', () => {
     });
   });
 
-  it('has a private name, which is its own to set', () => {
+  it('may update its private DNS record', () => {
     template.hasResourceProperties('AWS::Route53::HostedZone', {
       Name: 'bees.internal.',
       VPCs: Match.anyValue(),
@@ -139,13 +139,13 @@ describe('a control plane', () => {
     });
   });
 
-  it('has that name removed when nobody is left who could set it', () => {
+  it('deletes the DNS record after the Auto Scaling group', () => {
     const [[id] = ['']] = Object.entries(template.findResources('Custom::SkepName'));
     template.hasResourceProperties('Custom::SkepName', { Kind: 'name', Name: 'control.bees.internal' });
     template.hasResource('AWS::AutoScaling::AutoScalingGroup', { DependsOn: Match.arrayWith([id]) });
   });
 
-  it('lets its machines in, and nobody else', () => {
+  it('accepts connections only from nodes', () => {
     const rules = Object.values(template.findResources('AWS::EC2::SecurityGroupIngress'));
     expect(rules.map(({ Properties: { FromPort, ToPort, CidrIp } }) => [FromPort, ToPort, CidrIp])).toEqual([
       [7700, 7700, undefined],
@@ -161,7 +161,7 @@ describe('a control plane with a domain', () => {
     hostedZoneId: 'Z123',
   };
 
-  it('is behind a load balancer with that certificate and name', () => {
+  it('has a load balancer with the certificate and a DNS record', () => {
     const template = controlTemplate({ domain });
     template.hasResourceProperties('AWS::ElasticLoadBalancingV2::Listener', {
       Port: 443,
@@ -179,14 +179,14 @@ describe('a control plane with a domain', () => {
     });
   });
 
-  it('serves its page to those who come by it, and to nobody from outside without it', () => {
+  it('serves web pages over TLS only if the domain is set', () => {
     const servesPage = (props: Parameters<typeof controlTemplate>[0]) =>
       JSON.stringify(controlTemplate(props).toJSON()).includes('SKEP_PAGES_OVER_TLS=1');
     expect(servesPage({ domain })).toBe(true);
     expect(servesPage({})).toBe(false);
   });
 
-  it('lets in whom the user names', () => {
+  it('accepts connections only from allowedCidrs', () => {
     controlTemplate({ domain: { ...domain, allowedCidrs: ['192.0.2.0/24'] } }).hasResourceProperties(
       'AWS::EC2::SecurityGroup',
       { SecurityGroupIngress: [{ CidrIp: '192.0.2.0/24', FromPort: 443, ToPort: 443 }] },

@@ -1,7 +1,7 @@
 /**
- * The control API of a deployment: its container on one small instance in a group of one, its private name, and what it
- * keeps and is told: table, bucket, secrets, queue. It holds no right to EC2; what it wants of machines it asks the deploy
- * and teardown functions for.
+ * Runs the control API on one instance in an Auto Scaling group, with a private DNS name, storage and an
+ * event queue. The control API has no EC2 permissions: it invokes the `deploy` and `teardown` functions
+ * instead.
  */
 import { CustomResource, Duration, Stack, Validations } from 'aws-cdk-lib';
 import * as autoscaling from 'aws-cdk-lib/aws-autoscaling';
@@ -13,7 +13,7 @@ import * as route53 from 'aws-cdk-lib/aws-route53';
 import { Construct } from 'constructs';
 import { type ContainerHostProps, containerHost, rootVolume } from './container-host.ts';
 import { renderControlApiUserData } from './control-api-boot.ts';
-import { ControlDoor, type DomainProps } from './control-door.ts';
+import { ControlLoadBalancer, type DomainProps } from './control-load-balancer.ts';
 import { ControlState } from './control-state.ts';
 import { lifecycleTimeout } from './functions.ts';
 import { instanceRole } from './instance-role.ts';
@@ -26,33 +26,35 @@ export interface ControlPlaneProps extends ContainerHostProps {
   /** The image to run, as `registry/repository@sha256:…`, and the repository that holds it. */
   readonly image: string;
   readonly repository: ecr.IRepository;
-  /** Functions that it asks for machines and for their end. */
+  /** The functions that launch and terminate machines. */
   readonly deploy: lambda.IFunction;
   readonly teardown: lambda.IFunction;
-  /** Function that serves as custom resource: it removes the name that the control API sets, or its zone would stay. */
+  /**
+   * Custom resource handler. It deletes the control API's DNS record, which would block deleting the zone.
+   */
   readonly lifecycle: lambda.IFunction;
-  /** Of the machines, which reach it at its port. */
+  /** The nodes' security group, which may connect to the control API. */
   readonly nodeSecurityGroup: ec2.ISecurityGroup;
   /**
-   * Value of the tag `skep:cluster`.
-   * @default - name of the stack
+   * Value of the `skep:cluster` tag.
+   * @default - the stack name
    */
   readonly deploymentName?: string;
   /**
-   * A load balancer with this name in front of it.
-   * @default - none: people come in by a tunnel of Session Manager
+   * Puts a public load balancer in front of the control API.
+   * @default - none; users connect through a Session Manager tunnel
    */
   readonly domain?: DomainProps;
   /**
-   * ISO 8601: the reaper ends what is past it.
-   * @default - for ever
+   * Expiry time of the deployment, in ISO 8601.
+   * @default - never expires
    */
   readonly expiresAt?: string;
 }
 
-/** For machines, with TLS. */
+/** TLS port for nodes and the load balancer. */
 const port = 7700;
-/** On the instance's loopback, for tunnels. */
+/** Loopback port for Session Manager tunnels. */
 const localPort = 7701;
 const volumeGiB = 30;
 
@@ -60,15 +62,15 @@ export class ControlPlane extends Construct {
   readonly state: ControlState;
   readonly events: MachineEvents;
   readonly group: autoscaling.AutoScalingGroup;
-  /** Of the instance. */
+  /** The instance role. */
   readonly role: iam.Role;
   readonly securityGroup: ec2.SecurityGroup;
   readonly hostedZone: route53.PrivateHostedZone;
-  /** The private name under which machines reach it. */
+  /** The private DNS name that nodes connect to. */
   readonly name: string;
-  /** Where people reach it from outside; missing without a load balancer. */
+  /** The public URL. Undefined without a load balancer. */
   readonly url: string | undefined;
-  /** What it is told, and what does its work in its place needs to be told too. */
+  /** Environment variables that the control API and the `watchdog` function share. */
   readonly environment: Readonly<Record<string, string>>;
 
   constructor(scope: Construct, id: string, props: ControlPlaneProps) {
@@ -104,13 +106,13 @@ export class ControlPlane extends Construct {
     this.role = instanceRole(
       this,
       'Role',
-      'What the control API may do: keep its state, and ask functions for machines',
+      'Lets the control API store its state and invoke the deploy and teardown functions',
     );
     props.repository.grantPull(this.role);
     this.state.grantUse(this.role);
     this.events.grantConsume(this.role);
     grantInvoke(this.role, [deploy, teardown]);
-    this.role.addToPolicy(this.#changesOfOwnName('UPSERT'));
+    this.role.addToPolicy(this.#recordChangeStatement('UPSERT'));
 
     const launchTemplate = new ec2.LaunchTemplate(this, 'Template', {
       ...containerHost(props),
@@ -120,7 +122,7 @@ export class ControlPlane extends Construct {
       blockDevices: [rootVolume(volumeGiB)],
       requireImdsv2: true,
       httpTokens: ec2.LaunchTemplateHttpTokens.REQUIRED,
-      // Its container is on the instance's own network, so no hop away.
+      // The container uses host networking, so one hop is enough.
       httpPutResponseHopLimit: 1,
       instanceInitiatedShutdownBehavior: ec2.InstanceInitiatedShutdownBehavior.TERMINATE,
       userData: ec2.UserData.custom(
@@ -130,7 +132,7 @@ export class ControlPlane extends Construct {
             ...this.environment,
             SKEP_LISTEN: `0.0.0.0:${port}`,
             SKEP_LOCAL_LISTEN: `127.0.0.1:${localPort}`,
-            // By a load balancer come people, who need the page.
+            // Users who connect through the load balancer need the web pages.
             ...(props.domain === undefined ? {} : { SKEP_PAGES_OVER_TLS: '1' }),
             SKEP_HOSTED_ZONE: this.hostedZone.hostedZoneId,
             SKEP_NAME: this.name,
@@ -145,9 +147,9 @@ export class ControlPlane extends Construct {
       launchTemplate,
       minCapacity: 1,
       maxCapacity: 1,
-      // The new one would wait for the old one's name and state anyway.
+      // An overlap would not help: the new instance must take over the old one's DNS name and state.
       updatePolicy: autoscaling.UpdatePolicy.rollingUpdate({ maxBatchSize: 1, minInstancesInService: 0 }),
-      // The reaper empties the group at the end of the time to live. A new deployment must fill it again.
+      // `reap` scales the group to zero on expiry. The next deployment must scale it up again.
       ignoreUnmodifiedSizeProperties: false,
       ...(props.domain === undefined
         ? {}
@@ -158,23 +160,23 @@ export class ControlPlane extends Construct {
             }),
           }),
     });
-    // Without its way to the internet, the instance could neither start nor end in good order.
+    // The instance needs its internet route both to start and to shut down cleanly.
     const { internetConnectivityEstablished } = network.vpc.selectSubnets(network.controlSubnets);
     this.group.node.addDependency(internetConnectivityEstablished);
-    // Gone only when nobody is left that could set it again.
+    // Delete the DNS record after the instance, which could otherwise create it again.
     this.group.node.addDependency(this.#privateName(props.lifecycle));
     Validations.of(this.group).acknowledge({
       id: 'AwsSolutions-AS3',
-      reason: 'Nobody is to be told of a group of one: the control API’s heartbeat is watched instead.',
+      reason: 'Scaling notifications are not needed: the watchdog monitors the control API’s heartbeat.',
     });
     this.url = props.domain === undefined ? undefined : `https://${props.domain.name}`;
     if (props.domain !== undefined) {
       const { domain, expiresAt } = props;
-      new ControlDoor(this, 'Door', { ...domain, network, group: this.group, port, expiresAt });
+      new ControlLoadBalancer(this, 'Door', { ...domain, network, group: this.group, port, expiresAt });
     }
   }
 
-  /** The record itself is the control API's to set; this is its end. */
+  /** The control API creates its DNS record itself. This resource only deletes it. */
   #privateName(lifecycle: lambda.IFunction): CustomResource {
     const record = new CustomResource(this, 'Name', {
       resourceType: 'Custom::SkepName',
@@ -189,15 +191,15 @@ export class ControlPlane extends Construct {
           actions: ['route53:ListResourceRecordSets'],
           resources: [this.hostedZone.hostedZoneArn],
         }),
-        this.#changesOfOwnName('DELETE'),
+        this.#recordChangeStatement('DELETE'),
       ],
     });
     record.node.addDependency(removal);
     return record;
   }
 
-  /** The right to this name in this zone, and no other. */
-  #changesOfOwnName(...actions: ('UPSERT' | 'DELETE')[]): iam.PolicyStatement {
+  /** Allows changes to the control API's A record only. */
+  #recordChangeStatement(...actions: ('UPSERT' | 'DELETE')[]): iam.PolicyStatement {
     return new iam.PolicyStatement({
       sid: 'ChangeThisName',
       actions: ['route53:ChangeResourceRecordSets'],

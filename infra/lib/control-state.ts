@@ -1,4 +1,4 @@
-/** What a deployment keeps: the control API's table and two secrets, and a bucket. All of it ends with the deployment. */
+/** The deployment's storage: a table, two secrets and a bucket. All are deleted with the stack. */
 import { Duration, RemovalPolicy, Validations } from 'aws-cdk-lib';
 import * as dynamodb from 'aws-cdk-lib/aws-dynamodb';
 import * as iam from 'aws-cdk-lib/aws-iam';
@@ -10,11 +10,11 @@ const secretLength = 64;
 
 export class ControlState extends Construct {
   readonly table: dynamodb.Table;
-  /** For bundles of runs, and for content that seeds fetch by signed addresses. */
+  /** Holds result bundles, and content that seeds download through presigned URLs. */
   readonly bundles: s3.Bucket;
-  /** `{"token": …}`: who has it may do everything. */
+  /** `{"token": …}`, which grants full access to the control API. */
   readonly adminToken: secretsmanager.Secret;
-  /** `{"seed": …}`: the keys of the control API are derived from it. */
+  /** `{"seed": …}`, from which the control API derives its keys. */
   readonly identity: secretsmanager.Secret;
 
   constructor(scope: Construct, id: string) {
@@ -39,31 +39,21 @@ export class ControlState extends Construct {
     Validations.of(this.bundles).acknowledge({
       id: 'AwsSolutions-S1',
       reason:
-        'Only who deploys puts bundles and content there; a log of that would need a bucket that outlives this one.',
+        'Only the deploying user writes to this bucket. Access logs would need a bucket that outlives the stack.',
     });
 
-    this.adminToken = this.#secret(
-      'AdminToken',
-      'token',
-      'Who has it may do everything with the control API',
-    );
-    this.identity = this.#secret(
-      'Identity',
-      'seed',
-      'Keys and certificate of the control API are derived from it',
-    );
+    this.adminToken = this.#secret('AdminToken', 'token', 'Admin token with full access to the control API');
+    this.identity = this.#secret('Identity', 'seed', 'Seed for the keys and certificate of the control API');
   }
 
-  /** Reading and writing rows, and reading the secrets. The bucket is for those who deploy. */
+  /** Allows reading and writing the table, and reading the secrets. Grants no access to the bucket. */
   grantUse(grantee: iam.IGrantable): void {
     this.grantRows(grantee);
     this.adminToken.grantRead(grantee);
     this.identity.grantRead(grantee);
   }
 
-  /**
-   * Reading and writing rows: of these partitions, or all. No scans: nothing is looked for that has no key.
-   */
+  /** Allows reading and writing rows in `partitions` (default: all). Does not allow scans. */
   grantRows(grantee: iam.IGrantable, partitions?: readonly string[]): void {
     grantee.grantPrincipal.addToPrincipalPolicy(
       new iam.PolicyStatement({
@@ -86,7 +76,7 @@ export class ControlState extends Construct {
     );
   }
 
-  /** Reading the rows of clusters, and none of their events. */
+  /** Allows reading cluster rows, but not their events. */
   grantReadingClusters(grantee: iam.IGrantable): void {
     grantee.grantPrincipal.addToPrincipalPolicy(
       new iam.PolicyStatement({
@@ -112,7 +102,7 @@ export class ControlState extends Construct {
     Validations.of(secret).acknowledge({
       id: 'AwsSolutions-SMG4',
       reason:
-        'A new value would shut out the machines that pinned what is derived from it: who rotates deploys anew.',
+        'Rotation would lock out nodes that pinned the derived keys. To rotate, create a new deployment.',
     });
     return secret;
   }

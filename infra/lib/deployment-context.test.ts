@@ -1,15 +1,15 @@
-/** What the command line and spec files may say, and what becomes of it; what is wrong is told before anything is made. */
+/** Checks how context values and spec files become stack properties. */
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { describe, expect, it } from 'vitest';
 import { readDeployment } from './deployment-context.ts';
 
 const noFile = () => {
-  throw new Error('no file is to be read');
+  throw new Error('Unexpected file read');
 };
 const files = (texts: Record<string, string>) => (path: string) => texts[path] ?? noFile();
 
-describe('the context', () => {
-  it('asks for a cluster of the defaults when it says nothing', () => {
+describe('readDeployment', () => {
+  it('uses defaults and ignores the CDK’s own keys', () => {
     expect(readDeployment({ 'aws:cdk:enable-path-metadata': true, '@aws-cdk/core:x': true }, noFile)).toEqual(
       {
         stackName: 'Skep',
@@ -18,7 +18,7 @@ describe('the context', () => {
     );
   });
 
-  it('reads the text of a command line', () => {
+  it('parses command-line strings', () => {
     const context = {
       stack: 'Bees',
       bootstrap: '5',
@@ -51,15 +51,15 @@ describe('the context', () => {
     ['true', ['bootstrap', 'index', 'peer']],
     [true, ['bootstrap', 'index', 'peer']],
     ['false', undefined],
-  ])('takes spot=%s for the machines of %j', (spot, roles) => {
+  ])('maps spot=%s to the roles %j', (spot, roles) => {
     expect(readDeployment({ spot }, noFile).props.spotRoles).toEqual(roles);
   });
 
-  it('asks for the platform alone with cluster=false', () => {
+  it('omits the cluster with cluster=false', () => {
     expect(readDeployment({ cluster: 'false' }, noFile).props.cluster).toBe(false);
   });
 
-  it('takes the spec of a file, and lets single keys override it', () => {
+  it('reads a spec file and lets context keys override it', () => {
     const file = 'name: bees\npeers: 4\ngraceMs: 9000\nplacement: { instanceTypes: [c7g.large] }\n';
     const context = { spec: 'bees.yaml', peers: '8', zones: 'eu-central-1a' };
     expect(readDeployment(context, files({ 'bees.yaml': file })).props.cluster).toEqual({
@@ -70,7 +70,7 @@ describe('the context', () => {
     });
   });
 
-  it('takes a range for its own network', () => {
+  it('accepts an address range for the new VPC', () => {
     expect(readDeployment({ cidr: '10.90.0.0/16' }, noFile).props.cidr).toBe('10.90.0.0/16');
   });
 
@@ -80,7 +80,7 @@ describe('the context', () => {
     expect(props.machineImage).toEqual(ec2.MachineImage.fromSsmParameter('/mine/ami'));
   });
 
-  it('takes a given network', () => {
+  it('accepts an existing network as an object or as JSON', () => {
     const network = {
       vpcId: 'vpc-1',
       nodeSubnets: [{ subnetId: 'subnet-1', zone: 'eu-central-1a', cidr: '10.0.0.0/24' }],
@@ -92,25 +92,25 @@ describe('the context', () => {
 
   it.each([
     [{ peer: '5' }, 'peer'],
-    [{ bootstrap: 'three' }, 'context is not as it must be: bootstrap'],
+    [{ bootstrap: 'three' }, 'context is invalid: bootstrap'],
     [{ bootstrap: '0' }, 'bootstrap'],
     [{ stack: 'my stack' }, 'letters, digits and dashes'],
-    [{ expiresAt: 'tomorrow' }, 'must be a time as 2027-01-31T18:00:00Z'],
+    [{ expiresAt: 'tomorrow' }, 'must be a time such as 2027-01-31T18:00:00Z'],
     [{ spot: 'leech' }, 'spot'],
     [{ architecture: 'riscv' }, 'architecture'],
     [{ cidr: '10.90.0.0' }, 'cidr'],
-    [{ network: '{' }, 'network: is no JSON'],
+    [{ network: '{' }, 'network: is not valid JSON'],
     [{ domain: { name: 'bees.example.org' } }, 'domain.certificateArn'],
-  ])('refuses %j at once', (context, sentence) => {
-    expect(() => readDeployment(context, noFile)).toThrow(sentence);
+  ])('rejects %j', (context, message) => {
+    expect(() => readDeployment(context, noFile)).toThrow(message);
   });
 
   it.each([
-    ['peers: [', 'bees.yaml is no YAML'],
-    ['peers: many', 'bees.yaml is not as it must be: peers'],
+    ['peers: [', 'bees.yaml is not valid YAML'],
+    ['peers: many', 'bees.yaml is invalid: peers'],
     ['leeches: 3', 'leeches'],
-    ['- 1', 'bees.yaml is not as it must be'],
-  ])('refuses a spec that says %j at once', (text, sentence) => {
-    expect(() => readDeployment({ spec: 'bees.yaml' }, files({ 'bees.yaml': text }))).toThrow(sentence);
+    ['- 1', 'bees.yaml is invalid'],
+  ])('rejects the spec %j', (text, message) => {
+    expect(() => readDeployment({ spec: 'bees.yaml' }, files({ 'bees.yaml': text }))).toThrow(message);
   });
 });

@@ -1,6 +1,6 @@
 /**
- * What is to be deployed, from CDK's context (`-c key=value`, or `context` of cdk.json): read, checked, and refused with
- * a sentence before anything is made. The same context gives the same deployment: no clock, no account is asked.
+ * Reads and validates deployment settings from the CDK context (`-c key=value`, or `context` in cdk.json).
+ * The result does not depend on the clock or the AWS account.
  */
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { parse } from 'yaml';
@@ -10,7 +10,7 @@ import { ClusterSpec } from './cluster-spec.ts';
 import type { NetworkAttributes } from './network.ts';
 import { nodeRoles } from './node-fleet.ts';
 
-/** Values of the command line are text. */
+/** These schemas also accept strings, because command-line values are strings. */
 const flag = z.stringbool().or(z.boolean());
 const list = <T extends z.ZodType>(item: T) =>
   z.preprocess(
@@ -23,32 +23,36 @@ const json = <T extends z.ZodType>(schema: T) =>
     try {
       return JSON.parse(value);
     } catch {
-      context.addIssue({ code: 'custom', message: 'is no JSON' });
+      context.addIssue({ code: 'custom', message: 'is not valid JSON' });
       return z.NEVER;
     }
   }, schema);
 
 const subnet = z.strictObject({ subnetId: z.string().startsWith('subnet-'), zone: z.string() });
 
-/** The keys, and what their values must be. */
 const DeploymentContext = z.strictObject({
-  /** Path of a cluster's spec, YAML or JSON; the keys below override it. */
+  /** Path of a cluster spec in YAML or JSON. The keys below override its values. */
   spec: z.string().optional(),
-  /** Name of the stack, and value of the tag skep:cluster. */
+  /** The stack name, also used for the `skep:cluster` tag. */
   stack: z
     .string()
-    .regex(/^[a-zA-Z][a-zA-Z0-9-]{0,38}$/, 'letters, digits and dashes, at most 39, starting with a letter')
+    .regex(
+      /^[a-zA-Z][a-zA-Z0-9-]{0,38}$/,
+      'must be at most 39 letters, digits and dashes, and start with a letter',
+    )
     .default('Skep'),
-  /** false: the platform alone. */
+  /** `false` deploys only the infrastructure. */
   cluster: flag.default(true),
   bootstrap: ClusterSpec.shape.bootstrap,
   index: ClusterSpec.shape.index,
   peers: ClusterSpec.shape.peers,
   zones: list(z.string().min(1)).optional(),
   instanceTypes: list(z.string().min(1)).optional(),
-  /** true, or roles. */
+  /** Roles that run on spot instances, or `true` for all roles. */
   spot: z.union([flag, list(z.enum(nodeRoles))]).default(false),
-  expiresAt: z.iso.datetime({ offset: true, error: 'must be a time as 2027-01-31T18:00:00Z' }).optional(),
+  expiresAt: z.iso
+    .datetime({ offset: true, error: 'must be a time such as 2027-01-31T18:00:00Z' })
+    .optional(),
   architecture: z.enum(['arm64', 'x86_64']).optional(),
   controlInstanceType: z
     .string()
@@ -56,9 +60,9 @@ const DeploymentContext = z.strictObject({
     .optional(),
   amiParameter: z.string().startsWith('/').optional(),
   baseImage: z.string().min(1).optional(),
-  /** IPv4 range of the deployment's own network, /16 to /18. */
+  /** IPv4 range of the new VPC, /16 to /18. */
   cidr: z.cidrv4().optional(),
-  /** A network that is there: its id and subnets. */
+  /** An existing VPC to use instead of a new one. */
   network: json(
     z.strictObject({
       vpcId: z.string().startsWith('vpc-'),
@@ -66,7 +70,7 @@ const DeploymentContext = z.strictObject({
       controlSubnets: z.array(subnet).min(1),
     }),
   ).optional(),
-  /** A load balancer with the user's own name. */
+  /** Puts a public load balancer in front of the control API. */
   domain: json(
     z.strictObject({
       name: z.hostname(),
@@ -83,12 +87,12 @@ export interface Deployment {
   readonly props: Omit<ClusterProps, 'network'>;
 }
 
-/** Of the app's context, `readFile` being how the spec is read. Throws an Error that says what to give instead. */
+/** Converts the context to stack properties. Throws if the context or the spec file is invalid. */
 export function readDeployment(
   context: Readonly<Record<string, unknown>>,
   readFile: (path: string) => string,
 ): Deployment {
-  // CDK's own keys have a colon or an at sign.
+  // Skip the CDK's own keys, which contain `:` or `@`.
   const own = Object.fromEntries(Object.entries(context).filter(([key]) => !/[:@]/.test(key)));
   const { amiParameter, ...given } = checked(DeploymentContext, own, 'context');
   const { stack, spec, cluster, bootstrap, index, peers, zones, instanceTypes, spot, network, ...rest } =
@@ -116,11 +120,11 @@ export function readDeployment(
 
 function parseSpec(path: string, text: string): unknown {
   try {
-    // Few aliases: a small file must not unfold to a huge one.
+    // Limit aliases so that a small file cannot expand into a huge value.
     return parse(text, { maxAliasCount: 20 }) ?? {};
   } catch (error) {
     throw new Error(
-      `${path} is no YAML: ${String(error instanceof Error ? error.message : error).split('\n')[0]}`,
+      `${path} is not valid YAML: ${String(error instanceof Error ? error.message : error).split('\n')[0]}`,
     );
   }
 }
@@ -131,7 +135,7 @@ function checked<T extends z.ZodType>(schema: T, value: unknown, where: string):
   const issues = read.error.issues.map(({ path, message }) =>
     `${path.join('.')}: ${message}`.replace(/^: /, ''),
   );
-  throw new Error(`${where} is not as it must be: ${issues.join('; ')}`);
+  throw new Error(`${where} is invalid: ${issues.join('; ')}`);
 }
 
 function defined<T extends object>(values: T): { [K in keyof T]?: Exclude<T[K], undefined> } {

@@ -1,4 +1,4 @@
-/** Log groups that end with the deployment, and keep what they have for a while only. */
+/** Log groups with limited retention that are deleted with the stack. */
 import { RemovalPolicy } from 'aws-cdk-lib';
 import * as logs from 'aws-cdk-lib/aws-logs';
 import type { Construct } from 'constructs';

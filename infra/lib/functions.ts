@@ -1,6 +1,6 @@
 /**
- * The Lambda functions of a deployment, each with a role of its own. What a function may do is granted by the constructs
- * that own what it touches; here each has its program, its environment, its log, and the right to write there.
+ * The deployment's Lambda functions, each with its own role and log group. At first a role may only write
+ * logs; wiring.ts and the other constructs grant further permissions.
  */
 import { existsSync } from 'node:fs';
 import { join, parse } from 'node:path';
@@ -12,34 +12,34 @@ import { Construct } from 'constructs';
 import { buildSync } from 'esbuild';
 import { deploymentLogs } from './deployment-logs.ts';
 
-/** Each lives in lambdas/src/<name>/handler.ts. */
+/** Each function's code is in lambdas/src/<name>/handler.ts. */
 export type FunctionName = 'build' | 'deploy' | 'run-tests' | 'teardown' | 'watchdog' | 'reap' | 'lifecycle';
 
 export interface FunctionsProps {
   /**
-   * Directory with the workspaces of Skep.
-   * @default - the repository that this package lies in
+   * Path of a Skep checkout from which to bundle the functions.
+   * @default - the code that comes with this package
    */
   readonly source?: string;
 }
 
 const runtime = lambda.Runtime.NODEJS_24_X;
-/** Lambda's own limit: deploy, teardown, build and tests wait for what they began. */
-const waits = Duration.minutes(15);
+/** Lambda's maximum, for functions that wait for slow operations. */
+const maxTimeout = Duration.minutes(15);
 
-/** After this long, CloudFormation gives up on the function `lifecycle`, which answers within its own time. */
-export const lifecycleTimeout = waits.plus(Duration.minutes(1));
+/** How long CloudFormation waits for the `lifecycle` function: a little longer than it can run. */
+export const lifecycleTimeout = maxTimeout.plus(Duration.minutes(1));
 
 const descriptions: Record<FunctionName, { readonly description: string; readonly timeout: Duration }> = {
-  build: { description: 'Builds the image of a source, or finds the one there is', timeout: waits },
-  deploy: { description: 'Launches machines: it alone may', timeout: waits },
-  'run-tests': { description: 'Has every node test itself', timeout: waits },
-  teardown: { description: 'Ends machines: it may, and the reaper', timeout: waits },
-  watchdog: { description: 'Heals in place of a control API that is gone', timeout: Duration.minutes(2) },
-  reap: { description: 'Ends what is past its time to live, or orphaned', timeout: Duration.minutes(5) },
+  build: { description: 'Builds the container image unless it already exists', timeout: maxTimeout },
+  deploy: { description: 'Launches machines', timeout: maxTimeout },
+  'run-tests': { description: 'Runs self-tests on every node', timeout: maxTimeout },
+  teardown: { description: 'Terminates machines', timeout: maxTimeout },
+  watchdog: { description: 'Heals clusters while the control API is down', timeout: Duration.minutes(2) },
+  reap: { description: 'Removes expired or orphaned resources', timeout: Duration.minutes(5) },
   lifecycle: {
-    description: 'Builds and deploys as a stack is made, tears down as it ends',
-    timeout: waits,
+    description: 'Builds and deploys on stack creation, and tears down on stack deletion',
+    timeout: maxTimeout,
   },
 };
 
@@ -83,7 +83,7 @@ export class Functions extends Construct {
   }
 }
 
-/** One archive for all functions: esbuild starts once, and they share the files that several of them import. */
+/** Bundles all functions into one archive, so that esbuild runs once and they share common modules. */
 function bundle(source: string | undefined): lambda.Code {
   // The handlers are TypeScript in the repository and JavaScript in an installed package.
   const { dir, ext } =
@@ -95,7 +95,7 @@ function bundle(source: string | undefined): lambda.Code {
     out: name,
   }));
   for (const { in: entry, out: name } of entryPoints)
-    if (!existsSync(entry)) throw new Error(`the function ${name} has no program: ${entry} is missing`);
+    if (!existsSync(entry)) throw new Error(`The handler of the function ${name} is missing: ${entry}`);
   const tryBundle = (outdir: string) => {
     buildSync({
       ...{ absWorkingDir: join(dir, '../..'), entryPoints, outdir, outExtension: { '.js': '.mjs' } },
@@ -110,7 +110,7 @@ function bundle(source: string | undefined): lambda.Code {
   };
   return lambda.Code.fromAsset(dir, {
     assetHashType: AssetHashType.OUTPUT,
-    // CDK runs the image only if `tryBundle` gives false.
+    // The CDK requires an image, but uses Docker only if `tryBundle` returns false.
     bundling: { image: runtime.bundlingImage, local: { tryBundle } },
   });
 }

@@ -1,4 +1,4 @@
-/** Where images come from: kept, scanned, not overwritten, gone with the stack; and a source that is named by its content. */
+/** Checks the ECR repository, the CodeBuild project and the source asset. */
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -38,7 +38,7 @@ function build(props: ImageBuilderProps) {
 describe('an image builder', () => {
   const { template, assembly } = build({ source: source('plain', small) });
 
-  it('keeps images that are scanned and never overwritten, the newest of them only', () => {
+  it('scans images, makes tags immutable and keeps the newest 20', () => {
     template.hasResource('AWS::ECR::Repository', {
       Properties: {
         ImageScanningConfiguration: { ScanOnPush: true },
@@ -50,7 +50,7 @@ describe('an image builder', () => {
     });
   });
 
-  it('builds on Arm, with a Docker daemon, and for no longer than who waits for it', () => {
+  it('builds on Arm in privileged mode, within the Lambda timeout', () => {
     template.hasResourceProperties('AWS::CodeBuild::Project', {
       Environment: {
         Type: 'ARM_CONTAINER',
@@ -61,7 +61,7 @@ describe('an image builder', () => {
     });
   });
 
-  it('uploads what Docker would see, and the Dockerfile', () => {
+  it('uploads only the Docker build context and the Dockerfile', () => {
     const uploaded = readdirSync(assembly, { withFileTypes: true })
       .filter((entry) => entry.isDirectory())
       .map(({ name }) => join(assembly, name))
@@ -75,7 +75,7 @@ describe('the source', () => {
     build({ source: source(name, { ...small, ...files }) }).builder.sourceHash;
   const plain = hashOf('one', {});
 
-  it('has a name that is its content’s, wherever it lies', () => {
+  it('has a hash that depends only on the uploaded files', () => {
     expect(plain).toMatch(/^[0-9a-f]{64}$/);
     expect(hashOf('two', {})).toBe(plain);
     expect(hashOf('three', { 'notes.txt': 'other notes\n' })).toBe(plain);
@@ -83,20 +83,20 @@ describe('the source', () => {
     expect(hashOf('five', { 'node-agent/Dockerfile': 'FROM other\n' })).not.toBe(plain);
   });
 
-  it('is refused without a .dockerignore', () => {
+  it('is rejected without a .dockerignore', () => {
     const bare = source('bare', { 'node-agent/Dockerfile': 'FROM scratch\n' });
     expect(() => build({ source: bare })).toThrow('.dockerignore cannot be read');
   });
 });
 
-it('builds for x86_64 with a machine of it', () => {
+it('builds x86_64 images on an x86_64 machine', () => {
   build({ source: source('x86', small), architecture: 'x86_64' }).template.hasResourceProperties(
     'AWS::CodeBuild::Project',
     { Environment: { Type: 'LINUX_CONTAINER' } },
   );
 });
 
-it('has a buildspec whose variables are all given', () => {
+it('sets every variable that the buildspec uses', () => {
   const { template } = build({ source: source('variables', small) });
   const [project] = Object.values(template.findResources('AWS::CodeBuild::Project'));
   const given = project!.Properties.Environment.EnvironmentVariables.map(

@@ -1,7 +1,6 @@
 /**
- * Where the image of a cluster comes from: a repository in ECR, and a CodeBuild project that builds into it from a
- * source that is uploaded with the stack. It builds nothing itself: that is the build function's, to which `grantBuild`
- * gives the rights.
+ * An ECR repository and a CodeBuild project for Skep's container image. The source is uploaded as a CDK
+ * asset. This construct starts no builds: the `build` function does, with the permissions from `grantBuild`.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,25 +18,25 @@ import { deploymentLogs } from './deployment-logs.ts';
 
 export interface ImageBuilderProps {
   /**
-   * Directory with `node-agent/Dockerfile` and a `.dockerignore`, which also says what is uploaded.
-   * @default - the repository that this package lies in
+   * Directory with `node-agent/Dockerfile` and a `.dockerignore`, which also selects the files to upload.
+   * @default - the source that comes with this package
    */
   readonly source?: string;
   /**
-   * Image with Node 24 on Debian to build on.
-   * @default - the official slim image, from AWS's public registry
+   * Docker base image. It must be Debian with Node 24.
+   * @default - node:24-slim from Amazon ECR Public
    */
   readonly baseImage?: string;
   /** @default arm64 */
   readonly architecture?: Architecture;
   /**
-   * How many images are kept, the newest.
+   * Number of recent images to keep.
    * @default 20
    */
   readonly keptImages?: number;
 }
 
-/** The same as the image `node` of Docker Hub, without its limits on who may pull how often. */
+/** A mirror of Docker Hub's `node` image, which avoids Docker Hub's rate limits. */
 const defaultBaseImage = 'public.ecr.aws/docker/library/node:24-slim';
 /** The repository, or in an installed package the copy that scripts/pack.ts adds. */
 const defaultSource = join(
@@ -52,9 +51,9 @@ const defaultKeptImages = 20;
 export class ImageBuilder extends Construct {
   readonly repository: ecr.Repository;
   readonly project: codebuild.Project;
-  /** Of the builds. */
+  /** Holds the build logs. */
   readonly logGroup: logs.LogGroup;
-  /** Names the source: what is built of it bears it as its tag. */
+  /** Hash of the source, used as the image tag. */
   readonly sourceHash: string;
 
   constructor(scope: Construct, id: string, props: ImageBuilderProps = {}) {
@@ -108,7 +107,7 @@ export class ImageBuilder extends Construct {
       logging: { cloudWatch: { logGroup: this.logGroup } },
     });
     Validations.of(this.project).acknowledge(
-      { id: 'AwsSolutions-CB3', reason: 'Docker builds the image, and its daemon needs the privilege.' },
+      { id: 'AwsSolutions-CB3', reason: 'The Docker daemon needs privileged mode to build the image.' },
       {
         id: 'AwsSolutions-CB4',
         reason: 'The build has no artifacts: the image goes to ECR, which encrypts it.',
@@ -116,7 +115,7 @@ export class ImageBuilder extends Construct {
     );
   }
 
-  /** Reading this one source, writing its own log, pulling from and pushing to this one repository. */
+  /** Creates a role that may read the source, write build logs, and pull from and push to the repository. */
   #buildRole(source: Asset): iam.Role {
     const role = new iam.Role(this, 'Role', {
       assumedBy: new iam.ServicePrincipal('codebuild.amazonaws.com'),
@@ -131,15 +130,15 @@ export class ImageBuilder extends Construct {
     );
     this.logGroup.grantWrite(role);
     this.repository.grantPullPush(role);
-    acknowledgeWildcard(role, '*', 'The token for ECR is of no resource that could be named.');
+    acknowledgeWildcard(role, '*', 'ecr:GetAuthorizationToken does not support resource-level permissions.');
     return role;
   }
 
-  /** Starting builds of the project, looking at them, and at which images there are. */
+  /** Allows starting builds, reading their status and listing images. */
   grantBuild(grantee: iam.IGrantable): void {
     grantee.grantPrincipal.addToPrincipalPolicy(
       new iam.PolicyStatement({
-        sid: 'BuildAndLook',
+        sid: 'StartAndReadBuilds',
         actions: ['codebuild:StartBuild', 'codebuild:BatchGetBuilds', 'codebuild:ListBuildsForProject'],
         resources: [this.project.projectArn],
       }),
@@ -148,7 +147,6 @@ export class ImageBuilder extends Construct {
   }
 }
 
-/** The commands and their phases, as CodeBuild reads them. */
 export function readBuildSpec(): Record<string, unknown> {
   return parse(readFileSync(join(import.meta.dirname, 'buildspec.yml'), 'utf8'));
 }
@@ -166,7 +164,7 @@ function ignoredByDocker(source: string): string[] {
   try {
     return readFileSync(path, 'utf8').split('\n');
   } catch (error) {
-    throw new Error(`${path} cannot be read, which says what of the source the image is built of`, {
+    throw new Error(`${path} cannot be read. Add this file to select the sources of the image.`, {
       cause: error,
     });
   }

@@ -1,8 +1,8 @@
-/** CDK constructs of Skep: a whole deployment is a `Cluster`; its parts can be used one by one. */
+/** Skep's CDK constructs. `Cluster` is a complete deployment; its parts can also be used separately. */
 export { Cluster, type ClusterProps } from './cluster.ts';
 export { ClusterSpec } from './cluster-spec.ts';
 export type { Architecture, ContainerHostProps } from './container-host.ts';
-export type { DomainProps } from './control-door.ts';
+export type { DomainProps } from './control-load-balancer.ts';
 export { ControlPlane, type ControlPlaneProps } from './control-plane.ts';
 export { ControlState } from './control-state.ts';
 export { type FunctionName, Functions, type FunctionsProps } from './functions.ts';

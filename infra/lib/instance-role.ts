@@ -1,9 +1,9 @@
-/** The role of an instance: a shell for people by Session Manager, to which each construct adds what its own needs. */
+/** The base role of an instance. It allows only Session Manager; constructs add what else they need. */
 import * as iam from 'aws-cdk-lib/aws-iam';
 import type { Construct } from 'constructs';
 import { acknowledgeWildcard } from './acknowledgements.ts';
 
-/** Not the managed AmazonSSMManagedInstanceCore: that may read every parameter of the account. */
+/** Avoids the managed policy AmazonSSMManagedInstanceCore, which can read all SSM parameters. */
 export function instanceRole(scope: Construct, id: string, description: string): iam.Role {
   const role = new iam.Role(scope, id, {
     assumedBy: new iam.ServicePrincipal('ec2.amazonaws.com'),
@@ -25,7 +25,7 @@ export function instanceRole(scope: Construct, id: string, description: string):
   acknowledgeWildcard(
     role,
     '*',
-    'Session Manager’s channels, and the token for ECR, are of no resource that could be named.',
+    'Session Manager channels and ecr:GetAuthorizationToken do not support resource-level permissions.',
   );
   return role;
 }

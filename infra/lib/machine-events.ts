@@ -1,6 +1,6 @@
 /**
- * How the control API learns that a machine has ended, from EC2 and within seconds: state changes of instances, by way
- * of a queue. Events say nothing of tags, so those of the account's other instances come too, and are passed over.
+ * A queue of EC2 events that notifies the control API within seconds when an instance stops. The events have
+ * no tags, so the queue also receives those of unrelated instances. The control API ignores them.
  */
 import { Duration, RemovalPolicy, Validations } from 'aws-cdk-lib';
 import * as events from 'aws-cdk-lib/aws-events';
@@ -9,8 +9,8 @@ import type * as iam from 'aws-cdk-lib/aws-iam';
 import * as sqs from 'aws-cdk-lib/aws-sqs';
 import { Construct } from 'constructs';
 
-/** By then a control API that was away has listed what there is. */
-const keptFor = Duration.hours(1);
+/** Older events are not needed: after an outage, the control API lists the instances. */
+const retention = Duration.hours(1);
 const endingStates = ['stopping', 'stopped', 'shutting-down', 'terminated'];
 
 export class MachineEvents extends Construct {
@@ -21,15 +21,15 @@ export class MachineEvents extends Construct {
     this.queue = new sqs.Queue(this, 'Queue', {
       encryption: sqs.QueueEncryption.SQS_MANAGED,
       enforceSSL: true,
-      retentionPeriod: keptFor,
+      retentionPeriod: retention,
       removalPolicy: RemovalPolicy.DESTROY,
     });
     Validations.of(this.queue).acknowledge({
       id: 'AwsSolutions-SQS3',
-      reason: 'An event that could not be read is worth nothing later: what it told is found by listing.',
+      reason: 'No dead-letter queue is needed: the control API finds missed changes by listing instances.',
     });
     new events.Rule(this, 'Ended', {
-      description: 'Instances that end, for the control API',
+      description: 'Notifies the control API when an instance stops or terminates',
       eventPattern: {
         source: ['aws.ec2'],
         detailType: ['EC2 Instance State-change Notification'],
@@ -39,7 +39,7 @@ export class MachineEvents extends Construct {
     });
   }
 
-  /** Taking events. */
+  /** Allows receiving and deleting events. */
   grantConsume(grantee: iam.IGrantable): void {
     this.queue.grant(grantee, 'sqs:ReceiveMessage', 'sqs:DeleteMessage');
   }

@@ -1,6 +1,6 @@
 /**
- * Who may do what to EC2. Everything that can be told apart by a tag is: launching only what bears the deployment's tag
- * from its first moment, ending only what bears it. Launching and ending are never granted as one.
+ * EC2 permissions, limited to resources with the deployment's tag wherever IAM supports that. Launching and
+ * terminating are separate grants, so that no role needs both.
  */
 import { Aws } from 'aws-cdk-lib';
 import * as iam from 'aws-cdk-lib/aws-iam';
@@ -11,17 +11,17 @@ export interface LaunchScope {
   readonly launchTemplateIds: readonly string[];
   readonly subnetIds: readonly string[];
   readonly securityGroupId: string;
-  /** Given to the instances. */
+  /** The role to pass to new instances. */
   readonly instanceRole: iam.IRole;
   readonly usesSpot: boolean;
 }
 
-/** Launching from these templates into these subnets, tagged as the deployment's, and looking at what there is. */
+/** Allows listing instances, and launching them within `scope` with the deployment's tag. */
 export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, scope: LaunchScope): void {
   const launchTemplates = scope.launchTemplateIds.map((id) => ec2Arn('launch-template', id));
-  const bornTagged = { [`aws:RequestTag/${deploymentTag}`]: deploymentName };
+  const taggedAtLaunch = { [`aws:RequestTag/${deploymentTag}`]: deploymentName };
   grant(grantee, 'LaunchTaggedInstances', ['ec2:RunInstances'], anyOf(grantee, 'instance'), {
-    StringEquals: bornTagged,
+    StringEquals: taggedAtLaunch,
     ArnEquals: { 'ec2:LaunchTemplate': launchTemplates },
   });
   grant(
@@ -29,13 +29,13 @@ export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, sco
     'WithTaggedVolumesAndInterfaces',
     ['ec2:RunInstances'],
     anyOf(grantee, 'volume', 'network-interface'),
-    { StringEquals: bornTagged },
+    { StringEquals: taggedAtLaunch },
   );
   const images = `arn:${Aws.PARTITION}:ec2:${Aws.REGION}::image/*`;
   acknowledgeWildcard(
     grantee,
     images,
-    'The launch templates name the AMI; its id changes with each of its releases.',
+    'The launch templates select the AMI, whose ID changes with each release.',
   );
   grant(
     grantee,
@@ -50,20 +50,20 @@ export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, sco
   );
   grant(
     grantee,
-    'TagWhatIsBeingLaunched',
+    'TagOnLaunch',
     ['ec2:CreateTags'],
     anyOf(grantee, 'instance', 'volume', 'network-interface'),
     { StringEquals: { 'ec2:CreateAction': 'RunInstances' } },
   );
-  grant(grantee, 'GiveInstancesTheirRole', ['iam:PassRole'], [scope.instanceRole.roleArn], {
+  grant(grantee, 'PassInstanceRole', ['iam:PassRole'], [scope.instanceRole.roleArn], {
     StringEquals: { 'iam:PassedToService': 'ec2.amazonaws.com' },
   });
   if (scope.usesSpot) {
-    // Made by the first spot request of an account, and there from then on.
+    // The first spot request in an account creates this service-linked role.
     const role = 'aws-service-role/spot.amazonaws.com/AWSServiceRoleForEC2Spot';
     grant(
       grantee,
-      'MakeTheRoleOfSpot',
+      'CreateSpotRole',
       ['iam:CreateServiceLinkedRole'],
       [`arn:${Aws.PARTITION}:iam::${Aws.ACCOUNT_ID}:role/${role}`],
       { StringEquals: { 'iam:AWSServiceName': 'spot.amazonaws.com' } },
@@ -72,28 +72,28 @@ export function grantLaunch(grantee: iam.IGrantable, deploymentName: string, sco
   grant(grantee, 'ReadConsolesOfTaggedInstances', ['ec2:GetConsoleOutput'], anyOf(grantee, 'instance'), {
     StringEquals: { [`aws:ResourceTag/${deploymentTag}`]: deploymentName },
   });
-  grantLook(grantee);
+  grantDescribe(grantee);
 }
 
-/** Ending the instances and network interfaces that bear the deployment's tag, and looking at what there is. */
+/** Allows listing instances, and removing the deployment's machines and their network interfaces. */
 export function grantTerminate(grantee: iam.IGrantable, deploymentName: string): void {
   const machinesOfDeployment = {
     StringEquals: { [`aws:ResourceTag/${deploymentTag}`]: deploymentName },
-    // The control plane's instance bears the deployment's tag too, and is no machine.
+    // Excludes the control API's instance, which has the deployment tag but no machine tag.
     Null: { [`aws:ResourceTag/${machineTag}`]: 'false' },
   };
   for (const [sid, action, kind] of [
-    ['EndTaggedMachines', 'ec2:TerminateInstances', 'instance'],
+    ['TerminateTaggedMachines', 'ec2:TerminateInstances', 'instance'],
     ['DeleteTaggedInterfaces', 'ec2:DeleteNetworkInterface', 'network-interface'],
   ] as const) {
     grant(grantee, sid, [action], anyOf(grantee, kind), machinesOfDeployment);
   }
-  grantLook(grantee);
+  grantDescribe(grantee);
 }
 
-function grantLook(grantee: iam.IGrantable): void {
-  grant(grantee, 'LookAtWhatThereIs', ['ec2:DescribeInstances', 'ec2:DescribeNetworkInterfaces'], ['*']);
-  acknowledgeWildcard(grantee, '*', 'EC2 lists of no resource that could be named.');
+function grantDescribe(grantee: iam.IGrantable): void {
+  grant(grantee, 'DescribeMachines', ['ec2:DescribeInstances', 'ec2:DescribeNetworkInterfaces'], ['*']);
+  acknowledgeWildcard(grantee, '*', 'EC2 Describe actions do not support resource-level permissions.');
 }
 
 function grant(
@@ -108,14 +108,14 @@ function grant(
   );
 }
 
-/** What a condition on tags tells apart, for it has no id before it is launched. */
+/** Returns wildcard ARNs, because IDs are unknown before launch. Callers must add a condition. */
 function anyOf(grantee: iam.IGrantable, ...kinds: ('instance' | 'volume' | 'network-interface')[]): string[] {
   const arns = kinds.map((kind) => ec2Arn(kind, '*'));
   for (const arn of arns) {
     acknowledgeWildcard(
       grantee,
       arn,
-      'Ids come with the launch: the condition on tags says which are meant.',
+      'IDs are unknown before launch. A condition restricts the resources instead.',
     );
   }
   return arns;

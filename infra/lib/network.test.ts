@@ -1,4 +1,4 @@
-/** Where machines stand: ranges that are theirs alone, no gateway that costs, nothing that is let in; and early errors. */
+/** Checks new and imported networks, and the validation of their properties. */
 import { CfnResource, Fn, Stack } from 'aws-cdk-lib';
 import { describe, expect, it } from 'vitest';
 import { newApp, templateOf } from '../testing/synthesis.ts';
@@ -16,20 +16,20 @@ function networkOf(props: NetworkProps): { network: Network; stack: Stack } {
   return { network: network!, stack: stack! };
 }
 
-describe('a network of its own', () => {
+describe('a new network', () => {
   const template = templateOf((stack) => new Network(stack, 'Network'));
 
-  it('has no NAT gateway, and reaches DynamoDB and S3 past the internet', () => {
+  it('has gateway endpoints for DynamoDB and S3, and no NAT gateway', () => {
     template.resourceCountIs('AWS::EC2::NatGateway', 0);
     template.resourceCountIs('AWS::EC2::VPCEndpoint', 2);
     template.allResourcesProperties('AWS::EC2::VPCEndpoint', { VpcEndpointType: 'Gateway' });
   });
 
-  it('gives machines public addresses, without which they would reach no registry', () => {
+  it('assigns public addresses so that instances can reach the registry', () => {
     template.resourcePropertiesCountIs('AWS::EC2::Subnet', { MapPublicIpOnLaunch: true }, 4);
   });
 
-  it('has subnets for machines alone, in the zones that are given', () => {
+  it('creates separate node and control subnets in the requested zones', () => {
     const { network } = networkOf({ cidr: '10.9.0.0/16', zones: ['eu-central-1a', 'eu-central-1c'] });
     expect(selectNodeSubnets(network).map(({ zone, cidr }) => [zone, cidr])).toEqual([
       ['eu-central-1a', '10.9.0.0/20'],
@@ -39,7 +39,7 @@ describe('a network of its own', () => {
     expect(control.map(({ ipv4CidrBlock }) => ipv4CidrBlock)).toEqual(['10.9.32.0/26', '10.9.32.64/26']);
   });
 
-  it('stands in the first two zones of its region if none are given', () => {
+  it('uses the region’s first two zones by default', () => {
     const { network, stack } = networkOf({});
     expect(selectNodeSubnets(network).map(({ zone }) => stack.resolve(zone))).toEqual(
       [0, 1].map((index) => stack.resolve(Fn.select(index, Fn.getAzs()))),
@@ -47,27 +47,27 @@ describe('a network of its own', () => {
   });
 
   it.each([
-    ['a zone of another region', { zones: ['eu-west-1a'] }, 'there is no zone eu-west-1a in eu-central-1'],
-    ['a name that is no zone', { zones: ['Frankfurt'] }, 'there is no zone Frankfurt'],
-    ['a zone twice', { zones: ['eu-central-1a', 'eu-central-1a'] }, '1 to 3 different zones'],
-    ['too many', { zones: ['a', 'b', 'c', 'd'].map((end) => `eu-central-1${end}`) }, '1 to 3 different'],
-    ['none', { zones: [] }, '1 to 3 different zones, not none'],
-    ['too small a range', { cidr: '10.0.0.0/24' }, 'from /16 to /18'],
-    ['no range', { cidr: 'wide' }, 'from /16 to /18'],
-  ])('refuses %s at once', (_, props, sentence) => {
-    expect(() => templateOf((stack) => new Network(stack, 'Network', props), inRegion)).toThrow(sentence);
+    ['a zone in another region', { zones: ['eu-west-1a'] }, 'There is no zone eu-west-1a in eu-central-1'],
+    ['an invalid zone name', { zones: ['Frankfurt'] }, 'There is no zone Frankfurt'],
+    ['a duplicate zone', { zones: ['eu-central-1a', 'eu-central-1a'] }, '1 to 3 different zones'],
+    ['four zones', { zones: ['a', 'b', 'c', 'd'].map((end) => `eu-central-1${end}`) }, '1 to 3 different'],
+    ['an empty zone list', { zones: [] }, '1 to 3 different zones, not none'],
+    ['a range that is too small', { cidr: '10.0.0.0/24' }, 'from /16 to /18'],
+    ['an invalid range', { cidr: 'wide' }, 'from /16 to /18'],
+  ])('rejects %s', (_, props, message) => {
+    expect(() => templateOf((stack) => new Network(stack, 'Network', props), inRegion)).toThrow(message);
   });
 
-  it('knows zones of two regions for a mistake, also where the region is not known yet', () => {
+  it('rejects zones from two regions even if the stack has no region', () => {
     expect(() => networkOf({ zones: ['eu-central-1a', 'eu-west-1a'] })).toThrow('eu-west-1a in eu-central-1');
   });
 });
 
-describe('a given network', () => {
+describe('an imported network', () => {
   const nodes = [{ subnetId: 'subnet-1', zone: 'eu-central-1a', cidr: '10.0.0.0/24' }];
   const control = [{ subnetId: 'subnet-2', zone: 'eu-central-1b' }];
 
-  it('is used as it is, and nothing is made', () => {
+  it('uses the existing subnets and creates no resources', () => {
     const stack = new Stack(newApp(), 'Test');
     const network = Network.fromAttributes(stack, 'Given', {
       vpcId: 'vpc-1',
@@ -80,11 +80,15 @@ describe('a given network', () => {
   });
 
   it.each([
-    ['no subnet for machines', { nodeSubnets: [], controlSubnets: control }, 'at least one subnet'],
-    ['one for both', { nodeSubnets: nodes, controlSubnets: nodes }, 'subnet-1 is reserved for nodes'],
-  ])('refuses %s at once', (_, subnets, sentence) => {
+    ['an empty list of node subnets', { nodeSubnets: [], controlSubnets: control }, 'at least one subnet'],
+    [
+      'a subnet shared by nodes and the control API',
+      { nodeSubnets: nodes, controlSubnets: nodes },
+      'subnet-1 is reserved for nodes',
+    ],
+  ])('rejects %s', (_, subnets, message) => {
     expect(() =>
       templateOf((stack) => Network.fromAttributes(stack, 'Given', { vpcId: 'vpc-1', ...subnets })),
-    ).toThrow(sentence);
+    ).toThrow(message);
   });
 });

@@ -1,16 +1,17 @@
 /**
- * Where a deployment stands: subnets for machines, whose addresses are given out by arithmetic and so are shared with
- * nobody, and subnets for the control API. Its own network has no NAT gateway: instances have public addresses, nothing
- * reaches in, and DynamoDB and S3 are reached past the internet.
+ * The deployment's network, with separate subnets for nodes and for the control API.
+ *
+ * A new VPC has no NAT gateway. Instances have public addresses, and their security groups block
+ * inbound traffic from the internet. DynamoDB and S3 traffic uses gateway endpoints.
  */
 import { Annotations, Fn, Stack, Token, Validations } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
 import { Construct } from 'constructs';
 
-/** A subnet in which machines stand. */
+/** A node subnet, in the format that the control API and the `deploy` function read. */
 export interface NodeSubnet {
   readonly subnetId: string;
-  /** Name of its availability zone. */
+  /** Availability zone name. */
   readonly zone: string;
   /** IPv4 range, for instance `10.83.16.0/20`. */
   readonly cidr: string;
@@ -35,30 +36,30 @@ export interface NetworkProps {
    */
   readonly cidr?: string;
   /**
-   * Names of availability zones, 1 to 3.
-   * @default - the first two of the region, since some have no more
+   * One to three availability zone names.
+   * @default - the region's first two zones
    */
   readonly zones?: readonly string[];
 }
 
 export interface NetworkAttributes {
   readonly vpcId: string;
-  /** Subnets for machines alone; they must reach ECR, and have a route back to the control API. */
+  /** Subnets reserved for nodes. They must reach ECR and the control API. */
   readonly nodeSubnets: readonly NodeSubnet[];
-  /** Subnets for the control API, which must reach AWS's endpoints; in two zones for a load balancer. */
+  /** Subnets for the control API, which must reach the AWS APIs. A load balancer needs two zones. */
   readonly controlSubnets: readonly { readonly subnetId: string; readonly zone: string }[];
 }
 
 const defaultCidr = '10.83.0.0/16';
-/** Some regions give an account no more. */
+/** Some regions offer only two zones. */
 const defaultZones = 2;
-const mostZones = 3;
+const maxZones = 3;
 /** 4,091 addresses in each zone. */
 const nodeSubnetBits = 20;
 const controlSubnetBits = 26;
 
 export class Network extends Construct implements INetwork {
-  /** A network that is there already. It is not changed. */
+  /** Imports an existing VPC by its IDs, without changing it. */
   static fromAttributes(scope: Construct, id: string, attributes: NetworkAttributes): INetwork {
     const { vpcId, nodeSubnets, controlSubnets } = attributes;
     checkSubnets(nodeSubnets, controlSubnets);
@@ -119,7 +120,7 @@ export class Network extends Construct implements INetwork {
     Validations.of(vpc).acknowledge({
       id: 'AwsSolutions-VPC7',
       reason:
-        'A swarm makes flows by the thousand, and logs of them would cost more than its instances. Who wants them adds a flow log to `vpc`.',
+        'A swarm creates thousands of flows, so flow logs would cost more than the instances. Users can add them to `vpc`.',
     });
     this.vpc = vpc;
   }
@@ -152,7 +153,7 @@ function checkSubnets(
   }
 }
 
-/** Those of whichever region it is deployed to. */
+/** CloudFormation resolves these zones during deployment. */
 function firstZones(count: number): string[] {
   return Array.from({ length: count }, (_, index) => Fn.select(index, Fn.getAzs()));
 }
@@ -161,25 +162,25 @@ function checkCidr(cidr: string): void {
   const bits = Number(/^\d{1,3}(?:\.\d{1,3}){3}\/(1[6-8])$/.exec(cidr)?.[1]);
   if (Number.isNaN(bits)) {
     throw new Error(
-      `${cidr} has no room for three zones: give an IPv4 range from /16 to /18, as ${defaultCidr}`,
+      `${cidr} is not a supported range. Use an IPv4 range from /16 to /18, such as ${defaultCidr}.`,
     );
   }
 }
 
 function checkZones(zones: readonly string[], region: string): void {
-  if (zones.length < 1 || zones.length > mostZones || new Set(zones).size !== zones.length) {
-    throw new Error(`give 1 to ${mostZones} different zones, not ${zones.join(', ') || 'none'}`);
+  if (zones.length < 1 || zones.length > maxZones || new Set(zones).size !== zones.length) {
+    throw new Error(`Choose 1 to ${maxZones} different zones, not ${zones.join(', ') || 'none'}.`);
   }
   const home = Token.isUnresolved(region) ? regionOf(zones[0]!) : region;
   for (const zone of zones) {
     if (regionOf(zone) !== home || home === undefined) {
       const place = home === undefined ? '' : ` in ${home}`;
-      throw new Error(`there is no zone ${zone}${place}: give names as ${home ?? 'eu-central-1'}a`);
+      throw new Error(`There is no zone ${zone}${place}. Use a name such as ${home ?? 'eu-central-1'}a.`);
     }
   }
 }
 
-/** `eu-central-1a`, or a local zone as `us-west-2-lax-1a`, whose region comes first. */
+/** Returns the region of a zone (`eu-central-1a`) or a Local Zone (`us-west-2-lax-1a`). */
 function regionOf(zone: string): string | undefined {
   return /^([a-z]{2}(?:-[a-z]+)+-\d+)(?:-[a-z]+-\d+)?[a-z]$/.exec(zone)?.[1];
 }

@@ -1,4 +1,4 @@
-/** What machines are made of: locked down, tagged, of the right architecture, and gone when their agent is. */
+/** Checks the nodes' launch templates and security group. */
 
 import { Match, type Template } from 'aws-cdk-lib/assertions';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
@@ -29,11 +29,11 @@ describe('a fleet', () => {
     template.resourceCountIs('AWS::EC2::LaunchTemplate', 3);
   });
 
-  it('gives out credentials by IMDSv2 alone, and not past the instance', () => {
+  it('requires IMDSv2 with a hop limit of 1', () => {
     all({ MetadataOptions: { HttpTokens: 'required', HttpPutResponseHopLimit: 1 } });
   });
 
-  it('encrypts its volumes, which end with their instances', () => {
+  it('encrypts volumes and deletes them on termination', () => {
     all({
       BlockDeviceMappings: [
         {
@@ -44,11 +44,11 @@ describe('a fleet', () => {
     });
   });
 
-  it('terminates the instance that powers itself off', () => {
+  it('terminates an instance when it powers off', () => {
     all({ InstanceInitiatedShutdownBehavior: 'terminate' });
   });
 
-  it('has neither key nor group nor interface in it', () => {
+  it('sets no SSH key, security group or network interface in its templates', () => {
     all({
       KeyName: Match.absent(),
       SecurityGroupIds: Match.absent(),
@@ -57,11 +57,11 @@ describe('a fleet', () => {
     });
   });
 
-  it('runs on demand unless it is told otherwise', () => {
+  it('uses on-demand instances by default', () => {
     all({ InstanceMarketOptions: Match.absent() });
   });
 
-  it('takes the AMI from the parameter that AWS keeps for containers on arm64', () => {
+  it('uses the ECS-optimised arm64 AMI by default', () => {
     template.hasParameter('*', {
       Type: 'AWS::SSM::Parameter::Value<AWS::EC2::Image::Id>',
       Default: '/aws/service/ecs/optimized-ami/amazon-linux-2023/arm64/recommended/image_id',
@@ -69,7 +69,7 @@ describe('a fleet', () => {
     all({ InstanceType: 't4g.small' });
   });
 
-  it('lets machines reach each other, by their own ports, and nobody else in', () => {
+  it('allows only traffic between nodes, on Skep’s ports', () => {
     template.hasResourceProperties('AWS::EC2::SecurityGroup', { SecurityGroupIngress: Match.absent() });
     const rules = Object.values(template.findResources('AWS::EC2::SecurityGroupIngress'));
     expect(
@@ -87,8 +87,8 @@ describe('a fleet', () => {
   });
 });
 
-describe('other fleets', () => {
-  it('have spot instances in the roles that are named', () => {
+describe('a fleet with custom properties', () => {
+  it('uses spot instances for spotRoles only', () => {
     const template = fleetTemplate({ spotRoles: ['peer'] });
     const spot = data({
       InstanceMarketOptions: {
@@ -99,7 +99,7 @@ describe('other fleets', () => {
     template.resourcePropertiesCountIs('AWS::EC2::LaunchTemplate', spot, 1);
   });
 
-  it('are of x86_64, with an AMI and a type of it', () => {
+  it('selects a matching AMI and instance type for x86_64', () => {
     const template = fleetTemplate({ architecture: 'x86_64' });
     template.hasParameter('*', {
       Default: '/aws/service/ecs/optimized-ami/amazon-linux-2023/recommended/image_id',
@@ -107,19 +107,19 @@ describe('other fleets', () => {
     template.allResourcesProperties('AWS::EC2::LaunchTemplate', data({ InstanceType: 't3.small' }));
   });
 
-  it('take an AMI of another parameter', () => {
+  it('uses a custom machine image', () => {
     fleetTemplate({ machineImage: ec2.MachineImage.fromSsmParameter('/mine/ami') }).hasParameter('*', {
       Default: '/mine/ami',
     });
   });
 
   it.each([
-    [{ instanceType: 'm7i.large' }, 'm7i.large is x86_64, and the image is built for arm64'],
+    [{ instanceType: 'm7i.large' }, 'm7i.large is x86_64, but the image is built for arm64'],
     [{ instanceType: 'c7g.large', architecture: 'x86_64' as const }, 'c7g.large is arm64'],
-    [{ instanceType: 'large' }, 'large is no instance type: give one as t4g.small'],
-  ])('are refused at once for %j', (props, sentence) => {
+    [{ instanceType: 'large' }, 'large is not an instance type. Use a name such as t4g.small'],
+  ])('rejects %j', (props, message) => {
     expect(() => fleetTemplate({ ...props, instanceType: new ec2.InstanceType(props.instanceType) })).toThrow(
-      sentence,
+      message,
     );
   });
 });

@@ -1,7 +1,6 @@
 /**
- * What machines are made of: a launch template a role, the security group that they meet in, and the rights of their
- * instances, which are to pull the image and to let a person in by Session Manager, and nothing else. It launches
- * nothing itself: that is the deploy function's, to which `grantLaunch` gives the rights.
+ * The nodes' launch templates, security group and instance role. This construct launches nothing: the
+ * `deploy` function does, with the permissions from `grantLaunch`.
  */
 import { Stack } from 'aws-cdk-lib';
 import * as ec2 from 'aws-cdk-lib/aws-ec2';
@@ -20,34 +19,33 @@ export interface NodeFleetProps extends ContainerHostProps {
   /** Holds the image that instances may pull. */
   readonly repository: ecr.IRepository;
   /**
-   * Value of the tag `skep:cluster`, under which alone anything may be launched.
-   * @default - name of the stack
+   * Value of the `skep:cluster` tag, which every launched instance must have.
+   * @default - the stack name
    */
   readonly deploymentName?: string;
   /**
-   * Roles whose machines are spot instances.
+   * Roles that run on spot instances.
    * @default - none
    */
   readonly spotRoles?: readonly NodeRole[];
   /**
-   * Of each root volume, in GiB.
+   * Size of each root volume, in GiB.
    * @default 30
    */
   readonly volumeGiB?: number;
 }
 
-/** TCP of BitTorrent and UDP of the DHT. */
+/** Port for BitTorrent (TCP) and the DHT (UDP). */
 const nodePort = 6881;
-/** UDP of the ring. A refused TCP connection to it proves that an agent has ended. */
+/** The ring's UDP port. A refused TCP connection to this port proves that the agent has exited. */
 const ringPort = 6882;
 export const nodeRoles: readonly NodeRole[] = ['bootstrap', 'index', 'peer'];
 
 export class NodeFleet extends Construct {
-  /** By role. They name neither network interface nor security group: those are each machine's own. */
+  /** One template per role. The `deploy` function adds the network interface and security group at launch. */
   readonly launchTemplates: ReadonlyMap<NodeRole, ec2.LaunchTemplate>;
-  /** Of the machines' network interfaces. */
   readonly securityGroup: ec2.SecurityGroup;
-  /** Of the instances. */
+  /** The instance role. */
   readonly role: iam.Role;
   readonly network: INetwork;
   readonly #deploymentName: string;
@@ -69,12 +67,12 @@ export class NodeFleet extends Construct {
       [ec2.Port.tcp(nodePort), 'BitTorrent'],
       [ec2.Port.udp(nodePort), 'DHT'],
       [ec2.Port.udp(ringPort), 'ring'],
-      [ec2.Port.tcp(ringPort), 'proof of an end'],
+      [ec2.Port.tcp(ringPort), 'ring liveness probe'],
     ] as const) {
       this.securityGroup.addIngressRule(this.securityGroup, port, what);
     }
 
-    this.role = instanceRole(this, 'Role', 'What an instance may do: pull the image, and let a person in');
+    this.role = instanceRole(this, 'Role', 'Lets a node pull the image and accept Session Manager sessions');
     repository.grantPull(this.role);
     const instanceProfile = new iam.InstanceProfile(this, 'InstanceProfile', { role: this.role });
 
@@ -85,9 +83,9 @@ export class NodeFleet extends Construct {
         blockDevices: [rootVolume(volumeGiB)],
         requireImdsv2: true,
         httpTokens: ec2.LaunchTemplateHttpTokens.REQUIRED,
-        // For the instance itself: containers are a hop further, and user data keeps the agent's user from it.
+        // One hop keeps bridged containers from the metadata service. User data also blocks the agent's user.
         httpPutResponseHopLimit: 1,
-        // The agent's end is the instance's.
+        // The instance powers off when its agent exits.
         instanceInitiatedShutdownBehavior: ec2.InstanceInitiatedShutdownBehavior.TERMINATE,
         ...(spotRoles.includes(role)
           ? {
@@ -101,7 +99,7 @@ export class NodeFleet extends Construct {
     this.launchTemplates = new Map(nodeRoles.map((role) => [role, templateOf(role)]));
   }
 
-  /** For environments of functions: role to id and version of its template, as JSON. */
+  /** Each role's template ID and version, as JSON for an environment variable. */
   get launchTemplatesJson(): string {
     const references = [...this.launchTemplates].map(([role, template]) => [
       role,
@@ -110,12 +108,12 @@ export class NodeFleet extends Construct {
     return Stack.of(this).toJsonString(Object.fromEntries(references));
   }
 
-  /** For environments of functions: the subnets that machines stand in, as JSON. */
+  /** The node subnets, as JSON for an environment variable. */
   get subnetsJson(): string {
     return Stack.of(this).toJsonString(selectNodeSubnets(this.network));
   }
 
-  /** Launching from these templates into these subnets, with the deployment's tag, and looking at what there is. */
+  /** Allows listing instances, and launching tagged ones from this fleet's templates into its subnets. */
   grantLaunch(grantee: iam.IGrantable): void {
     grantLaunch(grantee, this.#deploymentName, {
       launchTemplateIds: [...this.launchTemplates.values()].map(({ launchTemplateId }) => launchTemplateId!),
@@ -126,7 +124,7 @@ export class NodeFleet extends Construct {
     });
   }
 
-  /** Ending what carries the deployment's tag, and nothing else. */
+  /** Allows terminating this deployment's machines only. */
   grantTerminate(grantee: iam.IGrantable): void {
     grantTerminate(grantee, this.#deploymentName);
   }

@@ -1,11 +1,11 @@
-/** Who may do what, by evaluating the policies of the stack: the functions' rights are apart, and bound to the tag. */
+/** Evaluates the stack's IAM policies to check that each role has only the permissions it needs. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Template } from 'aws-cdk-lib/assertions';
 import { describe, expect, it } from 'vitest';
 import {
   account,
-  mayBy,
+  isAllowed,
   Permissions,
   type Principal,
   type Request,
@@ -39,7 +39,7 @@ const terminate = (context: Request['context'] = machine): Request => ({
 
 const template = permissions.named('AWS::EC2::LaunchTemplate', 'PeerTemplate');
 const fromTemplate = { 'ec2:LaunchTemplate': ec2('launch-template', template) };
-const bornTagged = { 'aws:RequestTag/skep:cluster': deployment };
+const taggedAtLaunch = { 'aws:RequestTag/skep:cluster': deployment };
 const run = (resource: string, context: Request['context'] = {}): Request => ({
   action: 'ec2:RunInstances',
   resource,
@@ -71,8 +71,8 @@ async function allowed(principal: Principal, requests: readonly Request[]): Prom
   return Promise.all(requests.map((request) => principal.may(request)));
 }
 
-/** Of these roles, those that may. */
-async function whoMay(request: Request, roles: readonly string[] = everyRole): Promise<string[]> {
+/** Returns the roles that may make the request. */
+async function allowedRoles(request: Request, roles: readonly string[] = everyRole): Promise<string[]> {
   const answers = await Promise.all(roles.map((role) => permissions.of(role).may(request)));
   return roles.filter((_, index) => answers[index]);
 }
@@ -80,11 +80,11 @@ async function whoMay(request: Request, roles: readonly string[] = everyRole): P
 describe('launching', () => {
   const deploy = permissions.of('FunctionsDeployRole');
 
-  it('is for deploy, with all that one launch touches', async () => {
+  it('is allowed for deploy on every resource that a launch needs', async () => {
     const launch = [
-      run(instance, { ...bornTagged, ...fromTemplate }),
-      run(ec2('volume', '*'), bornTagged),
-      run(ec2('network-interface', '*'), bornTagged),
+      run(instance, { ...taggedAtLaunch, ...fromTemplate }),
+      run(ec2('volume', '*'), taggedAtLaunch),
+      run(ec2('network-interface', '*'), taggedAtLaunch),
       run(ec2('launch-template', template)),
       run(ec2('subnet', permissions.named('AWS::EC2::Subnet', 'NodesSubnet1Subnet'))),
       run(ec2('security-group', permissions.named('AWS::EC2::SecurityGroup', 'FleetSecurityGroup'))),
@@ -105,19 +105,22 @@ describe('launching', () => {
       'with another deployment’s tag',
       run(instance, { 'aws:RequestTag/skep:cluster': 'Wasps', ...fromTemplate }),
     ],
-    ['from no template', run(instance, bornTagged)],
+    ['without a template', run(instance, taggedAtLaunch)],
     [
       'from another template',
-      run(instance, { ...bornTagged, 'ec2:LaunchTemplate': ec2('launch-template', 'lt-0123456789abcdef0') }),
+      run(instance, {
+        ...taggedAtLaunch,
+        'ec2:LaunchTemplate': ec2('launch-template', 'lt-0123456789abcdef0'),
+      }),
     ],
     ['into another subnet', run(ec2('subnet', 'subnet-0123456789abcdef0'))],
     [
       'into the control API’s subnet',
       run(ec2('subnet', permissions.named('AWS::EC2::Subnet', 'ControlSubnet1Subnet'))),
     ],
-    ['in another group', run(ec2('security-group', 'sg-0123456789abcdef0'))],
+    ['in another security group', run(ec2('security-group', 'sg-0123456789abcdef0'))],
     [
-      'tagging what is there already',
+      'when it tags an existing instance',
       {
         action: 'ec2:CreateTags',
         resource: instance,
@@ -132,15 +135,17 @@ describe('launching', () => {
         context: { 'iam:PassedToService': 'ec2.amazonaws.com' },
       },
     ],
-  ])('is not for deploy %s', async (_, request) => {
+  ])('is denied for deploy %s', async (_, request) => {
     expect(await deploy.may(request)).toBe(false);
   });
 
-  it('is for nobody else', async () => {
-    expect(await whoMay(run(instance, { ...bornTagged, ...fromTemplate }))).toEqual(['FunctionsDeployRole']);
+  it('is denied for all other roles', async () => {
+    expect(await allowedRoles(run(instance, { ...taggedAtLaunch, ...fromTemplate }))).toEqual([
+      'FunctionsDeployRole',
+    ]);
   });
 
-  it('comes with consoles of own machines, and no others', async () => {
+  it('includes reading console output, for this deployment only', async () => {
     const console = (context: Request['context']) => ({
       action: 'ec2:GetConsoleOutput',
       resource: instance,
@@ -152,33 +157,33 @@ describe('launching', () => {
 });
 
 describe('terminating', () => {
-  it('is for teardown and the reaper: not for deploy, nor anybody else', async () => {
-    expect(await whoMay(terminate())).toEqual(['FunctionsTeardownRole', 'FunctionsReapRole']);
+  it('is allowed only for teardown and reap', async () => {
+    expect(await allowedRoles(terminate())).toEqual(['FunctionsTeardownRole', 'FunctionsReapRole']);
   });
 
   it.each([
     ['without tags', {}],
     ['of another deployment', tags({ 'skep:cluster': 'Wasps', 'skep:token': 'a'.repeat(64) })],
-    ['that is no machine, as the control plane’s', tags({ 'skep:cluster': deployment })],
-  ])('is for nobody of an instance %s', async (_, context) => {
-    expect(await whoMay(terminate(context))).toEqual([]);
+    ['without a machine tag, such as the control API’s', tags({ 'skep:cluster': deployment })],
+  ])('is denied for an instance %s', async (_, context) => {
+    expect(await allowedRoles(terminate(context))).toEqual([]);
   });
 
-  it('goes for network interfaces as well', async () => {
+  it('follows the same rules for network interfaces', async () => {
     const remove = (context: Request['context']) => ({
       action: 'ec2:DeleteNetworkInterface',
       resource: interfaceArn,
       context,
     });
-    expect(await whoMay(remove(machine))).toEqual(['FunctionsTeardownRole', 'FunctionsReapRole']);
-    expect(await whoMay(remove(tags({ 'skep:cluster': 'Wasps' })))).toEqual([]);
+    expect(await allowedRoles(remove(machine))).toEqual(['FunctionsTeardownRole', 'FunctionsReapRole']);
+    expect(await allowedRoles(remove(tags({ 'skep:cluster': 'Wasps' })))).toEqual([]);
   });
 });
 
 describe('a machine', () => {
   const principal = permissions.of(machineRole);
 
-  it('pulls its image, and lets a person in', async () => {
+  it('may pull its image and accept Session Manager sessions', async () => {
     const repository = permissions.named('AWS::ECR::Repository', 'Repository');
     const needed = [
       { action: 'ecr:GetAuthorizationToken' },
@@ -189,7 +194,7 @@ describe('a machine', () => {
     expect(await allowed(principal, needed)).toEqual(needed.map(() => true));
   });
 
-  it('may do nothing else: nothing to EC2, no state, no functions, no parameters', () => {
+  it('has no access to EC2, storage, functions or parameters', () => {
     expect(new Set(principal.actions.map((action) => action.split(':')[0]))).toEqual(
       new Set(['ecr', 'ssm', 'ssmmessages']),
     );
@@ -198,7 +203,7 @@ describe('a machine', () => {
     ).toEqual([]);
   });
 
-  it('pulls no other image', async () => {
+  it('may not pull from other repositories', async () => {
     const resource = `arn:aws:ecr:${region}:${account}:repository/other`;
     expect(await principal.may({ action: 'ecr:BatchGetImage', resource })).toBe(false);
   });
@@ -207,7 +212,7 @@ describe('a machine', () => {
 describe('the control API', () => {
   const principal = permissions.of(controlRole);
   const bucket = permissions.named('AWS::S3::Bucket', 'Bundles');
-  it('has its rows, secrets, queue and name, and two functions to ask', async () => {
+  it('may use its table, secrets, queue and DNS record, and invoke deploy and teardown', async () => {
     const queue = permissions.named('AWS::SQS::Queue', 'Queue');
     const needed: Request[] = [
       rows('cluster/0123/'),
@@ -230,100 +235,138 @@ describe('the control API', () => {
   });
 
   it.each([
-    ['the other functions', invoke('Reap')],
-    ['the build', invoke('Build')],
-    ['the bucket', { action: 's3:GetObject', resource: `${bucket}/run/bundle.json` }],
-    ['another name of its zone', setName('other.bees.internal', 'A')],
-    ['another kind of record', setName('control.bees.internal', 'TXT')],
-    ['the end of its name', setName('control.bees.internal', 'A', 'DELETE')],
-    ['scans', { action: 'dynamodb:Scan', resource: permissions.named('AWS::DynamoDB::Table', 'Table') }],
+    ['invoke reap', invoke('Reap')],
+    ['invoke build', invoke('Build')],
+    ['read the bucket', { action: 's3:GetObject', resource: `${bucket}/run/bundle.json` }],
+    ['set another name in its zone', setName('other.bees.internal', 'A')],
+    ['set another record type', setName('control.bees.internal', 'TXT')],
+    ['delete its DNS record', setName('control.bees.internal', 'A', 'DELETE')],
     [
-      'another table',
+      'scan the table',
+      { action: 'dynamodb:Scan', resource: permissions.named('AWS::DynamoDB::Table', 'Table') },
+    ],
+    [
+      'read another table',
       { action: 'dynamodb:GetItem', resource: `arn:aws:dynamodb:${region}:${account}:table/other` },
     ],
     [
-      'new secrets',
+      'change a secret',
       {
         action: 'secretsmanager:PutSecretValue',
         resource: permissions.named('AWS::SecretsManager::Secret', 'Identity'),
       },
     ],
-  ])('has nothing to do with %s', async (_, request) => {
+  ])('may not %s', async (_, request) => {
     expect(await principal.may(request)).toBe(false);
   });
 
-  it('has no right to EC2 at all', () => {
+  it('has no EC2, Auto Scaling or IAM permissions', () => {
     expect(principal.actions.filter((action) => /^(ec2|autoscaling|iam):/.test(action))).toEqual([]);
   });
 });
 
-describe('the other functions', () => {
+describe('function roles', () => {
   it.each([
-    ['run-tests leaves orders', 'FunctionsRunTestsRole', rows('order/'), rows('cluster/0123/')],
-    ['deploy agrees on launches', 'FunctionsDeployRole', rows('launch/'), rows('cluster/0123/')],
-    ['teardown agrees on launches', 'FunctionsTeardownRole', rows('closed/'), rows('order/')],
-    ['the watchdog writes as the control API', 'FunctionsWatchdogRole', rows('cluster/0123/'), run(instance)],
-    ['the watchdog has machines ended by teardown', 'FunctionsWatchdogRole', invoke('Teardown'), terminate()],
-    ['the lifecycle has images built', 'FunctionsLifecycleRole', invoke('Build'), rows('order/')],
-    ['the lifecycle tears down by teardown', 'FunctionsLifecycleRole', invoke('Teardown'), terminate()],
     [
-      'the lifecycle removes the control API’s name, and sets none',
+      'run-tests may write orders but not clusters',
+      'FunctionsRunTestsRole',
+      rows('order/'),
+      rows('cluster/0123/'),
+    ],
+    [
+      'deploy may write launches but not clusters',
+      'FunctionsDeployRole',
+      rows('launch/'),
+      rows('cluster/0123/'),
+    ],
+    [
+      'teardown may write closed/ rows but not orders',
+      'FunctionsTeardownRole',
+      rows('closed/'),
+      rows('order/'),
+    ],
+    [
+      'watchdog may write clusters but not launch instances',
+      'FunctionsWatchdogRole',
+      rows('cluster/0123/'),
+      run(instance),
+    ],
+    [
+      'watchdog may invoke teardown but not terminate instances',
+      'FunctionsWatchdogRole',
+      invoke('Teardown'),
+      terminate(),
+    ],
+    [
+      'lifecycle may invoke build but not write orders',
+      'FunctionsLifecycleRole',
+      invoke('Build'),
+      rows('order/'),
+    ],
+    [
+      'lifecycle may invoke teardown but not terminate instances',
+      'FunctionsLifecycleRole',
+      invoke('Teardown'),
+      terminate(),
+    ],
+    [
+      'lifecycle may delete the DNS record but not set it',
       'FunctionsLifecycleRole',
       setName('control.bees.internal', 'A', 'DELETE'),
       setName('control.bees.internal', 'A'),
     ],
     [
-      'the build function starts builds',
+      'build may start its own project but no other',
       'FunctionsBuildRole',
       { action: 'codebuild:StartBuild', resource: permissions.named('AWS::CodeBuild::Project', 'Project') },
       { action: 'codebuild:StartBuild', resource: `arn:aws:codebuild:${region}:${account}:project/other` },
     ],
     [
-      'the build function sees images, and deletes none',
+      'build may list images but not delete them',
       'FunctionsBuildRole',
       { action: 'ecr:DescribeImages', resource: permissions.named('AWS::ECR::Repository', 'Repository') },
       { action: 'ecr:BatchDeleteImage', resource: permissions.named('AWS::ECR::Repository', 'Repository') },
     ],
     [
-      'the reaper asks for its own stack',
+      'reap may describe its stack but not delete it',
       'FunctionsReapRole',
       { action: 'cloudformation:DescribeStacks', resource: stackId },
       { action: 'cloudformation:DeleteStack', resource: stackId },
     ],
-  ])('%s, and no more', async (_, role, may, mayNot) => {
+  ])('%s', async (_, role, may, mayNot) => {
     expect(await allowed(permissions.of(role), [may, mayNot])).toEqual([true, false]);
   });
 
-  it('end the deployment’s group and load balancer only where they reap', async () => {
+  it('only reap may empty the Auto Scaling group and delete the load balancer', async () => {
     const group = `arn:aws:autoscaling:${region}:${account}:autoScalingGroup:0123:autoScalingGroupName/Bees`;
     const empty = (name: string): Request => ({
       action: 'autoscaling:UpdateAutoScalingGroup',
       resource: group,
       context: tags({ 'skep:cluster': name }),
     });
-    expect(await whoMay(empty(deployment))).toEqual(['FunctionsReapRole']);
-    expect(await whoMay(empty('Wasps'))).toEqual([]);
+    expect(await allowedRoles(empty(deployment))).toEqual(['FunctionsReapRole']);
+    expect(await allowedRoles(empty('Wasps'))).toEqual([]);
     const balancer = `arn:aws:elasticloadbalancing:${region}:${account}:loadbalancer/app/Bees/0123`;
     const remove = (name: string): Request => ({
       action: 'elasticloadbalancing:DeleteLoadBalancer',
       resource: balancer,
       context: tags({ 'skep:cluster': name }),
     });
-    expect(await whoMay(remove(deployment))).toEqual(['FunctionsReapRole']);
-    expect(await whoMay(remove('Wasps'))).toEqual([]);
+    expect(await allowedRoles(remove(deployment))).toEqual(['FunctionsReapRole']);
+    expect(await allowedRoles(remove('Wasps'))).toEqual([]);
   });
 
-  it('write their own logs and no others', async () => {
+  it('a function may write only to its own log group', async () => {
     const logs = (name: string): Request => ({
       action: 'logs:PutLogEvents',
       resource: permissions
         .named('AWS::Logs::LogGroup', `Functions${name}Logs`)
         .replace(/\*$/, 'log-stream:today'),
     });
-    expect(await whoMay(logs('Deploy'), functionRoles)).toEqual(['FunctionsDeployRole']);
+    expect(await allowedRoles(logs('Deploy'), functionRoles)).toEqual(['FunctionsDeployRole']);
   });
 
-  it('none of them may give itself more', async () => {
+  it('no role may extend its own permissions', async () => {
     for (const role of everyRole) {
       const iam = permissions
         .of(role)
@@ -335,15 +378,15 @@ describe('the other functions', () => {
   });
 });
 
-describe('the policy for people in docs/aws.md', () => {
+describe('the user policy in docs/aws.md', () => {
   const text = readFileSync(join(import.meta.dirname, '../../docs/aws.md'), 'utf8');
   const policy = JSON.parse(/```json\n(\{\s+"Version".+?)```/s.exec(text)![1]!);
   const may = (request: Request) =>
-    mayBy(`arn:aws:iam::${account}:user/ada`, [{ name: 'people', policy }], request);
+    isAllowed(`arn:aws:iam::${account}:user/ada`, [{ name: 'people', policy }], request);
   const startSession = (resource: string, context = {}) =>
     may({ action: 'ssm:StartSession', resource, context });
 
-  it('opens tunnels to instances of the deployment, and to no others', async () => {
+  it('allows tunnels only to the deployment’s instances', async () => {
     expect(await startSession(instance, { 'ssm:resourceTag/skep:cluster': 'Skep' })).toBe(true);
     expect(await startSession(instance, { 'ssm:resourceTag/skep:cluster': 'Wasps' })).toBe(false);
     expect(await startSession(instance)).toBe(false);

@@ -1,4 +1,4 @@
-/** The stack that `cdk deploy` deploys: one cluster, and as outputs what `skep` needs to find it. */
+/** The app's stack: one `Cluster`, and the outputs that the `skep` command needs to find its resources. */
 import { Annotations, CfnOutput, Stack, type StackProps } from 'aws-cdk-lib';
 import type { Construct } from 'constructs';
 import { Cluster, type ClusterProps } from './cluster.ts';
@@ -6,8 +6,8 @@ import { Network, type NetworkAttributes } from './network.ts';
 
 export interface SkepStackProps extends StackProps, Omit<ClusterProps, 'network'> {
   /**
-   * A network that is there already.
-   * @default - an own one
+   * An existing VPC to deploy into.
+   * @default - a new VPC
    */
   readonly networkAttributes?: NetworkAttributes;
 }
@@ -29,13 +29,13 @@ export class SkepStack extends Stack {
     if (bootstrap !== undefined && bootstrap % 2 === 0) {
       Annotations.of(this).addWarningV2(
         'skep:evenBootstrap',
-        `${bootstrap} bootstrap nodes bear no more deaths than ${bootstrap - 1}: an odd number keeps a majority with the fewest machines`,
+        `${bootstrap} bootstrap nodes tolerate no more failures than ${bootstrap - 1}. Use an odd number.`,
       );
     }
     if (props.expiresAt === undefined) {
       Annotations.of(this).addWarningV2(
         'skep:noExpiry',
-        'nothing ends this deployment by itself: give it a time to live with -c expiresAt=2027-01-31T18:00:00Z',
+        'This deployment never expires. Set an expiry time, for example with -c expiresAt=2027-01-31T18:00:00Z.',
       );
     }
     const outputs: Record<string, string> = {

@@ -1,6 +1,6 @@
 /**
- * The tags that everything of a deployment carries, launch templates' instances and volumes included. Policies grant by
- * them, the reaper ends by them. The keys are those of the contract's `tagKeys`, which a test holds them to.
+ * Tags on all resources of a deployment, including launched instances and volumes. IAM policies and the
+ * `reap` function rely on them. A test compares the keys with the contract's `tagKeys`.
  */
 import { Aws, Tags } from 'aws-cdk-lib';
 import type { Construct } from 'constructs';
@@ -8,9 +8,9 @@ import type { Construct } from 'constructs';
 export const deploymentTag = 'skep:cluster';
 export const stackTag = 'skep:stack';
 export const expiryTag = 'skep:expires-at';
-/** Of what runs a machine, set at its launch. */
+/** Set at launch on a machine's resources. The control API's instance does not have it. */
 export const machineTag = 'skep:token';
-/** Value of the expiry tag of what has no time to live. */
+/** Value of the expiry tag if the deployment does not expire. */
 export const never = 'never';
 
 /** Tags all taggable resources below `scope`. `expiresAt` is ISO 8601. */

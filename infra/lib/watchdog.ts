@@ -1,6 +1,6 @@
 /**
- * The functions that nobody calls: the watchdog heals while the control API is gone, the reaper ends what is past its time
- * to live. Schedules alone drive them, so that they depend on nothing that could be dead.
+ * Schedules two functions: `watchdog` heals clusters while the control API is down, and `reap` removes
+ * expired resources. EventBridge invokes them, so they run even if all instances have failed.
  */
 import { Duration } from 'aws-cdk-lib';
 import * as events from 'aws-cdk-lib/aws-events';
@@ -23,14 +23,14 @@ export class Watchdog extends Construct {
     const { watchdogInterval = Duration.minutes(1), reapInterval = Duration.minutes(5) } = props;
     this.#schedule(
       'Watch',
-      'Heals a Skep cluster whose control API is gone',
+      'Heals a Skep cluster while its control API is down',
       watchdogInterval,
       props.watchdog,
     );
-    this.#schedule('Reap', 'Ends a Skep cluster that is past its time to live', reapInterval, props.reap);
+    this.#schedule('Reap', 'Removes the expired resources of a Skep deployment', reapInterval, props.reap);
   }
 
-  /** One that failed is not repeated: the next comes soon. */
+  /** Failed invocations are not retried, because the next one follows soon. */
   #schedule(id: string, description: string, interval: Duration, target: lambda.IFunction): void {
     new events.Rule(this, id, {
       description,

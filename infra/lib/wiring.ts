@@ -1,6 +1,6 @@
 /**
- * What each function of a cluster is told and may do, beyond its own log: one look at who holds which right. `deploy`
- * alone launches; `teardown` and `reap` end; the watchdog, like the control API in whose place it stands, asks them.
+ * Environment variables and permissions of the Lambda functions. Only `deploy` may launch machines, and only
+ * `teardown` and `reap` may terminate them. Like the control API, `watchdog` invokes `deploy` and `teardown`.
  */
 import { Aws } from 'aws-cdk-lib';
 import * as iam from 'aws-cdk-lib/aws-iam';
@@ -9,35 +9,35 @@ import type { Construct } from 'constructs';
 import { acknowledgeWildcard } from './acknowledgements.ts';
 import type { ControlPlane } from './control-plane.ts';
 import type { Functions } from './functions.ts';
-import { grantInvoke, invocationOf } from './invocation.ts';
+import { grantInvoke, invokeStatement } from './invocation.ts';
 import type { NodeFleet } from './node-fleet.ts';
 import { deploymentTag } from './tags.ts';
 
-export interface Wired {
+export interface WiringProps {
   readonly functions: Functions;
   readonly fleet: NodeFleet;
   readonly controlPlane: ControlPlane;
   readonly deploymentName: string;
-  /** By its digest. */
+  /** Image URI with its digest. */
   readonly image: string;
-  /** ISO 8601; missing: for ever. */
+  /** Expiry time in ISO 8601. Undefined if the deployment never expires. */
   readonly expiresAt: string | undefined;
 }
 
-export function connectFunctions({ functions, fleet, controlPlane, ...deployment }: Wired): void {
+export function connectFunctions({ functions, fleet, controlPlane, ...deployment }: WiringProps): void {
   const { state } = controlPlane;
-  const rows = { SKEP_TABLE: state.table.tableName };
-  const named = { SKEP_CLUSTER: deployment.deploymentName };
-  const mortal = {
+  const tableEnv = { SKEP_TABLE: state.table.tableName };
+  const nameEnv = { SKEP_CLUSTER: deployment.deploymentName };
+  const expiryEnv = {
     SKEP_STACK: Aws.STACK_ID,
     ...(deployment.expiresAt === undefined ? {} : { SKEP_EXPIRES_AT: deployment.expiresAt }),
   };
 
   const deploy = functions.get('deploy');
-  tell(deploy, {
-    ...named,
-    ...rows,
-    ...mortal,
+  addEnvironment(deploy, {
+    ...nameEnv,
+    ...tableEnv,
+    ...expiryEnv,
     SKEP_LAUNCH_TEMPLATES: fleet.launchTemplatesJson,
     SKEP_SUBNETS: fleet.subnetsJson,
     SKEP_SECURITY_GROUP: fleet.securityGroup.securityGroupId,
@@ -45,20 +45,20 @@ export function connectFunctions({ functions, fleet, controlPlane, ...deployment
   });
   fleet.grantLaunch(deploy);
   state.grantRows(deploy, ['order/', 'launch/', 'closed/']);
-  // To wait until all nodes of a cluster that is stood up serve.
+  // `deploy` polls a new cluster until all its nodes are serving.
   state.grantReadingClusters(deploy);
 
   const teardown = functions.get('teardown');
-  tell(teardown, { ...named, ...rows });
+  addEnvironment(teardown, { ...nameEnv, ...tableEnv });
   fleet.grantTerminate(teardown);
   state.grantRows(teardown, ['launch/', 'closed/']);
 
   const runTests = functions.get('run-tests');
-  tell(runTests, rows);
+  addEnvironment(runTests, tableEnv);
   state.grantRows(runTests, ['order/']);
 
   const watchdog = functions.get('watchdog');
-  tell(watchdog, { ...controlPlane.environment, ...mortal });
+  addEnvironment(watchdog, { ...controlPlane.environment, ...expiryEnv });
   state.grantRows(watchdog);
   state.identity.grantRead(watchdog);
   state.adminToken.grantRead(watchdog);
@@ -66,28 +66,30 @@ export function connectFunctions({ functions, fleet, controlPlane, ...deployment
   grantInvoke(watchdog, [deploy, teardown]);
 
   const reap = functions.get('reap');
-  tell(reap, { ...named, ...mortal });
+  addEnvironment(reap, { ...nameEnv, ...expiryEnv });
   fleet.grantTerminate(reap);
-  grantEndingGround(reap, deployment.deploymentName);
+  grantCleanup(reap, deployment.deploymentName);
 }
 
 /**
- * The right to call these, apart from the caller's own policy: the functions may depend on what the caller makes. Who
- * needs the call to succeed depends on what is returned.
+ * Lets `caller` invoke `called`. The policy is separate from the caller's default policy to avoid a
+ * dependency cycle. A resource that needs the permission must depend on the returned policy.
  */
-export function mayInvoke(
+export function invokePolicy(
   scope: Construct,
   id: string,
   caller: lambda.IFunction,
   called: readonly lambda.IFunction[],
 ): iam.Policy {
-  return new iam.Policy(scope, id, { roles: [caller.role!], statements: [invocationOf(called)] });
+  return new iam.Policy(scope, id, { roles: [caller.role!], statements: [invokeStatement(called)] });
 }
 
-/** Ending the deployment's groups and load balancers, and knowing whether its stack is there. */
-function grantEndingGround(grantee: lambda.IFunction, deploymentName: string): void {
+/**
+ * Allows emptying the deployment's Auto Scaling groups, deleting its load balancers and reading its stack.
+ */
+function grantCleanup(grantee: lambda.IFunction, deploymentName: string): void {
   const groups = `arn:${Aws.PARTITION}:autoscaling:${Aws.REGION}:${Aws.ACCOUNT_ID}:autoScalingGroup:*:autoScalingGroupName/*`;
-  acknowledgeWildcard(grantee, groups, 'The condition on the tag says which group is meant.');
+  acknowledgeWildcard(grantee, groups, 'A tag condition limits this to the deployment’s groups.');
   grantee.addToRolePolicy(
     new iam.PolicyStatement({
       sid: 'EmptyTaggedGroups',
@@ -97,7 +99,7 @@ function grantEndingGround(grantee: lambda.IFunction, deploymentName: string): v
     }),
   );
   const balancers = `arn:${Aws.PARTITION}:elasticloadbalancing:${Aws.REGION}:${Aws.ACCOUNT_ID}:loadbalancer/app/*`;
-  acknowledgeWildcard(grantee, balancers, 'The condition on the tag says which load balancer is meant.');
+  acknowledgeWildcard(grantee, balancers, 'A tag condition limits this to the deployment’s load balancers.');
   grantee.addToRolePolicy(
     new iam.PolicyStatement({
       sid: 'DeleteTaggedBalancers',
@@ -108,7 +110,7 @@ function grantEndingGround(grantee: lambda.IFunction, deploymentName: string): v
   );
   grantee.addToRolePolicy(
     new iam.PolicyStatement({
-      sid: 'LookForGroupsAndBalancers',
+      sid: 'DescribeGroupsAndBalancers',
       actions: [
         'autoscaling:DescribeAutoScalingGroups',
         'elasticloadbalancing:DescribeLoadBalancers',
@@ -119,13 +121,13 @@ function grantEndingGround(grantee: lambda.IFunction, deploymentName: string): v
   );
   grantee.addToRolePolicy(
     new iam.PolicyStatement({
-      sid: 'AskWhetherTheStackIsThere',
+      sid: 'DescribeStack',
       actions: ['cloudformation:DescribeStacks'],
       resources: [Aws.STACK_ID],
     }),
   );
 }
 
-function tell(told: lambda.Function, environment: Readonly<Record<string, string>>): void {
-  for (const [name, value] of Object.entries(environment)) told.addEnvironment(name, value);
+function addEnvironment(target: lambda.Function, environment: Readonly<Record<string, string>>): void {
+  for (const [name, value] of Object.entries(environment)) target.addEnvironment(name, value);
 }

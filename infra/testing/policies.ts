@@ -1,7 +1,6 @@
 /**
- * What the roles of a template may do, by evaluating their policies as IAM would: every reference is given an ARN such as
- * AWS would, and `@cloud-copilot/iam-simulate` decides, which knows of each action the resources and condition keys that
- * it has. (A tool of the tests alone, under the AGPL: nothing of it is in what ships.)
+ * Evaluates a template's IAM policies with `@cloud-copilot/iam-simulate`, after replacing references with
+ * realistic ARNs. The simulator is licensed under the AGPL; only tests use it, and it is not shipped.
  */
 import { runSimulation } from '@cloud-copilot/iam-simulate';
 import type { Resource } from './synthesis.ts';
@@ -18,11 +17,11 @@ export interface Request {
   readonly context?: Readonly<Record<string, string | string[]>>;
 }
 
-/** The principal of one role. */
+/** The permissions of one role. */
 export interface Principal {
-  /** Rejects if there is no such action, resource or key: a request that AWS does not know proves nothing. */
+  /** Rejects if the action, resource or condition key is unknown, so that a typo cannot pass as a denial. */
   may(request: Request): Promise<boolean>;
-  /** Every action that some statement names. */
+  /** All actions in the role's policy statements. */
   readonly actions: readonly string[];
 }
 
@@ -53,13 +52,13 @@ const references: Record<string, (id: string) => string> = {
   'AWS::EC2::LaunchTemplate': (id) => physicalId('lt', id),
 };
 
-/** An id as EC2 gives, of a logical one. */
+/** Derives an EC2-style ID from a logical ID. */
 function physicalId(prefix: string, id: string): string {
   return `${prefix}-${Buffer.from(id).toString('hex').slice(-17)}`;
 }
 
-/** Whether these policies let a principal, named by its ARN, do something. Rejects as `Principal.may`. */
-export async function mayBy(
+/** Returns whether the policies allow a request by `principal`, an ARN. Rejects like `Principal.may`. */
+export async function isAllowed(
   principal: string,
   identityPolicies: { name: string; policy: unknown }[],
   { action, resource = '*', context = {} }: Request,
@@ -80,7 +79,7 @@ export async function mayBy(
   );
   if (answer.resultType === 'error') throw new Error(`${action}: ${JSON.stringify(answer.errors)}`);
   if (answer.resultType === 'single' && (answer.result.ignoredContextKeys ?? []).length > 0) {
-    throw new Error(`${action} knows nothing of ${answer.result.ignoredContextKeys}`);
+    throw new Error(`${action} does not support the condition keys ${answer.result.ignoredContextKeys}`);
   }
   return answer.overallResult === 'Allowed';
 }
@@ -92,7 +91,7 @@ export class Permissions {
     this.#resources = resources;
   }
 
-  /** Logical id of the one resource of this type whose id has `part` in it. */
+  /** Returns the logical ID that contains `part`. Throws unless exactly one resource of this type matches. */
   idOf(type: string, part: string): string {
     const ids = Object.entries(this.#resources).filter(
       ([id, { Type }]) => Type === type && id.includes(part),
@@ -101,13 +100,13 @@ export class Permissions {
     return ids[0]![0];
   }
 
-  /** ARN, or what the policies know it by, of the one resource of this type whose id has `part` in it. */
+  /** Like `idOf`, but returns the ARN or physical ID that policies use. */
   named(type: string, part: string): string {
     const id = this.idOf(type, part);
     return (arnOf[type] ?? references[type] ?? ((same) => same))(id);
   }
 
-  /** The role whose logical id has `part` in it. */
+  /** Returns the role whose logical ID contains `part`. */
   of(part: string): Principal {
     const role = this.idOf('AWS::IAM::Role', part);
     const inline = (this.#resources[role]!.Properties.Policies ?? []) as { PolicyDocument: unknown }[];
@@ -116,7 +115,7 @@ export class Permissions {
         Type === 'AWS::IAM::Policy' && JSON.stringify(Properties.Roles).includes(`"${role}"`),
     );
     if (this.#resources[role]!.Properties.ManagedPolicyArns !== undefined) {
-      throw new Error(`${role} has managed policies, of which nothing is known here`);
+      throw new Error(`${role} has managed policies, which this helper cannot evaluate`);
     }
     const documents = [
       ...inline,
@@ -127,7 +126,7 @@ export class Permissions {
     const identityPolicies = documents.map((policy, index) => ({ name: `${role}${index}`, policy }));
     return {
       actions: documents.flatMap(({ Statement }) => Statement.flatMap(({ Action }) => Action)),
-      may: (request) => mayBy(`arn:aws:iam::${account}:role/${role}`, identityPolicies, request),
+      may: (request) => isAllowed(`arn:aws:iam::${account}:role/${role}`, identityPolicies, request),
     };
   }
 
@@ -158,6 +157,6 @@ export class Permissions {
     const type = this.#resources[id]?.Type ?? '';
     if (attribute === 'Arn' && arnOf[type] !== undefined) return arnOf[type](id);
     if (attribute === 'GroupId') return this.#reference(id);
-    throw new Error(`nothing is known of ${id}.${attribute}, of ${type}`);
+    throw new Error(`Cannot resolve ${id}.${attribute} of type ${type}`);
   }
 }

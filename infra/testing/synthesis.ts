@@ -1,10 +1,10 @@
-/** Stacks as templates, for tests: without bundling the functions, which a test of its own does once. */
+/** Synthesises stacks for tests. Skips bundling the functions, which bin/skep.test.ts covers. */
 import { App, Stack, type StackProps } from 'aws-cdk-lib';
 import { Template } from 'aws-cdk-lib/assertions';
 import { vi } from 'vitest';
 import { SkepStack, type SkepStackProps } from '../lib/skep-stack.ts';
 
-// A stack takes a second to make, and some on a busy machine.
+// Synthesis can take several seconds on a busy machine.
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 
 const withoutBundling = { 'aws:cdk:bundling-stacks': [] };
@@ -13,14 +13,14 @@ export function newApp(): App {
   return new App({ context: withoutBundling });
 }
 
-/** The template of a stack that `build` fills. */
+/** Returns the template of a stack after `build` has added its constructs. */
 export function templateOf(build: (stack: Stack) => void, props: StackProps = {}): Template {
   const stack = new Stack(newApp(), 'Test', props);
   build(stack);
   return Template.fromStack(stack);
 }
 
-/** The stack of the app, as context says it. */
+/** Creates the app's stack with a fixed name and expiry time. */
 export function skepStack(props: SkepStackProps = {}): SkepStack {
   return new SkepStack(newApp(), 'Skep', { stackName: 'Bees', expiresAt: '2027-01-31T18:00:00Z', ...props });
 }

@@ -1,4 +1,4 @@
-/** A load balancer with the user's own name and certificate, by which people reach the control API from outside. */
+/** A public load balancer for the control API, with the user's domain name and certificate. */
 import { Duration, Validations } from 'aws-cdk-lib';
 import type * as autoscaling from 'aws-cdk-lib/aws-autoscaling';
 import * as acm from 'aws-cdk-lib/aws-certificatemanager';
@@ -10,52 +10,52 @@ import { Construct } from 'constructs';
 import type { INetwork } from './network.ts';
 
 export interface DomainProps {
-  /** For instance `swarm.example.org`. */
+  /** Domain name, such as `swarm.example.org`. */
   readonly name: string;
-  /** Of a certificate in ACM for that name, in the stack's region. */
+  /** ARN of an ACM certificate for the domain, in the stack's region. */
   readonly certificateArn: string;
   /**
-   * Id of the public hosted zone that the name is to be set in.
-   * @default - none: whoever owns the name points it to the load balancer
+   * ID of the public hosted zone in which to create the DNS record.
+   * @default - none; point the domain at the load balancer yourself
    */
   readonly hostedZoneId?: string;
   /**
-   * Who may come in, as IPv4 ranges.
+   * IPv4 ranges that may connect.
    * @default 0.0.0.0/0
    */
   readonly allowedCidrs?: readonly string[];
 }
 
-export interface ControlDoorProps extends DomainProps {
+export interface ControlLoadBalancerProps extends DomainProps {
   readonly network: INetwork;
   readonly group: autoscaling.AutoScalingGroup;
-  /** At which the group's instance listens with TLS. */
+  /** The control API's TLS port. */
   readonly port: number;
-  /** ISO 8601. The reaper deletes the load balancer then, so a later time needs a new one. */
+  /** Expiry time in ISO 8601. `reap` deletes the load balancer then, so a new time creates a new one. */
   readonly expiresAt: string | undefined;
 }
 
-export class ControlDoor extends Construct {
+export class ControlLoadBalancer extends Construct {
   readonly loadBalancer: elbv2.ApplicationLoadBalancer;
 
-  constructor(scope: Construct, id: string, props: ControlDoorProps) {
+  constructor(scope: Construct, id: string, props: ControlLoadBalancerProps) {
     super(scope, id);
     const securityGroup = new ec2.SecurityGroup(this, 'SecurityGroup', {
       vpc: props.network.vpc,
-      description: 'People who come to the control API of a Skep cluster',
+      description: 'Public HTTPS access to the Skep control API',
       allowAllOutbound: false,
     });
     for (const cidr of props.allowedCidrs ?? ['0.0.0.0/0']) {
-      securityGroup.addIngressRule(ec2.Peer.ipv4(cidr), ec2.Port.tcp(443), 'people');
+      securityGroup.addIngressRule(ec2.Peer.ipv4(cidr), ec2.Port.tcp(443), 'users');
     }
-    const life = props.expiresAt?.replace(/\W/g, '') ?? '';
-    this.loadBalancer = new elbv2.ApplicationLoadBalancer(this, `LoadBalancer${life}`, {
+    const expirySuffix = props.expiresAt?.replace(/\W/g, '') ?? '';
+    this.loadBalancer = new elbv2.ApplicationLoadBalancer(this, `LoadBalancer${expirySuffix}`, {
       vpc: props.network.vpc,
       vpcSubnets: props.network.controlSubnets,
       internetFacing: true,
       securityGroup,
       dropInvalidHeaderFields: true,
-      // Reports and streams of events are held open.
+      // Report requests and event streams stay open for a long time.
       idleTimeout: Duration.minutes(5),
     });
     const listener = this.loadBalancer.addListener('Https', {
@@ -84,12 +84,12 @@ export class ControlDoor extends Construct {
     Validations.of(this.loadBalancer).acknowledge({
       id: 'AwsSolutions-ELB2',
       reason:
-        'The control API’s journal says who did what; a log of the balancer would need a bucket that outlives it.',
+        'The control API’s journal records each user’s actions. Access logs would need a bucket that outlives the stack.',
     });
     Validations.of(securityGroup).acknowledge({
       id: 'AwsSolutions-EC23',
       reason:
-        'Open to all only where the user asked for a load balancer and named nobody; every call needs a token.',
+        'Open to the internet only if the user sets a domain without allowedCidrs. API calls need a token.',
     });
   }
 }
