@@ -104,8 +104,15 @@ function compile({ folder, manifest }: Workspace, outDir: string, declaration: b
   const project = join(outDir, 'tsconfig.json');
   writeJson(project, {
     extends: join(root, 'tsconfig.json'),
-    // `npm run check` checks the types.
-    compilerOptions: { noEmit: false, noCheck: true, declaration, rootDir: folder, outDir },
+    // `npm run check` checks the types. Imported files are needed only to write declarations.
+    compilerOptions: {
+      noEmit: false,
+      noCheck: true,
+      declaration,
+      noResolve: !declaration,
+      rootDir: folder,
+      outDir,
+    },
     files,
     include: [],
   });

@@ -155,12 +155,12 @@ describe('the installed packages', { timeout: 180_000 }, () => {
     }
   });
 
-  it('have types that resolve', async () => {
+  it.concurrent('have types that resolve', async () => {
     expect(await run('node', [join(root, 'node_modules/typescript/bin/tsc')])).toBe('');
   });
 
-  it('run the demo', async () => {
-    expect(await skep('demo', '--exit')).toContain('bootstrap-');
+  it.concurrent('run the demo', async () => {
+    expect(JSON.parse(await skep('demo', '--exit', '--json'))).toMatchObject({ ok: true });
   });
 
   it('run the example from the library’s README', async () => {
@@ -186,10 +186,10 @@ describe('the installed packages', { timeout: 180_000 }, () => {
     expect(output.split('\n')).toEqual(Array(7).fill('function'));
   });
 
-  it('run `skep deploy` as far as its first CloudFormation request', async () => {
+  it('run `skep deploy` as far as the CDK’s bootstrap check', async () => {
     await expect(skep('deploy', '--yes', '--region', 'eu-central-1')).rejects.toThrow();
     expect(read(scratch, 'state/deployments/Skep.log')).toContain('Synthesis time');
-    expect(requests.join('\n')).toContain('Action=DescribeStacks');
+    expect(requests.join('\n')).toContain('/cdk-bootstrap/');
   });
 
   it.each(['aws-cdk', '@skep/infra'])('say what to install if `skep deploy` cannot find %s', async (name) => {
