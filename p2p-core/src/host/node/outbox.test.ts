@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { ReadBuffers } from './buffers.ts';
-import { Outbox } from './outbox.ts';
+import type { NodeContent } from './content.ts';
+import { HIGH_WATER_BYTES, Outbox } from './outbox.ts';
 
 test('small messages to a peer that does not read are joined, and arrive in order', () => {
   const writes: { bytes: Uint8Array; done: (lost: boolean) => void }[] = [];
@@ -27,4 +28,20 @@ test('small messages to a peer that does not read are joined, and arrive in orde
   expect(Buffer.from(arrived).equals(Buffer.from(sent))).toBe(true);
   expect(outbox.queuedBytes).toBe(0);
   expect(writes.length).toBeLessThan(200);
+});
+
+test('one-byte blocks reach the high-water mark before their buffers exceed it', () => {
+  let bufferBytes = 0;
+  const content = {
+    checkRange() {},
+    readInto([view]: Uint8Array[]) {
+      bufferBytes += view!.buffer.byteLength;
+    },
+  };
+  const outbox = new Outbox({ write() {}, drained() {}, readFailed() {}, emptied() {} }, new ReadBuffers());
+  for (let count = 0; count < 1_000 && outbox.queuedBytes < HIGH_WATER_BYTES; count++)
+    outbox.sendBlocks(content as unknown as NodeContent, [
+      { header: new Uint8Array(13), offset: 0, length: 1 },
+    ]);
+  expect(bufferBytes).toBeLessThanOrEqual(2 * HIGH_WATER_BYTES);
 });

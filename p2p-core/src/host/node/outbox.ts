@@ -20,6 +20,8 @@ const MOST_WRITES = 64;
 const JOINED_BYTES = 4096;
 /** How much is read, or being read, ahead of the socket. */
 const READ_AHEAD_BYTES = 2 ** 20;
+/** A tiny block still needs a disk read and a pooled buffer, so it counts as this many bytes. */
+const MIN_BLOCK_COST_BYTES = 16_000;
 const SEGMENT_BYTES = 256 * 2 ** 10;
 /** Views in one vectored read; the system's limit is 1024. */
 const MOST_READ_VIEWS = 256;
@@ -48,6 +50,8 @@ interface Segment {
   readonly content: NodeContent;
   readonly blocks: OutgoingBlock[];
   length: number;
+  /** Its share of `queuedBytes`. */
+  costBytes: number;
   buffer: Uint8Array<ArrayBuffer> | undefined;
   ready: boolean;
 }
@@ -102,13 +106,23 @@ export class Outbox {
     let total = 0;
     for (const block of blocks) {
       const length = block.header.length + block.length;
-      if (segment === undefined || segment.length + length > SEGMENT_BYTES) {
-        segment = { kind: 'segment', content, blocks: [], length: 0, buffer: undefined, ready: false };
+      const costBytes = Math.max(length, MIN_BLOCK_COST_BYTES);
+      if (segment === undefined || segment.costBytes + costBytes > SEGMENT_BYTES) {
+        segment = {
+          kind: 'segment',
+          content,
+          blocks: [],
+          length: 0,
+          costBytes: 0,
+          buffer: undefined,
+          ready: false,
+        };
         this.#queue.push(segment);
       }
       segment.blocks.push(block);
       segment.length += length;
-      total += length;
+      segment.costBytes += costBytes;
+      total += costBytes;
     }
     this.#added(total);
   }
@@ -135,8 +149,8 @@ export class Outbox {
     while (this.#readHead < this.#queue.length) {
       const entry = this.#queue[this.#readHead]!;
       if (entry.kind === 'segment') {
-        if (this.#readAheadBytes > 0 && this.#readAheadBytes + entry.length > READ_AHEAD_BYTES) return;
-        this.#readAheadBytes += entry.length;
+        if (this.#readAheadBytes > 0 && this.#readAheadBytes + entry.costBytes > READ_AHEAD_BYTES) return;
+        this.#readAheadBytes += entry.costBytes;
         this.#read(entry);
       }
       this.#readHead++;
@@ -194,7 +208,7 @@ export class Outbox {
     ) {
       const entry = this.#queue[this.#head]!;
       if (entry.kind === 'message') this.#writeBytes(entry.bytes, undefined);
-      else if (entry.ready) this.#writeBytes(entry.buffer!.subarray(0, entry.length), entry.buffer);
+      else if (entry.ready) this.#writeBytes(entry.buffer!.subarray(0, entry.length), entry);
       else return;
       this.#head++;
       if (this.#head === this.#queue.length || this.#head >= 256) this.#cutQueue();
@@ -207,19 +221,19 @@ export class Outbox {
     this.#head = 0;
   }
 
-  #writeBytes(bytes: Uint8Array, pooled: Uint8Array<ArrayBuffer> | undefined): void {
+  #writeBytes(bytes: Uint8Array, segment: Segment | undefined): void {
     this.#windowBytes += bytes.length;
     this.#writes++;
     this.#sink.write(bytes, (lost) => {
       this.#windowBytes -= bytes.length;
       this.#writes--;
-      if (pooled !== undefined) {
-        this.#readAheadBytes -= bytes.length;
+      if (segment !== undefined) {
+        this.#readAheadBytes -= segment.costBytes;
         // After a failed write the system may not be done with the buffer: it is left to the collector.
-        if (!lost) this.#buffers.give(pooled);
+        if (!lost) this.#buffers.give(segment.buffer!);
       }
       if (this.#stopped || lost) return;
-      this.queuedBytes -= bytes.length;
+      this.queuedBytes -= segment?.costBytes ?? bytes.length;
       this.#readAhead();
       this.#write();
       if (this.#aboveHighWater && this.queuedBytes < HIGH_WATER_BYTES / 2) {

@@ -27,3 +27,30 @@ test('timers have their turn while many peers send more than can be understood',
   for (const socket of sockets) socket.destroy();
   await host.close();
 });
+
+test('a connection that uses up every turn does not starve the others', async () => {
+  const host = createNodeHost({ workers: 1 });
+  const newcomerRead = Promise.withResolvers<number>();
+  const sockets: Socket[] = [];
+  let busyReads = 0;
+  const listener = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, () => ({
+    onBytes: (view) => {
+      if (view[0] === 1) newcomerRead.resolve(busyReads);
+      else if (busyReads++ === 0) send(Uint8Array.of(1));
+      const untilMs = performance.now() + 60;
+      while (performance.now() < untilMs);
+      return view.length;
+    },
+    onClose: () => {},
+  }));
+  const send = (bytes: Uint8Array) =>
+    sockets.push(
+      connect(listener.local.port, '127.0.0.1')
+        .on('error', () => {})
+        .end(bytes),
+    );
+  send(new Uint8Array(30_000_000));
+  expect(await newcomerRead.promise).toBeLessThan(10);
+  for (const socket of sockets) socket.destroy();
+  await host.close();
+});

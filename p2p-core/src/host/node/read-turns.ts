@@ -14,7 +14,8 @@ export interface Reader {
 export class ReadTurns {
   readonly #readers = new Set<Reader>();
   #begunMs: number | undefined;
-  #isPaused = false;
+  /** The reader that used up this turn. While it is set, all readers are paused. */
+  #lastReader: Reader | undefined;
 
   add(reader: Reader): void {
     this.#readers.add(reader);
@@ -25,21 +26,24 @@ export class ReadTurns {
   }
 
   /** Does the work that some bytes cause. */
-  run(work: () => void): void {
+  run(current: Reader, work: () => void): void {
     if (this.#begunMs === undefined) {
       this.#begunMs = performance.now();
       setImmediate(() => this.#end());
     }
     work();
-    if (this.#isPaused || performance.now() - this.#begunMs < LONGEST_TURN_MS) return;
-    this.#isPaused = true;
+    if (this.#lastReader !== undefined || performance.now() - this.#begunMs < LONGEST_TURN_MS) return;
+    this.#lastReader = current;
     for (const reader of this.#readers) reader.pauseReading();
   }
 
   #end(): void {
     this.#begunMs = undefined;
-    if (!this.#isPaused) return;
-    this.#isPaused = false;
-    for (const reader of this.#readers) reader.resumeReading();
+    const last = this.#lastReader;
+    if (last === undefined) return;
+    this.#lastReader = undefined;
+    for (const reader of this.#readers) if (reader !== last) reader.resumeReading();
+    // It skips one turn. Otherwise the system would report it first again, and it could starve the others.
+    setImmediate(() => last.resumeReading());
   }
 }

@@ -150,7 +150,7 @@ export class NodeTcpConnection implements TcpConnection, Reader {
   }
 
   #read(length: number): boolean {
-    readTurns.run(() => this.#tell(() => this.#inbox.feedRead(this.#readBuffer, length)));
+    readTurns.run(this, () => this.#tell(() => this.#inbox.feedRead(this.#readBuffer, length)));
     return true;
   }
 
