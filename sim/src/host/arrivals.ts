@@ -1,19 +1,19 @@
 /**
- * Chunks of one stream that wait before their receiver's downlink, which others keep busy: made when the
- * first has to wait, gone when the last has passed.
+ * Queues the chunks of one stream at the receiver's busy downlink. The queue exists only while chunks are
+ * waiting or crossing the link.
  */
 import type { Chunk } from './chunk.ts';
 import { SEGMENT_BYTES } from './chunk.ts';
 import type { Link, LinkFlow } from './links.ts';
-import { TurnNotes } from './links.ts';
+import { TurnState } from './links.ts';
 
 export interface ArrivalsOwner {
-  /** Calls `receive` once the chunk has passed the downlink. */
+  /** Delivers the chunk at `timeMs`, when it has crossed the downlink. */
   receiveAt(timeMs: number, chunk: Chunk): void;
 }
 
 export class Arrivals implements LinkFlow {
-  readonly turns = new TurnNotes();
+  readonly turns = new TurnState();
   readonly #owner: ArrivalsOwner;
   readonly #chunks: Chunk[] = [];
   #waitingBytes = 0;
@@ -27,27 +27,27 @@ export class Arrivals implements LinkFlow {
     return this.#chunks.length > 0;
   }
 
-  get isOver(): boolean {
+  get isEmpty(): boolean {
     return this.#chunks.length === 0 && this.#passing === 0;
   }
 
-  /** A chunk that found the link free and will be through at `endMs`. */
+  /** Schedules the delivery of a chunk that finishes crossing the link at `endMs`. */
   pass(chunk: Chunk, endMs: number): void {
     this.#passing++;
     this.#owner.receiveAt(endMs, chunk);
   }
 
-  /** A chunk that must wait. Who has more than a fair part of a full queue is told to slow down. */
+  /** Queues a chunk. Marks it as congested if the queue is full and this stream exceeds its fair share. */
   wait(chunk: Chunk, link: Link): void {
     const { wireBytes } = chunk;
     this.#chunks.push(chunk);
     this.#waitingBytes += wireBytes;
     link.waitingBytes += wireBytes;
-    if (link.isCrowdedBy(this.#waitingBytes)) chunk.isMarked = true;
+    if (link.isCongestedBy(this.#waitingBytes)) chunk.isMarked = true;
     link.join(this);
   }
 
-  /** One that was passing has been received. */
+  /** Records the delivery of a chunk that `pass` scheduled. */
   received(): void {
     this.#passing--;
   }
@@ -67,7 +67,10 @@ export class Arrivals implements LinkFlow {
   }
 }
 
-/** When a chunk whose last byte is here now has passed a downlink; undefined if it must wait for a turn. */
+/**
+ * Returns the time at which a chunk finishes crossing the downlink, or undefined if it must wait for a turn.
+ * Call it when the chunk's last byte reaches the link.
+ */
 export function passedDownlinkMs(down: Link, chunk: Chunk, nowMs: number): number | undefined {
   if (down.isUnlimited) return nowMs;
   const { wireBytes } = chunk;

@@ -1,45 +1,46 @@
 /**
- * What one event moves of a simulated stream: a run of segments, up to several blocks. The same object lies
- * with the sender until it is acknowledged and passes the links and the receiver, which notes in it when
- * its acknowledgement will be back: acknowledgements cost no events.
+ * A chunk is a group of consecutive TCP segments that one event moves. It can hold several blocks.
+ *
+ * The sender and the receiver share the same object. The receiver writes the arrival time of the
+ * acknowledgement into it, so acknowledgements need no events of their own.
  */
 import { SimEvent } from './event-queue.ts';
 import type { Extent } from './extent.ts';
 
-/** Bytes that nobody changes any more. Payload is an extent, kept apart from the plain bytes around it. */
+/** Immutable stream data: plain bytes for protocol messages, or an extent for payload. */
 export type Slice = Uint8Array | Extent;
 
-/** Payload of a segment on Ethernet, with TCP's timestamps, and the headers that it travels with. */
+/** Payload and header sizes of a TCP segment on Ethernet, with the timestamp option. */
 export const SEGMENT_BYTES = 1_448;
 export const SEGMENT_HEADER_BYTES = 52;
 
-const NOTHING: Slice[] = [];
+const EMPTY: Slice[] = [];
 
-/** The way that a chunk goes when it has passed its sender's link. */
+/** The route of a chunk after it leaves the sender's uplink. */
 export interface ChunkPath {
-  /** It is at the far link. */
+  /** Called when the chunk reaches the receiver's downlink. */
   reach(chunk: Chunk): void;
 }
 
-/** Its own event while it is under way: there is one for each of a swarm's blocks. */
+/** A chunk is also its own arrival event. This saves one allocation for each block sent. */
 export class Chunk extends SimEvent {
   readonly #path: ChunkPath;
-  /** Place of its first byte in the stream. */
+  /** Stream offset of the first byte. */
   readonly offset: number;
-  /** The end of a stream takes one place in it, as in TCP, and has no slices. */
+  /** Whether this chunk is a FIN. As in TCP, a FIN takes one sequence number. It has no slices. */
   readonly isEnd: boolean;
   readonly sentAtMs: number;
   lengthBytes: number;
-  slices = NOTHING;
-  /** When its first byte gets to the far link. */
+  slices = EMPTY;
+  /** Time at which the first byte reaches the receiver's downlink. */
   firstMs = 0;
-  /** When the sender learns that it arrived, and up to where it may send then. */
+  /** Time at which the acknowledgement reaches the sender. It allows sending up to offset `windowEnd`. */
   ackAtMs = Number.POSITIVE_INFINITY;
   windowEnd = 0;
-  /** Found a full queue on its way: the sender is to slow down. */
+  /** Set if the chunk met a full queue. The sender then slows down. */
   isMarked = false;
   hasArrived = false;
-  /** Sent after it, and unacknowledged too. */
+  /** Next chunk in the sender's list of unacknowledged chunks. */
   next: Chunk | undefined;
 
   constructor(path: ChunkPath, offset: number, sentAtMs: number, isEnd: boolean) {
@@ -59,22 +60,22 @@ export class Chunk extends SimEvent {
     return this.offset + this.lengthBytes;
   }
 
-  /** With the headers of the segments it takes. */
+  /** Length including segment headers. */
   get wireBytes(): number {
     return wireBytes(this.lengthBytes);
   }
 
-  /** Adds to what it carries; its length is the sender's to note. */
+  /** Appends a slice. The caller must update `lengthBytes`. */
   add(slice: Slice): void {
-    // Most carry one slice, and a first push would make room for many.
-    if (this.slices === NOTHING) this.slices = [slice];
+    // Most chunks hold one slice, and pushing to an empty array would allocate space for many.
+    if (this.slices === EMPTY) this.slices = [slice];
     else this.slices.push(slice);
   }
 
-  /** The receiver takes the bytes over. */
+  /** Hands the slices to the receiver and marks the chunk as arrived. */
   take(): Slice[] {
     const { slices } = this;
-    this.slices = NOTHING;
+    this.slices = EMPTY;
     this.hasArrived = true;
     return slices;
   }

@@ -1,4 +1,4 @@
-/** SimHost keeps the promises of Host: the suite that NodeHost passes too. */
+/** Runs the Host compliance suite against SimHost. NodeHost passes the same suite. */
 import { describeHost } from '@skep/p2p-core/host/compliance';
 import { SimWorld } from './sim-world.ts';
 

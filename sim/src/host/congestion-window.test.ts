@@ -1,28 +1,28 @@
-/** The congestion window as RFC 5681 and its kin have it. */
+/** Tests the congestion window against RFC 5681 and related RFCs. */
 import { expect, test } from 'vitest';
 import { SEGMENT_BYTES } from './chunk.ts';
 import { CongestionWindow, INITIAL_WINDOW_BYTES } from './congestion-window.ts';
 
-const MOST = 2 ** 20;
+const MAX_BYTES = 2 ** 20;
 
 /** Acknowledges a full window, as one round trip does. */
 function roundTrip(window: CongestionWindow): void {
   window.onAcked(window.bytes, window.bytes);
 }
 
-test('slow start doubles ten segments each round trip, up to what the receiver takes', () => {
-  const window = new CongestionWindow(MOST);
+test('slow start begins at ten segments and doubles each round trip, up to the receive window', () => {
+  const window = new CongestionWindow(MAX_BYTES);
   const sizes = [window.bytes];
   for (let round = 0; round < 8; round++) {
     roundTrip(window);
     sizes.push(window.bytes);
   }
   expect(sizes.slice(0, 7)).toEqual([1, 2, 4, 8, 16, 32, 64].map((n) => n * INITIAL_WINDOW_BYTES));
-  expect(sizes.at(-1)).toBe(MOST);
+  expect(sizes.at(-1)).toBe(MAX_BYTES);
 });
 
-test('a loss halves it, once for all that was under way, and it grows by a segment a round trip then', () => {
-  const window = new CongestionWindow(MOST);
+test('losses in one window halve it once, and it then grows by one segment per round trip', () => {
+  const window = new CongestionWindow(MAX_BYTES);
   for (let round = 0; round < 4; round++) roundTrip(window);
   const before = window.bytes;
   window.onLoss(500_000, 600_000);
@@ -34,8 +34,8 @@ test('a loss halves it, once for all that was under way, and it grows by a segme
   expect(window.bytes).toBe((before / 2 + SEGMENT_BYTES) / 2);
 });
 
-test('silence costs all but a segment, and slow start goes to half of what was', () => {
-  const window = new CongestionWindow(MOST);
+test('a timeout resets the window to one segment, and slow start stops near half the old size', () => {
+  const window = new CongestionWindow(MAX_BYTES);
   for (let round = 0; round < 4; round++) roundTrip(window);
   const before = window.bytes;
   window.onTimeout(600_000);
@@ -45,8 +45,8 @@ test('silence costs all but a segment, and slow start goes to half of what was',
   expect(window.bytes).toBeLessThan(before / 2 + 2 * SEGMENT_BYTES + SEGMENT_BYTES * 2 ** 6);
 });
 
-test('what it does not hold back does not make it grow; idleness makes it shrink to where it began', () => {
-  const window = new CongestionWindow(MOST);
+test('an underused window does not grow, and an idle window shrinks to its initial size', () => {
+  const window = new CongestionWindow(MAX_BYTES);
   window.onAcked(1_000, INITIAL_WINDOW_BYTES / 2);
   expect(window.bytes).toBe(INITIAL_WINDOW_BYTES);
   for (let round = 0; round < 3; round++) roundTrip(window);

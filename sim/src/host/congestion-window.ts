@@ -1,51 +1,53 @@
 /**
- * How much a sender may have under way: slow start from ten segments, then one segment a round trip, half
- * after a loss (NewReno: RFC 5681, 6582, 6928). It grows only while it is what holds the sender back, and
- * shrinks while the sender has nothing to send (RFC 2861), as Linux does.
+ * Limits the bytes that a sender has in flight (NewReno: RFC 5681, 6582, 6928). Slow start begins at ten
+ * segments. After slow start, the window grows by one segment per round trip. A loss halves it.
+ *
+ * As on Linux, the window grows only while it limits the sender, and shrinks while the sender is idle (RFC
+ * 2861).
  */
 import { SEGMENT_BYTES } from './chunk.ts';
 
 export const INITIAL_WINDOW_BYTES = 10 * SEGMENT_BYTES;
-const LEAST_WINDOW_BYTES = 2 * SEGMENT_BYTES;
+const MIN_WINDOW_BYTES = 2 * SEGMENT_BYTES;
 const NO_THRESHOLD = 2 ** 30;
 
 export class CongestionWindow {
   bytes = INITIAL_WINDOW_BYTES;
-  readonly #mostBytes: number;
+  readonly #maxBytes: number;
   #thresholdBytes = NO_THRESHOLD;
-  /** Losses of what was sent before here belong to one event. */
+  /** Losses before this offset belong to the previous congestion event and do not halve the window again. */
   #recoverOffset = 0;
 
-  /** More than `mostBytes` the receiver would not take. */
-  constructor(mostBytes: number) {
-    this.#mostBytes = mostBytes;
+  /** `maxBytes` is the size of the receive window. */
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
   }
 
-  /** `flightBytes` were under way before `ackedBytes` of them were acknowledged. */
+  /** `flightBytes` is the number of bytes that were in flight before this acknowledgement. */
   onAcked(ackedBytes: number, flightBytes: number): void {
     if (flightBytes * 2 <= this.bytes) return;
     const growth =
       this.bytes < this.#thresholdBytes
         ? ackedBytes
         : Math.max(1, Math.floor((SEGMENT_BYTES * ackedBytes) / this.bytes));
-    this.bytes = Math.min(this.#mostBytes, this.bytes + growth);
+    this.bytes = Math.min(this.#maxBytes, this.bytes + growth);
   }
 
-  /** Something sent at `offset` was lost and noticed from what came after it; `sentOffset` is sent so far. */
+  /** Handles a fast retransmit of the data at `offset`. `sentOffset` is the end of the data sent so far. */
   onLoss(offset: number, sentOffset: number): void {
     if (offset < this.#recoverOffset) return;
     this.#recoverOffset = sentOffset;
-    this.bytes = Math.max(LEAST_WINDOW_BYTES, this.bytes >> 1);
+    this.bytes = Math.max(MIN_WINDOW_BYTES, this.bytes >> 1);
     this.#thresholdBytes = this.bytes;
   }
 
-  /** A loss was noticed only by silence. */
+  /** Handles a retransmission timeout. */
   onTimeout(sentOffset: number): void {
     this.onLoss(sentOffset, sentOffset);
     this.bytes = SEGMENT_BYTES;
   }
 
-  /** Nothing was sent for `idleMs`. */
+  /** Halves the window once for each retransmission timeout that fits into the idle period. */
   onIdle(idleMs: number, timeoutMs: number): void {
     if (idleMs < timeoutMs || this.bytes <= INITIAL_WINDOW_BYTES) return;
     const halvings = Math.min(30, Math.floor(idleMs / timeoutMs));

@@ -1,4 +1,4 @@
-/** Content on a simulated disk: files laid end to end, read, written and verified as extents. */
+/** Torrent content on a simulated disk. Treats the files as one byte range and accesses it as extents. */
 import { equalBytes } from '@skep/p2p-core/bytes';
 import type {
   Content,
@@ -18,7 +18,7 @@ import { SimPiece } from './piece.ts';
 import type { RandomStream } from './random-stream.ts';
 import type { SimProcess } from './sim-process.ts';
 
-const NOTHING = joinExtents([]);
+const EMPTY = joinExtents([]);
 
 export interface Range {
   readonly offset: number;
@@ -30,9 +30,9 @@ export class SimContent implements Content {
   readonly #process: SimProcess;
   readonly #disk: SimDisk;
   readonly #layout: ContentLayout;
-  /** Where each file begins. */
+  /** Offset of each file in the content. */
   readonly #starts: readonly number[];
-  /** As they were found last; looked up again once no name leads to them any more. */
+  /** Cached file lookups. A file is looked up again after it has been unlinked. */
   readonly #files: (DiskFile | undefined)[];
   readonly #protected = new Map<number, Protection>();
   #root: DiskDirectory | undefined;
@@ -62,7 +62,7 @@ export class SimContent implements Content {
     return new Promise((resolve, reject) => {
       if (!(piece instanceof SimPiece)) throw new TypeError('the piece belongs to another Host');
       this.#requireInside(offset, piece.length);
-      // The buffer may be released at any time now.
+      // Take the data now, because the caller may release the buffer after this call.
       const extent = piece.extent();
       const store = (torn?: RandomStream) => {
         this.#requireWritable();
@@ -80,7 +80,7 @@ export class SimContent implements Content {
       this.#requireInside(offset, length);
       const read = () => {
         const extent = this.#read(offset, length);
-        // As plain bytes it would have another digest, and the receiver would find every piece corrupt.
+        // Plain bytes have a different digest, so the receiver would reject every piece as corrupt.
         if (this.#disk.digests.isModelled(extent))
           throw new HostError(
             'io',
@@ -92,7 +92,7 @@ export class SimContent implements Content {
     });
   }
 
-  /** Names are looked up again as soon as a file has lost its own. */
+  /** Does nothing, because `#find` already detects removed and replaced files. */
   reopen(): void {}
 
   protect(files: readonly number[], protection: Protection): void {
@@ -149,7 +149,7 @@ export class SimContent implements Content {
     });
   }
 
-  /** The simulated disk takes all or says at once that it does not, so the files are as good as copies. */
+  /** A sync is enough: the simulated disk reports write errors immediately, never later. */
   rewrite(): Promise<void> {
     return this.sync();
   }
@@ -163,7 +163,7 @@ export class SimContent implements Content {
     });
   }
 
-  /** For sendBlocks: an extent for each range, told in the process once the disk has read them. */
+  /** Reads one extent per range, for `sendBlocks`. Calls `done` in the process when the disk has finished. */
   readBlocks(blocks: readonly Range[], done: (outcome: Outcome<Extent[]>) => void): void {
     let lengthBytes = 0;
     for (const { offset, length } of blocks) {
@@ -179,7 +179,7 @@ export class SimContent implements Content {
   }
 
   #read(offset: number, length: number): Extent {
-    if (length === 0) return NOTHING;
+    if (length === 0) return EMPTY;
     const first = this.#fileAt(offset);
     const inFirst = offset - this.#starts[first]!;
     if (inFirst + length <= this.#layout.files[first]!.length) return this.#readFile(first, inFirst, length);
@@ -214,7 +214,7 @@ export class SimContent implements Content {
       from += length;
       if (this.#isWritable(index)) missing += this.#find(index)?.data.missingIn(at, length) ?? length;
     });
-    this.#disk.requireRoom(missing);
+    this.#disk.requireSpace(missing);
     let done = 0;
     this.#eachRange(offset, extent.length, (index, at, length) => {
       if (this.#isWritable(index))
@@ -237,7 +237,7 @@ export class SimContent implements Content {
       throw new HostError('exists', `${this.#pathOf(index)} differs from the torrent.`);
   }
 
-  /** Tells the non-empty files under a range, in order. */
+  /** Visits the non-empty files that overlap a range, in order. */
   #eachRange(
     offset: number,
     length: number,
@@ -253,7 +253,7 @@ export class SimContent implements Content {
     }
   }
 
-  /** Index of the last file that begins at or before `offset`; of the content's end, the last that is not empty. */
+  /** Returns the index of the last file that starts at or before `offset`. */
   #fileAt(offset: number): number {
     let low = 0;
     let high = this.#starts.length;
@@ -300,7 +300,7 @@ export class SimContent implements Content {
 
   #requireInside(offset: number, length: number): void {
     if (!(Number.isSafeInteger(offset) && offset >= 0 && length >= 0 && offset + length <= this.length))
-      throw new RangeError(`${length} bytes at ${offset} lie outside a content of ${this.length}`);
+      throw new RangeError(`${length} bytes at offset ${offset} exceed the content length of ${this.length}`);
   }
 
   #requireWritable(): void {

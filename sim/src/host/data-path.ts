@@ -1,13 +1,12 @@
 /**
- * How the bytes of one end of a simulated TCP connection get to the other end, and the other's to it: chunks
- * over both links, acknowledgements and windows back. All of it is the kernel's work, and goes on while the
- * process is paused.
+ * Moves data, acknowledgements and window updates between the ends of a simulated TCP connection. This models
+ * the kernel, so it continues while the process is paused.
  *
- * Bytes travel in chunks of up to several blocks (chunk.ts), by turns on links that have rates (links.ts),
- * under a congestion window and the receiver's (send-stream.ts). A segment lost at random costs its stream
- * what finding and sending it again takes, a round trip or a timeout, and half the window or all of it; no
- * chunk is taken apart for it. Only a cut, or a machine without power, swallows chunks, which are then
- * retransmitted until the connection counts as dead. Acknowledgements take time but no bandwidth.
+ * - Data travels in chunks (chunk.ts), which take turns on rate-limited links (links.ts).
+ * - The congestion window and the receive window limit the sender (send-stream.ts).
+ * - Random loss delays a chunk and shrinks the congestion window, but drops no data (segment-loss.ts).
+ * - Cut paths and powered-off machines drop chunks. The sender retransmits until the connection times out.
+ * - Acknowledgements take time but use no bandwidth.
  */
 import { Arrivals, type ArrivalsOwner, passedDownlinkMs } from './arrivals.ts';
 import type { Chunk } from './chunk.ts';
@@ -31,45 +30,45 @@ export interface DataPathComponents {
 
 export type ControlKind = 'tcp-connect' | 'tcp-accept' | 'tcp-reset';
 
-/** The connection whose bytes these are. */
+/** The connection that owns a data path. */
 export interface DataPathOwner {
-  /** The kernel has forgotten the connection: it acknowledges nothing. */
-  readonly isGone: boolean;
-  /** Whether what arrives may be kept. If not, that is answered as TCP does. */
-  takesData(): boolean;
-  /** The receiver has more for the process, or the stream's end. */
+  /** Whether the kernel has discarded the connection. If so, it sends no more acknowledgements. */
+  readonly isDiscarded: boolean;
+  /** Returns whether the connection accepts incoming data. A discarded connection also sends a reset. */
+  acceptsData(): boolean;
+  /** Called when new data or a FIN has arrived. */
   onArrived(): void;
-  /** The sender has sent something. */
+  /** Called after the sender has sent data or a FIN. */
   onSent(): void;
-  /** Nothing was acknowledged for too long after a loss. */
+  /** Called when retransmissions have gone unacknowledged for too long. */
   onStalled(): void;
 }
 
-/** How long a window update that a cut swallowed is missed (RFC 9293, 3.8.6.1: zero-window probes). */
+/** Retry interval for a window update lost on a cut path (RFC 9293, 3.8.6.1: zero-window probes). */
 const WINDOW_PROBE_MS = 1_000;
 
-/** A machine's way to itself. Without a rate it notes nothing, so one serves all. */
+/** An unlimited link keeps no state, so all machines can share one loopback link. */
 const LOOPBACK = new Link({ queue: new EventQueue(), now: () => 0 });
 
 export class DataPath implements SendPath, ArrivalsOwner {
   readonly sender: SendStream;
   readonly receiver = new ReceiveStream();
-  /** That of the other end, once it exists. */
+  /** Data path of the other end, set when the connection is accepted. */
   peer: DataPath | undefined;
-  /** All that the peer will ever send has arrived. */
+  /** Whether the peer's FIN has arrived. */
   hasPeerEnded = false;
   readonly #components: DataPathComponents;
   readonly #owner: DataPathOwner;
   readonly #remoteMachine: Machine | undefined;
-  /** What waits before this machine's downlink. */
+  /** Chunks queued at this machine's downlink. */
   #arrivals: Arrivals | undefined;
   #receivedBytes = 0;
-  /** Up to where the peer was told that it may send. */
-  #toldWindowEnd = RECEIVE_WINDOW_BYTES;
-  /** A stream's segments never overtake each other. */
+  /** Stream offset up to which the peer has been allowed to send. */
+  #advertisedWindowEnd = RECEIVE_WINDOW_BYTES;
+  /** Earliest arrival time of the next segment. Keeps segments in order. */
   #notBeforeMs = 0;
 
-  /** `remoteMachine` is undefined where the address is nobody's. */
+  /** `remoteMachine` is undefined if no machine has the remote address. */
   constructor(components: DataPathComponents, owner: DataPathOwner, remoteMachine: Machine | undefined) {
     this.#components = components;
     this.#owner = owner;
@@ -81,7 +80,7 @@ export class DataPath implements SendPath, ArrivalsOwner {
     return this.#remoteMachine === this.#components.machine;
   }
 
-  /** Sends a segment without data, which overtakes nothing sent before it. */
+  /** Sends a segment without data. It arrives after all earlier segments. */
   sendControl(kind: ControlKind, arrive: () => void): void {
     const { fabric, machine, trace } = this.#components;
     if (this.#remoteMachine === undefined) return;
@@ -117,12 +116,12 @@ export class DataPath implements SendPath, ArrivalsOwner {
     chunk.firstMs = firstMs + latencyMs;
     const lossMs = lossDelayMs(this.sender, chunk, paths.lossRate(machine, remote), machine.random);
     const travelledMs = lastMs + latencyMs + paths.jitterMs(machine, remote) + lossMs;
-    // Not before a downlink that nobody else uses has passed it, which saves an event for that.
+    // Include the time to cross an idle downlink. This avoids a second event in the common case.
     const passedMs = this.isLoopback ? 0 : chunk.firstMs + remote.down.durationMs(chunk.wireBytes);
     this.#notBeforeMs = Math.max(this.#notBeforeMs, travelledMs, passedMs);
     const { queue } = machine.clock;
-    // One that was given up for lost may be under way still, and then comes twice.
-    if (chunk.isDue) queue.add(this.#notBeforeMs, () => this.reach(chunk));
+    // The original of a retransmitted chunk may still be in flight. The copy then needs its own event.
+    if (chunk.isScheduled) queue.add(this.#notBeforeMs, () => this.reach(chunk));
     else queue.schedule(this.#notBeforeMs, chunk);
   }
 
@@ -157,9 +156,9 @@ export class DataPath implements SendPath, ArrivalsOwner {
     this.#owner.onStalled();
   }
 
-  // -------------------------------------------------------------- what arrives
+  // -------------------------------------------------------------- receiving
 
-  /** A chunk reaches this machine's downlink. */
+  /** Handles a chunk that has reached this machine's downlink. */
   #arrive(chunk: Chunk): void {
     const { down } = this.#components.machine;
     if (this.#arrivals === undefined) {
@@ -177,28 +176,27 @@ export class DataPath implements SendPath, ArrivalsOwner {
     this.#arrivals.wait(chunk, down);
   }
 
-  /** See ArrivalsOwner. */
   receiveAt(timeMs: number, chunk: Chunk): void {
     this.#components.machine.clock.queue.add(timeMs, () => {
       this.#arrivals?.received();
-      if (this.#arrivals?.isOver === true) this.#arrivals = undefined;
+      if (this.#arrivals?.isEmpty === true) this.#arrivals = undefined;
       if (this.#components.machine.isOn) this.#receive(chunk);
-      else this.#senderNotesLoss();
+      else this.#reportLossToSender();
     });
   }
 
-  /** Tells the peer's kernel that this machine does not acknowledge what it sent. */
-  #senderNotesLoss(): void {
+  /** Notifies the peer's sender that this machine will not acknowledge a chunk. */
+  #reportLossToSender(): void {
     if (this.peer !== undefined) this.peer.sender.noteLoss();
   }
 
-  /** A chunk has come over the downlink. */
+  /** Handles a chunk that has crossed the downlink. */
   #receive(chunk: Chunk): void {
-    if (!this.#owner.takesData()) {
-      this.#senderNotesLoss();
+    if (!this.#owner.acceptsData()) {
+      this.#reportLossToSender();
       return;
     }
-    // What comes after something lost is not kept; what has come before is acknowledged once more.
+    // Go-back-N: discard chunks after a gap, and acknowledge duplicates again.
     if (chunk.offset > this.#receivedBytes) return;
     if (chunk.offset === this.#receivedBytes) {
       const { machine, trace } = this.#components;
@@ -213,7 +211,7 @@ export class DataPath implements SendPath, ArrivalsOwner {
     this.#acknowledge(chunk);
   }
 
-  /** What the process leaves in the kernel fills the window. */
+  /** Bytes that the process has not read count against the receive window. */
   get #windowEnd(): number {
     return this.receiver.deliveredBytes + RECEIVE_WINDOW_BYTES;
   }
@@ -221,35 +219,36 @@ export class DataPath implements SendPath, ArrivalsOwner {
   #acknowledge(chunk: Chunk): void {
     const peer = this.peer;
     const remote = this.#remoteMachine;
-    if (peer === undefined || remote === undefined || this.#owner.isGone) return;
+    if (peer === undefined || remote === undefined || this.#owner.isDiscarded) return;
     const { fabric, machine } = this.#components;
     if (fabric.paths.isCut(machine, remote)) {
       peer.sender.noteLoss();
       return;
     }
-    // A segment that found the window as it was, and the process that has read it since, are one answer.
-    this.#toldWindowEnd = Math.max(this.#toldWindowEnd, this.#windowEnd);
+    // The acknowledgement also advertises any space that the process has freed by reading.
+    this.#advertisedWindowEnd = Math.max(this.#advertisedWindowEnd, this.#windowEnd);
     const ackAtMs = this.nowMs() + fabric.paths.latencyMs(machine, remote);
-    peer.sender.ackArrivesAt(chunk, ackAtMs, this.#toldWindowEnd);
+    peer.sender.ackArrivesAt(chunk, ackAtMs, this.#advertisedWindowEnd);
   }
 
-  /** The process has read: a sender that had filled the window is told, once it is worth a segment. */
+  /** Called after the process has read. Sends a window update once half of the window has been freed. */
   noteRead(): void {
-    if (this.#windowEnd - this.#toldWindowEnd >= RECEIVE_WINDOW_BYTES / 2) this.#tellWindow();
+    if (this.#windowEnd - this.#advertisedWindowEnd >= RECEIVE_WINDOW_BYTES / 2) this.#sendWindowUpdate();
   }
 
-  #tellWindow(): void {
+  #sendWindowUpdate(): void {
     const peer = this.peer;
     const remote = this.#remoteMachine;
-    if (peer === undefined || remote === undefined || this.#owner.isGone) return;
+    if (peer === undefined || remote === undefined || this.#owner.isDiscarded) return;
     const { fabric, machine, process } = this.#components;
     const windowEnd = this.#windowEnd;
-    this.#toldWindowEnd = windowEnd;
-    if (fabric.paths.isCut(machine, remote)) process.laterInKernel(WINDOW_PROBE_MS, () => this.#tellWindow());
+    this.#advertisedWindowEnd = windowEnd;
+    if (fabric.paths.isCut(machine, remote))
+      process.laterInKernel(WINDOW_PROBE_MS, () => this.#sendWindowUpdate());
     else
       machine.clock.queue.add(this.nowMs() + fabric.paths.latencyMs(machine, remote), () => {
         if (fabric.paths.isCut(machine, remote))
-          process.laterInKernel(WINDOW_PROBE_MS, () => this.#tellWindow());
+          process.laterInKernel(WINDOW_PROBE_MS, () => this.#sendWindowUpdate());
         else peer.sender.openWindow(windowEnd);
       });
   }

@@ -1,7 +1,6 @@
 /**
- * The datagrams of a world that are under way, from one machine's network card to another's socket: through
- * NATs, links and paths. Each is an event that is used again, buffer and all, so that a message makes no
- * garbage: making a view of bytes alone costs more than moving them.
+ * Carries datagrams between machines, through NATs, links and paths. Datagram events and their buffers are
+ * pooled, because allocating a typed array costs more than copying a message.
  */
 import type { Address } from '@skep/p2p-core/host';
 import type { EventQueue } from './event-queue.ts';
@@ -12,9 +11,9 @@ import type { Trace } from './trace.ts';
 
 const HEADER_BYTES = 28;
 const POISON = 0xdb;
-/** Longer ones, and more of one length than these, are left to the garbage collector. */
+/** Pool limits. Datagrams beyond them are left to the garbage collector. */
 const MAX_POOLED_LENGTH = 2_048;
-const MAX_POOLED_OF_A_LENGTH = 8_192;
+const MAX_POOLED_PER_LENGTH = 8_192;
 
 export interface DatagramComponents {
   readonly queue: EventQueue;
@@ -25,14 +24,14 @@ export interface DatagramComponents {
 
 export class Datagrams {
   readonly components: DatagramComponents;
-  /** Free ones by the length of their message. */
+  /** Unused datagrams, indexed by message length. */
   readonly #pool: Datagram[][] = [];
 
   constructor(components: DatagramComponents) {
     this.components = components;
   }
 
-  /** Sends a copy of a message: it may be lost, doubled, overtaken. */
+  /** Sends a copy of the message. The network may drop, duplicate or reorder it. */
   send(message: Uint8Array, from: Machine, source: Address, to: Machine, host: string, port: number): void {
     const { paths, now } = this.components;
     if (from === to) {
@@ -42,21 +41,21 @@ export class Datagrams {
     from.nat?.noteSent('udp', source.port, to.ordinal, now());
     if (paths.losesDatagram(from, to)) return;
     const { up } = from;
-    if (!up.isUnlimited && !up.takesDatagram) return;
-    const copies = paths.doublesDatagram(from, to) ? 2 : 1;
+    if (!up.isUnlimited && !up.acceptsDatagram) return;
+    const copies = paths.duplicatesDatagram(from, to) ? 2 : 1;
     for (let copy = 0; copy < copies; copy++) {
       const departureMs = up.isUnlimited ? now() : up.passSmall(now(), message.length + HEADER_BYTES);
       this.#launch(message, departureMs, from, source, to, host, port);
     }
   }
 
-  /** Takes back what nobody looks at any more; who kept a view of it finds noise there. */
+  /** Returns a datagram to the pool. Overwrites its buffer to expose handlers that keep the borrowed view. */
   recycle(datagram: Datagram): void {
     const { message } = datagram;
     message.fill(POISON);
     if (message.length > MAX_POOLED_LENGTH) return;
     const free = this.#poolOf(message.length);
-    if (free.length < MAX_POOLED_OF_A_LENGTH) free.push(datagram);
+    if (free.length < MAX_POOLED_PER_LENGTH) free.push(datagram);
   }
 
   #launch(
@@ -88,7 +87,7 @@ export class Datagrams {
   }
 }
 
-/** One copy of a message on its way. */
+/** One copy of a message in flight. */
 export class Datagram extends SimEvent {
   readonly message: Uint8Array;
   source!: Address;
@@ -97,26 +96,26 @@ export class Datagram extends SimEvent {
   host!: string;
   port!: number;
   hasPassedDownlink = false;
-  readonly #flights: Datagrams;
+  readonly #datagrams: Datagrams;
 
-  constructor(flights: Datagrams, length: number) {
+  constructor(datagrams: Datagrams, length: number) {
     super();
-    this.#flights = flights;
+    this.#datagrams = datagrams;
     this.message = new Uint8Array(length);
   }
 
-  /** Reaches the far end's link, then its machine. */
+  /** Fires on reaching the receiver's downlink. Fires again after crossing it, if it is rate-limited. */
   fire(): void {
     const { from, to } = this;
     if (from !== to && !this.hasPassedDownlink) {
-      const { queue, paths, now } = this.#flights.components;
+      const { queue, paths, now } = this.#datagrams.components;
       const nowMs = now();
       const isLost =
         paths.isCut(from, to) ||
         to.nat?.mayReach('udp', this.port, from.ordinal, nowMs) === false ||
-        (!to.down.isUnlimited && !to.down.takesDatagram);
+        (!to.down.isUnlimited && !to.down.acceptsDatagram);
       if (isLost) {
-        this.#flights.recycle(this);
+        this.#datagrams.recycle(this);
         return;
       }
       if (!to.down.isUnlimited) {
@@ -135,9 +134,8 @@ export class Datagram extends SimEvent {
     return step === 2 || socket === undefined ? message[0]! : socket.prefetch(step - 2);
   }
 
-  /** Nobody looks at it any more. */
   recycle(): void {
-    this.#flights.recycle(this);
+    this.#datagrams.recycle(this);
   }
 
   #arrive(): void {
@@ -147,7 +145,7 @@ export class Datagram extends SimEvent {
       this.recycle();
       return;
     }
-    const { trace, now } = this.#flights.components;
+    const { trace, now } = this.#datagrams.components;
     trace.add(now(), 'udp', from, to, message.length);
     socket.arrive(this);
   }

@@ -1,4 +1,4 @@
-/** One seed, one course: the world's chance, and its order of async code. */
+/** Tests that the seed determines a run, including random numbers and the order of async code. */
 import { describe, expect, test } from 'vitest';
 import { RandomStream } from './random-stream.ts';
 import type { SimHost } from './sim-host.ts';
@@ -37,20 +37,20 @@ async function busyRun(seed: number): Promise<string> {
 }
 
 describe('determinism', () => {
-  test('the same seed takes the same course, another seed another', async () => {
+  test('the same seed repeats a run, and a different seed changes it', async () => {
     const first = await busyRun(1);
     expect(await busyRun(1)).toBe(first);
     expect(await busyRun(2)).not.toBe(first);
   });
 
-  test('streams of one seed are unrelated and repeat', () => {
+  test('a random stream is determined by its seed and label', () => {
     const draws = (label: string) => new RandomStream(7, label).bytes(64);
     expect(draws('a')).toEqual(draws('a'));
     expect(draws('a')).not.toEqual(draws('b'));
     expect(new RandomStream(8, 'a').bytes(64)).not.toEqual(draws('a'));
   });
 
-  test('a draw on one host shifts nothing on another', async () => {
+  test('drawing random numbers on one host does not affect another', async () => {
     const drawOf = (extraDraws: number) => {
       const world = new SimWorld({ seed: 3 });
       world.createHost({ address: '10.0.0.1' }).random.bytes(extraDraws);
@@ -59,7 +59,7 @@ describe('determinism', () => {
     expect(drawOf(0)).toBe(drawOf(1_000));
   });
 
-  test('promises that one event settles run to their end before the next event of the same instant', async () => {
+  test("an event's promise callbacks finish before the next event with the same time", async () => {
     const world = new SimWorld({ seed: 1 });
     const { clock } = world.createHost({ address: '10.0.0.1' });
     const order: string[] = [];
@@ -79,7 +79,7 @@ describe('determinism', () => {
     expect(order.at(-1)).toBe('second');
   });
 
-  test('a run stops by time, condition, number of events, or when nothing is left', async () => {
+  test('a run stops at a time, on a condition, after a number of events, or when idle', async () => {
     const world = new SimWorld({ seed: 1 });
     const { clock } = world.createHost({ address: '10.0.0.1' });
     let ticks = 0;
@@ -97,7 +97,7 @@ describe('determinism', () => {
 });
 
 describe('a run', () => {
-  test('an uncaught throw fails the run', async () => {
+  test('fails on an uncaught exception', async () => {
     const world = new SimWorld({ seed: 1 });
     world.createHost({ address: '10.0.0.1' }).clock.setTimer(1, () => {
       throw new Error('from a timer');
@@ -105,8 +105,8 @@ describe('a run', () => {
     await expect(world.run()).rejects.toThrow('from a timer');
   });
 
-  test('a promise that cannot settle is told as such', async () => {
+  test('fails if the awaited promise can never settle', async () => {
     const world = new SimWorld({ seed: 1 });
-    await expect(world.complete(new Promise(() => {}))).rejects.toThrow('nothing is left');
+    await expect(world.complete(new Promise(() => {}))).rejects.toThrow('the world has no events left');
   });
 });

@@ -1,4 +1,3 @@
-/** Digests agree where bytes do, and nowhere else; hashing them for real changes nothing else. */
 import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -13,7 +12,7 @@ const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex');
 const modelled = new Digests('modelled');
 const sha1 = (extent: Extent) => hex(modelled.of('sha1', extent));
 
-/** Short runs of few sources, so that any two often have parts, or all, in common. */
+/** Short extents from a few sources, so that two samples are often partly or fully equal. */
 const run: fc.Arbitrary<Extent> = fc.oneof(
   fc
     .tuple(fc.constantFrom('film', 'song'), fc.nat(3), fc.nat(3), fc.boolean())
@@ -29,7 +28,7 @@ const run: fc.Arbitrary<Extent> = fc.oneof(
 const extent = fc.array(run, { maxLength: 3 }).map(joinExtents);
 
 describe('modelled digests', () => {
-  test('are equal where the bytes are, and only there', () => {
+  test('are equal if and only if the bytes are equal', () => {
     let equal = 0;
     fc.assert(
       fc.property(extent, extent, fc.constantFrom('sha1', 'sha256'), (a, b, algorithm) => {
@@ -43,19 +42,19 @@ describe('modelled digests', () => {
     expect(equal).toBeGreaterThan(5);
   });
 
-  test('do not depend on how an extent was cut and joined on its way', () => {
+  test('do not depend on how an extent was split and joined', () => {
     const whole = synthetic(100, 1_000);
     const rejoined = joinExtents([whole.sub(0, 1), whole.sub(1, 600), whole.sub(600, 1_000)]);
     expect(sha1(rejoined)).toBe(sha1(whole));
     expect(sha1(synthetic(0, 5_000).sub(100, 1_100))).toBe(sha1(whole));
   });
 
-  test('have their own lengths', () => {
+  test("have the length of the real algorithm's digest", () => {
     expect(modelled.of('sha1', synthetic(0, 9)).length).toBe(20);
     expect(modelled.of('sha256', synthetic(0, 9)).length).toBe(32);
   });
 
-  test('cannot be forged: no bytes have one, neither the content itself nor its description', () => {
+  test("cannot be forged by hashing the content's bytes or its description", () => {
     const target = synthetic(0, 64);
     const attempts = [target.bytes(), new TextEncoder().encode(JSON.stringify([['good', 'film', 0, 64]]))];
     for (const algorithm of ['sha1', 'sha256'] as const) {
@@ -67,7 +66,7 @@ describe('modelled digests', () => {
     }
   });
 
-  test('of other content than the right one, at the right place, are others', () => {
+  test('differ for corrupt, shifted, truncated, reordered or unrelated content', () => {
     const right = sha1(synthetic(64, 64));
     const wrong = [
       synthetic(64, 64).corrupted(),
@@ -85,7 +84,7 @@ describe('modelled digests', () => {
 });
 
 describe('real digests', () => {
-  test('are SHA-1 and SHA-256 of the bytes; of real bytes, in a modelled world too', () => {
+  test('match node:crypto, and are also used for real bytes in modelled mode', () => {
     const real = new Digests('real');
     fc.assert(
       fc.property(extent, fc.constantFrom('sha1', 'sha256'), (each, algorithm) => {
@@ -98,7 +97,7 @@ describe('real digests', () => {
   });
 });
 
-test('a digest is computed once for all who hold the content', () => {
+test('extents with the same source and range share one cached digest', () => {
   const piece = synthetic(0, 2 ** 18);
   expect(modelled.of('sha1', piece)).toBe(modelled.of('sha1', synthetic(0, 2 ** 18)));
   const bytes = RealExtent.of(new Uint8Array(300));
@@ -106,7 +105,7 @@ test('a digest is computed once for all who hold the content', () => {
   expect(modelled.of('sha1', bytes.sub(100, 200))).toBe(modelled.of('sha1', rejoined));
 });
 
-/** The same bytes in sources of their own: digests are kept with sources, which belong to one world. */
+/** Copies an extent to new sources. Sources cache digests, so two hashing modes must not share them. */
 function withSourcesOf(extent: Extent): Extent {
   const others = new SyntheticSources();
   return joinExtents(

@@ -1,4 +1,6 @@
-/** The names on a simulated disk: directories, files and links, and the room that these take. `nowMs` dates what is made. */
+/**
+ * The directory tree of a simulated disk. The `nowMs` parameters set the modification time of new entries.
+ */
 import { HostError } from '@skep/p2p-core/host';
 import type { RandomStream } from './random-stream.ts';
 import { SparseFile } from './sparse-file.ts';
@@ -7,12 +9,12 @@ export class DiskFile {
   readonly kind = 'file' as const;
   readonly data = new SparseFile();
   modifiedMs: number;
-  /** Number of this file on its disk, given when it gets its name. */
+  /** Unique on the disk. Assigned when the file is added to a directory. */
   inode = 0;
-  /** Counts the writes into it. */
+  /** Number of writes and resizes. */
   changes = 0;
   isExecutable = false;
-  /** Whether a name leads to it; once it does not, it never will again. */
+  /** Becomes false permanently when the file is removed or replaced. */
   isLinked = true;
 
   constructor(modifiedMs: number) {
@@ -45,16 +47,16 @@ export class DiskLink {
 
 export type DiskNode = DiskFile | DiskDirectory | DiskLink;
 
-/** As many as Linux follows. */
+/** The same limit as on Linux. */
 const MAX_LINKS_FOLLOWED = 40;
 
 export class DiskTree {
-  /** By all files, holes left out. */
+  /** Total size of all files, excluding holes. */
   usedBytes = 0;
   readonly #root = new DiskDirectory(0);
   #lastInode = 0;
 
-  /** What is at a path, with links followed. */
+  /** Looks up a path and follows symbolic links. */
   find(path: string): DiskFile | DiskDirectory | undefined {
     let parts = partsOf(path);
     for (let followed = 0; followed <= MAX_LINKS_FOLLOWED; followed++) {
@@ -65,7 +67,7 @@ export class DiskTree {
     return undefined;
   }
 
-  /** What is at a path, which may be a link. */
+  /** Like `find`, but does not follow a link in the last path component. */
   findEntry(path: string): DiskNode | undefined {
     const parts = partsOf(path);
     const name = parts.pop();
@@ -73,7 +75,7 @@ export class DiskTree {
     return name === undefined || parent?.kind !== 'directory' ? parent : parent.entries.get(name);
   }
 
-  /** Follows names to their end, or gives the names that replace them after the first link. */
+  /** Walks the path components. At the first link, stops and returns a new path with that link expanded. */
   #walk(parts: readonly string[]): DiskFile | DiskDirectory | undefined | string[] {
     let node: DiskFile | DiskDirectory = this.#root;
     for (const [index, name] of parts.entries()) {
@@ -86,7 +88,7 @@ export class DiskTree {
     return node;
   }
 
-  /** The directory, made with its parents if missing. Throws io if a file stands in the way. */
+  /** Returns the directory, creating it and its parents if needed. Throws `io` if a component is a file. */
   makeDirectory(path: string, nowMs: number): DiskDirectory {
     let directory = this.#root;
     const parts = partsOf(path);
@@ -100,51 +102,55 @@ export class DiskTree {
       if (next.kind !== 'directory')
         throw new HostError(
           'io',
-          `${path} needs a directory where the file ${name} is. Choose another path.`,
+          `Cannot create the directory ${path} because ${name} is a file. Choose another path.`,
         );
       directory = next;
     }
     return directory;
   }
 
-  /** The file, made empty if missing; its directory must exist. */
+  /** Returns the file, creating it if needed. The parent directory must exist. */
   openFile(path: string, nowMs: number): DiskFile {
     const existing = this.find(path);
     if (existing?.kind === 'file') return existing;
-    if (existing !== undefined) throw new HostError('io', `${path} is a directory. Name a file.`);
+    if (existing !== undefined) throw new HostError('io', `${path} is a directory. Specify a file.`);
     const file = new DiskFile(nowMs);
     this.put(path, file);
     return file;
   }
 
-  /** Harmless if the same link is there. Its directory must exist. */
+  /** Creates a symbolic link unless an identical one exists. The parent directory must exist. */
   makeLink(path: string, target: string): void {
     const parts = partsOf(path);
     const name = parts.pop();
     const parent = this.find(parts.join('/'));
     if (name === undefined || parent?.kind !== 'directory')
-      throw new HostError('not-found', `${path} has no directory. Make it first.`);
+      throw new HostError('not-found', `The parent directory of ${path} does not exist. Create it first.`);
     const existing = parent.entries.get(name);
     if (existing === undefined) parent.entries.set(name, new DiskLink(target));
     else if (existing.kind !== 'link' || existing.target !== target)
-      throw new HostError('exists', `${path} exists already. Remove it to make the link.`);
+      throw new HostError('exists', `${path} already exists. Remove it before creating the link.`);
   }
 
-  /** Links a file under a name, in place of the file that was there. */
+  /** Adds a file at a path, replacing any existing file. */
   put(path: string, file: DiskFile): void {
     const parts = partsOf(path);
     const name = parts.pop();
     const parent = this.find(parts.join('/'));
-    if (parent === undefined) throw new HostError('not-found', `${path} has no directory. Make it first.`);
+    if (parent === undefined)
+      throw new HostError('not-found', `The parent directory of ${path} does not exist. Create it first.`);
     if (name === undefined || parent.kind !== 'directory' || parent.entries.get(name)?.kind === 'directory')
-      throw new HostError('io', `${path} cannot be a file: a directory is there, or a file is its parent.`);
+      throw new HostError(
+        'io',
+        `Cannot create the file ${path}: it is a directory, or its parent is a file.`,
+      );
     this.#forget(parent.entries.get(name));
     parent.entries.set(name, file);
     file.inode = ++this.#lastInode;
     this.usedBytes += file.data.storedBytes;
   }
 
-  /** A file, or a directory with all that is in it. Harmless if missing. */
+  /** Removes a file or directory recursively. Does nothing if the path does not exist. */
   remove(path: string): void {
     const parts = partsOf(path);
     const name = parts.pop();
@@ -176,7 +182,7 @@ export class DiskTree {
   }
 }
 
-/** Names on the way to a path; `.` and `..` are resolved as the file system would, never above its root. */
+/** Splits a path into components and resolves `.` and `..`, without going above the root. */
 function partsOf(path: string): string[] {
   const parts: string[] = [];
   for (const part of path.split('/')) {

@@ -1,4 +1,4 @@
-/** The disk's model of time, its faults, and what of its writes a crash leaves. */
+/** Tests the simulated disk's timing, faults and crash behaviour. */
 import { describe, expect, test } from 'vitest';
 import type { DiskOptions } from './disk.ts';
 import { HARD_DISK } from './disk.ts';
@@ -14,7 +14,7 @@ function machine(disk: DiskOptions = {}, seed = 1): { world: SimWorld; host: Sim
   return { world, host: world.createHost({ address: '10.0.0.1', disk }) };
 }
 
-/** How long what `start` begins takes until all of it is done. */
+/** Returns the virtual time in milliseconds that an operation takes. */
 async function timeOf(world: SimWorld, start: () => Promise<unknown>): Promise<number> {
   const startMs = world.nowMs;
   await world.complete(start());
@@ -27,7 +27,7 @@ async function openFilm({ world, host }: { world: SimWorld; host: SimHost }, len
 }
 
 describe('time', () => {
-  test('a sequential access costs no seek, any other one does', async () => {
+  test('only non-sequential accesses need a seek', async () => {
     const here = machine({ latencyMs: 0, seekMs: 10 });
     const content = await openFilm(here);
     const readAt = (mib: number) => timeOf(here.world, () => content.hashRange(mib * MIB, MIB, 'sha1'));
@@ -39,7 +39,7 @@ describe('time', () => {
     expect(await readAt(8)).toBeCloseTo(10);
   });
 
-  test('reads and writes share the disk and its rate; their latencies overlap', async () => {
+  test('reads and writes share the throughput, and their latencies overlap', async () => {
     const here = machine({ latencyMs: 5, bytesPerSecond: 100 * MIB });
     const content = await openFilm(here);
     const elapsed = await timeOf(here.world, () =>
@@ -52,7 +52,7 @@ describe('time', () => {
     expect(elapsed).toBeCloseTo(305);
   });
 
-  test('a hard disk reads in order far faster than here and there', async () => {
+  test('sequential reads on a hard disk are much faster than random reads', async () => {
     const here = machine(HARD_DISK);
     const content = await openFilm(here);
     const read = (order: (i: number) => number) =>
@@ -68,7 +68,7 @@ describe('time', () => {
 });
 
 describe('faults', () => {
-  test('corrupt sectors stay wrong', async () => {
+  test('corrupting one byte damages its whole sector for all later reads', async () => {
     const here = machine();
     const { world, host } = here;
     const content = await openFilm(here, MIB / 2);
@@ -81,11 +81,11 @@ describe('faults', () => {
     expect(after.filter((byte, at) => byte !== bytes[at]).length).toBe(4_096);
   });
 
-  test('synthetic files take room, and are refused where there is none', async () => {
+  test('synthetic files use disk space and are rejected if they do not fit', async () => {
     const { host } = machine({ capacityBytes: 10 * MIB });
     host.disk.putSynthetic('/a', { seed: 1, length: 6 * MIB });
     expect(host.disk.freeBytes).toBe(4 * MIB);
-    expect(() => host.disk.putSynthetic('/b', { seed: 1, length: 5 * MIB })).toThrow('no room');
+    expect(() => host.disk.putSynthetic('/b', { seed: 1, length: 5 * MIB })).toThrow('no space');
     host.disk.putSynthetic('/a', { seed: 2, length: 10 * MIB });
     expect(host.disk.usedBytes).toBe(10 * MIB);
     host.disk.erase();
@@ -97,7 +97,7 @@ describe('crashes', () => {
   const LENGTH = 64 * 4_096;
   const layout = { root: '/data', files: [{ path: 'film', length: LENGTH }] };
 
-  /** Crashes while a piece of ones is written over zeros; gives the file's bytes after the restart. */
+  /** Overwrites zeros with ones and crashes `ms` later. Returns the file's bytes after a restart. */
   async function crashedAt(ms: number, kind: 'process' | 'machine', isSynced = false) {
     const { world, host } = machine({ latencyMs: 10 });
     await world.complete(host.files.makeDirectory('/data'));
@@ -123,39 +123,39 @@ describe('crashes', () => {
       return sector[0]!;
     });
 
-  test('of a process tear the write under way by sectors, and keep those before', async () => {
+  test('a process crash tears a running write at sector boundaries and keeps completed writes', async () => {
     const torn = sectorsOf(await crashedAt(5, 'process'));
     expect(new Set(torn)).toEqual(new Set([0, 1]));
     expect(new Set(sectorsOf(await crashedAt(15, 'process')))).toEqual(new Set([1]));
   });
 
-  test('of a machine tear what was not synced, and keep what was', async () => {
+  test('a machine crash tears unsynced writes and keeps synced writes', async () => {
     const torn = sectorsOf(await crashedAt(15, 'machine'));
     expect(new Set(torn)).toEqual(new Set([0, 1]));
     expect(new Set(sectorsOf(await crashedAt(25, 'machine', true)))).toEqual(new Set([1]));
   });
 
-  test('leave an atomic write old or new, and a completed one for good', async () => {
+  test('an atomic write leaves the old or the new content, and is durable once completed', async () => {
     const outcomes = new Set<number>();
     for (let ms = 0.5; ms < 20; ms++) {
       const { world, host } = machine({ latencyMs: 10 }, ms);
       await world.complete(host.files.writeAtomic('/state', new Uint8Array(50_000).fill(1)));
-      let isTold = false;
+      let isCompleted = false;
       void host.files.writeAtomic('/state', new Uint8Array(40_000).fill(2)).then(() => {
-        isTold = true;
+        isCompleted = true;
       });
       await world.run({ untilMs: world.nowMs + ms });
       host.crash({ kind: 'machine', unsyncedLossRate: 1 });
       const bytes = await world.complete(host.restart().files.read('/state', 50_000));
       const [value] = bytes;
       expect(bytes).toEqual(value === 1 ? new Uint8Array(50_000).fill(1) : new Uint8Array(40_000).fill(2));
-      if (isTold) expect(value).toBe(2);
+      if (isCompleted) expect(value).toBe(2);
       outcomes.add(value!);
     }
     expect(outcomes).toEqual(new Set([1, 2]));
   });
 
-  test('leave a prefix of what was being appended', async () => {
+  test('an interrupted append leaves a prefix of its data', async () => {
     const lengths = new Set<number>();
     for (let seed = 0; seed < 20; seed++) {
       const { world, host } = machine({ latencyMs: 10 }, seed);
@@ -172,7 +172,7 @@ describe('crashes', () => {
     expect(lengths.size).toBeGreaterThan(5);
   });
 
-  test('undo what the disk had not begun with', async () => {
+  test('writes that have not started are discarded', async () => {
     const { world, host } = machine({ latencyMs: 0, bytesPerSecond: 1_000 });
     void host.files.append('/busy', new Uint8Array(1_000));
     void host.files.append('/waiting', new Uint8Array(1_000));

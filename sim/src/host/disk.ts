@@ -1,11 +1,10 @@
 /**
- * A simulated disk: a tree of files that outlives processes and power, a model of the time that reads and
- * writes take, and a capacity.
+ * A simulated disk with a capacity and a timing model. Its files survive crashes and restarts.
  *
- * Reads and writes share the disk: each waits for those before it, moves its head if it does not go on
- * where the last one ended, and takes its bytes' time; a latency on top of that overlaps with others'.
- * What is done becomes true at the end of that time. A crash before that leaves a write torn if the disk
- * had begun with it, and undone if it had not.
+ * Operations run in order. Each takes a seek time, unless it is sequential, plus a transfer time. A fixed
+ * latency follows, during which the next operation can already run. The operation takes effect at the end.
+ *
+ * A crash leaves a running write torn (partly written) and discards writes that have not started.
  */
 import { HostError } from '@skep/p2p-core/host';
 import type { Digests } from './digests.ts';
@@ -15,49 +14,49 @@ import { SyntheticExtent } from './extent.ts';
 import type { RandomStream } from './random-stream.ts';
 import type { SimProcess } from './sim-process.ts';
 
-/** A disk in good health. ShapedHost makes one slow, full or faulty. */
+/** Properties of a healthy disk. Use ShapedHost to inject disk faults. */
 export interface DiskOptions {
-  /** Most bytes that all files may take, holes not counted. Default: no limit. */
+  /** Max total size of all files, excluding holes. Default: no limit. */
   readonly capacityBytes?: number;
-  /** How long each operation takes beside its turn; waiting operations wait for it together. Default 0.1. */
+  /** Delay added to each operation. The delays of queued operations overlap. Default 0.1. */
   readonly latencyMs?: number;
-  /** How long the disk is busy before an access that does not go on where the last one ended. Default 0. */
+  /** Seek time before each non-sequential access. Default 0. */
   readonly seekMs?: number;
-  /** Of reads and writes together. Default: no limit. */
+  /** Combined throughput of reads and writes. Default: no limit. */
   readonly bytesPerSecond?: number;
 }
 
-const USUAL_DISK: DiskOptions = {};
+const DEFAULT_DISK: DiskOptions = {};
 
-/** A disk of turning platters: 7,200 revolutions a minute. */
+/** A 7,200 rpm hard disk. */
 export const HARD_DISK: DiskOptions = { latencyMs: 0.1, seekMs: 12, bytesPerSecond: 180e6 };
 
-/** A solid-state disk on SATA. */
+/** A SATA solid-state disk. */
 export const SOLID_STATE_DISK: DiskOptions = { latencyMs: 0.1, bytesPerSecond: 500e6 };
 
-/** What a disk needs of its world; all disks share it. */
+/** The parts of the world that disks use. All disks share one instance. */
 export interface DiskWorld {
   readonly digests: Digests;
   readonly sources: SyntheticSources;
   now(): number;
   wallTimeOf(owner: DiskOwner): number;
-  /** Equal labels give equal streams. */
+  /** Creates a random stream. The same label produces the same sequence. */
   randomOf(label: string): RandomStream;
 }
 
-/** The machine that the disk is in. */
+/** The machine that contains the disk. */
 export interface DiskOwner {
   readonly address: string;
   readonly clockSkewMs: number;
 }
 
-/** What the time of an operation depends on. */
+/** Describes an operation for the timing model. */
 export interface Access {
   readonly lengthBytes: number;
-  /** Where it begins; without a file it is everywhere, and never sequential. */
+  /** The file being accessed. An access without a file always needs a seek. */
   readonly file?: DiskFile | undefined;
   readonly offset?: number;
-  /** A crash in the midst of it leaves part of it, which `work` is asked for by being given `torn`. */
+  /** Whether a crash can leave a partial write. If so, a crash calls `work` with a `torn` random stream. */
   readonly isTearable?: boolean;
 }
 
@@ -73,24 +72,24 @@ interface Pending {
 }
 
 export class SimDisk {
-  /** May be changed at any time; what is on the disk stays. */
+  /** Can be changed at any time. Lowering it does not remove data. */
   capacityBytes: number;
   readonly tree: DiskTree;
-  /** Locked paths. The lock of a dead process counts no more. */
+  /** Lock holders by path. Locks of dead processes are ignored. */
   readonly locks = new Map<string, SimProcess>();
   readonly #options: DiskOptions;
   readonly #world: DiskWorld;
   readonly #owner: DiskOwner;
   #randomStream: RandomStream | undefined;
-  /** In the order in which they will be done. */
+  /** Queued operations, in order of completion. */
   #pending: Pending[] = [];
   #isWaiting = false;
   #freeAtMs = 0;
-  /** Where the head is: after the last access. */
+  /** Position of the disk head: the end of the last access. */
   #headFile: DiskFile | undefined;
   #headOffset = 0;
 
-  constructor(world: DiskWorld, owner: DiskOwner, options: DiskOptions = USUAL_DISK) {
+  constructor(world: DiskWorld, owner: DiskOwner, options: DiskOptions = DEFAULT_DISK) {
     this.#world = world;
     this.#owner = owner;
     this.#options = options;
@@ -102,7 +101,6 @@ export class SimDisk {
     return this.tree.usedBytes;
   }
 
-  /** What still fits. */
   get freeBytes(): number {
     return Math.max(0, Math.min(this.capacityBytes, Number.MAX_SAFE_INTEGER) - this.tree.usedBytes);
   }
@@ -111,19 +109,19 @@ export class SimDisk {
     return this.#world.digests;
   }
 
-  /** Of the machine's clock, which may be wrong. */
+  /** The machine's wall-clock time, including its clock skew. */
   wallTime(): number {
     return this.#world.wallTimeOf(this.#owner);
   }
 
   /**
-   * Puts a file there, with its directories, whose bytes follow from a seed and are not stored: as long as
-   * you like, on as many machines as you like. Takes no time, survives power loss. Throws disk-full.
+   * Creates a synthetic file and its parent directories. Its bytes are generated from the seed on demand, so
+   * its size does not affect memory use. Takes no virtual time and survives power loss. Throws `disk-full`.
    */
   putSynthetic(path: string, content: { readonly seed: number | string; readonly length: number }): this {
     const { seed, length } = content;
     const old = this.tree.find(path);
-    this.requireRoom(length - (old?.kind === 'file' ? old.data.storedBytes : 0));
+    this.requireSpace(length - (old?.kind === 'file' ? old.data.storedBytes : 0));
     this.tree.makeDirectory(`${path}/..`, this.wallTime());
     const file = new DiskFile(this.wallTime());
     file.data.write(0, new SyntheticExtent(this.#world.sources.of(seed), 0, length));
@@ -133,8 +131,8 @@ export class SimDisk {
   }
 
   /**
-   * Makes a range of a file silently wrong, in whole sectors of 4 KiB: reads give other bytes from now on,
-   * as hashes will tell. Default: the whole file. Throws not-found.
+   * Silently corrupts all 4 KiB sectors that overlap a range, by default the whole file. Later reads succeed
+   * but return wrong bytes. Throws `not-found`.
    */
   corrupt(path: string, range?: { readonly offset: number; readonly length: number }): this {
     const file = this.tree.find(path);
@@ -143,13 +141,13 @@ export class SimDisk {
     return this;
   }
 
-  /** Replaces this disk by an empty one of the same size. */
+  /** Removes all files and directories. */
   erase(): this {
     this.tree.clear();
     return this;
   }
 
-  /** Does `work` for a process once the disk has got to it; `done` learns in the process what came of it. */
+  /** Queues an operation. Runs `work` at its completion time, then calls `done` in the process. */
   submit<T>(
     process: SimProcess,
     access: Access,
@@ -164,17 +162,17 @@ export class SimDisk {
     this.#wait();
   }
 
-  /** Writes into a linked file if the disk has room for it, else throws disk-full and writes nothing. */
+  /** Writes to a file in this disk's tree. Throws `disk-full` without writing if the data does not fit. */
   write(file: DiskFile, offset: number, extent: Extent, torn?: RandomStream): void {
     const growth = file.data.missingIn(offset, extent.length);
-    if (growth > 0) this.requireRoom(growth);
+    if (growth > 0) this.requireSpace(growth);
     const storedBefore = file.data.storedBytes;
     if (torn === undefined) file.data.write(offset, extent);
     else file.data.writeTorn(offset, extent, torn);
     this.#changed(file, storedBefore);
   }
 
-  /** Gives a linked file this length, with a hole or a cut at its end. */
+  /** Truncates a file in this disk's tree, or extends it with a hole. */
   resize(file: DiskFile, length: number): void {
     if (file.data.length === length) return;
     const storedBefore = file.data.storedBytes;
@@ -188,11 +186,11 @@ export class SimDisk {
     this.tree.usedBytes += file.data.storedBytes - storedBefore;
   }
 
-  requireRoom(lengthBytes: number): void {
+  requireSpace(lengthBytes: number): void {
     if (this.tree.usedBytes + lengthBytes > this.capacityBytes) throw diskFull(lengthBytes);
   }
 
-  /** The process died: what the disk is at is torn, what waits is never done. */
+  /** Handles a crash: tears the running writes and discards all other operations. */
   abandon(): void {
     const now = this.#world.now();
     const random = this.#random;
@@ -201,7 +199,7 @@ export class SimDisk {
         try {
           work(random);
         } catch (error) {
-          // A write that would have failed leaves nothing.
+          // A write that would have failed has no effect.
           if (!(error instanceof HostError)) throw error;
         }
     this.#pending = [];
@@ -209,7 +207,7 @@ export class SimDisk {
     this.#freeAtMs = now;
   }
 
-  /** Power loss: each sector written since its file's last sync is lost with this probability. */
+  /** Simulates power loss. Each unsynced sector is lost with probability `lossRate`. */
   loseUnsynced(lossRate: number): void {
     this.tree.loseUnsynced(lossRate, this.#random);
   }
@@ -262,5 +260,5 @@ export function notFound(path: string): HostError {
 }
 
 function diskFull(lengthBytes: number): HostError {
-  return new HostError('disk-full', `The disk has no room for ${lengthBytes} bytes more. Free some.`);
+  return new HostError('disk-full', `The disk has no space for ${lengthBytes} more bytes. Free some space.`);
 }

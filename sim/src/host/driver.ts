@@ -1,57 +1,61 @@
 /**
- * Runs a world's events one after another. After each event every microtask and next tick it caused is
- * drained, before the next event and before time moves, just as Node does between two callbacks: async
- * code under simulation sees the order it would see in life, and the same one each time.
+ * Runs a world's events in order. Like Node, it drains the microtask and `nextTick` queues after each event.
+ * Async code therefore runs in the same order as in a real process, and that order is repeatable.
  */
 import type { EventQueue } from './event-queue.ts';
 import { setRealWorldTrap } from './real-world-trap.ts';
 
 export interface RunOptions {
-  /** Stop once all events up to this virtual time have run; the clock then stands exactly there. */
+  /** Stop after all events up to this virtual time, and set the clock to exactly this time. */
   readonly untilMs?: number;
-  /** Stop as soon as this holds; asked between events. Must not draw chance or change the world. */
+  /**
+   * Stop when this returns true. Checked between events. Must not draw random numbers or change the world.
+   */
   readonly until?: () => boolean;
   readonly maxEvents?: number;
 }
 
 export interface RunResult {
-  /** `idle`: nothing is left that could happen. */
+  /** `idle` means that the event queue is empty. */
   readonly reason: 'time' | 'condition' | 'events' | 'idle';
   readonly events: number;
 }
 
-/** What the driver needs of a world. */
-export interface Driven {
+/** The parts of the world that the driver uses. */
+export interface DriverWorld {
   readonly queue: EventQueue;
-  /** Whether the real clock, timers and chance are trapped meanwhile. */
+  /** Whether to enable the real-world trap during the run (see real-world-trap.ts). */
   readonly guard: boolean;
-  /** Things that went wrong and were not yet told: uncaught throws, reaches past the seam. */
+  /** Errors not yet reported: uncaught exceptions and calls that bypassed the Host interface. */
   readonly failures: unknown[];
   advanceTo(timeMs: number): void;
 }
 
 const realSetImmediate = setImmediate;
-/** Real macrotasks (a test's timeout) get a turn after this many events. */
+/** Yield to the real event loop after this many events, so that test timeouts can fire. */
 const EVENTS_PER_TURN = 20_000;
 
 /**
- * The function that Node itself calls between two callbacks (it runs next ticks and microtasks), some
- * 60 ns when there are none. Where it is missing, the driver takes a macrotask turn an event instead.
+ * Node's internal function for draining the `nextTick` and microtask queues. It takes about 60 ns if they are
+ * empty. If it is unavailable, the driver yields to the event loop after every event instead.
  */
 const drainNow = (process as { _tickCallback?: () => void })._tickCallback?.bind(process);
 
 let running = false;
 
-/** Resolves with why it stopped; rejects with the first failure. One world runs at a time in a thread. */
-export function drive(world: Driven, options: RunOptions): Promise<RunResult> {
+/**
+ * Runs the world until a stop condition, or rejects with the first failure. Only one world can run at a time
+ * in a thread.
+ */
+export function drive(world: DriverWorld, options: RunOptions): Promise<RunResult> {
   if (running) {
-    return Promise.reject(new Error('A world is running already in this thread; await its run first.'));
+    return Promise.reject(new Error('A world is already running in this thread. Await its run first.'));
   }
   running = true;
   const { until, untilMs = Number.POSITIVE_INFINITY, maxEvents = Number.POSITIVE_INFINITY } = options;
   let events = 0;
 
-  /** One event, unless the run is over: then the reason. */
+  /** Runs one event, or returns the reason to stop. */
   const step = (): RunResult['reason'] | undefined => {
     if (until?.() === true) return 'condition';
     if (events >= maxEvents) return 'events';
@@ -85,7 +89,7 @@ export function drive(world: Driven, options: RunOptions): Promise<RunResult> {
         : () => undefined;
       let reason: RunResult['reason'] | undefined;
       try {
-        // What the caller left behind, and what ran between two turns, comes before the next event.
+        // Microtasks queued by the caller or between turns must run before the next event.
         drainNow?.();
         if (world.failures.length === 0) reason = runTurn();
       } catch (error) {

@@ -9,7 +9,9 @@ interface Expected {
   readonly order: number;
 }
 
-/** Times at every scale that the queue treats differently: one millisecond, one turn of its wheel, and beyond. */
+/**
+ * Delays for each case in the queue: the current millisecond, the timing wheel, its edge, and the far heap.
+ */
 const delay = fc.oneof(
   fc.integer({ min: 0, max: 5 }),
   fc.double({ min: 0, max: 3, noNaN: true }),
@@ -18,7 +20,7 @@ const delay = fc.oneof(
   fc.integer({ min: 0, max: 2 ** 40 }),
 );
 
-test('events come in order of time, then of being added, whatever was removed in between', () => {
+test('events are ordered by time, then by insertion, even after removals', () => {
   const step = fc.oneof(
     { weight: 4, arbitrary: fc.record({ delayMs: delay }) },
     { weight: 1, arbitrary: fc.record({ remove: fc.nat(200) }) },
@@ -31,15 +33,15 @@ test('events come in order of time, then of being added, whatever was removed in
       const all: Expected[] = [];
       let waiting: Expected[] = [];
       let nowMs = 0;
-      const least = () => waiting.toSorted((a, b) => a.timeMs - b.timeMs || a.order - b.order).at(0);
+      const earliest = () => waiting.toSorted((a, b) => a.timeMs - b.timeMs || a.order - b.order).at(0);
       for (const next of steps) {
         if (next === 'pop') {
-          const expected = least();
+          const expected = earliest();
           expect(queue.pop()).toBe(expected?.event);
           waiting = waiting.filter((each) => each !== expected);
           nowMs = expected?.timeMs ?? nowMs;
         } else if (next === 'look ahead') {
-          expect(queue.nextTimeMs()).toBe(least()?.timeMs ?? Number.POSITIVE_INFINITY);
+          expect(queue.nextTimeMs()).toBe(earliest()?.timeMs ?? Number.POSITIVE_INFINITY);
         } else if ('remove' in next) {
           const victim = all[next.remove];
           if (victim !== undefined) queue.remove(victim.event);
@@ -52,7 +54,7 @@ test('events come in order of time, then of being added, whatever was removed in
         }
         expect(queue.size).toBe(waiting.length);
       }
-      for (let expected = least(); expected !== undefined; expected = least()) {
+      for (let expected = earliest(); expected !== undefined; expected = earliest()) {
         expect(queue.pop()).toBe(expected.event);
         waiting = waiting.filter((each) => each !== expected);
       }
@@ -71,7 +73,7 @@ test('an event may be scheduled again once it has fired', () => {
   expect([fired, queue.size]).toEqual([[0, 1], 0]);
 });
 
-test('what is due at infinity never comes', () => {
+test('an event scheduled at infinity never fires', () => {
   const queue = new EventQueue();
   queue.remove(queue.add(Number.POSITIVE_INFINITY, () => {}));
   expect([queue.pop(), queue.nextTimeMs()]).toEqual([undefined, Number.POSITIVE_INFINITY]);

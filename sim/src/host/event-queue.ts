@@ -1,27 +1,28 @@
 /**
- * What is still to happen, in order of (time, sequence of being added).
+ * The queue of future events, ordered by time and then by insertion.
  *
- * A timing wheel: what is due within four seconds lies unsorted in a bucket for its millisecond, and is sorted
- * when that comes; what is due later waits in a heap. Adding and cancelling cost the same however many events
- * there are, for most timeouts are cancelled.
+ * Events due within about four seconds go into a timing wheel with one bucket per millisecond. A bucket is
+ * sorted only when it becomes current. Later events wait in a heap. The wheel adds and cancels events in
+ * constant time, which matters because most timeouts are cancelled.
  */
 import { SlotHeap, Slots } from './slot-heap.ts';
 
-/** Something that is to happen. In one queue at most once at a time; may be scheduled again when it has fired. */
+/** An event can be queued only once at a time. It can be scheduled again after it has fired. */
 export abstract class SimEvent {
-  /** Where its queue keeps it, -1 while none does: the queue's own. */
+  /** Index in the queue's storage, or -1 if not scheduled. Only the queue may change it. */
   slot = -1;
 
-  /** Whether a queue keeps it. */
-  get isDue(): boolean {
+  get isScheduled(): boolean {
     return this.slot >= 0;
   }
 
   abstract fire(): void;
 
   /**
-   * Reads of what `fire` will need what is `step` references away (1 to PREFETCH_STEPS), and gives a number made of all that
-   * was read, lest the reads be optimized away. Of many events read at once, step by step, the memory's delays overlap.
+   * Loads data that `fire` will need into the CPU cache. `step` is the number of references to follow, from 1
+   * to `PREFETCH_STEPS`. The queue runs each step for many events, so their cache misses overlap.
+   *
+   * Returns a number derived from the data, so that the compiler cannot remove the reads.
    */
   prefetch(_step: number): number {
     return 0;
@@ -42,23 +43,23 @@ class Call extends SimEvent {
   }
 }
 
-/** How far `SimEvent.prefetch` goes. */
+/** Max depth of references that `SimEvent.prefetch` follows. */
 const PREFETCH_STEPS = 4;
-/** For fewer events at once it is not worth its while. */
+/** Prefetching does not help for buckets with fewer events than this. */
 const MIN_PREFETCHED = 8;
 
 const BUCKETS = 4_096;
 const BUCKET_MASK = BUCKETS - 1;
-/** Where a slot is that is in no bucket. */
+/** Stored instead of a bucket index when a slot is in the near or far heap. */
 const NEAR = -1;
 const FAR = -2;
 
 export class EventQueue {
   readonly #slots = new Slots();
   readonly #events: (SimEvent | undefined)[] = [];
-  /** All that is due in the current millisecond or before, sorted. */
+  /** Events due in the current millisecond or earlier. */
   readonly #near = new SlotHeap(this.#slots);
-  /** What is due after the last bucket's millisecond. */
+  /** Events due beyond the range of the wheel. */
   readonly #far = new SlotHeap(this.#slots);
   /** The first slot of each bucket's list, -1 if it is empty. Bucket t modulo 4096 holds millisecond t. */
   readonly #buckets = new Int32Array(BUCKETS).fill(-1);
@@ -67,23 +68,23 @@ export class EventQueue {
   #currentMs = 0;
   #sequence = 0;
   #size = 0;
-  /** Slots of one bucket, for `#prefetch`. */
-  readonly #soon: number[] = [];
-  /** What `#prefetch` read: kept, that it is read. */
+  /** Scratch array for `#prefetch`: the slots of one bucket. */
+  readonly #prefetchSlots: number[] = [];
+  /** Result of `#prefetch`, stored only so that the compiler cannot remove the reads. */
   #read = 0;
 
   get size(): number {
     return this.#size;
   }
 
-  /** Calls `fire` at a time: see `schedule`. */
+  /** Schedules a callback. See `schedule`. */
   add(timeMs: number, fire: () => void): SimEvent {
     const event = new Call(fire);
     this.schedule(timeMs, event);
     return event;
   }
 
-  /** Events of one time fire in the order they were added. What is due at infinity never comes. */
+  /** Events with equal times fire in insertion order. An event scheduled at infinity never fires. */
   schedule(timeMs: number, event: SimEvent): void {
     if (timeMs === Number.POSITIVE_INFINITY) return;
     const slot = this.#slots.take(timeMs, this.#sequence++);
@@ -93,13 +94,13 @@ export class EventQueue {
     this.#place(slot, timeMs);
   }
 
-  /** When the next event is due; infinity if there is none. */
+  /** Returns the time of the next event, or infinity if the queue is empty. */
   nextTimeMs(): number {
     const slot = this.#next();
     return slot < 0 ? Number.POSITIVE_INFINITY : this.#slots.keys[2 * slot]!;
   }
 
-  /** Takes the next event out; undefined if there is none. */
+  /** Removes and returns the next event, if any. */
   pop(): SimEvent | undefined {
     const slot = this.#next();
     if (slot < 0) return undefined;
@@ -107,18 +108,18 @@ export class EventQueue {
     return this.#release(slot);
   }
 
-  /** Harmless if the event has fired or was removed before. */
+  /** Cancels an event. Does nothing if it is not scheduled. */
   remove(event: SimEvent): void {
     const { slot } = event;
     if (slot < 0) return;
-    const home = this.#slots.links[3 * slot + 2]!;
-    if (home === NEAR) this.#near.remove(slot);
-    else if (home === FAR) this.#far.remove(slot);
-    else this.#unlink(slot, home);
+    const location = this.#slots.links[3 * slot + 2]!;
+    if (location === NEAR) this.#near.remove(slot);
+    else if (location === FAR) this.#far.remove(slot);
+    else this.#unlink(slot, location);
     this.#release(slot);
   }
 
-  /** The least slot, brought near; -1 if there is none. */
+  /** Returns the slot of the earliest event, or -1. Refills the near heap if needed. */
   #next(): number {
     if (this.#near.first < 0 && this.#size > 0) this.#advance();
     return this.#near.first;
@@ -128,7 +129,7 @@ export class EventQueue {
     const event = this.#events[slot]!;
     this.#events[slot] = undefined;
     event.slot = -1;
-    this.#slots.giveBack(slot);
+    this.#slots.release(slot);
     this.#size--;
     return event;
   }
@@ -146,7 +147,7 @@ export class EventQueue {
     }
   }
 
-  /** Goes to the next millisecond in which something is due. */
+  /** Advances to the next millisecond that has events. */
   #advance(): void {
     const { keys, links } = this.#slots;
     const bucket = this.#nextBucket();
@@ -165,7 +166,7 @@ export class EventQueue {
         slot = after;
       }
     }
-    // The wheel reaches further now.
+    // Move events out of the far heap if they are now within the range of the wheel.
     for (let slot = this.#far.first; slot >= 0; slot = this.#far.first) {
       const timeMs = keys[2 * slot]!;
       if (Math.floor(timeMs) - this.#currentMs >= BUCKETS) break;
@@ -174,18 +175,18 @@ export class EventQueue {
     }
   }
 
-  /** Reads the events of a list, and then what they need, a step after the other. */
+  /** Prefetches the events of a bucket, then their data, one level of references at a time. */
   #prefetch(first: number): void {
     const { links } = this.#slots;
     const events = this.#events;
-    const soon = this.#soon;
+    const prefetchSlots = this.#prefetchSlots;
     let count = 0;
-    for (let slot = first; slot >= 0; slot = links[3 * slot]!) soon[count++] = slot;
+    for (let slot = first; slot >= 0; slot = links[3 * slot]!) prefetchSlots[count++] = slot;
     if (count < MIN_PREFETCHED) return;
     let read = 0;
-    for (let i = 0; i < count; i++) read ^= events[soon[i]!]!.slot;
+    for (let i = 0; i < count; i++) read ^= events[prefetchSlots[i]!]!.slot;
     for (let step = 1; step <= PREFETCH_STEPS; step++)
-      for (let i = 0; i < count; i++) read ^= events[soon[i]!]!.prefetch(step);
+      for (let i = 0; i < count; i++) read ^= events[prefetchSlots[i]!]!.prefetch(step);
     this.#read ^= read;
   }
 
@@ -217,12 +218,12 @@ export class EventQueue {
     this.#occupied[bucket >> 5]! &= ~(1 << (bucket & 31));
   }
 
-  /** The first bucket after the current one that is not empty, going round; -1 if all are empty. */
+  /** Returns the next non-empty bucket, wrapping around, or -1 if all are empty. */
   #nextBucket(): number {
     const occupied = this.#occupied;
     const start = (this.#currentMs + 1) & BUCKET_MASK;
     let word = start >> 5;
-    // In the first word what lies before the start comes last of all: it is looked at again at the end.
+    // Skip the bits before `start`. The loop checks them last, when it wraps around to this word.
     let bits = occupied[word]! & (-1 << (start & 31));
     for (let words = 0; words <= occupied.length; words++) {
       if (bits !== 0) return word * 32 + 31 - Math.clz32(bits & -bits);

@@ -1,4 +1,4 @@
-/** Extents by offset, with gaps between them: what a file holds, and what of a piece has arrived. */
+/** A sparse map from offsets to extents. It stores the data of a file or of a partly received piece. */
 import type { Extent } from './extent.ts';
 import { joinExtents, partsOf, Zeros } from './extent.ts';
 
@@ -8,16 +8,16 @@ interface Placed {
 }
 
 export class ExtentMap {
-  /** Sorted by offset, none empty, none overlapping; neighbours of one run are one. */
+  /** Sorted by offset, non-empty and non-overlapping. Adjacent extents are merged where possible. */
   #placed: Placed[] = [];
   #storedBytes = 0;
 
-  /** Bytes that are no gap. */
+  /** Total length of the extents, excluding gaps. */
   get storedBytes(): number {
     return this.#storedBytes;
   }
 
-  /** How many bytes of a range are gaps. */
+  /** Returns the number of bytes in a range that fall into gaps. */
   missingIn(offset: number, length: number): number {
     let missing = length;
     for (let i = this.#firstEndingAfter(offset); i < this.#placed.length; i++) {
@@ -30,7 +30,7 @@ export class ExtentMap {
     return missing;
   }
 
-  /** The range, with gaps as holes. */
+  /** Reads a range. Gaps are returned as holes, which read as zeros. */
   read(offset: number, length: number): Extent {
     const first = this.#firstEndingAfter(offset);
     const placed = this.#placed[first];
@@ -54,7 +54,7 @@ export class ExtentMap {
     return joinExtents(parts);
   }
 
-  /** Puts an extent in place of what is there. */
+  /** Writes an extent, replacing any data that it overlaps. */
   write(offset: number, extent: Extent): void {
     const parts = partsOf(extent);
     if (parts.length === 1) {
@@ -68,7 +68,7 @@ export class ExtentMap {
     }
   }
 
-  /** Makes the range a gap. */
+  /** Removes the data in a range and leaves a gap. */
   clear(offset: number, length: number): void {
     const end = offset + length;
     const first = this.#firstEndingAfter(offset);
@@ -85,7 +85,6 @@ export class ExtentMap {
     if (first < last) this.#placed.splice(first, last - first, ...left);
   }
 
-  /** The gaps within a range. */
   gaps(offset: number, length: number): [from: number, to: number][] {
     const gaps: [number, number][] = [];
     let at = offset;
@@ -100,7 +99,7 @@ export class ExtentMap {
     return gaps;
   }
 
-  /** What the map holds, in order of offset. */
+  /** Returns the extents, sorted by offset. */
   entries(): readonly Readonly<Placed>[] {
     return this.#placed;
   }
@@ -127,7 +126,7 @@ export class ExtentMap {
       after!.offset = offset;
       after!.extent = withAfter;
     } else if (this.#placed.length === 0) {
-      // Most files and many pieces are one run in the end, and a first push would make room for many.
+      // Most maps hold one extent, and pushing to an empty array would allocate space for many.
       this.#placed = [{ offset, extent: run }];
     } else {
       this.#placed.splice(at, 0, { offset, extent: run });

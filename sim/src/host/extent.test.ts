@@ -5,7 +5,7 @@ import { joinExtents, partsOf, RealExtent, SyntheticExtent, SyntheticSource, Zer
 
 const SYNTHETIC = new SyntheticSource('a film');
 
-/** Extents of every kind but rows. */
+/** Extents of every kind except composite extents. */
 const runs = fc
   .record({
     kind: fc.constantFrom('real', 'synthetic', 'zeros'),
@@ -25,7 +25,7 @@ const runs = fc
 const extents = fc.oneof(runs, fc.array(runs, { maxLength: 4 }).map(joinExtents));
 
 describe('extents', () => {
-  test('a cut has the bytes of that part, and neighbours that were cut apart join again', () => {
+  test('sub() returns the bytes of the range, and the split parts merge again', () => {
     fc.assert(
       fc.property(extents, fc.nat(100), fc.nat(100), (extent, x, y) => {
         const [from, to] = [Math.min(x, y, extent.length), Math.min(Math.max(x, y), extent.length)];
@@ -38,7 +38,7 @@ describe('extents', () => {
     );
   });
 
-  test('a corrupt one is wrong in every byte, and no other for being corrupted twice', () => {
+  test('corrupting changes every byte, and corrupting again changes nothing', () => {
     fc.assert(
       fc.property(runs, (extent) => {
         const once = extent.corrupted();
@@ -48,7 +48,7 @@ describe('extents', () => {
     );
   });
 
-  test('nothing joins but what follows in one source and state', () => {
+  test('merge only if they are consecutive and have the same source and corruption state', () => {
     const at = (offset: number) => new SyntheticExtent(SYNTHETIC, offset, 10);
     expect(at(0).joined(at(11))).toBeUndefined();
     expect(at(10).joined(at(0))).toBeUndefined();
@@ -62,7 +62,7 @@ describe('extents', () => {
 });
 
 describe('synthetic content', () => {
-  test('a seed has the same bytes for ever', () => {
+  test('the bytes generated from a seed do not change between versions', () => {
     const start = new SyntheticSource('a film').bytes(0, 8);
     const far = new SyntheticSource('a film').bytes(2 ** 42 + 3, 8);
     expect([Buffer.from(start).toString('hex'), Buffer.from(far).toString('hex')]).toEqual([
@@ -71,11 +71,11 @@ describe('synthetic content', () => {
     ]);
   });
 
-  test('it looks like noise, near the start and beyond 32 bits, and differs by seed and place', () => {
+  test('is uniformly distributed, even beyond 32-bit offsets, and differs by seed and offset', () => {
     for (const offset of [0, 2 ** 34, 2 ** 45]) {
       const counts = new Float64Array(256);
       for (const byte of SYNTHETIC.bytes(offset, 2 ** 18)) counts[byte]!++;
-      // Chi-squared with 255 degrees of freedom: beyond 390 in one case of ten million.
+      // Chi-squared with 255 degrees of freedom exceeds 390 with a probability of about 1e-7.
       const chiSquared = counts.reduce((sum, count) => sum + (count - 1_024) ** 2 / 1_024, 0);
       expect(chiSquared).toBeGreaterThan(140);
       expect(chiSquared).toBeLessThan(390);

@@ -1,30 +1,28 @@
 /**
- * An extent: an immutable run of payload bytes that costs nothing to cut, to hand on and to keep. What a
- * simulated disk holds, a connection carries and a piece gathers are extents, so a block goes from one
- * machine to a thousand others without being copied once.
+ * An extent is an immutable range of payload bytes that is cheap to slice, pass and store. Simulated disks,
+ * connections and pieces all hold extents, so blocks move between machines without being copied.
  *
- * A real extent is a view of bytes that somebody wrote. A synthetic one is only a description (whose
- * content, from where, how much, good or corrupt) of bytes that follow from a seed: a file of 4 GiB on
- * ten thousand machines takes no more memory than one line of text on each.
+ * A real extent is a view of bytes in memory. A synthetic extent only describes bytes that can be generated
+ * from a seed, so even a 4 GiB file is one small object.
  *
- * Simulated hashing knows extents by their descriptions (see digests.ts), so payload must stay an extent
- * on its whole way: bytes taken out of a synthetic extent and wrapped as a real one are other content.
+ * Modelled hashing uses these descriptions (see digests.ts), so payload must stay in extents from end to end.
+ * Copying the bytes of a synthetic extent into a real extent changes their digest.
  */
 import type { DigestTable } from './digests.ts';
 
 export interface Extent {
   readonly length: number;
-  /** The bytes from `from` up to `to`, which lie inside. */
+  /** Returns the range [from, to), which must be within this extent. */
   sub(from: number, to: number): Extent;
-  /** The bytes, which must not be written to. Derived anew at each call if they are synthetic. */
+  /** Returns the bytes. Do not modify them. Synthetic bytes are generated on every call. */
   bytes(): Uint8Array;
-  /** This and `next` as one extent where they are one run of one source; undefined where they are not. */
+  /** Merges this extent with `next`. Returns undefined if they cannot be represented as one extent. */
   joined(next: Extent): Extent | undefined;
-  /** As long, and wrong in every byte. What is corrupt already stays as it is. */
+  /** Returns an extent with every byte inverted. Data that is already corrupt stays unchanged. */
   corrupted(): Extent;
 }
 
-/** Bytes that nobody changes any more, and digests of runs of them. */
+/** Immutable bytes and the cached digests of their ranges. */
 interface RealSource {
   readonly bytes: Uint8Array;
   readonly isCorrupt: boolean;
@@ -42,7 +40,7 @@ export class RealExtent implements Extent {
     this.length = length;
   }
 
-  /** Takes ownership of `bytes`: nobody may change them afterwards. */
+  /** Takes ownership of `bytes`. The caller must not modify them afterwards. */
   static of(bytes: Uint8Array): RealExtent {
     return new RealExtent({ bytes, isCorrupt: false, tables: undefined }, 0, bytes.length);
   }
@@ -73,8 +71,8 @@ export class RealExtent implements Extent {
 }
 
 /**
- * Content that follows from a seed: endless, the same bytes wherever and whenever they are derived, and
- * found at any offset without the bytes before it. Contents of one world and seed are one object.
+ * An infinite, deterministic byte sequence generated from a seed, with random access. A world has one
+ * instance per seed.
  */
 export class SyntheticSource {
   readonly seed: string;
@@ -90,7 +88,7 @@ export class SyntheticSource {
     this.#last = fnv1a(seed, 0x3c6ef372);
   }
 
-  /** Noise for tests and for handlers that look at payload; nothing here resists an adversary. */
+  /** Generates bytes for tests and for handlers that inspect payload. Not cryptographically secure. */
   bytes(offset: number, length: number): Uint8Array {
     const bytes = new Uint8Array(length);
     let at = 0;
@@ -105,7 +103,7 @@ export class SyntheticSource {
     return bytes;
   }
 
-  /** Word number `index` of the content: a counter, mixed by the finaliser of MurmurHash3 (Appleby). */
+  /** Returns the 32-bit word at `index`: the index mixed with the MurmurHash3 finaliser (Appleby). */
   #word(index: number): number {
     let word = mixed((index ^ this.#low) | 0);
     word = mixed((word + Math.imul(Math.floor(index / 2 ** 32) + this.#high, 0x9e3779b1)) | 0);
@@ -113,7 +111,7 @@ export class SyntheticSource {
   }
 }
 
-/** The synthetic contents of one world. */
+/** The synthetic sources of one world, by seed. */
 export class SyntheticSources {
   readonly #bySeed = new Map<string, SyntheticSource>();
 
@@ -167,7 +165,7 @@ export class SyntheticExtent implements Extent {
 
 const ZERO_BYTES = new Uint8Array(64 * 1024);
 
-/** Zeros, written or never written; the latter, a hole, take no room on a disk. */
+/** A range of zeros. A hole is a range that was never written and uses no disk space. */
 export class Zeros implements Extent {
   readonly length: number;
   readonly isHole: boolean;
@@ -198,10 +196,10 @@ export class Zeros implements Extent {
   }
 }
 
-/** Several runs end to end: what lies across two files, or around a corrupt byte. */
-class Row implements Extent {
+/** Consecutive extents that cannot be merged, such as data from two files or partly corrupt data. */
+class CompositeExtent implements Extent {
   readonly length: number;
-  /** Two or more, none a row or empty, no neighbours of one run. */
+  /** At least two parts. None is composite or empty, and no adjacent parts can be merged. */
   readonly parts: readonly Extent[];
 
   constructor(parts: readonly Extent[]) {
@@ -234,7 +232,7 @@ class Row implements Extent {
   }
 }
 
-/** Extents laid end to end, as one. */
+/** Concatenates extents, merging adjacent ones where possible. */
 export function joinExtents(extents: readonly Extent[]): Extent {
   const parts: Extent[] = [];
   for (const extent of extents)
@@ -244,17 +242,17 @@ export function joinExtents(extents: readonly Extent[]): Extent {
       if (joined === undefined) parts.push(part);
       else parts[parts.length - 1] = joined;
     }
-  return parts.length === 1 ? parts[0]! : parts.length === 0 ? NOTHING : new Row(parts);
+  return parts.length === 1 ? parts[0]! : parts.length === 0 ? EMPTY : new CompositeExtent(parts);
 }
 
-/** The runs that an extent consists of: itself, mostly. */
+/** Returns the parts of a composite extent. Any other extent is its own single part. */
 export function partsOf(extent: Extent): readonly Extent[] {
-  return extent instanceof Row ? extent.parts : [extent];
+  return extent instanceof CompositeExtent ? extent.parts : [extent];
 }
 
-const NOTHING = new Zeros(0, false);
+const EMPTY = new Zeros(0, false);
 
-/** One array of all slices' bytes. */
+/** Concatenates byte arrays into a new array. */
 export function joinSlices(slices: readonly Uint8Array[]): Uint8Array {
   const whole = new Uint8Array(slices.reduce((sum, slice) => sum + slice.length, 0));
   let at = 0;

@@ -1,7 +1,4 @@
-/**
- * The simulated network between machines, as streams see it: paths, and the links at either end. Knows
- * nothing of sockets.
- */
+/** The simulated network below TCP sockets: the paths between machines and the links at each end. */
 import { SEGMENT_HEADER_BYTES } from './chunk.ts';
 import type { EventQueue } from './event-queue.ts';
 import type { Link } from './links.ts';
@@ -10,7 +7,7 @@ import { Paths } from './paths.ts';
 
 export type FabricOptions = PathOptions;
 
-/** What the fabric knows of a machine. */
+/** The parts of a machine that the fabric uses. */
 export interface FabricNode extends PathEnd {
   readonly up: Link;
   readonly down: Link;
@@ -31,8 +28,8 @@ export class Fabric {
   }
 
   /**
-   * A segment without data: arrives no earlier than `notBeforeMs`, which keeps a stream's order, if no cut or
-   * loss takes it. Returns when it gets there, the next segment's `notBeforeMs`.
+   * Sends a segment without data, and calls `arrive` unless the segment is lost. It arrives no earlier than
+   * `notBeforeMs`, which keeps a stream in order. Returns the `notBeforeMs` for the next segment.
    */
   sendControl(from: FabricNode, to: FabricNode, notBeforeMs: number, arrive: () => void): number {
     const { paths } = this;

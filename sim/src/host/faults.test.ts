@@ -1,4 +1,4 @@
-/** Each fault that a SimHost can be given, and what its peers and its successor see of it. */
+/** Tests how each SimHost fault affects peers and the restarted process. */
 import type { Address, TcpConnection, TcpHandler } from '@skep/p2p-core/host';
 import { describe, expect, test } from 'vitest';
 import type { SimHost } from './sim-host.ts';
@@ -21,20 +21,20 @@ class Recorder implements TcpHandler {
   }
 }
 
-interface Scene {
+interface Fixture {
   readonly world: SimWorld;
   readonly a: SimHost;
   readonly b: SimHost;
-  /** b's address of a TCP listener whose connections are `accepted`. */
+  /** Address of the TCP listener on `b`. Its connections are collected in `accepted`. */
   readonly service: Address;
   readonly accepted: { connection: TcpConnection; handler: Recorder }[];
 }
 
-async function scene(network: SimWorldOptions['network'] = { latencyMs: 10 }): Promise<Scene> {
+async function setup(network: SimWorldOptions['network'] = { latencyMs: 10 }): Promise<Fixture> {
   const world = new SimWorld({ seed: 1, network });
   const a = world.createHost({ address: '10.0.0.1' });
   const b = world.createHost({ address: '10.0.0.2' });
-  const accepted: Scene['accepted'] = [];
+  const accepted: Fixture['accepted'] = [];
   const listener = await world.complete(
     b.net.listenTcp({ host: b.address, port: 80 }, (connection) => {
       const handler = new Recorder();
@@ -45,8 +45,8 @@ async function scene(network: SimWorldOptions['network'] = { latencyMs: 10 }): P
   return { world, a, b, service: listener.local, accepted };
 }
 
-async function connected(): Promise<Scene & { client: Recorder; connection: TcpConnection }> {
-  const started = await scene();
+async function connected(): Promise<Fixture & { client: Recorder; connection: TcpConnection }> {
+  const started = await setup();
   const client = new Recorder();
   const connection = started.a.net.connectTcp(started.service, client);
   await started.world.run({ until: () => client.opened && started.accepted[0]?.handler.opened === true });
@@ -59,9 +59,9 @@ const rejection = (attempt: Promise<unknown>): Promise<unknown> =>
     (error) => error.code,
   );
 
-describe('time on the network', () => {
-  test('a connection opens after one round trip; a byte arrives half a trip later', async () => {
-    const { world, a, service, accepted } = await scene();
+describe('network delivery', () => {
+  test('a connection opens after one round trip, and a byte arrives half a round trip later', async () => {
+    const { world, a, service, accepted } = await setup();
     const startMs = world.nowMs;
     const client = new Recorder();
     const connection = a.net.connectTcp(service, client);
@@ -72,7 +72,7 @@ describe('time on the network', () => {
     expect(world.nowMs - startMs).toBeCloseTo(30);
   });
 
-  test('a link serialises at its rate', async () => {
+  test('a link transmits at its configured rate', async () => {
     const { world, a, accepted, connection } = await connected();
     a.setLink({ upBytesPerSecond: 1_000_000 });
     const startMs = world.nowMs;
@@ -82,7 +82,7 @@ describe('time on the network', () => {
     expect(world.nowMs - startMs).toBeLessThan(3_300);
   });
 
-  test('datagrams are lost, doubled and reordered as asked for', async () => {
+  test('datagrams are dropped, duplicated and reordered as configured', async () => {
     const world = new SimWorld({
       seed: 5,
       network: { latencyMs: 10, jitterMs: 10, udpLossRate: 0.2, udpDuplicateRate: 0.1 },
@@ -104,8 +104,8 @@ describe('time on the network', () => {
     expect(seen.some((value, i) => i > 0 && value < seen[i - 1]!)).toBe(true);
   });
 
-  test('views that a handler keeps turn to noise', async () => {
-    const { world, b, a } = await scene();
+  test('a borrowed view is overwritten after the handler returns', async () => {
+    const { world, b, a } = await setup();
     const kept: Uint8Array[] = [];
     const at = { host: '0.0.0.0', port: 9 };
     await world.complete(b.net.bindUdp(at, (message) => kept.push(message)));
@@ -117,7 +117,7 @@ describe('time on the network', () => {
 });
 
 describe('partitions', () => {
-  test('a short one delays a stream, which loses and doubles nothing', async () => {
+  test('a short partition delays a stream without losing or duplicating data', async () => {
     const { world, a, b, accepted, connection, client } = await connected();
     world.partition([a.address], [b.address]);
     connection.send(new Uint8Array(500_000));
@@ -130,19 +130,19 @@ describe('partitions', () => {
     expect([client.closed, accepted[0]!.handler.closed]).toEqual([undefined, undefined]);
   });
 
-  test('a lost acknowledgement doubles nothing', async () => {
+  test('a lost acknowledgement does not duplicate data', async () => {
     const { world, a, b, accepted, connection } = await connected();
     const heal = world.cutOneWay([b.address], [a.address]);
     connection.send(new Uint8Array(3_000_000));
     await world.run({ untilMs: world.nowMs + 3_000 });
-    // No more than the first window, for nothing that is under way is known to have arrived.
+    // Without acknowledgements, the sender stops after the initial window.
     expect(accepted[0]!.handler.bytes).toBe(10 * 1_448);
     heal();
     await world.run({ untilMs: world.nowMs + 10_000 });
     expect(accepted[0]!.handler.bytes).toBe(3_000_000);
   });
 
-  test('a long one is a timeout for who has something to say, and silence for who has not', async () => {
+  test('a long partition times out the sending end, and the idle end notices nothing', async () => {
     const { world, a, b, accepted, connection, client } = await connected();
     world.partition([a.address], [b.address]);
     connection.send(Uint8Array.of(1));
@@ -154,8 +154,8 @@ describe('partitions', () => {
     expect(accepted[0]!.handler.closed).toBe('reset');
   });
 
-  test('connecting and fetching across one time out; to nobody is unreachable', async () => {
-    const { world, a, b, service } = await scene();
+  test('connect and fetch time out across a partition, and an unknown address is unreachable', async () => {
+    const { world, a, b, service } = await setup();
     world.partition([a.address], [b.address]);
     const cut = new Recorder();
     a.net.connectTcp(service, cut, { timeoutMs: 5_000 });
@@ -168,23 +168,23 @@ describe('partitions', () => {
 });
 
 describe('loopback', () => {
-  test('a machine reaches itself, cut off from all others or not', async () => {
-    const { world, a, b } = await scene();
+  test('a machine can reach itself during a partition', async () => {
+    const { world, a, b } = await setup();
     world.partition([a.address], [a.address, b.address]);
     await world.complete(a.http.serve({ host: '127.0.0.1', port: 80 }, (_, from) => new Response(from.host)));
     const answer = async () => (await a.http.fetch('http://localhost/')).text();
     expect(await world.complete(answer())).toBe('127.0.0.1');
   });
 
-  test('what listens on it is reached by nobody else', async () => {
-    const { world, a, b } = await scene();
+  test('other machines cannot reach a loopback listener', async () => {
+    const { world, a, b } = await setup();
     await world.complete(a.http.serve({ host: '127.0.0.1', port: 80 }, () => new Response()));
     expect(await world.complete(rejection(b.http.fetch(`http://${a.address}/`)))).toBe('refused');
   });
 });
 
 describe('crash', () => {
-  test('of a process: peers are reset at once, new connections refused, until it restarts', async () => {
+  test('a process crash resets connections, and new ones are refused until the restart', async () => {
     const { world, a, b, client, service } = await connected();
     b.crash();
     await world.run({ untilMs: world.nowMs + 100 });
@@ -197,7 +197,7 @@ describe('crash', () => {
     expect(await world.complete(answer())).toBe('back');
   });
 
-  test('of a machine: peers hear nothing, and time out', async () => {
+  test('a machine crash sends no reset, so peers time out', async () => {
     const { world, a, b, client, connection, service } = await connected();
     b.crash({ kind: 'machine' });
     const late = new Recorder();
@@ -209,19 +209,19 @@ describe('crash', () => {
     expect(client.closed).toBe('timeout');
   });
 
-  test('dead code is inert: its timers, promises and calls come to nothing', async () => {
+  test('the timers, promises and calls of a dead process have no effect', async () => {
     const { world, a, b, connection, accepted } = await connected();
     const happened: string[] = [];
-    const tell = (what: string) => () => happened.push(what);
-    a.clock.setTimer(50, tell('timer'));
-    a.files.writeAtomic('/x', Uint8Array.of(1)).then(tell('write'), tell('write failed'));
-    a.http.fetch('http://10.0.0.2/').then(tell('fetch'), tell('fetch failed'));
+    const record = (what: string) => () => happened.push(what);
+    a.clock.setTimer(50, record('timer'));
+    a.files.writeAtomic('/x', Uint8Array.of(1)).then(record('write'), record('write failed'));
+    a.http.fetch('http://10.0.0.2/').then(record('fetch'), record('fetch failed'));
     a.crash();
     connection.send(Uint8Array.of(1));
     connection.destroy();
-    a.clock.setTimer(1, tell('new timer'));
-    a.files.append('/x', Uint8Array.of(1)).then(tell('append'));
-    a.net.connectTcp({ host: b.address, port: 80 }, { onBytes: () => 0, onClose: tell('close') });
+    a.clock.setTimer(1, record('new timer'));
+    a.files.append('/x', Uint8Array.of(1)).then(record('append'));
+    a.net.connectTcp({ host: b.address, port: 80 }, { onBytes: () => 0, onClose: record('close') });
     await world.run({ untilMs: world.nowMs + 60_000 });
     expect(happened).toEqual([]);
     expect([accepted.length, accepted[0]!.handler.closed]).toEqual([1, 'reset']);
@@ -229,8 +229,8 @@ describe('crash', () => {
     expect(await world.complete(next.files.stat('/x'))).toBeUndefined();
   });
 
-  test('files survive; of unsynced writes power loss takes some', async () => {
-    const { world, b } = await scene();
+  test('files survive a crash, but power loss discards unsynced writes', async () => {
+    const { world, b } = await setup();
     await world.complete(b.files.writeAtomic('/state', Uint8Array.of(1, 2)));
     await world.complete(b.files.append('/log', new Uint8Array(100)));
     b.crash();
@@ -258,7 +258,7 @@ describe('pause', () => {
     await world.run({ untilMs: startMs + 60_000 });
     expect([order, accepted.length, accepted[0]!.handler.bytes]).toEqual([[], 1, 0]);
     expect(late.opened).toBe(true);
-    // One window waits in the receiver's kernel, the rest at the sender.
+    // The receiver's kernel buffers one window. The rest stays queued at the sender.
     expect(connection.queuedBytes).toBe(2 * 2 ** 20);
     b.resume();
     cancelled.cancel();
@@ -267,8 +267,8 @@ describe('pause', () => {
     expect([accepted.length, accepted[0]!.handler.bytes]).toEqual([2, 3 * 2 ** 20]);
   });
 
-  test('a socket keeps only so many datagrams', async () => {
-    const { world, a, b } = await scene();
+  test('a socket drops datagrams when its receive buffer is full', async () => {
+    const { world, a, b } = await setup();
     let received = 0;
     await world.complete(b.net.bindUdp({ host: '0.0.0.0', port: 5 }, () => received++));
     const socket = await world.complete(a.net.bindUdp({ host: '0.0.0.0', port: 5 }, () => {}));
@@ -282,8 +282,8 @@ describe('pause', () => {
 });
 
 describe('disk', () => {
-  test('a full disk refuses and keeps what it has; freed room can be used', async () => {
-    const { world, a } = await scene();
+  test('a full disk rejects writes until space is freed', async () => {
+    const { world, a } = await setup();
     a.disk.capacityBytes = 1_000;
     await world.complete(a.files.writeAtomic('/a', new Uint8Array(900)));
     expect(await world.complete(rejection(a.files.writeAtomic('/b', new Uint8Array(200))))).toBe('disk-full');
@@ -303,8 +303,8 @@ describe('disk', () => {
 });
 
 describe('HTTP', () => {
-  test('a crash of the server in mid-body is a reset for the reader', async () => {
-    const { world, a, b } = await scene();
+  test('a server crash during the response body resets the client', async () => {
+    const { world, a, b } = await setup();
     const server = await world.complete(
       b.http.serve({ host: '0.0.0.0', port: 8080 }, () => {
         return new Response(new ReadableStream({ start: (c) => c.enqueue(new Uint8Array(10)) }));
@@ -318,7 +318,7 @@ describe('HTTP', () => {
   });
 
   test('a slow reader slows the handler down', async () => {
-    const { world, a, b } = await scene();
+    const { world, a, b } = await setup();
     let written = 0;
     const endless = () =>
       new Response(

@@ -1,4 +1,4 @@
-/** Files of a simulated machine: small files, whole, on its disk. */
+/** Implements `Files` on a simulated disk. Intended for small files that are read whole. */
 import type { FileEntry, FileLock, FileStat, Files, NameRules } from '@skep/p2p-core/host';
 import { HostError } from '@skep/p2p-core/host';
 import type { Access, SimDisk } from './disk.ts';
@@ -39,7 +39,7 @@ export class SimFiles implements Files {
     return this.#do({ lengthBytes: content.length }, () => {
       const old = this.#disk.tree.find(path);
       this.#disk.tree.makeDirectory(`${path}/..`, this.#disk.wallTime());
-      this.#disk.requireRoom(content.length - (old?.kind === 'file' ? old.data.storedBytes : 0));
+      this.#disk.requireSpace(content.length - (old?.kind === 'file' ? old.data.storedBytes : 0));
       this.#disk.tree.put(path, this.#syncedFile(content));
     });
   }
@@ -64,8 +64,8 @@ export class SimFiles implements Files {
     const content = RealExtent.of(bytes.slice());
     return this.#do({ lengthBytes: content.length }, () => {
       if (this.#disk.tree.find(path) !== undefined)
-        throw new HostError('exists', `${path} exists already. Remove it, or choose another name.`);
-      this.#disk.requireRoom(content.length);
+        throw new HostError('exists', `${path} already exists. Remove it or choose another name.`);
+      this.#disk.requireSpace(content.length);
       this.#disk.tree.put(path, this.#syncedFile(content));
     });
   }
@@ -74,7 +74,7 @@ export class SimFiles implements Files {
     return this.#do(NO_DATA, () => {
       const node = this.#disk.tree.find(path);
       if (node === undefined) throw notFound(path);
-      if (node.kind === 'file') throw new HostError('io', `${path} is a file. Name a directory.`);
+      if (node.kind === 'file') throw new HostError('io', `${path} is a file. Specify a directory.`);
       return Array.from(node.entries, ([name, { kind }]) => ({ name, kind })).sort((a, b) =>
         a.name < b.name ? -1 : 1,
       );
@@ -97,7 +97,7 @@ export class SimFiles implements Files {
     return this.#do(NO_DATA, () => {
       const node = this.#disk.tree.findEntry(path);
       if (node === undefined) throw notFound(path);
-      if (node.kind !== 'link') throw new HostError('io', `${path} is no symbolic link. Name one.`);
+      if (node.kind !== 'link') throw new HostError('io', `${path} is not a symbolic link. Check the path.`);
       return node.target;
     });
   }
@@ -127,7 +127,7 @@ export class SimFiles implements Files {
     return this.#do(NO_DATA, () => {
       const { locks } = this.#disk;
       if (locks.get(path)?.isDead === false)
-        throw new HostError('locked', `Another process has locked ${path}. Wait until it ends.`);
+        throw new HostError('locked', `Another process has locked ${path}. Wait until it exits.`);
       locks.set(path, this.#process);
       return { release: async () => void locks.delete(path) };
     });
@@ -136,7 +136,7 @@ export class SimFiles implements Files {
   #fileAt(path: string): DiskFile {
     const node = this.#disk.tree.find(path);
     if (node === undefined) throw notFound(path);
-    if (node.kind === 'directory') throw new HostError('io', `${path} is a directory. Name a file.`);
+    if (node.kind === 'directory') throw new HostError('io', `${path} is a directory. Specify a file.`);
     return node;
   }
 

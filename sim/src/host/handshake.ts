@@ -1,6 +1,6 @@
 /**
- * How long a client waits for its connection: SYN after SYN (RFC 6298, 5.5 and 5.7: the wait doubles) until an
- * answer, a refusal, or the end of its patience.
+ * The client side of the TCP handshake. Resends the SYN with exponential backoff (RFC 6298, 5.5 and 5.7)
+ * until the server accepts or refuses, or the timeout expires.
  */
 import type { Address } from '@skep/p2p-core/host';
 import { HostError } from '@skep/p2p-core/host';
@@ -11,13 +11,13 @@ const FIRST_RETRY_MS = 1_000;
 const DEFAULT_TIMEOUT_MS = 20_000;
 const UNREACHABLE_AFTER_MS = 20;
 
-/** The end of a connection that is being opened. */
+/** The endpoint that is connecting. */
 export interface HandshakeOwner {
   readonly remote: Address;
-  /** False if no machine has the address. */
+  /** Sends a SYN. Returns false if no machine has the remote address. */
   sendSyn(): boolean;
-  /** The connection has failed. */
-  giveUp(error: HostError): void;
+  /** Called when the handshake times out or the address is unreachable. */
+  onConnectFailed(error: HostError): void;
 }
 
 export class Handshake {
@@ -34,12 +34,14 @@ export class Handshake {
   start(timeoutMs = DEFAULT_TIMEOUT_MS): void {
     const { host } = this.#owner.remote;
     this.#timeout = this.#process.laterInKernel(timeoutMs, () => {
-      this.#owner.giveUp(new HostError('timeout', `${host} did not answer in ${timeoutMs} ms.`));
+      this.#owner.onConnectFailed(
+        new HostError('timeout', `${host} did not respond within ${timeoutMs} ms.`),
+      );
     });
     this.#try(FIRST_RETRY_MS);
   }
 
-  /** It was answered, or is no longer waited for. */
+  /** Cancels the timeout and any pending retry. */
   end(): void {
     for (const event of [this.#timeout, this.#next]) if (event !== undefined) this.#process.cancel(event);
     this.#timeout = undefined;
@@ -51,7 +53,7 @@ export class Handshake {
     this.#next = this.#owner.sendSyn()
       ? this.#process.laterInKernel(retryMs, () => this.#try(2 * retryMs))
       : this.#process.laterInKernel(UNREACHABLE_AFTER_MS, () => {
-          this.#owner.giveUp(new HostError('unreachable', `No machine has the address ${host}.`));
+          this.#owner.onConnectFailed(new HostError('unreachable', `No machine has the address ${host}.`));
         });
   }
 }

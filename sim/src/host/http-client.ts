@@ -1,4 +1,4 @@
-/** One HTTP request of a simulated machine and its answer, over a simulated connection of its own. */
+/** The client side of one simulated HTTP request. Each request uses its own connection. */
 import type { HttpInit, TcpHandler } from '@skep/p2p-core/host';
 import { HostError } from '@skep/p2p-core/host';
 import type { Frame, ResponseHead } from './http-frames.ts';
@@ -17,26 +17,26 @@ export class HttpExchange implements TcpHandler {
   readonly #settle: { resolve: (response: Response) => void; reject: (error: unknown) => void };
   #connection: TcpEndpoint | undefined;
   #body: ReadableStreamDefaultController<Uint8Array> | undefined;
-  #phase: 'head' | 'body' | 'over' = 'head';
+  #phase: 'head' | 'body' | 'done' = 'head';
   #isHeld = false;
-  readonly #onOver: () => void;
+  readonly #onDone: () => void;
 
   constructor(
-    components: { process: SimProcess; onOver: () => void },
+    components: { process: SimProcess; onDone: () => void },
     url: URL,
     init: HttpInit,
     settle: { resolve: (response: Response) => void; reject: (error: unknown) => void },
   ) {
     this.#process = components.process;
-    this.#onOver = components.onOver;
+    this.#onDone = components.onDone;
     this.#url = url;
     this.#init = init;
     this.#settle = settle;
   }
 
-  /** Sends the request to the first of the server's addresses. */
+  /** Connects to `host`, the server's resolved address, and sends the request. */
   start(net: SimNetwork, host: string): void {
-    if (this.#phase === 'over') return;
+    if (this.#phase === 'done') return;
     const { protocol, port, pathname, search, host: authority } = this.#url;
     const remote = { host, port: port === '' ? (protocol === 'https:' ? 443 : 80) : Number(port) };
     const { method = 'GET', headers = {}, body } = this.#init;
@@ -50,7 +50,7 @@ export class HttpExchange implements TcpHandler {
   }
 
   fail(error: HostError): void {
-    if (this.#phase === 'over') return;
+    if (this.#phase === 'done') return;
     const wasHead = this.#phase === 'head';
     this.#end();
     this.#connection?.destroy();
@@ -63,11 +63,11 @@ export class HttpExchange implements TcpHandler {
   }
 
   onClose(error?: HostError): void {
-    this.fail(error ?? new HostError('reset', `${this.#url.host} ended the exchange early. Try again.`));
+    this.fail(error ?? new HostError('reset', `${this.#url.host} closed the connection early. Try again.`));
   }
 
   #take(frame: Frame<ResponseHead>): void {
-    if (this.#phase === 'over') return;
+    if (this.#phase === 'done') return;
     if (frame.kind === 'head') {
       this.#phase = 'body';
       this.#settle.resolve(this.#responseOf(frame.head));
@@ -98,7 +98,7 @@ export class HttpExchange implements TcpHandler {
     return new Response(new ReadableStream(source, strategy), init);
   }
 
-  /** A slow reader slows the sender down. */
+  /** Pauses or resumes input, so that a slow reader applies backpressure to the server. */
   #hold(isHeld: boolean): void {
     if (this.#isHeld === isHeld || this.#process.isDead) return;
     this.#isHeld = isHeld;
@@ -106,7 +106,7 @@ export class HttpExchange implements TcpHandler {
   }
 
   #end(): void {
-    this.#phase = 'over';
-    this.#onOver();
+    this.#phase = 'done';
+    this.#onDone();
   }
 }

@@ -1,6 +1,6 @@
 /**
- * How simulated HTTP messages travel over a simulated connection: a head, body parts, an end. Not the
- * syntax of HTTP, which is the real Host's business, but its course: what is sent when, and who waits.
+ * Framing for simulated HTTP: a head frame, any number of body frames, and an end frame. It models the timing
+ * and backpressure of HTTP, but not its syntax.
  */
 
 export interface RequestHead {
@@ -25,7 +25,7 @@ const BODY = 2;
 const END = 3;
 const PREFIX_BYTES = 5;
 const MAX_BODY_FRAME_BYTES = 64 * 1024;
-/** Both ends are the simulator's own, so a frame beyond this is not HTTP but another protocol's bytes. */
+/** The simulator writes both ends' frames, so a larger frame means that the peer uses another protocol. */
 const MAX_FRAME_BYTES = 2 ** 20;
 
 export function encodeHead(head: RequestHead | ResponseHead): Uint8Array {
@@ -41,7 +41,7 @@ export function encodeEnd(): Uint8Array {
   return encode(END, new Uint8Array(0));
 }
 
-/** Reads whole frames off the front of a borrowed view and gives the number of bytes they took. */
+/** Reads all complete frames from a borrowed view. Returns the number of bytes consumed. */
 export function readFrames<Head>(view: Uint8Array, onFrame: (frame: Frame<Head>) => void): number {
   const data = new DataView(view.buffer, view.byteOffset, view.length);
   let at = 0;

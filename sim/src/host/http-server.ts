@@ -1,4 +1,4 @@
-/** One HTTP request that a simulated machine serves, from the connection's first byte to its end. */
+/** The server side of one simulated HTTP request and its connection. */
 import type { Address, HostError, HttpHandler, TcpHandler } from '@skep/p2p-core/host';
 import { joinSlices } from './extent.ts';
 import type { Frame, RequestHead } from './http-frames.ts';
@@ -10,22 +10,22 @@ export class ServedRequest implements TcpHandler {
   readonly #process: SimProcess;
   readonly #connection: TcpEndpoint;
   readonly #handler: HttpHandler;
-  readonly #onOver: () => void;
+  readonly #onDone: () => void;
   readonly #aborter = new AbortController();
   #head: RequestHead | undefined;
   readonly #body: Uint8Array[] = [];
   #isAnswered = false;
   #isClosed = false;
   #reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
-  #onRoom: (() => void) | undefined;
+  #resumeWriting: (() => void) | undefined;
 
   constructor(
-    components: { process: SimProcess; connection: TcpEndpoint; onOver: () => void },
+    components: { process: SimProcess; connection: TcpEndpoint; onDone: () => void },
     handler: HttpHandler,
   ) {
     this.#process = components.process;
     this.#connection = components.connection;
-    this.#onOver = components.onOver;
+    this.#onDone = components.onDone;
     this.#handler = handler;
   }
 
@@ -34,14 +34,14 @@ export class ServedRequest implements TcpHandler {
   }
 
   onDrain(): void {
-    const onRoom = this.#onRoom;
-    this.#onRoom = undefined;
-    onRoom?.();
+    const resumeWriting = this.#resumeWriting;
+    this.#resumeWriting = undefined;
+    resumeWriting?.();
   }
 
   onClose(_error?: HostError): void {
     this.#isClosed = true;
-    this.#onOver();
+    this.#onDone();
     this.#aborter.abort();
     this.#reader?.cancel().catch(() => undefined);
   }
@@ -69,7 +69,7 @@ export class ServedRequest implements TcpHandler {
       this.#connection.send(encodeEnd());
       this.#connection.close();
     } catch (error) {
-      // The handler's body failed; unless that is because its reader left, it is the handler's mistake.
+      // The response body failed. Report this as a handler bug unless the connection or process is gone.
       if (!this.#isClosed && !this.#process.isDead) this.#process.report(error);
       this.#connection.destroy();
     }
@@ -80,7 +80,7 @@ export class ServedRequest implements TcpHandler {
       return await this.#handler(this.#requestOf(head), this.#remote());
     } catch (error) {
       this.#process.report(error);
-      return new Response('The server failed on this request.', { status: 500 });
+      return new Response('The server failed to handle this request.', { status: 500 });
     }
   }
 
@@ -103,7 +103,7 @@ export class ServedRequest implements TcpHandler {
       for (const frame of encodeBody(value)) this.#connection.send(frame);
       if (this.#connection.queuedBytes > this.#connection.highWaterBytes)
         await new Promise<void>((resolve) => {
-          this.#onRoom = resolve;
+          this.#resumeWriting = resolve;
         });
     }
   }

@@ -1,4 +1,4 @@
-/** Http of a simulated machine: exchanges with other machines of its world, through the simulated network. */
+/** Implements `Http` on top of the simulated network. */
 import type {
   Address,
   Http,
@@ -41,7 +41,7 @@ export class SimHttp implements Http {
       if (redirects === MAX_REDIRECTS)
         throw new HostError(
           'unreachable',
-          `${url} redirects more than ${MAX_REDIRECTS} times. Ask its owner.`,
+          `${url} redirects more than ${MAX_REDIRECTS} times. Check the URL.`,
         );
       target = httpUrl(location, target);
       if (response.status < 307 && request.method !== 'HEAD') {
@@ -51,13 +51,13 @@ export class SimHttp implements Http {
     }
   }
 
-  /** What is simulated cannot be overheard: `tls` changes nothing, and every server is trusted. */
+  /** Ignores the `tls` option. Simulated traffic is not encrypted, and clients trust every server. */
   async serve(local: Address, handler: HttpHandler, _options?: HttpServerOptions): Promise<HttpServer> {
     const open = new Set<TcpEndpoint>();
     const listener = await this.#net.listen(local, (connection) => {
       open.add(connection);
-      const onOver = () => open.delete(connection);
-      return new ServedRequest({ process: this.#process, connection, onOver }, handler);
+      const onDone = () => open.delete(connection);
+      return new ServedRequest({ process: this.#process, connection, onDone }, handler);
     });
     return {
       local: listener.local,
@@ -72,17 +72,17 @@ export class SimHttp implements Http {
   #exchange(url: URL, init: HttpInit, timeoutMs: number): Promise<Response> {
     return this.#process.promise((resolve, reject) => {
       const { signal } = init;
-      const aborted = () => new HostError('closed', 'The caller gave the exchange up.');
+      const aborted = () => new HostError('closed', 'The request was aborted.');
       if (signal?.aborted === true) {
         reject(aborted());
         return;
       }
       const onAbort = () => exchange.fail(aborted());
-      const onOver = () => {
+      const onDone = () => {
         this.#process.cancel(timeout);
         signal?.removeEventListener('abort', onAbort);
       };
-      const exchange = new HttpExchange({ process: this.#process, onOver }, url, init, { resolve, reject });
+      const exchange = new HttpExchange({ process: this.#process, onDone }, url, init, { resolve, reject });
       const timeout = this.#process.later(Math.max(0, timeoutMs), () =>
         exchange.fail(
           new HostError('timeout', `${url.host} took more than ${init.timeoutMs ?? timeoutMs} ms.`),
@@ -101,6 +101,6 @@ export class SimHttp implements Http {
 function httpUrl(text: string, base?: URL): URL {
   const url = URL.parse(text, base?.href);
   if (url === null || (url.protocol !== 'http:' && url.protocol !== 'https:'))
-    throw new HostError('unreachable', `${text} is not an http or https address. Correct it.`);
+    throw new HostError('unreachable', `${text} is not an HTTP or HTTPS URL. Check the URL.`);
   return url;
 }

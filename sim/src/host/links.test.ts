@@ -1,10 +1,10 @@
-/** A link by itself: what passes when, and who gets which part of it. */
+/** Tests the timing and fairness of a single link. */
 import { describe, expect, test } from 'vitest';
 import { EventQueue } from './event-queue.ts';
 import type { LinkFlow } from './links.ts';
-import { Link, TurnNotes } from './links.ts';
+import { Link, TurnState } from './links.ts';
 
-/** A clock that goes from event to event. */
+/** A virtual clock that jumps from one event to the next. */
 class Clock {
   readonly queue = new EventQueue();
   nowMs = 0;
@@ -22,9 +22,9 @@ class Clock {
   }
 }
 
-/** Has bulk to send, in runs of one length that are not cut. */
+/** A bulk flow that sends indivisible runs of a fixed length. */
 class Bulk implements LinkFlow {
-  readonly turns = new TurnNotes();
+  readonly turns = new TurnState();
   readonly #runBytes: number;
   leftBytes: number;
   passedBytes = 0;
@@ -52,8 +52,8 @@ class Bulk implements LinkFlow {
   }
 }
 
-describe('bulk', () => {
-  test.each([5_000, 125_000, 1_250_000, 125_000_000])('passes at %i bytes a second', (rate) => {
+describe('bulk flows', () => {
+  test.each([5_000, 125_000, 1_250_000, 125_000_000])('transmit at %i bytes per second', (rate) => {
     const clock = new Clock();
     const link = new Link(clock, rate);
     const flow = new Bulk(1_000, rate * 20);
@@ -63,7 +63,7 @@ describe('bulk', () => {
     expect(flow.lastMs).toBeCloseTo(20_000);
   });
 
-  test('has equal shares, whatever the length of its runs, from whenever it joins', () => {
+  test('get equal shares, regardless of their run length and start time', () => {
     const clock = new Clock();
     const link = new Link(clock, 1_000_000);
     const flows = [new Bulk(700), new Bulk(16_384), new Bulk(65_000)];
@@ -76,7 +76,7 @@ describe('bulk', () => {
     expect(late.passedBytes / 10_000_000).toBeCloseTo(1, 1);
   });
 
-  test('that comes and goes leaves no credit and no debt behind beyond a turn', () => {
+  test('keep the link full when one of them sends in bursts', () => {
     const clock = new Clock();
     const link = new Link(clock, 1_000_000);
     const steady = new Bulk(10_000);
@@ -91,7 +91,7 @@ describe('bulk', () => {
     expect((steady.passedBytes + bursts.passedBytes) / 20_000_000).toBeCloseTo(1, 2);
   });
 
-  test('keeps a turn under way when the rate changes, and the rate from then on', () => {
+  test('follow changes to the link rate', () => {
     const clock = new Clock();
     const link = new Link(clock, 1_000_000);
     const flow = new Bulk(5_000);
@@ -108,12 +108,12 @@ describe('bulk', () => {
   });
 });
 
-describe('what came in over time', () => {
-  test('is through with its last byte on a faster link, as many at once as fit', () => {
+describe('passThrough', () => {
+  test('adds no delay for slow senders until together they exceed the link rate', () => {
     const clock = new Clock();
     const link = new Link(clock, 4_000_000);
     clock.nowMs = 50;
-    // Four senders of 1 MB/s each, from 0 to 50.
+    // Four senders each send at 1 MB/s from 0 to 50 ms.
     for (let sender = 0; sender < 4; sender++) expect(link.passThrough(0, 50_000)).toBeLessThanOrEqual(50);
     expect(link.passThrough(0, 50_000)).toBeCloseTo(62.5);
     expect(link.passThrough(0, 50_000)).toBeUndefined();
@@ -121,29 +121,29 @@ describe('what came in over time', () => {
 });
 
 describe('small messages', () => {
-  test('take their time on an idle link, one after the other', () => {
+  test('cross an idle link in order, at the full rate', () => {
     const link = new Link(new Clock(), 1_000_000);
     expect([link.passSmall(0, 1_000), link.passSmall(0, 500)]).toEqual([1, 1.5]);
   });
 
-  test('do not wait for bulk, which makes up for them: the link carries no more than its rate', () => {
+  test('do not wait for bulk flows, and the total stays within the link rate', () => {
     const clock = new Clock();
     const link = new Link(clock, 100_000);
     const flows = [new Bulk(16_384), new Bulk(16_384)];
     for (const flow of flows) link.join(flow);
     let smallBytes = 0;
-    let mostDelayMs = 0;
+    let maxDelayMs = 0;
     for (let ms = 0; ms < 60_000; ms += 10) {
       clock.runUntil(ms);
-      mostDelayMs = Math.max(mostDelayMs, link.passSmall(ms, 300) - ms);
+      maxDelayMs = Math.max(maxDelayMs, link.passSmall(ms, 300) - ms);
       smallBytes += 300;
     }
     const bulkBytes = flows[0]!.passedBytes + flows[1]!.passedBytes;
-    expect(mostDelayMs).toBeLessThan(10);
+    expect(maxDelayMs).toBeLessThan(10);
     expect((bulkBytes + smallBytes) / 6_000_000).toBeCloseTo(1, 2);
   });
 
-  test('that are too many starve nobody: streams are to take turns, datagrams are lost', () => {
+  test('get half of the link under overload: streams must queue and excess datagrams are dropped', () => {
     const clock = new Clock();
     const link = new Link(clock, 100_000, 10_000);
     const bulk = new Bulk(1_000);
@@ -151,11 +151,11 @@ describe('small messages', () => {
     let taken = 0;
     for (let ms = 0; ms < 10_000; ms += 1) {
       clock.runUntil(ms);
-      if (!link.takesDatagram) continue;
+      if (!link.acceptsDatagram) continue;
       link.passSmall(ms, 1_000);
       taken += 1_000;
     }
-    expect(link.takesSmall).toBe(false);
+    expect(link.acceptsSmall).toBe(false);
     expect(bulk.passedBytes / 500_000).toBeCloseTo(1, 1);
     expect(taken / 500_000).toBeCloseTo(1, 1);
   });

@@ -1,31 +1,32 @@
 /**
- * A link: one direction of a machine's access to the network, of a rate. Bulk takes turns (deficit round
- * robin, Shreedhar and Varghese 1995): every connection with something to send passes some 50 ms worth of
- * the link, then the next, so the cost follows what is moved, and a flow's start or end recomputes nothing.
+ * A link is one direction of a machine's network access, with a rate limit.
  *
- * Small messages (single segments, datagrams) do not wait for turns: packet by packet, a fair scheduler
- * would let them in between. They pass at once on an idle link and at half the rate beside bulk, which
- * makes up for them in its next turn, so that the link never carries more than its rate.
+ * Bulk flows take turns of up to about 50 ms (deficit round robin, Shreedhar and Varghese 1995). The
+ * simulation cost is proportional to the data moved, and starting or stopping a flow needs no recomputation.
+ *
+ * Small messages (single segments and datagrams) do not wait for a turn, because a real fair scheduler would
+ * interleave them with bulk packets. They use the full rate on an idle link and half the rate on a busy one.
+ * Their time is added to the next bulk turn, so the link stays within its rate.
  */
 import { type EventQueue, SimEvent } from './event-queue.ts';
 
-/** A connection that has bulk to pass over a link. */
+/** A connection that has bulk data to send over a link. */
 export interface LinkFlow {
-  /** Whether it could use another turn at once. */
+  /** Whether the flow can send more data now. */
   readonly wantsTurn: boolean;
   /**
-   * Passes about `maxBytes` from `startMs` on: calls `occupy` for each run, at least one if it can. Gives
-   * how many bytes it passed; nothing if there is nothing to pass after all.
+   * Sends about `maxBytes`, starting at `startMs`. Calls `link.occupy` for each chunk and sends at least one
+   * if possible. Returns the number of bytes sent, which may be 0.
    */
   takeTurn(link: Link, maxBytes: number, startMs: number): number;
-  /** The link's own notes. */
-  readonly turns: TurnNotes;
+  /** Only the link may modify this state. */
+  readonly turns: TurnState;
 }
 
-/** What a link notes of a flow while it waits for its turn. */
-export class TurnNotes {
+/** Scheduling state of one flow. */
+export class TurnState {
   isWaiting = false;
-  /** Bytes that it may pass still, or has passed too many in its last turn if negative. */
+  /** Bytes that the flow may still send. Negative if it sent too much in its last turn. */
   creditBytes = 0;
   next: LinkFlow | undefined;
 }
@@ -38,17 +39,17 @@ export interface LinkClock {
 const TURN_MS = 50;
 const MIN_TURN_BYTES = 1_500;
 const MAX_TURN_BYTES = 256 * 1024;
-/** On the wire, with the headers of its segments. */
+/** Size of a 16 KiB block on the wire, including segment headers. */
 const BLOCK_BYTES = 17_000;
-/** A flow needs so many turns' worth waiting to miss none of them while its window recovers from a half. */
-const CROWD_TURNS = 3;
-/** What waits before a link for longer than this makes senders slow down, and datagrams be dropped. */
+/** A flow may always queue this many turns of data, so that it misses no turn after its window is halved. */
+const MIN_QUEUED_TURNS = 3;
+/** Default queue size, as transmission time. A full queue slows streams down and drops datagrams. */
 const DEFAULT_QUEUE_MS = 250;
 const MIN_QUEUE_BYTES = 64 * 1024;
-/** Small messages that would wait longer than this are no longer few: they take turns like bulk. */
+/** If small stream messages would wait longer than this, they take turns like bulk data. */
 const MAX_SMALL_WAIT_MS = 20;
 
-/** The link is free for the next turn. */
+/** Fires when the link is free for the next turn. */
 class TurnDue extends SimEvent {
   readonly #link: Link;
 
@@ -63,26 +64,28 @@ class TurnDue extends SimEvent {
 }
 
 export class Link {
-  /** Bytes of bulk that wait before it, kept by the flows. */
+  /** Bulk bytes queued at this link. The flows update this count. */
   waitingBytes = 0;
   readonly #clock: LinkClock;
   #bytesPerSecond = Number.POSITIVE_INFINITY;
   #msPerByte = 0;
-  #askedQueueBytes: number | undefined;
+  #configuredQueueBytes: number | undefined;
   #first: LinkFlow | undefined;
   #last: LinkFlow | undefined;
   #waitingFlows = 0;
   #isServing = false;
   #nextTurn: TurnDue | undefined;
-  /** When the bulk it was given will be through; where bulk came in slowly, this may lie behind. */
+  /**
+   * Time at which the accepted bulk data finishes crossing. May be in the past if the data arrived slowly.
+   */
   #freeAtMs = 0;
   #smallFreeAtMs = 0;
-  /** Time that small messages took from bulk and that it has not made up for. */
+  /** Link time used by small messages, to be added to the next bulk transmission. */
   #smallDebtMs = 0;
 
   constructor(clock: LinkClock, bytesPerSecond = Number.POSITIVE_INFINITY, queueBytes?: number) {
     this.#clock = clock;
-    this.#askedQueueBytes = queueBytes;
+    this.#configuredQueueBytes = queueBytes;
     this.bytesPerSecond = bytesPerSecond;
   }
 
@@ -90,7 +93,7 @@ export class Link {
     return this.#bytesPerSecond;
   }
 
-  /** Holds for what is sent from now on; what is under way keeps its time. Less than 1 counts as 1. */
+  /** A new rate does not affect data already in flight. The min rate is 1. */
   set bytesPerSecond(rate: number) {
     this.#bytesPerSecond = Math.max(1, rate);
     this.#msPerByte = 1_000 / this.#bytesPerSecond;
@@ -100,29 +103,31 @@ export class Link {
     return this.#msPerByte === 0;
   }
 
-  /** How much may wait before it. Default: what it passes in 250 ms, at least 64 KiB. */
+  /** Queue capacity. Default: 250 ms of data at the link rate, but at least 64 KiB. */
   get queueBytes(): number {
     return (
-      this.#askedQueueBytes ?? Math.max(MIN_QUEUE_BYTES, (this.#bytesPerSecond * DEFAULT_QUEUE_MS) / 1_000)
+      this.#configuredQueueBytes ??
+      Math.max(MIN_QUEUE_BYTES, (this.#bytesPerSecond * DEFAULT_QUEUE_MS) / 1_000)
     );
   }
 
   set queueBytes(bytes: number) {
-    this.#askedQueueBytes = bytes;
+    this.#configuredQueueBytes = bytes;
   }
 
-  /** Bytes that a flow passes in one turn: 50 ms of the link, but the fewer the more flows wait. */
+  /** Bytes that a flow may send per turn: 50 ms of data, or less if many flows are waiting. */
   get turnBytes(): number {
     const fairBytes = Math.max(BLOCK_BYTES, this.queueBytes / Math.max(1, this.#waitingFlows));
     const bytes = Math.min((this.#bytesPerSecond * TURN_MS) / 1_000, fairBytes);
     return Math.max(MIN_TURN_BYTES, Math.min(MAX_TURN_BYTES, bytes));
   }
 
-  /** Whether a flow with so much waiting should slow down: it has more than its part of a full queue. */
-  isCrowdedBy(flowBytes: number): boolean {
+  /** Whether the queue is full and a flow with `flowBytes` queued exceeds its fair share. */
+  isCongestedBy(flowBytes: number): boolean {
     const fairBytes = this.queueBytes / Math.max(1, this.#waitingFlows);
     return (
-      this.waitingBytes > this.queueBytes && flowBytes > Math.max(fairBytes, CROWD_TURNS * this.turnBytes)
+      this.waitingBytes > this.queueBytes &&
+      flowBytes > Math.max(fairBytes, MIN_QUEUED_TURNS * this.turnBytes)
     );
   }
 
@@ -132,17 +137,17 @@ export class Link {
 
   // -------------------------------------------------------------- small messages
 
-  /** Whether a small message of a stream may pass beside the turns. */
-  get takesSmall(): boolean {
+  /** Whether a small stream message may be sent without waiting for a turn. */
+  get acceptsSmall(): boolean {
     return this.#smallFreeAtMs - this.#clock.now() < MAX_SMALL_WAIT_MS;
   }
 
-  /** Whether a datagram finds room in the queue. */
-  get takesDatagram(): boolean {
+  /** Whether the queue has space for a datagram. */
+  get acceptsDatagram(): boolean {
     return this.isUnlimited || this.#smallFreeAtMs - this.#clock.now() <= this.durationMs(this.queueBytes);
   }
 
-  /** Passes a small message whose first byte is here at `startMs`; gives when its last one is through. */
+  /** Sends a small message that reaches the link at `startMs`. Returns the time at which it has crossed. */
   passSmall(startMs: number, lengthBytes: number): number {
     const costMs = this.durationMs(lengthBytes);
     const isBulkBusy = this.#first !== undefined || this.#freeAtMs > this.#clock.now();
@@ -153,7 +158,7 @@ export class Link {
 
   // -------------------------------------------------------------- bulk
 
-  /** Lets a flow have turns until it wants no more. Harmless if it waits already. */
+  /** Schedules turns for a flow until it has nothing to send. Does nothing if it is already waiting. */
   join(flow: LinkFlow): void {
     if (flow.turns.isWaiting) return;
     if (this.#first === undefined && this.#freeAtMs <= this.#clock.now())
@@ -163,9 +168,8 @@ export class Link {
   }
 
   /**
-   * Passes bulk that came in from `firstMs` until now, if nothing is before it, and gives when its last
-   * byte is through; undefined if it must wait for its turn. A link that is faster than what comes in has
-   * passed most of it when the last byte comes.
+   * Forwards bulk data that arrived between `firstMs` and now. Returns the time at which it has crossed, or
+   * undefined if the link is busy. Forwarding starts with the first byte, so a fast link adds no delay.
    */
   passThrough(firstMs: number, lengthBytes: number): number | undefined {
     if (this.#first !== undefined || this.#freeAtMs > this.#clock.now()) return undefined;
@@ -173,7 +177,7 @@ export class Link {
     return this.occupy(firstMs, lengthBytes);
   }
 
-  /** For `takeTurn`: the next `lengthBytes` pass now, from `startMs` on. Gives when the last is through. */
+  /** Reserves the link for `lengthBytes`, no earlier than `startMs`. Returns the end time. */
   occupy(startMs: number, lengthBytes: number): number {
     if (this.isUnlimited) return startMs;
     this.#freeAtMs = Math.max(this.#freeAtMs, startMs) + this.durationMs(lengthBytes) + this.#smallDebtMs;
@@ -181,9 +185,9 @@ export class Link {
     return this.#freeAtMs;
   }
 
-  /** Gives turns until the link is busy or nobody waits. */
+  /** Runs turns until the link is busy or no flow is waiting. */
   serve(): void {
-    if (this.#isServing || this.#nextTurn?.isDue === true) return;
+    if (this.#isServing || this.#nextTurn?.isScheduled === true) return;
     this.#isServing = true;
     const now = this.#clock.now();
     while (this.#first !== undefined && this.#freeAtMs <= now) this.#giveTurn(this.#first, now);

@@ -1,6 +1,6 @@
 /**
- * A simulated machine: what of it outlives a process. Its address, disk, clock error, links, and the
- * kernel's table of open sockets, which is emptied when the process in it ends.
+ * A simulated machine holds the state that outlives a process: address, disk, clock skew and links. It also
+ * holds the kernel's socket tables, which are cleared when the process exits.
  */
 import { HostError } from '@skep/p2p-core/host';
 import type { Datagram } from './datagrams.ts';
@@ -16,17 +16,17 @@ const FIRST_EPHEMERAL_PORT = 32_768;
 const EPHEMERAL_PORTS = 28_232;
 const WILDCARDS = new Set(['0.0.0.0', '::']);
 
-/** Something bound to an address: a listener or a UDP socket. */
+/** A TCP listener or UDP socket that is bound to an address. */
 export interface Bound {
   readonly host: string;
 }
 
-/** Who is bound to which port of a machine, for one protocol. */
+/** The port bindings of one machine for one protocol. */
 export class PortTable<T extends Bound> {
   readonly #machine: { readonly address: string };
   readonly #byPort = new Map<number, T[]>();
   #nextEphemeral = 0;
-  /** What was found the last time: most machines have one socket that is asked for all the time. */
+  /** Caches the last lookup, because most machines receive nearly all traffic on one socket. */
   #lastFound: T | undefined;
   #lastHost = '';
   #lastPort = 0;
@@ -35,16 +35,24 @@ export class PortTable<T extends Bound> {
     this.#machine = machine;
   }
 
-  /** A port for `bound.host`, `port` itself unless it is 0. Throws address-in-use or address-unavailable. */
+  /**
+   * Binds a port and returns it. Port 0 selects a free one. Throws `address-in-use` or `address-unavailable`.
+   */
   bind(bound: T, port: number): number {
     const { host } = bound;
     if (!WILDCARDS.has(host) && !isLoopback(host) && host !== this.#machine.address)
-      throw new HostError('address-unavailable', `${host} is no address of this machine. Use its own.`);
+      throw new HostError(
+        'address-unavailable',
+        `${host} is not an address of this machine. Use a local address.`,
+      );
     if (!Number.isInteger(port) || port < 0 || port > 65_535)
-      throw new HostError('address-unavailable', `${port} is no port. Use 0 to 65535.`);
+      throw new HostError('address-unavailable', `${port} is not a valid port. Use 0 to 65535.`);
     const chosen = port === 0 ? this.ephemeral(host) : port;
     if (!this.#isFree(host, chosen))
-      throw new HostError('address-in-use', `Port ${chosen} of ${host} is taken. Choose another, or 0.`);
+      throw new HostError(
+        'address-in-use',
+        `Port ${chosen} on ${host} is in use. Choose another, or 0 for any free port.`,
+      );
     this.#lastFound = undefined;
     const others = this.#byPort.get(chosen);
     if (others === undefined) this.#byPort.set(chosen, [bound]);
@@ -52,13 +60,13 @@ export class PortTable<T extends Bound> {
     return chosen;
   }
 
-  /** A free port of the range that the system hands out. */
+  /** Returns a free port from the ephemeral range. */
   ephemeral(host: string): number {
     for (let tries = 0; tries < EPHEMERAL_PORTS; tries++) {
       const port = FIRST_EPHEMERAL_PORT + (this.#nextEphemeral++ % EPHEMERAL_PORTS);
       if (this.#isFree(host, port)) return port;
     }
-    throw new HostError('address-in-use', 'All ports are taken. Close some sockets.');
+    throw new HostError('address-in-use', 'All ephemeral ports are in use. Close some sockets.');
   }
 
   release(bound: T, port: number): void {
@@ -78,7 +86,7 @@ export class PortTable<T extends Bound> {
     return bound;
   }
 
-  /** What `at` found the last time, and will likely find again. */
+  /** The last result of `at`, used for prefetching. */
   get lastFound(): T | undefined {
     return this.#lastFound;
   }
@@ -96,16 +104,16 @@ export class PortTable<T extends Bound> {
 }
 
 export interface ListenerBinding extends Bound {
-  /** The kernel has accepted a peer's connection; the process is told of it when it runs. */
+  /** Passes an accepted connection to the process. A paused process receives it after resuming. */
   accept(endpoint: TcpEndpoint): void;
-  /** Makes the machine's end of a connection. */
+  /** Creates the server end of a connection. */
   makeEndpoint(peer: TcpEndpoint): TcpEndpoint;
 }
 
 export interface UdpBinding extends Bound {
-  /** Takes the datagram, and recycles it when it has been looked at. */
+  /** Takes ownership of the datagram and recycles it after delivery. */
   arrive(datagram: Datagram): void;
-  /** Reads what `arrive` will need: see SimEvent. */
+  /** Prefetches the data that `arrive` needs. See `SimEvent.prefetch`. */
   prefetch(step: number): number;
 }
 
@@ -115,18 +123,18 @@ export class Machine implements FabricNode, TracedMachine {
   readonly disk: SimDisk;
   readonly random: RandomStream;
   readonly region: number;
-  /** The address translation that it stands behind. */
+  /** The NAT in front of this machine, if any. */
   readonly nat: Nat | undefined;
   readonly listeners: PortTable<ListenerBinding>;
   readonly udp: PortTable<UdpBinding>;
   readonly connections = new Set<TcpEndpoint>();
-  /** The time and events of its world. */
+  /** The world's clock and event queue. */
   readonly clock: LinkClock;
   readonly up: Link;
   readonly down: Link;
-  /** By how much wallTime is wrong. */
+  /** Offset added to this machine's wall-clock time. */
   clockSkewMs = 0;
-  /** Off: packets to it vanish. On without a process: they are refused. */
+  /** A powered-off machine drops all packets. A powered-on machine without a process refuses connections. */
   isOn = true;
 
   constructor(options: {

@@ -1,4 +1,4 @@
-/** Who gets in through each kind of NAT, by table, and then across a whole world. */
+/** Tests the filtering of each kind of NAT, first in isolation and then in a world. */
 import { describe, expect, test } from 'vitest';
 import type { NatKind } from './nat.ts';
 import { Nat, natOf } from './nat.ts';
@@ -7,7 +7,7 @@ import { SimWorld } from './sim-world.ts';
 const PORT = 6881;
 const [FRIEND, STRANGER] = [1, 2];
 
-describe('what gets in', () => {
+describe('inbound filtering', () => {
   const cases: {
     what: string;
     prepare: (nat: Nat) => void;
@@ -16,23 +16,23 @@ describe('what gets in', () => {
     fullCone: boolean;
     restricted: boolean;
   }[] = [
-    { what: 'unasked', prepare: () => {}, from: FRIEND, fullCone: false, restricted: false },
+    { what: 'unsolicited packet', prepare: () => {}, from: FRIEND, fullCone: false, restricted: false },
     {
-      what: 'from whom was sent to',
+      what: 'packet from a contacted peer',
       prepare: (nat) => nat.noteSent('udp', PORT, FRIEND, 0),
       from: FRIEND,
       fullCone: true,
       restricted: true,
     },
     {
-      what: 'from another',
+      what: 'packet from another peer',
       prepare: (nat) => nat.noteSent('udp', PORT, FRIEND, 0),
       from: STRANGER,
       fullCone: true,
       restricted: false,
     },
     {
-      what: 'at another port',
+      what: 'packet to another port',
       prepare: (nat) => nat.noteSent('udp', PORT, FRIEND, 0),
       port: 7000,
       from: FRIEND,
@@ -40,14 +40,14 @@ describe('what gets in', () => {
       restricted: false,
     },
     {
-      what: 'by another protocol',
+      what: 'packet of another protocol',
       prepare: (nat) => nat.noteSent('tcp', PORT, FRIEND, 0),
       from: FRIEND,
       fullCone: false,
       restricted: false,
     },
     {
-      what: 'at a forwarded port',
+      what: 'packet to a forwarded port',
       prepare: () => {},
       port: 80,
       from: STRANGER,
@@ -68,7 +68,7 @@ describe('what gets in', () => {
   test.each([
     ['udp', 120_000],
     ['tcp', 7_440_000],
-  ] as const)('%s mappings last %d ms from what was sent last', (protocol, lifetimeMs) => {
+  ] as const)('%s mappings expire %d ms after the last outbound packet', (protocol, lifetimeMs) => {
     const nat = new Nat({ kind: 'restricted' });
     nat.noteSent(protocol, PORT, FRIEND, 0);
     nat.noteSent(protocol, PORT, FRIEND, 50);
@@ -76,38 +76,41 @@ describe('what gets in', () => {
     expect(nat.mayReach(protocol, PORT, FRIEND, lifetimeMs + 50)).toBe(false);
   });
 
-  test('mappings of thousands of peers are kept while they last, and no longer', () => {
+  test('mappings expire correctly with thousands of peers', () => {
     const nat = new Nat({ kind: 'restricted', udpTimeoutMs: 100 });
     for (let peer = 0; peer < 5_000; peer++) nat.noteSent('udp', PORT, peer, peer);
     expect(nat.mayReach('udp', PORT, 4_950, 5_000)).toBe(true);
     expect(nat.mayReach('udp', PORT, 4_850, 5_000)).toBe(false);
   });
 
-  test('without a NAT there is nothing to ask', () => {
+  test('natOf returns undefined if no NAT is configured', () => {
     expect([natOf(), natOf('none'), natOf({ kind: 'none' })]).toEqual([undefined, undefined, undefined]);
   });
 });
 
-/** a behind a NAT, b and c without: what a hears when b and c send to it, before and after it has sent to b. */
-async function heardBehind(nat: NatKind, waitMs = 1_000): Promise<string[][]> {
+/**
+ * Puts host `a` behind a NAT and lets `b` and `c` send to it. Returns the senders that get through, before
+ * and after `a` has sent to `b`.
+ */
+async function receivedBehind(nat: NatKind, waitMs = 1_000): Promise<string[][]> {
   const world = new SimWorld({ seed: 1, network: { latencyMs: 10 } });
   const [a, b, c] = [nat, 'none' as const, 'none' as const].map((nat, i) =>
     world.createHost({ address: `10.0.0.${i + 1}`, nat }),
   );
-  let heard: string[] = [];
+  let received: string[] = [];
   const at = { host: '0.0.0.0', port: PORT };
   const sockets = await world.complete(
     Promise.all([
-      a!.net.bindUdp(at, (_, from) => heard.push(from.host)),
+      a!.net.bindUdp(at, (_, from) => received.push(from.host)),
       b!.net.bindUdp(at, () => {}),
       c!.net.bindUdp(at, () => {}),
     ]),
   );
   const round = async () => {
-    heard = [];
+    received = [];
     for (const socket of sockets.slice(1)) socket.send(Uint8Array.of(1), { host: a!.address, port: PORT });
     await world.run({ untilMs: world.nowMs + 100 });
-    return heard;
+    return received;
   };
   const before = await round();
   sockets[0]!.send(Uint8Array.of(1), { host: b!.address, port: PORT });
@@ -129,7 +132,7 @@ describe('datagrams to a machine behind a NAT', () => {
     ['restricted', 1_000, [[], ['10.0.0.2']]],
     ['full-cone', 130_000, [[], []]],
     ['restricted', 130_000, [[], []]],
-  ] as const)('%s, %d ms after it has sent', async (kind, waitMs, expected) => {
-    expect(await heardBehind(kind, waitMs)).toEqual(expected);
+  ] as const)('%s, %d ms after an outbound datagram', async (kind, waitMs, expected) => {
+    expect(await receivedBehind(kind, waitMs)).toEqual(expected);
   });
 });

@@ -1,21 +1,22 @@
 /**
- * The address translation that a machine may stand behind (RFC 4787, RFC 5382). The machine's address is the
- * outer one, its ports are kept, and no other machine shares them: so what is left of a NAT is who gets in.
+ * A simulated NAT (RFC 4787, RFC 5382). It models only filtering and does not rewrite addresses or ports.
  *
- * What goes out from a port opens it. In comes, while the mapping lasts: with a full cone anyone (filtering is
- * endpoint-independent), with a restricted one whom the port has sent to, at any of their ports (filtering is
- * address-dependent). Only what goes out keeps a mapping alive. All else vanishes, as unasked packets do.
+ * An outbound packet creates or refreshes a mapping for its source port. Until the mapping expires:
+ * - A full-cone NAT accepts packets from any machine (endpoint-independent filtering).
+ * - A restricted NAT accepts packets from machines that the port has sent to (address-dependent filtering).
+ *
+ * Other inbound packets are dropped silently, unless the port is forwarded.
  */
 
 export type NatKind = 'none' | 'full-cone' | 'restricted';
 
 export interface NatOptions {
   readonly kind: NatKind;
-  /** A port that has sent nothing for so long is closed again. Default 120 000, what RFC 4787 asks for at least. */
+  /** Lifetime of a UDP mapping after the last outbound packet. Default 120,000, the minimum in RFC 4787. */
   readonly udpTimeoutMs?: number;
-  /** Likewise for connections. Default 7 440 000: 2 hours and 4 minutes, RFC 5382. */
+  /** Lifetime of a TCP mapping. Default 7,440,000 (2 hours and 4 minutes, from RFC 5382). */
   readonly tcpTimeoutMs?: number;
-  /** Ports that are open to all, as by UPnP or by hand. */
+  /** Ports that accept all inbound traffic, as with UPnP or manual port forwarding. */
   readonly forwardedPorts?: readonly number[];
 }
 
@@ -23,7 +24,7 @@ type Protocol = 'udp' | 'tcp';
 
 const DEFAULT_TIMEOUTS_MS = { udp: 120_000, tcp: 7_440_000 };
 const MIN_SWEEP = 64;
-/** In place of a machine's ordinal: anyone. */
+/** Wildcard ordinal that matches every machine. */
 const ANYONE = 2 ** 32 - 1;
 
 export class Nat {
@@ -40,25 +41,25 @@ export class Nat {
     };
   }
 
-  /** Something goes out from `port` to the machine with this ordinal. */
+  /** Records an outbound packet from `port` to the machine with this ordinal. */
   noteSent(protocol: Protocol, port: number, toOrdinal: number, nowMs: number): void {
     this.#mappings[protocol].refresh(port, this.#isRestricted ? toOrdinal : ANYONE, nowMs);
   }
 
-  /** Whether a packet from the machine with this ordinal gets in to `port`. */
+  /** Whether the NAT accepts a packet to `port` from the machine with this ordinal. */
   mayReach(protocol: Protocol, port: number, fromOrdinal: number, nowMs: number): boolean {
     if (this.#forwarded.has(port)) return true;
     return this.#mappings[protocol].isOpen(port, this.#isRestricted ? fromOrdinal : ANYONE, nowMs);
   }
 }
 
-/** The NAT of a machine; undefined where there is none. */
+/** Creates a NAT, or returns undefined for `none`. */
 export function natOf(nat: NatKind | NatOptions = 'none'): Nat | undefined {
   const options = typeof nat === 'string' ? { kind: nat } : nat;
   return options.kind === 'none' ? undefined : new Nat(options);
 }
 
-/** When ports last sent, by port and whom to. */
+/** Time of the last outbound packet for each pair of local port and peer. */
 class Mappings {
   readonly #timeoutMs: number;
   readonly #sentAtMs = new Map<number, number>();
@@ -78,7 +79,7 @@ class Mappings {
     return sentAtMs !== undefined && nowMs - sentAtMs < this.#timeoutMs;
   }
 
-  /** Forgets what is closed, whenever there is twice as much as was left the last time. */
+  /** Removes expired mappings. Runs when the table has doubled in size since the last sweep. */
   #sweep(nowMs: number): void {
     for (const [key, sentAtMs] of this.#sentAtMs)
       if (nowMs - sentAtMs >= this.#timeoutMs) this.#sentAtMs.delete(key);

@@ -1,4 +1,4 @@
-/** Latency, loss and cuts of paths: exact where they are fixed, by statistics of fixed seeds where they are drawn. */
+/** Tests the latency, loss and cuts of paths. Random behaviour is checked statistically, with fixed seeds. */
 import { describe, expect, test } from 'vitest';
 import type { PathEnd, PathOptions } from './paths.ts';
 import { Paths } from './paths.ts';
@@ -29,23 +29,26 @@ const shareOf = (draw: () => boolean): number => {
 };
 
 describe('latency', () => {
-  test('fixed, told by a function, or by regions', () => {
+  test('can be a constant, a function of addresses, or a function of regions', () => {
     const fixed = pair({ latencyMs: 7 });
     expect(fixed.paths.latencyMs(fixed.a, fixed.b)).toBe(7);
-    const told = pair({ latencyMs: (from, to) => (from < to ? 1 : 2) });
-    expect([told.paths.latencyMs(told.a, told.b), told.paths.latencyMs(told.b, told.a)]).toEqual([1, 2]);
-    const asked: string[] = [];
+    const computed = pair({ latencyMs: (from, to) => (from < to ? 1 : 2) });
+    expect([
+      computed.paths.latencyMs(computed.a, computed.b),
+      computed.paths.latencyMs(computed.b, computed.a),
+    ]).toEqual([1, 2]);
+    const calls: string[] = [];
     const byRegion = (from: string, to: string) => {
-      asked.push(`${from} ${to}`);
+      calls.push(`${from} ${to}`);
       return from === to ? 1 : 30;
     };
     const { paths, a, b, c } = pair({ latencyMs: { byRegion } });
     for (let time = 0; time < 3; time++)
       expect([paths.latencyMs(a, b), paths.latencyMs(b, a), paths.latencyMs(a, c)]).toEqual([30, 30, 1]);
-    expect(asked).toEqual(['east west', 'west east', 'east east']);
+    expect(calls).toEqual(['east west', 'west east', 'east east']);
   });
 
-  test('a range gives each pair its own, the same both ways and each time, evenly spread', () => {
+  test('a range assigns each pair a stable, symmetric, uniformly distributed latency', () => {
     const paths = new Paths({ seed: 3 }, { latencyMs: { minMs: 10, maxMs: 50 } });
     const ends = endsOf(paths, new Array(200).fill(''));
     const drawn: number[] = [];
@@ -67,7 +70,7 @@ describe('latency', () => {
     expect(other.latencyMs(ends[0]!, ends[1]!)).not.toBe(drawn[0]);
   });
 
-  test('a machine reaches itself at once, whatever is wrong with its paths', () => {
+  test('loopback traffic ignores network conditions and cuts', () => {
     const { paths, a } = pair({
       latencyMs: 100,
       jitterMs: 50,
@@ -77,7 +80,7 @@ describe('latency', () => {
     });
     paths.cut({ from: [a.address], to: [a.address] });
     expect(paths.datagramDelayMs(a, a)).toBeLessThan(1);
-    expect([paths.losesDatagram(a, a), paths.doublesDatagram(a, a), paths.lossRate(a, a)]).toEqual([
+    expect([paths.losesDatagram(a, a), paths.duplicatesDatagram(a, a), paths.lossRate(a, a)]).toEqual([
       false,
       false,
       0,
@@ -85,7 +88,7 @@ describe('latency', () => {
   });
 });
 
-describe('what is drawn for each datagram', () => {
+describe('random effects on datagrams', () => {
   test('jitter is uniform in its range', () => {
     const { paths, a, b } = pair({ latencyMs: 10, jitterMs: 8 });
     let sum = 0;
@@ -97,7 +100,7 @@ describe('what is drawn for each datagram', () => {
     expect(sum / SAMPLES).toBeCloseTo(14, 1);
   });
 
-  test('loss, duplicates and reordering come at their rates', () => {
+  test('loss, duplication and reordering occur at the configured rates', () => {
     const { paths, a, b } = pair({
       latencyMs: 10,
       udpLossRate: 0.1,
@@ -105,13 +108,13 @@ describe('what is drawn for each datagram', () => {
       udpReorderRate: 0.3,
     });
     expect(shareOf(() => paths.losesDatagram(a, b))).toBeCloseTo(0.1, 1.7);
-    expect(shareOf(() => paths.doublesDatagram(a, b))).toBeCloseTo(0.2, 1.7);
+    expect(shareOf(() => paths.duplicatesDatagram(a, b))).toBeCloseTo(0.2, 1.7);
     expect(shareOf(() => paths.datagramDelayMs(a, b) > 19)).toBeCloseTo(0.3, 1.7);
   });
 });
 
 describe('cuts', () => {
-  test('hold one way, for machines that come later too, and heal one by one', () => {
+  test('are one-way, apply to machines created later, and heal independently', () => {
     const { paths, a, b, c } = pair({ latencyMs: 10 });
     const heal = paths.cut({ from: [a.address], to: [b.address, '10.0.0.77'] });
     paths.cut({ from: [c.address], to: [b.address] });
@@ -129,13 +132,13 @@ describe('cuts', () => {
     expect(cuts()).toEqual([false, false, false, true, false]);
   });
 
-  test('take what is under way, and end with what heals them', async () => {
+  test('drop new and in-flight datagrams until healed', async () => {
     const world = new SimWorld({ seed: 1, network: { latencyMs: 10 } });
     const [a, b] = ['10.0.0.1', '10.0.0.2'].map((address) => world.createHost({ address }));
-    let heard = 0;
+    let received = 0;
     const at = { host: '0.0.0.0', port: 1 };
     const socket = await world.complete(a!.net.bindUdp(at, () => {}));
-    await world.complete(b!.net.bindUdp(at, () => heard++));
+    await world.complete(b!.net.bindUdp(at, () => received++));
     const send = () => socket.send(Uint8Array.of(1), { host: '10.0.0.2', port: 1 });
     send();
     await world.run({ untilMs: world.nowMs + 5 });
@@ -143,28 +146,28 @@ describe('cuts', () => {
     await world.run({ untilMs: world.nowMs + 20 });
     send();
     await world.run({ untilMs: world.nowMs + 20 });
-    expect(heard).toBe(0);
+    expect(received).toBe(0);
     heal();
     send();
     await world.run();
-    expect(heard).toBe(1);
+    expect(received).toBe(1);
   });
 });
 
-test('a link takes datagrams up to its queue, and passes them at its rate', async () => {
+test('a link sends datagrams at its rate and drops them when its queue is full', async () => {
   const world = new SimWorld({ seed: 1, network: { latencyMs: 10 } });
   const a = world.createHost({ address: '10.0.0.1', upBytesPerSecond: 100_000 });
   const b = world.createHost({ address: '10.0.0.2' });
   const at = { host: '0.0.0.0', port: 1 };
-  let heard = 0;
+  let received = 0;
   const socket = await world.complete(a.net.bindUdp(at, () => {}));
-  await world.complete(b.net.bindUdp(at, () => heard++));
+  await world.complete(b.net.bindUdp(at, () => received++));
   const startMs = world.nowMs;
   for (let sent = 0; sent < 1_000; sent++) socket.send(new Uint8Array(972), { host: b.address, port: 1 });
   await world.run({ untilMs: startMs + 111 });
-  // 1,000 bytes each with headers.
-  expect(heard).toBe(10);
+  // Each datagram is 1,000 bytes including headers.
+  expect(received).toBe(10);
   await world.run();
-  expect(heard).toBeGreaterThan(60);
-  expect(heard).toBeLessThan(70);
+  expect(received).toBeGreaterThan(60);
+  expect(received).toBeLessThan(70);
 });

@@ -1,13 +1,18 @@
 /**
- * The ways between simulated machines: how long a packet takes on one, whether it is lost, doubled, overtaken
- * or cut off. Knows nothing of links and their rates, nor of sockets. Machines are told apart by ordinal, so
- * that what every packet asks costs a few operations and no memory, however many pairs there are.
+ * Models the paths between machines: latency, loss, duplication, reordering and cuts. A cut path drops all
+ * packets in one direction. Bandwidth is modelled in links.ts.
+ *
+ * Machines are identified by ordinal (creation order). Per-packet checks are cheap and need no per-pair
+ * state.
  */
 import { RandomStream } from './random-stream.ts';
 
 /**
- * One-way latency: fixed, drawn once per pair of machines from a range (the same both ways), told by the
- * scenario, or by the regions that the machines stand in. Functions always give the same for the same.
+ * One-way latency, in one of four forms:
+ * - a constant
+ * - a range, from which each pair of machines gets one random value for both directions
+ * - a pure function of the two regions
+ * - a pure function of the two addresses
  */
 export type Latency =
   | number
@@ -21,17 +26,17 @@ export interface PathOptions {
   readonly latencyMs?: Latency;
   /** Added to each packet, uniform in [0, jitterMs). Reorders datagrams; streams stay ordered. */
   readonly jitterMs?: number;
-  /** Share of packets lost, 0 to 1: datagrams vanish, streams pay with the time of a retransmission. */
+  /** Fraction of packets lost, from 0 to 1. Datagrams are dropped; streams are delayed by retransmission. */
   readonly lossRate?: number;
-  /** Share of datagrams lost beside that. */
+  /** Fraction of datagrams lost in addition to `lossRate`. */
   readonly udpLossRate?: number;
-  /** Share of datagrams that arrive twice. */
+  /** Fraction of datagrams that arrive twice. */
   readonly udpDuplicateRate?: number;
-  /** Share of datagrams that are held up so that later ones overtake them. */
+  /** Fraction of datagrams that are delayed so that later ones arrive first. */
   readonly udpReorderRate?: number;
 }
 
-/** What a path needs of the machine at either end. */
+/** The parts of a machine that paths use. */
 export interface PathEnd {
   readonly ordinal: number;
   readonly address: string;
@@ -42,8 +47,8 @@ export interface PathEnd {
 
 const LOOPBACK_LATENCY_MS = 0.05;
 const DEFAULT_LATENCY = { minMs: 10, maxMs: 50 };
-/** A datagram that is to be overtaken comes later by so much at least, and at most by twice as much. */
-const OVERTAKEN_BY_MS = 10;
+/** A reordered datagram is delayed by one to two times this value. */
+const REORDER_DELAY_MS = 10;
 
 interface Cut {
   readonly from: Group;
@@ -53,10 +58,10 @@ interface Cut {
 export class Paths {
   readonly #options: PathOptions;
   readonly #latency: Latency;
-  /** Decides the latency of every pair. */
+  /** Seed from which each pair's latency is derived. */
   readonly #pairSeed: number;
   readonly #regions: string[] = [];
-  /** Latencies between regions that were asked for, by pair. */
+  /** Cached latencies, indexed by source and destination region. */
   readonly #regionLatenciesMs: (number | undefined)[][] = [];
   readonly #cuts = new Set<Cut>();
 
@@ -66,7 +71,7 @@ export class Paths {
     this.#pairSeed = new RandomStream(components.seed, 'latency').word();
   }
 
-  /** The number of a region, for `PathEnd.region`. */
+  /** Returns the index of a region, for `PathEnd.region`. Registers the region if it is new. */
   regionOf(name: string): number {
     const known = this.#regions.indexOf(name);
     return known >= 0 ? known : this.#regions.push(name) - 1;
@@ -74,28 +79,27 @@ export class Paths {
 
   // -------------------------------------------------------------- faults
 
-  /** Packets from any machine of one group to any of the other vanish, until what this returns is called. */
+  /** Drops all packets from one group of addresses to another. Returns a function that heals the cut. */
   cut({ from, to }: { from: Iterable<string>; to: Iterable<string> }): () => void {
     const cut = { from: new Group(from), to: new Group(to) };
     this.#cuts.add(cut);
     return () => void this.#cuts.delete(cut);
   }
 
-  /** Ends all cuts. */
   healAll(): void {
     this.#cuts.clear();
   }
 
   isCut(from: PathEnd, to: PathEnd): boolean {
-    // No cut parts a machine from itself.
+    // Cuts do not affect loopback traffic.
     if (this.#cuts.size === 0 || from === to) return false;
     for (const cut of this.#cuts) if (cut.from.has(from) && cut.to.has(to)) return true;
     return false;
   }
 
-  // -------------------------------------------------------------- what becomes of a packet
+  // -------------------------------------------------------------- per-packet effects
 
-  /** One way, without jitter. */
+  /** One-way latency, without jitter. */
   latencyMs(from: PathEnd, to: PathEnd): number {
     if (from === to) return LOOPBACK_LATENCY_MS;
     const latency = this.#latency;
@@ -106,18 +110,18 @@ export class Paths {
     return latency.minMs + (latency.maxMs - latency.minMs) * share;
   }
 
-  /** What one packet takes beyond the latency: a fresh draw. */
+  /** Draws a random extra delay for one packet. */
   jitterMs(from: PathEnd, to: PathEnd): number {
     const { jitterMs = 0 } = this.#options;
     return from === to || jitterMs === 0 ? 0 : from.random.between(0, jitterMs);
   }
 
-  /** The share of packets that the path loses beyond cuts, datagrams' own losses not counted: what streams suffer. */
+  /** Loss rate for streams. Excludes cuts and `udpLossRate`. */
   lossRate(from: PathEnd, to: PathEnd): number {
     return from === to ? 0 : (this.#options.lossRate ?? 0);
   }
 
-  /** Whether a datagram sent now is lost on the way: a fresh draw. */
+  /** Decides at random whether to drop a datagram. Always true on a cut path. */
   losesDatagram(from: PathEnd, to: PathEnd): boolean {
     if (from === to) return false;
     if (this.isCut(from, to)) return true;
@@ -125,17 +129,17 @@ export class Paths {
     return from.random.chance(1 - (1 - lossRate) * (1 - udpLossRate));
   }
 
-  /** Whether a datagram sent now arrives twice: a fresh draw. */
-  doublesDatagram(from: PathEnd, to: PathEnd): boolean {
+  /** Decides at random whether to duplicate a datagram. */
+  duplicatesDatagram(from: PathEnd, to: PathEnd): boolean {
     return from !== to && from.random.chance(this.#options.udpDuplicateRate ?? 0);
   }
 
-  /** How long a datagram is under way: latency, jitter, and now and then so much more that others overtake it. */
+  /** Draws the total delay of a datagram: latency, jitter and any reordering delay. */
   datagramDelayMs(from: PathEnd, to: PathEnd): number {
     const delayMs = this.latencyMs(from, to) + this.jitterMs(from, to);
     if (from === to) return delayMs;
     return from.random.chance(this.#options.udpReorderRate ?? 0)
-      ? delayMs + from.random.between(OVERTAKEN_BY_MS, 2 * OVERTAKEN_BY_MS)
+      ? delayMs + from.random.between(REORDER_DELAY_MS, 2 * REORDER_DELAY_MS)
       : delayMs;
   }
 
@@ -147,10 +151,10 @@ export class Paths {
   }
 }
 
-/** Machines told by address, which may not exist yet, and asked for by ordinal. */
+/** A set of machine addresses. The machines do not have to exist yet. */
 class Group {
   readonly #addresses: ReadonlySet<string>;
-  /** By ordinal; undefined where it was never asked for. */
+  /** Cached membership, indexed by ordinal. */
   readonly #isMember: (boolean | undefined)[] = [];
 
   constructor(addresses: Iterable<string>) {
@@ -163,7 +167,7 @@ class Group {
   }
 }
 
-/** Uniform in [0, 1), the same for the same pair in either order: rounds of MurmurHash3's finisher. */
+/** Hashes an unordered pair to a uniform value in [0, 1), using the MurmurHash3 finaliser. */
 function fractionOfPair(seed: number, one: number, other: number): number {
   const low = Math.min(one, other);
   const high = Math.max(one, other);

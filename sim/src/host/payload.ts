@@ -1,6 +1,6 @@
 /**
- * Payload of a simulated machine. A piece buffer and a file are extents (see extent.ts), so payload is
- * moved, stored and verified by what it is, and never copied.
+ * Implements `Payload` for a simulated machine. Pieces and files hold extents (see extent.ts), so payload is
+ * moved and stored without copying.
  */
 import type { Content, ContentLayout, Payload, PieceBuffer } from '@skep/p2p-core/host';
 import { HostError } from '@skep/p2p-core/host';
@@ -26,7 +26,7 @@ export class SimPayload implements Payload {
         if (unsafe === undefined) resolve(new SimContent(this.#process, this.#disk, layout));
         else
           reject(
-            new HostError('unsafe-path', `"${unsafe.path}" could leave the content's folder. Rename it.`),
+            new HostError('unsafe-path', `"${unsafe.path}" could escape the content directory. Rename it.`),
           );
       });
     });
@@ -42,7 +42,7 @@ export class SimPayload implements Payload {
   }
 }
 
-/** Sanitised already; a Host still refuses what could climb out. */
+/** Callers already sanitise paths. The Host checks again as a second defence against path traversal. */
 function isSafe(path: string): boolean {
   return (
     !path.includes('\0') && path.split('/').every((part) => part !== '' && part !== '.' && part !== '..')

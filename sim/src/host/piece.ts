@@ -1,9 +1,9 @@
-/** A piece that is being gathered: what of it has arrived, as extents. */
+/** A piece buffer that stores the received blocks as extents. */
 import type { PieceBuffer } from '@skep/p2p-core/host';
 import type { Extent } from './extent.ts';
 import { ExtentMap } from './extent-map.ts';
 
-const NOTHING = new ExtentMap();
+const EMPTY = new ExtentMap();
 
 export class SimPiece implements PieceBuffer {
   readonly length: number;
@@ -19,15 +19,15 @@ export class SimPiece implements PieceBuffer {
     this.#arrived = undefined;
   }
 
-  /** Discards it if released. */
+  /** Stores an extent. Does nothing after `release`. */
   put(offset: number, extent: Extent): void {
     if (this.#isReleased) return;
     this.#arrived ??= new ExtentMap();
     this.#arrived.write(offset, extent);
   }
 
-  /** The whole piece; zeros where nothing has arrived. */
+  /** Returns the whole piece, with zeros in place of missing data. */
   extent(): Extent {
-    return (this.#arrived ?? NOTHING).read(0, this.length);
+    return (this.#arrived ?? EMPTY).read(0, this.length);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Seeded chance. Each consumer draws from a stream of its own, named by a label, so that one more draw in
- * one place shifts nothing anywhere else. sfc32 (Chris Doty-Humphrey, PractRand), seeded by splitmix32.
+ * Seeded random numbers. Each consumer has its own labelled stream, so an extra draw in one place does not
+ * affect the others. The generator is sfc32 (Chris Doty-Humphrey, PractRand), seeded by splitmix32.
  */
 import type { Random } from '@skep/p2p-core/host';
 
@@ -13,7 +13,7 @@ export class RandomStream implements Random {
   #c: number;
   #counter = 1;
 
-  /** Streams of equal seed and label are equal; any other two are unrelated. */
+  /** The same seed and label produce the same sequence. All other streams are independent of it. */
   constructor(seed: number | string, label: string) {
     const next = splitmix32(fnv1a(`${seed}/${label}`, 0x811c9dc5));
     const other = splitmix32(fnv1a(`${label}/${seed}`, 0x9747b28c));
@@ -23,7 +23,7 @@ export class RandomStream implements Random {
     for (let draw = 0; draw < WARM_UP_DRAWS; draw++) this.word();
   }
 
-  /** Uniform 32 bits, unsigned. */
+  /** Returns a uniform unsigned 32-bit integer. */
   word(): number {
     const sum = (this.#a + this.#b + this.#counter) | 0;
     this.#counter = (this.#counter + 1) | 0;
@@ -54,7 +54,7 @@ export class RandomStream implements Random {
     return min + (max - min) * this.float();
   }
 
-  /** True with the given probability. Draws nothing where the answer is certain. */
+  /** Returns true with the given probability. Does not advance the stream if the probability is 0 or 1. */
   chance(probability: number): boolean {
     return probability > 0 && (probability >= 1 || this.float() < probability);
   }

@@ -1,48 +1,48 @@
 /**
- * While simulated code runs, the real world is out of bounds: clock, timers, chance, sockets, threads, and
- * whatever depends on the place a machine stands in. One stray Date.now makes a run that never replays. The
- * trap throws at whoever reaches for one, and tells the world, because the caller may swallow the throw.
+ * Stops simulated code from using real clocks, timers, random numbers, sockets, threads, locales and time
+ * zones. A single `Date.now` call can make a run unrepeatable. The trap throws and also notifies the world,
+ * because the caller may catch the exception.
  *
- * It is laid once and for good, into the functions themselves, and wakes only while a world runs: what it
- * costs asleep is one comparison a call, and nobody's compiled code is thrown away at each waking.
+ * The wrappers are installed once and enabled only while a world runs. A disabled wrapper costs one
+ * comparison per call. Reinstalling them for each run would make V8 discard optimised code.
  */
 import { syncBuiltinESMExports } from 'node:module';
 import { type Chokepoint, chokepoints, type Keys } from './real-world.ts';
 
-/** A reach past the Host seam; the stack shows whose. */
+/** Thrown when simulated code bypasses the Host interface. The stack trace shows the caller. */
 export class RealWorldAccess extends Error {
   readonly code = 'real-world-access';
-  constructor(what: string) {
+  constructor(api: string) {
     super(
-      `${what} was used inside the simulation. Take it from the Host (clock, random, net, http) instead, and sort and format without a locale.`,
+      `${api} was used inside the simulation. Use the Host (clock, random, net, http) instead, and sort and format without a locale.`,
     );
     this.name = 'RealWorldAccess';
   }
 }
 
-let isLaid = false;
-/** Whoever is to be told; the trap is asleep while there is nobody. */
+let isInstalled = false;
+/** The trap is enabled while this listener is set. */
 let onAccess: ((access: RealWorldAccess) => void) | undefined;
 
-/** Wakes the trap; the returned function puts it to sleep again. */
+/** Enables the trap. Returns a function that disables it. */
 export function setRealWorldTrap(listener: (access: RealWorldAccess) => void): () => void {
-  if (!isLaid) lay();
-  isLaid = true;
+  if (!isInstalled) install();
+  isInstalled = true;
   onAccess = listener;
   return () => {
     onAccess = undefined;
   };
 }
 
-function spring(what: string): never {
-  const access = new RealWorldAccess(what);
+function rejectAccess(api: string): never {
+  const access = new RealWorldAccess(api);
   onAccess!(access);
   throw access;
 }
 
-function lay(): void {
+function install(): void {
   for (const chokepoint of chokepoints()) {
-    for (const key of keysOf(chokepoint.owner, chokepoint.keys)) layInto(chokepoint, key);
+    for (const key of keysOf(chokepoint.owner, chokepoint.keys)) installTrap(chokepoint, key);
   }
   replace(globalThis, 'Date', trappedDate(Date));
   syncBuiltinESMExports();
@@ -55,48 +55,48 @@ function keysOf(owner: object, keys: Keys): readonly string[] {
   );
 }
 
-function layInto({ owner, as, make }: Chokepoint, key: string): void {
+function installTrap({ owner, as, make }: Chokepoint, key: string): void {
   const original = Reflect.get(owner, key) as ((...args: unknown[]) => unknown) | undefined;
   if (original === undefined) return;
-  const what = as === '' ? key : `${as}.${key}`;
-  replace(owner, key, make === 'class' ? trappedClass(original, what) : trappedFunction(original, what));
+  const api = as === '' ? key : `${as}.${key}`;
+  replace(owner, key, make === 'class' ? trappedClass(original, api) : trappedFunction(original, api));
 }
 
-function trappedFunction(original: (...args: unknown[]) => unknown, what: string) {
+function trappedFunction(original: (...args: unknown[]) => unknown, api: string) {
   const trapped = function (this: unknown, ...args: unknown[]): unknown {
-    if (onAccess !== undefined) spring(what);
+    if (onAccess !== undefined) rejectAccess(api);
     return Reflect.apply(original, this, args);
   };
-  // Its name, and what hangs on it: hrtime.bigint, the promisified twins of timers.
+  // Keep the function's name and properties, such as `hrtime.bigint` and the promisified timers.
   const { prototype: _, ...own } = Object.getOwnPropertyDescriptors(original);
   return Object.defineProperties(trapped, own as PropertyDescriptorMap);
 }
 
-function trappedClass(original: object, what: string): object {
+function trappedClass(original: object, api: string): object {
   return new Proxy(original, {
     construct: (target, args, newTarget) => {
-      if (onAccess !== undefined) spring(what);
+      if (onAccess !== undefined) rejectAccess(api);
       return Reflect.construct(target as new (...args: unknown[]) => object, args, newTarget);
     },
     apply: (target, self, args) => {
-      if (onAccess !== undefined) spring(what);
+      if (onAccess !== undefined) rejectAccess(api);
       return Reflect.apply(target as (...args: unknown[]) => unknown, self, args);
     },
   });
 }
 
-/** Dates as values (`new Date(ms)`, `Date.parse` of what names its zone) stay; the present and the place do not. */
+/** Traps uses of the current time and the local-time constructor. Allows `new Date(ms)` and `Date.parse`. */
 function trappedDate(original: DateConstructor): DateConstructor {
   const now = original.now.bind(original);
-  const trappedNow = () => (onAccess === undefined ? now() : spring('Date.now'));
+  const trappedNow = () => (onAccess === undefined ? now() : rejectAccess('Date.now'));
   return new Proxy(original, {
     construct: (target, args, newTarget) => {
-      if (onAccess !== undefined && args.length === 0) spring('new Date()');
-      if (onAccess !== undefined && args.length > 1) spring('new Date() of local time');
+      if (onAccess !== undefined && args.length === 0) rejectAccess('new Date()');
+      if (onAccess !== undefined && args.length > 1) rejectAccess('new Date() of local time');
       return Reflect.construct(target, args, newTarget);
     },
     apply: (target, self, args) => {
-      if (onAccess !== undefined) spring('Date()');
+      if (onAccess !== undefined) rejectAccess('Date()');
       return Reflect.apply(target as unknown as () => string, self, args);
     },
     get: (target, key) => (key === 'now' ? trappedNow : Reflect.get(target, key)),

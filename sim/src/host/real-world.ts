@@ -1,6 +1,6 @@
 /**
- * Where the real world can be reached from JavaScript under Node: the functions that everything else goes
- * through. Not complete against malice; complete against what a line of Skep or of a library of its would do.
+ * Lists the Node APIs that the real-world trap wraps. The list catches accidental use by Skep and its
+ * dependencies. It is not a sandbox against malicious code.
  */
 import * as childProcess from 'node:child_process';
 import * as crypto from 'node:crypto';
@@ -16,30 +16,30 @@ import * as timersPromises from 'node:timers/promises';
 import * as workerThreads from 'node:worker_threads';
 import * as zlib from 'node:zlib';
 
-/** By name, or all functions whose name fits. */
+/** The functions to trap: a list of names, or a predicate on the name. */
 export type Keys = readonly string[] | ((key: string) => boolean);
 
 export interface Chokepoint {
   readonly owner: object;
   readonly keys: Keys;
-  /** How its owner is called in messages; empty for globals. */
+  /** Name of the owner in error messages. Empty for globals. */
   readonly as: string;
-  /** A class is trapped at its construction, and stays one. @default function */
+  /** Set to `class` to trap a constructor and keep it usable with `new`. @default function */
   readonly make?: 'class';
 }
 
-/** The object that `require` gives, whose functions can be replaced; the namespace of an import cannot. */
+/** Returns a module's CommonJS exports. Unlike an import namespace, this object is writable. */
 const exportsOf = (module: object): object => (module as { default: object }).default;
 
 const any = () => true;
 const isAsynchronous = (key: string) => /^[a-z_]/.test(key) && !key.endsWith('Sync');
 const isLookup = (key: string) => /^(lookup|resolve|reverse)/.test(key);
-const isLocal = (key: string) => key.startsWith('toLocale') || key === 'localeCompare';
-/** Of a date: what depends on the time zone. */
-const isOfTheZone = (key: string) =>
+const usesLocale = (key: string) => key.startsWith('toLocale') || key === 'localeCompare';
+/** Whether a `Date` method depends on the time zone or locale. */
+const usesTimeZone = (key: string) =>
   /^(get|set)(Date|Day|FullYear|Hours|Milliseconds|Minutes|Month|Seconds|TimezoneOffset|Year)$/.test(key) ||
   /^to(String|DateString|TimeString)$/.test(key) ||
-  isLocal(key);
+  usesLocale(key);
 
 export function chokepoints(): readonly Chokepoint[] {
   return [
@@ -51,7 +51,7 @@ export function chokepoints(): readonly Chokepoint[] {
     { owner: process.hrtime, keys: ['bigint'], as: 'process.hrtime' },
     { owner: process, keys: ['hrtime', 'uptime'], as: 'process' },
     { owner: AbortSignal, keys: ['timeout'], as: 'AbortSignal' },
-    // Chance, and cryptography on threads.
+    // Random numbers, and cryptography that runs on the thread pool.
     { owner: Math, keys: ['random'], as: 'Math' },
     { owner: Crypto.prototype, keys: ['getRandomValues', 'randomUUID'], as: 'crypto' },
     { owner: SubtleCrypto.prototype, keys: any, as: 'crypto.subtle' },
@@ -71,7 +71,7 @@ export function chokepoints(): readonly Chokepoint[] {
     { owner: exportsOf(https), keys: ['request', 'get'], as: 'https' },
     { owner: exportsOf(dns), keys: isLookup, as: 'dns' },
     { owner: dns.promises, keys: isLookup, as: 'dns.promises' },
-    // Files, threads, processes: whatever comes back through the event loop.
+    // Files, threads and processes, whose results arrive through the real event loop.
     { owner: exportsOf(fs), keys: isAsynchronous, as: 'fs' },
     { owner: fs.promises, keys: any, as: 'fs.promises' },
     { owner: exportsOf(workerThreads), keys: ['Worker'], as: 'worker_threads', make: 'class' },
@@ -79,13 +79,13 @@ export function chokepoints(): readonly Chokepoint[] {
     { owner: exportsOf(childProcess), keys: (key) => /^(spawn|exec|fork)/.test(key), as: 'child_process' },
     { owner: exportsOf(zlib), keys: isAsynchronous, as: 'zlib' },
     { owner: globalThis, keys: ['CompressionStream', 'DecompressionStream'], as: '', make: 'class' },
-    // The machine, and the place it stands in.
+    // Machine state, time zone and locale.
     { owner: exportsOf(os), keys: ['freemem', 'hostname', 'loadavg', 'uptime'], as: 'os' },
-    { owner: Date.prototype, keys: isOfTheZone, as: 'Date' },
-    { owner: String.prototype, keys: isLocal, as: 'String' },
-    { owner: Number.prototype, keys: isLocal, as: 'Number' },
-    { owner: BigInt.prototype, keys: isLocal, as: 'BigInt' },
-    { owner: Array.prototype, keys: isLocal, as: 'Array' },
+    { owner: Date.prototype, keys: usesTimeZone, as: 'Date' },
+    { owner: String.prototype, keys: usesLocale, as: 'String' },
+    { owner: Number.prototype, keys: usesLocale, as: 'Number' },
+    { owner: BigInt.prototype, keys: usesLocale, as: 'BigInt' },
+    { owner: Array.prototype, keys: usesLocale, as: 'Array' },
     { owner: Intl, keys: (key) => /^[A-Z]/.test(key), as: 'Intl', make: 'class' },
   ];
 }

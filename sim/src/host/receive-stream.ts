@@ -1,7 +1,9 @@
 /**
- * The receiving half of a simulated TCP connection: shows arriving bytes to the handler and moves payload
- * into pieces by reference. Views that a handler keeps beyond its call turn to noise, so that a bug which
- * would corrupt data on a real Host shows in simulation too.
+ * The receiving half of a simulated TCP connection. It passes incoming bytes to the handler and moves payload
+ * into pieces by reference.
+ *
+ * Each view is overwritten after the handler returns. A handler that keeps a view would corrupt data on a
+ * real Host, and this exposes the bug in simulation too.
  */
 import type { PieceBuffer, TcpHandler } from '@skep/p2p-core/host';
 import { HostError } from '@skep/p2p-core/host';
@@ -9,57 +11,57 @@ import type { Slice } from './chunk.ts';
 import { type Extent, RealExtent } from './extent.ts';
 import { SimPiece } from './piece.ts';
 
-/** What a handler leaves is kept up to this many bytes. */
+/** Max bytes that a handler may leave unconsumed. */
 const MAX_LEFTOVER_BYTES = 2 * 2 ** 20;
-/** Plain bytes are shown in views of about this size. */
+/** Approximate max size of a view of plain bytes. */
 const VIEW_BYTES = 256 * 1024;
 const POISON = 0xdb;
 
-/** Lent to one handler call at a time; calls never nest. */
+/** Buffer shared by all streams. This is safe because handler calls never nest. */
 let scratch = new Uint8Array(2 * VIEW_BYTES);
-/** Views of its beginning by their length: most messages are short, and a view costs more than its bytes. */
+/** Cached views of `scratch`, by length. Creating a view costs more than copying a short message. */
 let shortViews: Uint8Array[] = [];
 const SHORT_VIEW_BYTES = 256;
 
-interface AskedPayload {
+interface PayloadRequest {
   leftBytes: number;
   readonly target: SimPiece | undefined;
   at: number;
 }
 
-/** Says whether the handler may be called on; asked between calls. */
+/** Controls whether delivery continues. Checked before each handler call. */
 export interface Gate {
   readonly isOpen: boolean;
 }
 
 export class ReceiveStream {
-  /** What has arrived and was not consumed, from byte `#headByte` of slice `#head` on. */
+  /** Unconsumed data. It starts at byte `#headByte` of slice `#head`. */
   #inbox: Slice[] | undefined;
   #head = 0;
   #headByte = 0;
   #waitingBytes = 0;
-  /** Bytes at the front that were shown and left. */
-  #shownBytes = 0;
-  /** They are to be shown once more, with nothing new. */
-  #isShowingAgain = false;
+  /** Bytes at the front of the inbox that the handler has seen but not consumed. */
+  #seenBytes = 0;
+  /** Whether to deliver those bytes again without waiting for new data. */
+  #shouldRedeliver = false;
   #consumedBytes = 0;
-  #asked: AskedPayload | undefined;
+  #request: PayloadRequest | undefined;
   #isInHandler = false;
 
-  /** Bytes that the process was given so far: what a paused one leaves waiting fills the window. */
+  /** Total bytes delivered to the process. Undelivered bytes count against the receive window. */
   get deliveredBytes(): number {
-    return this.#consumedBytes + this.#shownBytes;
+    return this.#consumedBytes + this.#seenBytes;
   }
 
-  /** Whether nothing is left to be shown: what was shown and not consumed is old news. */
-  get isShown(): boolean {
-    return this.#waitingBytes === this.#shownBytes && !this.#isShowingAgain;
+  /** Whether the handler has seen all buffered bytes, even if it has not consumed them. */
+  get isDelivered(): boolean {
+    return this.#waitingBytes === this.#seenBytes && !this.#shouldRedeliver;
   }
 
-  /** Makes what was left over news again, for a handler that was not to be asked before. */
-  showAgain(): void {
-    // From inside the handler's own call it is about what that will leave.
-    this.#isShowingAgain = this.#isInHandler || this.#shownBytes > 0;
+  /** Marks the unconsumed bytes for another delivery. Used when held input resumes. */
+  redeliver(): void {
+    // During a handler call, we do not know yet whether any bytes will be left.
+    this.#shouldRedeliver = this.#isInHandler || this.#seenBytes > 0;
   }
 
   /** Takes ownership of the array. */
@@ -72,42 +74,45 @@ export class ReceiveStream {
   drop(): void {
     this.#inbox = undefined;
     this.#waitingBytes = 0;
-    this.#shownBytes = 0;
-    this.#isShowingAgain = false;
-    this.#asked = undefined;
+    this.#seenBytes = 0;
+    this.#shouldRedeliver = false;
+    this.#request = undefined;
   }
 
   /** See TcpConnection.receivePayload. */
   receivePayload(length: number, target: PieceBuffer | undefined, targetOffset: number): void {
-    if (!this.#isInHandler || this.#asked !== undefined)
-      throw new Error('receivePayload is called from inside onBytes only, and once');
+    if (!this.#isInHandler || this.#request !== undefined)
+      throw new Error('receivePayload must be called inside onBytes, at most once per call');
     if (target !== undefined && !(target instanceof SimPiece))
       throw new TypeError('the piece belongs to another Host');
-    if (!Number.isSafeInteger(length) || length < 0) throw new RangeError(`no payload has ${length} bytes`);
+    if (!Number.isSafeInteger(length) || length < 0)
+      throw new RangeError(`invalid payload length: ${length}`);
     if (target !== undefined && !(targetOffset >= 0 && targetOffset + length <= target.length))
-      throw new RangeError(`${length} bytes at ${targetOffset} do not fit a piece of ${target.length}`);
-    this.#asked = { leftBytes: length, target, at: targetOffset };
+      throw new RangeError(
+        `${length} bytes at offset ${targetOffset} do not fit a piece of ${target.length} bytes`,
+      );
+    this.#request = { leftBytes: length, target, at: targetOffset };
   }
 
-  /** Gives the handler all it takes. Throws what the handler throws, and too-large if it leaves too much. */
+  /** Delivers buffered data. Throws the handler's errors, or `too-large` if too much stays unconsumed. */
   deliver(handler: TcpHandler, gate: Gate): void {
     while (gate.isOpen) {
-      if (this.#asked !== undefined) {
-        this.#takePayload(this.#asked);
-        if (this.#asked.leftBytes > 0) return;
-        this.#asked = undefined;
+      if (this.#request !== undefined) {
+        this.#takePayload(this.#request);
+        if (this.#request.leftBytes > 0) return;
+        this.#request = undefined;
         handler.onPayload?.();
-      } else if (!this.isShown) {
-        this.#show(handler);
+      } else if (!this.isDelivered) {
+        this.#deliverBytes(handler);
       } else {
         return;
       }
     }
   }
 
-  #show(handler: TcpHandler): void {
+  #deliverBytes(handler: TcpHandler): void {
     const length = this.#gather();
-    this.#isShowingAgain = false;
+    this.#shouldRedeliver = false;
     const view = viewOf(length);
     this.#isInHandler = true;
     let consumed: number;
@@ -119,52 +124,55 @@ export class ReceiveStream {
     if (!(Number.isInteger(consumed) && consumed >= 0 && consumed <= length))
       throw new RangeError(`onBytes returned ${consumed} for a view of ${length} bytes`);
     poison(view);
-    // Closed from within the call: nothing is kept.
+    // The handler closed the connection, which dropped the inbox.
     if (this.#inbox === undefined) return;
     this.#consume(consumed);
-    // After a request for payload the rest is not old news: it was not looked at.
-    this.#shownBytes = this.#asked === undefined ? length - consumed : 0;
-    this.#isShowingAgain &&= this.#shownBytes > 0;
-    if (this.#shownBytes > MAX_LEFTOVER_BYTES)
+    // After `receivePayload`, the handler has not parsed the rest of the view, so it counts as unseen.
+    this.#seenBytes = this.#request === undefined ? length - consumed : 0;
+    this.#shouldRedeliver &&= this.#seenBytes > 0;
+    if (this.#seenBytes > MAX_LEFTOVER_BYTES)
       throw new HostError(
         'too-large',
-        `The peer sent over ${MAX_LEFTOVER_BYTES} bytes that no message ended in.`,
+        `The peer sent more than ${MAX_LEFTOVER_BYTES} bytes without completing a message.`,
       );
   }
 
-  /** Copies leftovers and the next slices into scratch: plain ones together, payload alone. */
+  /**
+   * Copies the unconsumed bytes into `scratch`, followed by either new plain slices or one payload slice.
+   * Returns the total length.
+   */
   #gather(): number {
     const inbox = this.#inbox!;
     let length = 0;
     let from = this.#headByte;
-    let hasNews = false;
+    let hasNewData = false;
     for (let i = this.#head; i < inbox.length; i++) {
       const slice = inbox[i]!;
-      const isNews = length >= this.#shownBytes;
-      if (isNews && this.#isShowingAgain) break;
+      const isNew = length >= this.#seenBytes;
+      if (isNew && this.#shouldRedeliver) break;
       const isPayload = !(slice instanceof Uint8Array);
       const end = length + slice.length - from;
-      if (isNews && hasNews && (isPayload || end > VIEW_BYTES)) break;
+      if (isNew && hasNewData && (isPayload || end > VIEW_BYTES)) break;
       if (end > scratch.length) growScratch(end);
       const bytes = isPayload ? slice.bytes() : slice;
       if (bytes.length <= 32) for (let at = from; at < bytes.length; at++) scratch[length++] = bytes[at]!;
       else scratch.set(from === 0 ? bytes : bytes.subarray(from), length);
       length = end;
       from = 0;
-      hasNews ||= isNews;
-      if (isNews && isPayload) break;
+      hasNewData ||= isNew;
+      if (isNew && isPayload) break;
     }
     return length;
   }
 
-  #takePayload(asked: AskedPayload): void {
-    while (asked.leftBytes > 0 && this.#waitingBytes > 0) {
+  #takePayload(request: PayloadRequest): void {
+    while (request.leftBytes > 0 && this.#waitingBytes > 0) {
       const slice = this.#inbox![this.#head]!;
-      const end = Math.min(slice.length, this.#headByte + asked.leftBytes);
+      const end = Math.min(slice.length, this.#headByte + request.leftBytes);
       const taken = end - this.#headByte;
-      asked.target?.put(asked.at, extentOf(slice, this.#headByte, end));
-      asked.at += taken;
-      asked.leftBytes -= taken;
+      request.target?.put(request.at, extentOf(slice, this.#headByte, end));
+      request.at += taken;
+      request.leftBytes -= taken;
       this.#consume(taken);
     }
   }
@@ -187,7 +195,7 @@ export class ReceiveStream {
   }
 }
 
-/** Bytes that were sent as plain ones may be payload to the receiver. */
+/** The receiver may treat data as payload even if it was sent as plain bytes. */
 function extentOf(slice: Slice, from: number, to: number): Extent {
   return slice instanceof Uint8Array ? RealExtent.of(slice.subarray(from, to)) : slice.sub(from, to);
 }

@@ -1,18 +1,19 @@
 /**
- * What random loss costs a stream: time and window, never bytes. A loss that enough segments follow is noticed
- * from them and mended within a round trip; any other only by silence, and then the window begins anew.
+ * Models random loss on a stream as a delay and a smaller congestion window. No data is dropped. With enough
+ * segments in flight, fast retransmit repairs a loss in one round trip. Otherwise the sender waits for a
+ * timeout and restarts slow start.
  */
 import type { Chunk } from './chunk.ts';
 import { SEGMENT_BYTES } from './chunk.ts';
 import type { RandomStream } from './random-stream.ts';
 import type { SendStream } from './send-stream.ts';
 
-/** As many segments must be under way for a loss to be noticed from what comes after it (RFC 5681, 3.2). */
+/** Min bytes in flight for a fast retransmit (RFC 5681, 3.2). */
 const FAST_RETRANSMIT_BYTES = 4 * SEGMENT_BYTES;
-/** How many timeouts in a row one lost segment may cost. */
+/** Max consecutive timeouts for one lost segment. */
 const MAX_TIMEOUTS = 6;
 
-/** By how much a chunk, and what comes after it, is late where each segment is lost with a chance of `lossRate`. */
+/** Draws the delay that loss adds to a chunk, and shrinks the window on a loss. `lossRate` is per segment. */
 export function lossDelayMs(
   sender: SendStream,
   chunk: Chunk,

@@ -1,10 +1,11 @@
 /**
- * The sending half of a simulated TCP connection: a queue, the chunks under way, and go-back-N after a cut.
+ * The sending half of a simulated TCP connection: the send queue, chunks in flight and go-back-N recovery.
  *
- * Chunks get lost only to cuts and dead machines, and the simulator knows when they do, so a connection
- * that loses nothing needs no retransmission timer; one that does waits as long as a real one would before
- * it tries again. (What random loss costs a stream is time: see segment-loss.ts.) Acknowledgements are looked up
- * when there is something to send; only a sender that waits for one has an event of it.
+ * Chunks are dropped by cut paths and dead peers. Random loss only delays them (see segment-loss.ts). The
+ * simulator reports each drop, so the retransmission timer runs only after a drop.
+ *
+ * The sender processes acknowledgements when it next tries to send. It schedules an event for an
+ * acknowledgement only if it is blocked or recovering.
  */
 import type { Slice } from './chunk.ts';
 import { Chunk, type ChunkPath, SEGMENT_BYTES, SEGMENT_HEADER_BYTES } from './chunk.ts';
@@ -12,11 +13,11 @@ import { CongestionWindow } from './congestion-window.ts';
 import { SimEvent } from './event-queue.ts';
 import type { Extent } from './extent.ts';
 import type { Link, LinkFlow } from './links.ts';
-import { TurnNotes } from './links.ts';
+import { TurnState } from './links.ts';
 
-/** Blocks on their way from the disk, which hold up what is sent after them. */
+/** Blocks queued by one `sendBlocks` call. Later data waits until the disk has read them. */
 export class BlockRun {
-  /** Headers and blocks, missing while the disk still reads. */
+  /** Headers and blocks. Undefined until the read completes. */
   slices: Slice[] | undefined;
   readonly lengthBytes: number;
 
@@ -25,33 +26,32 @@ export class BlockRun {
   }
 }
 
-/** What the stream needs of its connection. */
+/** The parts of the connection that the send stream uses. */
 export interface SendPath extends ChunkPath {
   nowMs(): number;
-  /** The link that everything leaves by. */
   readonly uplink: Link;
-  /** How much is sent in one go: no more than a turn of either link. */
+  /** Target chunk size: the smaller of the two links' turn sizes. */
   readonly chunkBytes: number;
-  /** A chunk has passed the uplink from `firstMs` to `lastMs`, or will have. */
+  /** Sends a chunk that crosses the uplink between `firstMs` and `lastMs`. These may be in the future. */
   transmit(chunk: Chunk, firstMs: number, lastMs: number): void;
-  /** Without queues and jitter. */
+  /** Round-trip time, excluding queueing and jitter. */
   roundTripMs(): number;
   laterInKernel(delayMs: number, work: () => void): void;
   schedule(atMs: number, event: SimEvent): void;
-  /** The stream has sent something. */
+  /** Called after the stream has sent data or a FIN. */
   onSent(): void;
-  /** Nothing was acknowledged for too long after a loss. */
+  /** Called when retransmissions have gone unacknowledged for too long. */
   onStalled(): void;
 }
 
-/** What a receiver keeps for a process that does not read. */
+/** Max bytes that the receiver buffers for a process that is not reading. */
 export const RECEIVE_WINDOW_BYTES = 2 ** 20;
 const MIN_RETRANSMIT_MS = 200;
 const MAX_RETRANSMIT_MS = 5_000;
 /** How long a peer may leave bytes unacknowledged before the connection counts as dead. */
 const STALL_TIMEOUT_MS = 20_000;
 
-/** A stream goes on sending. */
+/** An event that resumes sending. */
 class Pump extends SimEvent {
   readonly #stream: SendStream;
 
@@ -71,10 +71,10 @@ interface Recovery {
 }
 
 export class SendStream implements LinkFlow {
-  readonly turns = new TurnNotes();
+  readonly turns = new TurnState();
   readonly window = new CongestionWindow(RECEIVE_WINDOW_BYTES);
   queuedBytes = 0;
-  /** All that was given to the link so far, the end included. */
+  /** Total bytes sent, excluding retransmissions. The FIN counts as one byte. */
   sentBytes = 0;
   isOpen = false;
   wantsEnd = false;
@@ -82,14 +82,14 @@ export class SendStream implements LinkFlow {
   readonly #path: SendPath;
   #queue: (Slice | BlockRun)[] | undefined;
   #head = 0;
-  /** Slices of a run at the head, and bytes of the slice after them, that are sent already. */
+  /** Position of the next unsent byte within the first queue item: slice index and byte offset. */
   #headSlice = 0;
   #headByte = 0;
-  /** Bytes queued that need no disk any more. */
+  /** Queued bytes that are not waiting for a disk read. */
   #readyBytes = 0;
   #firstUnacked: Chunk | undefined;
   #lastUnacked: Chunk | undefined;
-  /** What is to be sent again, with all after it. */
+  /** Next chunk to retransmit. All later chunks are retransmitted too. */
   #resend: Chunk | undefined;
   #ackedBytes = 0;
   #windowEnd = RECEIVE_WINDOW_BYTES;
@@ -117,14 +117,14 @@ export class SendStream implements LinkFlow {
     this.#enqueue(run);
   }
 
-  /** The disk has read a run. Takes ownership of the array. */
+  /** Supplies a run's data after the disk has read it. Takes ownership of the array. */
   fillRun(run: BlockRun, slices: Slice[]): void {
     run.slices = slices;
     this.#readyBytes += run.lengthBytes;
     this.pump();
   }
 
-  /** After all that is queued, the stream ends. */
+  /** Sends a FIN after all queued data. */
   end(): void {
     this.wantsEnd = true;
     this.pump();
@@ -153,10 +153,10 @@ export class SendStream implements LinkFlow {
     if (this.#resend !== undefined)
       return flightBytes === 0 || flightBytes + this.#resend.lengthBytes <= this.window.bytes;
     if (this.#queue === undefined) return this.wantsEnd && !this.isEndSent;
-    return this.#isHeadReady && this.#roomBytes > 0;
+    return this.#isHeadReady && this.#sendableBytes > 0;
   }
 
-  /** Sends what the windows and the uplink have room for. */
+  /** Sends as much as the windows and the uplink allow. */
   pump(): void {
     if (!this.isOpen) return;
     this.#takeDueAcks();
@@ -164,7 +164,7 @@ export class SendStream implements LinkFlow {
     this.#joinLastChunk(uplink);
     if (this.wantsTurn) {
       if (uplink.isUnlimited) this.takeTurn(uplink, Number.POSITIVE_INFINITY, this.#path.nowMs());
-      else if (this.#isSmall && uplink.takesSmall) this.#sendSmall(uplink);
+      else if (this.#isSmall && uplink.acceptsSmall) this.#sendSmall(uplink);
       else uplink.join(this);
     }
     this.#awaitAck();
@@ -186,7 +186,7 @@ export class SendStream implements LinkFlow {
     return passedBytes;
   }
 
-  /** A single segment of a stream that has nothing else to send does not wait for a turn. */
+  /** Whether the ready data fits into one segment, which need not wait for a turn. */
   get #isSmall(): boolean {
     return this.#resend === undefined && !this.turns.isWaiting && this.#readyBytes <= SEGMENT_BYTES;
   }
@@ -200,15 +200,15 @@ export class SendStream implements LinkFlow {
     if (this.#queue === undefined && this.wantsEnd && !this.isEndSent) this.pump();
   }
 
-  /** What is sent in one instant travels together, up to a segment where links have rates. */
+  /** Merges writes made at the same virtual time into one chunk, up to one segment on rate-limited links. */
   #joinLastChunk(uplink: Link): void {
     const last = this.#lastUnacked;
     if (last === undefined || last.sentAtMs !== this.#path.nowMs()) return;
     if (last.hasArrived || last.isEnd || this.turns.isWaiting || !this.#isHeadReady) return;
     const { chunkBytes } = this.#path;
-    const most = uplink.isUnlimited && chunkBytes === uplink.turnBytes ? chunkBytes : SEGMENT_BYTES;
-    if (last.lengthBytes + Math.min(this.#readyBytes, SEGMENT_BYTES) > most) return;
-    const room = Math.min(this.#roomBytes, most - last.lengthBytes);
+    const maxBytes = uplink.isUnlimited && chunkBytes === uplink.turnBytes ? chunkBytes : SEGMENT_BYTES;
+    if (last.lengthBytes + Math.min(this.#readyBytes, SEGMENT_BYTES) > maxBytes) return;
+    const room = Math.min(this.#sendableBytes, maxBytes - last.lengthBytes);
     if (room <= 0) return;
     const before = last.lengthBytes;
     this.#fill(last, room, room);
@@ -229,7 +229,7 @@ export class SendStream implements LinkFlow {
       this.isEndSent = true;
       this.sentBytes++;
     } else {
-      this.#fill(chunk, fullSegments(maxBytes), this.#roomBytes);
+      this.#fill(chunk, fullSegments(maxBytes), this.#sendableBytes);
     }
     if (this.#lastUnacked === undefined) this.#firstUnacked = chunk;
     else this.#lastUnacked.next = chunk;
@@ -255,7 +255,7 @@ export class SendStream implements LinkFlow {
     while (soft > 0 && hard > 0 && this.#isHeadReady) {
       const slice = this.#headOfQueue();
       const left = slice.length - this.#headByte;
-      // A block is not cut for the sake of a little.
+      // Exceed the soft limit instead of splitting a small remainder off a block.
       const wanted = left > soft && (left - soft >= softBytes / 2 || left > hard) ? soft : left;
       const taken = Math.min(wanted, hard);
       chunk.add(cut(slice, this.#headByte, this.#headByte + taken));
@@ -266,11 +266,11 @@ export class SendStream implements LinkFlow {
     this.#noteMoved(chunk, hardBytes - hard);
   }
 
-  /** The common case: a run that is long enough goes whole into a chunk of its own, array and all. */
-  #takeRun(chunk: Chunk, leastBytes: number, mostBytes: number): boolean {
+  /** Fast path: moves a whole run of suitable size into an empty chunk and reuses its slice array. */
+  #takeRun(chunk: Chunk, minBytes: number, maxBytes: number): boolean {
     const run = this.#queue![this.#head];
     if (!(run instanceof BlockRun) || run.slices === undefined) return false;
-    if (run.lengthBytes < leastBytes || run.lengthBytes > mostBytes) return false;
+    if (run.lengthBytes < minBytes || run.lengthBytes > maxBytes) return false;
     if (this.#headSlice > 0 || this.#headByte > 0 || chunk.lengthBytes > 0) return false;
     chunk.slices = run.slices;
     this.#dropHead(this.#queue!);
@@ -314,26 +314,26 @@ export class SendStream implements LinkFlow {
 
   // -------------------------------------------------------------- windows and acknowledgements
 
-  /** A chunk has arrived; the sender learns of it at `atMs`, and that it may send up to `windowEnd`. */
+  /** Records that a chunk's acknowledgement arrives at `atMs` and allows sending up to `windowEnd`. */
   ackArrivesAt(chunk: Chunk, atMs: number, windowEnd: number): void {
     if (!this.isOpen) return;
     chunk.ackAtMs = atMs;
     chunk.windowEnd = windowEnd;
-    // It stands for those before it, whose own may have been lost.
+    // Acknowledgements are cumulative, so this one replaces any earlier ones that were lost.
     if (this.#recovery !== undefined)
       for (let each = this.#firstUnacked; each !== undefined && each.offset < chunk.offset; each = each.next)
         if (each.ackAtMs > atMs) each.ackAtMs = atMs;
     if (this.#isAckAwaited || this.#recovery !== undefined) this.#pumpAt(atMs);
   }
 
-  /** The receiver's process has read on. */
+  /** Handles a window update from the receiver. */
   openWindow(windowEnd: number): void {
     if (windowEnd <= this.#windowEnd) return;
     this.#windowEnd = windowEnd;
     this.pump();
   }
 
-  /** A chunk or its acknowledgement got lost to a cut or a dead machine. */
+  /** Starts recovery after a chunk or its acknowledgement was dropped. */
   noteLoss(): void {
     if (this.#recovery !== undefined || !this.isOpen) return;
     const recovery = { retransmitMs: this.retransmitMs(), sinceMs: this.#path.nowMs() };
@@ -342,29 +342,31 @@ export class SendStream implements LinkFlow {
     this.#retransmitLater(recovery);
   }
 
-  /** Bytes under way: sent and not known to have arrived. */
+  /** Bytes sent but not yet acknowledged. */
   get flightBytes(): number {
     return (this.#resend === undefined ? this.sentBytes : this.#resend.offset) - this.#ackedBytes;
   }
 
-  /** What may be sent now: nothing rather than less than a segment, unless it is the last. */
-  get #roomBytes(): number {
+  /**
+   * Bytes that the windows allow now. Waits for a full segment of congestion window unless less is queued.
+   */
+  get #sendableBytes(): number {
     const bytes = this.window.bytes - this.flightBytes;
     if (bytes < SEGMENT_BYTES && bytes < this.#readyBytes) return 0;
     return Math.min(bytes, this.#windowEnd - this.sentBytes);
   }
 
-  /** Without queues and jitter. */
+  /** Round-trip time, excluding queueing and jitter. */
   roundTripMs(): number {
     return this.#path.roundTripMs();
   }
 
-  /** How long an acknowledgement may take before its chunk counts as lost. */
+  /** The retransmission timeout (RTO). */
   retransmitMs(): number {
     return Math.max(MIN_RETRANSMIT_MS, 2 * this.#path.roundTripMs());
   }
 
-  /** Has an event for the next acknowledgement if it is what sending waits for. */
+  /** Schedules an event for the next acknowledgement if the sender is blocked or recovering. */
   #awaitAck(): void {
     if (!this.isOpen) return;
     const first = this.#firstUnacked;
@@ -377,7 +379,7 @@ export class SendStream implements LinkFlow {
   #pumpAt(atMs: number): void {
     if (atMs === Number.POSITIVE_INFINITY) return;
     this.#nextPump ??= new Pump(this);
-    if (!this.#nextPump.isDue) this.#path.schedule(Math.max(atMs, this.#path.nowMs()), this.#nextPump);
+    if (!this.#nextPump.isScheduled) this.#path.schedule(Math.max(atMs, this.#path.nowMs()), this.#nextPump);
   }
 
   #takeDueAcks(): void {
@@ -397,7 +399,7 @@ export class SendStream implements LinkFlow {
     this.#firstUnacked = first;
     if (first === undefined) this.#lastUnacked = undefined;
     if (this.#recovery === undefined) return;
-    // Those after what was lost were not taken by the receiver.
+    // The receiver discarded the chunks after the lost one, so send them again.
     this.#recovery = undefined;
     this.#resend = first;
   }
@@ -430,7 +432,7 @@ export class SendStream implements LinkFlow {
   }
 }
 
-/** Headers and blocks by turns, as they lie in the stream. */
+/** Interleaves headers and blocks in stream order. */
 export function slicesOf(
   blocks: readonly { readonly header: Uint8Array }[],
   extents: readonly Extent[],
@@ -443,7 +445,7 @@ export function slicesOf(
   return slices;
 }
 
-/** What of `maxBytes` on the wire are data, in whole segments. */
+/** Returns the data size of the whole segments that fit into `maxBytes` on the wire, at least one segment. */
 function fullSegments(maxBytes: number): number {
   const segments = Math.floor(maxBytes / (SEGMENT_BYTES + SEGMENT_HEADER_BYTES));
   return Math.max(1, segments) * SEGMENT_BYTES;

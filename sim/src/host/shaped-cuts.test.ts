@@ -1,12 +1,12 @@
-/** What ShapedHost does where the network is cut, and to HTTP. */
+/** Tests how ShapedHost cuts network paths and applies network conditions to HTTP. */
 import type { Conditions } from '@skep/p2p-core/host';
 import { describe, expect, test } from 'vitest';
-import { A, B, bench, connect, latencyMs, Sink, streamWire } from './testing/shaped-bench.ts';
+import { A, B, bench, connect, latencyMs, Sink, wireOverhead } from './testing/shaped-bench.ts';
 
 describe('cuts', () => {
   const cut = (way: 'both' | 'in' | 'out'): Conditions => ({ paths: [{ with: [B], cut: way }] });
 
-  test('a stream stalls, and goes on at the first retry after the heal', () =>
+  test('a stream stalls, then resumes at the first retry after the cut heals', () =>
     bench(async ({ a, b, now, pause }) => {
       const { client, server } = await connect(a, b, B);
       a.setConditions(cut('both'));
@@ -26,7 +26,7 @@ describe('cuts', () => {
       expect(client.closed?.error).toBeUndefined();
     }));
 
-  test('one way alone: out lets answers in, in lets a window out', () =>
+  test('an outbound cut still allows receiving, and an inbound cut allows sending one window', () =>
     bench(async ({ a, b, pause }) => {
       const { client, server } = await connect(a, b, B);
       a.setConditions(cut('out'));
@@ -45,7 +45,7 @@ describe('cuts', () => {
       await client.until(() => client.bytes === 200);
     }));
 
-  test('datagrams vanish, each way by itself, also those under way', () =>
+  test('datagrams are dropped in the cut direction, including those in flight', () =>
     bench(async ({ a, b, pause }) => {
       let [atA, atB] = [0, 0];
       const socketB = await b.net.bindUdp({ host: B, port: 0 }, () => atB++);
@@ -71,7 +71,7 @@ describe('cuts', () => {
       expect(atB).toBe(0);
     }));
 
-  test('attempts to connect time out, or get through by a retry after the heal', () =>
+  test('a connection attempt times out, or succeeds on a retry after the cut heals', () =>
     bench(async ({ a, b, now, pause }) => {
       const server = new Sink(b);
       const listener = await b.net.listenTcp({ host: B, port: 0 }, () => server);
@@ -95,7 +95,7 @@ describe('cuts', () => {
       expect([...server.received]).toEqual([7]);
     }));
 
-  test('a connection that arrives through a cut is shown after it', () =>
+  test('an inbound connection reaches the handler only after the cut heals', () =>
     bench(async ({ a, b, pause }) => {
       const server = new Sink(b);
       const listener = await b.net.listenTcp({ host: B, port: 0 }, () => server);
@@ -110,7 +110,7 @@ describe('cuts', () => {
       expect(server.opened).toBe(true);
     }));
 
-  test('a dropped connection is over here at once, and there after the heal', () =>
+  test('a destroyed connection closes locally at once, and remotely after the cut heals', () =>
     bench(async ({ a, b, pause }) => {
       const { client, server } = await connect(a, b, B);
       a.setConditions(cut('both'));
@@ -122,7 +122,7 @@ describe('cuts', () => {
       await server.until(() => server.closed !== undefined);
     }));
 
-  test('a stall that outlasts TCP’s retries is a timeout; a close lingers no longer than 30 s', () =>
+  test("a stalled stream times out after TCP's last retry, and a stalled close after 30 s", () =>
     bench(async ({ a, b, now }) => {
       const { client } = await connect(a, b, B);
       const closing = (await connect(a, b, B)).client;
@@ -138,7 +138,7 @@ describe('cuts', () => {
 });
 
 describe('HTTP', () => {
-  test('a request bears the delay of its path, an answer that of its own', () =>
+  test("the request and the response each get their sender's path delay", () =>
     bench(async ({ a, b, now }) => {
       const server = await b.http.serve(
         { host: B, port: 0 },
@@ -157,7 +157,7 @@ describe('HTTP', () => {
       await server.close();
     }));
 
-  test('a cut costs an answer, and a long poll under way too, until it heals or time is up', () =>
+  test('a cut blocks new requests and pending long polls until it heals or they time out', () =>
     bench(async ({ a, b, now, pause }) => {
       const answer = Promise.withResolvers<void>();
       const server = await b.http.serve({ host: B, port: 0 }, async (request) => {
@@ -182,7 +182,7 @@ describe('HTTP', () => {
       await server.close();
     }));
 
-  test('a stream stalls in a cut and goes on after it, and crosses the link at its rate', () =>
+  test('a streamed body stalls during a cut, then resumes at the link rate', () =>
     bench(async ({ a, b, now, pause }) => {
       const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
       const writer = writable.getWriter();
@@ -204,11 +204,11 @@ describe('HTTP', () => {
       let bytes = 0;
       for (let part = await reader.read(); !part.done; part = await reader.read()) bytes += part.value.length;
       expect(bytes).toBe(1e5);
-      expect((now() - startMs) / (1_000 * streamWire)).toBeCloseTo(1, 1);
+      expect((now() - startMs) / (1_000 * wireOverhead)).toBeCloseTo(1, 1);
       await server.close();
     }));
 
-  test('a part of nothing takes no time on a link, and stops nothing', () =>
+  test('an empty body chunk does not block a rate-limited link', () =>
     bench(async ({ a, b }) => {
       const parts = [new Uint8Array(0), Uint8Array.of(1)];
       const server = await b.http.serve({ host: B, port: 0 }, () => new Response(ReadableStream.from(parts)));
@@ -218,7 +218,7 @@ describe('HTTP', () => {
       await server.close();
     }));
 
-  test('a request through a cut that its sender gave up never reaches the handler', () =>
+  test('a request that times out during a cut never reaches the handler', () =>
     bench(async ({ a, b, pause }) => {
       let handled = 0;
       const server = await b.http.serve({ host: B, port: 0 }, () => {
@@ -235,7 +235,7 @@ describe('HTTP', () => {
       await server.close();
     }));
 
-  test('a request that was given up leaves the link to others', () =>
+  test('a request that has timed out stops using the link', () =>
     bench(async ({ a, b, now }) => {
       const server = await b.http.serve({ host: B, port: 0 }, () => new Response('now'));
       const url = `http://${B}:${server.local.port}/`;
@@ -249,7 +249,7 @@ describe('HTTP', () => {
       await server.close();
     }));
 
-  test('loss that nothing survives ends a request by its time limit', () =>
+  test('a request times out on schedule under near-total packet loss', () =>
     bench(async ({ a, b, now }) => {
       const server = await b.http.serve({ host: B, port: 0 }, () => new Response('now'));
       const url = `http://${B}:${server.local.port}/`;

@@ -1,10 +1,10 @@
-/** What ShapedHost does to clocks and disks. */
+/** Tests the clock and disk faults of ShapedHost. */
 import type { HostError } from '@skep/p2p-core/host';
 import { describe, expect, test } from 'vitest';
 import { B, bench, connect } from './testing/shaped-bench.ts';
 
 describe('clock and disk', () => {
-  test('a skew moves the wall clock at once, and nothing else', () =>
+  test('clock skew shifts the wall clock immediately, but not the monotonic clock', () =>
     bench(async ({ a, b, now }) => {
       a.setConditions({ clock: { skewMs: -90_000 } });
       expect(a.clock.wallTime() - b.clock.wallTime()).toBe(-90_000);
@@ -13,7 +13,7 @@ describe('clock and disk', () => {
       expect(a.clock.wallTime()).toBe(b.clock.wallTime());
     }));
 
-  test('a full disk refuses what would write, and reads and removes', () =>
+  test('a full disk rejects writes but allows reads and removals', () =>
     bench(async ({ a }) => {
       const bytes = Uint8Array.of(1, 2, 3);
       await a.files.writeAtomic('/d/f', bytes);
@@ -36,7 +36,7 @@ describe('clock and disk', () => {
       piece.release();
     }));
 
-  test('a slow disk takes its time, for blocks on their way out too', () =>
+  test('a slow disk delays outgoing blocks and keeps appends in order', () =>
     bench(async ({ a, b, now }) => {
       const bytes = new Uint8Array(65_536).map((_, index) => index);
       await a.files.writeAtomic('/d/f', bytes);
@@ -63,7 +63,7 @@ describe('clock and disk', () => {
       ]);
     }));
 
-  test('errors and corruption come by their rates, and hashes tell', () =>
+  test('errors and corruption occur at the configured rates, and hashes detect the corruption', () =>
     bench(async ({ a, b }) => {
       await a.files.writeAtomic(
         '/d/f',
@@ -92,11 +92,11 @@ describe('clock and disk', () => {
       a.setConditions({});
       expect(await content.hashRange(0, 1_000, 'sha1')).toEqual(right);
       a.setConditions({ disk: { readErrorRate: 1 } });
-      const told: string[] = [];
-      Object.assign(client, { onReadError: (error: HostError) => told.push(error.code) });
+      const reported: string[] = [];
+      Object.assign(client, { onReadError: (error: HostError) => reported.push(error.code) });
       client.connection.sendBlocks(content, [{ header: Uint8Array.of(1), offset: 0, length: 1_000 }]);
       await client.until(() => client.closed !== undefined);
-      expect(told).toEqual(['io']);
+      expect(reported).toEqual(['io']);
     }));
 });
 

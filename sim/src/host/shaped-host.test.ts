@@ -1,4 +1,4 @@
-/** ShapedHost passes the Host's compliance suite over virtual time, and keeps bytes as they are under whatever conditions. */
+/** Tests in virtual time that ShapedHost passes the Host compliance suite and never alters stream data. */
 import type { Conditions } from '@skep/p2p-core/host';
 import { describeHost } from '@skep/p2p-core/host/compliance';
 import { ShapedHost } from '@skep/p2p-core/host/shaped';
@@ -38,7 +38,7 @@ describeShaped('ShapedHost over SimHost on slow links and long paths', {
   disk: { delayMs: 1, bytesPerSecond: 200e6 },
 });
 
-test('what cannot be is refused, and changes nothing', () =>
+test('invalid conditions are rejected, and the previous conditions stay in effect', () =>
   bench(async ({ a }) => {
     a.setConditions({ clock: { skewMs: 5 } });
     const wrong: Conditions[] = [
@@ -86,7 +86,7 @@ const stepArbitrary = fc.record({
   ),
 });
 
-test('whatever the conditions, and however they change, bytes are the same and in order', async () => {
+test('bytes arrive intact and in order under randomly changing conditions', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(stepArbitrary, { maxLength: 12 }), fc.boolean(), async (steps, bothClose) => {
       const stored = new Uint8Array(200_000).map((_, index) => (index * 40_503) >>> 8);

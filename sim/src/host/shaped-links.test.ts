@@ -1,11 +1,11 @@
-/** What ShapedHost does to links and paths: rates, delays, jitter, loss, told exactly in virtual time. */
+/** Tests the rate limits, delay, jitter and loss of ShapedHost. Virtual time makes the measurements exact. */
 import type { Conditions } from '@skep/p2p-core/host';
 import { describe, expect, test } from 'vitest';
-import { A, B, bench, connect, latencyMs, streamWire } from './testing/shaped-bench.ts';
+import { A, B, bench, connect, latencyMs, wireOverhead } from './testing/shaped-bench.ts';
 
 describe('links', () => {
   for (const way of ['up', 'down'] as const)
-    test(`a stream ${way} a link takes the time of its bytes, within 1 %`, () =>
+    test(`a stream runs within 1 % of the ${way}link rate`, () =>
       bench(async ({ a, b, now }) => {
         const { client, server } = await connect(a, b, B);
         if (way === 'up') a.setConditions({ link: { upBytesPerSecond: 1e6 } });
@@ -13,7 +13,7 @@ describe('links', () => {
         const startMs = now();
         client.connection.send(new Uint8Array(5e6));
         await server.until(() => server.bytes === 5e6);
-        expect((now() - startMs) / (5_000 * streamWire)).toBeCloseTo(1, 2);
+        expect((now() - startMs) / (5_000 * wireOverhead)).toBeCloseTo(1, 2);
       }));
 
   test('streams and datagrams share a link fairly, and fill it', () =>
@@ -31,16 +31,16 @@ describe('links', () => {
         for (let message = 0; message < 20; message++) sender.send(new Uint8Array(1_000), receiver.local);
         await pause(10);
       }
-      const shares = [...pairs.map(({ server }) => server.bytes * streamWire), datagramBytes];
+      const shares = [...pairs.map(({ server }) => server.bytes * wireOverhead), datagramBytes];
       const total = shares.reduce((sum, share) => sum + share, 0);
       expect(total / 20e6).toBeGreaterThan(0.99);
       expect(total / 20e6).toBeLessThan(1.01);
       for (const share of shares) expect(share / total).toBeCloseTo(0.25, 1);
-      // Streams are at most a turn of 10 ms apart.
+      // The streams differ by at most one 10 ms turn.
       for (const share of shares.slice(0, 3)) expect(Math.abs(share - shares[0]!)).toBeLessThan(42_500);
     }));
 
-  test('a new rate counts at once, for what is on the link too', () =>
+  test('a new rate applies immediately, including to queued data', () =>
     bench(async ({ a, b, now, pause }) => {
       const { client, server } = await connect(a, b, B);
       a.setConditions({ link: { upBytesPerSecond: 1_000 } });
@@ -49,7 +49,7 @@ describe('links', () => {
       a.setConditions({ link: { upBytesPerSecond: 1e6 } });
       const startMs = now();
       await server.until(() => server.bytes === 1e6);
-      expect((now() - startMs) / (1_000 * streamWire)).toBeCloseTo(1, 2);
+      expect((now() - startMs) / (1_000 * wireOverhead)).toBeCloseTo(1, 2);
       a.setConditions({});
       client.connection.send(new Uint8Array(1e6));
       const freeMs = now();
@@ -57,7 +57,7 @@ describe('links', () => {
       expect(now() - freeMs).toBeLessThan(5);
     }));
 
-  test('what waits for a slow link shows as queued, and its end as a drain', () =>
+  test('data waiting for a slow link counts in queuedBytes, and onDrain fires as the queue shrinks', () =>
     bench(async ({ a, b }) => {
       const { client, server } = await connect(a, b, B);
       a.setConditions({ link: { upBytesPerSecond: 1e6 } });
@@ -73,7 +73,7 @@ describe('links', () => {
       expect([server.bytes, server.closed?.error]).toEqual([2e6, undefined]);
     }));
 
-  test('a link without room drops datagrams', () =>
+  test('a link drops datagrams when its queue is full', () =>
     bench(async ({ a, b, pause }) => {
       let got = 0;
       const receiver = await b.net.bindUdp({ host: B, port: 0 }, () => got++);
@@ -86,7 +86,7 @@ describe('links', () => {
 });
 
 describe('paths', () => {
-  test('a delay is added to what this end sends, to the microsecond, and to its remotes alone', () =>
+  test('the first matching rule adds its exact delay, to outbound traffic only', () =>
     bench(async ({ a, b, now }) => {
       const { client, server } = await connect(a, b, B);
       a.setConditions({
@@ -113,7 +113,7 @@ describe('paths', () => {
       expect(now() - datagramMs).toBeCloseTo(80 + latencyMs, 3);
     }));
 
-  test('messages in quick turns bear the whole delay each', () =>
+  test('each message of a rapid exchange gets the full delay', () =>
     bench(async ({ a, b, now }) => {
       const { client, server } = await connect(a, b, B);
       a.setConditions({ paths: [{ with: 'any', delayMs: 1 }] });
@@ -127,19 +127,19 @@ describe('paths', () => {
       expect(now() - startMs).toBeCloseTo(10 * (1 + 2 * latencyMs), 3);
     }));
 
-  test('a long path is full of a window at most, and carries one a round trip', () =>
+  test('a high-latency path carries at most one window per round trip', () =>
     bench(async ({ a, b, now }) => {
       const { client, server } = await connect(a, b, B);
       a.setConditions({ paths: [{ with: 'any', delayMs: 100 }] });
       const startMs = now();
       client.connection.send(new Uint8Array(40 * 2 ** 20));
       await server.until(() => server.bytes === 40 * 2 ** 20);
-      // 2 MiB, half of the window, every 100 ms: as much as 4 MiB in each round trip of 200.
+      // Half the window (2 MiB) every 100 ms equals 4 MiB per 200 ms round trip.
       expect(now() - startMs).toBeGreaterThan(1_900);
       expect(now() - startMs).toBeLessThan(2_200);
     }));
 
-  test('datagrams are lost, doubled and overtaken as often as asked', () =>
+  test('datagrams are dropped, duplicated and reordered at the configured rates', () =>
     bench(async ({ a, b, pause }) => {
       let got: number[] = [];
       const receiver = await b.net.bindUdp({ host: B, port: 0 }, (message) => {
@@ -171,7 +171,7 @@ describe('paths', () => {
       expect(await run({})).toEqual(Array.from({ length: 10_000 }, (_, index) => index));
     }));
 
-  test('loss costs a stream time and no bytes, and the more the longer the path', () =>
+  test('loss slows a stream without losing data, and more so at higher latency', () =>
     bench(async ({ a, b, now }) => {
       const durations: number[] = [];
       for (const path of [
@@ -194,7 +194,7 @@ describe('paths', () => {
         expect(duration).toBeGreaterThan(durations[index]! * 1.2);
     }));
 
-  test('a link and a delay add up, and jitter keeps a stream in order', () =>
+  test('transmission time and delay add up, and jitter does not reorder a stream', () =>
     bench(async ({ a, b, now }) => {
       const { client, server } = await connect(a, b, B);
       a.setConditions({
@@ -206,7 +206,7 @@ describe('paths', () => {
       client.connection.send(sent);
       await server.until(() => server.bytes === sent.length);
       expect(Buffer.compare(server.received, sent)).toBe(0);
-      expect(now() - startMs).toBeGreaterThan(1_000 * streamWire + 50);
-      expect(now() - startMs).toBeLessThan(1_000 * streamWire + 90);
+      expect(now() - startMs).toBeGreaterThan(1_000 * wireOverhead + 50);
+      expect(now() - startMs).toBeLessThan(1_000 * wireOverhead + 90);
     }));
 });

@@ -1,6 +1,6 @@
 /**
- * SimHost: one process on a simulated machine, seen from both sides. Protocol code sees a Host; a test or
- * scenario sees the controls: crash, pause, resume, restart, the disk, the link rates.
+ * SimHost is one process on a simulated machine. Protocol code uses it as a Host. Tests and scenarios can
+ * also crash, pause, resume and restart it, access its disk and change its link rates.
  */
 import { hash } from 'node:crypto';
 import type { Clock, Compute, Files, Host, Http, Network, Payload, Random, Timer } from '@skep/p2p-core/host';
@@ -12,46 +12,46 @@ import type { Machine } from './machine.ts';
 import { SimPayload } from './payload.ts';
 import type { RandomStream } from './random-stream.ts';
 import type { SimProcess } from './sim-process.ts';
-import type { Surroundings } from './sockets.ts';
+import type { NetworkWorld } from './sockets.ts';
 import { SimNetwork } from './sockets.ts';
 import type { Trace } from './trace.ts';
 
 export interface CrashOptions {
   /**
-   * `process` (the default): the kernel lives, resets its connections and refuses new ones, and the disk
-   * keeps all that was done. `machine`: power loss; peers hear nothing at all.
+   * - `process` (default): the kernel resets connections and refuses new ones. Completed writes survive.
+   * - `machine`: power loss. Peers are not notified, and unsynced writes may be lost.
    */
   readonly kind?: 'process' | 'machine';
-  /** On a machine's crash: the chance of each sector written since its file's last sync to be lost. Default 0.5. */
+  /** Probability that a machine crash loses each unsynced sector. Default 0.5. */
   readonly unsyncedLossRate?: number;
 }
 
-/** What a SimHost needs of its world; all hosts share it. */
+/** The parts of the world that hosts use. All hosts share one instance. */
 export interface HostWorld {
   readonly fabric: Fabric;
   readonly trace: Trace;
-  readonly surroundings: Surroundings;
+  readonly networkWorld: NetworkWorld;
   now(): number;
   wallTimeOf(machine: Machine): number;
-  /** Equal labels give equal streams. */
+  /** Creates a random stream. The same label produces the same sequence. */
   randomOf(label: string): RandomStream;
 }
 
-/** One life of a machine's process. */
-export interface Life {
+/** A process and the machine that it runs on. */
+export interface ProcessContext {
   readonly machine: Machine;
   readonly process: SimProcess;
-  /** How many processes the machine has had, this one counted. */
+  /** Starts at 1 and increases with each restart. */
   readonly generation: number;
-  /** Makes the next one, with the options of this one. */
+  /** Starts the next process with the same options. */
   restart(): SimHost;
 }
 
-/** Its parts are made when they are first asked for: of ten thousand hosts few need them all. */
+/** Creates its components on first use, because most hosts in a large world need only a few of them. */
 export class SimHost implements Host {
   readonly compute: Compute = COMPUTE;
   readonly #world: HostWorld;
-  readonly #life: Life;
+  readonly #context: ProcessContext;
   #clock: Clock | undefined;
   #random: Random | undefined;
   #net: SimNetwork | undefined;
@@ -59,13 +59,13 @@ export class SimHost implements Host {
   #files: Files | undefined;
   #payload: Payload | undefined;
 
-  constructor(world: HostWorld, life: Life) {
+  constructor(world: HostWorld, context: ProcessContext) {
     this.#world = world;
-    this.#life = life;
+    this.#context = context;
   }
 
   get clock(): Clock {
-    this.#clock ??= new SimClock(this.#world, this.#life);
+    this.#clock ??= new SimClock(this.#world, this.#context);
     return this.#clock;
   }
 
@@ -79,48 +79,48 @@ export class SimHost implements Host {
   }
 
   get http(): Http {
-    const { process } = this.#life;
+    const { process } = this.#context;
     this.#http ??= new SimHttp({ process, net: this.#network, now: this.#world.now });
     return this.#http;
   }
 
   get files(): Files {
-    this.#files ??= new SimFiles(this.#life.process, this.disk);
+    this.#files ??= new SimFiles(this.#context.process, this.disk);
     return this.#files;
   }
 
   get payload(): Payload {
-    this.#payload ??= new SimPayload(this.#life.process, this.disk);
+    this.#payload ??= new SimPayload(this.#context.process, this.disk);
     return this.#payload;
   }
 
-  /** How many processes the machine has had, this one counted. */
+  /** Starts at 1 and increases with each restart. */
   get generation(): number {
-    return this.#life.generation;
+    return this.#context.generation;
   }
 
   get address(): string {
-    return this.#life.machine.address;
+    return this.#context.machine.address;
   }
 
   get state(): 'running' | 'paused' | 'dead' {
-    return this.#life.process.state;
+    return this.#context.process.state;
   }
 
   get disk(): SimDisk {
-    return this.#life.machine.disk;
+    return this.#context.machine.disk;
   }
 
-  /** Rates of the machine's link, each way; they count for what is sent from now on. */
+  /** Changes the machine's link rates. Data already in flight is not affected. */
   setLink(rates: { readonly upBytesPerSecond?: number; readonly downBytesPerSecond?: number }): void {
-    const { machine } = this.#life;
+    const { machine } = this.#context;
     machine.upBytesPerSecond = rates.upBytesPerSecond ?? machine.upBytesPerSecond;
     machine.downBytesPerSecond = rates.downBytesPerSecond ?? machine.downBytesPerSecond;
   }
 
-  /** SIGKILL or power loss. What the dead code still calls does nothing, and what it awaits never comes. */
+  /** Simulates SIGKILL or power loss. Later Host calls have no effect, and pending ones never settle. */
   crash({ kind = 'process', unsyncedLossRate = 0.5 }: CrashOptions = {}): void {
-    const { machine, process } = this.#life;
+    const { machine, process } = this.#context;
     if (process.isDead) return;
     this.#trace('crash');
     for (const connection of [...machine.connections]) connection.abandon(kind === 'process');
@@ -134,46 +134,48 @@ export class SimHost implements Host {
     machine.disk.loseUnsynced(unsyncedLossRate);
   }
 
-  /** SIGSTOP: timers and deliveries wait while the clock goes on; the kernel goes on acknowledging. */
+  /**
+   * Simulates SIGSTOP. Timers and deliveries wait, but time passes and the kernel still acknowledges data.
+   */
   pause(): void {
     this.#trace('pause');
-    this.#life.process.pause();
+    this.#context.process.pause();
   }
 
-  /** SIGCONT: what waited happens now, in the order it came. */
+  /** Simulates SIGCONT. Delayed timers and deliveries run in their original order. */
   resume(): void {
     this.#trace('resume');
-    this.#life.process.resume();
+    this.#context.process.resume();
   }
 
-  /** Ends this process, if it still lives, and starts the next on the same address and disk. */
+  /** Kills this process if it is alive, and starts a new one with the same address and disk. */
   restart(): SimHost {
     this.crash();
-    return this.#life.restart();
+    return this.#context.restart();
   }
 
   get #network(): SimNetwork {
     if (this.#net === undefined) {
-      const { machine, process } = this.#life;
-      const { fabric, trace, now, surroundings } = this.#world;
-      this.#net = new SimNetwork({ machine, process, fabric, trace, now }, surroundings);
+      const { machine, process } = this.#context;
+      const { fabric, trace, now, networkWorld } = this.#world;
+      this.#net = new SimNetwork({ machine, process, fabric, trace, now }, networkWorld);
     }
     return this.#net;
   }
 
   #trace(kind: 'crash' | 'pause' | 'resume'): void {
-    const { machine, generation } = this.#life;
+    const { machine, generation } = this.#context;
     this.#world.trace.add(this.#world.now(), kind, machine, machine, generation);
   }
 }
 
 class SimClock implements Clock {
   readonly #world: HostWorld;
-  readonly #life: Life;
+  readonly #context: ProcessContext;
 
-  constructor(world: HostWorld, life: Life) {
+  constructor(world: HostWorld, context: ProcessContext) {
     this.#world = world;
-    this.#life = life;
+    this.#context = context;
   }
 
   now(): number {
@@ -181,16 +183,16 @@ class SimClock implements Clock {
   }
 
   wallTime(): number {
-    return this.#world.wallTimeOf(this.#life.machine);
+    return this.#world.wallTimeOf(this.#context.machine);
   }
 
   setTimer(delayMs: number, callback: () => void): Timer {
-    const { process } = this.#life;
+    const { process } = this.#context;
     return process.isDead ? NEVER : process.later(Math.max(delayMs || 0, 0), callback);
   }
 }
 
-/** The timer of dead code. */
+/** Returned to dead processes. It never fires. */
 const NEVER: Timer = { cancel: () => undefined };
 
 const HMAC_BLOCK_BYTES = 64;
@@ -198,7 +200,7 @@ const HMAC_BLOCK_BYTES = 64;
 const COMPUTE: Compute = {
   parallelism: 1,
   hash: (algorithm, bytes) => new Uint8Array(hash(algorithm, bytes, 'buffer')),
-  // RFC 2104 by hand: node:crypto's Hmac makes a key object each time, which costs more than the hashing.
+  // Implements RFC 2104 directly. Node's Hmac creates a key object per call, which costs more than hashing.
   hmacSha256: (key, bytes) => {
     const short = key.length > HMAC_BLOCK_BYTES ? hash('sha256', key, 'buffer') : key;
     const inner = new Uint8Array(HMAC_BLOCK_BYTES + bytes.length).fill(0x36, 0, HMAC_BLOCK_BYTES);

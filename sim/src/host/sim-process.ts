@@ -1,18 +1,17 @@
 /**
- * One life of one process on a simulated machine, and the gate to its code: everything the world tells it
- * passes through here. A paused process (SIGSTOP) is told late, a dead one never again: its timers do
- * not fire, its promises never settle, what it still calls does nothing.
+ * A process on a simulated machine. It controls when the world may call application code. While the process
+ * is paused, callbacks wait. After it dies, its timers never fire and its promises never settle.
  */
 import type { EventQueue } from './event-queue.ts';
 import { SimEvent } from './event-queue.ts';
 
-/** What a process needs of the world it lives in. */
+/** The parts of the world that a process uses. */
 export interface ProcessWorld {
   readonly queue: EventQueue;
   readonly nowMs: number;
 }
 
-/** Something due in a process's code. Once cancelled it never comes, though a pause had held it back. */
+/** A scheduled callback. It can still be cancelled after it has come due during a pause. */
 export class ProcessCall extends SimEvent {
   readonly #process: SimProcess;
   #callback: (() => void) | undefined;
@@ -70,7 +69,10 @@ export class SimProcess {
     return this.#state === 'dead';
   }
 
-  /** Calls into the process's code now, or when it is resumed, or never. `onThrow` comes after the report. */
+  /**
+   * Runs a callback in the process: now if running, after resuming if paused, and never if dead. If the
+   * callback throws, reports the error and then calls `onThrow`.
+   */
   enter(callback: () => void, onThrow?: () => void): void {
     if (this.#state === 'dead') return;
     if (this.#state === 'paused') {
@@ -92,7 +94,7 @@ export class SimProcess {
     return call;
   }
 
-  /** Schedules what the machine does for the process: it goes on while that is paused, not once it is dead. */
+  /** Schedules kernel work. It runs even if the process is paused, but not if it is dead. */
   laterInKernel(delayMs: number, work: () => void): SimEvent {
     return this.#world.queue.add(this.#world.nowMs + delayMs, () => {
       if (this.#state !== 'dead') work();
@@ -103,7 +105,7 @@ export class SimProcess {
     this.#world.queue.remove(event);
   }
 
-  /** A promise the world settles: `start` is given functions that respect the gate. */
+  /** Creates a promise that settles only while the process is running (see `enter`). */
   promise<T>(start: (resolve: (value: T) => void, reject: (error: unknown) => void) => void): Promise<T> {
     return new Promise((resolve, reject) => {
       if (this.#state === 'dead') return;
@@ -122,7 +124,7 @@ export class SimProcess {
     if (this.#state === 'running') this.#state = 'paused';
   }
 
-  /** What was held happens now, each as an event of its own, in the order it came. */
+  /** Schedules the delayed callbacks in their original order, each as a separate event. */
   resume(): void {
     if (this.#state !== 'paused') return;
     this.#state = 'running';

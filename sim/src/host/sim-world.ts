@@ -1,7 +1,6 @@
 /**
- * SimWorld: everything simulated nodes share. One event queue, one virtual clock, one seed from which all
- * chance is drawn, and the network between the machines. A run with one seed takes one course, always;
- * `traceHash` proves it.
+ * SimWorld holds the state that simulated machines share: the event queue, the virtual clock, the random seed
+ * and the network. The same seed always produces the same run. Compare `traceHash` values to verify this.
  */
 import { addressFamily, HostError } from '@skep/p2p-core/host';
 import { Datagrams } from './datagrams.ts';
@@ -24,39 +23,39 @@ import type { HostWorld } from './sim-host.ts';
 import { SimHost } from './sim-host.ts';
 import type { ProcessWorld } from './sim-process.ts';
 import { SimProcess } from './sim-process.ts';
-import type { Surroundings } from './sockets.ts';
+import type { NetworkWorld } from './sockets.ts';
 import type { TraceEntry } from './trace.ts';
 import { Trace } from './trace.ts';
 
 export interface SimWorldOptions {
-  /** Decides everything that chance decides. */
+  /** Random seed. The same seed repeats the run. */
   readonly seed: number | string;
   readonly network?: FabricOptions;
-  /** How long looking up a name takes. Default 20. */
+  /** Duration of a DNS lookup. Default 20. */
   readonly nameLookupMs?: number;
-  /** wallTime of a right clock when the world begins. Default: 2026-01-01. */
+  /** Wall-clock time at the start, before clock skew. Default: 2026-01-01. */
   readonly startWallTimeMs?: number;
-  /** Of synthetic content, by what it is or over its derived bytes: see digests.ts. Default `modelled`. */
+  /** How to hash synthetic content (see digests.ts). Default `modelled`. */
   readonly hashing?: Hashing;
-  /** Whether reaching for the real clock, timers, chance or network fails the run. Default true. */
+  /** Whether using real clocks, timers, random numbers or the real network fails the run. Default true. */
   readonly guard?: boolean;
-  /** Told of each entry of the trace: to find where two runs that should be one part ways. */
+  /** Called for each trace entry. Use it to find where two runs with the same seed diverge. */
   readonly onTrace?: (entry: TraceEntry) => void;
 }
 
 export interface SimHostOptions {
-  /** The machine's IPv4 address, its own in this world. */
+  /** The machine's IPv4 address. Must be unique in this world. */
   readonly address: string;
   /** Default: no limit. */
   readonly upBytesPerSecond?: number;
   readonly downBytesPerSecond?: number;
-  /** Where it stands, for latencies by region. Default: nowhere, ''. */
+  /** Region name, passed to `latencyMs.byRegion`. Default ''. */
   readonly region?: string;
-  /** The address translation that it stands behind. Default 'none'. */
+  /** The NAT in front of the machine. Default 'none'. */
   readonly nat?: NatKind | NatOptions;
   readonly clockSkewMs?: number;
   readonly disk?: DiskOptions;
-  /** Told what callbacks threw. Default: the run fails with it. */
+  /** Receives exceptions thrown by callbacks. By default they fail the run. */
   readonly onUncaught?: (error: unknown) => void;
 }
 
@@ -65,11 +64,11 @@ export class SimWorld {
   readonly #queue = new EventQueue();
   readonly #trace: Trace;
   readonly #fabric: Fabric;
-  readonly #surroundings: Surroundings;
+  readonly #networkWorld: NetworkWorld;
   readonly #machines = new Map<string, Machine>();
   readonly #names = new Map<string, readonly string[]>();
   readonly #failures: unknown[] = [];
-  /** What hosts and disks need of their world: one object, for there may be ten thousand of them. */
+  /** One object shared by all hosts and disks, to save memory in large worlds. */
   readonly #shared: HostWorld & DiskWorld;
   readonly #processWorld: ProcessWorld;
   readonly #clock: LinkClock;
@@ -84,9 +83,9 @@ export class SimWorld {
     this.#clock = { queue: this.#queue, now };
     this.#fabric = new Fabric(components, options.network ?? {});
     const { paths } = this.#fabric;
-    this.#surroundings = {
+    this.#networkWorld = {
       machineAt: (address) => this.#machines.get(address),
-      namesOf: (name) => (name === 'localhost' ? ['127.0.0.1'] : this.#names.get(name)),
+      addressesOf: (name) => (name === 'localhost' ? ['127.0.0.1'] : this.#names.get(name)),
       nameLookupMs: options.nameLookupMs ?? 20,
       datagrams: new Datagrams({ ...components, paths, trace: this.#trace }),
     };
@@ -94,7 +93,7 @@ export class SimWorld {
     this.#shared = {
       fabric: this.#fabric,
       trace: this.#trace,
-      surroundings: this.#surroundings,
+      networkWorld: this.#networkWorld,
       digests: new Digests(options.hashing ?? 'modelled'),
       sources: new SyntheticSources(),
       now,
@@ -115,13 +114,16 @@ export class SimWorld {
     return this.#nowMs;
   }
 
-  /** A new machine and the first process on it. Throws address-in-use, address-unavailable. */
+  /** Creates a machine and starts its first process. Throws `address-in-use` or `address-unavailable`. */
   createHost(options: SimHostOptions): SimHost {
     const { address } = options;
     if (addressFamily(address) !== 4 || isLoopback(address))
-      throw new HostError('address-unavailable', `${address} is no machine's IPv4 address. Choose another.`);
+      throw new HostError(
+        'address-unavailable',
+        `Invalid machine address ${address}. Use a non-loopback IPv4 address.`,
+      );
     if (this.#machines.has(address))
-      throw new HostError('address-in-use', `The world has a machine at ${address} already. Choose another.`);
+      throw new HostError('address-in-use', `A machine already has the address ${address}. Choose another.`);
     const { seed } = this.#options;
     const machine = new Machine({
       ordinal: this.#machines.size,
@@ -139,12 +141,12 @@ export class SimWorld {
     return this.#start(machine, options, 1);
   }
 
-  /** Gives a name to addresses for `Network.resolve`; no addresses take it away. */
+  /** Sets the addresses that `Network.resolve` returns for a name. An empty list removes the name. */
   setName(name: string, addresses: readonly string[]): void {
     this.#names.set(name, addresses);
   }
 
-  /** Cuts two groups of addresses off from each other, both ways. The returned function heals this cut alone. */
+  /** Blocks traffic between two groups in both directions. Returns a function that heals this partition. */
   partition(groupA: Iterable<string>, groupB: Iterable<string>): () => void {
     const a = [...groupA];
     const b = [...groupB];
@@ -154,24 +156,24 @@ export class SimWorld {
     };
   }
 
-  /** Lets nothing through from one group to the other; the way back stays open. */
+  /** Blocks traffic in one direction only. Returns a function that heals this cut. */
   cutOneWay(from: Iterable<string>, to: Iterable<string>): () => void {
     return this.#fabric.paths.cut({ from, to });
   }
 
-  /** Ends all cuts. */
+  /** Heals all partitions and one-way cuts. */
   heal(): void {
     this.#fabric.paths.healAll();
   }
 
-  /** Calls `action` at a virtual time, as the world itself: to inject a fault, say. */
+  /** Calls `action` at a virtual time, outside any process. Useful for injecting faults. */
   at(timeMs: number, action: () => void): void {
     this.#queue.add(Math.max(timeMs, this.#nowMs), action);
   }
 
   /**
-   * Lets time pass until what the options say, or until nothing is left to happen. Rejects with the first
-   * uncaught throw or reach past the Host seam.
+   * Runs events until a stop condition is met or no events are left. Rejects on the first uncaught exception
+   * or call that bypasses the Host interface.
    */
   run(options: RunOptions = {}): Promise<RunResult> {
     return drive(
@@ -187,7 +189,10 @@ export class SimWorld {
     );
   }
 
-  /** Lets time pass until `promise` settles, and settles the same. Rejects if it cannot, or not by `untilMs`. */
+  /**
+   * Runs until `promise` settles and returns its result. Rejects if the events run out or `untilMs` passes
+   * first.
+   */
   async complete<T>(promise: Promise<T>, options: { readonly untilMs?: number } = {}): Promise<T> {
     let isSettled = false;
     const settled = () => {
@@ -198,13 +203,13 @@ export class SimWorld {
     if (!isSettled)
       throw new Error(
         reason === 'idle'
-          ? 'The awaited promise cannot settle: nothing is left to happen in the world.'
+          ? 'The awaited promise cannot settle: the world has no events left.'
           : `The awaited promise had not settled at ${this.#nowMs} ms.`,
       );
     return promise;
   }
 
-  /** 16 hex digits over all that crossed the network and all faults so far. */
+  /** Returns a hash of the network traffic and process events so far, as 16 hex digits. */
   traceHash(): string {
     return this.#trace.hash();
   }

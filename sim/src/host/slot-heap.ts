@@ -1,20 +1,25 @@
 /**
- * Where an event queue keeps its events: slots whose keys lie in typed arrays, which neither allocate nor
- * burden the garbage collector, and a 4-ary heap of slots that know their place, so that any can be removed.
+ * Storage for the event queue. Each event has a slot: an index into typed arrays, which avoids allocations. A
+ * 4-ary heap orders the slots. Each slot records its heap position, so any slot can be removed.
  */
 
 const FIRST_CAPACITY = 256;
 const ARITY = 4;
 
-/** Keys and links of events by slot, a small number that is used again once it is given back. */
+/** Sort keys and links of events, indexed by slot. Released slots are reused. */
 export class Slots {
-  /** Two an event, side by side: its time, and its sequence among those of one time. */
+  /** Two values per slot: the event's time, and a sequence number that breaks ties. */
   keys = new Float64Array(2 * FIRST_CAPACITY);
-  /** Three an event: place in a heap, or the slots after and before in a list; and where it is (the queue's to say). */
+  /**
+   * Three values per slot:
+   * - the position in a heap, or the next slot in a list
+   * - the previous slot in a list
+   * - the bucket or heap that holds the slot, set by the queue
+   */
   links = new Int32Array(3 * FIRST_CAPACITY);
   #capacity = FIRST_CAPACITY;
   #used = 0;
-  /** The first of those given back; each links to the next. */
+  /** Head of the linked list of free slots, or -1. */
   #free = -1;
 
   take(timeMs: number, sequence: number): number {
@@ -29,7 +34,7 @@ export class Slots {
     return slot;
   }
 
-  giveBack(slot: number): void {
+  release(slot: number): void {
     this.links[3 * slot] = this.#free;
     this.#free = slot;
   }
@@ -60,7 +65,7 @@ export class SlotHeap {
     this.#slots = slots;
   }
 
-  /** The least slot; -1 if there is none. */
+  /** Slot of the earliest event, or -1 if the heap is empty. */
   get first(): number {
     return this.#count > 0 ? this.#heap[0]! : -1;
   }
@@ -71,59 +76,59 @@ export class SlotHeap {
       grown.set(this.#heap);
       this.#heap = grown;
     }
-    this.#rise(slot, this.#count++);
+    this.#siftUp(slot, this.#count++);
   }
 
-  /** Takes out a slot that is in this heap. */
+  /** Removes a slot, which must be in this heap. */
   remove(slot: number): void {
-    const place = this.#slots.links[3 * slot]!;
+    const index = this.#slots.links[3 * slot]!;
     const last = this.#heap[--this.#count]!;
     if (last === slot) return;
-    if (place > 0 && this.#slots.isBefore(last, this.#heap[(place - 1) >> 2]!)) this.#rise(last, place);
-    else this.#sink(last, place);
+    if (index > 0 && this.#slots.isBefore(last, this.#heap[(index - 1) >> 2]!)) this.#siftUp(last, index);
+    else this.#siftDown(last, index);
   }
 
-  #rise(slot: number, from: number): void {
+  #siftUp(slot: number, from: number): void {
     const heap = this.#heap;
     const slots = this.#slots;
-    let place = from;
-    while (place > 0) {
-      const parentPlace = (place - 1) >> 2;
-      const parent = heap[parentPlace]!;
+    let index = from;
+    while (index > 0) {
+      const parentIndex = (index - 1) >> 2;
+      const parent = heap[parentIndex]!;
       if (!slots.isBefore(slot, parent)) break;
-      this.#put(parent, place);
-      place = parentPlace;
+      this.#put(parent, index);
+      index = parentIndex;
     }
-    this.#put(slot, place);
+    this.#put(slot, index);
   }
 
-  #sink(slot: number, from: number): void {
+  #siftDown(slot: number, from: number): void {
     const heap = this.#heap;
     const slots = this.#slots;
     const count = this.#count;
-    let place = from;
+    let index = from;
     for (;;) {
-      const firstChild = place * ARITY + 1;
+      const firstChild = index * ARITY + 1;
       if (firstChild >= count) break;
-      let leastPlace = firstChild;
-      let least = heap[firstChild]!;
+      let minIndex = firstChild;
+      let min = heap[firstChild]!;
       const end = Math.min(firstChild + ARITY, count);
-      for (let childPlace = firstChild + 1; childPlace < end; childPlace++) {
-        const child = heap[childPlace]!;
-        if (slots.isBefore(child, least)) {
-          least = child;
-          leastPlace = childPlace;
+      for (let childIndex = firstChild + 1; childIndex < end; childIndex++) {
+        const child = heap[childIndex]!;
+        if (slots.isBefore(child, min)) {
+          min = child;
+          minIndex = childIndex;
         }
       }
-      if (!slots.isBefore(least, slot)) break;
-      this.#put(least, place);
-      place = leastPlace;
+      if (!slots.isBefore(min, slot)) break;
+      this.#put(min, index);
+      index = minIndex;
     }
-    this.#put(slot, place);
+    this.#put(slot, index);
   }
 
-  #put(slot: number, place: number): void {
-    this.#heap[place] = slot;
-    this.#slots.links[3 * slot] = place;
+  #put(slot: number, index: number): void {
+    this.#heap[index] = slot;
+    this.#slots.links[3 * slot] = index;
   }
 }

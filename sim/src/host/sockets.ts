@@ -1,4 +1,4 @@
-/** Network of a simulated machine: its sockets, and names looked up in the world's table. */
+/** Implements `Network` for a simulated machine: sockets and name resolution. */
 import type {
   Address,
   Network,
@@ -15,32 +15,32 @@ import type { TcpComponents } from './tcp.ts';
 import { TcpEndpoint } from './tcp.ts';
 import { SimUdpSocket } from './udp.ts';
 
-/** What a machine's sockets need of the world around it. */
-export interface Surroundings {
+/** The parts of the world that sockets use. */
+export interface NetworkWorld {
   machineAt(address: string): Machine | undefined;
-  namesOf(name: string): readonly string[] | undefined;
+  addressesOf(name: string): readonly string[] | undefined;
   readonly nameLookupMs: number;
   readonly datagrams: Datagrams;
 }
 
 export class SimNetwork implements Network {
   readonly #components: TcpComponents;
-  readonly #surroundings: Surroundings;
+  readonly #networkWorld: NetworkWorld;
 
-  constructor(components: TcpComponents, surroundings: Surroundings) {
+  constructor(components: TcpComponents, networkWorld: NetworkWorld) {
     this.#components = components;
-    this.#surroundings = surroundings;
+    this.#networkWorld = networkWorld;
   }
 
   connectTcp(remote: Address, handler: TcpHandler, options?: { timeoutMs?: number }): TcpConnection {
     return this.connect(remote, handler, options?.timeoutMs);
   }
 
-  /** The same, for the simulator's own protocols. */
+  /** Like `connectTcp`, but returns the concrete endpoint type for use inside the simulator. */
   connect(remote: Address, handler: TcpHandler, timeoutMs?: number): TcpEndpoint {
     const { machine, process } = this.#components;
     const host = isLoopback(remote.host) ? remote.host : machine.address;
-    // Dead code leaves no mark on the machine that the next process runs on.
+    // A dead process must not use up ports, because that would affect the next process on the machine.
     const local = { host, port: process.isDead ? 0 : machine.listeners.ephemeral(host) };
     const endpoint = new TcpEndpoint(this.#components, {
       local,
@@ -55,7 +55,7 @@ export class SimNetwork implements Network {
     return this.listen(local, accept);
   }
 
-  /** The same, with the simulator's own connections. */
+  /** Like `listenTcp`, but passes the concrete endpoint type to `accept`. */
   listen(local: Address, accept: (connection: TcpEndpoint) => TcpHandler): Promise<TcpListener> {
     const { machine, process } = this.#components;
     return process.promise((resolve, reject) => {
@@ -81,7 +81,7 @@ export class SimNetwork implements Network {
       process.later(0, () => {
         try {
           const { machine } = this.#components;
-          const { datagrams, machineAt } = this.#surroundings;
+          const { datagrams, machineAt } = this.#networkWorld;
           resolve(new SimUdpSocket({ machine, process, datagrams, machineAt }, local, onMessage));
         } catch (error) {
           reject(error);
@@ -92,7 +92,7 @@ export class SimNetwork implements Network {
 
   joinMulticast(): Promise<UdpSocket> {
     const { process } = this.#components;
-    const error = new HostError('address-unavailable', 'The simulated network has no multicast.');
+    const error = new HostError('address-unavailable', 'The simulated network does not support multicast.');
     return process.promise((_, reject) => process.later(0, () => reject(error)));
   }
 
@@ -100,10 +100,10 @@ export class SimNetwork implements Network {
     const { process } = this.#components;
     return process.promise((resolve, reject) => {
       const isLiteral = addressFamily(name) !== undefined;
-      process.later(isLiteral ? 0 : this.#surroundings.nameLookupMs, () => {
-        const addresses = isLiteral ? [name] : this.#surroundings.namesOf(name);
+      process.later(isLiteral ? 0 : this.#networkWorld.nameLookupMs, () => {
+        const addresses = isLiteral ? [name] : this.#networkWorld.addressesOf(name);
         if (addresses !== undefined && addresses.length > 0) resolve(addresses);
-        else reject(new HostError('name-not-found', `No machine is called ${name}. Check the name.`));
+        else reject(new HostError('name-not-found', `Cannot resolve ${name}. Check the name.`));
       });
     });
   }
@@ -129,6 +129,6 @@ export class SimNetwork implements Network {
   }
 
   #machineAt(host: string): Machine | undefined {
-    return isLoopback(host) ? this.#components.machine : this.#surroundings.machineAt(host);
+    return isLoopback(host) ? this.#components.machine : this.#networkWorld.machineAt(host);
   }
 }

@@ -1,4 +1,6 @@
-/** A simulated file against the plain thing: arrays of bytes, one as it is and one as it was synced. */
+/**
+ * Compares SparseFile with a simple model: one byte array for the current data and one for the synced data.
+ */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Extent } from './extent.ts';
@@ -10,7 +12,7 @@ const SECTOR = 4_096;
 const SIZE = 10 * SECTOR;
 const FILM = new SyntheticSource('film');
 
-/** Written by pattern: cheap to make, and wrong if displaced by one. */
+/** Real bytes follow a pattern that is cheap to generate and exposes off-by-one errors. */
 const part: fc.Arbitrary<Extent> = fc.oneof(
   fc
     .tuple(fc.nat(255), fc.nat(2 * SECTOR))
@@ -64,7 +66,7 @@ const same = (a: Uint8Array, b: Uint8Array) => Buffer.compare(a, b) === 0;
 const bytesOf = (file: SparseFile) => file.read(0, file.length).bytes();
 const writes = fc.array(write, { maxLength: 8 });
 
-test('any writes read back as in one flat array, and the room they take is counted', () => {
+test('reads and space usage match the model after random writes', () => {
   fc.assert(
     fc.property(writes, fc.nat(SIZE), fc.nat(SIZE), (played, x, y) => {
       const { file, model } = play(played);
@@ -82,7 +84,7 @@ test('any writes read back as in one flat array, and the room they take is count
 });
 
 describe('power loss', () => {
-  test('takes back all that was written since the last sync, if all is lost', () => {
+  test('reverts all unsynced writes at a loss rate of 1', () => {
     fc.assert(
       fc.property(writes, (played) => {
         const { file, model } = play(played);
@@ -94,13 +96,13 @@ describe('power loss', () => {
     );
   });
 
-  test('takes nothing, if nothing is lost', () => {
+  test('keeps all writes at a loss rate of 0', () => {
     fc.assert(
       fc.property(writes, (played) => {
         const { file, model } = play(played);
         file.loseUnsynced(0, new RandomStream(1, 'loss'));
         expect(same(bytesOf(file), model.bytes.subarray(0, model.length))).toBe(true);
-        // What survived one power loss survives the next.
+        // Data that survived one power loss is durable.
         file.loseUnsynced(1, new RandomStream(1, 'loss'));
         expect(same(bytesOf(file), model.bytes.subarray(0, model.length))).toBe(true);
       }),
@@ -108,7 +110,7 @@ describe('power loss', () => {
     );
   });
 
-  test('else leaves each sector old or new, of growth a prefix, and what was synced', () => {
+  test('leaves each sector old or new, and keeps a prefix of the appended data', () => {
     let torn = 0;
     fc.assert(
       fc.property(writes, fc.integer(), (played, seed) => {
@@ -117,25 +119,25 @@ describe('power loss', () => {
         expect(file.length).toBeGreaterThanOrEqual(model.syncedLength);
         expect(file.length).toBeLessThanOrEqual(model.length);
         const bytes = bytesOf(file);
-        const fates = new Set<string>();
+        const outcomes = new Set<string>();
         for (let from = 0; from < file.length; from += SECTOR) {
-          // Beyond the synced length there is no old.
+          // There is no old data beyond the synced length.
           const to = Math.min(from + SECTOR, file.length);
           const old = Math.min(to, Math.max(from, model.syncedLength));
           const isNew = same(bytes.subarray(from, old), model.bytes.subarray(from, old));
           const isOld = same(bytes.subarray(from, old), model.synced.subarray(from, old));
           expect(isNew || isOld).toBe(true);
-          if (isNew !== isOld) fates.add(isNew ? 'new' : 'old');
+          if (isNew !== isOld) outcomes.add(isNew ? 'new' : 'old');
           expect(same(bytes.subarray(old, to), model.bytes.subarray(old, to))).toBe(true);
         }
-        if (fates.size === 2) torn++;
+        if (outcomes.size === 2) torn++;
       }),
       { numRuns: 200 },
     );
     expect(torn).toBeGreaterThan(0);
   });
 
-  test('a length that was set is kept, and what was written before it and not synced is a hole', () => {
+  test('keeps the length set by resize, and turns earlier unsynced writes into holes', () => {
     const file = new SparseFile();
     file.write(0, RealExtent.of(new Uint8Array(100).fill(1)));
     file.resize(1_000);
@@ -144,7 +146,7 @@ describe('power loss', () => {
     expect(bytesOf(file)).toEqual(new Uint8Array(1_000));
   });
 
-  test('what was cut off is gone, also after a power loss', () => {
+  test('does not restore truncated data', () => {
     const file = new SparseFile();
     file.write(0, RealExtent.of(new Uint8Array(100).fill(1)));
     file.sync();
@@ -155,7 +157,7 @@ describe('power loss', () => {
     expect(bytesOf(file)).toEqual(new Uint8Array(60).fill(1));
   });
 
-  test('of a file of terabytes costs no more than of a large one', () => {
+  test('handles a 4 TiB file without visiting every sector', () => {
     const file = new SparseFile();
     file.resize(2 ** 42);
     file.sync();
@@ -167,7 +169,7 @@ describe('power loss', () => {
   });
 });
 
-test('a torn write leaves whole sectors of what was there, and of growth a prefix', () => {
+test('a torn write leaves each existing sector old or new, and keeps a prefix of the appended data', () => {
   let torn = 0;
   fc.assert(
     fc.property(writes, write, fc.integer(), (played, { offset, extent }, seed) => {
@@ -179,23 +181,23 @@ test('a torn write leaves whole sectors of what was there, and of growth a prefi
       model.write(at, extent);
       expect(file.length).toBeLessThanOrEqual(model.length);
       const bytes = bytesOf(file);
-      const fates = new Set<string>();
+      const outcomes = new Set<string>();
       for (let from = 0; from < oldLength; from += SECTOR) {
         const to = Math.min(from + SECTOR, oldLength);
         const isNew = same(bytes.subarray(from, to), model.bytes.subarray(from, to));
         const isOld = same(bytes.subarray(from, to), old.subarray(from, to));
         expect(isNew || isOld).toBe(true);
-        if (isNew !== isOld) fates.add(isNew ? 'new' : 'old');
+        if (isNew !== isOld) outcomes.add(isNew ? 'new' : 'old');
       }
       expect(same(bytes.subarray(oldLength), model.bytes.subarray(oldLength, file.length))).toBe(true);
-      if (fates.size === 2) torn++;
+      if (outcomes.size === 2) torn++;
     }),
     { numRuns: 200 },
   );
   expect(torn).toBeGreaterThan(0);
 });
 
-test('corrupt sectors are wrong in every byte, the others right, and holes stay holes', () => {
+test('corrupt() changes every stored byte of the affected sectors and nothing else', () => {
   fc.assert(
     fc.property(writes, fc.nat(SIZE), fc.nat(SECTOR), (played, offset, length) => {
       const { file, model } = play(played);
@@ -213,7 +215,7 @@ test('corrupt sectors are wrong in every byte, the others right, and holes stay 
   );
 });
 
-test('a file written block by block in any order is one run in the end', () => {
+test('blocks written out of order merge into one extent', () => {
   const blocks = Array.from({ length: 64 }, (_, i) => i * SECTOR).sort(
     (a, b) => ((a * 7) % 13) - ((b * 7) % 13),
   );

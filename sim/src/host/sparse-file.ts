@@ -1,21 +1,21 @@
 /**
- * The content of one simulated file, and what of it a power loss may still take back. What was never
- * written reads as zeros and takes no room.
+ * The data of one simulated file. Tracks unsynced writes so that a power loss can revert them. Ranges that
+ * were never written (holes) read as zeros and use no space.
  */
 import type { Extent } from './extent.ts';
 import { joinExtents, partsOf, Zeros } from './extent.ts';
 import { ExtentMap } from './extent-map.ts';
 import type { RandomStream } from './random-stream.ts';
 
-/** What a disk writes whole or not at all. */
+/** The unit that a disk writes atomically. */
 const SECTOR_BYTES = 4_096;
-/** Of a longer range, this many parts are torn apart, each of whole sectors. */
+/** Limits the cost of tearing a long range: it is split into about this many groups of sectors. */
 const MAX_TORN_PARTS = 1_024;
 
 export class SparseFile {
-  readonly #now = new ExtentMap();
+  readonly #current = new ExtentMap();
   #length = 0;
-  /** What was at the last sync where the file was written since, below the length it had then. */
+  /** Previous contents of the ranges overwritten since the last sync, up to `#syncedLength`. */
   #before: ExtentMap | undefined;
   #syncedLength = 0;
 
@@ -23,28 +23,28 @@ export class SparseFile {
     return this.#length;
   }
 
-  /** Bytes that take room on the disk: those written, holes left out. */
+  /** Disk space used, excluding holes. */
   get storedBytes(): number {
-    return this.#now.storedBytes;
+    return this.#current.storedBytes;
   }
 
-  /** How many bytes of a range are holes yet, that is, by how much writing it would grow the file. */
+  /** Returns the additional disk space that writing this range would use. */
   missingIn(offset: number, length: number): number {
-    return this.#now.missingIn(offset, length);
+    return this.#current.missingIn(offset, length);
   }
 
-  /** The range, which must lie inside the file. */
+  /** Reads a range, which must be within the file. */
   read(offset: number, length: number): Extent {
-    return this.#now.read(offset, length);
+    return this.#current.read(offset, length);
   }
 
   write(offset: number, extent: Extent): void {
-    this.#keepBefore(offset, Math.min(offset + extent.length, this.#syncedLength));
-    this.#now.write(offset, written(extent));
+    this.#saveSyncedData(offset, Math.min(offset + extent.length, this.#syncedLength));
+    this.#current.write(offset, written(extent));
     this.#length = Math.max(this.#length, offset + extent.length);
   }
 
-  /** A write that a crash cut short: of the file's growth a prefix is there, of the rest some sectors. */
+  /** Simulates a write interrupted by a crash. Overwrites random sectors and appends only a random prefix. */
   writeTorn(offset: number, extent: Extent, random: RandomStream): void {
     const end = offset + extent.length;
     const inside = Math.min(Math.max(this.#length, offset), end);
@@ -54,7 +54,7 @@ export class SparseFile {
     if (grown > 0) this.write(inside, extent.sub(inside - offset, inside - offset + grown));
   }
 
-  /** Grows with a hole, or is cut, durably. */
+  /** Truncates the file or extends it with a hole. The change survives power loss. */
   resize(length: number): void {
     if (length < this.#length) {
       this.#truncate(length);
@@ -76,23 +76,23 @@ export class SparseFile {
     this.#syncedLength = this.#length;
   }
 
-  /** Makes stored bytes of a range, to whole sectors, silently wrong. */
+  /** Corrupts the stored bytes of all sectors that overlap a range. */
   corrupt(offset: number, length: number): void {
     const from = Math.floor(offset / SECTOR_BYTES) * SECTOR_BYTES;
     const to = Math.min(Math.ceil((offset + length) / SECTOR_BYTES) * SECTOR_BYTES, this.#length);
     const wrong: { readonly at: number; readonly extent: Extent }[] = [];
-    for (const { offset: start, extent } of this.#now.entries()) {
+    for (const { offset: start, extent } of this.#current.entries()) {
       const cutFrom = Math.max(from - start, 0);
       const cutTo = Math.min(to - start, extent.length);
       if (cutFrom < cutTo)
         wrong.push({ at: start + cutFrom, extent: extent.sub(cutFrom, cutTo).corrupted() });
     }
-    for (const { at, extent } of wrong) this.#now.write(at, extent);
+    for (const { at, extent } of wrong) this.#current.write(at, extent);
   }
 
   /**
-   * Power loss: each sector written since the last sync is lost with the probability `lossRate`. A file
-   * that grew keeps a prefix of its growth, of any number of bytes.
+   * Simulates power loss. Each unsynced sector is reverted with probability `lossRate`. Appended data is
+   * truncated within its first lost sector.
    */
   loseUnsynced(lossRate: number, random: RandomStream): void {
     const partBytes = tornPartBytes(this.#before?.storedBytes ?? 0);
@@ -114,29 +114,29 @@ export class SparseFile {
   }
 
   #truncate(length: number): void {
-    this.#now.clear(length, this.#length - length);
+    this.#current.clear(length, this.#length - length);
     this.#length = length;
   }
 
-  /** Remembers what is in a range, where it is not remembered yet. */
-  #keepBefore(from: number, to: number): void {
+  /** Saves the synced contents of a range before they are first overwritten. */
+  #saveSyncedData(from: number, to: number): void {
     if (from >= to) return;
     this.#before ??= new ExtentMap();
     for (const [start, end] of this.#before.gaps(from, to - from))
-      this.#before.write(start, this.#now.read(start, end - start));
+      this.#before.write(start, this.#current.read(start, end - start));
   }
 
   #restore(offset: number, extent: Extent): void {
     let at = offset;
     for (const part of partsOf(extent)) {
-      if (part instanceof Zeros && part.isHole) this.#now.clear(at, part.length);
-      else this.#now.write(at, part);
+      if (part instanceof Zeros && part.isHole) this.#current.clear(at, part.length);
+      else this.#current.write(at, part);
       at += part.length;
     }
   }
 }
 
-/** Holes that are written become zeros, which take room. */
+/** Converts holes into written zeros, which use disk space. */
 function written(extent: Extent): Extent {
   const parts = partsOf(extent);
   if (!parts.some((part) => part instanceof Zeros && part.isHole)) return extent;
@@ -147,12 +147,12 @@ function tornParts(from: number, to: number): Iterable<[from: number, to: number
   return partsBetween(from, to, tornPartBytes(to - from));
 }
 
-/** Whole sectors: one, but of a long range so many that its parts are not too many to tell apart. */
+/** Returns the unit in which a range is torn: one sector, or several for a long range. */
 function tornPartBytes(lengthBytes: number): number {
   return SECTOR_BYTES * Math.max(1, Math.ceil(lengthBytes / SECTOR_BYTES / MAX_TORN_PARTS));
 }
 
-/** The range, cut at multiples of `partBytes`. */
+/** Splits a range at multiples of `partBytes`. */
 function* partsBetween(from: number, to: number, partBytes: number): Generator<[from: number, to: number]> {
   for (let at = from; at < to; ) {
     const next = Math.min(to, (Math.floor(at / partBytes) + 1) * partBytes);

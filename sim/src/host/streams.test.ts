@@ -1,4 +1,4 @@
-/** Streams over simulated links and paths: how fast they are, how they share, and that they lose nothing. */
+/** Tests the throughput, fairness and reliability of simulated TCP streams. */
 import type { TcpConnection, TcpHandler } from '@skep/p2p-core/host';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -8,10 +8,10 @@ import { SimWorld } from './sim-world.ts';
 
 const SEGMENT_BYTES = 1_448;
 const FIRST_WINDOW_BYTES = 10 * SEGMENT_BYTES;
-/** Share of what a link carries that is not headers. */
+/** Fraction of the bytes on the wire that are data, not headers. */
 const PAYLOAD_SHARE = SEGMENT_BYTES / (SEGMENT_BYTES + 52);
 
-/** Takes everything, and notes when how much of it was there. */
+/** Consumes and counts all bytes, and records the time of the last arrival. */
 class Sink implements TcpHandler {
   bytes = 0;
   lastMs = 0;
@@ -36,7 +36,7 @@ class Sink implements TcpHandler {
 
 type Links = Omit<SimHostOptions, 'address'>;
 
-/** A world of machines 10.0.0.1 and on, which accept connections at port 80; accepted ends are sinks. */
+/** Creates machines at 10.0.0.1, 10.0.0.2 and so on. Each listens on port 80 with `Sink` handlers. */
 async function worldOf(network: NonNullable<SimWorldOptions['network']>, links: readonly Links[]) {
   const world = new SimWorld({ seed: 1, network });
   const hosts = links.map((link, i) => world.createHost({ address: `10.0.0.${i + 1}`, ...link }));
@@ -50,7 +50,7 @@ async function worldOf(network: NonNullable<SimWorldOptions['network']>, links: 
     }),
   );
   await world.complete(Promise.all(listening));
-  /** Both ends of a new connection, once it is open. */
+  /** Opens a connection and returns both ends. */
   const connect = async (from: number, to: number): Promise<{ near: Sink; far: Sink }> => {
     const near = new Sink(world);
     const opened = new Promise<void>((resolve) => {
@@ -66,9 +66,9 @@ async function worldOf(network: NonNullable<SimWorldOptions['network']>, links: 
 
 const pattern = (length: number) => new Uint8Array(length).map((_, i) => (i * 31 + (i >> 8) * 7) & 255);
 
-describe('how fast a stream is', () => {
+describe('throughput', () => {
   test.each([50_000, 1_250_000, 12_500_000])(
-    'it fills an uplink of %i bytes a second to the percent',
+    'a stream fills an uplink of %i bytes per second to within 1 percent',
     async (rate) => {
       const { world, connect } = await worldOf({ latencyMs: 5 }, [{ upBytesPerSecond: rate }, {}]);
       const { near, far } = await connect(0, 1);
@@ -97,7 +97,7 @@ describe('how fast a stream is', () => {
     }
   });
 
-  test('a window of 1 MiB bounds it on a long path', async () => {
+  test('the 1 MiB receive window limits a stream on a high-latency path', async () => {
     const { world, connect } = await worldOf({ latencyMs: 100 }, [{}, {}]);
     const { near, far } = await connect(0, 1);
     near.connection.send(new Uint8Array(40 * 2 ** 20));
@@ -109,7 +109,7 @@ describe('how fast a stream is', () => {
 
   // Mathis, Semke, Mahdavi and Ott 1997: MSS / RTT * sqrt(3/2) / sqrt(p).
   test.each([0.001, 0.003, 0.01, 0.03])(
-    'under a loss of %f it is near what Mathis et al. found',
+    'throughput at a loss rate of %f is close to the Mathis formula',
     async (lossRate) => {
       const network = { latencyMs: 50, lossRate: 0 };
       const { world, connect } = await worldOf(network, [{}, {}]);
@@ -123,7 +123,7 @@ describe('how fast a stream is', () => {
     },
   );
 
-  test('a connection that nobody lets in through a NAT times out; the way out works both ways', async () => {
+  test('behind a NAT, inbound connections time out and outbound connections can receive data', async () => {
     const { world, hosts, connect } = await worldOf({ latencyMs: 10 }, [{ nat: 'restricted' }, {}]);
     const refused = new Sink(world);
     hosts[1]!.net.connectTcp({ host: hosts[0]!.address, port: 80 }, refused, { timeoutMs: 5_000 });
@@ -136,8 +136,8 @@ describe('how fast a stream is', () => {
   });
 });
 
-describe('how streams share', () => {
-  test('one uplink: evenly, and a third has a third from when it starts', async () => {
+describe('fairness', () => {
+  test('streams share an uplink equally, including one that starts later', async () => {
     const { world, connect } = await worldOf({ latencyMs: { minMs: 5, maxMs: 60 } }, [
       { upBytesPerSecond: 1e6 },
       {},
@@ -164,7 +164,7 @@ describe('how streams share', () => {
       expect(Math.abs(share - 1 / 3)).toBeLessThan(0.005);
   });
 
-  test('one downlink: three senders evenly, near or far, and the link is full', async () => {
+  test('three senders fill a downlink and share it equally, regardless of latency', async () => {
     const latencyMs = (from: string, to: string) => (from.endsWith('2') || to.endsWith('2') ? 5 : 40);
     const { world, connect } = await worldOf({ latencyMs }, [
       { downBytesPerSecond: 1e6 },
@@ -197,7 +197,7 @@ describe('how streams share', () => {
     expect(fast.far.bytes / 27e6 / PAYLOAD_SHARE).toBeCloseTo(1, 1);
   });
 
-  test('small messages of others do not wait for bulk', async () => {
+  test('small messages do not wait for bulk data on other connections', async () => {
     const { world, connect } = await worldOf({ latencyMs: 20 }, [
       { upBytesPerSecond: 250_000 },
       {},
@@ -209,26 +209,26 @@ describe('how streams share', () => {
     const small = await connect(0, 1);
     for (const to of [2, 3, 4, 5]) (await connect(0, to)).near.connection.send(new Uint8Array(20e6));
     await world.run({ untilMs: world.nowMs + 1_000 });
-    let mostMs = 0;
+    let maxMs = 0;
     for (let round = 1; round <= 50; round++) {
       const sentMs = world.nowMs;
       small.near.connection.send(new Uint8Array(17));
       await world.run({ until: () => small.far.bytes === round * 17 });
-      mostMs = Math.max(mostMs, small.far.lastMs - sentMs);
+      maxMs = Math.max(maxMs, small.far.lastMs - sentMs);
       await world.run({ untilMs: world.nowMs + 37 });
     }
-    // A packet of each other flow takes 6 ms each.
-    expect(mostMs).toBeLessThan(20 + 4 * 6);
+    // Allow the latency plus one 6 ms packet from each of the four bulk flows.
+    expect(maxMs).toBeLessThan(20 + 4 * 6);
   });
 });
 
-describe('bytes', () => {
+describe('reliability', () => {
   interface Step {
     readonly atMs: number;
     readonly what: 'send' | 'sendBack' | 'pause' | 'resume' | 'cut' | 'cutOut' | 'heal' | 'rate';
     readonly amount: number;
   }
-  /** Slower ones take longer over a single segment than a connection waits after a loss: those may well fail. */
+  /** On slower links, a retransmission can take so long that the connection correctly times out. */
   const slowestBytesPerSecond = 2_000;
   const steps = fc.array(
     fc.record<Step>({
@@ -252,8 +252,8 @@ describe('bytes', () => {
   const rates = fc.constantFrom(Number.POSITIVE_INFINITY, 30_000, 500_000, 1e7);
   const links = fc.record({ upBytesPerSecond: rates, downBytesPerSecond: rates });
 
-  /** Keeps what it gets, leaving some of each view for later. */
-  class Keeper implements TcpHandler {
+  /** Collects the received bytes. Sometimes leaves the last five bytes of a view unconsumed. */
+  class Collector implements TcpHandler {
     readonly parts: Uint8Array[] = [];
     length = 0;
     isOpen = false;
@@ -281,7 +281,7 @@ describe('bytes', () => {
     }
   }
 
-  test('come in order, each once, whatever pauses, cuts, losses and rates do', async () => {
+  test('bytes arrive once and in order despite pauses, cuts, loss and rate changes', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.nat(),
@@ -294,8 +294,8 @@ describe('bytes', () => {
           const world = new SimWorld({ seed, network });
           const near: SimHost = world.createHost({ address: '10.0.0.1', ...a });
           const far: SimHost = world.createHost({ address: '10.0.0.2', ...b });
-          const client = new Keeper();
-          const server = new Keeper();
+          const client = new Collector();
+          const server = new Collector();
           let accepted: TcpConnection | undefined;
           await world.complete(
             far.net.listenTcp({ host: far.address, port: 80 }, (connection) => {
@@ -306,7 +306,7 @@ describe('bytes', () => {
           const connection = near.net.connectTcp({ host: far.address, port: 80 }, client, {
             timeoutMs: 60_000,
           });
-          // A handshake in such weather may fail, and rightly.
+          // Connect before enabling loss, which could make the handshake fail.
           await world.run({ until: () => client.isOpen && server.isOpen });
           network.lossRate = lossRate;
           const sent: Uint8Array[] = [];
@@ -338,18 +338,18 @@ describe('bytes', () => {
           });
           await world.run({ untilMs: startMs + 3_600_000 });
           const expected = (parts: Uint8Array[]) => Buffer.concat(parts);
-          for (const [keeper, parts] of [
+          for (const [collector, parts] of [
             [server, sent],
             [client, sentBack],
           ] as const) {
-            const whole = keeper.whole();
+            const whole = collector.whole();
             const all = expected(parts);
-            // What is lost of the end of a stream that failed is the end; all else is what was sent.
+            // Even a failed stream must deliver a prefix of the sent data.
             expect(Buffer.compare(whole, all.subarray(0, whole.length))).toBe(0);
             if (server.closed === 'end' && client.closed === 'end')
               expect(whole.length).toBe(all.length - left(whole, all));
           }
-          // Where a reset may get lost too, one end may never hear that the other gave up.
+          // Under heavy loss, one end may time out and its reset may be lost too.
           if (lossRate < 0.3) expect([server.closed, client.closed]).toEqual(['end', 'end']);
         },
       ),
@@ -357,6 +357,6 @@ describe('bytes', () => {
     );
   }, 60_000);
 
-  /** A Keeper leaves five bytes for ever if nothing comes after them. */
+  /** A Collector never consumes its five leftover bytes unless more data follows. */
   const left = (whole: Uint8Array, all: Uint8Array) => (whole.length < all.length ? 5 : 0);
 });

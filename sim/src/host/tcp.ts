@@ -1,8 +1,9 @@
 /**
- * One end of a simulated TCP connection: handshake, orderly end, reset, and the meeting of the two stream
- * halves with the process's handler. What the kernel does (accept, acknowledge, retransmit, refuse) goes on
- * while the process is paused; the handler is called through the process's gate. How bytes get from end to
- * end is in data-path.ts.
+ * One end of a simulated TCP connection. It handles the handshake, close and reset, and connects the send and
+ * receive streams to the handler. See data-path.ts for data transfer.
+ *
+ * Kernel work (accepting, refusing, acknowledging and retransmitting) continues while the process is paused.
+ * Handler calls wait until it resumes.
  */
 import type {
   Address,
@@ -25,7 +26,7 @@ export type TcpComponents = DataPathComponents;
 export interface TcpEnds {
   readonly local: Address;
   readonly remote: Address;
-  /** The machine at the other end; undefined where the address is nobody's. */
+  /** Undefined if no machine has the remote address. */
   readonly remoteMachine: Machine | undefined;
 }
 
@@ -43,12 +44,12 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
   #peer: TcpEndpoint | undefined;
   #phase: 'connecting' | 'opening' | 'open' | 'closed' = 'connecting';
   #handshake: Handshake | undefined;
-  /** The kernel has forgotten the connection: what still arrives is answered with a reset. */
-  #isGone = false;
-  #isEndTold = false;
+  /** Whether the kernel has discarded the connection. If so, incoming data triggers a reset. */
+  #isDiscarded = false;
+  #isEndReported = false;
   #wasAboveHighWater = false;
   #isInputHeld = false;
-  /** A paused process will look into the stream when it goes on. */
+  /** Whether a delivery is already queued for when the paused process resumes. */
   #isDeliveryHeld = false;
 
   constructor(components: TcpComponents, ends: TcpEnds) {
@@ -100,7 +101,7 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
   close(): void {
     if (!this.#canSend()) return;
     this.#sender.end();
-    this.#finishIfOver();
+    this.#finishIfDone();
   }
 
   destroy(error?: HostError): void {
@@ -113,11 +114,11 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
     if (this.#isInputHeld === isHeld || this.#phase === 'closed') return;
     this.#isInputHeld = isHeld;
     if (isHeld) return;
-    this.#receiver.showAgain();
+    this.#receiver.redeliver();
     this.#components.process.later(0, () => this.#deliver());
   }
 
-  // -------------------------------------------------------------- the simulator's own side
+  // -------------------------------------------------------------- simulator API
 
   /** Starts the handshake. */
   connect(handler: TcpHandler, timeoutMs?: number): void {
@@ -126,7 +127,7 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
     this.#handshake.start(timeoutMs);
   }
 
-  /** The listener's end: the process is asked for its handler when it runs. */
+  /** Sets up the server end. Calls `accept` to get the handler as soon as the process is running. */
   accepted(accept: (connection: TcpConnection) => TcpHandler): void {
     this.#phase = 'opening';
     this.#sender.isOpen = true;
@@ -137,10 +138,10 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
     });
   }
 
-  /** The process or machine ended. A kernel that lives tells the peer, a machine without power does not. */
-  abandon(tellPeer: boolean): void {
-    if (tellPeer) this.#reset();
-    this.#isGone = true;
+  /** Drops the connection after a crash. A process crash resets the peer, but a power loss does not. */
+  abandon(resetPeer: boolean): void {
+    if (resetPeer) this.#reset();
+    this.#isDiscarded = true;
     this.#phase = 'closed';
     this.#sender.drop();
     this.#receiver.drop();
@@ -148,15 +149,15 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
 
   // -------------------------------------------------------------- DataPathOwner
 
-  get isGone(): boolean {
-    return this.#isGone;
+  get isDiscarded(): boolean {
+    return this.#isDiscarded;
   }
 
-  takesData(): boolean {
-    // A reset may get lost: then what arrived comes again, and finds another one.
-    if (this.#isGone) this.#sendReset();
-    // Of what comes before the answer to our SYN nothing is kept.
-    return !this.#isGone && this.#phase !== 'connecting';
+  acceptsData(): boolean {
+    // Send a reset for every chunk, because an earlier reset may have been lost.
+    if (this.#isDiscarded) this.#sendReset();
+    // Discard data that arrives before the SYN-ACK.
+    return !this.#isDiscarded && this.#phase !== 'connecting';
   }
 
   onArrived(): void {
@@ -170,17 +171,16 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
         if (this.#phase === 'open') this.#enter(() => this.#handler?.onDrain?.());
       });
     }
-    this.#finishIfOver();
+    this.#finishIfDone();
   }
 
   onStalled(): void {
-    this.#isGone = true;
-    this.#finish(new HostError('timeout', `${this.remote.host} stopped acknowledging what was sent.`));
+    this.#isDiscarded = true;
+    this.#finish(new HostError('timeout', `${this.remote.host} stopped acknowledging data.`));
   }
 
   // -------------------------------------------------------------- handshake
 
-  /** See HandshakeOwner. */
   sendSyn(): boolean {
     const remoteMachine = this.#remoteMachine;
     if (remoteMachine === undefined) return false;
@@ -190,15 +190,14 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
     return true;
   }
 
-  /** See HandshakeOwner. */
-  giveUp(error: HostError): void {
+  onConnectFailed(error: HostError): void {
     this.#reset();
     this.#finish(error);
   }
 
   /** Runs at the remote machine. */
   #synArrives(remoteMachine: Machine): void {
-    if (!remoteMachine.isOn || this.#isGone) return;
+    if (!remoteMachine.isOn || this.#isDiscarded) return;
     if (this.#peer !== undefined) {
       this.#peer.#answerSyn();
       return;
@@ -214,13 +213,13 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
 
   #accept(listener: ListenerBinding): void {
     const peer = listener.makeEndpoint(this);
-    this.#meet(peer);
-    peer.#meet(this);
+    this.#setPeer(peer);
+    peer.#setPeer(this);
     peer.#answerSyn();
     listener.accept(peer);
   }
 
-  #meet(peer: TcpEndpoint): void {
+  #setPeer(peer: TcpEndpoint): void {
     this.#peer = peer;
     this.#data.peer = peer.#data;
   }
@@ -234,15 +233,15 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
     const { fabric, machine } = this.#components;
     fabric.sendControl(remoteMachine, machine, 0, () => {
       if (this.#phase !== 'connecting') return;
-      this.#isGone = true;
+      this.#isDiscarded = true;
       const { host, port } = this.remote;
-      this.#finish(new HostError('refused', `Nobody listens at port ${port} of ${host}.`));
+      this.#finish(new HostError('refused', `Connection refused: nothing is listening on ${host}:${port}.`));
     });
   }
 
-  /** The answer to our SYN is here. */
+  /** Handles the SYN-ACK. */
   #establish(): void {
-    if (this.#isGone) this.#sendReset();
+    if (this.#isDiscarded) this.#sendReset();
     if (this.#phase !== 'connecting') return;
     this.#handshake?.end();
     this.#handshake = undefined;
@@ -259,9 +258,9 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
     this.#deliver();
   }
 
-  // -------------------------------------------------------------- the process
+  // -------------------------------------------------------------- delivery to the handler
 
-  /** Whether the handler may be given more. */
+  /** Whether the handler can receive more data. */
   get isOpen(): boolean {
     return this.#phase === 'open' && !this.#isInputHeld;
   }
@@ -285,16 +284,16 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
       this.#fail(error);
     }
     this.#data.noteRead();
-    if (!this.#isInputOver || this.#isEndTold || this.#phase !== 'open') return;
-    this.#isEndTold = true;
+    if (!this.#isInputDone || this.#isEndReported || this.#phase !== 'open') return;
+    this.#isEndReported = true;
     if (handler.onEnd === undefined) this.close();
     else this.#enter(() => handler.onEnd?.());
-    this.#finishIfOver();
+    this.#finishIfDone();
   }
 
-  /** Whether the handler has been shown all that the peer will ever send. */
-  get #isInputOver(): boolean {
-    return this.#data.hasPeerEnded && this.#receiver.isShown && !this.#isInputHeld;
+  /** Whether the peer has sent its FIN and the handler has seen all data before it. */
+  get #isInputDone(): boolean {
+    return this.#data.hasPeerEnded && this.#receiver.isDelivered && !this.#isInputHeld;
   }
 
   #pump(): void {
@@ -303,7 +302,7 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
     if (sender.queuedBytes > HIGH_WATER_BYTES) this.#wasAboveHighWater = true;
   }
 
-  // -------------------------------------------------------------- ends
+  // -------------------------------------------------------------- closing
 
   #failRead(error: unknown): void {
     const failure =
@@ -312,10 +311,10 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
     this.destroy(failure);
   }
 
-  /** Tells the peer's kernel and forgets the connection. */
+  /** Discards the connection and sends a reset to the peer. */
   #reset(): void {
-    if (this.#isGone) return;
-    this.#isGone = true;
+    if (this.#isDiscarded) return;
+    this.#isDiscarded = true;
     this.#sendReset();
   }
 
@@ -325,16 +324,16 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
   }
 
   #resetArrives(): void {
-    if (this.#isGone || !this.#components.machine.isOn) return;
-    this.#isGone = true;
-    this.#finish(new HostError('reset', `${this.remote.host} broke the connection off.`));
+    if (this.#isDiscarded || !this.#components.machine.isOn) return;
+    this.#isDiscarded = true;
+    this.#finish(new HostError('reset', `${this.remote.host} reset the connection.`));
   }
 
-  #finishIfOver(): void {
-    if (this.#sender.isEndSent && this.#isInputOver) this.#finish(undefined);
+  #finishIfDone(): void {
+    if (this.#sender.isEndSent && this.#isInputDone) this.#finish(undefined);
   }
 
-  /** Tells the process, once. An orderly end leaves the sender to have its last bytes acknowledged. */
+  /** Closes the endpoint and calls `onClose` once. After a normal close, the sender can still retransmit. */
   #finish(error: HostError | undefined): void {
     if (this.#phase === 'closed') return;
     this.#phase = 'closed';
@@ -342,19 +341,19 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
     machine.connections.delete(this);
     this.#handshake?.end();
     this.#handshake = undefined;
-    if (this.#isGone) this.#sender.drop();
+    if (this.#isDiscarded) this.#sender.drop();
     this.#receiver.drop();
     const handler = this.#handler;
     if (handler !== undefined) process.later(0, () => handler.onClose(error));
   }
 
-  // -------------------------------------------------------------- small things
+  // -------------------------------------------------------------- helpers
 
   #canSend(): boolean {
     return this.#phase !== 'closed' && !this.#sender.wantsEnd && !this.#components.process.isDead;
   }
 
-  /** Calls the handler; a throw costs the connection. */
+  /** Calls the handler. An exception destroys the connection. */
   #enter(callback: () => void): void {
     this.#components.process.enter(() => {
       try {
@@ -366,12 +365,12 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
   }
 
   #fail(error: unknown): void {
-    // The Host's own verdict on the bytes is told to the handler, not reported as its mistake.
+    // `too-large` is caused by the peer. Pass it to `onClose` without reporting a handler bug.
     if (error instanceof HostError && error.code === 'too-large') {
       this.destroy(error);
       return;
     }
     this.#components.process.report(error);
-    this.destroy(new HostError('io', 'The handler of the connection threw.', { cause: error }));
+    this.destroy(new HostError('io', 'The connection handler threw an exception.', { cause: error }));
   }
 }

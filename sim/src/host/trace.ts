@@ -1,6 +1,6 @@
 /**
- * A digest of everything that crossed the simulated network, in order. Two runs with one hash took the
- * same course; the first divergence of a run that should replay is found by `onEntry`.
+ * A running hash of network traffic and process events. Equal hashes show that two runs had the same events
+ * in the same order. If the hashes differ, use `onEntry` to find the first difference.
  */
 
 export type TraceKind =
@@ -38,7 +38,7 @@ const KINDS: Record<TraceKind, number> = {
 
 const FNV_PRIME = 0x01000193;
 
-/** What the trace needs of a machine: its number in order of creation, and its address for `onEntry`. */
+/** Identifies a machine: by creation order in the hash, and by address in `onEntry`. */
 export interface TracedMachine {
   readonly ordinal: number;
   readonly address: string;
@@ -66,7 +66,7 @@ export class Trace {
     this.#onEntry?.({ timeMs, kind, from: from.address, to: to.address, lengthBytes });
   }
 
-  /** 16 hex digits over all entries so far. */
+  /** Returns the hash of all entries so far, as 16 hex digits. */
   hash(): string {
     return hex(this.#high) + hex(this.#low);
   }

@@ -1,4 +1,4 @@
-/** The UDP sockets of a simulated machine: what of a datagram's way lies within its process. */
+/** A UDP socket on a simulated machine. See datagrams.ts for transport between machines. */
 import type { Address, UdpSocket } from '@skep/p2p-core/host';
 import type { Datagram, Datagrams } from './datagrams.ts';
 import type { Machine, UdpBinding } from './machine.ts';
@@ -13,7 +13,7 @@ export interface UdpComponents {
 }
 
 const MAX_MESSAGE_BYTES = 65_507;
-/** What a paused process's socket keeps; more is lost, as in a real kernel. */
+/** Max bytes buffered while the process is paused. Further datagrams are dropped, as in a real kernel. */
 const RECEIVE_BUFFER_BYTES = 256 * 1024;
 
 export class SimUdpSocket implements UdpSocket, UdpBinding {
@@ -23,7 +23,7 @@ export class SimUdpSocket implements UdpSocket, UdpBinding {
   readonly #machine: Machine;
   readonly #process: SimProcess;
   readonly #onMessage: (message: Uint8Array, from: Address) => void;
-  /** What receivers see as the sender, by whether they are on this machine. */
+  /** Source address that receivers see on loopback traffic. All other traffic uses `#source`. */
   readonly #loopbackSource: Address;
   readonly #source: Address;
   #isClosed = false;
@@ -55,7 +55,7 @@ export class SimUdpSocket implements UdpSocket, UdpBinding {
     if (remote === undefined) {
       if (isLoopback(to.host))
         datagrams.send(message, machine, this.#loopbackSource, machine, to.host, to.port);
-      // A socket of the loopback interface reaches nothing else.
+      // A socket bound to a loopback address cannot reach other addresses.
     } else if (!isLoopback(this.local.host))
       datagrams.send(message, machine, this.#source, remote, remote.address, to.port);
   }
@@ -67,8 +67,8 @@ export class SimUdpSocket implements UdpSocket, UdpBinding {
   }
 
   arrive(datagram: Datagram): void {
-    if (this.#process.state === 'paused') this.#keep(datagram);
-    else this.#show(datagram);
+    if (this.#process.state === 'paused') this.#buffer(datagram);
+    else this.#deliver(datagram);
   }
 
   prefetch(step: number): number {
@@ -76,7 +76,7 @@ export class SimUdpSocket implements UdpSocket, UdpBinding {
     return (this.#process.isDead ? 1 : 0) ^ this.#onMessage.length;
   }
 
-  #keep(datagram: Datagram): void {
+  #buffer(datagram: Datagram): void {
     const { length } = datagram.message;
     if (this.#waitingBytes + length > RECEIVE_BUFFER_BYTES) {
       datagram.recycle();
@@ -85,12 +85,14 @@ export class SimUdpSocket implements UdpSocket, UdpBinding {
     this.#waitingBytes += length;
     this.#process.enter(() => {
       this.#waitingBytes -= length;
-      this.#show(datagram);
+      this.#deliver(datagram);
     });
   }
 
-  /** The view is borrowed: a handler that keeps it finds noise in it later. A throw costs the socket. */
-  #show(datagram: Datagram): void {
+  /**
+   * Calls the handler with a borrowed view, which is overwritten afterwards. An exception closes the socket.
+   */
+  #deliver(datagram: Datagram): void {
     if (!this.#isClosed && !this.#process.isDead) {
       try {
         this.#onMessage(datagram.message, datagram.source);

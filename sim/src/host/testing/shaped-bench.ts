@@ -1,14 +1,14 @@
-/** Two machines under ShapedHost in one simulated world, and connections between them: what its tests are made of. */
+/** Test helpers for ShapedHost: two simulated machines and connections between them. */
 import type { Host, HostError, TcpConnection } from '@skep/p2p-core/host';
 import { ShapedHost } from '@skep/p2p-core/host/shaped';
 import { SimWorld } from '../sim-world.ts';
 
 export const A = '10.0.0.1';
 export const B = '10.0.0.2';
-/** One way. */
+/** One-way latency between the machines. */
 export const latencyMs = 0.25;
-/** What a byte of a stream takes on the wire, its segments' headers shared out. */
-export const streamWire = 1 + 52 / 1_448;
+/** Bytes on the wire per byte of stream data, including segment headers. */
+export const wireOverhead = 1 + 52 / 1_448;
 
 export interface Bench {
   readonly world: SimWorld;
@@ -18,7 +18,7 @@ export interface Bench {
   pause(ms: number): Promise<void>;
 }
 
-/** Runs `body` with two shaped machines, a quarter of a millisecond apart. */
+/** Runs `body` in a new world with two ShapedHosts. */
 export async function bench(
   body: (bench: Bench) => Promise<void>,
   seed: number | string = 1,
@@ -31,7 +31,7 @@ export async function bench(
   return world;
 }
 
-/** A connection of which the receiving end keeps what it gets, and when. */
+/** A TCP handler that records the received bytes and the time of the last arrival. */
 export class Sink {
   connection!: TcpConnection;
   bytes = 0;
