@@ -1,15 +1,19 @@
-# A cluster in containers: docker compose up (or docker-compose up) makes as many nodes as there are containers.
-# The page is at http://127.0.0.1:7700/; its token: docker compose exec control-api cat /state/viewer-token
+# Runs a cluster with one node per container. Start it with: docker compose up (or docker-compose up)
+# The live page is at http://127.0.0.1:7700/.
 #
-# What is spread is what lies in ./content, each file or folder a torrent; if nothing does, the image's own Node.
-# Another size: docker compose up --scale leech=8. All of it away: docker compose down --volumes
+# Print the page's token:  docker compose exec control-api cat /state/viewer-token
+# Resize the cluster:      docker compose up --scale leech=8
+# Remove everything:       docker compose down --volumes
 #
-# SKEP_IMAGE        the image, if not to be built here
-# SKEP_BASE_IMAGE   what it is built on: a Debian with Node 24 and npm
-# SKEP_CONTENT      the folder with the content
-# SKEP_OFFLINE      1 blocks public addresses
-# SKEP_PORT         of this computer, for the page and the API
-# SKEP_SUBNET, SKEP_SUBNET_REST   a /22 for the nodes, and its last /26 for all else
+# Each file or directory in ./content is shared as one torrent. If it is empty, the Node binary is shared.
+#
+# SKEP_IMAGE        an existing image to use instead of building one
+# SKEP_BASE_IMAGE   base image for the build: Debian with Node 24 and npm
+# SKEP_CONTENT      directory with the content to share
+# SKEP_OFFLINE      set to 1 to block public addresses
+# SKEP_PORT         local port for the page and the API
+# SKEP_SUBNET       a /22 subnet for the nodes
+# SKEP_SUBNET_REST  the last /26 of that subnet, for containers that have no slot
 x-container: &container
   image: ${SKEP_IMAGE:-skep:0.1.0}
   read_only: true
@@ -22,7 +26,8 @@ x-container: &container
 x-node: &node
   <<: *container
   command: [agent]
-  # In memory: the configuration has a secret, and is good for one life of the container.
+  # /config is in memory, because the configuration holds a secret and is valid only until the container
+  # stops.
   tmpfs: ["/tmp:rw,noexec,nosuid,nodev,size=16m", "/config:rw,noexec,nosuid,nodev,size=1m,uid=10001,gid=10001,mode=700"]
   environment: { SKEP_CONFIG: /config/agent.json, SKEP_AWAIT_CONFIG: "1", SKEP_OFFLINE: "${SKEP_OFFLINE:-}" }
   depends_on: { control-api: { condition: service_healthy } }
@@ -31,8 +36,8 @@ x-node: &node
   pids_limit: 256
 
 services:
-  # Gives the waiting containers their places. It speaks to the Engine, whose socket is root's: so it runs as root, without
-  # root's capabilities.
+  # Assigns slots to the waiting containers. Runs as root to access the Docker socket, but with all
+  # capabilities dropped.
   control-api:
     <<: *container
     build:

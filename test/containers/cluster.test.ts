@@ -1,6 +1,6 @@
 /**
- * `skep` with the runner docker as a user runs it: whole clusters of real containers on a network of their own. What
- * `npm start` shows with processes holds here, word for word, and nothing is left of it.
+ * End-to-end tests of `skep --runner docker` with real containers. They check that clusters behave as they do
+ * with processes and leave no Docker objects behind.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -40,7 +40,7 @@ describe.skipIf(!isRequired && !hasEngine())('clusters in containers (need a Doc
     rmSync(directory, { recursive: true, force: true });
   });
 
-  /** Containers, networks and volumes of control APIs that are known by a name that begins so. */
+  /** Lists the containers, networks and volumes whose owner ID starts with `owner`. */
   const leftOf = (owner: string) =>
     ['container', 'network', 'volume'].flatMap((kind) => {
       const all = kind === 'container' ? ['--all'] : [];
@@ -63,7 +63,7 @@ describe.skipIf(!isRequired && !hasEngine())('clusters in containers (need a Doc
     return started;
   };
   it(
-    'tell the story of the demonstration, and leave nothing',
+    'run the demo and clean up',
     async () => {
       const told = demo('--exit', '--json');
       const { code, stdout, stderr } = await told.finished;
@@ -92,7 +92,7 @@ describe.skipIf(!isRequired && !hasEngine())('clusters in containers (need a Doc
   );
 
   it(
-    'leave nothing when the command is interrupted, or killed, in the middle',
+    'are cleaned up when the command is interrupted or killed',
     async () => {
       const interrupted = demo('--json');
       await until(() => leftOfCommand(interrupted).some((each) => each.startsWith('container')));
@@ -105,7 +105,7 @@ describe.skipIf(!isRequired && !hasEngine())('clusters in containers (need a Doc
       await killed.finished;
       await until(() => leftOfCommand(killed).length === 0);
 
-      // With nobody left who could clean up, the next command does.
+      // If both the command and its control API are killed, the next command cleans up.
       const abandoned = demo('--json');
       await until(() => leftOfCommand(abandoned).some((each) => each.startsWith('container')));
       const controlApi = Number(
@@ -124,7 +124,7 @@ describe.skipIf(!isRequired && !hasEngine())('clusters in containers (need a Doc
   );
 
   it(
-    'run a scenario, with a node cut off by its own agent meanwhile',
+    'run a scenario that partitions a node',
     async () => {
       const scenario = join(directory, 'cut-off.yaml');
       writeFileSync(
@@ -155,7 +155,7 @@ limit: 3m
   );
 
   it(
-    'heal a container that is killed, and one that is cut off, each at its own address, and go down without a trace',
+    'replace killed and disconnected containers at the same addresses, and clean up on shutdown',
     async () => {
       const run = (...args: string[]) => runCli(args, state);
       const spec = join(directory, 'spec.yaml');
@@ -189,7 +189,7 @@ limit: 3m
         const logs = JSON.parse((await run('logs', 'bootstrap-2', '--generation', '1', '--json')).stdout);
         expect(logs.log).toContain('serving');
 
-        // A control API that died finds its machines again, also beside another cluster.
+        // After a crash, the control API adopts its machines again, even while it creates a second cluster.
         process.kill(JSON.parse(readFileSync(join(state, 'control-api.json'), 'utf8')).pid, 'SIGKILL');
         const second = await run('up', '--name', 'second', '--bootstrap', '1', '--peers', '0', '--json');
         expect({ code: second.code, stderr: second.stderr }).toMatchObject({ code: 0 });
@@ -209,7 +209,7 @@ limit: 3m
   );
 });
 
-/** A test's own time is the limit. */
+/** Polls without a deadline. The test's timeout applies. */
 async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
   while (!(await condition())) await sleep(100);
 }

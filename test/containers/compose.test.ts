@@ -1,4 +1,4 @@
-/** compose.yaml as a user takes it: up, scaled, restarted, taken down and up again, and gone without a trace. */
+/** End-to-end tests of compose.yaml: start, scale, restart, recreate and remove the project. */
 import { execFile, execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -17,7 +17,10 @@ const root = join(import.meta.dirname, '../..');
 const buildMs = 900_000;
 const testMs = 600_000;
 const settledWithinMs = 180_000;
-/** For containers to end in good order, on a busy machine too: one that is killed instead is taken for dead, and healed. */
+/**
+ * Long enough for a clean shutdown on a busy computer. A killed container would be treated as dead and
+ * replaced.
+ */
 const patienceSeconds = '30';
 
 describe.skipIf(!isRequired && !hasCompose())(
@@ -48,7 +51,9 @@ describe.skipIf(!isRequired && !hasCompose())(
         fetch: (url, { method, headers, body }) => fetch(url, { method, headers, ...(body && { body }) }),
       });
     const nodes = (): Promise<NodeView[]> => api().listNodes({ params: { cluster: 'skep' } });
-    /** All of these slots serve, in this generation or a later one, and the peers have the whole content. */
+    /**
+     * Waits until these slots are serving in at least this generation and all peers have the full content.
+     */
     function settled(slots: readonly string[], generation: number): Promise<NodeView[]> {
       let found: NodeView[] = [];
       const look = async () => {
@@ -84,7 +89,7 @@ describe.skipIf(!isRequired && !hasCompose())(
       rmSync(content, { recursive: true });
     }, testMs);
 
-    it('spreads the content to as many nodes as there are containers, and heals', async () => {
+    it('runs one node per container, distributes the content and replaces a killed node', async () => {
       await up(1);
       const before = await settled(few, 1);
       docker('kill', before.find(({ slot }) => slot === 'bootstrap-2')!.machine!);
@@ -103,7 +108,7 @@ describe.skipIf(!isRequired && !hasCompose())(
       await settled(more, 1);
     });
 
-    it('goes on where it was after a restart, and after down and up', async () => {
+    it('resumes after a restart, and after down and up', async () => {
       const addresses = (found: NodeView[]) => found.map(({ slot, address }) => [slot, address]);
       const before = await nodes();
       await compose('restart', '--timeout', patienceSeconds);
@@ -114,12 +119,12 @@ describe.skipIf(!isRequired && !hasCompose())(
       await up(2);
       const again = await settled(more, 3);
       expect(addresses(again)).toEqual(addresses(before));
-      // What was on the disks was found there: nothing was fetched anew.
+      // The leeches reused the data on their disks instead of downloading it again.
       for (const { torrents } of again.filter(({ slot }) => slot === 'peer-2' || slot === 'peer-3'))
         expect(torrents[0]!.downloadedBytes).toBeLessThan(2 * bytes.length);
     });
 
-    it('leaves nothing when it is taken down with its volumes', async () => {
+    it('leaves nothing behind after down --volumes', async () => {
       const filter = ['--quiet', '--filter', `label=com.docker.compose.project=${project}`];
       const left = () => [
         docker('ps', '--all', ...filter),
@@ -127,7 +132,7 @@ describe.skipIf(!isRequired && !hasCompose())(
         docker('volume', 'ls', ...filter),
       ];
       expect(left()).not.toContain('');
-      // None of a container's own, which compose would forget.
+      // Containers must not have anonymous volumes, which Compose could leave behind.
       const mounts = docker('inspect', '--format', '{{json .Mounts}}', ...containerOf('leech'));
       for (const [mount] of mounts.split('\n').map((line) => JSON.parse(line)))
         expect(mount).toMatchObject({ Name: `${project}_nodes` });

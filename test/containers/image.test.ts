@@ -1,4 +1,4 @@
-/** The product's image: what is in it and what is not, as whom it runs, and that it can be built at all. */
+/** Builds the Skep image and checks its contents, user and entry points. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { baseImage, hasEngine, productImage } from './image.ts';
@@ -25,7 +25,7 @@ describe.skipIf(!isRequired && !hasEngine())('the image (needs a Docker engine)'
     );
   const shell = (script: string) => run('--entrypoint', 'sh', image, '-c', script).stdout.trim();
 
-  it('adds little to its base, and says what it is', () => {
+  it('adds little size to its base and has the expected metadata', () => {
     const { Size, Config } = inspect(image);
     expect(Size - inspect(baseImage).Size).toBeLessThan(mostBytesAboveBase);
     expect(Config).toMatchObject({
@@ -38,7 +38,7 @@ describe.skipIf(!isRequired && !hasEngine())('the image (needs a Docker engine)'
     expect(Config.Volumes).toBeFalsy();
   });
 
-  it('has the packages that run in it, and neither tests nor tools', () => {
+  it('contains the runtime packages but no tests or development tools', () => {
     expect(shell('ls /skep').split(/\s+/)).toEqual([
       ...['compiled', 'contract', 'control-api', 'node-agent', 'node_modules', 'p2p-core', 'package.json'],
     ]);
@@ -52,12 +52,12 @@ describe.skipIf(!isRequired && !hasEngine())('the image (needs a Docker engine)'
     expect(shell('find / -xdev -name .npmrc 2>/dev/null')).toBe('');
   });
 
-  it('belongs to others than whom it runs as, but for /data', () => {
+  it('lets its user write to /data but not to /skep', () => {
     expect(shell('find /skep -uid 10001 -o -perm /022 ! -type l')).toBe('');
     expect(shell('stat -c %u /data')).toBe('10001');
   });
 
-  it('finds all that it starts compiled', () => {
+  it('has a compile cache for every program', () => {
     const missed = (program: string) =>
       shell(
         `NODE_DEBUG_NATIVE=COMPILE_CACHE SKEP_CONFIG=/none ${program} 2>&1 | grep -c "no transpile cache"`,
@@ -65,7 +65,7 @@ describe.skipIf(!isRequired && !hasEngine())('the image (needs a Docker engine)'
     expect(['agent', 'health-check', 'control-api'].map(missed)).toEqual(['0', '0', '0']);
   });
 
-  it('runs as either program, and says what it lacks', () => {
+  it('runs the agent or the control API, and reports missing settings', () => {
     const agent = run(image);
     expect([agent.status, agent.stdout]).toEqual([1, expect.stringContaining('SKEP_CONFIG must name')]);
     const controlApi = run(image, 'control-api');

@@ -1,7 +1,9 @@
 /**
- * The images that tests run containers of, made here because nothing can be pulled: a base as `node:24-slim` would be, from
- * Debian's packages and the Node that npm brought, and on it the product's image by its own Dockerfile, once for every
- * state of what it is built from. Run as a program it prints the image's name.
+ * Builds the Docker images for tests locally, because tests cannot pull from a registry. The base image
+ * imitates `node:24-slim` with Debian packages and the current Node binary. The Skep image is built on it
+ * from the real Dockerfile whenever its sources change.
+ *
+ * Run this file as a script to build the image and print its name.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash, randomInt } from 'node:crypto';
@@ -12,21 +14,21 @@ import { fileURLToPath } from 'node:url';
 
 const root = join(import.meta.dirname, '../..');
 
-/** What `--build-arg BASE_IMAGE=` is given in tests. */
+/** The value of the BASE_IMAGE build argument in tests. */
 export const baseImage = 'skep-test-base:24';
-/** The product's images are tagged by a hash of what they were built from. */
+/** Skep images are tagged with a hash of their sources. */
 const productRepository = 'skep-test';
 const fixtureRepository = 'skep-test-fixture';
 const ofTests = 'skep.test=image';
 
-/** What stands for an agent in the launcher's tests, in place of the product's. */
+/** Directory of the fake agent for launcher tests. */
 const fixture = 'control-api/src/launchers/fixtures';
 
-/** Of node:24-slim. */
+/** The npm version in node:24-slim. */
 const npmVersion = '11.21.2';
-/** Beside what Debian holds essential. */
+/** Installed in addition to Debian's essential packages. */
 const debianPackages = ['ca-certificates'];
-/** Nobody reads them in a container. */
+/** Removed from the base image to save space. */
 const unread = [
   'var/cache/apt',
   'var/lib/apt/lists',
@@ -36,21 +38,21 @@ const unread = [
   'usr/share/info',
 ];
 
-/** What of the repository is in the image, or decides what is. */
+/** The files and workspaces that determine the image's content. */
 const sources = ['package.json', 'package-lock.json', '.dockerignore', 'node-agent/Dockerfile'];
 const workspaces = ['p2p-core', 'contract', 'node-agent', 'control-api'];
 
-/** Whether a Docker engine answers here; tests that need one are skipped by name where none does. */
+/** Whether a Docker engine is available. */
 export function hasEngine(): boolean {
   return spawnSync('docker', ['version'], { stdio: 'ignore' }).status === 0;
 }
 
-/** Whether docker-compose is here too. */
+/** Whether both a Docker engine and docker-compose are available. */
 export function hasCompose(): boolean {
   return hasEngine() && spawnSync('docker-compose', ['version'], { stdio: 'ignore' }).status === 0;
 }
 
-/** A /22 that no network of the engine has, drawn so that two tests at a time seldom take the same, and its last /26. */
+/** Returns an unused /22 and its last /26. The choice is random, so that concurrent tests rarely collide. */
 export function freeSubnet(): { subnet: string; rest: string } {
   const ids = execFileSync('docker', ['network', 'ls', '--quiet'], { encoding: 'utf8' }).trim().split('\n');
   const used = execFileSync('docker', ['network', 'inspect', ...ids], { encoding: 'utf8' });
@@ -62,8 +64,8 @@ export function freeSubnet(): { subnet: string; rest: string } {
 }
 
 /**
- * The name of the product's image as the repository is now, built if it is not there. Takes a minute or two on a fresh
- * machine; whoever asks meanwhile, in whichever process, waits for the same build.
+ * Returns the name of the Skep image for the current sources, building it if needed. The first build takes a
+ * minute or two. Callers in other processes wait for the same build.
  */
 export function productImage(): string {
   const image = `${productRepository}:${sourceHash()}`;
@@ -71,7 +73,7 @@ export function productImage(): string {
   return image;
 }
 
-/** The name of an image like the product's, whose `agent` is the one that the launchers' tests know how to treat. */
+/** Returns the name of a Skep image in which the fake agent replaces the real one. */
 export function fixtureImage(): string {
   const product = productImage();
   const content = readFileSync(join(root, fixture, 'agent.ts'));
@@ -110,7 +112,7 @@ function sourceHash(): string {
   return hash.digest('hex').slice(0, 16);
 }
 
-/** Runs this file as a program while no other does on this machine. */
+/** Runs a script under a lock that all processes on this computer share. */
 function onlyOne(program: string): void {
   const lock = join(tmpdir(), 'skep-test-image.lock');
   execFileSync('flock', [lock, process.execPath, program], { stdio: ['ignore', 'ignore', 'inherit'] });
@@ -127,13 +129,16 @@ function build(): string {
   ]);
   const build = ['build', '--quiet', '--network', 'host', '--file', 'node-agent/Dockerfile', '--tag', image];
   run('docker', [...build, ...given, '--label', ofTests, '.']);
-  // Those of sources that are long gone; one that a container has is kept by the engine.
+  // Remove test images that are older than a day. Docker keeps any that a container uses.
   const filters = [`label=${ofTests}`, 'until=24h'].flatMap((filter) => ['--filter', filter]);
   run('docker', ['image', 'prune', '--all', '--force', ...filters]);
   return image;
 }
 
-/** A minimal Debian, this machine's Node, npm, and whom this machine trusts, so that npm reaches its registry inside. */
+/**
+ * Builds a minimal Debian with Node and npm. Copies this computer's CA certificates so that npm can reach its
+ * registry.
+ */
 function buildBase(): void {
   const directory = mkdtempSync(join(tmpdir(), 'skep-test-base-'));
   const at = (path: string) => join(directory, path);
@@ -161,7 +166,7 @@ function buildBase(): void {
   }
 }
 
-/** Throws, with all that it printed, if the program fails. */
+/** If the program fails, throws an error that includes its output. */
 function run(program: string, args: readonly string[], input = ''): void {
   const { status, stdout, stderr, error } = spawnSync(program, args, {
     cwd: root,

@@ -1,6 +1,7 @@
 /**
- * Gives slots their addresses in the subnets of a deployment, by arithmetic alone: nothing else stands in these subnets
- * that is not told of. A slot's address decides its zone, so slots are spread evenly over the subnets.
+ * Allocates slot addresses in the subnets of a deployment. No call to EC2 is needed, because the caller knows
+ * every address in use there. An address determines the slot's zone, so slots are spread evenly over the
+ * subnets.
  */
 import { hostRange, ipv4Text, type NodeSubnet, subnetOf } from '@skep/contract';
 import type { Clock } from '@skep/p2p-core/host';
@@ -8,8 +9,8 @@ import { LaunchError, type SlotAddresses } from '../ports/launcher.ts';
 import { OwnAddresses } from './own-addresses.ts';
 
 /**
- * `count` addresses that are free: each in its zone where `zones` names one that has room, and there in the subnet that
- * has the fewest by then. Undefined if there are not as many. Pure.
+ * Returns `count` free addresses, or undefined if there are too few. Address `i` is in `zones[i]` if that
+ * zone has room. Each address comes from the eligible subnet with the fewest addresses in use.
  */
 export function freeAddresses(
   subnets: readonly NodeSubnet[],
@@ -50,7 +51,7 @@ export class AwsAddresses {
     this.#subnets = options.subnets;
   }
 
-  /** As `Launcher.allocate`. */
+  /** See `Launcher.allocate`. */
   allocate(
     count: number,
     taken: readonly SlotAddresses[],
@@ -62,7 +63,7 @@ export class AwsAddresses {
       const cidrs = this.#subnets.map(({ cidr }) => cidr).join(', ');
       throw new LaunchError(
         'no-free-address',
-        `there are no ${count} free addresses in the subnets ${cidrs}: make the cluster smaller, delete another, or deploy with larger subnets`,
+        `the subnets ${cidrs} have too few free addresses (${count} needed): make the cluster smaller, delete another cluster, or deploy with larger subnets`,
       );
     });
   }

@@ -22,16 +22,16 @@ it.each([
   ['terminated', 'i-0123abcd'],
   ['pending', undefined],
   ['running', undefined],
-])('an event of the state %s tells of %s', (state, instanceId) => {
+])('for an event with state %s, returns %s', (state, instanceId) => {
   expect(endedInstance(event({ 'instance-id': 'i-0123abcd', state }))).toBe(instanceId);
 });
 
 it.each([
-  ['no JSON', 'terminated'],
+  ['invalid JSON', 'terminated'],
   ['another source', event({ 'instance-id': 'i-0123abcd', state: 'terminated' }, { source: 'aws.rds' })],
-  ['no instance', event({ state: 'terminated' })],
-  ['an instance that is none', event({ 'instance-id': '../i-1', state: 'terminated' })],
-  ['nothing', ''],
-])('a message with %s tells of none', (_, body) => {
+  ['no instance ID', event({ state: 'terminated' })],
+  ['an invalid instance ID', event({ 'instance-id': '../i-1', state: 'terminated' })],
+  ['an empty body', ''],
+])('ignores a message with %s', (_, body) => {
   expect(endedInstance(body)).toBeUndefined();
 });

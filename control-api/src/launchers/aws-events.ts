@@ -1,6 +1,6 @@
 /**
- * EC2's events of instances that end, as a queue brings them: EventBridge puts them there, and whoever heals takes them
- * out. They come at least once, late, and in any order, and some may never: they are a reason to look, and no proof.
+ * Reads EC2 events about stopped and terminated instances from an SQS queue that EventBridge fills. Events
+ * can be late, duplicated, reordered or lost, so the launcher confirms each one by listing the instance.
  */
 import {
   DeleteMessageBatchCommand,
@@ -21,11 +21,11 @@ const StateChange = z.object({
 const endStates = ['stopping', 'stopped', 'shutting-down', 'terminated'];
 const longestPollSeconds = 20;
 const mostMessages = 10;
-/** One that was given to a poll whose caller is gone comes again soon. Told twice is no harm. */
+/** Short, so that SQS soon redelivers a message whose receiver has died. Duplicates are harmless. */
 const visibilitySeconds = 5;
 const retryMs = 5_000;
 
-/** The instance that a message says is ending or has ended; undefined if it says anything else. Pure. */
+/** Returns the instance ID if the message reports that an instance is shutting down or has shut down. */
 export function endedInstance(body: string): string | undefined {
   let json: unknown;
   try {
@@ -42,7 +42,7 @@ export function endedInstance(body: string): string | undefined {
 export interface InstanceEndsComponents {
   readonly clock: Clock;
   readonly sqs: SQSClient;
-  /** Looks at these instances. What it rejects stays in the queue, and comes again. */
+  /** Checks these instances. If it rejects, the messages stay in the queue and are redelivered. */
   readonly onEnds: (instanceIds: readonly string[]) => Promise<void>;
 }
 
@@ -77,7 +77,7 @@ export class InstanceEnds {
         failures += 1;
         if (failures === 1) {
           const { name, message } = error as Error;
-          this.#options.onTrouble(`no news of instances that end (${name}: ${message}): trying on`);
+          this.#options.onTrouble(`cannot process EC2 instance events (${name}: ${message}); retrying`);
         }
         await sleep(this.#components.clock, retryMs, this.#closing.signal).catch(() => undefined);
       }

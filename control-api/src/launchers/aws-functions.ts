@@ -1,11 +1,11 @@
-/** Calls the Lambda functions of a deployment, and tells their failures in sentences. */
+/** Invokes the Lambda functions of a deployment and converts their failures to readable errors. */
 import { InvokeCommand, type LambdaClient } from '@aws-sdk/client-lambda';
 import * as z from 'zod';
 
 export type FunctionErrorCode =
-  /** The function ran, and threw. */
+  /** The function ran and threw an error. */
   | 'failed'
-  /** It could not be called, or what it answered cannot be read; whether it ran is unknown. */
+  /** The call failed or its response was invalid. The function may or may not have run. */
   | 'no-answer';
 
 export class FunctionError extends Error {
@@ -17,7 +17,7 @@ export class FunctionError extends Error {
   }
 }
 
-/** What Lambda says of a function that threw. */
+/** The response that Lambda returns when a function throws. */
 const Thrown = z.object({ errorMessage: z.string() });
 
 export class AwsFunctions {
@@ -27,7 +27,7 @@ export class AwsFunctions {
     this.#lambda = components.lambda;
   }
 
-  /** `name` is the function's name or ARN. Rejects FunctionError. */
+  /** `name` is the function's name or ARN. Rejects with `FunctionError`. */
   async call<Answer extends z.ZodType>(
     name: string,
     request: unknown,
@@ -38,13 +38,13 @@ export class AwsFunctions {
       const thrown = Thrown.safeParse(payload).data;
       throw new FunctionError(
         'failed',
-        `${name} failed: ${thrown?.errorMessage ?? 'it does not say why; its log does'}`,
+        `${name} failed: ${thrown?.errorMessage ?? 'see its log for the reason'}`,
       );
     }
     const read = answer.safeParse(payload);
     if (read.success) return read.data;
     const why = z.prettifyError(read.error).replaceAll('\n', ' ');
-    throw new FunctionError('no-answer', `${name} answered what it should not: ${why}; deploy it anew`);
+    throw new FunctionError('no-answer', `${name} returned an invalid response: ${why}; deploy it again`);
   }
 
   async #invoke(name: string, request: unknown): Promise<{ payload: unknown; hasThrown: boolean }> {

@@ -1,10 +1,10 @@
-/** Gathers what is asked for within a few milliseconds into one call, so that all of a cluster's machines go at once. */
+/** Combines requests that arrive within a few milliseconds, so that one call handles many machines. */
 import type { Clock } from '@skep/p2p-core/host';
 
 export interface GatheringOptions {
   readonly mostAtOnce: number;
   readonly gatherMs: number;
-  /** Where calls are limited: how much time each item must have on average. A few may go at once. @default 0 */
+  /** Rate limit: the min average time between items. Short bursts are allowed. @default 0 */
   readonly everyMs?: number;
 }
 
@@ -15,7 +15,7 @@ interface Asked<Item, Result> {
   readonly reject: (error: unknown) => void;
 }
 
-/** What has the same key is asked for once, and all who ask are given its result. */
+/** Waiting items with the same key are sent once and share the result. */
 export class Gathering<Item, Result> {
   readonly #clock: Clock;
   readonly #options: GatheringOptions;
@@ -23,10 +23,10 @@ export class Gathering<Item, Result> {
   readonly #carryOut: (items: readonly Item[]) => Promise<readonly Result[]>;
   readonly #waiting = new Map<string, Asked<Item, Result>>();
   #isScheduled = false;
-  /** By then, all that went would have gone if each had taken its time. */
+  /** The time at which the items sent so far would finish if each took `everyMs`. */
   #busyUntilMs = 0;
 
-  /** `carryOut` resolves with a result for each item, in their order; where it rejects, all of its items are. */
+  /** `runBatch` returns one result per item, in order. If it rejects, every item in the batch fails. */
   constructor(
     components: {
       clock: Clock;

@@ -1,4 +1,4 @@
-/** What the launcher `aws` does beyond the promises of every launcher, which are tested over real functions in test/aws/. */
+/** Behaviour specific to `AwsLauncher`. The compliance suite runs against the real functions in test/aws/. */
 import type { InvokeCommand, LambdaClient } from '@aws-sdk/client-lambda';
 import { ReceiveMessageCommand, type SQSClient } from '@aws-sdk/client-sqs';
 import type { LaunchOutcome, ListedInstance, MachineToken } from '@skep/contract';
@@ -18,7 +18,7 @@ interface Asked {
 
 interface World {
   readonly launchAnswer?: (machine: MachineToken) => Omit<LaunchOutcome & { instanceId?: string }, 'token'>;
-  /** What a call of a function comes to; undefined for what it is by itself. */
+  /** Overrides the response of a function. Return undefined to use the default response. */
   readonly instead?: (name: string, asked: Asked) => unknown;
   /** How many polls of the queue fail before one succeeds. */
   readonly queueFailures?: number;
@@ -133,7 +133,7 @@ function world({
 const idOf = (slot: string) => `i-${slot.split('-')[1]!.padStart(8, '0')}`;
 
 describe('AwsLauncher', () => {
-  it('has all that are launched within a moment launched by few calls, each once', async () => {
+  it('batches and deduplicates concurrent launches', async () => {
     const { launcher, calls, request, toItsEnd } = world();
     const requests = Array.from({ length: 60 }, (_, index) => request(`peer-${index + 1}`));
     const launched = await toItsEnd(
@@ -146,14 +146,14 @@ describe('AwsLauncher', () => {
     expect(calls.map(({ asked }) => asked.machines!.length)).toEqual([25, 25, 10]);
   });
 
-  it('launches hundreds as fast as EC2 takes them', async () => {
+  it('limits launches to the EC2 request rate', async () => {
     const { launcher, request, toItsEnd, host } = world();
     const launch = (count: number) =>
       toItsEnd(
         Promise.all(Array.from({ length: count }, (_, at) => launcher.launch(request(`peer-${at + 1}`)))),
       );
     await launch(300);
-    // 50 at once, and two a second.
+    // A burst of 50, then two per second.
     expect(host.clock.now()).toBeGreaterThan(112_000);
     expect(host.clock.now()).toBeLessThan(126_000);
   });
@@ -163,7 +163,7 @@ describe('AwsLauncher', () => {
     ['no-capacity', { outcome: 'no-capacity', message: 'full' }],
     ['no-free-address', { outcome: 'no-free-address', message: 'taken' }],
     ['not-launched', { outcome: 'not-launched', message: 'busy' }],
-  ] as const)('tells an outcome %s as it is', async (code, outcome) => {
+  ] as const)('rejects with the code and message of the outcome %s', async (code, outcome) => {
     const { launcher, request, toItsEnd } = world({ launchAnswer: () => outcome });
     await expect(toItsEnd(launcher.launch(request('peer-1')))).rejects.toMatchObject({
       code,
@@ -182,9 +182,9 @@ describe('AwsLauncher', () => {
       Object.assign(new Error('Rate Exceeded.'), { name: 'TooManyRequestsException' }),
       'deploy could not be called: TooManyRequestsException: Rate Exceeded.',
     ],
-    ['an answer that is none', { outcomes: 'many' }, 'deploy answered what it should not'],
-    ['an answer for others only', { outcomes: [] }, 'deploy did not say what became of it'],
-  ])('takes %s for an outcome that is unknown', async (_, answer, message) => {
+    ['an invalid response', { outcomes: 'many' }, 'deploy returned an invalid response'],
+    ['a response that omits the machine', { outcomes: [] }, 'deploy returned no outcome for this machine'],
+  ])('treats %s as an unknown outcome', async (_, answer, message) => {
     const { launcher, request, toItsEnd } = world({
       instead: (name) => (name === 'deploy' ? answer : undefined),
     });
@@ -194,7 +194,7 @@ describe('AwsLauncher', () => {
     });
   });
 
-  it('tells an end that EC2 tells of, once it has seen it', async () => {
+  it('reports an exit once when the instance list confirms the event', async () => {
     const { launcher, request, toItsEnd, exits, ends, listing, advance, deleted } = world();
     const asked = request('peer-1');
     await toItsEnd(launcher.launch(asked));
@@ -206,7 +206,7 @@ describe('AwsLauncher', () => {
     expect(deleted).toEqual(['receipt-0', 'receipt-1']);
   });
 
-  it('does not tell an end that it does not see, and sees one that is listed late', async () => {
+  it('does not report an exit until the instance list confirms it', async () => {
     const { launcher, request, toItsEnd, exits, ends, listing, advance } = world();
     const asked = request('peer-1');
     await toItsEnd(launcher.launch(asked));
@@ -219,19 +219,19 @@ describe('AwsLauncher', () => {
     expect(exits).toMatchObject([{ evidence: 'its instance i-00000001 is terminated' }]);
   });
 
-  it('tries on while the queue cannot be read, and says so once', async () => {
+  it('retries while the queue cannot be read, and reports the error once', async () => {
     const { launcher, request, toItsEnd, exits, ends, advance, troubles } = world({ queueFailures: 3 });
     await toItsEnd(launcher.launch(request('peer-1')));
     ends(idOf('peer-1'));
     await advance(20_000);
     expect(exits).toHaveLength(1);
     expect(troubles).toEqual([
-      expect.stringMatching(/^no news of instances that end \(QueueDoesNotExist: no such queue\)/),
+      expect.stringMatching(/^cannot process EC2 instance events \(QueueDoesNotExist: no such queue\)/),
     ]);
     launcher.close();
   });
 
-  it('tells of a machine that ended before its launch was answered', async () => {
+  it('reports a machine that exited before its launch returned', async () => {
     const { launcher, request, toItsEnd, exits, ends, advance } = world();
     ends(idOf('peer-1'));
     await advance(100);
@@ -240,25 +240,25 @@ describe('AwsLauncher', () => {
     expect(exits).toMatchObject([{ machine: { slot: 'peer-1' } }]);
   });
 
-  it('notices within two minutes what no event told', async () => {
+  it('detects an exit within two minutes if its event is lost', async () => {
     const { launcher, request, toItsEnd, exits, listing, advance } = world();
     const [one, other] = [request('peer-1'), request('peer-2')];
     await toItsEnd(Promise.all([launcher.launch(one), launcher.launch(other)]));
     listing([{ machine: other.machine, instanceId: idOf('peer-2'), state: 'running' }]);
-    // Lists may not have caught up with a launch that is younger than this.
+    // The sweep skips recent launches, because EC2 may not list them yet.
     await advance(50_000);
     expect(exits).toEqual([]);
     await advance(70_000);
     expect(exits.map(({ machine }) => machine.slot)).toEqual(['peer-1']);
   });
 
-  it('does not call off what it kills, if there is nothing to kill', async () => {
+  it('does not cancel a future launch when it kills a machine that does not exist', async () => {
     const { launcher, request, calls, toItsEnd } = world();
     await toItsEnd(launcher.kill(request('peer-1').machine));
     expect(calls.filter(({ name }) => name === 'teardown')).toEqual([]);
   });
 
-  it('tells once what keeps a machine from being ended', async () => {
+  it('reports only once why a machine cannot be terminated', async () => {
     let asks = 0;
     const left = ['peer-1@1: i-1 could not be terminated: OperationNotPermitted: it is protected'];
     const { launcher, request, toItsEnd, troubles } = world({
@@ -272,7 +272,7 @@ describe('AwsLauncher', () => {
     expect(troubles).toEqual(left);
   });
 
-  it('asks on until a machine is gone', async () => {
+  it('repeats the teardown call until the machine is gone', async () => {
     let asks = 0;
     const { launcher, request, toItsEnd } = world({
       instead(name) {

@@ -1,6 +1,7 @@
 /**
- * Machines as EC2 instances: the launcher asks the functions of the deployment, which alone hold the rights, and hears of
- * ends from EC2's events. What it knows it has from them, so it can be restarted, or run beside another, at any time.
+ * Runs machines as EC2 instances. The launcher calls the deployment's Lambda functions, because only they
+ * have the EC2 permissions, and learns of exits from EC2 events. It has no durable state, so it can restart
+ * or run next to another launcher at any time.
  */
 import type { LambdaClient } from '@aws-sdk/client-lambda';
 import type { SQSClient } from '@aws-sdk/client-sqs';
@@ -36,7 +37,7 @@ import { WatchedMachines } from './watched-machines.ts';
 
 export interface AwsLauncherComponents {
   readonly clock: Clock;
-  /** Without a time-out shorter than the functions' own. */
+  /** The client's timeout must be at least as long as the timeout of the functions. */
   readonly lambda: LambdaClient;
   readonly sqs: SQSClient;
 }
@@ -44,10 +45,10 @@ export interface AwsLauncherComponents {
 export interface AwsLauncherOptions {
   readonly deployFunction: string;
   readonly teardownFunction: string;
-  /** URL of the queue that EC2's events of instances that end go to. */
+  /** URL of the SQS queue that receives events about stopped and terminated instances. */
   readonly eventsQueue: string;
   readonly subnets: readonly NodeSubnet[];
-  /** Told, in sentences, of what went wrong without a caller to tell it to. */
+  /** Receives errors from background work. */
   readonly onTrouble?: (message: string) => void;
 }
 
@@ -58,27 +59,32 @@ interface Known {
 }
 
 const gatherMs = 5;
-/** Launches side by side in one call; more are calls side by side. */
+/** Max launches per Lambda call. Further launches go into parallel calls. */
 const mostLaunched = 25;
-/** https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-throttling.html: two calls of RunInstances a second. */
+/**
+ * EC2 allows two RunInstances calls per second:
+ * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-throttling.html
+ */
 const launchEveryMs = 500;
 const mostStopped = 100;
-/** How long one call waits for machines to be gone: none of them waits longer for the others. */
+/** Max wait in one teardown call. It limits how long a slow machine delays the rest of its batch. */
 const stopWaitMs = 8_000;
 const forgetWaitMs = 60_000;
-/** EC2's lists may not show yet what its events tell. */
+/** EC2's instance list can lag behind its events, so each event is checked up to this many times. */
 const looks = 5;
 const lookAgainMs = 1_000;
-/** How often all that is known is compared with what is there, for events that never come. */
+/** Interval between checks of all watched instances, in case an event is lost. */
 const sweepMs = 60_000;
-/** Events of instances that nobody knows yet, for a launch whose answer is still on its way. */
+/** Max events to keep for unknown instances. An event can arrive before the launch returns. */
 const mostUnknown = 1_000;
 const mostListed = 200;
-/** EC2 keeps no more of a console. */
+/** EC2 keeps only this much console output. */
 const mostConsoleBytes = 65_536;
 
 export class AwsLauncher implements Launcher {
-  /** An instance takes most of a minute to end: were it fewer, a large cluster would take most of an hour. */
+  /**
+   * An instance takes almost a minute to terminate, so a low limit would make large clusters slow to delete.
+   */
   readonly mostAtOnce = 100;
   readonly #clock: Clock;
   readonly #options: AwsLauncherOptions;
@@ -87,11 +93,11 @@ export class AwsLauncher implements Launcher {
   readonly #ends: InstanceEnds;
   readonly #launches: Gathering<LaunchRequest, LaunchOutcome>;
   readonly #stops: Gathering<MachineRef, boolean>;
-  /** Machines that live, as far as is known, by token; and their tokens by instance. */
+  /** Machines that are believed to be alive, by token. `#tokens` maps instance IDs to these tokens. */
   readonly #known = new WatchedMachines<Known>();
   readonly #tokens = new Map<string, string>();
   readonly #unknownEnds = new Set<string>();
-  /** What was told already of machines that do not end. */
+  /** Termination errors that have already been reported. */
   readonly #told = new Set<string>();
   #sweepTimer: Timer | undefined;
   #closed = false;
@@ -117,7 +123,7 @@ export class AwsLauncher implements Launcher {
     this.#sweepLater();
   }
 
-  /** Stops watching. Machines run on. */
+  /** Stops watching. The machines keep running. */
   close(): void {
     this.#closed = true;
     this.#ends.close();
@@ -133,7 +139,7 @@ export class AwsLauncher implements Launcher {
     return this.#addresses.allocate(count, taken, zones);
   }
 
-  /** Every machine begins with an empty disk, and takes it along when it ends. */
+  /** Every machine starts with an empty disk, which is deleted with the instance. */
   async launch(request: LaunchRequest): Promise<LaunchedMachine> {
     const { machine } = request;
     const outcome = await this.#launches.ask(request).catch((error: Error) => {
@@ -145,8 +151,8 @@ export class AwsLauncher implements Launcher {
         if (this.#unknownEnds.delete(outcome.instanceId)) this.#lookSoon(outcome.instanceId);
         return { machine, name: outcome.instanceId };
       case 'exited': {
-        const name = outcome.instanceId ?? 'an instance that EC2 has forgotten';
-        // Listeners hear of the exit even if the machine was not watched yet.
+        const name = outcome.instanceId ?? 'an instance that EC2 no longer lists';
+        // Adopt the machine first, because only exits of watched machines are reported.
         this.#adopt(machine, name);
         this.#exited(machine.token, outcome.evidence);
         return { machine, name };
@@ -156,17 +162,17 @@ export class AwsLauncher implements Launcher {
     }
   }
 
-  /** EC2 asks the system to shut down, and has its own patience with it: `graceMs` is not ours to choose. */
+  /** Ignores `graceMs`, because EC2 applies its own shutdown timeout. */
   async stop(machine: MachineRef): Promise<void> {
     while (!(await this.#stops.ask(machine))) {
-      if (this.#closed) throw new Error('the launcher is closed: the machine is still ending');
+      if (this.#closed) throw new Error('the launcher was closed while the machine was still shutting down');
     }
     this.#exited(machine.token, 'terminated by teardown');
   }
 
-  /** An instance's disk goes with it, so that `power` changes nothing here. */
+  /** Ignores `power`, because the disk is always deleted with the instance. */
   async kill(machine: MachineRef): Promise<void> {
-    // Of a machine that there is not, teardown would see to it that there never is one.
+    // Skip teardown if the machine does not exist, because teardown would cancel its future launch.
     if (!this.#known.has(machine.token)) await this.list(machine.clusterUid);
     if (this.#known.has(machine.token))
       await this.#tearDown({ scope: 'machines', machines: [machine], waitMs: 0 });
@@ -185,7 +191,7 @@ export class AwsLauncher implements Launcher {
     return this.#known.listen(onExit);
   }
 
-  /** The end of the instance's console, which EC2 brings up to date every few minutes. */
+  /** Returns the tail of the console output, which EC2 updates every few minutes. */
   async logs(machine: MachineRef, tailBytes: number): Promise<string> {
     const asked = { action: 'console', machine, tailBytes: Math.min(tailBytes, mostConsoleBytes) } as const;
     const { text } = await this.#deploy(asked, ConsoleAnswer);
@@ -196,7 +202,7 @@ export class AwsLauncher implements Launcher {
     for (;;) {
       const { state } = await this.#tearDown({ scope: 'cluster', clusterUid, waitMs: forgetWaitMs });
       if (state === 'gone') return;
-      if (this.#closed) throw new Error('the launcher is closed: the cluster is still ending');
+      if (this.#closed) throw new Error('the launcher was closed while the cluster was still shutting down');
     }
   }
 
@@ -205,12 +211,12 @@ export class AwsLauncher implements Launcher {
     const { outcomes } = await this.#deploy({ action: 'launch', machines }, LaunchAnswer);
     const byToken = new Map(outcomes.map((outcome) => [outcome.token, outcome]));
     return requests.map(({ machine: { token } }) => {
-      const missing = `${this.#options.deployFunction} did not say what became of it`;
+      const missing = `${this.#options.deployFunction} returned no outcome for this machine`;
       return byToken.get(token) ?? { token, outcome: 'not-launched', message: missing };
     });
   }
 
-  /** Whether each is gone. */
+  /** Returns, for each machine, whether it is gone. */
   async #stopAll(machines: readonly MachineRef[]): Promise<readonly boolean[]> {
     const { gone, left } = await this.#tearDown({
       scope: 'machines',
@@ -244,11 +250,11 @@ export class AwsLauncher implements Launcher {
 
   #lookSoon(instanceId: string): void {
     this.#lookAt([instanceId]).catch((error: Error) => {
-      this.#trouble(`the end of ${instanceId} is told later: ${error.message}`);
+      this.#trouble(`cannot check whether ${instanceId} has exited (${error.message}); will retry`);
     });
   }
 
-  /** Tells of those that live no more, and looks again at the others, for which the news may be ahead of the lists. */
+  /** Reports the instances that have exited. Checks the others again, because the list may be out of date. */
   async #lookAt(instanceIds: readonly string[]): Promise<void> {
     let open = [...instanceIds];
     for (let look = 1; open.length > 0 && !this.#closed; look++) {
@@ -263,7 +269,7 @@ export class AwsLauncher implements Launcher {
     }
   }
 
-  /** Tells of those of these instances that live no more. Resolves with those that do. */
+  /** Reports the instances that have exited and returns those that are alive. */
   async #tellEnded(instanceIds: readonly string[]): Promise<ReadonlySet<string>> {
     const listed = await this.#listed({ instanceIds: [...instanceIds] });
     const alive = new Set(listed.filter(isAlive).map(({ instanceId }) => instanceId));
@@ -281,14 +287,14 @@ export class AwsLauncher implements Launcher {
       try {
         await this.#sweep();
       } catch (error) {
-        this.#trouble(`instances could not be compared with machines: ${(error as Error).message}`);
+        this.#trouble(`the periodic check of instances failed: ${(error as Error).message}`);
       }
       if (!this.#closed) this.#sweepLater();
     });
   }
 
   async #sweep(): Promise<void> {
-    // One that was made a moment ago may not be listed yet.
+    // Skip new instances, which EC2 may not list yet.
     const settled = [...this.#known.values()].filter(({ sinceMs }) => this.#clock.now() - sinceMs >= sweepMs);
     const instanceIds = settled.map(({ instanceId }) => instanceId);
     for (let start = 0; start < instanceIds.length; start += mostListed) {

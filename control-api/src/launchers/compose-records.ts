@@ -1,6 +1,6 @@
 /**
- * Which container of a compose project is, or was, which machine: a file for each token, made once. A container is
- * many machines in its time, so a machine is a container and the time that it was started at.
+ * Records which Compose container runs which machine, in one write-once file per token. Containers are
+ * reused, so a machine is identified by the container ID and the container's start time.
  */
 import type { Files } from '@skep/p2p-core/host';
 import { HostError } from '@skep/p2p-core/host';
@@ -16,14 +16,14 @@ const Machine = z.object({
 });
 
 const MachineRecord = z.discriminatedUnion('kind', [
-  /** It will have no machine. */
+  /** The launch was cancelled, so this token will never have a machine. */
   z.object({ kind: z.literal('called-off'), machine: Machine }),
   z.object({
     kind: z.literal('launched'),
     machine: Machine,
     containerId: z.string(),
     startedAt: z.string(),
-    /** The slot's folder of what it keeps. */
+    /** The slot's data directory, relative to the shared volume. */
     disk: z.string(),
   }),
 ]);
@@ -41,7 +41,7 @@ export class ComposeRecords {
     this.#directory = options.directory;
   }
 
-  /** False if the token has one already, which stays. */
+  /** Returns false and changes nothing if the token already has a record. */
   async add(record: MachineRecord): Promise<boolean> {
     const text = new TextEncoder().encode(JSON.stringify(record));
     await this.#files.makeDirectory(`${this.#directory}/${record.machine.clusterUid}`);
@@ -58,7 +58,7 @@ export class ComposeRecords {
     return this.#read(this.#path(machine));
   }
 
-  /** Of one cluster or of all. */
+  /** Returns the launch records of one cluster, or of all clusters. */
   async launched(clusterUid?: string): Promise<LaunchedRecord[]> {
     const clusters = clusterUid === undefined ? await this.#names(this.#directory) : [clusterUid];
     const records: LaunchedRecord[] = [];
@@ -88,7 +88,7 @@ export class ComposeRecords {
     }
   }
 
-  /** One that was not written to its end was handed to nobody. */
+  /** Treats a partly written record as missing: no container received a configuration for it. */
   async #read(path: string): Promise<MachineRecord | undefined> {
     try {
       const text = new TextDecoder().decode(await this.#files.read(path, mostRecordBytes));

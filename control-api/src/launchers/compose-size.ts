@@ -1,24 +1,24 @@
 /**
- * How a cluster follows the number of containers that compose has made for each role: what to add at once, what to
- * remove. Containers come and go while compose works, so a difference counts once it has lasted.
+ * Decides which nodes to add or remove so that a cluster matches the number of Compose containers per role.
+ * The counts fluctuate while Compose works, so a difference must be stable for a while before it is applied.
  */
 import { type NodeView, Role } from '@skep/contract';
 
 export type Counts = Readonly<Record<Role, number>>;
 
-/** By role: by how many the cluster was too small (or, negative, too large), and since when it has been so. */
+/** For each role, `by` is the number of containers minus the number of nodes, unchanged since `sinceMs`. */
 export type Differences = Readonly<Partial<Record<Role, { by: number; sinceMs: number }>>>;
 
 export interface SizeChanges {
   readonly add: readonly Role[];
-  /** Slots. */
+  /** Slot names. */
   readonly remove: readonly string[];
 }
 
 type SizedNode = Pick<NodeView, 'slot' | 'role' | 'state' | 'moving'>;
 
 const addAfterMs = 3_000;
-/** Longer than compose takes to make a project's containers anew. */
+/** Longer than Compose needs to recreate a project's containers. */
 const removeAfterMs = 20_000;
 
 export function differencesOf(
@@ -50,7 +50,7 @@ export function sizeChanges(
     if (difference === undefined) continue;
     const { by, sinceMs } = difference;
     if (by > 0 && now - sinceMs >= addAfterMs) add.push(...Array.from({ length: by }, () => role));
-    // With no container at all the project is being taken down, or has not come up yet.
+    // A count of zero means that the project is shutting down or has not started yet.
     if (by < 0 && now - sinceMs >= removeAfterMs && counts[role] > 0) {
       remove.push(
         ...leastMissed(nodes.filter((node) => node.role === role && isStaying(node))).slice(0, -by),
@@ -64,7 +64,7 @@ function isStaying({ state, moving }: SizedNode): boolean {
   return moving !== 'leaving' && state !== 'stopping' && state !== 'stopped';
 }
 
-/** Those that do not serve first, then the latest. */
+/** Sorts slots for removal: nodes that are not serving come first, then the highest slot numbers. */
 function leastMissed(nodes: readonly SizedNode[]): string[] {
   const serves = ({ state }: SizedNode) => (state === 'serving' ? 1 : 0);
   const ordinal = ({ slot }: SizedNode) => Number(slot.split('-')[1]);

@@ -85,13 +85,13 @@ describe.skipIf(!isRequired && !hasCompose())(
 
     describeLauncher('ComposeLauncher', createWorld);
 
-    it('leaves a container alone that others have told to end, until they start it', async () => {
+    it('does not reuse a container that was stopped externally until it is started again', async () => {
       const world = await createWorld();
       const engine = new DockerEngine();
       try {
         const { launcher } = world;
         launcher.watch(() => undefined);
-        // One that takes its time to end, as an agent may: the launcher is asked to stop it meanwhile.
+        // This machine exits slowly, so the launcher's stop overlaps with `docker stop`.
         const machine = await requestFor(world, { behaviour: behaviours['ignores being told to end'] });
         const { name } = await launcher.launch(machine);
         await world.until(async () => (await launcher.logs(machine.machine, 100)).includes('alive'));
@@ -120,7 +120,7 @@ describe.skipIf(!isRequired && !hasCompose())(
       }
     });
 
-    it('does not touch a container that compose has made and not yet started', async () => {
+    it('does not use a container that Compose has created but not started', async () => {
       const world = await createWorld();
       try {
         compose('up', '--no-start', '--scale', 'peer=0', '--scale', 'leech=1');
@@ -133,7 +133,7 @@ describe.skipIf(!isRequired && !hasCompose())(
       }
     });
 
-    it('launches the first peer only in the container that has the content, however late that comes', async () => {
+    it('launches the first peer only in the container with the content, even if it starts late', async () => {
       const world = await createWorld();
       const launchOf = async (slot: string) => world.launcher.launch(await requestFor(world, { slot }));
       try {

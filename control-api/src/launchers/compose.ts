@@ -1,7 +1,8 @@
 /**
- * Machines as containers that docker compose has made: they wait, each for a configuration, and a launch gives one of
- * them the slot's address and its configuration. To end a machine is to start its container anew, upon which it waits
- * again. Compose says how many containers of a role there are; a launch for which none is left finds no capacity.
+ * Runs machines in containers that Docker Compose has created. Each container waits for a configuration. A
+ * launch picks a waiting container and assigns it the slot's address and the configuration. A stop restarts
+ * the container, which then waits again. If no container of the role is free, the launch fails with
+ * `no-capacity`.
  */
 import type { Host } from '@skep/p2p-core/host';
 import {
@@ -23,39 +24,44 @@ import { asLaunch, EngineError } from './docker-engine-error.ts';
 import { WatchedMachines } from './watched-machines.ts';
 
 export interface ComposeLauncherOptions {
-  /** The compose project, whose containers they are. */
+  /** Name of the Compose project that owns the containers. */
   readonly project: string;
-  /** Records of machines are kept below it. */
+  /** Directory for the machine records. */
   readonly directory: string;
 }
 
-/** What compose.yaml says of a service whose containers wait to be nodes. */
+/** Labels that compose.yaml sets on services whose containers can become nodes. */
 export const composeLabels = {
   /** bootstrap, index or peer. */
   role: 'skep.role',
-  /** On a peer's container. `true`: it has the content, so it is for `peer-1` only. `false`: it is for the other peers. */
+  /**
+   * Peers only. A container with `true` has the content and runs only `peer-1`; `false` runs only other
+   * peers.
+   */
   seeds: 'skep.seeds',
 } as const;
 
 const seedSlot = 'peer-1';
-/** The network of the project in which slots have their addresses. */
+/** Name of the nodes' network in compose.yaml. */
 const networkKey = 'cluster';
-/** Reads a configuration to where the container looks for it: in its memory, so that it is gone when the container ends. */
+/**
+ * Copies stdin to the configuration file. The file is on a tmpfs, so it disappears when the container stops.
+ */
 const takeConfig = [
   'sh',
   '-c',
   'umask 077 && cat >/config/agent.json.new && mv /config/agent.json.new /config/agent.json',
 ];
-/** Succeeds while the container waits for one. */
+/** Succeeds while the container is waiting for a configuration. */
 const waits = ['test', '-e', '/config/waiting'];
 const shownIdLength = 12;
-/** What turns are taken about. */
+/** All launches and stops share this key in `Turns`. */
 const containersOfAll = 'containers';
 const readyPollMs = 100;
 const readyMs = 30_000;
-/** Of an agent, and of one that waited, that were told to end. */
+/** Exit codes after SIGTERM: 0 from an agent, 143 from a waiting container. */
 const orderlyExitCodes: ReadonlySet<number> = new Set([0, 143]);
-/** Longer than compose takes to remove what it has stopped. */
+/** Longer than Compose needs to remove a container that it has stopped. */
 const putAwayMs = 15_000;
 
 export class ComposeLauncher implements Launcher {
@@ -66,10 +72,11 @@ export class ComposeLauncher implements Launcher {
   readonly #addresses: DockerAddresses;
   readonly #deaths: DeathWatch;
   readonly #watched = new WatchedMachines<LaunchedRecord>();
-  /** When containers were last told to end, by whomever; and those that we told, by the life in which we did. */
+  /** Time of the last SIGTERM from any source, by container ID. */
   readonly #toldAtMs = new Map<string, number>();
+  /** Containers that this launcher stopped: maps the ID to the start time of the stopped run. */
   readonly #endedByUs = new Map<string, string>();
-  /** Containers are chosen one after the other. */
+  /** Serializes launches and stops, so that two launches never pick the same container. */
   readonly #turns = new Turns();
 
   constructor(components: { host: Host; engine: DockerEngine }, options: ComposeLauncherOptions) {
@@ -93,18 +100,18 @@ export class ComposeLauncher implements Launcher {
     );
   }
 
-  /** Sees that the Engine answers and the project has its network. Rejects EngineError. */
+  /** Checks that Docker responds and that the project's network exists. Rejects with `EngineError`. */
   async start(): Promise<void> {
     await this.#network();
   }
 
-  /** Stops watching. Machines run on. */
+  /** Stops watching. The machines keep running. */
   close(): void {
     this.#deaths.close();
     this.#watched.close();
   }
 
-  /** Containers of the project that are or may become nodes of a role, running or not. */
+  /** Lists the project's containers for a role, including stopped ones. */
   async containers(role: string): Promise<EngineContainer[]> {
     const having = { ...this.#ofProject(), [composeLabels.role]: role };
     return (await this.#engine.containers(having)).filter(
@@ -135,7 +142,7 @@ export class ComposeLauncher implements Launcher {
     }
     if (known !== undefined) {
       const found = await this.#living(known);
-      // Chosen, but whoever did died before the configuration was there.
+      // An earlier launch picked this container but failed before it sent the configuration.
       if (found !== undefined && (await this.#isWaiting(found))) await this.#handOver(request, known);
       return this.#adopt(known);
     }
@@ -150,15 +157,18 @@ export class ComposeLauncher implements Launcher {
   async #handOver({ config }: LaunchRequest, { containerId, disk }: LaunchedRecord): Promise<void> {
     const text = JSON.stringify(composeConfig(config, disk));
     const status = await this.#engine.execute(containerId, takeConfig, text);
-    if (status !== 0) throw new LaunchError('not-launched', 'the container did not take its configuration');
+    if (status !== 0) throw new LaunchError('not-launched', 'could not write the configuration to the container');
   }
 
-  /** One that waits, at the slot's address. Rejects no-capacity. */
+  /**
+   * Picks a free container, assigns the slot's address and waits until it is ready. Can reject with
+   * `no-capacity`.
+   */
   async #choose({ machine, config }: LaunchRequest): Promise<ContainerDetails> {
     const used = new Set((await this.#livingRecords()).map(({ containerId }) => containerId));
     const unfit = String(machine.slot !== seedSlot);
-    // Compose connects a container that it has just created to the network, then starts it. Doing the same meanwhile
-    // would make its `up` fail.
+    // Skip containers in state `created`: Compose is about to connect and start them. Doing the same
+    // concurrently would make `compose up` fail.
     const isUsable = (state: EngineContainer['state']) => state !== 'paused' && state !== 'created';
     const free = (await this.containers(config.role)).filter(
       ({ id, state, labels }) => !used.has(id) && isUsable(state) && labels[composeLabels.seeds] !== unfit,
@@ -172,7 +182,7 @@ export class ComposeLauncher implements Launcher {
     if (best === undefined) {
       throw new LaunchError(
         'no-capacity',
-        `no container of the compose project ${this.#options.project} waits to be ${machine.slot}: start its service, or scale it up`,
+        `the Compose project ${this.#options.project} has no free container for ${machine.slot}: start its service or scale it up`,
       );
     }
     await this.#readdress(best, config.listen.host);
@@ -182,7 +192,7 @@ export class ComposeLauncher implements Launcher {
       const found = await this.#engine.find(best.id);
       if (found?.state === 'running' && (await this.#isWaiting(found))) return found;
       if (this.#host.clock.now() > deadline) {
-        throw new LaunchError('not-launched', `container ${best.name} does not wait for a configuration`);
+        throw new LaunchError('not-launched', `timed out waiting for container ${best.name} to become ready`);
       }
       await new Promise<void>((resolve) => {
         this.#host.clock.setTimer(readyPollMs, resolve);
@@ -190,13 +200,15 @@ export class ComposeLauncher implements Launcher {
     }
   }
 
-  /** Told to end a moment ago by others, who may be about to remove it, as compose is when it takes the project down. */
+  /**
+   * Whether another program recently stopped the container and may soon remove it, as `compose down` does.
+   */
   #isPutAway({ id, startedAt, state, exitCode, finishedAt }: ContainerDetails): boolean {
     if (this.#endedByUs.get(id) === startedAt) return false;
     const now = this.#host.clock.wallTime();
     const toldAtMs = this.#toldAtMs.get(id) ?? Number.NEGATIVE_INFINITY;
     if (toldAtMs >= Date.parse(startedAt)) return now - toldAtMs < putAwayMs;
-    // Perhaps before anybody listened.
+    // The SIGTERM may predate the event stream, so also check for a recent clean exit.
     const isOrderly = state === 'exited' && orderlyExitCodes.has(exitCode);
     return isOrderly && now - Date.parse(finishedAt) < putAwayMs;
   }
@@ -205,7 +217,7 @@ export class ComposeLauncher implements Launcher {
     return (await this.#engine.execute(id, waits)) === 0;
   }
 
-  /** Whoever else has the address, perhaps since it was in the slot before, gets another. */
+  /** Assigns the address to the container. Any other container that holds it gets a new address first. */
   async #readdress(container: EngineContainer, address: string): Promise<void> {
     const { id, name } = await this.#network();
     for (const other of await this.#engine.containers(this.#ofProject())) {
@@ -215,7 +227,10 @@ export class ComposeLauncher implements Launcher {
     if (container.addresses[name] !== address) await this.#engine.readdress(id, container.id, address);
   }
 
-  /** The folder of the slot's machine before, or one of its own that holds nothing. */
+  /**
+   * Returns the data directory of the slot's previous machine, or a new one if there is none or `emptyDisk`
+   * is set.
+   */
   async #diskFor({ machine, emptyDisk }: LaunchRequest): Promise<string> {
     const order = ({ machine: { generation, attempt } }: LaunchedRecord) => generation * 1e6 + attempt;
     const before = (await this.#records.launched(machine.clusterUid))
@@ -240,7 +255,7 @@ export class ComposeLauncher implements Launcher {
           if (!isPutAway) this.#endedByUs.set(found.id, found.startedAt);
           await this.#engine.stop(found.id, graceMs);
           if ((await this.#living(known)) !== undefined) continue;
-          // It waits again. Whether it does is not this machine's concern: the next launch starts it too.
+          // Restart the container so that it waits again. If this fails, the next launch starts it.
           if (!isPutAway) await this.#engine.start(found.id).catch(() => undefined);
         }
         return this.#watched.exited(machine, 'stopped');
@@ -248,7 +263,7 @@ export class ComposeLauncher implements Launcher {
     });
   }
 
-  /** What a container has written survives its end, so that `power` changes nothing here. */
+  /** Ignores `power`, because killing a container does not lose unsynced writes. */
   async kill(machine: MachineRef): Promise<void> {
     await this.#ifLiving(machine, (id) => this.#engine.kill(id));
   }
@@ -280,14 +295,14 @@ export class ComposeLauncher implements Launcher {
     return this.#engine.logs(found.id, tailBytes, { since: seconds(known.startedAt), ...later });
   }
 
-  /** What slots kept stays until compose removes its volume: it is the nodes', and out of reach here. */
+  /** Slot data stays until Compose removes the nodes' volume, which the control API does not mount. */
   async forget(clusterUid: string): Promise<void> {
     await this.#records.forget(clusterUid);
   }
 
-  // ---- lives and ends
+  // ---- exits
 
-  /** The container, if it still is this machine. */
+  /** Returns the container if it is still running this machine. */
   async #living({ containerId, startedAt }: LaunchedRecord): Promise<ContainerDetails | undefined> {
     const found = await this.#engine.find(containerId);
     return found !== undefined && isAlive(found.state) && found.startedAt === startedAt ? found : undefined;
@@ -319,7 +334,7 @@ export class ComposeLauncher implements Launcher {
     }
   }
 
-  /** After a time without events. */
+  /** Detects exits that happened while the event stream was down. */
   async #lookForMissed(): Promise<void> {
     for (const record of [...this.#watched.values()]) await this.#tellIfEnded(record);
   }
@@ -331,7 +346,7 @@ export class ComposeLauncher implements Launcher {
       else if (found.startedAt !== startedAt) this.#watched.exited(machine, 'its container was restarted');
       else if (!isAlive(found.state)) this.#watched.exited(machine, evidenceOf(found));
     } catch {
-      // The Engine is gone: when its events are heard again, all that is watched is looked at.
+      // Docker is unreachable. All watched machines are checked when the event stream reconnects.
     }
   }
 
@@ -346,7 +361,7 @@ export class ComposeLauncher implements Launcher {
     const [network] = await this.#engine.networks(having);
     if (network === undefined) {
       throw new EngineError(
-        `the compose project ${this.#options.project} has no network ${networkKey}: take compose.yaml as it is`,
+        `the Compose project ${this.#options.project} has no network named ${networkKey}: use the compose.yaml that comes with Skep`,
         404,
       );
     }

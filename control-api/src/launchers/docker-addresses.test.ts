@@ -6,13 +6,13 @@ const byte = fc.nat(255);
 const address = fc.tuple(byte, byte, byte, byte).map((bytes) => bytes.join('.'));
 
 describe('subnets', () => {
-  it('are found from any address of theirs', () => {
+  it('are derived from any of their addresses', () => {
     const subnet = { cidr: '10.64.4.0/22', gateway: '10.64.4.1', strangers: '10.64.7.192/26' };
     for (const host of ['10.64.4.0', '10.64.4.2', '10.64.7.255']) expect(subnetOf(host)).toEqual(subnet);
     expect(subnetOf('10.64.8.0').cidr).toBe('10.64.8.0/22');
   });
 
-  it('overlap if one has an address of the other', () => {
+  it('overlap if they share an address', () => {
     expect(overlap('10.0.0.0/8', '10.64.4.0/22')).toBe(true);
     expect(overlap('10.64.4.0/22', '10.64.8.0/22')).toBe(false);
     expect(overlap('10.64.7.255/32', '10.64.4.0/22')).toBe(true);
@@ -42,13 +42,13 @@ describe('DockerAddresses', () => {
     );
   const hostsOf = (given: readonly { listen: { host: string } }[]) => given.map(({ listen }) => listen.host);
 
-  it('keep clear of what is in use, and of other clusters', async () => {
+  it('avoids ranges that are in use and the subnets of other clusters', async () => {
     const addresses = make({ inUse: async () => ['10.64.0.0/23', '10.64.9.9/32'] });
     expect(hostsOf(await addresses.allocate(2, [], 'a'))).toEqual(['10.64.4.2', '10.64.4.3']);
     expect(hostsOf(await addresses.allocate(1, [], 'b'))).toEqual(['10.64.12.2']);
   });
 
-  it('stay in a cluster’s own network, and are not given twice while nobody could say that they are taken', async () => {
+  it('allocates in the cluster’s existing subnet and reserves addresses for one minute', async () => {
     const addresses = make({ subnetOfCluster: async () => '10.99.4.0/22' });
     const first = await addresses.allocate(2, [], 'a');
     expect(hostsOf(first)).toEqual(['10.99.4.2', '10.99.4.3']);
@@ -61,7 +61,7 @@ describe('DockerAddresses', () => {
     expect(hostsOf(await addresses.allocate(2, first, 'a'))).toEqual(['10.99.4.4', '10.99.4.5']);
   });
 
-  it('say when a network is full, and when there is none to be had', async () => {
+  it('rejects if the subnet is full or no subnet is free', async () => {
     const addresses = make();
     expect(await addresses.allocate(958, [], 'a')).toHaveLength(958);
     await expect(addresses.allocate(1, [], 'a')).rejects.toMatchObject({ code: 'no-free-address' });

@@ -1,20 +1,20 @@
 /**
- * Gives slots their addresses on the networks of a Docker engine: each cluster has a network, each slot an address of
- * it, and all machines listen at the same ports. A network's subnet is drawn, not counted, so that those of several
- * control APIs are seldom the same; what the Engine and the computer use already is kept clear of.
+ * Allocates slot addresses on Docker networks. Each cluster has one network and each slot has one address in
+ * it. Subnets are chosen at random so that control APIs rarely collide. Ranges that Docker or this computer
+ * already uses are skipped.
  */
 import { ipv4Number, ipv4Range, ipv4Text } from '@skep/contract';
 import { type Clock, type Random, randomInt } from '@skep/p2p-core/host';
 import { LaunchError, type SlotAddresses } from '../ports/launcher.ts';
 import { OwnAddresses } from './own-addresses.ts';
 
-/** As many addresses as a Linux bridge has ports. */
+/** A /22 has 1,024 addresses, which is the max number of ports on a Linux bridge. */
 const prefixLength = 22;
 const subnetSize = 2 ** (32 - prefixLength);
-/** The last of a subnet are the Engine's to give to what others attach to the network. */
+/** The last /26 of a subnet is left for Docker to assign to other containers. */
 const strangersPrefixLength = 26;
 const strangersSize = 2 ** (32 - strangersPrefixLength);
-/** After the network's own address and the gateway's. */
+/** Offset 0 is the network address and offset 1 is the gateway. */
 const firstSlot = 2;
 const slotsPerSubnet = subnetSize - strangersSize - firstSlot;
 const defaultRange = '10.64.0.0/10';
@@ -22,11 +22,11 @@ const defaultRange = '10.64.0.0/10';
 export interface Subnet {
   readonly cidr: string;
   readonly gateway: string;
-  /** For what is attached to the network without an address of its own. */
+  /** The range for containers that join the network without a fixed address. */
   readonly strangers: string;
 }
 
-/** The subnet that an address of a slot lies in. */
+/** Returns the subnet that contains a slot's address. */
 export function subnetOf(address: string): Subnet {
   const base = Math.floor(ipv4Number(address) / subnetSize) * subnetSize;
   return {
@@ -36,18 +36,18 @@ export function subnetOf(address: string): Subnet {
   };
 }
 
-/** Whether two IPv4 ranges, as in 10.0.0.0/8, have an address in common. */
+/** Whether two IPv4 CIDR ranges share an address. */
 export function overlap(one: string, other: string): boolean {
   const [a, b] = [ipv4Range(one), ipv4Range(other)];
   return a.first <= b.last && b.first <= a.last;
 }
 
 export interface DockerAddressOptions {
-  /** Where subnets are taken from. @default 10.64.0.0/10 */
+  /** The CIDR range to allocate subnets from. @default 10.64.0.0/10 */
   readonly range?: string;
-  /** IPv4 ranges that are in use now, and by whom does not matter. */
+  /** Returns all IPv4 ranges that are currently in use. */
   readonly inUse: () => Promise<readonly string[]>;
-  /** The subnet of a cluster that has its network already. */
+  /** Returns the cluster's subnet if its network already exists. */
   readonly subnetOfCluster: (clusterUid: string) => Promise<string | undefined>;
 }
 
@@ -55,7 +55,7 @@ export class DockerAddresses {
   readonly #own: OwnAddresses;
   readonly #random: Random;
   readonly #options: DockerAddressOptions;
-  /** Of clusters whose network is not made yet. */
+  /** Subnets by cluster UID. A subnet is chosen before its network is created. */
   readonly #chosen = new Map<string, string>();
 
   constructor(components: { clock: Clock; random: Random }, options: DockerAddressOptions) {
@@ -64,7 +64,7 @@ export class DockerAddresses {
     this.#options = options;
   }
 
-  /** As `Launcher.allocate`. */
+  /** See `Launcher.allocate`. */
   async allocate(
     count: number,
     taken: readonly SlotAddresses[],
@@ -81,7 +81,7 @@ export class DockerAddresses {
       if (hosts.length === count) return hosts;
       throw new LaunchError(
         'no-free-address',
-        `a cluster in containers has room for ${slotsPerSubnet} nodes, which is what one Docker network holds: ask for fewer`,
+        `a Docker network has room for at most ${slotsPerSubnet} nodes: make the cluster smaller`,
       );
     });
   }
@@ -90,14 +90,14 @@ export class DockerAddresses {
     const known = this.#chosen.get(clusterUid) ?? (await this.#options.subnetOfCluster(clusterUid));
     if (known !== undefined) return known;
     const inUse = await this.#options.inUse();
-    // Asked twice at once, it is drawn once.
+    // Check again: a concurrent call may have chosen the subnet during the await.
     const drawn =
       this.#chosen.get(clusterUid) ?? this.#draw([...inUse, ...this.#chosen.values()], takenHosts);
     this.#chosen.set(clusterUid, drawn);
     return drawn;
   }
 
-  /** Begins anywhere and goes on to the next that is free. */
+  /** Returns the first free subnet, starting from a random position. */
   #draw(inUse: readonly string[], takenHosts: ReadonlySet<string>): string {
     const used = [...inUse, ...[...takenHosts].map((host) => `${host}/32`)];
     const range = ipv4Range(this.#options.range ?? defaultRange);
@@ -109,7 +109,7 @@ export class DockerAddresses {
     }
     throw new LaunchError(
       'no-free-address',
-      `there is no free subnet of /${prefixLength} in ${this.#options.range ?? defaultRange}: remove Docker networks that are not needed`,
+      `there is no free /${prefixLength} subnet in ${this.#options.range ?? defaultRange}: remove Docker networks that are not needed`,
     );
   }
 }

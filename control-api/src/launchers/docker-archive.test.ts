@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { expect, it } from 'vitest';
 import { archiveOf } from './docker-archive.ts';
 
-it('is an archive that tar reads, with owners and rights', async () => {
+it('creates an archive that tar can read, with owners and permissions', async () => {
   const input = await archiveOf([
     { path: '1.1/', mode: 0o700, userId: 10001 },
     { path: '1.1/agent.json', mode: 0o600, userId: 10001, text: '{"käse":"x"}' },

@@ -1,13 +1,13 @@
-/** A tar archive of a few small files: the Docker Engine takes files for a container in this form. */
+/** Builds a small tar archive, the format that Docker requires for copying files into a container. */
 import { concatBytes } from '@skep/p2p-core/bytes';
 import { pack } from 'tar-stream';
 
 export interface ArchiveEntry {
-  /** Relative, '/'-separated; a directory's ends in '/'. */
+  /** Relative path with '/' separators. Directory paths end in '/'. */
   readonly path: string;
   readonly mode: number;
   readonly userId: number;
-  /** Missing for directories. */
+  /** File content. Omit it for directories. */
   readonly text?: string;
 }
 

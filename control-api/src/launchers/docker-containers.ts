@@ -1,4 +1,4 @@
-/** What a machine's container is made with: as little right as an agent needs, and no more of the computer than allowed. */
+/** Container settings for a machine: minimal privileges, and limits on memory, CPU, processes and logs. */
 import type { AgentConfig } from '@skep/contract';
 import type { ContainerCreateOptions } from 'dockerode';
 import type { LaunchRequest, MachineRef } from '../ports/launcher.ts';
@@ -8,13 +8,13 @@ import { labels, machineLabels, networkName } from './docker-naming.ts';
 export interface ContainerLimits {
   /** @default 512 MiB */
   readonly memoryBytes?: number | undefined;
-  /** Of processor cores, as in 0.5. @default 1 */
+  /** Number of CPU cores, such as 0.5. @default 1 */
   readonly cpus?: number | undefined;
 }
 
-/** As whom the image runs. */
+/** The user that the image runs as. */
 const userId = 10001;
-/** Where a slot's disk is in its container: what it keeps, and a folder for each of its machines. */
+/** Mount point of the slot's volume, which holds the slot's data and one directory per machine. */
 export const diskDirectory = '/data';
 const dataDirectory = `${diskDirectory}/slot`;
 const defaultMemoryBytes = 512 * 1024 ** 2;
@@ -30,11 +30,11 @@ export interface ContainerParts {
   readonly image: string;
   readonly limits: ContainerLimits;
   readonly environment: readonly string[];
-  /** Files and folders of this computer that machines may read, each at its own path. */
+  /** Files and directories to mount read-only, at the same paths as on this computer. */
   readonly content: readonly string[];
 }
 
-/** The container of a machine whose disk is this volume. */
+/** Returns the settings for a machine's container. `disk` is the name of the slot's volume. */
 export function containerOf(
   { owner, image, limits, environment, content }: ContainerParts,
   { machine, config }: LaunchRequest,
@@ -66,7 +66,7 @@ export function containerOf(
       CapDrop: ['ALL'],
       SecurityOpt: ['no-new-privileges'],
       Memory: memoryBytes,
-      // None beside: what is too much shows at once.
+      // Disable swap, so that a machine that exceeds its memory limit fails immediately.
       MemorySwap: memoryBytes,
       NanoCpus: Math.round((limits.cpus ?? defaultCpus) * 1e9),
       PidsLimit: mostProcesses,
@@ -76,7 +76,7 @@ export function containerOf(
   };
 }
 
-/** Stands where a machine's container would, and is never started: its token will have no machine. */
+/** A tombstone is a container that never starts. It takes the machine's name to block a later launch. */
 export function tombstoneOf(
   { owner, image }: Pick<ContainerParts, 'owner' | 'image'>,
   machine: MachineRef,
@@ -88,7 +88,10 @@ export function tombstoneOf(
   };
 }
 
-/** The machine's configuration, which holds its join secret: put on its disk, readable by itself alone. */
+/**
+ * Returns the files to copy to the machine's disk. They contain the join secret, so only the owner can read
+ * them.
+ */
 export function configFiles({ machine, config, ephemeral }: LaunchRequest): ArchiveEntry[] {
   const whole: AgentConfig = {
     ...config,
@@ -103,16 +106,16 @@ export function configFiles({ machine, config, ephemeral }: LaunchRequest): Arch
   ];
 }
 
-/** The same for a container that waits for it, its disk being a folder of a volume. */
+/** Returns the configuration for a Compose container. `disk` is a directory in the shared volume. */
 export function composeConfig(config: LaunchRequest['config'], disk: string): AgentConfig {
   return { ...config, dataDirectory: `${diskDirectory}/${disk}` };
 }
 
-/** What is known of an end, in words. */
+/** Describes why a container exited. */
 export function evidenceOf(end: { exitCode: number; outOfMemory: boolean; memoryBytes: number }): string {
   if (end.outOfMemory)
     return `killed by the kernel: it needed more than its ${Math.round(end.memoryBytes / 1024 ** 2)} MiB of memory`;
-  // Shells' convention, which the Engine and the image's init keep to: 128 and the signal's number.
+  // Docker and the image's init process follow the shell convention: 128 plus the signal number.
   if (end.exitCode === 137) return 'killed by SIGKILL';
   if (end.exitCode === 143) return 'killed by SIGTERM';
   return `exit code ${end.exitCode}`;

@@ -1,7 +1,4 @@
-/**
- * Follows the deaths of containers as long as it is wanted: an Engine's stream of events that breaks off is taken up
- * again from before it broke, and each time it begins whoever listens is told to look for himself.
- */
+/** Watches Docker's event stream for container exits, and reconnects with backoff if the stream breaks. */
 import type { Clock, Timer } from '@skep/p2p-core/host';
 import type { ContainerEnding, DockerEngine } from './docker-engine.ts';
 import type { Labels } from './docker-naming.ts';
@@ -9,15 +6,15 @@ import type { Labels } from './docker-naming.ts';
 export interface DeathWatchOptions {
   readonly having: Labels;
   readonly onDeath: (death: ContainerEnding) => void;
-  /** A container was told to end, by us or by others. */
+  /** Called when a container receives SIGTERM from any source. */
   readonly onTold?: (ending: ContainerEnding) => void;
-  /** The stream has begun, perhaps again: what died meanwhile may have been missed. */
+  /** Called after each connect or reconnect. The listener should check for exits that it missed. */
   readonly onBegun: () => void;
 }
 
 const firstRetryMs = 100;
 const longestRetryMs = 5_000;
-/** The stream begins a moment after it was asked for; deaths of that moment are told from before. */
+/** Also request events from the recent past, to cover the time that it takes to connect. */
 const overlapMs = 2_000;
 
 export class DeathWatch {
@@ -35,7 +32,7 @@ export class DeathWatch {
     this.#options = options;
   }
 
-  /** Harmless if it follows already. */
+  /** Does nothing if already started. */
   start(): void {
     if (this.#following) return;
     this.#following = true;

@@ -1,10 +1,10 @@
-/** How a Docker engine fails; apart, so that whoever only tells of it need not load what speaks to one. */
+/** Docker errors have their own file so that callers can handle them without loading the Docker client. */
 import { LaunchError } from '../ports/launcher.ts';
 
-/** The Engine refused, or could not be reached; the message is a sentence that names what. */
+/** The Docker engine rejected a request or was unreachable. */
 export class EngineError extends Error {
   override readonly name = 'EngineError';
-  /** Of HTTP; missing if nothing answered. */
+  /** HTTP status, or undefined if there was no response. */
   readonly status: number | undefined;
   constructor(message: string, status: number | undefined, options?: ErrorOptions) {
     super(message, options);
@@ -12,7 +12,7 @@ export class EngineError extends Error {
   }
 }
 
-/** What the Engine refuses a launch is an outcome that may be tried again. */
+/** Runs `action` and converts an `EngineError` to a `LaunchError` that can be retried. */
 export async function asLaunch<T>(action: () => Promise<T>): Promise<T> {
   try {
     return await action();

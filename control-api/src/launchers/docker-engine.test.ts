@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { DockerEngine } from './docker-engine.ts';
 
-/** An engine whose runtime gives these errors, one per request, and then succeeds. */
+/** A fake engine that returns these errors, one per request, and then succeeds. */
 async function engineThatFails(errors: string[]): Promise<DockerEngine> {
   const directory = mkdtempSync(join(tmpdir(), 'skep-engine-'));
   const server = createServer((_request, response) => {
@@ -22,13 +22,13 @@ async function engineThatFails(errors: string[]): Promise<DockerEngine> {
   return new DockerEngine({ socketPath: join(directory, 'docker.sock') });
 }
 
-test('a pause is tried again if the machine is too busy to freeze all processes in time', async () => {
+test('retries a pause if the runtime cannot freeze all processes in time', async () => {
   const errors = Array(3).fill('OCI runtime pause failed: unable to freeze: unknown');
   await (await engineThatFails(errors)).pause('node');
   expect(errors).toEqual([]);
 });
 
-test('a pause that fails for another reason is not tried again', async () => {
+test('does not retry a pause that fails for another reason', async () => {
   const errors = ['no space left on device', 'a second attempt'];
   const engine = await engineThatFails(errors);
   await expect(engine.pause('node')).rejects.toThrow('no space left on device');

@@ -1,6 +1,6 @@
 /**
- * What the docker launcher asks of an Engine, in its terms: answers instead of status codes, and no more of the
- * Engine's API than is needed. The only file here that speaks to it.
+ * Wraps the parts of the Docker Engine API that the launchers need, and converts expected status codes to
+ * return values. All calls to Docker go through this file.
  */
 import Dockerode from 'dockerode';
 import { type ArchiveEntry, archiveOf } from './docker-archive.ts';
@@ -12,29 +12,29 @@ export interface EngineContainer {
   readonly name: string;
   readonly labels: Labels;
   readonly state: ContainerState;
-  /** By network: the address that it has, or is to have when it runs. */
+  /** IP addresses by network name. Includes the fixed addresses of a stopped container. */
   readonly addresses: Readonly<Record<string, string>>;
 }
 
-/** `created` was never started. */
+/** A container in state `created` has never been started. */
 export type ContainerState = 'created' | 'running' | 'paused' | 'restarting' | 'removing' | 'exited' | 'dead';
 
 export interface ContainerDetails extends EngineContainer {
   readonly exitCode: number;
-  /** The kernel ended it because it reached its limit of memory. */
+  /** Whether the kernel killed the container for exceeding its memory limit. */
   readonly outOfMemory: boolean;
   readonly memoryBytes: number;
-  /** As the Engine writes it; another at each start. */
+  /** Timestamp in Docker's format. It changes with every start. */
   readonly startedAt: string;
   readonly finishedAt: string;
 }
 
-/** That a container died, or was told to end by whoever it was. */
+/** Reports that a container exited or received SIGTERM. */
 export interface ContainerEnding {
   readonly what: 'died' | 'told';
   readonly id: string;
   readonly labels: Labels;
-  /** By the Engine's clock, ms since the Unix epoch. */
+  /** Milliseconds since the Unix epoch, by the engine's clock. */
   readonly atMs: number;
 }
 
@@ -42,7 +42,7 @@ export interface EngineNetwork {
   readonly id: string;
   readonly name: string;
   readonly labels: Labels;
-  /** IPv4 ranges, as in 10.64.4.0/22. */
+  /** IPv4 ranges, such as 10.64.4.0/22. */
   readonly subnets: readonly string[];
 }
 
@@ -54,29 +54,28 @@ export function isAlive(state: ContainerState): boolean {
 
 const PAUSE_ATTEMPTS = 10;
 
-/** Rejects with EngineError unless a method says otherwise. */
+/** Methods reject with `EngineError` unless documented otherwise. */
 export class DockerEngine {
   readonly #docker: Dockerode;
 
-  /** At DOCKER_HOST, or this computer's own socket; `socketPath` names another. */
+  /** Connects to `socketPath` if set, otherwise to DOCKER_HOST or the default socket. */
   constructor(options: { socketPath?: string } = {}) {
     this.#docker = new Dockerode(options);
   }
 
-  /** Whether it answers and has the image. */
   async hasImage(image: string): Promise<boolean> {
     return (await this.#unless([404], this.#docker.getImage(image).inspect())) !== undefined;
   }
 
   // ---- containers
 
-  /** Its id; undefined if there is one of this name. */
+  /** Returns the new container's ID, or undefined if the name is taken. */
   async create(name: string, spec: Dockerode.ContainerCreateOptions): Promise<string | undefined> {
     const made = await this.#unless([409], this.#docker.createContainer({ ...spec, name }));
     return made?.id;
   }
 
-  /** Undefined if there is none of this name or id. */
+  /** Returns undefined if the container does not exist. */
   async find(nameOrId: string): Promise<ContainerDetails | undefined> {
     const found = await this.#unless([404], this.#docker.getContainer(nameOrId).inspect());
     if (found === undefined) return undefined;
@@ -94,7 +93,7 @@ export class DockerEngine {
     };
   }
 
-  /** Those that have all of these labels; the dead too. */
+  /** Lists the containers that have all of these labels, including stopped ones. */
   async containers(having: Labels = {}): Promise<EngineContainer[]> {
     const filters = { label: labelFilter(having) };
     const found = await this.#asked(this.#docker.listContainers({ all: true, filters }));
@@ -107,53 +106,58 @@ export class DockerEngine {
     }));
   }
 
-  /** Harmless if it runs. */
+  /** Does nothing if the container is already running. */
   async start(id: string): Promise<void> {
     await this.#unless([304], this.#docker.getContainer(id).start());
   }
 
-  /** Tells it to end, waits so long, ends it. Harmless if it has ended, or there is none. */
+  /** Sends SIGTERM, then SIGKILL after `graceMs`. Does nothing if the container is stopped or missing. */
   async stop(id: string, graceMs: number): Promise<void> {
     const seconds = Math.ceil(graceMs / 1000);
     await this.#unless([304, 404], this.#docker.getContainer(id).stop({ t: seconds }));
   }
 
-  /** Ends it at once. Harmless if it does not run, or there is none. */
+  /** Does nothing if the container is stopped or missing. */
   async kill(id: string): Promise<void> {
     await this.#unless([404, 409], this.#docker.getContainer(id).kill({ signal: 'SIGKILL' }));
   }
 
-  /** Harmless if it does not run, stands still already, or there is none. */
+  /** Does nothing if the container is paused, stopped or missing. */
   async pause(id: string): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       try {
         await this.#unless([404, 409], this.#docker.getContainer(id).pause());
         return;
       } catch (error) {
-        // On a busy machine, cgroup v1 may not freeze all processes in time. runc leaves it to its callers to try again
-        // (https://github.com/opencontainers/runc/pull/4388). Each attempt takes it some 0.3 s.
+        // On a busy computer, cgroup v1 may not freeze all processes in time, and runc expects callers to
+        // retry (https://github.com/opencontainers/runc/pull/4388). Each attempt takes about 0.3 s.
         if (attempt === PAUSE_ATTEMPTS || !String(error).includes('unable to freeze')) throw error;
       }
     }
   }
 
-  /** Harmless if it does not stand still, which some Engines tell as a failure of theirs, or there is none. */
+  /**
+   * Does nothing if the container is missing or not paused. Some engines report "not paused" with status 500.
+   */
   async resume(id: string): Promise<void> {
     await this.#unless([404, 409, 500], this.#docker.getContainer(id).unpause());
   }
 
-  /** Without `force` one that lives is left alone. Harmless if there is none. */
+  /** Removes a running container only with `force`. Does nothing if the container is missing. */
   async remove(id: string, { force = false }: { force?: boolean } = {}): Promise<void> {
     await this.#unless([404, 409], this.#docker.getContainer(id).remove({ force, v: true }));
   }
 
-  /** Puts files into a directory that the container may write. */
+  /** Copies files into a writable directory of the container. */
   async putFiles(id: string, directory: string, entries: readonly ArchiveEntry[]): Promise<void> {
     const archive = Buffer.from(await archiveOf(entries));
     await this.#asked(this.#docker.getContainer(id).putArchive(archive, { path: directory }));
   }
 
-  /** Runs a program in it that reads this, and gives its exit code; undefined if the container does not run. */
+  /**
+   * Runs a command with `input` on stdin. Returns its exit code, or undefined if the container is not
+   * running.
+   */
   async execute(id: string, command: readonly string[], input = ''): Promise<number | undefined> {
     const attached = { AttachStdin: true, AttachStdout: true, AttachStderr: true };
     const asked = this.#docker.getContainer(id).exec({ Cmd: [...command], ...attached });
@@ -168,7 +172,7 @@ export class DockerEngine {
     return (await this.#asked(execution.inspect())).ExitCode ?? undefined;
   }
 
-  /** The last `tailBytes` of its output between two times, standard output and error as they came. Empty if there is none. */
+  /** Returns the last `tailBytes` of stdout and stderr, interleaved. Empty if the container is missing. */
   async logs(
     nameOrId: string,
     tailBytes: number,
@@ -194,17 +198,17 @@ export class DockerEngine {
     }));
   }
 
-  /** Harmless if there is one of this name. */
+  /** Does nothing if a network with this name exists. */
   async createNetwork(spec: Dockerode.NetworkCreateOptions): Promise<void> {
     await this.#unless([409], this.#docker.createNetwork({ ...spec, CheckDuplicate: true }));
   }
 
-  /** Harmless if there is none. */
+  /** Does nothing if the network is missing. */
   async removeNetwork(id: string): Promise<void> {
     await this.#unless([404], this.#docker.getNetwork(id).remove());
   }
 
-  /** Gives a container this address in a network that it is in, or any. */
+  /** Reconnects a container to a network with a new address. Without `address`, Docker chooses one. */
   async readdress(networkId: string, containerId: string, address?: string): Promise<void> {
     const network = this.#docker.getNetwork(networkId);
     await this.#asked(network.disconnect({ Container: containerId, Force: true }));
@@ -212,15 +216,15 @@ export class DockerEngine {
     await this.#asked(network.connect({ Container: containerId, ...asked }));
   }
 
-  /** Harmless if it is there. */
+  /** Does nothing if the volume exists. */
   async createVolume(name: string, having: Labels): Promise<void> {
     await this.#asked(this.#docker.createVolume({ Name: name, Labels: { ...having } }));
   }
 
-  /** Names. */
+  /** Returns the names of the volumes that have all of these labels. */
   async volumes(having: Labels): Promise<string[]> {
     const asked = { filters: JSON.stringify({ label: labelFilter(having) }) };
-    // Its types know listVolumes with callbacks only, and take a filter for what it is before it is text.
+    // Dockerode's types do not cover the promise form of listVolumes with a JSON-encoded filter.
     const list = this.#docker.listVolumes.bind(this.#docker) as (
       options: typeof asked,
     ) => Promise<{ Volumes: { Name: string }[] | null }>;
@@ -228,7 +232,7 @@ export class DockerEngine {
     return (Volumes ?? []).map(({ Name }) => Name);
   }
 
-  /** Harmless if there is none. */
+  /** Does nothing if the volume is missing. */
   async removeVolume(name: string): Promise<void> {
     await this.#unless([404], this.#docker.getVolume(name).remove());
   }
@@ -236,8 +240,9 @@ export class DockerEngine {
   // ---- events
 
   /**
-   * Tells of the ends of containers with these labels from `sinceMs` (of the wall clock) on. Resolves once the Engine
-   * tells, with what ends that; `onEnd` is called when it stops to by itself.
+   * Streams exit and SIGTERM events of containers with these labels, from the wall-clock time `sinceMs`. Once
+   * connected, resolves with a function that closes the stream. Calls `onEnd` if the stream closes for any
+   * other reason.
    */
   async endings(
     having: Labels,
@@ -280,7 +285,7 @@ export class DockerEngine {
     }
   }
 
-  /** Undefined if the Engine answers with one of these instead. */
+  /** Returns undefined if the request fails with one of these statuses. */
   async #unless<T>(statuses: readonly number[], answer: Promise<T>): Promise<T | undefined> {
     try {
       return await answer;
@@ -301,7 +306,7 @@ interface EngineEvent {
 
 const terminate = '15';
 
-/** Undefined for signals that tell nobody to end in good order. */
+/** Returns undefined for `kill` events with a signal other than SIGTERM. */
 function endingOf({ id, Action, Actor, timeNano }: EngineEvent): ContainerEnding | undefined {
   if (Action === 'kill' && Actor.Attributes.signal !== terminate) return undefined;
   const what = Action === 'kill' ? 'told' : 'died';
@@ -331,19 +336,19 @@ function engineError(error: unknown): EngineError {
   };
   if (statusCode === undefined) {
     return new EngineError(
-      `the Docker engine does not answer (${message ?? String(error)}): see that it runs and that you may use it, as with \`docker version\``,
+      `the Docker engine does not respond (${message ?? String(error)}): run \`docker version\` to check that it is running and that you have access`,
       undefined,
       { cause: error },
     );
   }
-  return new EngineError(`the Docker engine refused: ${json?.message ?? message}`, statusCode, {
+  return new EngineError(`the Docker engine rejected the request: ${json?.message ?? message}`, statusCode, {
     cause: error,
   });
 }
 
 const frameHeaderBytes = 8;
 
-/** The Engine sends output in frames, each with a header that says which stream it is and how long. */
+/** Docker sends logs in frames. Each frame's header holds the stream type and the payload length. */
 function tailOf(frames: Uint8Array, tailBytes: number): string {
   const view = new DataView(frames.buffer, frames.byteOffset, frames.byteLength);
   const parts: Uint8Array[] = [];

@@ -12,17 +12,17 @@ const machine = machineRef(compute, {
   attempt: 2,
 });
 
-it('names a container by its machine alone, and finds the machine again in its labels', () => {
+it('derives the container name from the machine, and the machine from the labels', () => {
   expect(containerName(machine)).toBe('skep-0123456789ab-peer-12-3.2');
   expect(machineOf(compute, machineLabels('me', machine))).toEqual(machine);
 });
 
 it.each([
-  ['none', {}],
-  ['another generation than the token’s', { ...machineLabels('me', machine), [labels.generation]: '4' }],
-  ['no number', { ...machineLabels('me', machine), [labels.attempt]: 'two' }],
-  ['another’s token', { ...machineLabels('me', machine), [labels.token]: 'f'.repeat(64) }],
-])('takes no container for a machine whose labels are %s', (_, found) => {
+  ['no labels', {}],
+  ['a generation that does not match the token', { ...machineLabels('me', machine), [labels.generation]: '4' }],
+  ['an attempt that is not a number', { ...machineLabels('me', machine), [labels.attempt]: 'two' }],
+  ['the token of another machine', { ...machineLabels('me', machine), [labels.token]: 'f'.repeat(64) }],
+])('ignores a container with %s', (_, found) => {
   expect(machineOf(compute, found)).toBeUndefined();
 });
 
@@ -32,6 +32,6 @@ it.each([
   [{ exitCode: 137 }, 'killed by SIGKILL'],
   [{ exitCode: 143 }, 'killed by SIGTERM'],
   [{ exitCode: 137, outOfMemory: true }, 'killed by the kernel: it needed more than its 512 MiB of memory'],
-])('says of an end %o: %s', (end, words) => {
+])('describes the exit %o as: %s', (end, words) => {
   expect(evidenceOf({ outOfMemory: false, memoryBytes: 512 * 1024 ** 2, ...end })).toBe(words);
 });

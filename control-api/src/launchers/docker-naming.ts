@@ -1,12 +1,12 @@
 /**
- * What the Engine's objects of a cluster are called, and what their labels say. Names follow from the machine alone,
- * so the Engine, which refuses a second container of one name, sees to it that a token has at most one.
+ * Names and labels of a cluster's Docker objects. A container's name depends only on its machine. Docker
+ * rejects duplicate names, which guarantees at most one container per token.
  */
 import type { Compute } from '@skep/p2p-core/host';
 import { type MachineRef, machineRef } from '../ports/launcher.ts';
 
 export const labels = {
-  /** Which control API the object belongs to: several may share an Engine. */
+  /** The control API that owns the object. Several control APIs can share one engine. */
   owner: 'skep.control-api',
   cluster: 'skep.cluster',
   clusterName: 'skep.cluster-name',
@@ -16,13 +16,13 @@ export const labels = {
   token: 'skep.token',
   /** Name of the volume that is the slot's disk. */
   disk: 'skep.disk',
-  /** On a container that is never started: its token will have no machine. */
+  /** Marks a tombstone: a container that never starts and blocks the launch of its token. */
   calledOff: 'skep.called-off',
 } as const;
 
 export type Labels = Readonly<Record<string, string>>;
 
-/** Enough of a random uid to tell clusters apart, and short enough to read. */
+/** Long enough to distinguish clusters, and short enough to read. */
 const shownUidLength = 12;
 
 export function networkName(clusterUid: string): string {
@@ -45,7 +45,7 @@ export function machineLabels(owner: string, machine: MachineRef): Labels {
   };
 }
 
-/** The machine that labels speak of; undefined if they are nobody's of ours. */
+/** Returns the machine that the labels identify, or undefined if they are missing or inconsistent. */
 export function machineOf(compute: Pick<Compute, 'hash'>, from: Labels): MachineRef | undefined {
   const clusterUid = from[labels.cluster];
   const slot = from[labels.slot];

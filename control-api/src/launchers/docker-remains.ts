@@ -1,8 +1,8 @@
-/** Removes what was made in an Engine, by its labels; also of control APIs that cannot do so themselves any more. */
+/** Removes Docker objects by label, including objects that a dead control API left behind. */
 import { DockerEngine } from './docker-engine.ts';
 import { type Labels, labels } from './docker-naming.ts';
 
-/** Every container, volume and network with these labels. Rejects EngineError, some being removed then. */
+/** Removes all containers, volumes and networks with these labels. Can fail partway with `EngineError`. */
 export async function removeLabelled(engine: DockerEngine, having: Labels): Promise<void> {
   const containers = await engine.containers(having);
   await Promise.all(containers.map(({ id }) => engine.remove(id, { force: true })));
@@ -13,7 +13,7 @@ export async function removeLabelled(engine: DockerEngine, having: Labels): Prom
   ]);
 }
 
-/** All that the control APIs made that `isMeant` by the name that they are known by, SKEP_DOCKER_OWNER. */
+/** Removes the objects of every control API whose owner ID (SKEP_DOCKER_OWNER) matches. */
 export async function removeRemains(isMeant: (owner: string) => boolean): Promise<void> {
   const engine = new DockerEngine();
   const made = [...(await engine.containers()), ...(await engine.networks())];

@@ -95,7 +95,7 @@ describe.skipIf(!isRequired && !hasEngine())(
       );
     const diskOf = (machine: MachineRef) => inspect(containerName(machine)).Mounts[0].Name;
 
-    it('keeps the slot’s address and disk over generations, and gives an empty one where that is asked for', () =>
+    it('keeps a slot’s address and disk across generations, and uses an empty disk on request', () =>
       inWorld(async (world) => {
         const { launcher } = world;
         const first = await requestFor(world);
@@ -111,15 +111,15 @@ describe.skipIf(!isRequired && !hasEngine())(
         expect(diskOf(second.machine)).toBe(diskOf(first.machine));
         expect(foldersOn(second.machine).split('\n')).toEqual(['1.1', '2.1', 'slot']);
         await launcher.stop(second.machine, { graceMs: 5_000 });
-        expect(await launcher.logs(second.machine, 100)).toBe('alive\nended as told\n');
-        expect(await launcher.logs(second.machine, 5)).toBe('told\n');
+        expect(await launcher.logs(second.machine, 100)).toBe('alive\nreceived SIGTERM\n');
+        expect(await launcher.logs(second.machine, 5)).toBe('TERM\n');
         const third = await requestFor(world, { generation: 3, listen, emptyDisk: true });
         await launcher.launch(third);
         expect(diskOf(third.machine)).not.toBe(diskOf(second.machine));
         expect(foldersOn(third.machine).split('\n')).toEqual(['3.1', 'slot']);
       }));
 
-    it('gives a machine no more rights than it needs, and shows its secret to nobody else', () =>
+    it('runs a machine with minimal privileges and keeps its join secret private', () =>
       inWorld(
         async (world) => {
           const request = await requestFor(world);
@@ -143,7 +143,7 @@ describe.skipIf(!isRequired && !hasEngine())(
         { limits: { memoryBytes: 256 * 1024 ** 2, cpus: 0.5 }, content: [import.meta.filename] },
       ));
 
-    it('tells that a machine wanted more memory than it may have', () =>
+    it('reports that a machine exceeded its memory limit', () =>
       inWorld(
         async (world) => {
           const exits: MachineExit[] = [];
@@ -155,7 +155,7 @@ describe.skipIf(!isRequired && !hasEngine())(
         { limits: { memoryBytes: 96 * 1024 ** 2 } },
       ));
 
-    it('says what to do where the image is missing', () =>
+    it('explains how to build a missing image', () =>
       inWorld(
         async ({ launcher }) => {
           await expect(launcher.start()).rejects.toThrow(
@@ -165,7 +165,7 @@ describe.skipIf(!isRequired && !hasEngine())(
         { image: 'skep-none:1' },
       ));
 
-    it('learns of ends that came while the engine could not be heard', async () => {
+    it('detects exits that happened while the engine was unreachable', async () => {
       const gate = await openGate();
       const host = createNodeHost();
       const engine = new DockerEngine({ socketPath: gate.socketPath });
@@ -193,7 +193,7 @@ describe.skipIf(!isRequired && !hasEngine())(
   },
 );
 
-/** A way to the engine that can be cut: whoever is connected loses the connection, and new ones are refused. */
+/** A proxy for the Docker socket. `shut()` drops all connections and rejects new ones until `open()`. */
 async function openGate() {
   const directory = mkdtempSync(join(tmpdir(), 'skep-gate-'));
   const socketPath = join(directory, 'docker.sock');

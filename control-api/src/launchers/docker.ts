@@ -1,8 +1,10 @@
 /**
- * Machines as containers of a Docker engine. Its objects are all the memory there is: a machine is a container whose
- * name follows from its token, and the Engine makes none twice; one that has exited stays, as the record that the
- * token had its machine; a token called off before has a container that is never started. A slot's disk is a volume,
- * kept over its generations; a cluster has a network of its own, in which each slot keeps its address.
+ * Runs machines as Docker containers. All durable state is in Docker's own objects:
+ * - Each token maps to one container name, and Docker rejects duplicate names.
+ * - An exited container is kept as the record that its token was used.
+ * - A token that is stopped before its launch gets a tombstone, a container that never starts.
+ * - Each slot has a volume, which it keeps across generations.
+ * - Each cluster has a network, in which each slot has a fixed address.
  */
 import type { Host } from '@skep/p2p-core/host';
 import {
@@ -33,21 +35,21 @@ import { removeLabelled } from './docker-remains.ts';
 import { WatchedMachines } from './watched-machines.ts';
 
 export interface DockerLauncherOptions {
-  /** Tells this control API's containers from those of others on the same Engine; the same after a restart. */
+  /** Identifies this control API's containers on a shared engine. It must stay the same across restarts. */
   readonly owner: string;
   readonly image: string;
   readonly limits?: ContainerLimits;
-  /** Environment of the agents, beside SKEP_CONFIG, as `NAME=VALUE`. */
+  /** Environment variables for the agents in addition to SKEP_CONFIG, as `NAME=VALUE`. */
   readonly environment?: readonly string[];
-  /** Files and folders of the Engine's computer that machines may read, each at its own path. */
+  /** Files and directories to mount read-only, at the same paths as on the Docker host. */
   readonly content?: readonly string[];
-  /** Where clusters' subnets are taken from. @default 10.64.0.0/10 */
+  /** The CIDR range to allocate cluster subnets from. @default 10.64.0.0/10 */
   readonly addressRange?: string;
-  /** IPv4 ranges of this computer's own, which no cluster may have. */
+  /** Returns this computer's IPv4 ranges, which clusters must not use. */
   readonly ownRanges?: () => readonly string[];
   /**
-   * Has the control API listen at an address of this computer too, the gateway of a cluster's network. Without it
-   * machines are told the URL of their configuration. Rejects HostError.
+   * Makes the control API also listen on the gateway address of a cluster's network. If omitted, machines use
+   * the `apiUrl` from the launch request. Rejects with `HostError`.
    */
   readonly serveAt?: (address: string) => Promise<ServedAt>;
 }
@@ -67,11 +69,11 @@ export class DockerLauncher implements Launcher {
   readonly #addresses: DockerAddresses;
   readonly #deaths: DeathWatch;
   readonly #watched = new WatchedMachines<MachineRef>();
-  /** What concerns one token happens one after the other. */
+  /** Serializes the operations on each token. */
   readonly #turns = new Turns();
-  /** How the control API is reached in a cluster's network, which is there; undefined where that is no concern of ours. */
+  /** The control API's listener in each cluster's network, by cluster UID. Undefined without `serveAt`. */
   readonly #networks = new Map<string, Promise<ServedAt | undefined>>();
-  /** Where it is. */
+  /** The gateway addresses that the control API listens on. */
   readonly #apiHosts = new Set<string>();
 
   constructor(components: { host: Host; engine: DockerEngine }, options: DockerLauncherOptions) {
@@ -99,8 +101,8 @@ export class DockerLauncher implements Launcher {
   }
 
   /**
-   * Sees that the Engine answers and has the image, and has the control API reached from the clusters that are there.
-   * Rejects EngineError, with what to do.
+   * Checks that Docker responds and has the image, then starts listening in the networks of existing
+   * clusters. Rejects with `EngineError`.
    */
   async start(): Promise<void> {
     const { image } = this.#options;
@@ -118,7 +120,7 @@ export class DockerLauncher implements Launcher {
     }
   }
 
-  /** Stops watching. Machines run on. */
+  /** Stops watching. The machines keep running. */
   close(): void {
     this.#deaths.close();
     this.#watched.close();
@@ -148,7 +150,8 @@ export class DockerLauncher implements Launcher {
       }
       if (found !== undefined && found.state !== 'created') return this.#adopt(machine, found);
       const served = await this.#network(machine.clusterUid, request.config.listen.host);
-      // Made before, but not started: whoever was at it died, and perhaps before the configuration was there.
+      // An interrupted launch can leave a container that never started. Reuse it and write its configuration
+      // again.
       const id = found?.id ?? (await this.#create(request));
       if (id === undefined) continue;
       const config = served === undefined ? request.config : { ...request.config, apiUrl: served.url };
@@ -165,7 +168,9 @@ export class DockerLauncher implements Launcher {
     return this.#engine.create(containerName(machine), containerOf(this.#parts, request, disk));
   }
 
-  /** That of the slot's machine before, or one of its own that holds nothing. */
+  /**
+   * Returns the volume of the slot's previous machine, or a new name if there is none or `emptyDisk` is set.
+   */
   async #diskFor({ machine, emptyDisk }: LaunchRequest): Promise<string> {
     const { clusterUid, slot } = machine;
     const before = emptyDisk
@@ -189,13 +194,13 @@ export class DockerLauncher implements Launcher {
         } else if (isAlive(found.state)) await this.#engine.stop(found.id, graceMs);
         else if (found.state !== 'created') return this.#watched.exited(machine, 'stopped');
         else if (found.labels[labels.calledOff] !== undefined) return;
-        // Left alone by the Engine if it has been started meanwhile.
+        // Docker does not remove the container if it has started in the meantime.
         else await this.#engine.remove(found.id);
       }
     });
   }
 
-  /** What a container has written survives its end, so that `power` changes nothing here. */
+  /** Ignores `power`, because killing a container does not lose unsynced writes. */
   kill(machine: MachineRef): Promise<void> {
     return this.#engine.kill(containerName(machine));
   }
@@ -249,7 +254,7 @@ export class DockerLauncher implements Launcher {
     if (machine !== undefined && this.#watched.has(machine.token)) await this.#tellEnd(machine);
   }
 
-  /** After a time without events. */
+  /** Detects exits that happened while the event stream was down. */
   async #lookForMissed(): Promise<void> {
     const living = new Set((await this.list()).map(({ machine }) => machine.token));
     for (const machine of [...this.#watched.values()]) {
@@ -257,14 +262,14 @@ export class DockerLauncher implements Launcher {
     }
   }
 
-  /** Tells what the Engine knows of how it ended; nothing if it lives after all. */
+  /** Reports the machine's exit and its cause, unless the container is still alive. */
   async #tellEnd(machine: MachineRef): Promise<void> {
     try {
       const found = await this.#engine.find(containerName(machine));
       if (found === undefined) this.#watched.exited(machine, 'its container was removed');
       else if (!isAlive(found.state)) this.#watched.exited(machine, evidenceOf(found));
     } catch {
-      // The Engine is gone: when its events are heard again, all that is watched is looked for.
+      // Docker is unreachable. All watched machines are checked when the event stream reconnects.
     }
   }
 
@@ -274,7 +279,7 @@ export class DockerLauncher implements Launcher {
     return (await this.#engine.networks(this.#own(clusterUid)))[0];
   }
 
-  /** Makes the network that an address of a cluster lies in, and has the control API reached from there; once. */
+  /** Creates the network that contains `address` and makes the control API listen in it, once per cluster. */
   #network(clusterUid: string, address: string): Promise<ServedAt | undefined> {
     const known = this.#networks.get(clusterUid) ?? this.#openNetwork(clusterUid, address);
     this.#networks.set(clusterUid, known);
@@ -294,7 +299,7 @@ export class DockerLauncher implements Launcher {
     }
     const served = await this.#options.serveAt?.(gateway).catch((error: unknown) => {
       throw new EngineError(
-        `the control API cannot listen at ${gateway}, the gateway of ${networkName(clusterUid)}: the Docker engine must run on this computer; where it does not, run the control API in a container, as compose.yaml does`,
+        `the control API cannot listen on ${gateway}, the gateway of ${networkName(clusterUid)}: run the Docker engine on this computer, or run the control API in a container as compose.yaml does`,
         undefined,
         { cause: error },
       );
@@ -316,7 +321,7 @@ export class DockerLauncher implements Launcher {
   }
 }
 
-/** Machines of one slot in the order of their lives. */
+/** Sort key that orders a slot's machines by generation, then by attempt. */
 function lifeOrder(found: Labels): number {
   return Number(found[labels.generation]) * 1e6 + Number(found[labels.attempt]);
 }

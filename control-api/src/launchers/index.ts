@@ -1,4 +1,4 @@
-/** Launchers of the real world. */
+/** Launchers that run real machines rather than simulated ones. */
 export { AwsLauncher, type AwsLauncherComponents, type AwsLauncherOptions } from './aws.ts';
 export { ProcessLauncher, type ProcessLauncherOptions } from './process.ts';
 export { ProcessDirectories } from './process-directories.ts';

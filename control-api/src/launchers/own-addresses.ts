@@ -1,26 +1,25 @@
 /**
- * Gives addresses to slots whose machines have a host each, so that all listen at the same ports. Whoever asks has not
- * had the time yet to say that they are taken, so what was given lately is not given again.
+ * Allocates addresses for slots that each have their own IP address and so can all use the same ports. New
+ * addresses are reserved for a while, because the caller needs time to record them as taken.
  */
 import type { Clock } from '@skep/p2p-core/host';
 import type { SlotAddresses } from '../ports/launcher.ts';
 
-/** Where a machine listens that has a host to itself. */
+/** The ports of a machine that has its own IP address. */
 export const slotPorts = { listen: 6_881, ring: 6_882, health: 6_883 } as const;
 
-/** How long addresses stay given out that nobody has said are taken. */
 const givenMs = 60_000;
 
 export class OwnAddresses {
   readonly #clock: Clock;
-  /** Hosts, and until when they count as taken. */
+  /** Maps each reserved IP address to the time when its reservation expires. */
   readonly #given = new Map<string, number>();
 
   constructor(components: { clock: Clock }) {
     this.#clock = components.clock;
   }
 
-  /** `choose` is told which hosts there are no more; what it throws is thrown. */
+  /** `choose` receives the taken and reserved IP addresses, and returns free ones or throws. */
   give(
     taken: readonly SlotAddresses[],
     choose: (unfree: ReadonlySet<string>) => readonly string[],

@@ -1,6 +1,7 @@
 /**
- * Gives slots their addresses on this computer: free ports of one loopback address; or, for clusters that are
- * shaped or partitioned, a loopback address each. All of 127.0.0.0/8 is there on Linux without being set up.
+ * Allocates slot addresses on this computer. By default, slots share one loopback address and use different
+ * ports. In clusters with network conditions or partitions, each slot gets its own loopback address. Linux
+ * provides all of 127.0.0.0/8 without setup.
  */
 import { type Clock, type Random, randomInt } from '@skep/p2p-core/host';
 import { LaunchError, type SlotAddresses } from '../ports/launcher.ts';
@@ -9,7 +10,7 @@ import { findFreePorts } from './process-ports.ts';
 const portsPerSlot = 3;
 const ownNetwork = '127.77';
 const mostOwnHosts = 250 * 250;
-/** How long addresses stay given out that nobody has said are taken. */
+/** New addresses are reserved for this long, because the caller needs time to record them as taken. */
 const givenMs = 60_000;
 
 interface Giving {
@@ -22,7 +23,6 @@ export class ProcessAddresses {
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #host: string;
-  /** Given out lately: whoever asked has not had the time to say that they are taken. */
   readonly #givenPorts = new Set<number>();
   #givings: Giving[] = [];
 
@@ -32,7 +32,7 @@ export class ProcessAddresses {
     this.#host = host;
   }
 
-  /** As `Launcher.allocate`. */
+  /** See `Launcher.allocate`. */
   async allocate(
     count: number,
     taken: readonly SlotAddresses[],
@@ -41,20 +41,20 @@ export class ProcessAddresses {
     this.#forgetOld();
     const hosts = ownHosts ? this.#ownHosts(count, taken) : [];
     const giving = { hosts, ports: [] as number[], untilMs: this.#clock.now() + givenMs };
-    // Before the ports are looked for, so that who asks meanwhile is given other hosts.
+    // Reserve the hosts before the await, so that concurrent calls get different ones.
     this.#givings.push(giving);
     const takenPorts = new Set(
       taken.flatMap(({ listen, ringPort, healthPort }) => [listen.port, ringPort, healthPort]),
     );
-    // What is free at the first of a slot's own hosts is free at the others, but for rare strangers.
+    // Probe only the first host. A port that is free there is almost always free on the others.
     const host = hosts[0] ?? this.#host;
     const ports = await findFreePorts(this.#random, host, count * portsPerSlot, this.#givenPorts, takenPorts);
     if (ports === undefined) {
       throw new LaunchError(
         'no-free-address',
         ownHosts
-          ? `there are no ${count * portsPerSlot} free ports on ${host}: end something that uses them; where this system has only 127.0.0.1, as others than Linux do, create the cluster without network`
-          : `there are no ${count * portsPerSlot} free ports on ${host}: end something that uses them`,
+          ? `cannot find ${count * portsPerSlot} free ports on ${host}: stop programs that use many ports. On systems other than Linux, which have only 127.0.0.1, create the cluster without network conditions`
+          : `cannot find ${count * portsPerSlot} free ports on ${host}: stop programs that use many ports`,
       );
     }
     giving.ports.push(...ports);
@@ -68,7 +68,9 @@ export class ProcessAddresses {
     });
   }
 
-  /** Drawn, so that those of another control API on this computer are seldom the same. */
+  /**
+   * Picks hosts at random, so that they rarely collide with those of another control API on this computer.
+   */
   #ownHosts(count: number, taken: readonly SlotAddresses[]): string[] {
     const used = new Set([
       ...taken.map(({ listen }) => listen.host),
@@ -77,7 +79,7 @@ export class ProcessAddresses {
     if (used.size + count > mostOwnHosts / 2) {
       throw new LaunchError(
         'no-free-address',
-        `there are no ${count} free addresses in ${ownNetwork}.0.0/16`,
+        `cannot find ${count} free addresses in ${ownNetwork}.0.0/16: make the cluster smaller`,
       );
     }
     const hosts: string[] = [];

@@ -1,6 +1,6 @@
 /**
- * The agent's program as one file. Node needs 0.2 s of processor time less to load that than to load some 300 modules, and
- * a cluster is many processes.
+ * Bundles the agent into one file. Compared with loading about 300 modules, this saves 0.2 s of CPU time for
+ * each process in a cluster.
  */
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -8,11 +8,11 @@ import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 /**
- * Bundles the installed agent into a folder below `directory`, which is named by its content: agents that run may still read
- * an older one. Resolves with the path of the program.
+ * Bundles the installed agent into a subdirectory of `directory` and returns the program's path. The
+ * subdirectory is named by content hash, because running agents may still need an older version.
  */
 export async function bundleAgent(directory: string): Promise<string> {
-  // Only the command line starts agents as processes, so the package `skep` has it, and no image does.
+  // Import esbuild on demand: the `skep` package installs it, but the container image does not.
   const { build, stop } = await import('esbuild');
   const { outputFiles } = await build({
     entryPoints: {
@@ -22,11 +22,11 @@ export async function bundleAgent(directory: string): Promise<string> {
     outdir: directory,
     outExtension: { '.js': '.cjs' },
     ...{ bundle: true, platform: 'node', target: 'node24', format: 'cjs', logLevel: 'silent', write: false },
-    // An ES module would load all of what it imports a part of, and start some 20 ms later.
+    // The output is CommonJS, which starts about 20 ms faster than an ES module but has no `import.meta`.
     define: { 'import.meta.url': 'moduleUrl' },
     banner: { js: "const moduleUrl = require('node:url').pathToFileURL(__filename).href;" },
   });
-  // Else its helper process would run as long as this one.
+  // Otherwise esbuild's helper process would keep running until this process exits.
   await stop();
   const digest = createHash('sha256');
   for (const { contents } of outputFiles) digest.update(contents);

@@ -1,7 +1,7 @@
 /**
- * Where the machines of the process launcher live on disk:
- * `<root>/<cluster uid>/<slot>/data` is the slot's, kept across generations, so that a replaced peer resumes;
- * `<root>/<cluster uid>/<slot>/<generation>.<attempt>/` is one machine's: `agent.json`, `agent.log`, `machine.json`.
+ * The directory layout of the process launcher, below `<root>/<cluster uid>/<slot>/`:
+ * - `data/` holds the slot's data. It is kept across generations, so that a replaced peer can resume.
+ * - `<generation>.<attempt>/` holds one machine's `agent.json`, `agent.log` and `machine.json`.
  */
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -44,12 +44,14 @@ export class ProcessDirectories {
     return join(this.machine(machine), 'agent.log');
   }
 
-  /** Made by exactly one: the process that is the machine, or the launcher when it calls the launch off. */
+  /**
+   * The claim file is created only once: by the machine's process, or by the launcher to cancel the launch.
+   */
   claim(machine: MachineName): string {
     return join(this.machine(machine), 'machine.json');
   }
 
-  /** Every machine that there is a directory of, alive or not. */
+  /** Lists every machine that has a directory, including dead ones. */
   machines(clusterUid?: string): MachineName[] {
     const clusters = clusterUid === undefined ? entries(this.#root) : [clusterUid];
     return clusters.flatMap((uid) =>

@@ -1,9 +1,9 @@
-/** Finds processes by an entry of the environment that they were started with. */
+/** Finds processes by their environment variables. */
 import { readdirSync, readFileSync } from 'node:fs';
 
 /**
- * Whether a living process of ours was started with this `NAME=value`. Where there is no /proc it cannot be
- * known, and the answer is no.
+ * Whether a running process has this `NAME=value` in its initial environment. Skips processes that this user
+ * cannot inspect, and returns false on systems without /proc.
  */
 export function isStartedWith(entry: string): boolean {
   let names: string[];

@@ -15,14 +15,14 @@ const random = {
 };
 const everything = new Set(Array.from({ length: 65_536 }, (_, port) => port));
 
-it('gives each port once, whoever asks at the same time', async () => {
+it('returns distinct ports to concurrent callers', async () => {
   const used = new Set<number>();
   const asked = await Promise.all([1, 2, 3].map(() => findFreePorts(random, '127.0.0.1', 4, used)));
   expect(new Set(asked.flat()).size).toBe(12);
   expect([...used].sort()).toEqual(asked.flat().sort());
 });
 
-it('gives no port that something listens at, and says when there are too few', async () => {
+it('skips ports that are in use, and returns undefined if too few are free', async () => {
   const [taken, free] = (await findFreePorts(random, '127.0.0.1', 2, new Set()))!;
   const server = createServer();
   server.listen(taken, '127.0.0.1');
@@ -40,11 +40,11 @@ it('gives no port that something listens at, and says when there are too few', a
   }
 });
 
-it('gives ports again whose slots are no more, but not before who asked could say that they are taken', async () => {
+it('reuses the ports of removed slots only after their reservation expires', async () => {
   const node = createNodeHost();
   let nowMs = 0;
   const clock = { ...node.clock, now: () => nowMs };
-  // One draw gives one order of ports, so the first that are free come again.
+  // With a constant random value, every allocation tries the ports in the same order.
   const host = { ...node, clock, random: { ...random, float: () => 0.5 } };
   const launcher = new ProcessLauncher({ host }, { directory: '/nowhere', agentProgram: '/nothing' });
   const own = { clusterUid: 'c'.repeat(32) };
@@ -61,7 +61,7 @@ it('gives ports again whose slots are no more, but not before who asked could sa
 
 const isLinux = process.platform === 'linux';
 it.skipIf(!isLinux)(
-  'gives each slot a host of its own, whoever asks at the same time, and says when there are too few',
+  'allocates distinct hosts to concurrent callers, and rejects if too few are free',
   async () => {
     const host = createNodeHost();
     const launcher = new ProcessLauncher({ host }, { directory: '/nowhere', agentProgram: '/nothing' });

@@ -1,4 +1,4 @@
-/** Finds free loopback ports by binding them, TCP and UDP alike, outside the range that systems hand out themselves. */
+/** Finds free loopback ports outside the ephemeral range by binding them for both TCP and UDP. */
 import { createSocket } from 'node:dgram';
 import { createServer } from 'node:net';
 import { type Random, shuffle } from '@skep/p2p-core/host';
@@ -7,8 +7,8 @@ const lowest = 15_000;
 const highest = 32_700;
 
 /**
- * `count` distinct ports, none of them `taken` or in `used`, to which they are added. Undefined if they can't be
- * had; then `used` is as it was.
+ * Returns `count` distinct ports that are in neither `taken` nor `used`, and adds them to `used`. If too few
+ * are free, returns undefined and leaves `used` unchanged.
  */
 export async function findFreePorts(
   random: Random,
@@ -25,7 +25,7 @@ export async function findFreePorts(
   for (const port of shuffle(random, candidates)) {
     if (found.length === count) break;
     if (used.has(port)) continue;
-    // Taken while it is tried, so that others who look meanwhile try others.
+    // Reserve the port during the probe, so that concurrent calls skip it.
     used.add(port);
     if ((await isTcpFree(host, port)) && (await isUdpFree(host, port))) found.push(port);
     else used.delete(port);

@@ -71,7 +71,7 @@ describe('ProcessLauncher', () => {
   };
   const name = { clusterUid, slot: 'peer-1', generation: 1, attempt: 1 };
 
-  it('keeps secrets to the owner, the slot’s data over generations, and logs to read', async () => {
+  it('keeps the configuration private, keeps slot data across generations, and returns logs', async () => {
     const world = await createWorld();
     const { launcher, directory } = world;
     try {
@@ -80,8 +80,8 @@ describe('ProcessLauncher', () => {
         await launcher.launch({ machine, config: { ...config, generation }, ephemeral: false });
         await world.until(async () => (await launcher.logs(machine, 100)).includes('alive'));
         await launcher.stop(machine, { graceMs: 5_000 });
-        expect(await launcher.logs(machine, 100)).toBe('alive\nended as told\n');
-        expect(await launcher.logs(machine, 5)).toBe('told\n');
+        expect(await launcher.logs(machine, 100)).toBe('alive\nreceived SIGTERM\n');
+        expect(await launcher.logs(machine, 5)).toBe('TERM\n');
       }
       const slot = join(directory, clusterUid, 'peer-1');
       expect(readdirSync(join(slot, 'data'))).toHaveLength(2);
@@ -93,7 +93,7 @@ describe('ProcessLauncher', () => {
     }
   });
 
-  it('empties the disk of a slot before a machine that is to find nothing, and of no other', async () => {
+  it('empties the slot’s disk only for a launch with emptyDisk', async () => {
     const world = await createWorld();
     const { launcher, directory } = world;
     try {
@@ -107,7 +107,7 @@ describe('ProcessLauncher', () => {
         const request = { machine, config: { ...config, generation }, ephemeral: false, emptyDisk };
         await launcher.launch(request);
         await world.until(() => data().length === files);
-        // Asked again, as after an answer that was lost.
+        // Repeat the launch, as a caller does after a lost response.
         await launcher.launch(request);
         expect(data()).toHaveLength(files);
         await launcher.stop(machine, { graceMs: 5_000 });
@@ -117,7 +117,7 @@ describe('ProcessLauncher', () => {
     }
   });
 
-  it('says that an agent ended before it began, and may be asked again', async () => {
+  it('rejects if the agent exits before it claims its token, and allows a retry', async () => {
     const world = await createWorld();
     try {
       const machine = machineRef(world.compute, name);
@@ -131,7 +131,7 @@ describe('ProcessLauncher', () => {
     }
   });
 
-  it('yields to a process that an owner spawned before it died', async () => {
+  it('keeps the first process when a second one starts for the same token', async () => {
     const world = await createWorld();
     try {
       const machine = machineRef(world.compute, name);
@@ -149,7 +149,7 @@ describe('ProcessLauncher', () => {
     }
   });
 
-  it('has a paused machine end cleanly, well within its grace', async () => {
+  it('stops a paused machine without SIGKILL', async () => {
     const world = await createWorld();
     try {
       const machine = machineRef(world.compute, name);
@@ -165,7 +165,7 @@ describe('ProcessLauncher', () => {
     }
   });
 
-  it('takes no stranger with the same pid for its machine', async () => {
+  it('ignores an unrelated process that has the machine’s pid', async () => {
     const world = await createWorld();
     try {
       const machine = machineRef(world.compute, name);
@@ -180,7 +180,7 @@ describe('ProcessLauncher', () => {
     }
   });
 
-  it('goes on when a claim was half written by one that died', async () => {
+  it('treats a partly written claim from a dead process as a cancelled launch', async () => {
     const world = await createWorld();
     try {
       const machine = machineRef(world.compute, name);
@@ -195,7 +195,7 @@ describe('ProcessLauncher', () => {
     }
   });
 
-  it('bounds a log', () => {
+  it('rotates a log that is too large', () => {
     const directory = mkdtempSync(join(tmpdir(), 'skep-log-'));
     try {
       const path = join(directory, 'agent.log');

@@ -1,10 +1,10 @@
 /**
- * Machines as processes of this computer, detached, so that they outlive the control API and are adopted by
- * the next one.
+ * Runs machines as detached processes on this computer. They outlive the control API, which adopts them again
+ * after a restart.
  *
- * At most one process a token ever lives: whoever first makes the token's `machine.json` is it. An agent does
- * so as its first act and ends with code 17 if it can't; to call a launch off, the launcher makes that file
- * itself. A machine is known by pid and start time, so no stranger is ever taken for it.
+ * At most one process ever becomes a token's machine. On startup, an agent claims its token by creating
+ * `machine.json`, and exits with code 17 if the file exists. To cancel a launch, the launcher creates the
+ * file itself. A machine is identified by pid and start time, because the system reuses pids.
  */
 import { spawn } from 'node:child_process';
 import { closeSync, fstatSync, openSync, readFileSync, readSync, writeFileSync } from 'node:fs';
@@ -35,31 +35,33 @@ import { boundLog } from './process-logs.ts';
 import { WatchedMachines } from './watched-machines.ts';
 
 export interface ProcessLauncherOptions {
-  /** Everything that is kept of machines lies below it. */
+  /** Root directory for the machines' configurations, logs and data. */
   readonly directory: string;
-  /** The agent's program, a file that Node runs. */
+  /** Path of the agent script for Node to run. */
   readonly agentProgram: string | Promise<string>;
   /** @default 127.0.0.1 */
   readonly host?: string;
-  /** What the last orphan of an ephemeral cluster removes, if all who would clean up were killed. */
+  /**
+   * Directory that the last orphaned agent of an ephemeral cluster removes if no other process cleaned up.
+   */
   readonly ephemeralRoot?: string;
-  /** Environment of the agents, beside SKEP_CONFIG. */
+  /** Environment variables for the agents, in addition to SKEP_CONFIG. */
   readonly environment?: Readonly<Record<string, string | undefined>>;
 }
 
-/** What a token's `machine.json` says. */
+/** The state of a token's `machine.json`. */
 type Claim = 'none' | 'called-off' | 'unreadable' | ProcessIdentity;
 
 interface Watched {
   readonly machine: MachineRef;
   readonly process: ProcessIdentity;
-  /** What the kernel said of its end, if it is a child of ours. */
+  /** The exit code or signal. Known only for child processes of this launcher. */
   evidence?: string;
 }
 
 const pollMs = 150;
 const claimPollMs = 5;
-/** How long a spawned agent may take to make its claim before it is looked at again by a retry. */
+/** How long a launch waits for the agent to claim its token. */
 const claimTimeoutMs = 15_000;
 const logCheckEveryPolls = 40;
 const ownerOnly = 0o600;
@@ -70,9 +72,9 @@ export class ProcessLauncher implements Launcher {
   readonly #addresses: ProcessAddresses;
   readonly #directories: ProcessDirectories;
   readonly #watched = new WatchedMachines<Watched>();
-  /** Spawned and not yet seen to exit, by token, whether or not they won their claim. */
+  /** Running child processes by token, including those that lost the claim. */
   readonly #children = new Map<string, Set<ProcessIdentity>>();
-  /** What concerns one token happens one after the other. */
+  /** Serializes the operations on each token. */
   readonly #turns = new Turns();
   #polls = 0;
   #timer: Timer | undefined;
@@ -84,7 +86,7 @@ export class ProcessLauncher implements Launcher {
     this.#directories = new ProcessDirectories(options.directory);
   }
 
-  /** Stops watching. Machines run on. */
+  /** Stops watching. The machines keep running. */
   close(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
@@ -103,7 +105,7 @@ export class ProcessLauncher implements Launcher {
     return this.#turns.take(request.machine.token, async () => {
       const { machine } = request;
       const known = this.#claim(machine);
-      // A claim that its maker died over, half written, can be nobody's any more.
+      // If a process died while writing the claim, no other process can claim this token.
       if (known === 'called-off' || (known === 'unreadable' && !this.#hasProcess(machine))) {
         throw new LaunchError(
           'called-off',
@@ -121,13 +123,13 @@ export class ProcessLauncher implements Launcher {
     return this.#turns.take(machine.token, async () => {
       const claim = await this.#claimOrCallOff(machine);
       if (claim !== 'called-off') await this.#end(claim, graceMs);
-      // Losers of the claim end by themselves; a launch is not over before they have.
+      // Also wait for the child processes that lost the claim to exit.
       for (const child of this.#children.get(machine.token) ?? []) await this.#end(child, graceMs);
       this.#watched.exited(machine, 'stopped');
     });
   }
 
-  /** What a process has written survives its end, so that `power` changes nothing here. */
+  /** Ignores `power`, because killing a process does not lose unsynced writes. */
   async kill(machine: MachineRef): Promise<void> {
     this.#signal(machine, 'SIGKILL');
   }
@@ -180,16 +182,16 @@ export class ProcessLauncher implements Launcher {
     if (typeof claim === 'object') signalProcess(claim, signal);
   }
 
-  /** Everything a launch needs on disk; the same however often it is done. */
+  /** Creates the machine's directories and configuration file. Idempotent. */
   async #prepare({ machine, config, ephemeral, emptyDisk }: LaunchRequest): Promise<void> {
     const path = this.#directories.config(machine);
     const dataDirectory = this.#directories.data(machine);
-    // A process that was spawned before and is late with its claim found the disk empty already.
+    // If an earlier call has spawned a process, it has also emptied the disk, which may now be in use.
     if (emptyDisk && !this.#hasProcess(machine)) await rm(dataDirectory, { recursive: true, force: true });
     await mkdir(this.#directories.machine(machine), { recursive: true, mode: 0o700 });
     await mkdir(dataDirectory, { recursive: true, mode: 0o700 });
     const whole = { ...config, dataDirectory, ...(ephemeral ? this.#ephemeral(machine) : {}) };
-    // Renamed into place: an agent that starts twice reads the whole of it or nothing.
+    // Write and rename, so that an agent that is already starting never reads a partial file.
     await writeFile(`${path}.new`, JSON.stringify(whole, null, 2), { mode: ownerOnly });
     await rename(`${path}.new`, path);
   }
@@ -200,7 +202,7 @@ export class ProcessLauncher implements Launcher {
     return { ephemeralDirectory, ...(ephemeralRoot ? { ephemeralRoot } : {}) };
   }
 
-  /** Starts a process for the token and resolves with the one that became the machine, this or another. */
+  /** Spawns an agent and returns the process that claimed the token, which may be a different one. */
   async #spawn(machine: MachineRef): Promise<ProcessIdentity> {
     const program = await this.#options.agentProgram;
     const log = openSync(this.#directories.log(machine), 'a', ownerOnly);
@@ -231,7 +233,8 @@ export class ProcessLauncher implements Launcher {
 
     const deadline = this.#host.clock.now() + claimTimeoutMs;
     for (;;) {
-      // Read after `ended` is looked at: a child may claim and exit between the two.
+      // Read `ended` before the claim. In the other order, a child could claim and exit between the two
+      // reads.
       const over = ended;
       const claim = this.#claim(machine);
       if (typeof claim === 'object') {
@@ -239,16 +242,16 @@ export class ProcessLauncher implements Launcher {
         return claim;
       }
       if (over !== undefined) {
-        throw new LaunchError('not-launched', `the agent ended before it began (${over}); its log says why`);
+        throw new LaunchError('not-launched', `the agent exited during startup (${over}); see its log for the reason`);
       }
       if (this.#host.clock.now() > deadline) {
-        throw new LaunchError('not-launched', `the agent made no claim within ${claimTimeoutMs} ms`);
+        throw new LaunchError('not-launched', `the agent did not start within ${claimTimeoutMs} ms`);
       }
       await this.#sleep(claimPollMs);
     }
   }
 
-  /** Whoever makes the file first wins; after this the token has its machine, or never will. */
+  /** Returns the process that claimed the token. If there is none, cancels the launch permanently. */
   async #claimOrCallOff(machine: MachineRef): Promise<'called-off' | ProcessIdentity> {
     await mkdir(this.#directories.machine(machine), { recursive: true, mode: 0o700 });
     for (;;) {
@@ -265,7 +268,7 @@ export class ProcessLauncher implements Launcher {
           if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
         }
       }
-      // Made, but not written to the end: its maker is at it, or died between the two.
+      // The claim file is incomplete. Its writer is either still writing or has died.
       if (claim === 'unreadable' && !this.#hasProcess(machine)) return 'called-off';
       await this.#sleep(claimPollMs);
     }
@@ -285,12 +288,12 @@ export class ProcessLauncher implements Launcher {
       if (Number.isSafeInteger(pid) && Number(pid) > 1)
         return { pid: Number(pid), startTime: String(startTime) };
     } catch {
-      // Not written to the end yet.
+      // The file is only partly written.
     }
     return 'unreadable';
   }
 
-  /** Whether any process was started with this machine's configuration, as the kernel knows their environments. */
+  /** Whether any running process was started with this machine's configuration. */
   #hasProcess(machine: MachineRef): boolean {
     if ((this.#children.get(machine.token)?.size ?? 0) > 0) return true;
     return isStartedWith(`SKEP_CONFIG=${this.#directories.config(machine)}`);
@@ -301,7 +304,7 @@ export class ProcessLauncher implements Launcher {
     const killAtMs = clock.now() + graceMs;
     if (graceMs > 0) {
       signalProcess(target, 'SIGTERM');
-      // One that is paused hears of it only when it goes on.
+      // A paused process handles SIGTERM only after it resumes.
       signalProcess(target, 'SIGCONT');
     }
     for (let waitMs = 2; isAlive(target); waitMs = Math.min(waitMs * 2, 50)) {
@@ -320,7 +323,7 @@ export class ProcessLauncher implements Launcher {
     this.#watched.set(machine.token, { machine, process, evidence });
   }
 
-  /** Notices the end of machines that are no children of ours, and bounds the logs of all. */
+  /** Detects exits of adopted machines, which send no exit event, and rotates the logs of all machines. */
   #poll(): void {
     this.#timer = undefined;
     this.#polls += 1;

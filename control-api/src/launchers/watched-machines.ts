@@ -1,4 +1,4 @@
-/** The machines that a launcher watches, by token. Listeners hear of the exit of each machine once. */
+/** The machines that a launcher watches, by token. Listeners are notified once of each exit. */
 import type { MachineExit, MachineRef } from '../ports/launcher.ts';
 
 export class WatchedMachines<Details> extends Map<string, Details> {
@@ -11,7 +11,7 @@ export class WatchedMachines<Details> extends Map<string, Details> {
     return () => this.#listeners.delete(listener);
   }
 
-  /** Stops watching the machine and tells the listeners. Does nothing if the machine is not watched. */
+  /** Stops watching the machine and notifies the listeners. Does nothing if the machine is not watched. */
   exited(machine: MachineRef, evidence: string): void {
     if (!this.delete(machine.token)) return;
     for (const listener of [...this.#listeners]) listener({ machine, evidence });

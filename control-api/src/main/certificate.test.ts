@@ -6,7 +6,7 @@ const seed = new Uint8Array(32).fill(7);
 const name = 'control-api.bees.skep.internal';
 
 describe('the certificate of a control API', () => {
-  it('is the same to the byte for the same seed and name, and another for another', async () => {
+  it('is identical for the same seed and name, and changes if either changes', async () => {
     expect(await serverIdentity(seed, name)).toEqual(await serverIdentity(seed.slice(), name));
     const { certificate } = await serverIdentity(seed, name);
     expect((await serverIdentity(new Uint8Array(32).fill(8), name)).certificate).not.toBe(certificate);
@@ -18,7 +18,7 @@ describe('the certificate of a control API', () => {
     [`${'a'.repeat(60)}.${'b'.repeat(60)}.internal`, `DNS:${'a'.repeat(60)}.${'b'.repeat(60)}.internal`],
     ['127.0.0.1', 'IP Address:127.0.0.1'],
     ['fd00::1:2', 'IP Address:FD00:0:0:0:0:0:1:2'],
-  ])('for %s says what it is, as others read it', async (asked, alternative) => {
+  ])('for %s has the expected X.509 fields', async (asked, alternative) => {
     const { key, certificate } = await serverIdentity(seed, asked);
     const read = new X509Certificate(certificate);
     expect(read.subjectAltName).toBe(alternative);
@@ -34,7 +34,7 @@ describe('the certificate of a control API', () => {
     expect(key).toMatch(/^-----BEGIN PRIVATE KEY-----/);
   });
 
-  it('refuses a seed of another length', async () => {
+  it('rejects a seed of the wrong length', async () => {
     await expect(serverIdentity(new Uint8Array(16), name)).rejects.toThrow(RangeError);
   });
 });

@@ -1,7 +1,7 @@
 /**
- * The self-signed certificate by which agents know a control API. The same seed and name give the same bytes, so that
- * machines can receive it before the server exists, and a new server can take over. Ed25519 signatures (RFC 8410) need no
- * random number.
+ * The self-signed certificate that agents use to authenticate the control API. Ed25519 signatures (RFC 8410)
+ * are deterministic, so the same seed and name always produce the same bytes. Machines can therefore receive
+ * the certificate before the server exists, and a new server can take over.
  */
 import { createPrivateKey, createPublicKey } from 'node:crypto';
 import { isIP } from 'node:net';
@@ -19,8 +19,8 @@ const notAfter = new Date('9999-12-31T23:59:59Z');
 /** `seed` has `seedBytes` bytes. `name` is the DNS name or IP address of the server. */
 export async function serverIdentity(seed: Uint8Array, name: string): Promise<ServerIdentity> {
   if (seed.length !== seedBytes)
-    throw new RangeError(`A seed has ${seedBytes} bytes, and this one has ${seed.length}.`);
-  // The library is large, and few starts need it. It wants this polyfill.
+    throw new RangeError(`The seed must have ${seedBytes} bytes, but it has ${seed.length}.`);
+  // Import the library on demand, because it is large and rarely needed. It requires this polyfill.
   await import('reflect-metadata');
   const x509 = await import('@peculiar/x509');
   const pkcs8 = Buffer.concat([privateKeyHeader, seed]);
@@ -51,7 +51,7 @@ export async function serverIdentity(seed: Uint8Array, name: string): Promise<Se
   };
 }
 
-/** Hexadecimal, positive and not zero. */
+/** Derives a positive serial number from the key, in hexadecimal. */
 function serialOf(publicKey: Uint8Array): string {
   const serial = Buffer.from(publicKey.subarray(-serialBytes));
   serial[0] = (serial[0]! & 0x3f) | 0x40;

@@ -1,8 +1,11 @@
-/** A client of the control API within its own process: what else runs there asks as everybody does. */
+/**
+ * An API client that calls the handler directly, so that code in this process uses the same API as other
+ * clients.
+ */
 import { type ApiClient, createApiClient } from '@skep/contract';
 import type { ControlApi } from '../control-api.ts';
 
-/** Of requests that never leave the process. */
+/** A placeholder: the requests never leave the process. */
 const baseUrl = 'http://control-api.invalid';
 const remote = { host: '127.0.0.1', port: 0 };
 

@@ -1,6 +1,7 @@
 /**
- * Keeps one cluster in step with the compose project that the control API runs in: makes it once the project's
- * containers are there, adds and removes nodes as they are scaled, and has the first peer seed the content.
+ * Keeps one cluster in sync with the Compose project that the control API runs in. Creates the cluster once
+ * the containers exist, adds and removes nodes when services are scaled, and seeds the content from the first
+ * peer.
  */
 import { type ApiClient, ApiError, type ClusterView, Role } from '@skep/contract';
 import type { Host, Timer } from '@skep/p2p-core/host';
@@ -10,21 +11,22 @@ import { type Counts, type Differences, differencesOf, sizeChanges } from '../la
 export interface ComposeFollowerComponents {
   readonly host: Host;
   readonly client: ApiClient;
-  /** How many containers of the project are, or wait to be, nodes of a role. */
+  /** Counts the project's containers for a role, including those that are not nodes yet. */
   readonly count: (role: string) => Promise<number>;
 }
 
 export interface ComposeFollowerOptions {
   /** Name of the cluster. */
   readonly cluster: string;
-  /** Folder whose files and folders are seeded, a torrent each; or, where it is empty, the one file to seed instead. */
+  /** Each file or directory in this directory is seeded as one torrent. */
   readonly contentRoot: string;
+  /** The file to seed if `contentRoot` is empty. */
   readonly contentInstead: string;
   readonly onTrouble: (message: string) => void;
 }
 
 const lookMs = 1_000;
-/** So often the same number of containers is seen before the cluster is made of them. */
+/** The cluster is created after this many consecutive polls with the same container counts. */
 const steadyLooks = 4;
 const seedSlot = 'peer-1';
 
@@ -62,7 +64,7 @@ export class ComposeFollower {
     });
   }
 
-  /** Once, however often the same is found. */
+  /** Reports an error unless it repeats the previous one. */
   #tell(trouble: string): void {
     if (trouble !== this.#trouble) this.#options.onTrouble(trouble);
     this.#trouble = trouble;

@@ -1,4 +1,7 @@
-/** What the control API of a deployment does for its functions beside serving: it says that it lives, and takes orders. */
+/**
+ * Background work of a control API on AWS: writes a heartbeat for the Lambda functions and executes their
+ * orders.
+ */
 import type { Host } from '@skep/p2p-core/host';
 import type { ControlApi } from '../control-api.ts';
 import { Heartbeat } from '../heartbeat.ts';

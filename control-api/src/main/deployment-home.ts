@@ -1,10 +1,11 @@
 /**
- * A control API at home in a deployment on AWS: nothing is kept on its machine, so any machine will do. Environment:
+ * The state and secrets of a control API on AWS. Nothing is stored on its instance, so the instance can be
+ * replaced. Environment variables:
  * - SKEP_TABLE: the DynamoDB table.
- * - SKEP_ADMIN_SECRET, SKEP_IDENTITY_SECRET: the two secrets, by name or ARN.
- * - SKEP_NAME: the name that machines ask for it by.
- * - SKEP_HOSTED_ZONE: the Route 53 zone of that name, whose record is pointed here. Without it the name is somebody
- *   else's to make known.
+ * - SKEP_ADMIN_SECRET, SKEP_IDENTITY_SECRET: the names or ARNs of the two secrets.
+ * - SKEP_NAME: the DNS name that machines use to reach the control API.
+ * - SKEP_HOSTED_ZONE: the Route 53 zone in which the control API points that name at itself. If unset, the
+ *   DNS record must be managed externally.
  */
 import { Route53Client } from '@aws-sdk/client-route-53';
 import { SecretsManagerClient } from '@aws-sdk/client-secrets-manager';

@@ -1,4 +1,4 @@
-/** The two secrets of a deployment, as Secrets Manager keeps them. */
+/** Reads the two secrets of a deployment from Secrets Manager. */
 import { GetSecretValueCommand, type SecretsManagerClient } from '@aws-sdk/client-secrets-manager';
 import * as z from 'zod';
 
@@ -11,7 +11,7 @@ export interface DeploymentSecrets {
   readonly seed: string;
 }
 
-/** Names or ARNs. Rejects with a sentence that names the secret, and tells nothing of what is in it. */
+/** `ids` are names or ARNs. Error messages name the secret but never include its value. */
 export async function readSecrets(
   client: SecretsManagerClient,
   ids: { readonly admin: string; readonly identity: string },
@@ -34,13 +34,13 @@ async function read<T extends z.ZodType>(
   } catch (error) {
     const { name, message } = error as Error;
     throw new Error(
-      `the secret ${id} cannot be read (${name}: ${message}): check its name, and the rights to it`,
+      `the secret ${id} cannot be read (${name}: ${message}): check its name and your permissions`,
     );
   }
   const parsed = schema.safeParse(jsonOf(text ?? ''));
   if (parsed.success) return parsed.data;
-  const path = parsed.error.issues[0]?.path.join('.') || 'its form';
-  throw new Error(`the secret ${id} is not as it was made (${path}): deploy again to have it made anew`);
+  const path = parsed.error.issues[0]?.path.join('.') || 'top level';
+  throw new Error(`the secret ${id} is invalid (${path}): deploy again to recreate it`);
 }
 
 function jsonOf(text: string): unknown {

@@ -1,4 +1,7 @@
-/** A control API at home in a directory: SQLite, and secrets that are made once, in files for their owner only. */
+/**
+ * Keeps a control API's state in a directory: a SQLite database, and secret files that only their owner can
+ * read.
+ */
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { toHex } from '@skep/p2p-core/bytes';
@@ -10,11 +13,11 @@ import type { Home } from './home.ts';
 
 const secretBytes = 32;
 
-/** Throws StoreError if another control API has the directory. */
+/** Throws `StoreError` if another control API is using the directory. */
 export function openDirectory(host: Host, env: Environment): Home {
   const directory = stateDirectoryIn(env);
   const store = new SqliteStore(join(directory, 'control-api.sqlite'));
-  // Only now, as the only one that has the store, is this process the owner.
+  // Record the owner only after opening the store, which takes an exclusive lock.
   writeFileSync(join(directory, 'owner.json'), JSON.stringify(identifyProcess(process.pid)));
   const adminTokenFile = env.SKEP_ADMIN_TOKEN_FILE ?? join(directory, 'admin-token');
   const viewerTokenFile = env.SKEP_VIEWER_TOKEN_FILE ?? join(directory, 'viewer-token');
@@ -35,7 +38,7 @@ export function openDirectory(host: Host, env: Environment): Home {
     },
     async portFor(door, asked) {
       const file = join(directory, door);
-      // Without machines nobody knows the port, and another may have it by now.
+      // Reuse the previous port only if a cluster depends on it, because another program may have taken it.
       const isKept = existsSync(file) && (await store.list('name/')).length > 0;
       return asked === 0 && isKept ? Number(readFileSync(file, 'utf8')) : asked;
     },
@@ -44,13 +47,13 @@ export function openDirectory(host: Host, env: Environment): Home {
   };
 }
 
-/** For its owner only; a kill at any moment leaves the old file or the new one. */
+/** Atomically writes a file that only its owner can read. */
 function writeWhole(path: string, text: string): void {
   writeFileSync(`${path}.new`, text, { mode: 0o600 });
   renameSync(`${path}.new`, path);
 }
 
-/** A secret that is made once, readable by its owner only. */
+/** Reads a secret, generating it on first use. */
 function secretFile(host: Host, path: string): string {
   if (!existsSync(path)) writeWhole(path, toHex(host.random.bytes(secretBytes)));
   return readFileSync(path, 'utf8').trim();

@@ -1,6 +1,6 @@
 /**
- * Where a control API keeps its state, and by what it is known: a directory of this computer, or a deployment's table
- * and secrets.
+ * A home holds the state and credentials of a control API. It is either a local directory, or the DynamoDB
+ * table and secrets of an AWS deployment.
  */
 
 import type { ServerIdentity } from '@skep/p2p-core/host';
@@ -10,7 +10,7 @@ import type { Store } from '../ports/store.ts';
 import { openDirectory } from './directory-home.ts';
 import type { Environment } from './environment.ts';
 
-/** `agent-port` is the one for agents only. */
+/** `port` is the main port. `agent-port` serves only agents. */
 export type Door = 'port' | 'agent-port';
 
 export interface Home {
@@ -18,22 +18,25 @@ export interface Home {
   readonly adminToken: string;
   readonly viewerToken: string;
   readonly masterSecret: Uint8Array;
-  /** Where machines are served over TLS: the identity that they trust, and the name that it is for. */
+  /** The TLS key, certificate and server name. Set if machines connect over TLS. */
   readonly tls?: { readonly identity: ServerIdentity; readonly name: string };
-  /** Whether functions of a deployment share the store: they leave orders in it, and look for a heartbeat. */
+  /** Whether Lambda functions share the store. They write orders to it and read the heartbeat from it. */
   readonly isShared: boolean;
-  /** Where whoever started this process finds the tokens. */
+  /** Paths of the token files, for the program that started this process. */
   readonly tokenFiles: { readonly adminTokenFile?: string; readonly viewerTokenFile?: string };
-  /** An identity for a further address, the same at each start. Missing if there is `tls`. */
+  /** Returns a TLS identity for an additional address, stable across restarts. Absent if `tls` is set. */
   identityFor?(name: string): Promise<ServerIdentity>;
-  /** The port to listen at if `asked`, which is 0 for any, was asked for: machines keep the address that they know. */
+  /**
+   * Returns the port to listen on. If `requested` is 0 (any port), prefers the port that machines already
+   * use.
+   */
   portFor(door: Door, asked: number): Promise<number>;
-  /** The control API listens at this port now. */
+  /** Called once the control API is listening on this port. */
   onListening(door: Door, port: number): void;
   close(): Promise<void>;
 }
 
-/** As SKEP_STORE says. Rejects with a sentence if that makes no sense, or cannot be had. */
+/** Opens the home that SKEP_STORE selects. Rejects if the value is invalid or the home cannot be opened. */
 export async function openHome(
   host: NodeHost,
   env: Environment,
@@ -42,9 +45,9 @@ export async function openHome(
   const kind = env.SKEP_STORE ?? 'sqlite';
   if (kind === 'sqlite') return openDirectory(host, env);
   if (kind === 'dynamodb') {
-    // The SDK takes a while to load, and few need it.
+    // Import on demand, because the AWS SDK is slow to load.
     const { openDeployment } = await import('./deployment-home.ts');
     return openDeployment(host, env, onTrouble);
   }
-  throw new Error(`SKEP_STORE is ${kind}: give sqlite or dynamodb`);
+  throw new Error(`SKEP_STORE is ${kind}: set it to sqlite or dynamodb`);
 }

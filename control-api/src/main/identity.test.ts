@@ -3,7 +3,7 @@ import { identityOf } from './identity.ts';
 
 const seed = 's'.repeat(64);
 
-it('is the same from the same seed, and tells nothing of one secret by another', async () => {
+it('derives distinct secrets that are determined by the seed', async () => {
   const identity = await identityOf(seed, 'control-api.internal');
   expect(await identityOf(seed, 'control-api.internal')).toEqual(identity);
   expect(identity.masterSecret).toHaveLength(32);
@@ -16,7 +16,7 @@ it('is the same from the same seed, and tells nothing of one secret by another',
 });
 
 it('keeps the secrets and the certificate of earlier versions', async () => {
-  // Machines outlive the control API that launched them: another derivation would lock them out.
+  // Machines outlive the control API that launched them, so changing the derivation would lock them out.
   const identity = await identityOf(seed, 'control-api.internal');
   expect(Buffer.from(identity.masterSecret).toString('hex')).toMatchInlineSnapshot(
     `"0dda13c1fff1142a0ac38ab72044417109dbf1dcbb95c262a27c5319c7f90aba"`,

@@ -1,7 +1,7 @@
 /**
- * What a deployment is known by and keeps secret, all of it derived from one seed: so that a control API on a new
- * machine is the same one, and there is nothing to write down but the seed. Each derivation has a label of its own
- * (HKDF, RFC 5869), so none tells anything of the others.
+ * Derives a deployment's secrets and TLS identity from one seed. Only the seed is stored, and a control API
+ * on a new instance gets the same identity. Each value has its own HKDF label (RFC 5869), so one value
+ * reveals nothing about the others.
  */
 import { hkdfSync } from 'node:crypto';
 import type { ServerIdentity } from '@skep/p2p-core/host';
@@ -15,7 +15,7 @@ export interface Identity {
 
 const secretBytes = 32;
 
-/** `name` is that by which agents ask for the control API. */
+/** `name` is the host name that agents use to reach the control API. */
 export async function identityOf(seed: string, name: string): Promise<Identity> {
   const derive = (label: string, length: number) =>
     new Uint8Array(hkdfSync('sha256', seed, 'skep', label, length));

@@ -1,7 +1,8 @@
 /**
- * Where the control API is heard: at one address, over TLS if it has an identity; at a second one, without TLS, by
- * people on this computer; and, as networks of containers come and go, at that of this computer in each of them, on
- * the same port.
+ * The HTTP servers of the control API:
+ * - the main address, with TLS if an identity is configured
+ * - optional extra addresses: loopback without TLS for local users, or any address with TLS
+ * - the gateway of each cluster's Docker network, on the main port
  */
 import {
   type Address,
@@ -13,16 +14,21 @@ import {
   sleep,
 } from '@skep/p2p-core/host';
 
-/** What machines, and whoever else comes from outside, are answered over TLS. */
+/** The TLS identity and request handler for machines and other remote clients. */
 export interface Door {
   readonly identity: ServerIdentity;
   readonly handler: HttpHandler;
 }
 
 const everywhere = new Set(['0.0.0.0', '::']);
-/** A machine that asked too much learns that only when it may ask again. So it asks less, however many connections it has. */
+/**
+ * Max delay of a response with `Retry-After`. The server holds such a response until the client may retry,
+ * which slows down even clients that ignore the header.
+ */
 const longestRefusalMs = 30_000;
-/** A delayed refusal occupies one of the server's 4,096 connections. Refusals beyond this number are sent at once. */
+/**
+ * Each delayed response occupies one of the server's 4,096 connections. Above this limit there is no delay.
+ */
 const maxDelayedRefusals = 2_048;
 
 export class Listeners {
@@ -39,31 +45,33 @@ export class Listeners {
     this.#door = door;
   }
 
-  /** Gives the address with the port that it got. Rejects HostError. */
+  /** Listens on the main address and returns it with the bound port. Rejects with `HostError`. */
   async listen(address: Address): Promise<Address> {
     const { local } = await this.#serve(address, this.#door);
     this.#main = local;
     return local;
   }
 
-  /** Without TLS, so at a loopback address only. Gives it with the port that it got. Rejects HostError. */
+  /**
+   * Listens without TLS on a loopback address and returns it with the bound port. Rejects with `HostError`.
+   */
   async listenLocally(address: Address): Promise<Address> {
     if (!isLoopback(address.host)) {
       throw new Error(
-        `${formatAddress(address)} can be reached by others, who could overhear: listen at 127.0.0.1`,
+        `${formatAddress(address)} would expose unencrypted traffic to other computers: listen on 127.0.0.1`,
       );
     }
     return (await this.#serve(address)).local;
   }
 
-  /** Listens at a further address, over TLS. Gives it with the port that it got. Rejects HostError. */
+  /** Listens with TLS on an extra address and returns it with the bound port. Rejects with `HostError`. */
   async listenAt(address: Address, door: Door): Promise<Address> {
     return (await this.#serve(address, door)).local;
   }
 
-  /** Listens at a further address of this computer too. Rejects HostError. */
+  /** Listens without TLS on the main port of another local IP address. Rejects with `HostError`. */
   async listenAlsoAt(host: string): Promise<{ url: string; close(): Promise<void> }> {
-    if (this.#main === undefined) throw new Error('the control API does not listen yet');
+    if (this.#main === undefined) throw new Error('the control API is not listening yet');
     const address = { host, port: this.#main.port };
     const url = `http://${formatAddress(address)}`;
     if (everywhere.has(this.#main.host)) return { url, close: async () => undefined };

@@ -1,6 +1,6 @@
 /**
- * The name by which machines of a deployment find their control API: a record in the deployment's private zone, which
- * the control API points at the instance that it finds itself on.
+ * Machines on AWS find the control API through a DNS record in the deployment's private zone. The control API
+ * points this record at its own instance.
  */
 import { ChangeResourceRecordSetsCommand, type Route53Client } from '@aws-sdk/client-route-53';
 import { addressFamily, type Host, HostError, sleep } from '@skep/p2p-core/host';
@@ -13,20 +13,20 @@ export interface PrivateNameComponents {
 export interface PrivateNameOptions {
   readonly hostedZone: string;
   readonly name: string;
-  /** Of the instance metadata service. */
+  /** Base URL of the instance metadata service. */
   readonly metadataUrl: string;
   readonly onTrouble: (message: string) => void;
 }
 
 export const defaultMetadataUrl = 'http://169.254.169.254';
 
-/** How long a machine that has lost its control API may ask the one before. */
+/** Limits how long machines keep using the old address after the control API is replaced. */
 const timeToLiveSeconds = 5;
 const retryMs = 5_000;
 const metadataTimeoutMs = 5_000;
 const sessionSeconds = 60;
 
-/** Points the name here, trying until it is done or `signal` is aborted. */
+/** Points the DNS record at this instance. Retries until it succeeds or `signal` is aborted. */
 export async function pointNameHere(
   components: PrivateNameComponents,
   options: PrivateNameOptions,
@@ -39,26 +39,28 @@ export async function pointNameHere(
       return;
     } catch (error) {
       if (signal.aborted) return;
-      options.onTrouble(`${options.name} does not lead here yet, so no machine can report: ${String(error)}`);
+      options.onTrouble(`cannot update the DNS record ${options.name}, so machines cannot report yet: ${String(error)}`);
       await sleep(components.host.clock, retryMs, signal).catch(() => undefined);
     }
   }
 }
 
-/** This instance's private IPv4 address, as the instance metadata service (version 2) says. Rejects HostError. */
+/**
+ * Reads this instance's private IPv4 address from the metadata service (IMDSv2). Rejects with `HostError`.
+ */
 export async function ownAddress({ fetch }: Host['http'], metadataUrl: string): Promise<string> {
   const ask = async (path: string, method: string, headers: Record<string, string>): Promise<string> => {
     const answer = await fetch(`${metadataUrl}${path}`, { method, headers, timeoutMs: metadataTimeoutMs });
     const text = await answer.text();
     if (answer.ok) return text.trim();
-    throw new HostError('io', `the instance metadata service answered ${answer.status} to ${path}`);
+    throw new HostError('io', `the instance metadata service returned status ${answer.status} for ${path}`);
   };
   const session = await ask('/latest/api/token', 'PUT', {
     'x-aws-ec2-metadata-token-ttl-seconds': String(sessionSeconds),
   });
   const address = await ask('/latest/meta-data/local-ipv4', 'GET', { 'x-aws-ec2-metadata-token': session });
   if (addressFamily(address) === 4) return address;
-  throw new HostError('io', `the instance metadata service gave ${address} as this instance's address`);
+  throw new HostError('io', `the instance metadata service returned an invalid IPv4 address: ${address}`);
 }
 
 function upsert({ hostedZone, name }: PrivateNameOptions, address: string): ChangeResourceRecordSetsCommand {

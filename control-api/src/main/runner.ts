@@ -1,4 +1,4 @@
-/** Which runner the control API's machines live in, made of what the environment says. */
+/** Creates the runner for the control API's machines from environment variables. */
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { hostname, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
@@ -14,39 +14,42 @@ import { type Environment, jsonIn, required, stateDirectoryIn } from './environm
 
 export interface Runner {
   readonly launcher: Launcher & { close(): void };
-  /** Where a machine takes longer to join than a process or a container does. */
+  /** Overrides the join timeout for machines that start more slowly than processes or containers. */
   readonly joinTimeoutMs?: number;
-  /** To be called once the control API listens, before it begins. Rejects with a sentence that says what is missing. */
+  /**
+   * Call this after the server is listening and before the control API starts. Rejects if a prerequisite is
+   * missing.
+   */
   start(): Promise<void>;
-  /** Of runners that say what the cluster should be: follows them from now on. */
+  /** Keeps the cluster in sync with a runner that determines its size, such as Compose. */
   follow?(client: ApiClient): { stop(): void };
 }
 
-/** An instance boots, and pulls its image from a registry that a thousand others ask too. */
+/** Allows time to boot and to pull the image while a thousand other instances do the same. */
 const instanceJoinMs = 300_000;
 
 export interface RunnerOptions {
   readonly env: Environment;
   readonly version: string;
-  /** Missing where machines reach the control API by a URL that was given. */
+  /** Undefined if machines reach the control API through a configured URL. */
   readonly serveAt: DockerLauncherOptions['serveAt'];
   readonly onTrouble: (message: string) => void;
 }
 
-/** As SKEP_RUNNER says. Rejects if what the environment says makes no sense. */
+/** Creates the runner that SKEP_RUNNER selects. Rejects if an environment variable is invalid. */
 export async function createRunner(host: Host, options: RunnerOptions): Promise<Runner> {
   const runner = options.env.SKEP_RUNNER ?? 'process';
   if (runner === 'process') return processRunner(host, options);
   if (runner === 'docker') return dockerRunner(host, options);
   if (runner === 'compose') return composeRunner(host, options);
   if (runner === 'aws') return awsRunner(host, options);
-  throw new Error(`SKEP_RUNNER is ${runner}: give process, docker, compose or aws`);
+  throw new Error(`SKEP_RUNNER is ${runner}: set it to process, docker, compose or aws`);
 }
 
 function processRunner(host: Host, { env }: RunnerOptions): Runner {
   const directory = stateDirectoryIn(env);
   const agentProgram = env.SKEP_AGENT_PROGRAM ?? bundleAgent(directory);
-  // Where it fails, each launch tells why.
+  // Avoid an unhandled rejection. If bundling fails, each launch reports the error.
   if (typeof agentProgram !== 'string') agentProgram.catch(() => undefined);
   const launcher = new ProcessLauncher(
     { host },
@@ -79,8 +82,8 @@ async function dockerRunner(host: Host, options: RunnerOptions): Promise<Runner>
       owner: env.SKEP_DOCKER_OWNER ?? ownerIn(stateDirectoryIn(env), host),
       image: env.SKEP_IMAGE ?? `skep:${version}`,
       limits: {
-        memoryBytes: numberIn(env, 'SKEP_DOCKER_MEMORY', 6 * 1024 ** 2, 'bytes, as in 536870912'),
-        cpus: numberIn(env, 'SKEP_DOCKER_CPUS', 0.01, 'processor cores, as in 0.5'),
+        memoryBytes: numberIn(env, 'SKEP_DOCKER_MEMORY', 6 * 1024 ** 2, 'bytes, such as 536870912'),
+        cpus: numberIn(env, 'SKEP_DOCKER_CPUS', 0.01, 'CPU cores, such as 0.5'),
       },
       environment: env.SKEP_OFFLINE === undefined ? [] : [`SKEP_OFFLINE=${env.SKEP_OFFLINE}`],
       content: env.SKEP_CONTENT === undefined ? [] : jsonIn(env, 'SKEP_CONTENT', z.array(z.string().min(1))),
@@ -99,12 +102,12 @@ async function composeRunner(host: Host, { env, onTrouble }: RunnerOptions): Pro
     import('./compose-follower.ts'),
   ]);
   const engine = new DockerEngine();
-  // The Engine names a container's host after it.
+  // By default, a container's hostname is its ID.
   const self = await engine.find(env.SKEP_CONTAINER ?? hostname());
   const project = self?.labels['com.docker.compose.project'];
   if (project === undefined) {
     throw new Error(
-      'SKEP_RUNNER is compose, but this is no container of a compose project: start it by compose.yaml',
+      'SKEP_RUNNER is compose, but this process is not in a Compose container: start it with docker compose up',
     );
   }
   const launcher = new ComposeLauncher(
@@ -149,14 +152,14 @@ async function awsRunner({ clock }: Host, { env, onTrouble }: RunnerOptions): Pr
   return { launcher, joinTimeoutMs: instanceJoinMs, start: async () => undefined };
 }
 
-/** IPv4 networks that this computer is in. */
+/** Returns the IPv4 ranges of this computer's network interfaces. */
 function ownRanges(): string[] {
   return Object.values(networkInterfaces()).flatMap((addresses) =>
     (addresses ?? []).flatMap(({ family, cidr }) => (family === 'IPv4' && cidr !== null ? [cidr] : [])),
   );
 }
 
-/** What this control API's containers are known by. */
+/** Returns the owner ID that labels this control API's containers, generating it on first use. */
 function ownerIn(directory: string, host: Host): string {
   const path = join(directory, 'docker-owner');
   if (!existsSync(path)) {
@@ -170,6 +173,6 @@ function numberIn(env: Environment, name: string, least: number, what: string): 
   const text = env[name];
   if (text === undefined) return undefined;
   const value = Number(text);
-  if (!(value >= least)) throw new Error(`${name} is ${text}: give a number of ${what}, at least ${least}`);
+  if (!(value >= least)) throw new Error(`${name} is ${text}: set it to a number of ${what} (at least ${least})`);
   return value;
 }

@@ -1,4 +1,4 @@
-/** The live page's script over as much of a document as it uses, with scripted answers. */
+/** Runs the live page's script against a minimal fake DOM and scripted responses. */
 import { readFileSync } from 'node:fs';
 import { createContext, runInContext } from 'node:vm';
 import { expect, it, vi } from 'vitest';
@@ -46,7 +46,7 @@ class Part {
 }
 const partOf = (part: Part | string) => (typeof part === 'string' ? new Part('#text', part) : part);
 
-/** Runs the page; `fetch` answers it, `refresh` is what it does every few seconds. */
+/** Runs the page with `fetch` as its server. The returned `refresh` triggers the page's periodic update. */
 function open(fetch: (path: string) => Response, redeployments: readonly object[] = []) {
   const html = readFileSync(new URL('./index.html', import.meta.url), 'utf8');
   const script = /<script>([\s\S]*)<\/script>/.exec(html)![1]!;
@@ -76,7 +76,7 @@ const hostile = '<img src=x onerror=alert(1)>';
 const eventOf = (kind: string) =>
   `event: event\ndata: ${JSON.stringify({ sequence: 1, kind, atMs: 0, data: { sha256, name: hostile } })}\n\n`;
 
-it('shows digests shortened, with the whole as title, and hostile names as text', async () => {
+it('shortens digests, puts the full value in the tooltip, and shows hostile names as text', async () => {
   const page = open((path) => {
     if (path === '/v1/clusters') return Response.json([{ name: 'bees', uid: 'u1' }]);
     return path.includes('/stream') ? new Response(eventOf('content-complete')) : Response.json({ term: 0 });
@@ -88,7 +88,7 @@ it('shows digests shortened, with the whole as title, and hostile names as text'
   expect(events.all().some(({ tag }) => tag === 'img')).toBe(false);
 });
 
-it('shows the diagram while it is looked at, as an image that can run nothing', async () => {
+it('loads the diagram only while it is open, as an image that cannot run scripts', async () => {
   let drawings = 0;
   const page = open((path) => {
     if (path === '/v1/clusters') return Response.json([{ name: 'bees', uid: 'u1' }]);
@@ -103,12 +103,12 @@ it('shows the diagram while it is looked at, as an image that can run nothing', 
   await vi.waitFor(() =>
     expect(page.part('drawing').src).toBe('data:image/svg+xml,%3Csvg%3E1%20%23%3C%2Fsvg%3E'),
   );
-  // Nothing new has come.
+  // There are no new events, so the page does not reload the diagram.
   page.refresh();
   expect(drawings).toBe(1);
 });
 
-it('shows how machines were replaced', async () => {
+it('shows redeployments', async () => {
   const times = { askedMs: 1_000, acceptedMs: 1_000, servingMs: 2_500, goneMs: 1_012 };
   const told = { cause: 'evidence', askedBy: 'bootstrap-1@1', attempts: 2, times };
   const page = open(
@@ -120,20 +120,20 @@ it('shows how machines were replaced', async () => {
   );
   await vi.waitFor(() =>
     expect(page.part('redeployments').textContent).toBe(
-      'peer-1@2asked for by bootstrap-1@1completeattempt 2evidenceaccepted 0 ms, gone 12 ms, serving 1.50 s',
+      'peer-1@2requested by bootstrap-1@1completeattempt 2evidenceaccepted 0 ms, gone 12 ms, serving 1.50 s',
     ),
   );
 });
 
-it('takes a cluster whose name was used before for another one', async () => {
+it('resets the view when a new cluster reuses a name', async () => {
   let uid = 'u1';
   const page = open((path) => {
     if (path === '/v1/clusters') return Response.json([{ name: 'bees', uid }]);
-    return path.includes('/stream') ? new Response(eventOf(`came-of-${uid}`)) : Response.json({ term: 0 });
+    return path.includes('/stream') ? new Response(eventOf(`event-in-${uid}`)) : Response.json({ term: 0 });
   });
-  await vi.waitFor(() => expect(page.part('events').textContent).toContain('came-of-u1'));
+  await vi.waitFor(() => expect(page.part('events').textContent).toContain('event-in-u1'));
   uid = 'u2';
   page.refresh();
-  await vi.waitFor(() => expect(page.part('events').textContent).toContain('came-of-u2'));
-  expect(page.part('events').textContent).not.toContain('came-of-u1');
+  await vi.waitFor(() => expect(page.part('events').textContent).toContain('event-in-u2'));
+  expect(page.part('events').textContent).not.toContain('event-in-u1');
 });

@@ -1,10 +1,18 @@
-/** What a merged log says of who lived when: the lines of a space-time diagram. Pure. */
+/**
+ * Computes machine lifetimes from a merged event log. They are the vertical lines of the space-time diagram.
+ */
 import { controlApiNode, originOf, type StampedEvent } from '@skep/contract';
 
-/** `coming`: decided or launched. `alive`: joined and not known dead. `fenced`: another has its place, it is not proven gone. */
+/**
+ * - `starting`: planned or launched, but not joined yet.
+ * - `alive`: joined and not known to be dead.
+ * - `fenced`: replaced, but not yet confirmed to be gone.
+ */
 export type Phase = 'coming' | 'alive' | 'fenced';
 
-/** Part of a machine's life. Rows are places in the log; a life that began before it does so at -1. */
+/**
+ * One phase of a machine's lifetime. Rows are log indexes. `fromRow` is -1 if the phase began before the log.
+ */
 export interface Life {
   readonly slot: string;
   readonly generation: number;
@@ -13,7 +21,9 @@ export interface Life {
   readonly toRow: number;
 }
 
-/** The control API and the slots that the events are of: the ring's first, each by number. */
+/**
+ * Returns the diagram's columns: the control API, then the slots in the events, sorted by role and number.
+ */
 export function lanesOf(events: readonly StampedEvent[]): readonly string[] {
   const slots = new Set(events.flatMap(({ slot }) => slot ?? []));
   const order = (slot: string): [role: string, ordinal: number] => {
@@ -28,7 +38,7 @@ export function lanesOf(events: readonly StampedEvent[]): readonly string[] {
   return [controlApiNode, ...sorted];
 }
 
-/** The lives that a log in merged order tells of. */
+/** Returns the phases of all machines. `events` must be in merged order. */
 export function livesOf(events: readonly StampedEvent[]): readonly Life[] {
   const lives = new Lives();
   events.forEach((event, row) => {
@@ -47,7 +57,7 @@ interface Open {
 class Lives {
   readonly #done: Life[] = [];
   readonly #open = new Map<string, Open>();
-  /** Those that are over, or have been looked at: a life begins once. */
+  /** Machines that have already appeared, so that a late event cannot start a second lifetime. */
   readonly #seen = new Set<string>();
 
   see(event: StampedEvent, row: number): void {
@@ -84,7 +94,7 @@ class Lives {
     }
   }
 
-  /** All lives, those that are not over up to a last row. */
+  /** Closes the open phases at `lastRow` and returns all phases. */
   ended(lastRow: number): readonly Life[] {
     for (const { slot, generation } of [...this.#open.values()]) this.#end(slot, generation, lastRow);
     return this.#done;
@@ -94,7 +104,7 @@ class Lives {
     return this.#open.get(`${slot}@${generation}`)?.phase;
   }
 
-  /** Told of first by what only a machine that has joined can do. */
+  /** If the machine has not appeared yet, assumes that it joined before the log began. */
   #known(slot: string, generation: number): void {
     const key = `${slot}@${generation}`;
     if (generation < 1 || this.#seen.has(key)) return;

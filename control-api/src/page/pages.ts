@@ -1,13 +1,13 @@
 /**
- * The live page and the API reference. Their policy allows only their own scripts, and connections only to this
- * server. Swagger UI shows the reference.
+ * The live page and the API reference (Swagger UI). Their Content Security Policy allows only their own
+ * scripts, and connections only to this server.
  */
 import type { Compute } from '@skep/p2p-core/host';
 
 export interface Pages {
   readonly index: () => Response;
   readonly docs: () => Response;
-  /** A file of Swagger UI. */
+  /** Serves a Swagger UI asset. */
   readonly swaggerUi: (name: SwaggerUiFile) => Response;
 }
 
@@ -20,13 +20,13 @@ export type SwaggerUiFile = keyof typeof swaggerUiFiles;
 
 const chunkBytes = 64 * 1_024;
 
-/** Makes pages of HTML text, which may have inline scripts and styles. `readSwaggerUi` gives the text of a file. */
+/** Creates the pages from HTML, which may have inline scripts and styles. `readSwaggerUi` loads an asset. */
 export function createPages(
   compute: Pick<Compute, 'hash'>,
   html: { readonly index: string; readonly docs: string },
   readSwaggerUi: (name: SwaggerUiFile) => string,
 ): Pages {
-  // Read once, when first needed: they are large.
+  // The assets are large, so load them on first use and cache them.
   const files = new Map<SwaggerUiFile, Uint8Array<ArrayBuffer>>();
   const fileOf = (name: SwaggerUiFile): Uint8Array<ArrayBuffer> => {
     const bytes = files.get(name) ?? new TextEncoder().encode(readSwaggerUi(name));
@@ -41,7 +41,7 @@ export function createPages(
   };
 }
 
-/** So that a slow reader holds one chunk in memory, and not a copy of the file. */
+/** Streams a file, so that a slow client costs one chunk of memory instead of a full copy. */
 function inChunks(bytes: Uint8Array): ReadableStream<Uint8Array> {
   let at = 0;
   return new ReadableStream(
@@ -56,7 +56,7 @@ function inChunks(bytes: Uint8Array): ReadableStream<Uint8Array> {
   );
 }
 
-/** `sources` are allowed beside the inline scripts and styles. */
+/** The page's policy allows its inline scripts and styles, plus `sources`. */
 function page(
   compute: Pick<Compute, 'hash'>,
   html: string,

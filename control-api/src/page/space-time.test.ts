@@ -1,4 +1,4 @@
-/** The space-time diagram: its lines, its arrows, and that whatever machines tell is text in it. */
+/** Tests the lines and arrows of the space-time diagram, and its escaping of text from machines. */
 import type { ClusterEvent } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import { adminToken, createWorld, viewerToken } from '../testing/world.ts';
@@ -7,7 +7,7 @@ import { spaceTimeDiagram } from './space-time.ts';
 
 type Told = readonly [kind: string, machine?: string, data?: ClusterEvent['data']];
 
-/** Events in merged order: each is stamped one above the last. */
+/** Builds events in merged order, with consecutive Lamport timestamps. */
 function log(...told: readonly Told[]): ClusterEvent[] {
   return told.map(([kind, machine, data = {}], index) => {
     const [slot, generation] = machine?.split('@') ?? [];
@@ -25,7 +25,7 @@ function log(...told: readonly Told[]): ClusterEvent[] {
 
 const count = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].length;
 
-/** Throws unless every element that is begun is ended in its place, and text is free of bare characters of markup. */
+/** Throws if elements are not properly nested and closed, or if text contains unescaped markup. */
 function checkWellFormed(xml: string): void {
   const open: string[] = [];
   let rest = xml;
@@ -41,8 +41,8 @@ function checkWellFormed(xml: string): void {
   expect(rest.trim()).toBe('');
 }
 
-describe('lives', () => {
-  it('are told from their launch to their end, the fenced ones apart', () => {
+describe('machine lifetimes', () => {
+  it('run from launch to exit, with a separate fenced phase', () => {
     const events = log(
       ['node-launched', 'bootstrap-1@1'],
       ['node-joined', 'bootstrap-1@1'],
@@ -66,7 +66,7 @@ describe('lives', () => {
     ]);
   });
 
-  it('that began before the log do so above it, and an end ends them once', () => {
+  it('start at row -1 if they predate the log, and do not restart after an exit', () => {
     const events = log(
       ['elected', 'bootstrap-2@4', { term: 1 }],
       ['node-dead', 'bootstrap-2@4', { evidence: 'exited' }],
@@ -81,14 +81,14 @@ describe('lives', () => {
     ]);
   });
 
-  it('have a lane a slot, by role and number, beside that of the control API', () => {
+  it('have one lane per slot, sorted by role and number, after the control API’s lane', () => {
     const events = log(['elected', 'bootstrap-10@1'], ['elected', 'peer-1@1'], ['elected', 'bootstrap-9@2']);
     expect(lanesOf(events)).toEqual(['control-api', 'bootstrap-9', 'bootstrap-10', 'peer-1']);
   });
 });
 
 describe('the diagram', () => {
-  it('has a dot an event and an arrow from each cause at another node', () => {
+  it('has one dot per event and one arrow per cause on another node', () => {
     const svg = spaceTimeDiagram(
       log(
         ['election-started', 'bootstrap-1@1', { term: 1, phase: 'vote' }],
@@ -102,13 +102,13 @@ describe('the diagram', () => {
     );
     checkWellFormed(svg);
     const [, drawn] = svg.split('</style>');
-    // Five of the legend's dots, and one of its arrows.
+    // The legend adds five dots and one arrow.
     expect(count(drawn!, /class="dot"/g)).toBe(5 + 6);
     expect(count(drawn!, /class="arrow"/g)).toBe(1 + 3);
     expect(svg).toContain('prefers-color-scheme:dark');
   });
 
-  it('keeps what machines tell as text, and to one line', () => {
+  it('escapes text from machines and truncates it to one line', () => {
     const hostile = '</text><script>alert(1)</script>&"\u0000\u202e\ud800';
     const svg = spaceTimeDiagram(
       log(['agent-story', 'peer-1@1', { name: hostile, long: 'x'.repeat(400) }]),
@@ -117,18 +117,18 @@ describe('the diagram', () => {
     );
     checkWellFormed(svg);
     expect(svg).not.toContain('<script');
-    // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what is looked for
+    // biome-ignore lint/suspicious/noControlCharactersInRegex: the test checks for control characters
     expect(svg).not.toMatch(/[\u0000\u202e\ud800]/);
     expect(svg).toContain('x…</tspan>');
-    // The whole is told where the pointer rests.
+    // The tooltip has the full text.
     expect(svg).toContain('x'.repeat(400));
   });
 
-  it('of nothing is one as well', () => {
+  it('is well-formed without events', () => {
     checkWellFormed(spaceTimeDiagram([], 'bees', 'no events'));
   });
 
-  it('is had from the control API, of the newest events or of those after one', async () => {
+  it('is served by the control API for the newest events or for those after a sequence number', async () => {
     const world = await createWorld();
     const params = { cluster: 'bees' };
     await world.client(adminToken).createCluster({ body: { name: 'bees', bootstrap: 1, peers: 1 } });

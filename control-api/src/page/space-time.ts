@@ -1,7 +1,8 @@
 /**
- * A cluster's merged log as a space-time diagram (Lamport 1978, figure 1): time runs down, a line a node, a dot an
- * event, an arrow wherever one event is known to have caused another at another node. An SVG that stands by itself,
- * light or dark as its reader is; what machines tell is in it as text only.
+ * Draws a cluster's merged log as a space-time diagram (Lamport 1978, figure 1). Time runs downward. Each
+ * node is a line and each event is a dot. An arrow links an event to its known effect on another node.
+ *
+ * The SVG is self-contained and follows the viewer's light or dark theme. All text from machines is escaped.
  */
 import { type ClusterEvent, causesOf, controlApiNode, mergedOrder, originOf } from '@skep/contract';
 import { type Life, lanesOf, livesOf } from './lives.ts';
@@ -22,7 +23,7 @@ const stampX = 150;
 const firstLaneX = 180;
 const textWidth = 660;
 const longestText = 100;
-/** Further down than this, an arrow is drawn faintly. */
+/** Arrows that span more rows than this are drawn faintly. */
 const nearRows = 40;
 
 const style = `
@@ -35,7 +36,7 @@ text{font:12px system-ui,sans-serif;fill:var(--ink)}.soft{fill:var(--soft)}.coun
 .membership{--is:var(--membership)}.death{--is:var(--death)}.leadership{--is:var(--leadership)}.redeployment{--is:var(--redeployment)}.other{--is:var(--other)}
 circle.dot,.head{fill:var(--is)}.arrow{stroke:var(--is)}tspan.kind{fill:var(--is);font-weight:600}`;
 
-/** Draws events of a cluster, in whatever order they come. `note`: what to say of which they are. */
+/** Draws a cluster's events, which can be in any order. `note` is the subtitle. */
 export function spaceTimeDiagram(events: readonly ClusterEvent[], cluster: string, note = ''): string {
   const ordered = mergedOrder(events);
   const lanes = lanesOf(ordered);
@@ -70,7 +71,7 @@ export function spaceTimeDiagram(events: readonly ClusterEvent[], cluster: strin
   }
   for (const life of livesOf(ordered)) parts.push(lifeLine(life, laneX(life.slot), rowY, ordered.length));
   for (const { from, to } of causesOf(ordered)) {
-    // That a machine began by joining shows in its line.
+    // Skip arrows from joins: the machine's line already shows when it joined.
     if (ordered[from]!.kind === 'node-joined') continue;
     const [cause, effect] = [placeOf(from), placeOf(to)];
     if (cause.x === effect.x) continue;
@@ -102,7 +103,7 @@ function laneOf(event: ClusterEvent): string {
   return originOf(event) === controlApiNode ? controlApiNode : event.slot!;
 }
 
-/** A line of dots and one of lines, across the top. */
+/** Draws two rows at the top that explain the dot colours and the line styles. */
 function legend(): string[] {
   const dots: readonly (readonly [Subject, string])[] = [
     ['membership', 'membership'],
@@ -112,8 +113,8 @@ function legend(): string[] {
     ['other', 'other'],
   ];
   const lines: readonly (readonly [string, string])[] = [
-    ['alive', 'lives'],
-    ['coming', 'is launched'],
+    ['alive', 'alive'],
+    ['coming', 'starting'],
     ['fenced', 'replaced, not gone yet'],
   ];
   const parts: string[] = [];
@@ -138,7 +139,7 @@ function legend(): string[] {
   label('caused', 46);
   parts.push(`<circle class="about" cx="${x}" cy="42" r="3.5"/>`);
   x += 10;
-  label('told of by the control API', 46);
+  label('reported by the control API', 46);
   return parts;
 }
 
@@ -162,7 +163,7 @@ interface Point {
   readonly y: number;
 }
 
-/** From beside one dot to beside another, with its head. */
+/** Draws an arrow between two dots, leaving a gap at each end. */
 function arrow(cause: Point, effect: Point, className: string): string {
   const length = Math.hypot(effect.x - cause.x, effect.y - cause.y);
   const [ux, uy] = [(effect.x - cause.x) / length, (effect.y - cause.y) / length];
@@ -178,7 +179,7 @@ function timeOf({ happenedAtMs, atMs }: ClusterEvent): string {
   return new Date(happenedAtMs ?? atMs).toISOString().slice(11, 23);
 }
 
-/** The machine that an event is of or about. */
+/** Returns the label of the machine that the event concerns. */
 function machineOf({ slot, generation }: ClusterEvent): string {
   return slot === undefined ? '' : `${slot}@${generation ?? '?'} `;
 }
@@ -190,7 +191,7 @@ function dataOf({ data }: ClusterEvent): string {
 }
 
 function described(event: ClusterEvent): string {
-  return `${timeOf(event)}, stamp ${event.lamport}, told by ${originOf(event)}\n${machineOf(event)}${event.kind} ${dataOf(event)}`;
+  return `${timeOf(event)}, stamp ${event.lamport}, reported by ${originOf(event)}\n${machineOf(event)}${event.kind} ${dataOf(event)}`;
 }
 
 function rowText(event: ClusterEvent, x: number, y: number): string {
@@ -202,7 +203,9 @@ function rowText(event: ClusterEvent, x: number, y: number): string {
 
 const entities: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' };
 
-/** As text of XML, which has no place for control characters; those that turn the direction of text go too. */
+/**
+ * Escapes text for XML. Also replaces control characters, which XML forbids, and text direction overrides.
+ */
 function escaped(text: string): string {
   return text.replace(/(?!\n)\p{C}/gu, '\ufffd').replace(/[&<>"]/g, (char) => entities[char]!);
 }

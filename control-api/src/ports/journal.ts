@@ -1,25 +1,25 @@
-/** The events of each cluster in one order, as `Store.commit` put them there. */
+/** The journal holds each cluster's events in the order in which `Store.commit` appended them. */
 import type { ClusterEvent } from '@skep/contract';
 
-/** How many events of one cluster are kept; older ones go, so that no agent can fill the disk. */
+/** Number of events kept per cluster. Older events are deleted, so that an agent cannot fill the disk. */
 export const journalCapacity = 100_000;
 
 export interface JournalHead {
-  /** That of the newest event, 0 before the first. */
+  /** Sequence number of the newest event, or 0 if there are no events. */
   readonly sequence: number;
-  /** Greatest Lamport time of any event kept, 0 before the first. */
+  /** Highest Lamport timestamp of the stored events, or 0 if there are no events. */
   readonly lamport: number;
 }
 
 export interface Journal {
   head(clusterUid: string): Promise<JournalHead>;
-  /** At most `limit` events with a sequence greater than `after`, oldest first. Sequences have no gaps. */
+  /** Returns up to `limit` events after sequence number `after`, oldest first. The numbers have no gaps. */
   read(clusterUid: string, after: number, limit: number): Promise<readonly ClusterEvent[]>;
   /**
-   * Calls `onAppended` after each commit by this process that added events. What another process adds to a shared store
-   * is found by reading. Returns what ends that.
+   * Calls `onAppended` after each commit by this process that adds events. To see events from other
+   * processes, poll `read`. Returns a function that unsubscribes.
    */
   subscribe(clusterUid: string, onAppended: () => void): () => void;
-  /** Removes a cluster's events for good. Harmless if there are none. */
+  /** Permanently deletes a cluster's events. Idempotent. */
   forget(clusterUid: string): Promise<void>;
 }

@@ -1,4 +1,4 @@
-/** What every launcher must do, as a suite. The world says how to make time pass and how to make machines behave. */
+/** The compliance suite that every launcher must pass. A `LauncherWorld` adapts it to one launcher. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
   type Launcher,
@@ -13,17 +13,22 @@ export type Behaviour = 'lives' | 'ignores being told to end' | 'ends at once';
 export interface LauncherWorld {
   readonly launcher: Launcher;
   readonly compute: Parameters<typeof machineRef>[0];
-  /** A launcher over the same machines, as after a restart of its owner; the one before is not used any more. */
+  /**
+   * Simulates a control API restart: returns a new launcher for the same machines. Do not use the old one
+   * again.
+   */
   restart(): Launcher;
-  /** Makes a machine behave so; the same otherwise. */
+  /** Returns a launch request whose machine will have this behaviour. */
   behaving(request: LaunchRequest, behaviour: Behaviour): LaunchRequest;
-  /** Whether the machine's code runs: it lives and does not stand still. */
+  /** Whether the machine is alive and not paused. */
   isRunning(machine: MachineRef): boolean | Promise<boolean>;
   /** Waits until the condition holds. */
   until(condition: () => boolean | Promise<boolean>): Promise<void>;
-  /** Whether slots can have hosts of their own: not every system has more than one loopback address. @default true */
+  /**
+   * Whether each slot can have its own IP address. Some systems have only one loopback address. @default true
+   */
   readonly ownHosts?: boolean;
-  /** Runs a test's body to its end, where time passes only when it is made to. @default calls it */
+  /** Runs a test body while advancing simulated time. By default, the body is called directly. */
   readonly run?: (body: () => Promise<void>) => Promise<void>;
   close(): Promise<void>;
 }
@@ -31,7 +36,7 @@ export interface LauncherWorld {
 export const clusterUid = 'c'.repeat(32);
 
 export function describeLauncher(name: string, make: () => Promise<LauncherWorld>): void {
-  describe(`${name} keeps the promises of Launcher`, () => {
+  describe(`${name} complies with Launcher`, () => {
     let world: LauncherWorld;
     let launcher: Launcher;
     let exits: MachineExit[];
@@ -71,7 +76,7 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
     }
     const names = async (from = launcher) => (await from.list(clusterUid)).map((machine) => machine.name);
 
-    promise('allocates distinct addresses, none of those taken', async () => {
+    promise('allocates distinct addresses that are not taken', async () => {
       const first = await launcher.allocate(5, [], { clusterUid });
       const all = [...first, ...(await launcher.allocate(5, first, { clusterUid }))];
       const texts = all.flatMap(({ listen, ringPort, healthPort }) =>
@@ -80,7 +85,7 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
       expect(new Set(texts).size).toBe(30);
     });
 
-    promise('makes one machine of a token, however often and from wherever it is asked', async () => {
+    promise('creates one machine per token, across repeated launches and restarts', async () => {
       const asked = await request();
       const [first, second] = await Promise.all([launcher.launch(asked), launcher.launch(asked)]);
       expect(second.name).toBe(first.name);
@@ -92,7 +97,7 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
       expect(await names(next)).toEqual([]);
     });
 
-    promise('stops a machine, and tells so', async () => {
+    promise('stops a machine and reports its exit', async () => {
       const asked = await request();
       await launcher.launch(asked);
       await launcher.stop(asked.machine, { graceMs: 5_000 });
@@ -102,14 +107,14 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
       await launcher.stop(asked.machine, { graceMs: 5_000 });
     });
 
-    promise('ends a machine that does not end by itself', async () => {
+    promise('kills a machine that ignores the stop request', async () => {
       const asked = await request(ref(), 'ignores being told to end');
       await launcher.launch(asked);
       await launcher.stop(asked.machine, { graceMs: 50 });
       expect(await launcher.list()).toEqual([]);
     });
 
-    promise('never launches what was stopped before, even after a restart', async () => {
+    promise('never launches a token that was stopped first, even after a restart', async () => {
       const asked = await request();
       await launcher.stop(asked.machine, { graceMs: 0 });
       await launcher.stop(asked.machine, { graceMs: 0 });
@@ -117,14 +122,14 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
       await expect(world.restart().launch(asked)).rejects.toMatchObject({ code: 'called-off' });
     });
 
-    promise('tells of a machine that is killed, or ends, and does not make it again', async () => {
+    promise('reports a machine that is killed or exits, and does not relaunch it', async () => {
       const killed = await request();
       const { name } = await launcher.launch(killed);
       await launcher.kill(killed.machine);
       await world.until(() => exits.length > 0);
       expect(exits[0]).toEqual({ machine: killed.machine, evidence: expect.stringMatching(/./) });
       expect(await names()).toEqual([]);
-      // A caller that missed it is told again.
+      // A repeated launch reports the exit again, in case the caller missed it.
       expect((await launcher.launch(killed)).name).toBe(name);
       await world.until(() => exits.length > 1);
       expect(await names()).toEqual([]);
@@ -133,7 +138,7 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
       expect(exits[2]?.machine.attempt).toBe(2);
     });
 
-    promise('gives each slot a host of its own where that is asked for', async () => {
+    promise('allocates a separate IP address for each slot on request', async () => {
       if (world.ownHosts === false) return;
       const own = { clusterUid, ownHosts: true };
       const first = await launcher.allocate(3, [], own);
@@ -141,7 +146,7 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
       expect(new Set(all.map(({ listen }) => listen.host)).size).toBe(6);
     });
 
-    promise('pauses a machine, which lives on, and can be resumed by a later owner and stopped', async () => {
+    promise('keeps a paused machine alive, and can resume and stop it after a restart', async () => {
       if (launcher.pause === undefined) return;
       const asked = await request();
       await launcher.pause(asked.machine);
@@ -160,7 +165,7 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
       await next.resume!(asked.machine);
     });
 
-    promise('tells of the end of machines that an earlier owner launched', async () => {
+    promise('reports exits of machines that were launched before a restart', async () => {
       const asked = await request();
       await launcher.launch(asked);
       const next = world.restart();
@@ -172,7 +177,7 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
       expect(told[0]?.machine).toEqual(asked.machine);
     });
 
-    promise('does no harm where there is nothing', async () => {
+    promise('tolerates unknown machines and clusters', async () => {
       await launcher.kill(ref());
       expect(await launcher.logs(ref(), 100)).toBe('');
       await launcher.forget(clusterUid);

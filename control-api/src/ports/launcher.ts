@@ -1,13 +1,13 @@
 /**
- * What makes machines and proves them gone. A machine is named by its token, a hash of (cluster uid, slot,
- * generation, attempt) and of nothing else: whoever asks, and however often, there is at most one machine a
- * token, ever.
+ * A launcher creates machines and confirms that they are gone. A machine is identified by its token, a hash
+ * of the cluster UID, slot, generation and attempt. At most one machine ever exists per token, even if
+ * several callers launch it or a caller retries.
  */
 import type { Address, AgentConfig, MachinePlacement } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Compute } from '@skep/p2p-core/host';
 
-/** One attempt at one generation of one slot. */
+/** Identifies one attempt to launch a generation of a slot. */
 export interface MachineRef {
   readonly clusterUid: string;
   readonly slot: string;
@@ -16,45 +16,45 @@ export interface MachineRef {
   readonly token: string;
 }
 
-/** Where a slot's machines listen. The slot keeps them over its generations. */
+/** The addresses that a slot's machines listen on. They stay the same across generations. */
 export interface SlotAddresses {
   readonly listen: Address;
-  /** On the host of `listen`. */
+  /** The ring and health ports are on `listen.host`. */
   readonly ringPort: number;
   readonly healthPort: number;
 }
 
 export interface LaunchRequest {
   readonly machine: MachineRef;
-  /** The launcher adds what only it can know: directories. */
+  /** The agent's configuration. The launcher adds the directories. */
   readonly config: Omit<AgentConfig, 'dataDirectory' | 'ephemeralDirectory' | 'ephemeralRoot'>;
-  /** The machine removes its data when it ends for good. */
+  /** Whether the machine deletes its data when it shuts down permanently. */
   readonly ephemeral: boolean;
-  /** The machine finds nothing of what the slot's disk held. */
+  /** Whether the machine starts with an empty disk instead of the slot's existing data. */
   readonly emptyDisk?: boolean;
-  /** What it is made of and where; of no concern to runners that know neither instance types nor zones. */
+  /** Instance type and zone. Runners without these concepts ignore it. */
   readonly placement?: MachinePlacement;
 }
 
 export interface LaunchedMachine {
   readonly machine: MachineRef;
-  /** The runner's own name of it: for processes the pid. */
+  /** The runner's identifier for the machine: a pid, container ID or instance ID. */
   readonly name: string;
 }
 
-/** Positive evidence that a machine is gone. */
+/** Confirmation that a machine is gone. */
 export interface MachineExit {
   readonly machine: MachineRef;
-  /** For instance `exit code 1`, `killed by SIGKILL`. */
+  /** For example, `exit code 1` or `killed by SIGKILL`. */
   readonly evidence: string;
 }
 
 export type LaunchErrorCode =
-  /** `stop` came before: this token never will have a machine. */
+  /** `stop` was called first, so this token will never have a machine. */
   | 'called-off'
-  /** Nothing is known of the outcome, or nothing was started; the same token may be tried again. */
+  /** The launch failed or its outcome is unknown. It is safe to retry with the same token. */
   | 'not-launched'
-  /** Nothing was made nor will be: there is no room for it at its placement now. Another attempt may find some elsewhere. */
+  /** The placement has no capacity, so this launch creates nothing. A new attempt may succeed elsewhere. */
   | 'no-capacity'
   | 'no-free-address';
 
@@ -68,14 +68,16 @@ export class LaunchError extends Error {
 }
 
 export interface Launcher {
-  /** The machines' world has the network that a cluster's spec asks for: nodes need not shape their own. */
+  /**
+   * Whether the runner applies the cluster's network conditions, so that nodes need not shape their traffic.
+   */
   readonly modelsNetwork?: boolean;
-  /** How many launches and stops it may be asked for at once. @default 32 */
+  /** Max number of concurrent launches and stops. @default 32 */
   readonly mostAtOnce?: number;
   /**
-   * Addresses for `count` new slots of a cluster: free now, distinct, and none of those `taken`; with `ownHosts` each
-   * with an IP address that no other slot has. `zones` says where the slots' machines are wanted, in their order: a runner
-   * whose addresses lie in zones heeds it as far as it can. Rejects no-free-address.
+   * Returns distinct, free addresses for `count` new slots, excluding `taken`. With `ownHosts`, each slot
+   * gets its own IP address. `zones` lists the preferred zone of each slot, which the runner uses if it can.
+   * Rejects with `no-free-address`.
    */
   allocate(
     count: number,
@@ -83,40 +85,43 @@ export interface Launcher {
     options: { clusterUid: string; ownHosts?: boolean; zones?: readonly (string | undefined)[] },
   ): Promise<readonly SlotAddresses[]>;
   /**
-   * Makes the machine of a token, or finds the one there is; if that one has exited already, its exit is told
-   * (again). Rejects LaunchError.
+   * Creates the token's machine or returns the existing one. If that machine has already exited, reports its
+   * exit again. Rejects with `LaunchError`.
    */
   launch(request: LaunchRequest): Promise<LaunchedMachine>;
   /**
-   * Asks the machine to end, waits `graceMs`, ends it. Resolves only when it is proven gone, or will never
-   * have been: of a token without a machine, it sees to it that there never is one. Idempotent.
+   * Asks the machine to shut down and kills it after `graceMs`. Resolves only once the machine is confirmed
+   * to be gone. If the token has no machine yet, prevents it from ever being launched. Idempotent.
    */
   stop(machine: MachineRef, options: { graceMs: number }): Promise<void>;
   /**
-   * Ends it abruptly, as a failure would; does not wait. With `power` what was not yet synced to its disk is
-   * lost too, where the runner can. Harmless if there is none.
+   * Kills the machine to simulate a crash, without waiting for its exit. With `power`, unsynced writes are
+   * lost too, if the runner supports that. Does nothing if the machine does not exist.
    */
   kill(machine: MachineRef, options?: { power?: boolean }): Promise<void>;
   /**
-   * The machine stands still from now on, until `resume`: it runs nothing, but keeps its connections. It can be
-   * stopped and killed. A launcher that cannot has neither. Both are harmless if there is no such machine, or
-   * if it is so already.
+   * Freezes the machine until `resume`. It runs no code but keeps its connections, and can still be stopped
+   * or killed. A launcher implements both methods or neither. Both are idempotent and ignore unknown
+   * machines.
    */
   pause?(machine: MachineRef): Promise<void>;
   resume?(machine: MachineRef): Promise<void>;
-  /** Machines that live now, of one cluster or of all; those launched by an earlier process of ours too. */
+  /** Lists the live machines of one cluster or of all clusters, including those launched before a restart. */
   list(clusterUid?: string): Promise<readonly LaunchedMachine[]>;
-  /** Tells of each exit of machines launched or listed, whoever caused it. Returns what ends that. */
+  /**
+   * Reports every exit of a launched or listed machine, whatever the cause. Returns a function that
+   * unsubscribes.
+   */
   watch(onExit: (exit: MachineExit) => void): () => void;
-  /** The last `tailBytes` of what the machine printed; empty if nothing is known of it. */
+  /** Returns the last `tailBytes` of the machine's output, or an empty string for an unknown machine. */
   logs(machine: MachineRef, tailBytes: number): Promise<string>;
-  /** Where machines reach the control API now, beside the address of its public URL. */
+  /** Returns the hosts at which machines reach the control API, in addition to its public URL. */
   apiHosts?(): readonly string[];
-  /** Removes whatever is kept of a cluster whose machines are all stopped. Harmless if nothing is. */
+  /** Deletes a cluster's remaining resources. Call it after all its machines have stopped. Idempotent. */
   forget(clusterUid: string): Promise<void>;
 }
 
-/** Names a machine; the same everywhere, at any time. */
+/** Derives a machine's token. The result is deterministic. */
 export function machineRef(
   compute: Pick<Compute, 'hash'>,
   machine: { clusterUid: string; slot: string; generation: number; attempt: number },

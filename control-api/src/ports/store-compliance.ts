@@ -1,4 +1,4 @@
-/** What every store with its journal must do, as a suite. */
+/** The compliance suite that every implementation of `Store` and `Journal` must pass. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Journal } from './journal.ts';
 import { commitLimits, type NewEvent, type Store, type Write } from './store.ts';
@@ -26,7 +26,7 @@ function rowsOf(count: number, put: string | number = 1): readonly Write[] {
 }
 
 export function describeStore(name: string, make: () => StoreWorld | Promise<StoreWorld>): void {
-  describe(`${name} keeps the promises of Store and Journal`, () => {
+  describe(`${name} complies with Store and Journal`, () => {
     let world: StoreWorld;
     let store: Store & Journal;
     beforeEach(async () => {
@@ -35,7 +35,7 @@ export function describeStore(name: string, make: () => StoreWorld | Promise<Sto
     });
     afterEach(() => world.close());
 
-    it('makes, changes and removes rows, counting versions', async () => {
+    it('creates, updates and removes rows, and increments their versions', async () => {
       expect(await store.get('a')).toBeUndefined();
       expect(await store.commit([{ key: 'a', expectedVersion: 0, put: { n: 1 } }])).toBe(true);
       expect(await store.get('a')).toEqual({ key: 'a', version: 1, value: { n: 1 } });
@@ -46,14 +46,14 @@ export function describeStore(name: string, make: () => StoreWorld | Promise<Sto
     });
 
     it.each([
-      ['a row that exists where none should', { key: 'a', expectedVersion: 0, put: 2 }],
-      ['an old version', { key: 'a', expectedVersion: 2, put: 2 }],
-      ['a removal of an old version', { key: 'a', expectedVersion: 2, remove: true as const }],
-      ['a removal of nothing', { key: 'none', expectedVersion: 1, remove: true as const }],
-      ['a check of an old version', { key: 'a', expectedVersion: 2 }],
-      ['a check of nothing', { key: 'none', expectedVersion: 1 }],
-      ['a check that there is nothing', { key: 'a', expectedVersion: 0 }],
-    ])('changes nothing at all on %s', async (_, conflicting) => {
+      ['an insert of an existing row', { key: 'a', expectedVersion: 0, put: 2 }],
+      ['an update with the wrong version', { key: 'a', expectedVersion: 2, put: 2 }],
+      ['a removal with the wrong version', { key: 'a', expectedVersion: 2, remove: true as const }],
+      ['a removal of a missing row', { key: 'none', expectedVersion: 1, remove: true as const }],
+      ['a check with the wrong version', { key: 'a', expectedVersion: 2 }],
+      ['a check of a missing row', { key: 'none', expectedVersion: 1 }],
+      ['a check that an existing row is absent', { key: 'a', expectedVersion: 0 }],
+    ])('changes nothing if a commit contains %s', async (_, conflicting) => {
       await store.commit([{ key: 'a', expectedVersion: 0, put: 1 }]);
       const writes = [{ key: 'b', expectedVersion: 0, put: 1 }, conflicting];
       expect(await store.commit(writes, [event('u', 'x')])).toBe(false);
@@ -71,7 +71,7 @@ export function describeStore(name: string, make: () => StoreWorld | Promise<Sto
       expect(await store.list('')).toEqual([{ key: 'a', version: 1, value: 1 }]);
     });
 
-    it('of many that expect the same version lets one through', async () => {
+    it('accepts only one of many concurrent commits that expect the same version', async () => {
       const outcomes = await Promise.all(
         Array.from({ length: 20 }, (_, put) => store.commit([{ key: 'a', expectedVersion: 0, put }])),
       );
@@ -85,14 +85,14 @@ export function describeStore(name: string, make: () => StoreWorld | Promise<Sto
       expect(await store.list('none')).toEqual([]);
     });
 
-    it('shares no object with its callers', async () => {
+    it('stores a copy of the caller’s value', async () => {
       const value = { list: [1] };
       await store.commit([{ key: 'a', expectedVersion: 0, put: value }]);
       value.list.push(2);
       expect((await store.get('a'))?.value).toEqual({ list: [1] });
     });
 
-    it('numbers events without gaps, each cluster by itself', async () => {
+    it('numbers each cluster’s events separately, without gaps', async () => {
       await store.commit([], [event('u', 'one', 5), event('v', 'other', 9), event('u', 'two', 4)]);
       await store.commit([], [event('u', 'three', 3)]);
       const read = await store.read('u', 0, 10);
@@ -109,7 +109,7 @@ export function describeStore(name: string, make: () => StoreWorld | Promise<Sto
       expect(await store.head('none')).toEqual({ sequence: 0, lamport: 0 });
     });
 
-    it('tells subscribers of what was committed, until they leave', async () => {
+    it('notifies subscribers of commits until they unsubscribe', async () => {
       const told: string[] = [];
       const leave = store.subscribe('u', () => told.push('u'));
       store.subscribe('v', () => told.push('v'));
@@ -120,7 +120,7 @@ export function describeStore(name: string, make: () => StoreWorld | Promise<Sto
       expect(told).toEqual(['u']);
     });
 
-    it('gives events in the parts that are asked for, however they were committed', async () => {
+    it('paginates events across commit boundaries', async () => {
       const kinds = Array.from({ length: 30 }, (_, index) => `kind-${index + 1}`);
       for (const batch of [kinds.slice(0, 12), kinds.slice(12, 13), kinds.slice(13)]) {
         await store.commit(
@@ -135,7 +135,7 @@ export function describeStore(name: string, make: () => StoreWorld | Promise<Sto
       expect(read).toEqual(kinds);
     });
 
-    it('numbers without gaps what is committed side by side', async () => {
+    it('numbers the events of concurrent commits without gaps', async () => {
       await Promise.all(
         Array.from({ length: 8 }, (_, n) =>
           store.commit(
@@ -151,7 +151,7 @@ export function describeStore(name: string, make: () => StoreWorld | Promise<Sto
       expect(read.map(({ kind }) => kind)).toEqual(Array.from({ length: 8 }, () => ['one', 'two']).flat());
     });
 
-    it('takes the largest commit there may be, whole', async () => {
+    it('accepts the largest allowed commit', async () => {
       const { writes, events, valueBytes, bytes } = commitLimits;
       const large = 'x'.repeat(valueBytes - 2);
       const largeRows = Math.floor(bytes / valueBytes) - 1;
@@ -183,13 +183,13 @@ export function describeStore(name: string, make: () => StoreWorld | Promise<Sto
         Array.from({ length: commitLimits.clusters + 1 }, (_, n) => event(`${n}`, 'x')),
       ],
       ['bytes', rowsOf(10, 'x'.repeat(commitLimits.valueBytes - 2)), []],
-    ])('refuses a commit of too many %s', async (_, writes, events) => {
+    ])('rejects a commit with too many %s', async (_, writes, events) => {
       await expect(store.commit(writes, events)).rejects.toThrow(RangeError);
       expect(await store.list('')).toEqual([]);
       expect(await store.head('u')).toEqual({ sequence: 0, lamport: 0 });
     });
 
-    it('refuses to write a row twice in a commit', async () => {
+    it('rejects a commit that writes a row twice', async () => {
       const twice = [
         { key: 'a', expectedVersion: 0, put: 1 },
         { key: 'a', expectedVersion: 0, put: 2 },
@@ -198,7 +198,7 @@ export function describeStore(name: string, make: () => StoreWorld | Promise<Sto
       expect(await store.get('a')).toBeUndefined();
     });
 
-    it('forgets a journal', async () => {
+    it('deletes the journal of one cluster', async () => {
       await store.commit([], [event('u', 'one'), event('v', 'other')]);
       await store.forget('u');
       await store.forget('u');

@@ -1,25 +1,24 @@
 /**
- * Where the control API keeps what must not be lost: rows under string keys, each with a version, changed
- * only by atomic compare-and-set.
+ * The durable state of the control API: versioned rows with string keys, changed only by atomic
+ * compare-and-set.
  *
- * Events ride in the same commit as the rows they tell about, so that a process that dies at any moment
- * leaves both or neither. The alternative, an outbox of rows that a relay copies into the journal, would
- * double every write and need its own deduplication; all three stores (memory, SQLite, DynamoDB) can put
- * both in one transaction.
+ * Events are committed together with the rows that they describe, so a crash leaves both or neither. All
+ * three stores (memory, SQLite, DynamoDB) can do this in one transaction. An outbox that is copied into the
+ * journal would double every write and need deduplication.
  */
 
 export type Json = string | number | boolean | null | readonly Json[] | { readonly [key: string]: Json };
 
 export interface Row {
   readonly key: string;
-  /** 1 when the row is made, one more with every change. */
+  /** Starts at 1 and increases by 1 with every change. */
   readonly version: number;
   readonly value: Json;
 }
 
 /**
- * One row's part of a commit. `expectedVersion` 0 means that the row must not exist. With `put` it gets that
- * value, with `remove` it goes, with neither it is only required to be as expected.
+ * An operation on one row. `put` sets the value and `remove` deletes the row. With neither, the commit only
+ * checks the version. An `expectedVersion` of 0 means that the row must not exist.
  */
 export interface Write {
   readonly key: string;
@@ -28,13 +27,13 @@ export interface Write {
   readonly remove?: true;
 }
 
-/** An event on its way into the journal, which gives it its sequence. */
+/** An event to append. The journal assigns its sequence number. */
 export interface NewEvent {
   readonly clusterUid: string;
   readonly cluster: string;
   /** Milliseconds since the Unix epoch. */
   readonly atMs: number;
-  /** When it happened, where that is known and `atMs` is only when it was written. */
+  /** When the event happened, if known. In that case `atMs` is the time when it was recorded. */
   readonly happenedAtMs?: number;
   readonly kind: string;
   readonly slot?: string;
@@ -43,16 +42,16 @@ export interface NewEvent {
   readonly data: Readonly<Record<string, string | number | boolean>>;
 }
 
-/** What one commit may hold at most, in every store: what the strictest of them, DynamoDB, puts into one transaction. */
+/** Limits for one commit. All stores enforce them, so that every commit fits into a DynamoDB transaction. */
 export const commitLimits = {
-  /** Rows written or checked, each once. */
+  /** Rows written or checked. A row may appear only once. */
   writes: 80,
   events: 200,
-  /** Whose events they are. */
+  /** Distinct clusters among the events. */
   clusters: 2,
-  /** Of one value or event, as JSON in UTF-8. */
+  /** Size of one value or event, as UTF-8 JSON. */
   valueBytes: 380_000,
-  /** Of all values and events together. */
+  /** Total size of all values and events. */
   bytes: 3_000_000,
 } as const;
 
@@ -61,14 +60,16 @@ export interface Store {
   /** Rows whose key begins with `prefix`, sorted by key in code-unit order. */
   list(prefix: string): Promise<readonly Row[]>;
   /**
-   * All writes and events, or none of them. Resolves false, with nothing changed, if any row was not at its
-   * expected version. Once resolved true it survives the process being killed. Rejects StoreError; then the
-   * outcome is unknown until read. Rejects RangeError, with nothing changed, beyond `commitLimits`.
+   * Applies all writes and events atomically.
+   * - Resolves with true once the commit is durable.
+   * - Resolves with false and changes nothing if any row has an unexpected version.
+   * - Rejects with `RangeError` and changes nothing if the commit exceeds `commitLimits`.
+   * - Rejects with `StoreError` if the store fails. Read the rows to learn whether the commit was applied.
    */
   commit(writes: readonly Write[], events?: readonly NewEvent[]): Promise<boolean>;
 }
 
-/** The store itself failed; `message` says how. */
+/** The underlying database failed. */
 export class StoreError extends Error {
   override readonly name = 'StoreError';
 }

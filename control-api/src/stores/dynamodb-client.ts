@@ -1,11 +1,14 @@
-/** A client of DynamoDB that gives a call up in time for the store to ask again: a packet that is lost must not hold it for minutes. */
+/**
+ * A DynamoDB client with short timeouts, so that the store retries a lost request instead of waiting for
+ * minutes.
+ */
 import { DynamoDBClient } from '@aws-sdk/client-dynamodb';
 
 const connectionTimeout = 2_000;
-/** A transaction of a hundred actions takes DynamoDB well below a second. */
+/** DynamoDB completes a transaction of 100 actions in well under a second. */
 const requestTimeout = 5_000;
 
-/** Region, credentials and endpoint are as the SDK finds them in its environment. */
+/** The SDK reads the region, credentials and endpoint from the environment. */
 export function createDynamoDbClient(): DynamoDBClient {
   return new DynamoDBClient({
     requestHandler: { connectionTimeout, requestTimeout, throwOnRequestTimeout: true },

@@ -1,8 +1,8 @@
 /**
- * Where rows and journals lie in the table. The partition key `pk` is what lists are made of, so that each is a Query
- * of one partition; the sort key `sk` of a row is its whole key.
+ * The key layout of the table. Rows that are listed together share a partition key (`pk`), so that listing
+ * them takes one Query. A row's sort key (`sk`) is its full key.
  *
- * | what                              | pk               | sk                                     |
+ * | item                              | pk               | sk                                     |
  * | --------------------------------- | ---------------- | -------------------------------------- |
  * | row `cluster/<uid>/<table>/<id>`  | `cluster/<uid>/` | the key                                |
  * | row `<kind>/<rest>`               | `<kind>/`        | the key                                |
@@ -13,7 +13,7 @@
 
 const sequenceDigits = String(Number.MAX_SAFE_INTEGER).length;
 
-/** Sorts after those of all events. */
+/** Sorts after the keys of all events. */
 export const headKey = 'head';
 
 export function partitionOf(key: string): string {
@@ -22,7 +22,7 @@ export function partitionOf(key: string): string {
   return kind === 'cluster' && rest.length > 0 ? `cluster/${uid}/` : `${kind}/`;
 }
 
-/** The one partition that has all keys with this prefix; undefined if there may be several. */
+/** Returns the partition that holds all keys with this prefix, or undefined if they can span several. */
 export function partitionOfAll(prefix: string): string | undefined {
   const [kind, ...rest] = prefix.split('/');
   if (kind === 'cluster') return rest.length > 1 ? partitionOf(prefix) : undefined;
@@ -33,7 +33,7 @@ export function journalPartition(clusterUid: string): string {
   return `events/${clusterUid}`;
 }
 
-/** Sorts as the numbers do. */
+/** Pads the number, so that string order matches numeric order. */
 export function sequenceKey(sequence: number): string {
   return String(sequence).padStart(sequenceDigits, '0');
 }

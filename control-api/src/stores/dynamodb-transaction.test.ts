@@ -43,7 +43,7 @@ describe('a commit as a transaction', () => {
     });
   });
 
-  it('gives the events the sequences after the head, which must not have moved', () => {
+  it('numbers events from the journal head, on the condition that the head is unchanged', () => {
     expect(transaction.items[3]?.Put).toMatchObject({
       Item: { sk: { S: 'head' }, sequence: { N: '7' }, lamport: { N: '9' } },
       ConditionExpression: '#sequence = :before',
@@ -57,7 +57,7 @@ describe('a commit as a transaction', () => {
     });
   });
 
-  it('packs events into items that are small enough', () => {
+  it('packs events into items within the size limit', () => {
     const text = JSON.stringify({ kind: 'x'.repeat(150_000) });
     const events = Array.from({ length: 5 }, () => ({ clusterUid: 'u', lamport: 1, text }));
     const heads = new Map([['u', { sequence: 0, lamport: 0 }]]);
@@ -71,7 +71,7 @@ describe('a commit as a transaction', () => {
   });
 });
 
-it('the largest commit there may be has no more actions than a transaction, however its events fit together', () => {
+it('the largest allowed commit fits into one transaction, for any event sizes', () => {
   const mostActions = 100;
   const heads = new Map(['u', 'v'].map((uid) => [uid, { sequence: 0, lamport: 0 }]));
   const writes = Array.from({ length: commitLimits.writes }, (_, n) => ({
@@ -98,7 +98,7 @@ it('the largest commit there may be has no more actions than a transaction, howe
   );
 });
 
-describe('what a refusal means', () => {
+describe('error classification', () => {
   const transaction = { items: [], rowCount: 2, growths: [] };
   it.each([
     ['row-changed', ['None', 'ConditionalCheckFailed', 'None']],
@@ -110,7 +110,7 @@ describe('what a refusal means', () => {
     ['busy', ['None', 'None', 'ProvisionedThroughputExceeded']],
     ['refused', ['None', 'ValidationError', 'None']],
     ['refused', ['None', 'ItemCollectionSizeLimitExceeded', 'None']],
-  ] as const)('%s, of %j', (meaning, codes) => {
+  ] as const)('returns %s for the cancellation reasons %j', (meaning, codes) => {
     expect(
       judgeCancellation(
         codes.map((Code) => ({ Code })),
@@ -128,7 +128,7 @@ describe('what a refusal means', () => {
     ['refused', 'ResourceNotFoundException', 400],
     ['refused', 'AccessDeniedException', 400],
     ['refused', 'ValidationException', 400],
-  ] as const)('%s, of %s', (meaning, name, httpStatusCode) => {
+  ] as const)('returns %s for %s', (meaning, name, httpStatusCode) => {
     expect(judgeFailure({ name, $metadata: httpStatusCode === undefined ? {} : { httpStatusCode } })).toBe(
       meaning,
     );

@@ -1,10 +1,10 @@
-/** What one commit is as a transaction of DynamoDB, and what its refusals mean. Pure: the calls are in dynamodb.ts. */
+/** Pure functions that convert a commit to a DynamoDB transaction and classify its errors. */
 import type { CancellationReason, TransactWriteItem } from '@aws-sdk/client-dynamodb';
 import type { JournalHead } from '../ports/journal.ts';
 import { headKey, journalPartition, partitionOf, sequenceKey } from './dynamodb-keys.ts';
 import type { EncodedCommit, EncodedEvent, EncodedWrite } from './encoded-commit.ts';
 
-/** An item holds at most 400 KB, its keys and numbers counted. */
+/** An item holds at most 400 KB, including its keys and other attributes. */
 const mostEventTextBytes = 380_000;
 const encoder = new TextEncoder();
 
@@ -21,7 +21,7 @@ export interface Transaction {
   readonly growths: readonly JournalGrowth[];
 }
 
-/** `heads` has the head of every journal that the commit adds to. */
+/** `heads` must contain the head of every journal that the commit appends to. */
 export function transactionOf(
   table: string,
   commit: EncodedCommit,
@@ -59,7 +59,7 @@ function rowItem(table: string, { key, expectedVersion, text, remove }: EncodedW
   return { Put: { TableName: table, Item, ...condition } };
 }
 
-/** Only whoever saw the newest event may add the next one: sequences have no gaps. */
+/** Advances the head only if it is unchanged, so that sequence numbers have no gaps or duplicates. */
 function headItem(table: string, { clusterUid, before, after }: JournalGrowth): TransactWriteItem {
   const Item = {
     pk: { S: journalPartition(clusterUid) },
@@ -81,7 +81,7 @@ function headItem(table: string, { clusterUid, before, after }: JournalGrowth): 
   };
 }
 
-/** As few items as hold the events: a transaction has room for a hundred actions. */
+/** Packs the events into as few items as possible, because a transaction allows only 100 actions. */
 function eventItems(
   table: string,
   { clusterUid, before }: JournalGrowth,
@@ -113,8 +113,11 @@ function eventItems(
 }
 
 /**
- * Why nothing was written. `row-changed`: a row was not as expected. `journal-moved`: another process added events.
- * `busy`: others were writing the same items, or too much is being written. `refused`: it never will be.
+ * The reason why DynamoDB cancelled a transaction:
+ * - `row-changed`: a row had an unexpected version.
+ * - `journal-moved`: another process appended events.
+ * - `busy`: the transaction conflicted with another one or was throttled.
+ * - `refused`: a permanent error.
  */
 export type Cancellation = 'row-changed' | 'journal-moved' | 'busy' | 'refused';
 
@@ -138,8 +141,10 @@ export function judgeCancellation(
 }
 
 /**
- * What an error other than a cancellation says of a call. `busy`: nothing was done, try again. `unknown`: ask again
- * with the same token, for it may have been done. `refused`: nothing was done, nor will be.
+ * Classifies an error other than a cancellation:
+ * - `busy`: the call had no effect. Retry it.
+ * - `unknown`: the call may have succeeded. Retry it with the same idempotency token.
+ * - `refused`: the call had no effect, and a retry would fail too.
  */
 export function judgeFailure(error: unknown): 'busy' | 'unknown' | 'refused' {
   const { name, $metadata } = error as { name?: string; $metadata?: { httpStatusCode?: number } };

@@ -1,12 +1,12 @@
 /**
- * Store and journal in one table of DynamoDB: for a control API whose machine may be lost, and for functions that
- * share its state.
+ * A store and journal in one DynamoDB table. The state survives the loss of the control API's instance and is
+ * shared with the Lambda functions. See dynamodb-keys.ts for the key layout.
  *
- * The table has the string keys `pk` and `sk` (dynamodb-keys.ts). A commit is one transaction with conditions: its
- * rows, the head of each journal that it adds to, and the events, packed. All reads are strongly consistent. `list` is
- * a Query of one partition; only a prefix that several partitions may have scans the table, which no path does that is
- * taken while clusters run. A call whose answer is lost is repeated with the same token, by which DynamoDB knows it for
- * ten minutes.
+ * - A commit is one conditional transaction that holds the rows, the journal heads and the events.
+ * - All reads are strongly consistent.
+ * - `list` queries one partition. It scans the table only if the prefix can span partitions, which does not
+ *   happen during normal cluster operation.
+ * - If a response is lost, the store retries with the same idempotency token, which is valid for ten minutes.
  */
 import {
   type AttributeValue,
@@ -36,21 +36,21 @@ export interface DynamoDbStoreComponents {
 
 export interface DynamoDbStoreOptions {
   readonly table: string;
-  /** Told, in sentences, of what went wrong without a caller to tell it to. */
+  /** Receives errors from background work. */
   readonly onTrouble?: (message: string) => void;
 }
 
 type Item = Record<string, AttributeValue>;
 
 const emptyHead: JournalHead = { sequence: 0, lamport: 0 };
-/** With the waits between them, about ten seconds. */
+/** With backoff, these attempts take about ten seconds. */
 const mostAttempts = 12;
 const firstWaitMs = 20;
 const longestWaitMs = 2_000;
 const tokenBytes = 16;
-/** BatchWriteItem takes no more. */
+/** The max number of items per BatchWriteItem call. */
 const batchSize = 25;
-/** Events are trimmed when a sequence passes a multiple of this, not with each. */
+/** Old events are deleted once per this many appended events. */
 const trimEvery = 1_000;
 
 export class DynamoDbStore implements Store, Journal {
@@ -60,7 +60,7 @@ export class DynamoDbStore implements Store, Journal {
   readonly #table: string;
   readonly #onTrouble: (message: string) => void;
   readonly #subscribers = new Subscribers();
-  /** As last seen; a commit that relies on an old one is refused, and looks again. */
+  /** Cached journal heads. A commit with a stale head fails, reads the head again and retries. */
   readonly #heads = new Map<string, JournalHead>();
   readonly #trimming = new Set<Promise<void>>();
 
@@ -82,7 +82,7 @@ export class DynamoDbStore implements Store, Journal {
     const items = partition === undefined ? this.#scan(prefix) : this.#query(partition, startingWith(prefix));
     const rows: Row[] = [];
     for await (const item of items) rows.push(rowOf(item));
-    // DynamoDB sorts by UTF-8, and a scan not at all.
+    // A query sorts by UTF-8 bytes instead of code units, and a scan is unsorted.
     return rows.sort((one, other) => (one.key < other.key ? -1 : 1));
   }
 
@@ -130,12 +130,12 @@ export class DynamoDbStore implements Store, Journal {
     await this.#removeAll(this.#query(journalPartition(clusterUid), onlyKeys));
   }
 
-  /** Waits for what is done in the background. The client is the caller's. */
+  /** Waits for background work to finish. The caller must close the client. */
   async close(): Promise<void> {
     await Promise.all(this.#trimming);
   }
 
-  /** The transaction that was made; undefined if a row was not as expected. */
+  /** Returns the committed transaction, or undefined if a row had an unexpected version. */
   async #transact(commit: EncodedCommit): Promise<Transaction | undefined> {
     let transaction = await this.#compose(commit);
     let token = this.#token();
@@ -150,10 +150,10 @@ export class DynamoDbStore implements Store, Journal {
             ? judgeCancellation(error.CancellationReasons ?? [], transaction)
             : judgeFailure(error);
         if (verdict === 'row-changed') return undefined;
-        if (verdict === 'refused') throw failed('will not write', error);
+        if (verdict === 'refused') throw failed('rejected the write', error);
         if (attempt === mostAttempts) {
           throw failed(
-            verdict === 'unknown' ? 'did not say whether it wrote' : 'is too busy to write',
+            verdict === 'unknown' ? 'did not confirm the write' : 'is too busy to write',
             error,
           );
         }
@@ -187,7 +187,7 @@ export class DynamoDbStore implements Store, Journal {
     return Item;
   }
 
-  /** Items of a partition in the order of `sk`. */
+  /** Yields the matching items of one partition, sorted by `sk`. */
   async *#query(pk: string, which: Which): AsyncGenerator<Item> {
     let ExclusiveStartKey: Item | undefined;
     do {
@@ -208,7 +208,7 @@ export class DynamoDbStore implements Store, Journal {
     } while (ExclusiveStartKey !== undefined);
   }
 
-  /** Rows of all partitions. */
+  /** Yields the rows with this prefix from all partitions. */
   async *#scan(prefix: string): AsyncGenerator<Item> {
     let ExclusiveStartKey: Item | undefined;
     do {
@@ -235,8 +235,8 @@ export class DynamoDbStore implements Store, Journal {
     if (upTo < 1) return;
     const old = this.#query(journalPartition(clusterUid), { ...between(1, upTo), ...onlyKeys });
     const done = this.#removeAll(old)
-      // What is left of it goes with the next.
-      .catch((error) => this.#onTrouble(`old events are not removed yet: ${String(error)}`))
+      // The next trim deletes any events that remain.
+      .catch((error) => this.#onTrouble(`could not delete old events: ${String(error)}`))
       .finally(() => this.#trimming.delete(done));
     this.#trimming.add(done);
   }
@@ -266,14 +266,14 @@ export class DynamoDbStore implements Store, Journal {
     }
   }
 
-  /** For calls that may be repeated at will. Rejects StoreError. */
+  /** Runs an idempotent call and retries it after transient errors. Rejects with `StoreError`. */
   async #reading<T>(call: () => Promise<T>): Promise<T> {
     for (let attempt = 1; ; attempt++) {
       try {
         return await call();
       } catch (error) {
         if (judgeFailure(error) === 'refused' || attempt === mostAttempts)
-          throw failed('does not answer', error);
+          throw failed('is unavailable', error);
         await this.#wait(attempt);
       }
     }
@@ -300,7 +300,7 @@ function startingWith(prefix: string): Which {
   };
 }
 
-/** Items of events of which the last has a sequence between these. */
+/** Selects the items whose last event has a sequence number in this inclusive range. */
 function between(from: number, to = Number.MAX_SAFE_INTEGER): Which {
   return {
     KeyConditionExpression: 'sk BETWEEN :from AND :to',
@@ -329,7 +329,7 @@ function number(item: Item, attribute: string): number {
 }
 
 function notOurs({ pk, sk }: Item, attribute: string): StoreError {
-  return new StoreError(`the item ${pk?.S} ${sk?.S} has no ${attribute}: the table holds what is not Skep's`);
+  return new StoreError(`the item ${pk?.S} ${sk?.S} has no ${attribute}: use a table that holds only Skep's data`);
 }
 
 function failed(what: string, error: unknown): StoreError {

@@ -1,4 +1,4 @@
-/** A commit as text, which every store keeps, held to what a commit may be. */
+/** Encodes a commit as JSON and checks it against `commitLimits`. All stores use this. */
 import { commitLimits, type NewEvent, type Write } from '../ports/store.ts';
 
 export interface EncodedWrite {
@@ -12,7 +12,7 @@ export interface EncodedWrite {
 export interface EncodedEvent {
   readonly clusterUid: string;
   readonly lamport: number;
-  /** JSON of the event as readers get it, but for its sequence. */
+  /** JSON of the `ClusterEvent`, without its sequence number. */
   readonly text: string;
 }
 
@@ -24,7 +24,7 @@ export interface EncodedCommit {
 const mostBytesACharacter = 3;
 const encoder = new TextEncoder();
 
-/** Throws RangeError beyond `commitLimits`, and if a row is written twice. */
+/** Throws `RangeError` if the commit exceeds `commitLimits` or contains a row twice. */
 export function encodeCommit(writes: readonly Write[], events: readonly NewEvent[]): EncodedCommit {
   refuseAbove(commitLimits.writes, writes.length, 'rows');
   refuseAbove(commitLimits.events, events.length, 'events');
@@ -34,7 +34,7 @@ export function encodeCommit(writes: readonly Write[], events: readonly NewEvent
     'clusters with events',
   );
   if (new Set(writes.map(({ key }) => key)).size < writes.length) {
-    throw new RangeError('a commit writes or checks each row once');
+    throw new RangeError('a commit may write or check each row only once');
   }
   const encoded: EncodedCommit = {
     writes: writes.map(({ key, expectedVersion, put, remove }) => ({
@@ -56,7 +56,10 @@ export function encodeCommit(writes: readonly Write[], events: readonly NewEvent
   return encoded;
 }
 
-/** Length in UTF-8; the texts are only looked through if they might be longer than `enoughBytes`. */
+/**
+ * Returns the total UTF-8 length. To save time, returns an upper bound instead if that is within
+ * `limitBytes`.
+ */
 function bytesOf(texts: readonly string[], enoughBytes: number): number {
   const mostBytes = texts.reduce((sum, text) => sum + text.length * mostBytesACharacter, 0);
   if (mostBytes <= enoughBytes) return mostBytes;
@@ -65,5 +68,5 @@ function bytesOf(texts: readonly string[], enoughBytes: number): number {
 
 function refuseAbove(most: number, found: number, what: string): void {
   if (found > most)
-    throw new RangeError(`a commit has at most ${most} ${what}, this one has ${found}: make it several`);
+    throw new RangeError(`a commit may have at most ${most} ${what}, but this one has ${found}: split it`);
 }

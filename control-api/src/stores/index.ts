@@ -1,4 +1,4 @@
-/** Where a control API keeps its state. */
+/** Implementations of `Store` and `Journal`. */
 
 export { DynamoDbStore } from './dynamodb.ts';
 export { createDynamoDbClient } from './dynamodb-client.ts';

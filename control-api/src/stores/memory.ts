@@ -1,4 +1,4 @@
-/** Store and journal in memory: for the simulator and for tests. Loses everything with the process. */
+/** An in-memory store and journal for the simulator and tests. Nothing is persisted. */
 import type { ClusterEvent } from '@skep/contract';
 import { type Journal, type JournalHead, journalCapacity } from '../ports/journal.ts';
 import type { Json, NewEvent, Row, Store, Write } from '../ports/store.ts';
@@ -12,7 +12,7 @@ interface Log {
 }
 
 export class MemoryStore implements Store, Journal {
-  /** Values as text, so that no caller shares an object with the store. */
+  /** Values are stored as JSON, so that callers cannot mutate them. */
   readonly #rows = new Map<string, { version: number; text: string }>();
   readonly #logs = new Map<string, Log>();
   readonly #subscribers = new Subscribers();
@@ -75,7 +75,7 @@ export class MemoryStore implements Store, Journal {
     log.sequence += 1;
     log.lamport = Math.max(log.lamport, event.lamport);
     log.events.push({ ...event, data: { ...event.data }, sequence: log.sequence });
-    // Trimmed in large steps: moving the whole array for every event would be slow by design.
+    // Trim in batches, because shifting the whole array for every event would be slow.
     if (log.events.length > journalCapacity * 1.1) log.events.splice(0, log.events.length - journalCapacity);
   }
 }

@@ -29,7 +29,7 @@ describe('SqliteStore on disk', () => {
   });
   afterEach(() => rmSync(directory, { recursive: true }));
 
-  it('finds everything again', async () => {
+  it('keeps rows and events when it is reopened', async () => {
     const before = new SqliteStore(path);
     await before.commit([{ key: 'a', expectedVersion: 0, put: 1 }], [event('u', 'one', 8)]);
     before.close();
@@ -39,7 +39,7 @@ describe('SqliteStore on disk', () => {
     after.close();
   });
 
-  it('is had by one process at a time, and says so', () => {
+  it('rejects a second connection to the same file', () => {
     const first = new SqliteStore(path);
     expect(() => new SqliteStore(path)).toThrow(/another control API/);
     expect(() => new SqliteStore(path)).toThrow(StoreError);
@@ -47,11 +47,11 @@ describe('SqliteStore on disk', () => {
     new SqliteStore(path).close();
   });
 
-  it('says when the file cannot be had', () => {
+  it('throws StoreError if the file cannot be opened', () => {
     expect(() => new SqliteStore(join(directory, 'missing', 'state.sqlite'))).toThrow(StoreError);
   });
 
-  it('has every commit that was answered before a kill -9', async () => {
+  it('keeps every acknowledged commit after kill -9', async () => {
     const program = `
       import { SqliteStore } from ${JSON.stringify(new URL('./sqlite.ts', import.meta.url).href)};
       const store = new SqliteStore(process.argv[1]);

@@ -1,9 +1,8 @@
 /**
- * Store and journal in one SQLite file: the embedded default.
+ * The default store and journal, in one SQLite file.
  *
- * One connection, opened exclusively, so that a second control API on the same file is refused instead of
- * quietly sharing machines with the first. WAL with full sync: a commit that was answered survives kill -9
- * and power loss.
+ * The connection holds an exclusive lock, so that two control APIs cannot manage the same machines. It uses
+ * WAL mode with full sync, so an acknowledged commit survives kill -9 and power loss.
  */
 import { DatabaseSync, type StatementSync } from 'node:sqlite';
 import type { ClusterEvent } from '@skep/contract';
@@ -21,9 +20,9 @@ const schema = `
     PRIMARY KEY (cluster, sequence)
   ) STRICT, WITHOUT ROWID;
 `;
-/** Of the file's form; a newer one is refused rather than misread. */
+/** Files with a newer format version are rejected. */
 const formatVersion = 1;
-/** Events are trimmed when a sequence passes a multiple of this, not with each. */
+/** Old events are deleted once per this many appended events. */
 const trimEvery = 1_000;
 
 export class SqliteStore implements Store, Journal {
@@ -31,7 +30,7 @@ export class SqliteStore implements Store, Journal {
   readonly #statements: Record<keyof typeof queries, StatementSync>;
   readonly #subscribers = new Subscribers();
 
-  /** Opens or makes the file. Throws StoreError if it cannot be had, for instance because it is in use. */
+  /** Opens or creates the file. Throws `StoreError` on failure, for example if the file is in use. */
   constructor(path: string) {
     this.#database = attempt(`cannot open ${path}`, () => new DatabaseSync(path, { timeout: 0 }));
     try {
@@ -57,7 +56,7 @@ export class SqliteStore implements Store, Journal {
   }
 
   async list(prefix: string): Promise<readonly Row[]> {
-    // The greatest code point ends the range: keys are made by us and never hold it.
+    // The highest code point is a safe upper bound, because Skep's keys never contain it.
     const rows = attempt('cannot read', () => this.#statements.list.all(prefix, `${prefix}\u{10FFFF}`));
     return rows.map(rowOf);
   }
@@ -101,12 +100,12 @@ export class SqliteStore implements Store, Journal {
     attempt('cannot write', () => this.#statements.forget.run(clusterUid));
   }
 
-  /** Afterwards nothing may be called. */
+  /** Do not use the store after closing it. */
   close(): void {
     this.#database.close();
   }
 
-  /** Whether the row was as expected. */
+  /** Returns false if the row had an unexpected version. */
   #write({ key, expectedVersion, text, remove }: EncodedWrite): boolean {
     const { insert, update, remove: removeRow, version } = this.#statements;
     if (remove) return removeRow.run(key, expectedVersion).changes === 1;

@@ -1,10 +1,10 @@
-/** Who wants to know of new events, by cluster; shared by the journals. */
+/** Subscriptions to new events, by cluster. All journals use this class. */
 import type { NewEvent } from '../ports/store.ts';
 
 export class Subscribers {
   readonly #byCluster = new Map<string, Set<{ readonly call: () => void }>>();
 
-  /** Returns what ends the subscription. */
+  /** Returns a function that unsubscribes. */
   add(clusterUid: string, call: () => void): () => void {
     const subscriber = { call };
     const known = this.#byCluster.get(clusterUid);
@@ -19,7 +19,7 @@ export class Subscribers {
     };
   }
 
-  /** Calls the subscribers of every cluster that has an event among these. */
+  /** Calls the subscribers of each cluster that appears in `events`, once each. */
   tell(events: readonly NewEvent[]): void {
     for (const uid of new Set(events.map((event) => event.clusterUid))) {
       for (const { call } of [...(this.#byCluster.get(uid) ?? [])]) call();

@@ -1,16 +1,16 @@
-/** Launches of machines that run the fixture, `fixtures/agent.ts`, whose upload rate says what it does. */
+/** Helpers for launching machines that run the fake agent, `fixtures/agent.ts`. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Address } from '@skep/contract';
 import { type LaunchRequest, machineRef } from '../../ports/launcher.ts';
 import { clusterUid, type LauncherWorld } from '../../ports/launcher-compliance.ts';
 
-/** What the fixture does, by its rate. */
+/** The `uploadBytesPerSecond` value that selects each behaviour of the fake agent. */
 export const behaviours = { lives: 0, 'ignores being told to end': 1, 'ends at once': 3 } as const;
 
 const patienceMs = 60_000;
 const pollMs = 10;
 
-/** What worlds of the compliance suite have in common that run the fixture in real time. */
+/** The parts of `LauncherWorld` shared by all tests that run the fake agent in real time. */
 export const fixtureWorld = {
   behaving: (request, behaviour) => ({
     ...request,
@@ -19,13 +19,13 @@ export const fixtureWorld = {
   async until(condition) {
     const deadline = performance.now() + patienceMs;
     while (!(await condition())) {
-      if (performance.now() > deadline) throw new Error('it did not come about');
+      if (performance.now() > deadline) throw new Error('timed out waiting for the condition');
       await sleep(pollMs);
     }
   },
 } satisfies Pick<LauncherWorld, 'behaving' | 'until'>;
 
-/** A machine of a peer's slot, at an address of its own if none is given. */
+/** Builds a launch request for a peer. Uses a new address unless `listen` is set. */
 export async function requestFor(
   { launcher, compute }: Pick<LauncherWorld, 'launcher' | 'compute'>,
   {
