@@ -53,7 +53,7 @@ export interface ControlApiOptions {
   /** @default 60000 */
   readonly joinTimeoutMs?: number;
   /** Told, in sentences, of what went wrong without a caller to tell it to. */
-  readonly onTrouble?: (message: string) => void;
+  readonly onError?: (message: string) => void;
 }
 
 export interface ControlApi {
@@ -95,7 +95,7 @@ export async function createControlApi(
   }
   const { host, store, journal, launcher } = components;
   const { clock, compute, random } = host;
-  const { stopGraceMs = 5_000, joinTimeoutMs = 60_000, onTrouble = () => undefined } = options;
+  const { stopGraceMs = 5_000, joinTimeoutMs = 60_000, onError = () => undefined } = options;
   const wakeups = new Wakeups(clock);
   const liveness = new Liveness();
   const clusters = new Clusters(components, { isShared: options.sharesStore ?? false });
@@ -103,11 +103,11 @@ export async function createControlApi(
   const silence = new Silence(liveness);
   const healing = new Healing(
     { clock, clusters, liveness, silence, wakeups },
-    { drainMs: stopGraceMs, onTrouble },
+    { drainMs: stopGraceMs, onError },
   );
-  const ringChanges = new RingChanges({ clock, clusters, liveness }, { drainMs: stopGraceMs, onTrouble });
-  const faults = new Faults({ host, clusters, launcher, healing }, { baseUrl: options.baseUrl, onTrouble });
-  const selfTests = new SelfTests({ host, clusters }, { onTrouble });
+  const ringChanges = new RingChanges({ clock, clusters, liveness }, { drainMs: stopGraceMs, onError });
+  const faults = new Faults({ host, clusters, launcher, healing }, { baseUrl: options.baseUrl, onError });
+  const selfTests = new SelfTests({ host, clusters }, { onError });
   const reconciler = new Reconciler(
     { clock, random, clusters, launcher, wakeups },
     {
@@ -115,7 +115,7 @@ export async function createControlApi(
       configFor: (state, machine) => configFor(host, options, state, machine),
       stopGraceMs,
       joinTimeoutMs,
-      onTrouble,
+      onError,
     },
   );
   const hash = (text: string) => hashText(compute, text);
@@ -157,7 +157,7 @@ export async function createControlApi(
   const routesOf = (isClosed: boolean) =>
     createRoutes(
       { clock, compute, clusters, handlers, pages: components.pages },
-      { ...options, isClosed, onTrouble },
+      { ...options, isClosed, onError },
     );
   const routes = routesOf(false);
   const closedRoutes = routesOf(true);
@@ -195,7 +195,7 @@ export async function createControlApi(
           left.map((record) =>
             clusters.transact(record, decideDelete).catch((error) => {
               if (!(error instanceof ProblemError))
-                onTrouble(`${record.about.name} lives on: ${String(error)}`);
+                onError(`${record.about.name} lives on: ${String(error)}`);
             }),
           ),
         );

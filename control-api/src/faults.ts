@@ -29,7 +29,7 @@ export interface FaultsComponents {
 export interface FaultsOptions {
   /** Where agents reach the control API. */
   readonly baseUrl: () => string;
-  readonly onTrouble: (message: string) => void;
+  readonly onError: (message: string) => void;
 }
 
 export class Faults {
@@ -111,7 +111,7 @@ export class Faults {
         () => this.#schedule(record),
         (error) => {
           if (record.ended) return;
-          this.#options.onTrouble(
+          this.#options.onError(
             `a fault of ${record.about.name} could not be done or ended yet: ${String(error)}`,
           );
           this.#setTimer(record, dueMs, retryMs);
@@ -135,7 +135,7 @@ export class Faults {
     } catch (error) {
       if (isFirst) {
         const message = `faults cannot name the control API until its address is known: ${String(error)}`;
-        this.#options.onTrouble(message);
+        this.#options.onError(message);
       }
       if (this.#stopped) return;
       this.#lookUpTimer = host.clock.setTimer(lookUpAgainMs, () => void this.#lookUpOwnHosts(false));

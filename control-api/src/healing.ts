@@ -41,7 +41,7 @@ export interface HealingComponents {
 export class Healing {
   readonly #components: HealingComponents;
   readonly #drainMs: number;
-  readonly #onTrouble: (message: string) => void;
+  readonly #onError: (message: string) => void;
   readonly #busy = new Set<ClusterRecord>();
   /** To be looked at once more as soon as the look that is under way is over. */
   readonly #again = new Set<ClusterRecord>();
@@ -55,12 +55,12 @@ export class Healing {
 
   constructor(
     components: HealingComponents,
-    options: { readonly drainMs: number; readonly onTrouble: (message: string) => void },
+    options: { readonly drainMs: number; readonly onError: (message: string) => void },
   ) {
     this.#components = components;
     this.#hearing = new Hearing(components.liveness, tickMs);
     this.#drainMs = options.drainMs;
-    this.#onTrouble = options.onTrouble;
+    this.#onError = options.onError;
   }
 
   start(): void {
@@ -165,7 +165,7 @@ export class Healing {
     this.#watch(record)
       .catch((error) => {
         const expected = error instanceof ProblemError;
-        if (!expected) this.#onTrouble(`the watchdog could not act: ${String(error)}`);
+        if (!expected) this.#onError(`the watchdog could not act: ${String(error)}`);
       })
       .finally(() => {
         this.#busy.delete(record);

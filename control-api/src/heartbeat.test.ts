@@ -11,7 +11,7 @@ it('tells every ten seconds that the control API lives, whatever the store made 
   let returns = 0;
   const options = {
     version: '1.2.3',
-    onTrouble: (message: string) => troubles.push(message),
+    onError: (message: string) => troubles.push(message),
     onReturn: async () => {
       returns += 1;
     },

@@ -12,7 +12,7 @@ export interface HeartbeatOptions {
   readonly version: string;
   /** Called after a silence so long that somebody may have stood in for this control API. What it rejects is told. */
   readonly onReturn: () => Promise<void>;
-  readonly onTrouble: (message: string) => void;
+  readonly onError: (message: string) => void;
 }
 
 const everyMs = 10_000;
@@ -54,7 +54,7 @@ export class Heartbeat {
       this.#beatAtMs = clock.now();
       this.#inTrouble = false;
     } catch (error) {
-      if (!this.#inTrouble) this.#options.onTrouble(`the heartbeat is not written: ${String(error)}`);
+      if (!this.#inTrouble) this.#options.onError(`the heartbeat is not written: ${String(error)}`);
       this.#inTrouble = true;
     }
     if (!this.#stopped) this.#timer = clock.setTimer(everyMs, () => void this.#beat());

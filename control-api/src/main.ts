@@ -42,10 +42,10 @@ import { formatAddress, HostError, type HttpHandler } from '@skep/p2p-core/host'
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { createControlApi } from './control-api.ts';
 import { EngineError } from './launchers/docker-engine-error.ts';
-import { clientWithin } from './main/client-within.ts';
-import { DeploymentDuties } from './main/deployment-duties.ts';
+import { DeploymentTasks } from './main/deployment-tasks.ts';
 import { addressIn } from './main/environment.ts';
 import { openHome } from './main/home.ts';
+import { inProcessClient } from './main/in-process-client.ts';
 import { Listeners } from './main/listeners.ts';
 import { createRunner } from './main/runner.ts';
 import { createPages } from './page/pages.ts';
@@ -93,7 +93,7 @@ async function main(): Promise<void> {
     env,
     version,
     serveAt: env.SKEP_PUBLIC_URL ? undefined : (at) => listeners.listenAlsoAt(at),
-    onTrouble: tell,
+    onError: tell,
   });
   const { launcher } = runner;
   let baseUrl = env.SKEP_PUBLIC_URL ?? '';
@@ -122,7 +122,7 @@ async function main(): Promise<void> {
       alwaysShaped: env.SKEP_SHAPED === '1',
       masterSecret,
       ...(runner.joinTimeoutMs && { joinTimeoutMs: runner.joinTimeoutMs }),
-      onTrouble: tell,
+      onError: tell,
     },
   );
 
@@ -150,16 +150,16 @@ async function main(): Promise<void> {
   await runner.start();
   await api.start();
   begun.resolve();
-  const duties = new DeploymentDuties({ host, store, api }, { adminToken, version, onTrouble: tell });
-  if (home.isShared) duties.start();
-  const following = runner.follow?.(clientWithin(api, adminToken));
+  const tasks = new DeploymentTasks({ host, store, api }, { adminToken, version, onError: tell });
+  if (home.isShared) tasks.start();
+  const following = runner.follow?.(inProcessClient(api, adminToken));
 
   let ending = false;
   const end = async (why: string): Promise<void> => {
     if (ending) return;
     ending = true;
     tell(`ending: ${why}`);
-    duties.stop();
+    tasks.stop();
     following?.stop();
     const left = await api.deleteEphemeralClusters(endPatienceMs);
     await api.stop();

@@ -26,7 +26,7 @@ afterEach(async () => {
 function take(): Orders {
   const taking = new Orders(
     { clock: world.host.clock, store: world.store, client: world.client(adminToken) },
-    { onTrouble: (message) => troubles.push(message) },
+    { onError: (message) => troubles.push(message) },
   );
   taking.start();
   return taking;
@@ -176,7 +176,7 @@ describe('an order to run the tests', () => {
     const client = { ...world.client(adminToken), runTests: async () => run, getTests: async () => run };
     orders = new Orders(
       { clock: world.host.clock, store: world.store, client: client as never },
-      { onTrouble: () => undefined },
+      { onError: () => undefined },
     );
     orders.start();
     await give('a', test);

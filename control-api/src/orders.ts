@@ -24,7 +24,7 @@ export interface OrdersComponents {
 }
 
 export interface OrdersOptions {
-  readonly onTrouble: (message: string) => void;
+  readonly onError: (message: string) => void;
 }
 
 const pollMs = 2_000;
@@ -64,7 +64,7 @@ export class Orders {
     try {
       for (const row of await store.list(tableKeys.orders)) this.#take(row);
     } catch (error) {
-      this.#options.onTrouble(`orders cannot be read: ${String(error)}`);
+      this.#options.onError(`orders cannot be read: ${String(error)}`);
     }
     if (!this.#stopping.signal.aborted) this.#timer = clock.setTimer(pollMs, () => void this.#poll());
   }
@@ -74,8 +74,7 @@ export class Orders {
     if (this.#working.has(key) || this.#stopping.signal.aborted) return;
     const done = this.#carryOut(row)
       .catch((error) => {
-        if (!this.#stopping.signal.aborted)
-          this.#options.onTrouble(`${key} is tried again: ${String(error)}`);
+        if (!this.#stopping.signal.aborted) this.#options.onError(`${key} is tried again: ${String(error)}`);
       })
       .finally(() => this.#working.delete(key));
     this.#working.set(key, done);
@@ -88,7 +87,7 @@ export class Orders {
     const isStale = order === undefined || clock.wallTime() - order.askedAtMs > patienceMs;
     if (order?.state === 'done' || order?.state === 'failed' || isStale) {
       if (!isStale) return;
-      this.#options.onTrouble(`${key} is dropped: it is no order, or nobody waits for it any more`);
+      this.#options.onError(`${key} is dropped: it is no order, or nobody waits for it any more`);
       await store.commit([{ key, expectedVersion: version, remove: true }]);
       return;
     }

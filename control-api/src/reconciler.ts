@@ -43,11 +43,11 @@ export interface ReconcilerOptions {
   readonly stopGraceMs: number;
   /** How long a launched machine may take to join before the next attempt. */
   readonly joinTimeoutMs: number;
-  readonly onTrouble: (message: string) => void;
+  readonly onError: (message: string) => void;
 }
 
 /** Launches and stops under way at once, where the launcher does not say. */
-const defaultMostAtOnce = 32;
+const defaultMaxConcurrency = 32;
 const firstBackOffMs = 100;
 const longestBackOffMs = 10_000;
 const longestAttemptBackOffMs = 30_000;
@@ -104,7 +104,7 @@ export class Reconciler {
     for (const { machine } of living) {
       const record = clusters.all().find(({ uid }) => uid === machine.clusterUid);
       if (record !== undefined && isWanted(record, machine)) continue;
-      this.#options.onTrouble(`ending ${machine.slot}@${machine.generation}, which no cluster wants`);
+      this.#options.onError(`ending ${machine.slot}@${machine.generation}, which no cluster wants`);
       this.#work(`unwanted/${machine.token}`, () => this.#gated(() => this.#stopMachine(machine)));
     }
     for (const record of clusters.all()) {
@@ -300,7 +300,7 @@ export class Reconciler {
         return await action();
       } catch (error) {
         if (error instanceof ProblemError) return;
-        if (failures === 0) this.#options.onTrouble(`trying again: ${messageOf(error)}`);
+        if (failures === 0) this.#options.onError(`trying again: ${messageOf(error)}`);
         const ceiling = Math.min(longestBackOffMs, firstBackOffMs * 2 ** Math.min(failures, 10));
         await this.#components.wakeups.wait([], this.#jittered(ceiling));
       }
@@ -309,8 +309,8 @@ export class Reconciler {
 
   /** At most as many of these are under way as the launcher bears. */
   async #gated<T>(action: () => Promise<T>): Promise<T> {
-    const { mostAtOnce = defaultMostAtOnce } = this.#components.launcher;
-    if (this.#underWay >= mostAtOnce) await new Promise<void>((go) => this.#queue.push(go));
+    const { maxConcurrency = defaultMaxConcurrency } = this.#components.launcher;
+    if (this.#underWay >= maxConcurrency) await new Promise<void>((go) => this.#queue.push(go));
     if (this.#stopped) throw new Error('the control API is stopping');
     this.#underWay += 1;
     try {

@@ -19,7 +19,7 @@ export interface RingChangesComponents {
 export interface RingChangesOptions {
   /** How long the machine of a slot that is removed is given to finish. */
   readonly drainMs: number;
-  readonly onTrouble: (message: string) => void;
+  readonly onError: (message: string) => void;
 }
 
 export class RingChanges {
@@ -57,7 +57,7 @@ export class RingChanges {
       this.#step(record)
         .catch((error) => {
           const expected = error instanceof ProblemError;
-          if (!expected) this.#options.onTrouble(`a change of the ring waits: ${String(error)}`);
+          if (!expected) this.#options.onError(`a change of the ring waits: ${String(error)}`);
         })
         .finally(() => this.#busy.delete(record));
     }

@@ -39,7 +39,7 @@ export interface RouteOptions {
   readonly adminToken: string;
   readonly viewerToken?: string | undefined;
   /** Told of what is a fault of the control API itself. */
-  readonly onTrouble: (message: string) => void;
+  readonly onError: (message: string) => void;
 }
 
 const maxUrlLength = 2_048;
@@ -69,7 +69,7 @@ const speaksLamport: ReadonlySet<Access> = new Set(['agent', 'joiner']);
 export function createRoutes(components: RouteComponents, options: RouteOptions): HttpHandler {
   const { clusters, handlers, pages } = components;
   const app = new Hono();
-  const failure = failureTeller(options.onTrouble);
+  const failure = failureTeller(options.onError);
   const authorise = authoriser(components, options);
   const requests = new Allowance(components.clock, requestAllowance);
   const methods = new Map<string, string[]>();
@@ -165,17 +165,17 @@ function documentsOf(
 }
 
 /** Turns whatever was thrown into a problem document, and tells of what is a fault of the control API itself. */
-function failureTeller(onTrouble: (message: string) => void): (error: Error) => Response {
+function failureTeller(onError: (message: string) => void): (error: Error) => Response {
   return (error) => {
     if (error instanceof ProblemError) return problemResponse(error.refusal, error.headers);
     if (error instanceof StoreError) {
-      onTrouble(error.message);
+      onError(error.message);
       return problemResponse({
         code: 'store-unavailable',
         detail: `the store did not take or give what was asked (${error.message}): see to it, then try again`,
       });
     }
-    onTrouble(error.stack ?? error.message);
+    onError(error.stack ?? error.message);
     return problemResponse({
       code: 'internal',
       detail: 'the control API failed; its log says how: report it',

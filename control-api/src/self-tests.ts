@@ -23,7 +23,7 @@ export interface SelfTestsComponents {
 }
 
 export interface SelfTestsOptions {
-  readonly onTrouble: (message: string) => void;
+  readonly onError: (message: string) => void;
 }
 
 export class SelfTests {
@@ -77,7 +77,7 @@ export class SelfTests {
         .transact(record, decideTestsStep)
         .catch((error) => {
           if (!(error instanceof ProblemError))
-            this.#options.onTrouble(`tests of ${record.about.name} do not end yet: ${String(error)}`);
+            this.#options.onError(`tests of ${record.about.name} do not end yet: ${String(error)}`);
         })
         .finally(() => this.#busy.delete(record));
     }

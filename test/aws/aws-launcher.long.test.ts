@@ -51,7 +51,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('on moto', { timeout: 120_000 }, () 
       },
       behaving(request, behaviour) {
         // Other behaviours need no setup: an instance cannot refuse to be terminated.
-        if (behaviour === 'ends at once') deployment.exitingImmediately.add(request.machine.token);
+        if (behaviour === 'exits') deployment.exitingImmediately.add(request.machine.token);
         return request;
       },
       async isRunning(machine) {

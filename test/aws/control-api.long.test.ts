@@ -250,8 +250,8 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)('the control API of a deploymen
     };
     expect(await outputOf({ SKEP_TABLE: '' })).toContain('SKEP_TABLE must be set');
     expect(await outputOf({ SKEP_ADMIN_SECRET: 'missing' })).toContain('the secret missing cannot be read');
-    expect(await outputOf({ SKEP_LOCAL_LISTEN: '0.0.0.0:0' })).toContain('can be reached by others');
-    expect(await outputOf({ SKEP_STORE: 'paper' })).toContain('give sqlite or dynamodb');
+    expect(await outputOf({ SKEP_LOCAL_LISTEN: '0.0.0.0:0' })).toContain('would expose unencrypted traffic');
+    expect(await outputOf({ SKEP_STORE: 'paper' })).toContain('set it to sqlite or dynamodb');
   });
 
   /** Configuration for an agent that the control API did not launch. */

@@ -138,7 +138,7 @@ describe.each([
         const nowhere = new DynamoDbStore({ host, client }, { table: 'missing' });
         const write: Write = { key: 'a', expectedVersion: 0, put: 1 };
         await expect(nowhere.commit([write])).rejects.toThrow(StoreError);
-        await expect(nowhere.list('name/')).rejects.toThrow(/the table does not answer \(ResourceNotFound/);
+        await expect(nowhere.list('name/')).rejects.toThrow(/the table is unavailable \(ResourceNotFound/);
       });
 
       // Moto does not support ClientRequestToken.

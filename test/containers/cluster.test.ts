@@ -41,14 +41,14 @@ describe.skipIf(!isRequired && !hasEngine())('clusters in containers (need a Doc
   });
 
   /** Lists the containers, networks and volumes whose owner ID starts with `owner`. */
-  const leftOf = (owner: string) =>
+  const leftovers = (owner: string) =>
     ['container', 'network', 'volume'].flatMap((kind) => {
       const all = kind === 'container' ? ['--all'] : [];
       const format = ['--format', '{{.Label "skep.control-api"}}'];
       const owners = docker(kind, 'ls', ...all, '--filter', 'label=skep.control-api', ...format).split('\n');
       return owners.filter((each) => each.startsWith(owner)).map((each) => `${kind} of ${each}`);
     });
-  const leftOfCommand = ({ child }: Running) => leftOf(`command.${child.pid}.`);
+  const commandLeftovers = ({ child }: Running) => leftovers(`command.${child.pid}.`);
   const demo = (...args: string[]) => {
     const content = join(directory, 'content.bin');
     writeFileSync(
@@ -65,8 +65,8 @@ describe.skipIf(!isRequired && !hasEngine())('clusters in containers (need a Doc
   it(
     'run the demo and clean up',
     async () => {
-      const told = demo('--exit', '--json');
-      const { code, stdout, stderr } = await told.finished;
+      const command = demo('--exit', '--json');
+      const { code, stdout, stderr } = await command.finished;
       expect(stderr).toContain('each a container of its own');
       expect(JSON.parse(stdout)).toEqual({
         nodes: 7,
@@ -86,7 +86,7 @@ describe.skipIf(!isRequired && !hasEngine())('clusters in containers (need a Doc
       });
       expect(code).toBe(0);
       expect(readdirSync(join(directory, 'scratch'))).toEqual([]);
-      expect(leftOfCommand(told)).toEqual([]);
+      expect(commandLeftovers(command)).toEqual([]);
     },
     testMs,
   );
@@ -95,28 +95,28 @@ describe.skipIf(!isRequired && !hasEngine())('clusters in containers (need a Doc
     'are cleaned up when the command is interrupted or killed',
     async () => {
       const interrupted = demo('--json');
-      await until(() => leftOfCommand(interrupted).some((each) => each.startsWith('container')));
+      await until(() => commandLeftovers(interrupted).some((each) => each.startsWith('container')));
       interrupted.child.kill('SIGINT');
       expect((await interrupted.finished).code).toBe(130);
-      expect(leftOfCommand(interrupted)).toEqual([]);
+      expect(commandLeftovers(interrupted)).toEqual([]);
       const killed = demo('--json');
-      await until(() => leftOfCommand(killed).some((each) => each.startsWith('container')));
+      await until(() => commandLeftovers(killed).some((each) => each.startsWith('container')));
       killed.child.kill('SIGKILL');
       await killed.finished;
-      await until(() => leftOfCommand(killed).length === 0);
+      await until(() => commandLeftovers(killed).length === 0);
 
       // If both the command and its control API are killed, the next command cleans up.
       const abandoned = demo('--json');
-      await until(() => leftOfCommand(abandoned).some((each) => each.startsWith('container')));
+      await until(() => commandLeftovers(abandoned).some((each) => each.startsWith('container')));
       const controlApi = Number(
         execFileSync('pgrep', ['-P', String(abandoned.child.pid)], { encoding: 'utf8' }),
       );
       process.kill(controlApi, 'SIGKILL');
       abandoned.child.kill('SIGKILL');
       await abandoned.finished;
-      expect(leftOfCommand(abandoned)).not.toEqual([]);
+      expect(commandLeftovers(abandoned)).not.toEqual([]);
       const next = demo('--json');
-      await until(() => leftOfCommand(abandoned).length === 0);
+      await until(() => commandLeftovers(abandoned).length === 0);
       next.child.kill('SIGINT');
       await next.finished;
     },
@@ -141,15 +141,15 @@ limit: 3m
 `,
       );
       const containers = ['--runner', 'docker', '--image', image, '--out', directory];
-      const told = startCli(['run', scenario, ...containers, '--json'], state);
-      running.push(told);
-      const { code, stdout, stderr } = await told.finished;
+      const command = startCli(['run', scenario, ...containers, '--json'], state);
+      running.push(command);
+      const { code, stdout, stderr } = await command.finished;
       expect({ code, stderr }).toMatchObject({ code: 0 });
       const { bundle, ...record } = JSON.parse(stdout);
       expect(record).toMatchObject({ verdict: 'passed', runner: 'docker' });
       const events = readFileSync(join(bundle, 'events.ndjson'), 'utf8');
       expect(events).toContain('redeployment-complete');
-      expect(leftOfCommand(told)).toEqual([]);
+      expect(commandLeftovers(command)).toEqual([]);
     },
     testMs,
   );
@@ -203,7 +203,7 @@ limit: 3m
         expect(down.code).toBe(0);
         expect(JSON.parse(down.stdout)).toEqual({ cluster: 'lab', controlApiStopped: true });
       }
-      expect(leftOf(owner)).toEqual([]);
+      expect(leftovers(owner)).toEqual([]);
     },
     testMs,
   );

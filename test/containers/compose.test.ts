@@ -21,7 +21,7 @@ const settledWithinMs = 180_000;
  * Long enough for a clean shutdown on a busy computer. A killed container would be treated as dead and
  * replaced.
  */
-const patienceSeconds = '30';
+const stopTimeoutSeconds = '30';
 
 describe.skipIf(!isRequired && !hasCompose())(
   'compose.yaml (needs docker-compose)',
@@ -56,7 +56,7 @@ describe.skipIf(!isRequired && !hasCompose())(
      */
     function settled(slots: readonly string[], generation: number): Promise<NodeView[]> {
       let found: NodeView[] = [];
-      const look = async () => {
+      const check = async () => {
         found = await nodes().catch(() => []);
         const isThere =
           found.map(({ slot }) => slot).join() === slots.join() &&
@@ -65,7 +65,7 @@ describe.skipIf(!isRequired && !hasCompose())(
         return isThere && found;
       };
       const state = () => `${JSON.stringify(found)}\n${docker('logs', containerOf('control-api')[0]!)}`;
-      return until('the nodes to serve', look, { timeoutMs: settledWithinMs, everyMs: 200, state });
+      return until('the nodes to serve', check, { timeoutMs: settledWithinMs, everyMs: 200, state });
     }
     const few = ['bootstrap-1', 'bootstrap-2', 'bootstrap-3', 'index-1', 'peer-1', 'peer-2'];
     const more = [...few, 'peer-3'];
@@ -111,10 +111,10 @@ describe.skipIf(!isRequired && !hasCompose())(
     it('resumes after a restart, and after down and up', async () => {
       const addresses = (found: NodeView[]) => found.map(({ slot, address }) => [slot, address]);
       const before = await nodes();
-      await compose('restart', '--timeout', patienceSeconds);
+      await compose('restart', '--timeout', stopTimeoutSeconds);
       const restarted = await settled(more, 2);
       expect(addresses(restarted)).toEqual(addresses(before));
-      await compose('down', '--timeout', patienceSeconds);
+      await compose('down', '--timeout', stopTimeoutSeconds);
       expect(containerOf('control-api')).toEqual(['']);
       await up(2);
       const again = await settled(more, 3);
@@ -136,7 +136,7 @@ describe.skipIf(!isRequired && !hasCompose())(
       const mounts = docker('inspect', '--format', '{{json .Mounts}}', ...containerOf('leech'));
       for (const [mount] of mounts.split('\n').map((line) => JSON.parse(line)))
         expect(mount).toMatchObject({ Name: `${project}_nodes` });
-      await compose('down', '--volumes', '--timeout', patienceSeconds);
+      await compose('down', '--volumes', '--timeout', stopTimeoutSeconds);
       expect(left()).toEqual(['', '', '']);
     });
   },

@@ -4,7 +4,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { baseImage, hasEngine, productImage } from './image.ts';
 
 const isRequired = process.env.SKEP_TEST_ALL === '1';
-const mostBytesAboveBase = 22_000_000;
+const maxBytesAboveBase = 22_000_000;
 const buildMs = 900_000;
 
 describe.skipIf(!isRequired && !hasEngine())('the image (needs a Docker engine)', () => {
@@ -27,7 +27,7 @@ describe.skipIf(!isRequired && !hasEngine())('the image (needs a Docker engine)'
 
   it('adds little size to its base and has the expected metadata', () => {
     const { Size, Config } = inspect(image);
-    expect(Size - inspect(baseImage).Size).toBeLessThan(mostBytesAboveBase);
+    expect(Size - inspect(baseImage).Size).toBeLessThan(maxBytesAboveBase);
     expect(Config).toMatchObject({
       User: '10001:10001',
       Entrypoint: ['tini', '--'],

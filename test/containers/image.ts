@@ -19,7 +19,7 @@ export const baseImage = 'skep-test-base:24';
 /** Skep images are tagged with a hash of their sources. */
 const productRepository = 'skep-test';
 const fixtureRepository = 'skep-test-fixture';
-const ofTests = 'skep.test=image';
+const testLabel = 'skep.test=image';
 
 /** Directory of the fake agent for launcher tests. */
 const fixture = 'control-api/src/launchers/fixtures';
@@ -29,7 +29,7 @@ const npmVersion = '11.21.2';
 /** Installed in addition to Debian's essential packages. */
 const debianPackages = ['ca-certificates'];
 /** Removed from the base image to save space. */
-const unread = [
+const unneededPaths = [
   'var/cache/apt',
   'var/lib/apt/lists',
   'usr/share/doc',
@@ -69,7 +69,7 @@ export function freeSubnet(): { subnet: string; rest: string } {
  */
 export function productImage(): string {
   const image = `${productRepository}:${sourceHash()}`;
-  if (!isThere(image)) onlyOne(fileURLToPath(import.meta.url));
+  if (!imageExists(image)) runLocked(fileURLToPath(import.meta.url));
   return image;
 }
 
@@ -78,7 +78,7 @@ export function fixtureImage(): string {
   const product = productImage();
   const content = readFileSync(join(root, fixture, 'agent.ts'));
   const image = `${fixtureRepository}:${createHash('sha256').update(`${product}\0`).update(content).digest('hex').slice(0, 16)}`;
-  if (isThere(image)) return image;
+  if (imageExists(image)) return image;
   const dockerfile = [
     `FROM ${product}`,
     'COPY --chown=0:0 agent.ts /skep/control-api/src/launchers/fixtures/agent.ts',
@@ -91,7 +91,7 @@ export function fixtureImage(): string {
   return image;
 }
 
-function isThere(image: string): boolean {
+function imageExists(image: string): boolean {
   return spawnSync('docker', ['image', 'inspect', image], { stdio: 'ignore' }).status === 0;
 }
 
@@ -113,24 +113,24 @@ function sourceHash(): string {
 }
 
 /** Runs a script under a lock that all processes on this computer share. */
-function onlyOne(program: string): void {
+function runLocked(program: string): void {
   const lock = join(tmpdir(), 'skep-test-image.lock');
   execFileSync('flock', [lock, process.execPath, program], { stdio: ['ignore', 'ignore', 'inherit'] });
 }
 
 function build(): string {
   const image = `${productRepository}:${sourceHash()}`;
-  if (isThere(image)) return image;
-  if (!isThere(baseImage)) buildBase();
+  if (imageExists(image)) return image;
+  if (!imageExists(baseImage)) buildBase();
   const buildArguments = { BASE_IMAGE: baseImage, VERSION: 'test', REVISION: 'test' };
   const given = Object.entries(buildArguments).flatMap(([name, value]) => [
     '--build-arg',
     `${name}=${value}`,
   ]);
   const build = ['build', '--quiet', '--network', 'host', '--file', 'node-agent/Dockerfile', '--tag', image];
-  run('docker', [...build, ...given, '--label', ofTests, '.']);
+  run('docker', [...build, ...given, '--label', testLabel, '.']);
   // Remove test images that are older than a day. Docker keeps any that a container uses.
-  const filters = [`label=${ofTests}`, 'until=24h'].flatMap((filter) => ['--filter', filter]);
+  const filters = [`label=${testLabel}`, 'until=24h'].flatMap((filter) => ['--filter', filter]);
   run('docker', ['image', 'prune', '--all', '--force', ...filters]);
   return image;
 }
@@ -145,7 +145,7 @@ function buildBase(): void {
   try {
     const packages = `--include=${debianPackages.join(',')}`;
     run('debootstrap', ['--variant=minbase', packages, 'bookworm', directory]);
-    for (const path of unread) rmSync(at(path), { recursive: true, force: true });
+    for (const path of unneededPaths) rmSync(at(path), { recursive: true, force: true });
     mkdirSync(at('var/cache/apt/archives/partial'), { recursive: true });
     mkdirSync(at('var/lib/apt/lists/partial'), { recursive: true });
     cpSync('/etc/ssl/certs/ca-certificates.crt', at('etc/ssl/certs/ca-certificates.crt'));

@@ -18,7 +18,13 @@ it.each([
     [],
     ['10.0.0.4', '10.0.1.4', '10.0.0.5', '10.0.1.5', '10.0.0.6'],
   ],
-  ['allocates the last free address', [{ ...a, cidr: '10.0.0.0/29' }], 3, [], ['10.0.0.4', '10.0.0.5', '10.0.0.6']],
+  [
+    'allocates the last free address',
+    [{ ...a, cidr: '10.0.0.0/29' }],
+    3,
+    [],
+    ['10.0.0.4', '10.0.0.5', '10.0.0.6'],
+  ],
   ['returns undefined if too few addresses are free', [{ ...a, cidr: '10.0.0.0/29' }], 4, [], undefined],
 ])('%s', (_, subnets, count, taken, found) => {
   expect(freeAddresses(subnets, count, new Set(taken))).toEqual(found);

@@ -30,8 +30,8 @@ export function freeAddresses(
     const open = places.filter(({ next, range }) => next < range.count);
     if (open.length === 0) return undefined;
     const inZone = open.filter(({ zone }) => zone === zones[found.length]);
-    const place = (inZone.length > 0 ? inZone : open).reduce((least, each) =>
-      each.used < least.used ? each : least,
+    const place = (inZone.length > 0 ? inZone : open).reduce((best, each) =>
+      each.used < best.used ? each : best,
     );
     const address = ipv4Text(place.range.first + place.next);
     place.next += 1;
@@ -57,8 +57,8 @@ export class AwsAddresses {
     taken: readonly SlotAddresses[],
     zones: readonly (string | undefined)[],
   ): readonly SlotAddresses[] {
-    return this.#own.give(taken, (unfree) => {
-      const found = freeAddresses(this.#subnets, count, unfree, zones);
+    return this.#own.reserve(taken, (unavailable) => {
+      const found = freeAddresses(this.#subnets, count, unavailable, zones);
       if (found !== undefined) return found;
       const cidrs = this.#subnets.map(({ cidr }) => cidr).join(', ');
       throw new LaunchError(

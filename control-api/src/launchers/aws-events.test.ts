@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { endedInstance } from './aws-events.ts';
+import { exitedInstanceId } from './aws-events.ts';
 
 const event = (detail: unknown, rest: object = {}) =>
   JSON.stringify({
@@ -23,7 +23,7 @@ it.each([
   ['pending', undefined],
   ['running', undefined],
 ])('for an event with state %s, returns %s', (state, instanceId) => {
-  expect(endedInstance(event({ 'instance-id': 'i-0123abcd', state }))).toBe(instanceId);
+  expect(exitedInstanceId(event({ 'instance-id': 'i-0123abcd', state }))).toBe(instanceId);
 });
 
 it.each([
@@ -33,5 +33,5 @@ it.each([
   ['an invalid instance ID', event({ 'instance-id': '../i-1', state: 'terminated' })],
   ['an empty body', ''],
 ])('ignores a message with %s', (_, body) => {
-  expect(endedInstance(body)).toBeUndefined();
+  expect(exitedInstanceId(body)).toBeUndefined();
 });

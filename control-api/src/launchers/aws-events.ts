@@ -18,15 +18,15 @@ const StateChange = z.object({
   detail: z.object({ 'instance-id': z.string().regex(/^i-[0-9a-f]+$/), state: z.string() }),
 });
 
-const endStates = ['stopping', 'stopped', 'shutting-down', 'terminated'];
-const longestPollSeconds = 20;
-const mostMessages = 10;
+const exitStates = ['stopping', 'stopped', 'shutting-down', 'terminated'];
+const maxPollSeconds = 20;
+const maxMessages = 10;
 /** Short, so that SQS soon redelivers a message whose receiver has died. Duplicates are harmless. */
 const visibilitySeconds = 5;
 const retryMs = 5_000;
 
 /** Returns the instance ID if the message reports that an instance is shutting down or has shut down. */
-export function endedInstance(body: string): string | undefined {
+export function exitedInstanceId(body: string): string | undefined {
   let json: unknown;
   try {
     json = JSON.parse(body);
@@ -34,29 +34,29 @@ export function endedInstance(body: string): string | undefined {
     return undefined;
   }
   const event = StateChange.safeParse(json).data;
-  return event !== undefined && endStates.includes(event.detail.state)
+  return event !== undefined && exitStates.includes(event.detail.state)
     ? event.detail['instance-id']
     : undefined;
 }
 
-export interface InstanceEndsComponents {
+export interface InstanceEventsComponents {
   readonly clock: Clock;
   readonly sqs: SQSClient;
   /** Checks these instances. If it rejects, the messages stay in the queue and are redelivered. */
-  readonly onEnds: (instanceIds: readonly string[]) => Promise<void>;
+  readonly onExits: (instanceIds: readonly string[]) => Promise<void>;
 }
 
-export interface InstanceEndsOptions {
+export interface InstanceEventsOptions {
   readonly queueUrl: string;
-  readonly onTrouble: (message: string) => void;
+  readonly onError: (message: string) => void;
 }
 
-export class InstanceEnds {
-  readonly #components: InstanceEndsComponents;
-  readonly #options: InstanceEndsOptions;
+export class InstanceEvents {
+  readonly #components: InstanceEventsComponents;
+  readonly #options: InstanceEventsOptions;
   readonly #closing = new AbortController();
 
-  constructor(components: InstanceEndsComponents, options: InstanceEndsOptions) {
+  constructor(components: InstanceEventsComponents, options: InstanceEventsOptions) {
     this.#components = components;
     this.#options = options;
     void this.#listen();
@@ -77,7 +77,7 @@ export class InstanceEnds {
         failures += 1;
         if (failures === 1) {
           const { name, message } = error as Error;
-          this.#options.onTrouble(`cannot process EC2 instance events (${name}: ${message}); retrying`);
+          this.#options.onError(`cannot process EC2 instance events (${name}: ${message}); retrying`);
         }
         await sleep(this.#components.clock, retryMs, this.#closing.signal).catch(() => undefined);
       }
@@ -85,20 +85,20 @@ export class InstanceEnds {
   }
 
   async #receive(): Promise<void> {
-    const { sqs, onEnds } = this.#components;
+    const { sqs, onExits } = this.#components;
     const { queueUrl } = this.#options;
     const { Messages = [] } = await sqs.send(
       new ReceiveMessageCommand({
         QueueUrl: queueUrl,
-        WaitTimeSeconds: longestPollSeconds,
-        MaxNumberOfMessages: mostMessages,
+        WaitTimeSeconds: maxPollSeconds,
+        MaxNumberOfMessages: maxMessages,
         VisibilityTimeout: visibilitySeconds,
       }),
       { abortSignal: this.#closing.signal },
     );
     if (Messages.length === 0) return;
-    const ended = Messages.flatMap(({ Body = '' }) => endedInstance(Body) ?? []);
-    if (ended.length > 0) await onEnds([...new Set(ended)]);
+    const ended = Messages.flatMap(({ Body = '' }) => exitedInstanceId(Body) ?? []);
+    if (ended.length > 0) await onExits([...new Set(ended)]);
     await sqs.send(new DeleteMessageBatchCommand({ QueueUrl: queueUrl, Entries: entriesOf(Messages) }));
   }
 }

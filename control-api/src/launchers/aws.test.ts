@@ -9,7 +9,7 @@ import { AwsLauncher } from './aws.ts';
 
 const clusterUid = 'c'.repeat(32);
 
-interface Asked {
+interface FunctionRequest {
   readonly action?: string;
   readonly scope?: string;
   readonly machines?: readonly ({ machine: MachineToken } & MachineToken)[];
@@ -19,26 +19,26 @@ interface Asked {
 interface World {
   readonly launchAnswer?: (machine: MachineToken) => Omit<LaunchOutcome & { instanceId?: string }, 'token'>;
   /** Overrides the response of a function. Return undefined to use the default response. */
-  readonly instead?: (name: string, asked: Asked) => unknown;
+  readonly override?: (name: string, asked: FunctionRequest) => unknown;
   /** How many polls of the queue fail before one succeeds. */
   readonly queueFailures?: number;
 }
 
 function world({
   launchAnswer = ({ slot }) => ({ outcome: 'launched', instanceId: idOf(slot) }),
-  instead,
+  override,
   queueFailures = 0,
 }: World = {}) {
   const virtual = createVirtualHost();
   const { clock, compute } = virtual.host;
-  const calls: { name: string; asked: Asked }[] = [];
+  const calls: { name: string; asked: FunctionRequest }[] = [];
   let listed: ListedInstance[] = [];
   const messages: string[] = [];
   const deleted: string[] = [];
-  const troubles: string[] = [];
+  const errors: string[] = [];
   let polls = 0;
-  const answerOf = (name: string, asked: Asked): unknown => {
-    const other = instead?.(name, asked);
+  const answerOf = (name: string, asked: FunctionRequest): unknown => {
+    const other = override?.(name, asked);
     if (other !== undefined) return other;
     if (asked.action === 'launch') {
       return {
@@ -54,7 +54,7 @@ function world({
   };
   const lambda = {
     async send({ input }: InvokeCommand) {
-      const asked = JSON.parse(new TextDecoder().decode(input.Payload as Uint8Array)) as Asked;
+      const asked = JSON.parse(new TextDecoder().decode(input.Payload as Uint8Array)) as FunctionRequest;
       calls.push({ name: input.FunctionName!, asked });
       const answer = answerOf(input.FunctionName!, asked);
       if (answer instanceof Error) throw answer;
@@ -89,7 +89,7 @@ function world({
       teardownFunction: 'teardown',
       eventsQueue: 'https://sqs/ends',
       subnets: [{ subnetId: 'subnet-a', zone: 'a', cidr: '10.0.0.0/16' }],
-      onTrouble: (message) => troubles.push(message),
+      onError: (message) => errors.push(message),
     },
   );
   const exits: MachineExit[] = [];
@@ -104,12 +104,12 @@ function world({
     calls,
     exits,
     deleted,
-    troubles,
+    errors,
     request,
     listing(instances: ListedInstance[]) {
       listed = instances;
     },
-    ends(instanceId: string, state = 'shutting-down') {
+    emitExit(instanceId: string, state = 'shutting-down') {
       messages.push(
         JSON.stringify({
           source: 'aws.ec2',
@@ -118,7 +118,7 @@ function world({
         }),
       );
     },
-    async toItsEnd<T>(action: Promise<T>): Promise<T> {
+    async complete<T>(action: Promise<T>): Promise<T> {
       let isDone = false;
       const watched = action.finally(() => {
         isDone = true;
@@ -134,9 +134,9 @@ const idOf = (slot: string) => `i-${slot.split('-')[1]!.padStart(8, '0')}`;
 
 describe('AwsLauncher', () => {
   it('batches and deduplicates concurrent launches', async () => {
-    const { launcher, calls, request, toItsEnd } = world();
+    const { launcher, calls, request, complete } = world();
     const requests = Array.from({ length: 60 }, (_, index) => request(`peer-${index + 1}`));
-    const launched = await toItsEnd(
+    const launched = await complete(
       Promise.all([...requests, requests[0]!].map((each) => launcher.launch(each))),
     );
     expect(launched.map(({ name }) => name)).toEqual([
@@ -147,9 +147,9 @@ describe('AwsLauncher', () => {
   });
 
   it('limits launches to the EC2 request rate', async () => {
-    const { launcher, request, toItsEnd, host } = world();
+    const { launcher, request, complete, host } = world();
     const launch = (count: number) =>
-      toItsEnd(
+      complete(
         Promise.all(Array.from({ length: count }, (_, at) => launcher.launch(request(`peer-${at + 1}`)))),
       );
     await launch(300);
@@ -164,8 +164,8 @@ describe('AwsLauncher', () => {
     ['no-free-address', { outcome: 'no-free-address', message: 'taken' }],
     ['not-launched', { outcome: 'not-launched', message: 'busy' }],
   ] as const)('rejects with the code and message of the outcome %s', async (code, outcome) => {
-    const { launcher, request, toItsEnd } = world({ launchAnswer: () => outcome });
-    await expect(toItsEnd(launcher.launch(request('peer-1')))).rejects.toMatchObject({
+    const { launcher, request, complete } = world({ launchAnswer: () => outcome });
+    await expect(complete(launcher.launch(request('peer-1')))).rejects.toMatchObject({
       code,
       message: outcome.message,
     });
@@ -185,33 +185,33 @@ describe('AwsLauncher', () => {
     ['an invalid response', { outcomes: 'many' }, 'deploy returned an invalid response'],
     ['a response that omits the machine', { outcomes: [] }, 'deploy returned no outcome for this machine'],
   ])('treats %s as an unknown outcome', async (_, answer, message) => {
-    const { launcher, request, toItsEnd } = world({
-      instead: (name) => (name === 'deploy' ? answer : undefined),
+    const { launcher, request, complete } = world({
+      override: (name) => (name === 'deploy' ? answer : undefined),
     });
-    await expect(toItsEnd(launcher.launch(request('peer-1')))).rejects.toMatchObject({
+    await expect(complete(launcher.launch(request('peer-1')))).rejects.toMatchObject({
       code: 'not-launched',
       message: expect.stringContaining(message),
     });
   });
 
   it('reports an exit once when the instance list confirms the event', async () => {
-    const { launcher, request, toItsEnd, exits, ends, listing, advance, deleted } = world();
+    const { launcher, request, complete, exits, emitExit, listing, advance, deleted } = world();
     const asked = request('peer-1');
-    await toItsEnd(launcher.launch(asked));
+    await complete(launcher.launch(asked));
     listing([{ machine: asked.machine, instanceId: idOf('peer-1'), state: 'shutting-down' }]);
-    ends(idOf('peer-1'));
-    ends(idOf('peer-1'), 'terminated');
+    emitExit(idOf('peer-1'));
+    emitExit(idOf('peer-1'), 'terminated');
     await advance(1_000);
     expect(exits).toEqual([{ machine: asked.machine, evidence: 'its instance i-00000001 is shutting-down' }]);
     expect(deleted).toEqual(['receipt-0', 'receipt-1']);
   });
 
   it('does not report an exit until the instance list confirms it', async () => {
-    const { launcher, request, toItsEnd, exits, ends, listing, advance } = world();
+    const { launcher, request, complete, exits, emitExit, listing, advance } = world();
     const asked = request('peer-1');
-    await toItsEnd(launcher.launch(asked));
+    await complete(launcher.launch(asked));
     listing([{ machine: asked.machine, instanceId: idOf('peer-1'), state: 'running' }]);
-    ends(idOf('peer-1'));
+    emitExit(idOf('peer-1'));
     await advance(2_500);
     expect(exits).toEqual([]);
     listing([]);
@@ -220,30 +220,30 @@ describe('AwsLauncher', () => {
   });
 
   it('retries while the queue cannot be read, and reports the error once', async () => {
-    const { launcher, request, toItsEnd, exits, ends, advance, troubles } = world({ queueFailures: 3 });
-    await toItsEnd(launcher.launch(request('peer-1')));
-    ends(idOf('peer-1'));
+    const { launcher, request, complete, exits, emitExit, advance, errors } = world({ queueFailures: 3 });
+    await complete(launcher.launch(request('peer-1')));
+    emitExit(idOf('peer-1'));
     await advance(20_000);
     expect(exits).toHaveLength(1);
-    expect(troubles).toEqual([
+    expect(errors).toEqual([
       expect.stringMatching(/^cannot process EC2 instance events \(QueueDoesNotExist: no such queue\)/),
     ]);
     launcher.close();
   });
 
   it('reports a machine that exited before its launch returned', async () => {
-    const { launcher, request, toItsEnd, exits, ends, advance } = world();
-    ends(idOf('peer-1'));
+    const { launcher, request, complete, exits, emitExit, advance } = world();
+    emitExit(idOf('peer-1'));
     await advance(100);
-    await toItsEnd(launcher.launch(request('peer-1')));
+    await complete(launcher.launch(request('peer-1')));
     await advance(100);
     expect(exits).toMatchObject([{ machine: { slot: 'peer-1' } }]);
   });
 
   it('detects an exit within two minutes if its event is lost', async () => {
-    const { launcher, request, toItsEnd, exits, listing, advance } = world();
+    const { launcher, request, complete, exits, listing, advance } = world();
     const [one, other] = [request('peer-1'), request('peer-2')];
-    await toItsEnd(Promise.all([launcher.launch(one), launcher.launch(other)]));
+    await complete(Promise.all([launcher.launch(one), launcher.launch(other)]));
     listing([{ machine: other.machine, instanceId: idOf('peer-2'), state: 'running' }]);
     // The sweep skips recent launches, because EC2 may not list them yet.
     await advance(50_000);
@@ -253,35 +253,37 @@ describe('AwsLauncher', () => {
   });
 
   it('does not cancel a future launch when it kills a machine that does not exist', async () => {
-    const { launcher, request, calls, toItsEnd } = world();
-    await toItsEnd(launcher.kill(request('peer-1').machine));
+    const { launcher, request, calls, complete } = world();
+    await complete(launcher.kill(request('peer-1').machine));
     expect(calls.filter(({ name }) => name === 'teardown')).toEqual([]);
   });
 
   it('reports only once why a machine cannot be terminated', async () => {
-    let asks = 0;
+    let teardownCalls = 0;
     const left = ['peer-1@1: i-1 could not be terminated: OperationNotPermitted: it is protected'];
-    const { launcher, request, toItsEnd, troubles } = world({
-      instead(name) {
+    const { launcher, request, complete, errors } = world({
+      override(name) {
         if (name !== 'teardown') return undefined;
-        asks += 1;
-        return asks < 4 ? { state: 'ending', left, gone: [] } : undefined;
+        teardownCalls += 1;
+        return teardownCalls < 4 ? { state: 'ending', left, gone: [] } : undefined;
       },
     });
-    await toItsEnd(launcher.stop(request('peer-1').machine));
-    expect(troubles).toEqual(left);
+    await complete(launcher.stop(request('peer-1').machine));
+    expect(errors).toEqual(left);
   });
 
   it('repeats the teardown call until the machine is gone', async () => {
-    let asks = 0;
-    const { launcher, request, toItsEnd } = world({
-      instead(name) {
+    let teardownCalls = 0;
+    const { launcher, request, complete } = world({
+      override(name) {
         if (name !== 'teardown') return undefined;
-        asks += 1;
-        return asks < 4 ? { state: 'ending', left: ['peer-1@1: i-1 is shutting-down'], gone: [] } : undefined;
+        teardownCalls += 1;
+        return teardownCalls < 4
+          ? { state: 'ending', left: ['peer-1@1: i-1 is shutting-down'], gone: [] }
+          : undefined;
       },
     });
-    await toItsEnd(launcher.stop(request('peer-1').machine));
-    expect(asks).toBe(4);
+    await complete(launcher.stop(request('peer-1').machine));
+    expect(teardownCalls).toBe(4);
   });
 });

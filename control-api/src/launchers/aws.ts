@@ -30,9 +30,9 @@ import {
   type SlotAddresses,
 } from '../ports/launcher.ts';
 import { AwsAddresses } from './aws-addresses.ts';
-import { InstanceEnds } from './aws-events.ts';
+import { Batcher } from './aws-batcher.ts';
+import { InstanceEvents } from './aws-events.ts';
 import { AwsFunctions } from './aws-functions.ts';
-import { Gathering } from './aws-gathering.ts';
 import { WatchedMachines } from './watched-machines.ts';
 
 export interface AwsLauncherComponents {
@@ -49,7 +49,7 @@ export interface AwsLauncherOptions {
   readonly eventsQueue: string;
   readonly subnets: readonly NodeSubnet[];
   /** Receives errors from background work. */
-  readonly onTrouble?: (message: string) => void;
+  readonly onError?: (message: string) => void;
 }
 
 interface Known {
@@ -58,47 +58,47 @@ interface Known {
   readonly sinceMs: number;
 }
 
-const gatherMs = 5;
+const batchDelayMs = 5;
 /** Max launches per Lambda call. Further launches go into parallel calls. */
-const mostLaunched = 25;
+const maxLaunchBatch = 25;
 /**
  * EC2 allows two RunInstances calls per second:
  * https://docs.aws.amazon.com/ec2/latest/devguide/ec2-api-throttling.html
  */
 const launchEveryMs = 500;
-const mostStopped = 100;
+const maxStopBatch = 100;
 /** Max wait in one teardown call. It limits how long a slow machine delays the rest of its batch. */
 const stopWaitMs = 8_000;
 const forgetWaitMs = 60_000;
 /** EC2's instance list can lag behind its events, so each event is checked up to this many times. */
-const looks = 5;
-const lookAgainMs = 1_000;
+const maxChecks = 5;
+const recheckMs = 1_000;
 /** Interval between checks of all watched instances, in case an event is lost. */
 const sweepMs = 60_000;
 /** Max events to keep for unknown instances. An event can arrive before the launch returns. */
-const mostUnknown = 1_000;
-const mostListed = 200;
+const maxUnknownExits = 1_000;
+const maxListed = 200;
 /** EC2 keeps only this much console output. */
-const mostConsoleBytes = 65_536;
+const maxConsoleBytes = 65_536;
 
 export class AwsLauncher implements Launcher {
   /**
    * An instance takes almost a minute to terminate, so a low limit would make large clusters slow to delete.
    */
-  readonly mostAtOnce = 100;
+  readonly maxConcurrency = 100;
   readonly #clock: Clock;
   readonly #options: AwsLauncherOptions;
   readonly #functions: AwsFunctions;
   readonly #addresses: AwsAddresses;
-  readonly #ends: InstanceEnds;
-  readonly #launches: Gathering<LaunchRequest, LaunchOutcome>;
-  readonly #stops: Gathering<MachineRef, boolean>;
+  readonly #events: InstanceEvents;
+  readonly #launches: Batcher<LaunchRequest, LaunchOutcome>;
+  readonly #stops: Batcher<MachineRef, boolean>;
   /** Machines that are believed to be alive, by token. `#tokens` maps instance IDs to these tokens. */
   readonly #known = new WatchedMachines<Known>();
   readonly #tokens = new Map<string, string>();
-  readonly #unknownEnds = new Set<string>();
+  readonly #unknownExits = new Set<string>();
   /** Termination errors that have already been reported. */
-  readonly #told = new Set<string>();
+  readonly #reportedErrors = new Set<string>();
   #sweepTimer: Timer | undefined;
   #closed = false;
 
@@ -108,17 +108,17 @@ export class AwsLauncher implements Launcher {
     this.#options = options;
     this.#functions = new AwsFunctions(components);
     this.#addresses = new AwsAddresses({ clock }, options);
-    this.#launches = new Gathering(
-      { clock, keyOf: ({ machine }) => machine.token, carryOut: (requests) => this.#launchAll(requests) },
-      { gatherMs, mostAtOnce: mostLaunched, everyMs: launchEveryMs },
+    this.#launches = new Batcher(
+      { clock, keyOf: ({ machine }) => machine.token, runBatch: (requests) => this.#launchAll(requests) },
+      { batchDelayMs, maxBatchSize: maxLaunchBatch, everyMs: launchEveryMs },
     );
-    this.#stops = new Gathering(
-      { clock, keyOf: ({ token }) => token, carryOut: (machines) => this.#stopAll(machines) },
-      { gatherMs, mostAtOnce: mostStopped },
+    this.#stops = new Batcher(
+      { clock, keyOf: ({ token }) => token, runBatch: (machines) => this.#stopAll(machines) },
+      { batchDelayMs, maxBatchSize: maxStopBatch },
     );
-    this.#ends = new InstanceEnds(
-      { clock, sqs, onEnds: (instanceIds) => this.#onEnds(instanceIds) },
-      { queueUrl: options.eventsQueue, onTrouble: (message) => this.#trouble(message) },
+    this.#events = new InstanceEvents(
+      { clock, sqs, onExits: (instanceIds) => this.#onExits(instanceIds) },
+      { queueUrl: options.eventsQueue, onError: (message) => this.#reportError(message) },
     );
     this.#sweepLater();
   }
@@ -126,7 +126,7 @@ export class AwsLauncher implements Launcher {
   /** Stops watching. The machines keep running. */
   close(): void {
     this.#closed = true;
-    this.#ends.close();
+    this.#events.close();
     this.#sweepTimer?.cancel();
     this.#known.close();
   }
@@ -142,13 +142,13 @@ export class AwsLauncher implements Launcher {
   /** Every machine starts with an empty disk, which is deleted with the instance. */
   async launch(request: LaunchRequest): Promise<LaunchedMachine> {
     const { machine } = request;
-    const outcome = await this.#launches.ask(request).catch((error: Error) => {
+    const outcome = await this.#launches.add(request).catch((error: Error) => {
       throw new LaunchError('not-launched', error.message, { cause: error });
     });
     switch (outcome.outcome) {
       case 'launched':
         this.#adopt(machine, outcome.instanceId);
-        if (this.#unknownEnds.delete(outcome.instanceId)) this.#lookSoon(outcome.instanceId);
+        if (this.#unknownExits.delete(outcome.instanceId)) this.#checkInBackground(outcome.instanceId);
         return { machine, name: outcome.instanceId };
       case 'exited': {
         const name = outcome.instanceId ?? 'an instance that EC2 no longer lists';
@@ -164,7 +164,7 @@ export class AwsLauncher implements Launcher {
 
   /** Ignores `graceMs`, because EC2 applies its own shutdown timeout. */
   async stop(machine: MachineRef): Promise<void> {
-    while (!(await this.#stops.ask(machine))) {
+    while (!(await this.#stops.add(machine))) {
       if (this.#closed) throw new Error('the launcher was closed while the machine was still shutting down');
     }
     this.#exited(machine.token, 'terminated by teardown');
@@ -193,7 +193,7 @@ export class AwsLauncher implements Launcher {
 
   /** Returns the tail of the console output, which EC2 updates every few minutes. */
   async logs(machine: MachineRef, tailBytes: number): Promise<string> {
-    const asked = { action: 'console', machine, tailBytes: Math.min(tailBytes, mostConsoleBytes) } as const;
+    const asked = { action: 'console', machine, tailBytes: Math.min(tailBytes, maxConsoleBytes) } as const;
     const { text } = await this.#deploy(asked, ConsoleAnswer);
     return text;
   }
@@ -223,7 +223,8 @@ export class AwsLauncher implements Launcher {
       machines: [...machines],
       waitMs: stopWaitMs,
     });
-    for (const each of left.filter((words) => /could not be terminated/.test(words))) this.#troubleOnce(each);
+    for (const each of left.filter((message) => /could not be terminated/.test(message)))
+      this.#reportErrorOnce(each);
     return machines.map(({ token }) => gone.includes(token));
   }
 
@@ -239,38 +240,38 @@ export class AwsLauncher implements Launcher {
     return (await this.#deploy({ action: 'list', ...which }, ListAnswer)).instances;
   }
 
-  async #onEnds(instanceIds: readonly string[]): Promise<void> {
+  async #onExits(instanceIds: readonly string[]): Promise<void> {
     for (const instanceId of instanceIds) {
       if (this.#tokens.has(instanceId)) continue;
-      this.#unknownEnds.add(instanceId);
-      if (this.#unknownEnds.size > mostUnknown) this.#unknownEnds.delete([...this.#unknownEnds][0]!);
+      this.#unknownExits.add(instanceId);
+      if (this.#unknownExits.size > maxUnknownExits) this.#unknownExits.delete([...this.#unknownExits][0]!);
     }
-    await this.#lookAt(instanceIds.filter((instanceId) => this.#tokens.has(instanceId)));
+    await this.#check(instanceIds.filter((instanceId) => this.#tokens.has(instanceId)));
   }
 
-  #lookSoon(instanceId: string): void {
-    this.#lookAt([instanceId]).catch((error: Error) => {
-      this.#trouble(`cannot check whether ${instanceId} has exited (${error.message}); will retry`);
+  #checkInBackground(instanceId: string): void {
+    this.#check([instanceId]).catch((error: Error) => {
+      this.#reportError(`cannot check whether ${instanceId} has exited (${error.message}); will retry`);
     });
   }
 
   /** Reports the instances that have exited. Checks the others again, because the list may be out of date. */
-  async #lookAt(instanceIds: readonly string[]): Promise<void> {
+  async #check(instanceIds: readonly string[]): Promise<void> {
     let open = [...instanceIds];
-    for (let look = 1; open.length > 0 && !this.#closed; look++) {
-      const alive = await this.#tellEnded(open);
+    for (let check = 1; open.length > 0 && !this.#closed; check++) {
+      const alive = await this.#reportExits(open);
       open = open.filter((instanceId) => alive.has(instanceId));
-      if (look === looks) return;
+      if (check === maxChecks) return;
       if (open.length > 0) {
         await new Promise<void>((resolve) => {
-          this.#clock.setTimer(lookAgainMs, resolve);
+          this.#clock.setTimer(recheckMs, resolve);
         });
       }
     }
   }
 
   /** Reports the instances that have exited and returns those that are alive. */
-  async #tellEnded(instanceIds: readonly string[]): Promise<ReadonlySet<string>> {
+  async #reportExits(instanceIds: readonly string[]): Promise<ReadonlySet<string>> {
     const listed = await this.#listed({ instanceIds: [...instanceIds] });
     const alive = new Set(listed.filter(isAlive).map(({ instanceId }) => instanceId));
     for (const instanceId of instanceIds) {
@@ -287,7 +288,7 @@ export class AwsLauncher implements Launcher {
       try {
         await this.#sweep();
       } catch (error) {
-        this.#trouble(`the periodic check of instances failed: ${(error as Error).message}`);
+        this.#reportError(`the periodic check of instances failed: ${(error as Error).message}`);
       }
       if (!this.#closed) this.#sweepLater();
     });
@@ -297,8 +298,8 @@ export class AwsLauncher implements Launcher {
     // Skip new instances, which EC2 may not list yet.
     const settled = [...this.#known.values()].filter(({ sinceMs }) => this.#clock.now() - sinceMs >= sweepMs);
     const instanceIds = settled.map(({ instanceId }) => instanceId);
-    for (let start = 0; start < instanceIds.length; start += mostListed) {
-      await this.#tellEnded(instanceIds.slice(start, start + mostListed));
+    for (let start = 0; start < instanceIds.length; start += maxListed) {
+      await this.#reportExits(instanceIds.slice(start, start + maxListed));
     }
   }
 
@@ -315,14 +316,14 @@ export class AwsLauncher implements Launcher {
     this.#known.exited(known.machine, evidence);
   }
 
-  #troubleOnce(message: string): void {
-    if (this.#told.has(message)) return;
-    this.#told.add(message);
-    this.#trouble(message);
+  #reportErrorOnce(message: string): void {
+    if (this.#reportedErrors.has(message)) return;
+    this.#reportedErrors.add(message);
+    this.#reportError(message);
   }
 
-  #trouble(message: string): void {
-    if (!this.#closed) this.#options.onTrouble?.(message);
+  #reportError(message: string): void {
+    if (!this.#closed) this.#options.onError?.(message);
   }
 }
 

@@ -53,7 +53,7 @@ export function sizeChanges(
     // A count of zero means that the project is shutting down or has not started yet.
     if (by < 0 && now - sinceMs >= removeAfterMs && counts[role] > 0) {
       remove.push(
-        ...leastMissed(nodes.filter((node) => node.role === role && isStaying(node))).slice(0, -by),
+        ...removalOrder(nodes.filter((node) => node.role === role && isStaying(node))).slice(0, -by),
       );
     }
   }
@@ -65,7 +65,7 @@ function isStaying({ state, moving }: SizedNode): boolean {
 }
 
 /** Sorts slots for removal: nodes that are not serving come first, then the highest slot numbers. */
-function leastMissed(nodes: readonly SizedNode[]): string[] {
+function removalOrder(nodes: readonly SizedNode[]): string[] {
   const serves = ({ state }: SizedNode) => (state === 'serving' ? 1 : 0);
   const ordinal = ({ slot }: SizedNode) => Number(slot.split('-')[1]);
   return [...nodes].sort((a, b) => serves(a) - serves(b) || ordinal(b) - ordinal(a)).map(({ slot }) => slot);

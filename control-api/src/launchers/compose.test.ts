@@ -92,18 +92,18 @@ describe.skipIf(!isRequired && !hasCompose())(
         const { launcher } = world;
         launcher.watch(() => undefined);
         // This machine exits slowly, so the launcher's stop overlaps with `docker stop`.
-        const machine = await requestFor(world, { behaviour: behaviours['ignores being told to end'] });
+        const machine = await requestFor(world, { behaviour: behaviours['ignores-stop'] });
         const { name } = await launcher.launch(machine);
         await world.until(async () => (await launcher.logs(machine.machine, 100)).includes('alive'));
-        const told = new Set<string>();
-        const unfollow = await engine.endings(
+        const signalled = new Set<string>();
+        const unfollow = await engine.watchEvents(
           { 'com.docker.compose.project': project },
           Date.now(),
-          ({ id, what }) => what === 'told' && told.add(id.slice(0, name.length)),
+          ({ id, kind }) => kind === 'sigterm' && signalled.add(id.slice(0, name.length)),
           () => undefined,
         );
         const stopping = promisify(execFile)('docker', ['stop', '--time', '3', name]);
-        await world.until(() => told.has(name));
+        await world.until(() => signalled.has(name));
         unfollow();
         await launcher.stop(machine.machine, { graceMs: 10_000 });
         await stopping;

@@ -47,22 +47,22 @@ const networkKey = 'cluster';
 /**
  * Copies stdin to the configuration file. The file is on a tmpfs, so it disappears when the container stops.
  */
-const takeConfig = [
+const writeConfigCommand = [
   'sh',
   '-c',
   'umask 077 && cat >/config/agent.json.new && mv /config/agent.json.new /config/agent.json',
 ];
 /** Succeeds while the container is waiting for a configuration. */
-const waits = ['test', '-e', '/config/waiting'];
+const isWaitingCommand = ['test', '-e', '/config/waiting'];
 const shownIdLength = 12;
 /** All launches and stops share this key in `Turns`. */
-const containersOfAll = 'containers';
+const queueKey = 'containers';
 const readyPollMs = 100;
 const readyMs = 30_000;
 /** Exit codes after SIGTERM: 0 from an agent, 143 from a waiting container. */
-const orderlyExitCodes: ReadonlySet<number> = new Set([0, 143]);
+const cleanExitCodes: ReadonlySet<number> = new Set([0, 143]);
 /** Longer than Compose needs to remove a container that it has stopped. */
-const putAwayMs = 15_000;
+const removalWindowMs = 15_000;
 
 export class ComposeLauncher implements Launcher {
   readonly #host: Host;
@@ -73,9 +73,9 @@ export class ComposeLauncher implements Launcher {
   readonly #deaths: DeathWatch;
   readonly #watched = new WatchedMachines<LaunchedRecord>();
   /** Time of the last SIGTERM from any source, by container ID. */
-  readonly #toldAtMs = new Map<string, number>();
+  readonly #sigtermAtMs = new Map<string, number>();
   /** Containers that this launcher stopped: maps the ID to the start time of the stopped run. */
-  readonly #endedByUs = new Map<string, string>();
+  readonly #stoppedByUs = new Map<string, string>();
   /** Serializes launches and stops, so that two launches never pick the same container. */
   readonly #turns = new Turns();
 
@@ -92,10 +92,10 @@ export class ComposeLauncher implements Launcher {
     this.#deaths = new DeathWatch(
       { clock: host.clock, engine },
       {
-        having: this.#ofProject(),
+        withLabels: this.#projectLabels(),
         onDeath: ({ id }) => void this.#onDeath(id),
-        onTold: ({ id, atMs }) => this.#toldAtMs.set(id, atMs),
-        onBegun: () => void this.#lookForMissed().catch(() => undefined),
+        onSigterm: ({ id, atMs }) => this.#sigtermAtMs.set(id, atMs),
+        onConnected: () => void this.#checkMissedExits().catch(() => undefined),
       },
     );
   }
@@ -113,8 +113,8 @@ export class ComposeLauncher implements Launcher {
 
   /** Lists the project's containers for a role, including stopped ones. */
   async containers(role: string): Promise<EngineContainer[]> {
-    const having = { ...this.#ofProject(), [composeLabels.role]: role };
-    return (await this.#engine.containers(having)).filter(
+    const withLabels = { ...this.#projectLabels(), [composeLabels.role]: role };
+    return (await this.#engine.containers(withLabels)).filter(
       ({ state }) => state !== 'removing' && state !== 'dead',
     );
   }
@@ -128,7 +128,7 @@ export class ComposeLauncher implements Launcher {
   }
 
   launch(request: LaunchRequest): Promise<LaunchedMachine> {
-    return this.#turns.take(containersOfAll, () => asLaunch(() => this.#launch(request)));
+    return this.#turns.take(queueKey, () => asLaunch(() => this.#launch(request)));
   }
 
   async #launch(request: LaunchRequest): Promise<LaunchedMachine> {
@@ -143,21 +143,22 @@ export class ComposeLauncher implements Launcher {
     if (known !== undefined) {
       const found = await this.#living(known);
       // An earlier launch picked this container but failed before it sent the configuration.
-      if (found !== undefined && (await this.#isWaiting(found))) await this.#handOver(request, known);
+      if (found !== undefined && (await this.#isWaiting(found))) await this.#sendConfig(request, known);
       return this.#adopt(known);
     }
     const disk = await this.#diskFor(request);
     const { id, startedAt } = await this.#choose(request);
     const record: LaunchedRecord = { kind: 'launched', machine, containerId: id, startedAt, disk };
     await this.#records.add(record);
-    await this.#handOver(request, record);
+    await this.#sendConfig(request, record);
     return this.#adopt(record);
   }
 
-  async #handOver({ config }: LaunchRequest, { containerId, disk }: LaunchedRecord): Promise<void> {
+  async #sendConfig({ config }: LaunchRequest, { containerId, disk }: LaunchedRecord): Promise<void> {
     const text = JSON.stringify(composeConfig(config, disk));
-    const status = await this.#engine.execute(containerId, takeConfig, text);
-    if (status !== 0) throw new LaunchError('not-launched', 'could not write the configuration to the container');
+    const status = await this.#engine.execute(containerId, writeConfigCommand, text);
+    if (status !== 0)
+      throw new LaunchError('not-launched', 'could not write the configuration to the container');
   }
 
   /**
@@ -176,7 +177,7 @@ export class ComposeLauncher implements Launcher {
     const candidates: EngineContainer[] = [];
     for (const container of free) {
       const found = await this.#engine.find(container.id);
-      if (found !== undefined && !this.#isPutAway(found)) candidates.push(container);
+      if (found !== undefined && !this.#isStoppedExternally(found)) candidates.push(container);
     }
     const best = candidates.find(({ state }) => state === 'running') ?? candidates[0];
     if (best === undefined) {
@@ -203,24 +204,24 @@ export class ComposeLauncher implements Launcher {
   /**
    * Whether another program recently stopped the container and may soon remove it, as `compose down` does.
    */
-  #isPutAway({ id, startedAt, state, exitCode, finishedAt }: ContainerDetails): boolean {
-    if (this.#endedByUs.get(id) === startedAt) return false;
+  #isStoppedExternally({ id, startedAt, state, exitCode, finishedAt }: ContainerDetails): boolean {
+    if (this.#stoppedByUs.get(id) === startedAt) return false;
     const now = this.#host.clock.wallTime();
-    const toldAtMs = this.#toldAtMs.get(id) ?? Number.NEGATIVE_INFINITY;
-    if (toldAtMs >= Date.parse(startedAt)) return now - toldAtMs < putAwayMs;
+    const sigtermAtMs = this.#sigtermAtMs.get(id) ?? Number.NEGATIVE_INFINITY;
+    if (sigtermAtMs >= Date.parse(startedAt)) return now - sigtermAtMs < removalWindowMs;
     // The SIGTERM may predate the event stream, so also check for a recent clean exit.
-    const isOrderly = state === 'exited' && orderlyExitCodes.has(exitCode);
-    return isOrderly && now - Date.parse(finishedAt) < putAwayMs;
+    const isCleanExit = state === 'exited' && cleanExitCodes.has(exitCode);
+    return isCleanExit && now - Date.parse(finishedAt) < removalWindowMs;
   }
 
   async #isWaiting({ id }: ContainerDetails): Promise<boolean> {
-    return (await this.#engine.execute(id, waits)) === 0;
+    return (await this.#engine.execute(id, isWaitingCommand)) === 0;
   }
 
   /** Assigns the address to the container. Any other container that holds it gets a new address first. */
   async #readdress(container: EngineContainer, address: string): Promise<void> {
     const { id, name } = await this.#network();
-    for (const other of await this.#engine.containers(this.#ofProject())) {
+    for (const other of await this.#engine.containers(this.#projectLabels())) {
       if (other.id !== container.id && other.addresses[name] === address)
         await this.#engine.readdress(id, other.id);
     }
@@ -241,7 +242,7 @@ export class ComposeLauncher implements Launcher {
   }
 
   stop(machine: MachineRef, { graceMs }: { graceMs: number }): Promise<void> {
-    return this.#turns.take(containersOfAll, async () => {
+    return this.#turns.take(queueKey, async () => {
       for (;;) {
         const known = await this.#records.find(machine);
         if (known?.kind === 'called-off') return;
@@ -251,12 +252,12 @@ export class ComposeLauncher implements Launcher {
         }
         const found = await this.#living(known);
         if (found !== undefined) {
-          const isPutAway = this.#isPutAway(found);
-          if (!isPutAway) this.#endedByUs.set(found.id, found.startedAt);
+          const isStoppedExternally = this.#isStoppedExternally(found);
+          if (!isStoppedExternally) this.#stoppedByUs.set(found.id, found.startedAt);
           await this.#engine.stop(found.id, graceMs);
           if ((await this.#living(known)) !== undefined) continue;
           // Restart the container so that it waits again. If this fails, the next launch starts it.
-          if (!isPutAway) await this.#engine.start(found.id).catch(() => undefined);
+          if (!isStoppedExternally) await this.#engine.start(found.id).catch(() => undefined);
         }
         return this.#watched.exited(machine, 'stopped');
       }
@@ -324,22 +325,22 @@ export class ComposeLauncher implements Launcher {
   #adopt(record: LaunchedRecord): LaunchedMachine {
     const { machine, containerId } = record;
     this.#watched.set(machine.token, record);
-    void this.#tellIfEnded(record);
+    void this.#reportIfExited(record);
     return { machine, name: containerId.slice(0, shownIdLength) };
   }
 
   async #onDeath(containerId: string): Promise<void> {
     for (const record of [...this.#watched.values()]) {
-      if (record.containerId === containerId) await this.#tellIfEnded(record);
+      if (record.containerId === containerId) await this.#reportIfExited(record);
     }
   }
 
   /** Detects exits that happened while the event stream was down. */
-  async #lookForMissed(): Promise<void> {
-    for (const record of [...this.#watched.values()]) await this.#tellIfEnded(record);
+  async #checkMissedExits(): Promise<void> {
+    for (const record of [...this.#watched.values()]) await this.#reportIfExited(record);
   }
 
-  async #tellIfEnded({ machine, containerId, startedAt }: LaunchedRecord): Promise<void> {
+  async #reportIfExited({ machine, containerId, startedAt }: LaunchedRecord): Promise<void> {
     try {
       const found = await this.#engine.find(containerId);
       if (found === undefined) this.#watched.exited(machine, 'its container was removed');
@@ -352,13 +353,13 @@ export class ComposeLauncher implements Launcher {
 
   // ---- the project
 
-  #ofProject(): Record<string, string> {
+  #projectLabels(): Record<string, string> {
     return { 'com.docker.compose.project': this.#options.project };
   }
 
   async #network() {
-    const having = { ...this.#ofProject(), 'com.docker.compose.network': networkKey };
-    const [network] = await this.#engine.networks(having);
+    const withLabels = { ...this.#projectLabels(), 'com.docker.compose.network': networkKey };
+    const [network] = await this.#engine.networks(withLabels);
     if (network === undefined) {
       throw new EngineError(
         `the Compose project ${this.#options.project} has no network named ${networkKey}: use the compose.yaml that comes with Skep`,

@@ -7,7 +7,7 @@ const address = fc.tuple(byte, byte, byte, byte).map((bytes) => bytes.join('.'))
 
 describe('subnets', () => {
   it('are derived from any of their addresses', () => {
-    const subnet = { cidr: '10.64.4.0/22', gateway: '10.64.4.1', strangers: '10.64.7.192/26' };
+    const subnet = { cidr: '10.64.4.0/22', gateway: '10.64.4.1', dynamicRange: '10.64.7.192/26' };
     for (const host of ['10.64.4.0', '10.64.4.2', '10.64.7.255']) expect(subnetOf(host)).toEqual(subnet);
     expect(subnetOf('10.64.8.0').cidr).toBe('10.64.8.0/22');
   });
@@ -22,7 +22,7 @@ describe('subnets', () => {
         const [a, b] = [subnetOf(one), subnetOf(other)];
         expect(overlap(a.cidr, b.cidr)).toBe(a.cidr === b.cidr);
         expect(overlap(a.cidr, `${one}/32`)).toBe(true);
-        expect(overlap(a.strangers, a.cidr)).toBe(true);
+        expect(overlap(a.dynamicRange, a.cidr)).toBe(true);
       }),
     );
   });

@@ -12,18 +12,18 @@ import { OwnAddresses } from './own-addresses.ts';
 const prefixLength = 22;
 const subnetSize = 2 ** (32 - prefixLength);
 /** The last /26 of a subnet is left for Docker to assign to other containers. */
-const strangersPrefixLength = 26;
-const strangersSize = 2 ** (32 - strangersPrefixLength);
+const dynamicPrefixLength = 26;
+const dynamicSize = 2 ** (32 - dynamicPrefixLength);
 /** Offset 0 is the network address and offset 1 is the gateway. */
 const firstSlot = 2;
-const slotsPerSubnet = subnetSize - strangersSize - firstSlot;
+const slotsPerSubnet = subnetSize - dynamicSize - firstSlot;
 const defaultRange = '10.64.0.0/10';
 
 export interface Subnet {
   readonly cidr: string;
   readonly gateway: string;
   /** The range for containers that join the network without a fixed address. */
-  readonly strangers: string;
+  readonly dynamicRange: string;
 }
 
 /** Returns the subnet that contains a slot's address. */
@@ -32,7 +32,7 @@ export function subnetOf(address: string): Subnet {
   return {
     cidr: `${ipv4Text(base)}/${prefixLength}`,
     gateway: ipv4Text(base + 1),
-    strangers: `${ipv4Text(base + subnetSize - strangersSize)}/${strangersPrefixLength}`,
+    dynamicRange: `${ipv4Text(base + subnetSize - dynamicSize)}/${dynamicPrefixLength}`,
   };
 }
 
@@ -72,11 +72,11 @@ export class DockerAddresses {
   ): Promise<readonly SlotAddresses[]> {
     const takenHosts = new Set(taken.map(({ listen }) => listen.host));
     const { first } = ipv4Range(await this.#subnet(clusterUid, takenHosts));
-    return this.#own.give(taken, (unfree) => {
+    return this.#own.reserve(taken, (unavailable) => {
       const hosts: string[] = [];
       for (let index = firstSlot; index < firstSlot + slotsPerSubnet && hosts.length < count; index++) {
         const host = ipv4Text(first + index);
-        if (!unfree.has(host)) hosts.push(host);
+        if (!unavailable.has(host)) hosts.push(host);
       }
       if (hosts.length === count) return hosts;
       throw new LaunchError(
@@ -91,14 +91,14 @@ export class DockerAddresses {
     if (known !== undefined) return known;
     const inUse = await this.#options.inUse();
     // Check again: a concurrent call may have chosen the subnet during the await.
-    const drawn =
-      this.#chosen.get(clusterUid) ?? this.#draw([...inUse, ...this.#chosen.values()], takenHosts);
-    this.#chosen.set(clusterUid, drawn);
-    return drawn;
+    const picked =
+      this.#chosen.get(clusterUid) ?? this.#pickSubnet([...inUse, ...this.#chosen.values()], takenHosts);
+    this.#chosen.set(clusterUid, picked);
+    return picked;
   }
 
   /** Returns the first free subnet, starting from a random position. */
-  #draw(inUse: readonly string[], takenHosts: ReadonlySet<string>): string {
+  #pickSubnet(inUse: readonly string[], takenHosts: ReadonlySet<string>): string {
     const used = [...inUse, ...[...takenHosts].map((host) => `${host}/32`)];
     const range = ipv4Range(this.#options.range ?? defaultRange);
     const count = Math.floor((range.last - range.first + 1) / subnetSize);

@@ -19,8 +19,8 @@ export const diskDirectory = '/data';
 const dataDirectory = `${diskDirectory}/slot`;
 const defaultMemoryBytes = 512 * 1024 ** 2;
 const defaultCpus = 1;
-const mostProcesses = 256;
-const mostLogBytes = '8m';
+const maxProcesses = 256;
+const maxLogBytes = '8m';
 const ownerOnly = 0o700;
 
 const folderOf = ({ generation, attempt }: MachineRef) => `${generation}.${attempt}`;
@@ -69,8 +69,8 @@ export function containerOf(
       // Disable swap, so that a machine that exceeds its memory limit fails immediately.
       MemorySwap: memoryBytes,
       NanoCpus: Math.round((limits.cpus ?? defaultCpus) * 1e9),
-      PidsLimit: mostProcesses,
-      LogConfig: { Type: 'json-file', Config: { 'max-size': mostLogBytes, 'max-file': '2' } },
+      PidsLimit: maxProcesses,
+      LogConfig: { Type: 'json-file', Config: { 'max-size': maxLogBytes, 'max-file': '2' } },
       RestartPolicy: { Name: 'no' },
     },
   };
@@ -93,7 +93,7 @@ export function tombstoneOf(
  * them.
  */
 export function configFiles({ machine, config, ephemeral }: LaunchRequest): ArchiveEntry[] {
-  const whole: AgentConfig = {
+  const fullConfig: AgentConfig = {
     ...config,
     dataDirectory,
     ...(ephemeral ? { ephemeralDirectory: dataDirectory } : {}),
@@ -102,7 +102,7 @@ export function configFiles({ machine, config, ephemeral }: LaunchRequest): Arch
   return [
     { path: 'slot/', mode: ownerOnly, userId },
     { path: `${folder}/`, mode: ownerOnly, userId },
-    { path: `${folder}/agent.json`, mode: 0o600, userId, text: JSON.stringify(whole) },
+    { path: `${folder}/agent.json`, mode: 0o600, userId, text: JSON.stringify(fullConfig) },
   ];
 }
 

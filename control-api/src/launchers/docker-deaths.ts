@@ -1,19 +1,19 @@
 /** Watches Docker's event stream for container exits, and reconnects with backoff if the stream breaks. */
 import type { Clock, Timer } from '@skep/p2p-core/host';
-import type { ContainerEnding, DockerEngine } from './docker-engine.ts';
+import type { ContainerEvent, DockerEngine } from './docker-engine.ts';
 import type { Labels } from './docker-naming.ts';
 
 export interface DeathWatchOptions {
-  readonly having: Labels;
-  readonly onDeath: (death: ContainerEnding) => void;
+  readonly withLabels: Labels;
+  readonly onDeath: (death: ContainerEvent) => void;
   /** Called when a container receives SIGTERM from any source. */
-  readonly onTold?: (ending: ContainerEnding) => void;
+  readonly onSigterm?: (event: ContainerEvent) => void;
   /** Called after each connect or reconnect. The listener should check for exits that it missed. */
-  readonly onBegun: () => void;
+  readonly onConnected: () => void;
 }
 
 const firstRetryMs = 100;
-const longestRetryMs = 5_000;
+const maxRetryMs = 5_000;
 /** Also request events from the recent past, to cover the time that it takes to connect. */
 const overlapMs = 2_000;
 
@@ -46,24 +46,24 @@ export class DeathWatch {
   }
 
   async #follow(): Promise<void> {
-    const { having, onDeath, onTold, onBegun } = this.#options;
+    const { withLabels, onDeath, onSigterm, onConnected } = this.#options;
     try {
       const since = this.#clock.wallTime() - overlapMs;
-      const onEnding = (ending: ContainerEnding) =>
-        ending.what === 'died' ? onDeath(ending) : onTold?.(ending);
-      const end = await this.#engine.endings(having, since, onEnding, () => this.#again());
+      const onEvent = (event: ContainerEvent) =>
+        event.kind === 'died' ? onDeath(event) : onSigterm?.(event);
+      const end = await this.#engine.watchEvents(withLabels, since, onEvent, () => this.#reconnect());
       if (!this.#following) return end();
       this.#end = end;
       this.#failures = 0;
-      onBegun();
+      onConnected();
     } catch {
-      this.#again();
+      this.#reconnect();
     }
   }
 
-  #again(): void {
+  #reconnect(): void {
     if (!this.#following) return;
-    const delayMs = Math.min(longestRetryMs, firstRetryMs * 2 ** this.#failures);
+    const delayMs = Math.min(maxRetryMs, firstRetryMs * 2 ** this.#failures);
     this.#failures += 1;
     this.#timer = this.#clock.setTimer(delayMs, () => void this.#follow());
   }

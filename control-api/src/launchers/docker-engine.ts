@@ -30,8 +30,8 @@ export interface ContainerDetails extends EngineContainer {
 }
 
 /** Reports that a container exited or received SIGTERM. */
-export interface ContainerEnding {
-  readonly what: 'died' | 'told';
+export interface ContainerEvent {
+  readonly kind: 'died' | 'sigterm';
   readonly id: string;
   readonly labels: Labels;
   /** Milliseconds since the Unix epoch, by the engine's clock. */
@@ -46,10 +46,10 @@ export interface EngineNetwork {
   readonly subnets: readonly string[];
 }
 
-const isLiving: readonly ContainerState[] = ['running', 'paused', 'restarting'];
+const aliveStates: readonly ContainerState[] = ['running', 'paused', 'restarting'];
 
 export function isAlive(state: ContainerState): boolean {
-  return isLiving.includes(state);
+  return aliveStates.includes(state);
 }
 
 const PAUSE_ATTEMPTS = 10;
@@ -64,20 +64,20 @@ export class DockerEngine {
   }
 
   async hasImage(image: string): Promise<boolean> {
-    return (await this.#unless([404], this.#docker.getImage(image).inspect())) !== undefined;
+    return (await this.#ignoring([404], this.#docker.getImage(image).inspect())) !== undefined;
   }
 
   // ---- containers
 
   /** Returns the new container's ID, or undefined if the name is taken. */
   async create(name: string, spec: Dockerode.ContainerCreateOptions): Promise<string | undefined> {
-    const made = await this.#unless([409], this.#docker.createContainer({ ...spec, name }));
-    return made?.id;
+    const created = await this.#ignoring([409], this.#docker.createContainer({ ...spec, name }));
+    return created?.id;
   }
 
   /** Returns undefined if the container does not exist. */
   async find(nameOrId: string): Promise<ContainerDetails | undefined> {
-    const found = await this.#unless([404], this.#docker.getContainer(nameOrId).inspect());
+    const found = await this.#ignoring([404], this.#docker.getContainer(nameOrId).inspect());
     if (found === undefined) return undefined;
     return {
       id: found.Id,
@@ -94,9 +94,9 @@ export class DockerEngine {
   }
 
   /** Lists the containers that have all of these labels, including stopped ones. */
-  async containers(having: Labels = {}): Promise<EngineContainer[]> {
-    const filters = { label: labelFilter(having) };
-    const found = await this.#asked(this.#docker.listContainers({ all: true, filters }));
+  async containers(withLabels: Labels = {}): Promise<EngineContainer[]> {
+    const filters = { label: labelFilter(withLabels) };
+    const found = await this.#request(this.#docker.listContainers({ all: true, filters }));
     return found.map(({ Id, Names, Labels, State, NetworkSettings }) => ({
       id: Id,
       name: Names[0]?.replace(/^\//, '') ?? '',
@@ -108,25 +108,25 @@ export class DockerEngine {
 
   /** Does nothing if the container is already running. */
   async start(id: string): Promise<void> {
-    await this.#unless([304], this.#docker.getContainer(id).start());
+    await this.#ignoring([304], this.#docker.getContainer(id).start());
   }
 
   /** Sends SIGTERM, then SIGKILL after `graceMs`. Does nothing if the container is stopped or missing. */
   async stop(id: string, graceMs: number): Promise<void> {
     const seconds = Math.ceil(graceMs / 1000);
-    await this.#unless([304, 404], this.#docker.getContainer(id).stop({ t: seconds }));
+    await this.#ignoring([304, 404], this.#docker.getContainer(id).stop({ t: seconds }));
   }
 
   /** Does nothing if the container is stopped or missing. */
   async kill(id: string): Promise<void> {
-    await this.#unless([404, 409], this.#docker.getContainer(id).kill({ signal: 'SIGKILL' }));
+    await this.#ignoring([404, 409], this.#docker.getContainer(id).kill({ signal: 'SIGKILL' }));
   }
 
   /** Does nothing if the container is paused, stopped or missing. */
   async pause(id: string): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       try {
-        await this.#unless([404, 409], this.#docker.getContainer(id).pause());
+        await this.#ignoring([404, 409], this.#docker.getContainer(id).pause());
         return;
       } catch (error) {
         // On a busy computer, cgroup v1 may not freeze all processes in time, and runc expects callers to
@@ -140,18 +140,18 @@ export class DockerEngine {
    * Does nothing if the container is missing or not paused. Some engines report "not paused" with status 500.
    */
   async resume(id: string): Promise<void> {
-    await this.#unless([404, 409, 500], this.#docker.getContainer(id).unpause());
+    await this.#ignoring([404, 409, 500], this.#docker.getContainer(id).unpause());
   }
 
   /** Removes a running container only with `force`. Does nothing if the container is missing. */
   async remove(id: string, { force = false }: { force?: boolean } = {}): Promise<void> {
-    await this.#unless([404, 409], this.#docker.getContainer(id).remove({ force, v: true }));
+    await this.#ignoring([404, 409], this.#docker.getContainer(id).remove({ force, v: true }));
   }
 
   /** Copies files into a writable directory of the container. */
   async putFiles(id: string, directory: string, entries: readonly ArchiveEntry[]): Promise<void> {
     const archive = Buffer.from(await archiveOf(entries));
-    await this.#asked(this.#docker.getContainer(id).putArchive(archive, { path: directory }));
+    await this.#request(this.#docker.getContainer(id).putArchive(archive, { path: directory }));
   }
 
   /**
@@ -160,16 +160,16 @@ export class DockerEngine {
    */
   async execute(id: string, command: readonly string[], input = ''): Promise<number | undefined> {
     const attached = { AttachStdin: true, AttachStdout: true, AttachStderr: true };
-    const asked = this.#docker.getContainer(id).exec({ Cmd: [...command], ...attached });
-    const execution = await this.#unless([404, 409], asked);
+    const request = this.#docker.getContainer(id).exec({ Cmd: [...command], ...attached });
+    const execution = await this.#ignoring([404, 409], request);
     if (execution === undefined) return undefined;
-    const stream = await this.#unless([404, 409], execution.start({ hijack: true, stdin: true }));
+    const stream = await this.#ignoring([404, 409], execution.start({ hijack: true, stdin: true }));
     if (stream === undefined) return undefined;
     await new Promise((resolve) => {
       stream.on('close', resolve).on('error', resolve).resume();
       stream.end(input);
     });
-    return (await this.#asked(execution.inspect())).ExitCode ?? undefined;
+    return (await this.#request(execution.inspect())).ExitCode ?? undefined;
   }
 
   /** Returns the last `tailBytes` of stdout and stderr, interleaved. Empty if the container is missing. */
@@ -178,16 +178,16 @@ export class DockerEngine {
     tailBytes: number,
     between: { since?: string; until?: string } = {},
   ): Promise<string> {
-    const asked = { ...between, stdout: true, stderr: true, follow: false, tail: tailBytes } as const;
-    const frames = await this.#unless([404], this.#docker.getContainer(nameOrId).logs(asked));
+    const request = { ...between, stdout: true, stderr: true, follow: false, tail: tailBytes } as const;
+    const frames = await this.#ignoring([404], this.#docker.getContainer(nameOrId).logs(request));
     return frames === undefined ? '' : tailOf(frames, tailBytes);
   }
 
   // ---- networks and volumes
 
-  async networks(having: Labels = {}): Promise<EngineNetwork[]> {
-    const filters = { label: labelFilter(having) };
-    const found = await this.#asked(this.#docker.listNetworks({ filters }));
+  async networks(withLabels: Labels = {}): Promise<EngineNetwork[]> {
+    const filters = { label: labelFilter(withLabels) };
+    const found = await this.#request(this.#docker.listNetworks({ filters }));
     return found.map(({ Id, Name, Labels, IPAM }) => ({
       id: Id,
       name: Name,
@@ -200,41 +200,41 @@ export class DockerEngine {
 
   /** Does nothing if a network with this name exists. */
   async createNetwork(spec: Dockerode.NetworkCreateOptions): Promise<void> {
-    await this.#unless([409], this.#docker.createNetwork({ ...spec, CheckDuplicate: true }));
+    await this.#ignoring([409], this.#docker.createNetwork({ ...spec, CheckDuplicate: true }));
   }
 
   /** Does nothing if the network is missing. */
   async removeNetwork(id: string): Promise<void> {
-    await this.#unless([404], this.#docker.getNetwork(id).remove());
+    await this.#ignoring([404], this.#docker.getNetwork(id).remove());
   }
 
   /** Reconnects a container to a network with a new address. Without `address`, Docker chooses one. */
   async readdress(networkId: string, containerId: string, address?: string): Promise<void> {
     const network = this.#docker.getNetwork(networkId);
-    await this.#asked(network.disconnect({ Container: containerId, Force: true }));
-    const asked = address === undefined ? {} : { EndpointConfig: { IPAMConfig: { IPv4Address: address } } };
-    await this.#asked(network.connect({ Container: containerId, ...asked }));
+    await this.#request(network.disconnect({ Container: containerId, Force: true }));
+    const request = address === undefined ? {} : { EndpointConfig: { IPAMConfig: { IPv4Address: address } } };
+    await this.#request(network.connect({ Container: containerId, ...request }));
   }
 
   /** Does nothing if the volume exists. */
-  async createVolume(name: string, having: Labels): Promise<void> {
-    await this.#asked(this.#docker.createVolume({ Name: name, Labels: { ...having } }));
+  async createVolume(name: string, withLabels: Labels): Promise<void> {
+    await this.#request(this.#docker.createVolume({ Name: name, Labels: { ...withLabels } }));
   }
 
   /** Returns the names of the volumes that have all of these labels. */
-  async volumes(having: Labels): Promise<string[]> {
-    const asked = { filters: JSON.stringify({ label: labelFilter(having) }) };
+  async volumes(withLabels: Labels): Promise<string[]> {
+    const request = { filters: JSON.stringify({ label: labelFilter(withLabels) }) };
     // Dockerode's types do not cover the promise form of listVolumes with a JSON-encoded filter.
     const list = this.#docker.listVolumes.bind(this.#docker) as (
-      options: typeof asked,
+      options: typeof request,
     ) => Promise<{ Volumes: { Name: string }[] | null }>;
-    const { Volumes } = await this.#asked(list(asked));
+    const { Volumes } = await this.#request(list(request));
     return (Volumes ?? []).map(({ Name }) => Name);
   }
 
   /** Does nothing if the volume is missing. */
   async removeVolume(name: string): Promise<void> {
-    await this.#unless([404], this.#docker.getVolume(name).remove());
+    await this.#ignoring([404], this.#docker.getVolume(name).remove());
   }
 
   // ---- events
@@ -244,14 +244,14 @@ export class DockerEngine {
    * connected, resolves with a function that closes the stream. Calls `onEnd` if the stream closes for any
    * other reason.
    */
-  async endings(
-    having: Labels,
+  async watchEvents(
+    withLabels: Labels,
     sinceMs: number,
-    onEnding: (ending: ContainerEnding) => void,
+    onEvent: (event: ContainerEvent) => void,
     onEnd: () => void,
   ): Promise<() => void> {
-    const filters = { type: ['container'], event: ['die', 'kill'], label: labelFilter(having) };
-    const stream = await this.#asked(
+    const filters = { type: ['container'], event: ['die', 'kill'], label: labelFilter(withLabels) };
+    const stream = await this.#request(
       this.#docker.getEvents({ since: Math.floor(sinceMs / 1000), filters } as Dockerode.GetEventsOptions),
     );
     let rest = '';
@@ -261,8 +261,8 @@ export class DockerEngine {
       rest = lines.pop() ?? '';
       for (const line of lines) {
         if (line.trim() === '') continue;
-        const ending = endingOf(JSON.parse(line) as EngineEvent);
-        if (ending !== undefined) onEnding(ending);
+        const event = parseEvent(JSON.parse(line) as EngineEvent);
+        if (event !== undefined) onEvent(event);
       }
     });
     let ended = false;
@@ -277,18 +277,18 @@ export class DockerEngine {
     };
   }
 
-  async #asked<T>(answer: Promise<T>): Promise<T> {
+  async #request<T>(response: Promise<T>): Promise<T> {
     try {
-      return await answer;
+      return await response;
     } catch (error) {
       throw engineError(error);
     }
   }
 
   /** Returns undefined if the request fails with one of these statuses. */
-  async #unless<T>(statuses: readonly number[], answer: Promise<T>): Promise<T | undefined> {
+  async #ignoring<T>(statuses: readonly number[], response: Promise<T>): Promise<T | undefined> {
     try {
-      return await answer;
+      return await response;
     } catch (error) {
       const failure = engineError(error);
       if (failure.status !== undefined && statuses.includes(failure.status)) return undefined;
@@ -304,13 +304,13 @@ interface EngineEvent {
   readonly timeNano: number;
 }
 
-const terminate = '15';
+const sigterm = '15';
 
 /** Returns undefined for `kill` events with a signal other than SIGTERM. */
-function endingOf({ id, Action, Actor, timeNano }: EngineEvent): ContainerEnding | undefined {
-  if (Action === 'kill' && Actor.Attributes.signal !== terminate) return undefined;
-  const what = Action === 'kill' ? 'told' : 'died';
-  return { what, id, labels: Actor.Attributes, atMs: timeNano / 1e6 };
+function parseEvent({ id, Action, Actor, timeNano }: EngineEvent): ContainerEvent | undefined {
+  if (Action === 'kill' && Actor.Attributes.signal !== sigterm) return undefined;
+  const kind = Action === 'kill' ? 'sigterm' : 'died';
+  return { kind, id, labels: Actor.Attributes, atMs: timeNano / 1e6 };
 }
 
 function addressesOf(
@@ -324,8 +324,8 @@ function addressesOf(
   );
 }
 
-function labelFilter(having: Labels): string[] {
-  return Object.entries(having).map(([name, value]) => `${name}=${value}`);
+function labelFilter(withLabels: Labels): string[] {
+  return Object.entries(withLabels).map(([name, value]) => `${name}=${value}`);
 }
 
 function engineError(error: unknown): EngineError {
@@ -357,6 +357,6 @@ function tailOf(frames: Uint8Array, tailBytes: number): string {
     parts.push(frames.subarray(at + frameHeaderBytes, at + frameHeaderBytes + length));
     at += frameHeaderBytes + length;
   }
-  const whole = Buffer.concat(parts);
-  return new TextDecoder().decode(whole.subarray(Math.max(0, whole.length - tailBytes)));
+  const output = Buffer.concat(parts);
+  return new TextDecoder().decode(output.subarray(Math.max(0, output.length - tailBytes)));
 }

@@ -19,7 +19,10 @@ it('derives the container name from the machine, and the machine from the labels
 
 it.each([
   ['no labels', {}],
-  ['a generation that does not match the token', { ...machineLabels('me', machine), [labels.generation]: '4' }],
+  [
+    'a generation that does not match the token',
+    { ...machineLabels('me', machine), [labels.generation]: '4' },
+  ],
   ['an attempt that is not a number', { ...machineLabels('me', machine), [labels.attempt]: 'two' }],
   ['the token of another machine', { ...machineLabels('me', machine), [labels.token]: 'f'.repeat(64) }],
 ])('ignores a container with %s', (_, found) => {

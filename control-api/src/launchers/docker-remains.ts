@@ -3,10 +3,10 @@ import { DockerEngine } from './docker-engine.ts';
 import { type Labels, labels } from './docker-naming.ts';
 
 /** Removes all containers, volumes and networks with these labels. Can fail partway with `EngineError`. */
-export async function removeLabelled(engine: DockerEngine, having: Labels): Promise<void> {
-  const containers = await engine.containers(having);
+export async function removeLabelled(engine: DockerEngine, withLabels: Labels): Promise<void> {
+  const containers = await engine.containers(withLabels);
   await Promise.all(containers.map(({ id }) => engine.remove(id, { force: true })));
-  const [volumes, networks] = await Promise.all([engine.volumes(having), engine.networks(having)]);
+  const [volumes, networks] = await Promise.all([engine.volumes(withLabels), engine.networks(withLabels)]);
   await Promise.all([
     ...volumes.map((name) => engine.removeVolume(name)),
     ...networks.map(({ id }) => engine.removeNetwork(id)),
@@ -14,11 +14,11 @@ export async function removeLabelled(engine: DockerEngine, having: Labels): Prom
 }
 
 /** Removes the objects of every control API whose owner ID (SKEP_DOCKER_OWNER) matches. */
-export async function removeRemains(isMeant: (owner: string) => boolean): Promise<void> {
+export async function removeRemains(matchesOwner: (owner: string) => boolean): Promise<void> {
   const engine = new DockerEngine();
   const made = [...(await engine.containers()), ...(await engine.networks())];
   const owners = new Set(made.flatMap(({ labels: found }) => found[labels.owner] ?? []));
   for (const owner of owners) {
-    if (isMeant(owner)) await removeLabelled(engine, { [labels.owner]: owner });
+    if (matchesOwner(owner)) await removeLabelled(engine, { [labels.owner]: owner });
   }
 }

@@ -166,35 +166,35 @@ describe.skipIf(!isRequired && !hasEngine())(
       ));
 
     it('detects exits that happened while the engine was unreachable', async () => {
-      const gate = await openGate();
+      const proxy = await openProxy();
       const host = createNodeHost();
-      const engine = new DockerEngine({ socketPath: gate.socketPath });
-      const launcher = new DockerLauncher({ host, engine }, { owner: gate.owner, image: fixtureImage() });
+      const engine = new DockerEngine({ socketPath: proxy.socketPath });
+      const launcher = new DockerLauncher({ host, engine }, { owner: proxy.owner, image: fixtureImage() });
       const exits: MachineExit[] = [];
       launcher.watch((exit) => exits.push(exit));
       const world = { launcher, compute: host.compute };
       try {
         const request = await requestFor(world);
         await launcher.launch(request);
-        gate.shut();
+        proxy.shut();
         docker('kill', containerName(request.machine));
-        gate.open();
+        proxy.open();
         const deadline = performance.now() + 60_000;
         while (exits.length === 0 && performance.now() < deadline) await sleep(20);
         expect(exits).toEqual([{ machine: request.machine, evidence: 'killed by SIGKILL' }]);
       } finally {
-        gate.open();
+        proxy.open();
         await launcher.forget(clusterUid);
         launcher.close();
         await host.close();
-        gate.close();
+        proxy.close();
       }
     });
   },
 );
 
 /** A proxy for the Docker socket. `shut()` drops all connections and rejects new ones until `open()`. */
-async function openGate() {
+async function openProxy() {
   const directory = mkdtempSync(join(tmpdir(), 'skep-gate-'));
   const socketPath = join(directory, 'docker.sock');
   const sockets = new Set<Socket>();

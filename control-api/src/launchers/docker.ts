@@ -93,9 +93,9 @@ export class DockerLauncher implements Launcher {
     this.#deaths = new DeathWatch(
       { clock: components.host.clock, engine: components.engine },
       {
-        having: this.#own(),
+        withLabels: this.#ownerLabels(),
         onDeath: ({ labels: found }) => void this.#onDeath(found),
-        onBegun: () => void this.#lookForMissed().catch(() => undefined),
+        onConnected: () => void this.#checkMissedExits().catch(() => undefined),
       },
     );
   }
@@ -112,7 +112,7 @@ export class DockerLauncher implements Launcher {
         404,
       );
     }
-    for (const { labels: found, subnets } of await this.#engine.networks(this.#own())) {
+    for (const { labels: found, subnets } of await this.#engine.networks(this.#ownerLabels())) {
       const clusterUid = found[labels.cluster];
       const [subnet] = subnets;
       if (clusterUid !== undefined && subnet !== undefined)
@@ -164,7 +164,7 @@ export class DockerLauncher implements Launcher {
     const { machine } = request;
     const disk = await this.#diskFor(request);
     const { clusterUid, slot } = machine;
-    await this.#engine.createVolume(disk, { ...this.#own(clusterUid), [labels.slot]: slot });
+    await this.#engine.createVolume(disk, { ...this.#ownerLabels(clusterUid), [labels.slot]: slot });
     return this.#engine.create(containerName(machine), containerOf(this.#parts, request, disk));
   }
 
@@ -175,10 +175,10 @@ export class DockerLauncher implements Launcher {
     const { clusterUid, slot } = machine;
     const before = emptyDisk
       ? []
-      : (await this.#engine.containers({ ...this.#own(clusterUid), [labels.slot]: slot })).flatMap(
+      : (await this.#engine.containers({ ...this.#ownerLabels(clusterUid), [labels.slot]: slot })).flatMap(
           ({ labels: found }) => {
             const disk = found[labels.disk];
-            return disk === undefined ? [] : [{ disk, at: lifeOrder(found) }];
+            return disk === undefined ? [] : [{ disk, at: launchOrder(found) }];
           },
         );
     const last = before.sort((a, b) => b.at - a.at)[0];
@@ -214,7 +214,7 @@ export class DockerLauncher implements Launcher {
   }
 
   async list(clusterUid?: string): Promise<readonly LaunchedMachine[]> {
-    const found = await this.#engine.containers(this.#own(clusterUid));
+    const found = await this.#engine.containers(this.#ownerLabels(clusterUid));
     return found.flatMap((container) => {
       const machine = machineOf(this.#host.compute, container.labels);
       return machine !== undefined && isAlive(container.state) ? [this.#adopt(machine, container)] : [];
@@ -235,7 +235,7 @@ export class DockerLauncher implements Launcher {
   }
 
   async forget(clusterUid: string): Promise<void> {
-    await removeLabelled(this.#engine, this.#own(clusterUid));
+    await removeLabelled(this.#engine, this.#ownerLabels(clusterUid));
     const served = await this.#networks.get(clusterUid);
     this.#networks.delete(clusterUid);
     await served?.close();
@@ -245,25 +245,25 @@ export class DockerLauncher implements Launcher {
 
   #adopt(machine: MachineRef, { id, state }: Pick<ContainerDetails, 'id' | 'state'>): LaunchedMachine {
     this.#watched.set(machine.token, machine);
-    if (!isAlive(state)) void this.#tellEnd(machine);
+    if (!isAlive(state)) void this.#reportIfExited(machine);
     return { machine, name: id.slice(0, shownIdLength) };
   }
 
   async #onDeath(found: Labels): Promise<void> {
     const machine = machineOf(this.#host.compute, found);
-    if (machine !== undefined && this.#watched.has(machine.token)) await this.#tellEnd(machine);
+    if (machine !== undefined && this.#watched.has(machine.token)) await this.#reportIfExited(machine);
   }
 
   /** Detects exits that happened while the event stream was down. */
-  async #lookForMissed(): Promise<void> {
+  async #checkMissedExits(): Promise<void> {
     const living = new Set((await this.list()).map(({ machine }) => machine.token));
     for (const machine of [...this.#watched.values()]) {
-      if (!living.has(machine.token)) await this.#tellEnd(machine);
+      if (!living.has(machine.token)) await this.#reportIfExited(machine);
     }
   }
 
   /** Reports the machine's exit and its cause, unless the container is still alive. */
-  async #tellEnd(machine: MachineRef): Promise<void> {
+  async #reportIfExited(machine: MachineRef): Promise<void> {
     try {
       const found = await this.#engine.find(containerName(machine));
       if (found === undefined) this.#watched.exited(machine, 'its container was removed');
@@ -276,7 +276,7 @@ export class DockerLauncher implements Launcher {
   // ---- networks
 
   async #networkOf(clusterUid: string) {
-    return (await this.#engine.networks(this.#own(clusterUid)))[0];
+    return (await this.#engine.networks(this.#ownerLabels(clusterUid)))[0];
   }
 
   /** Creates the network that contains `address` and makes the control API listen in it, once per cluster. */
@@ -288,13 +288,13 @@ export class DockerLauncher implements Launcher {
   }
 
   async #openNetwork(clusterUid: string, address: string): Promise<ServedAt | undefined> {
-    const { cidr, gateway, strangers } = subnetOf(address);
+    const { cidr, gateway, dynamicRange } = subnetOf(address);
     if ((await this.#networkOf(clusterUid)) === undefined) {
       await this.#engine.createNetwork({
         Name: networkName(clusterUid),
         Driver: 'bridge',
-        Labels: this.#own(clusterUid),
-        IPAM: { Driver: 'default', Config: [{ Subnet: cidr, Gateway: gateway, IPRange: strangers }] },
+        Labels: this.#ownerLabels(clusterUid),
+        IPAM: { Driver: 'default', Config: [{ Subnet: cidr, Gateway: gateway, IPRange: dynamicRange }] },
       });
     }
     const served = await this.#options.serveAt?.(gateway).catch((error: unknown) => {
@@ -315,13 +315,13 @@ export class DockerLauncher implements Launcher {
     };
   }
 
-  #own(clusterUid?: string): Record<string, string> {
+  #ownerLabels(clusterUid?: string): Record<string, string> {
     const { owner } = this.#options;
     return { [labels.owner]: owner, ...(clusterUid === undefined ? {} : { [labels.cluster]: clusterUid }) };
   }
 }
 
 /** Sort key that orders a slot's machines by generation, then by attempt. */
-function lifeOrder(found: Labels): number {
+function launchOrder(found: Labels): number {
   return Number(found[labels.generation]) * 1e6 + Number(found[labels.attempt]);
 }

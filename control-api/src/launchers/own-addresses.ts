@@ -8,26 +8,26 @@ import type { SlotAddresses } from '../ports/launcher.ts';
 /** The ports of a machine that has its own IP address. */
 export const slotPorts = { listen: 6_881, ring: 6_882, health: 6_883 } as const;
 
-const givenMs = 60_000;
+const reservationMs = 60_000;
 
 export class OwnAddresses {
   readonly #clock: Clock;
   /** Maps each reserved IP address to the time when its reservation expires. */
-  readonly #given = new Map<string, number>();
+  readonly #reserved = new Map<string, number>();
 
   constructor(components: { clock: Clock }) {
     this.#clock = components.clock;
   }
 
   /** `choose` receives the taken and reserved IP addresses, and returns free ones or throws. */
-  give(
+  reserve(
     taken: readonly SlotAddresses[],
-    choose: (unfree: ReadonlySet<string>) => readonly string[],
+    choose: (unavailable: ReadonlySet<string>) => readonly string[],
   ): readonly SlotAddresses[] {
     const now = this.#clock.now();
-    for (const [host, untilMs] of this.#given) if (untilMs <= now) this.#given.delete(host);
-    const hosts = choose(new Set([...taken.map(({ listen }) => listen.host), ...this.#given.keys()]));
-    for (const host of hosts) this.#given.set(host, now + givenMs);
+    for (const [host, untilMs] of this.#reserved) if (untilMs <= now) this.#reserved.delete(host);
+    const hosts = choose(new Set([...taken.map(({ listen }) => listen.host), ...this.#reserved.keys()]));
+    for (const host of hosts) this.#reserved.set(host, now + reservationMs);
     return hosts.map((host) => ({
       listen: { host, port: slotPorts.listen },
       ringPort: slotPorts.ring,

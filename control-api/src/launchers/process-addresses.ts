@@ -9,11 +9,11 @@ import { findFreePorts } from './process-ports.ts';
 
 const portsPerSlot = 3;
 const ownNetwork = '127.77';
-const mostOwnHosts = 250 * 250;
+const maxOwnHosts = 250 * 250;
 /** New addresses are reserved for this long, because the caller needs time to record them as taken. */
-const givenMs = 60_000;
+const reservationMs = 60_000;
 
-interface Giving {
+interface Reservation {
   readonly ports: readonly number[];
   readonly hosts: readonly string[];
   readonly untilMs: number;
@@ -23,8 +23,8 @@ export class ProcessAddresses {
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #host: string;
-  readonly #givenPorts = new Set<number>();
-  #givings: Giving[] = [];
+  readonly #reservedPorts = new Set<number>();
+  #reservations: Reservation[] = [];
 
   constructor(components: { clock: Clock; random: Random }, host: string) {
     this.#clock = components.clock;
@@ -38,17 +38,23 @@ export class ProcessAddresses {
     taken: readonly SlotAddresses[],
     ownHosts: boolean,
   ): Promise<readonly SlotAddresses[]> {
-    this.#forgetOld();
+    this.#dropExpired();
     const hosts = ownHosts ? this.#ownHosts(count, taken) : [];
-    const giving = { hosts, ports: [] as number[], untilMs: this.#clock.now() + givenMs };
+    const reservation = { hosts, ports: [] as number[], untilMs: this.#clock.now() + reservationMs };
     // Reserve the hosts before the await, so that concurrent calls get different ones.
-    this.#givings.push(giving);
+    this.#reservations.push(reservation);
     const takenPorts = new Set(
       taken.flatMap(({ listen, ringPort, healthPort }) => [listen.port, ringPort, healthPort]),
     );
     // Probe only the first host. A port that is free there is almost always free on the others.
     const host = hosts[0] ?? this.#host;
-    const ports = await findFreePorts(this.#random, host, count * portsPerSlot, this.#givenPorts, takenPorts);
+    const ports = await findFreePorts(
+      this.#random,
+      host,
+      count * portsPerSlot,
+      this.#reservedPorts,
+      takenPorts,
+    );
     if (ports === undefined) {
       throw new LaunchError(
         'no-free-address',
@@ -57,7 +63,7 @@ export class ProcessAddresses {
           : `cannot find ${count * portsPerSlot} free ports on ${host}: stop programs that use many ports`,
       );
     }
-    giving.ports.push(...ports);
+    reservation.ports.push(...ports);
     return Array.from({ length: count }, (_, index) => {
       const [listen, ring, health] = ports.slice(index * portsPerSlot);
       return {
@@ -74,9 +80,9 @@ export class ProcessAddresses {
   #ownHosts(count: number, taken: readonly SlotAddresses[]): string[] {
     const used = new Set([
       ...taken.map(({ listen }) => listen.host),
-      ...this.#givings.flatMap(({ hosts }) => hosts),
+      ...this.#reservations.flatMap(({ hosts }) => hosts),
     ]);
-    if (used.size + count > mostOwnHosts / 2) {
+    if (used.size + count > maxOwnHosts / 2) {
       throw new LaunchError(
         'no-free-address',
         `cannot find ${count} free addresses in ${ownNetwork}.0.0/16: make the cluster smaller`,
@@ -84,7 +90,7 @@ export class ProcessAddresses {
     }
     const hosts: string[] = [];
     while (hosts.length < count) {
-      const index = randomInt(this.#random, mostOwnHosts);
+      const index = randomInt(this.#random, maxOwnHosts);
       const host = `${ownNetwork}.${Math.floor(index / 250) + 1}.${(index % 250) + 1}`;
       if (used.has(host)) continue;
       used.add(host);
@@ -93,11 +99,11 @@ export class ProcessAddresses {
     return hosts;
   }
 
-  #forgetOld(): void {
+  #dropExpired(): void {
     const now = this.#clock.now();
-    const isOld = ({ untilMs }: Giving) => untilMs <= now;
-    for (const port of this.#givings.filter(isOld).flatMap(({ ports }) => ports))
-      this.#givenPorts.delete(port);
-    this.#givings = this.#givings.filter((giving) => !isOld(giving));
+    const isOld = ({ untilMs }: Reservation) => untilMs <= now;
+    for (const port of this.#reservations.filter(isOld).flatMap(({ ports }) => ports))
+      this.#reservedPorts.delete(port);
+    this.#reservations = this.#reservations.filter((reservation) => !isOld(reservation));
   }
 }

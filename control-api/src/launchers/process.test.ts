@@ -9,7 +9,7 @@ import { describe, expect, it } from 'vitest';
 import { machineRef } from '../ports/launcher.ts';
 import { clusterUid, describeLauncher, type LauncherWorld } from '../ports/launcher-compliance.ts';
 import { ProcessLauncher } from './process.ts';
-import { boundLog } from './process-logs.ts';
+import { rotateLog } from './process-logs.ts';
 import { fixtureWorld } from './testing/fixture-machine.ts';
 
 const agentProgram = fileURLToPath(new URL('./fixtures/agent.ts', import.meta.url));
@@ -200,12 +200,12 @@ describe('ProcessLauncher', () => {
     try {
       const path = join(directory, 'agent.log');
       writeFileSync(path, 'short');
-      boundLog(path);
+      rotateLog(path);
       expect(readFileSync(path, 'utf8')).toBe('short');
       writeFileSync(path, new Uint8Array(17 * 1024 * 1024));
-      boundLog(path);
+      rotateLog(path);
       expect([statSync(path).size, statSync(`${path}.1`).size]).toEqual([0, 17 * 1024 * 1024]);
-      boundLog(join(directory, 'none'));
+      rotateLog(join(directory, 'none'));
     } finally {
       rmSync(directory, { recursive: true });
     }

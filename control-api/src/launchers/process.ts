@@ -31,7 +31,7 @@ import { Turns } from '../turns.ts';
 import { ProcessAddresses } from './process-addresses.ts';
 import { type MachineName, ProcessDirectories } from './process-directories.ts';
 import { isStartedWith } from './process-environments.ts';
-import { boundLog } from './process-logs.ts';
+import { rotateLog } from './process-logs.ts';
 import { WatchedMachines } from './watched-machines.ts';
 
 export interface ProcessLauncherOptions {
@@ -122,9 +122,9 @@ export class ProcessLauncher implements Launcher {
   stop(machine: MachineRef, { graceMs }: { graceMs: number }): Promise<void> {
     return this.#turns.take(machine.token, async () => {
       const claim = await this.#claimOrCallOff(machine);
-      if (claim !== 'called-off') await this.#end(claim, graceMs);
+      if (claim !== 'called-off') await this.#terminate(claim, graceMs);
       // Also wait for the child processes that lost the claim to exit.
-      for (const child of this.#children.get(machine.token) ?? []) await this.#end(child, graceMs);
+      for (const child of this.#children.get(machine.token) ?? []) await this.#terminate(child, graceMs);
       this.#watched.exited(machine, 'stopped');
     });
   }
@@ -190,9 +190,9 @@ export class ProcessLauncher implements Launcher {
     if (emptyDisk && !this.#hasProcess(machine)) await rm(dataDirectory, { recursive: true, force: true });
     await mkdir(this.#directories.machine(machine), { recursive: true, mode: 0o700 });
     await mkdir(dataDirectory, { recursive: true, mode: 0o700 });
-    const whole = { ...config, dataDirectory, ...(ephemeral ? this.#ephemeral(machine) : {}) };
+    const fullConfig = { ...config, dataDirectory, ...(ephemeral ? this.#ephemeral(machine) : {}) };
     // Write and rename, so that an agent that is already starting never reads a partial file.
-    await writeFile(`${path}.new`, JSON.stringify(whole, null, 2), { mode: ownerOnly });
+    await writeFile(`${path}.new`, JSON.stringify(fullConfig, null, 2), { mode: ownerOnly });
     await rename(`${path}.new`, path);
   }
 
@@ -235,14 +235,18 @@ export class ProcessLauncher implements Launcher {
     for (;;) {
       // Read `ended` before the claim. In the other order, a child could claim and exit between the two
       // reads.
-      const over = ended;
+      const exitReason = ended;
       const claim = this.#claim(machine);
       if (typeof claim === 'object') {
-        if (claim.pid === child.pid && over !== undefined) this.#rememberEvidence(machine, claim, over);
+        if (claim.pid === child.pid && exitReason !== undefined)
+          this.#rememberEvidence(machine, claim, exitReason);
         return claim;
       }
-      if (over !== undefined) {
-        throw new LaunchError('not-launched', `the agent exited during startup (${over}); see its log for the reason`);
+      if (exitReason !== undefined) {
+        throw new LaunchError(
+          'not-launched',
+          `the agent exited during startup (${exitReason}); see its log for the reason`,
+        );
       }
       if (this.#host.clock.now() > deadline) {
         throw new LaunchError('not-launched', `the agent did not start within ${claimTimeoutMs} ms`);
@@ -299,7 +303,7 @@ export class ProcessLauncher implements Launcher {
     return isStartedWith(`SKEP_CONFIG=${this.#directories.config(machine)}`);
   }
 
-  async #end(target: ProcessIdentity, graceMs: number): Promise<void> {
+  async #terminate(target: ProcessIdentity, graceMs: number): Promise<void> {
     const { clock } = this.#host;
     const killAtMs = clock.now() + graceMs;
     if (graceMs > 0) {
@@ -330,7 +334,7 @@ export class ProcessLauncher implements Launcher {
     for (const { process, machine, evidence } of this.#watched.values()) {
       if (evidence !== undefined || !isAlive(process))
         this.#watched.exited(machine, evidence ?? 'its process is gone');
-      else if (this.#polls % logCheckEveryPolls === 0) boundLog(this.#directories.log(machine));
+      else if (this.#polls % logCheckEveryPolls === 0) rotateLog(this.#directories.log(machine));
     }
     if (this.#watched.size > 0) this.#timer ??= this.#host.clock.setTimer(pollMs, () => this.#poll());
   }

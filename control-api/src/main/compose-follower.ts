@@ -21,13 +21,13 @@ export interface ComposeFollowerOptions {
   /** Each file or directory in this directory is seeded as one torrent. */
   readonly contentRoot: string;
   /** The file to seed if `contentRoot` is empty. */
-  readonly contentInstead: string;
-  readonly onTrouble: (message: string) => void;
+  readonly fallbackContent: string;
+  readonly onError: (message: string) => void;
 }
 
-const lookMs = 1_000;
+const pollMs = 1_000;
 /** The cluster is created after this many consecutive polls with the same container counts. */
-const steadyLooks = 4;
+const minStablePolls = 4;
 const seedSlot = 'peer-1';
 
 export class ComposeFollower {
@@ -37,9 +37,9 @@ export class ComposeFollower {
   #stopped = false;
   #differences: Differences = {};
   #seen: Counts | undefined;
-  #looks = 0;
+  #stablePolls = 0;
   #seeds = false;
-  #trouble = '';
+  #lastError = '';
 
   constructor(components: ComposeFollowerComponents, options: ComposeFollowerOptions) {
     this.#components = components;
@@ -57,20 +57,20 @@ export class ComposeFollower {
 
   #schedule(): void {
     if (this.#stopped) return;
-    this.#timer = this.#components.host.clock.setTimer(lookMs, () => {
-      this.#look()
-        .catch((error) => this.#tell(error instanceof Error ? error.message : String(error)))
+    this.#timer = this.#components.host.clock.setTimer(pollMs, () => {
+      this.#poll()
+        .catch((error) => this.#reportError(error instanceof Error ? error.message : String(error)))
         .finally(() => this.#schedule());
     });
   }
 
   /** Reports an error unless it repeats the previous one. */
-  #tell(trouble: string): void {
-    if (trouble !== this.#trouble) this.#options.onTrouble(trouble);
-    this.#trouble = trouble;
+  #reportError(message: string): void {
+    if (message !== this.#lastError) this.#options.onError(message);
+    this.#lastError = message;
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const counts = await this.#counts();
     const cluster = await this.#cluster();
     if (cluster === undefined) return this.#create(counts);
@@ -96,9 +96,9 @@ export class ComposeFollower {
 
   async #create(counts: Counts): Promise<void> {
     const isSame = Role.options.every((role) => counts[role] === this.#seen?.[role]);
-    this.#looks = isSame ? this.#looks + 1 : 1;
+    this.#stablePolls = isSame ? this.#stablePolls + 1 : 1;
     this.#seen = counts;
-    if (counts.bootstrap === 0 || this.#looks < steadyLooks) return;
+    if (counts.bootstrap === 0 || this.#stablePolls < minStablePolls) return;
     const { bootstrap, index, peer } = counts;
     await this.#components.client.createCluster({
       body: { name: this.#options.cluster, bootstrap, index, peers: peer },
@@ -116,10 +116,10 @@ export class ComposeFollower {
 
   async #seed(): Promise<void> {
     const { host, client } = this.#components;
-    const { cluster, contentRoot, contentInstead } = this.#options;
+    const { cluster, contentRoot, fallbackContent } = this.#options;
     const entries = await host.files.list(contentRoot).catch(() => []);
     const paths =
-      entries.length === 0 ? [contentInstead] : entries.map(({ name }) => `${contentRoot}/${name}`);
+      entries.length === 0 ? [fallbackContent] : entries.map(({ name }) => `${contentRoot}/${name}`);
     for (const path of paths) {
       const metainfo = await createMetainfo(host, path, { createdBy: 'Skep' });
       try {

@@ -16,12 +16,12 @@ import { readSecrets } from './deployment-secrets.ts';
 import { type Environment, required } from './environment.ts';
 import type { Home } from './home.ts';
 import { identityOf } from './identity.ts';
-import { defaultMetadataUrl, pointNameHere } from './private-name.ts';
+import { defaultMetadataUrl, updateDnsRecord } from './private-name.ts';
 
 export async function openDeployment(
   host: Host,
   env: Environment,
-  onTrouble: (message: string) => void,
+  onError: (message: string) => void,
 ): Promise<Home> {
   const table = required(env, 'SKEP_TABLE');
   const name = required(env, 'SKEP_NAME');
@@ -29,7 +29,7 @@ export async function openDeployment(
   const { adminToken, seed } = await readSecrets(new SecretsManagerClient(), ids);
   const { masterSecret, viewerToken, server } = await identityOf(seed, name);
   const client = createDynamoDbClient();
-  const store = new DynamoDbStore({ host, client }, { table, onTrouble });
+  const store = new DynamoDbStore({ host, client }, { table, onError });
   const closing = new AbortController();
   const hostedZone = env.SKEP_HOSTED_ZONE;
   return {
@@ -40,12 +40,12 @@ export async function openDeployment(
     tls: { identity: server, name },
     isShared: true,
     tokenFiles: {},
-    portFor: async (_, asked) => asked,
+    portFor: async (_, requested) => requested,
     onListening() {
       if (hostedZone === undefined || hostedZone === '') return;
       const metadataUrl = env.AWS_EC2_METADATA_SERVICE_ENDPOINT ?? defaultMetadataUrl;
-      const options = { hostedZone, name, metadataUrl, onTrouble };
-      void pointNameHere({ host, route53: new Route53Client() }, options, closing.signal);
+      const options = { hostedZone, name, metadataUrl, onError };
+      void updateDnsRecord({ host, route53: new Route53Client() }, options, closing.signal);
     },
     async close() {
       closing.abort();

@@ -32,29 +32,29 @@ export function openDirectory(host: Host, env: Environment): Home {
       const path = join(directory, `identity-${name.replaceAll(':', '-')}.json`);
       if (!existsSync(path)) {
         const { seedBytes, serverIdentity } = await import('./certificate.ts');
-        writeWhole(path, JSON.stringify(await serverIdentity(host.random.bytes(seedBytes), name)));
+        writeAtomic(path, JSON.stringify(await serverIdentity(host.random.bytes(seedBytes), name)));
       }
       return JSON.parse(readFileSync(path, 'utf8')) as ServerIdentity;
     },
-    async portFor(door, asked) {
-      const file = join(directory, door);
+    async portFor(portName, requested) {
+      const file = join(directory, portName);
       // Reuse the previous port only if a cluster depends on it, because another program may have taken it.
       const isKept = existsSync(file) && (await store.list('name/')).length > 0;
-      return asked === 0 && isKept ? Number(readFileSync(file, 'utf8')) : asked;
+      return requested === 0 && isKept ? Number(readFileSync(file, 'utf8')) : requested;
     },
-    onListening: (door, port) => writeWhole(join(directory, door), String(port)),
+    onListening: (portName, port) => writeAtomic(join(directory, portName), String(port)),
     close: async () => store.close(),
   };
 }
 
 /** Atomically writes a file that only its owner can read. */
-function writeWhole(path: string, text: string): void {
+function writeAtomic(path: string, text: string): void {
   writeFileSync(`${path}.new`, text, { mode: 0o600 });
   renameSync(`${path}.new`, path);
 }
 
 /** Reads a secret, generating it on first use. */
 function secretFile(host: Host, path: string): string {
-  if (!existsSync(path)) writeWhole(path, toHex(host.random.bytes(secretBytes)));
+  if (!existsSync(path)) writeAtomic(path, toHex(host.random.bytes(secretBytes)));
   return readFileSync(path, 'utf8').trim();
 }

@@ -35,9 +35,7 @@ export function jsonIn<T extends z.ZodType>(env: Environment, name: string, sche
   const parsed = schema.safeParse(json);
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
-  throw new Error(
-    `${name} is invalid at ${issue?.path.join('.') || 'the top level'}: ${issue?.message}`,
-  );
+  throw new Error(`${name} is invalid at ${issue?.path.join('.') || 'the top level'}: ${issue?.message}`);
 }
 
 /** Returns SKEP_STATE_DIRECTORY. Creates it if needed, with access for the current user only. */

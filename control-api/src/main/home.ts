@@ -11,7 +11,7 @@ import { openDirectory } from './directory-home.ts';
 import type { Environment } from './environment.ts';
 
 /** `port` is the main port. `agent-port` serves only agents. */
-export type Door = 'port' | 'agent-port';
+export type PortName = 'port' | 'agent-port';
 
 export interface Home {
   readonly store: Store & Journal;
@@ -30,9 +30,9 @@ export interface Home {
    * Returns the port to listen on. If `requested` is 0 (any port), prefers the port that machines already
    * use.
    */
-  portFor(door: Door, asked: number): Promise<number>;
+  portFor(portName: PortName, requested: number): Promise<number>;
   /** Called once the control API is listening on this port. */
-  onListening(door: Door, port: number): void;
+  onListening(portName: PortName, port: number): void;
   close(): Promise<void>;
 }
 
@@ -40,14 +40,14 @@ export interface Home {
 export async function openHome(
   host: NodeHost,
   env: Environment,
-  onTrouble: (message: string) => void,
+  onError: (message: string) => void,
 ): Promise<Home> {
   const kind = env.SKEP_STORE ?? 'sqlite';
   if (kind === 'sqlite') return openDirectory(host, env);
   if (kind === 'dynamodb') {
     // Import on demand, because the AWS SDK is slow to load.
     const { openDeployment } = await import('./deployment-home.ts');
-    return openDeployment(host, env, onTrouble);
+    return openDeployment(host, env, onError);
   }
   throw new Error(`SKEP_STORE is ${kind}: set it to sqlite or dynamodb`);
 }

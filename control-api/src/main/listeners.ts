@@ -15,39 +15,39 @@ import {
 } from '@skep/p2p-core/host';
 
 /** The TLS identity and request handler for machines and other remote clients. */
-export interface Door {
+export interface TlsEndpoint {
   readonly identity: ServerIdentity;
   readonly handler: HttpHandler;
 }
 
-const everywhere = new Set(['0.0.0.0', '::']);
+const wildcardHosts = new Set(['0.0.0.0', '::']);
 /**
  * Max delay of a response with `Retry-After`. The server holds such a response until the client may retry,
  * which slows down even clients that ignore the header.
  */
-const longestRefusalMs = 30_000;
+const maxRejectionDelayMs = 30_000;
 /**
  * Each delayed response occupies one of the server's 4,096 connections. Above this limit there is no delay.
  */
-const maxDelayedRefusals = 2_048;
+const maxDelayedRejections = 2_048;
 
 export class Listeners {
   readonly #host: Host;
   readonly #handler: HttpHandler;
   readonly #servers = new Set<HttpServer>();
-  readonly #door: Door | undefined;
+  readonly #endpoint: TlsEndpoint | undefined;
   #main: Address | undefined;
-  #delayedRefusals = 0;
+  #delayedRejections = 0;
 
-  constructor(host: Host, handler: HttpHandler, door?: Door) {
+  constructor(host: Host, handler: HttpHandler, endpoint?: TlsEndpoint) {
     this.#host = host;
     this.#handler = handler;
-    this.#door = door;
+    this.#endpoint = endpoint;
   }
 
   /** Listens on the main address and returns it with the bound port. Rejects with `HostError`. */
   async listen(address: Address): Promise<Address> {
-    const { local } = await this.#serve(address, this.#door);
+    const { local } = await this.#serve(address, this.#endpoint);
     this.#main = local;
     return local;
   }
@@ -65,8 +65,8 @@ export class Listeners {
   }
 
   /** Listens with TLS on an extra address and returns it with the bound port. Rejects with `HostError`. */
-  async listenAt(address: Address, door: Door): Promise<Address> {
-    return (await this.#serve(address, door)).local;
+  async listenAt(address: Address, endpoint: TlsEndpoint): Promise<Address> {
+    return (await this.#serve(address, endpoint)).local;
   }
 
   /** Listens without TLS on the main port of another local IP address. Rejects with `HostError`. */
@@ -74,7 +74,7 @@ export class Listeners {
     if (this.#main === undefined) throw new Error('the control API is not listening yet');
     const address = { host, port: this.#main.port };
     const url = `http://${formatAddress(address)}`;
-    if (everywhere.has(this.#main.host)) return { url, close: async () => undefined };
+    if (wildcardHosts.has(this.#main.host)) return { url, close: async () => undefined };
     const server = await this.#serve(address);
     return {
       url,
@@ -89,15 +89,15 @@ export class Listeners {
     await Promise.all([...this.#servers].map((server) => server.close()));
   }
 
-  async #serve(address: Address, door?: Door): Promise<HttpServer> {
-    const options = door && { tls: door.identity };
+  async #serve(address: Address, endpoint?: TlsEndpoint): Promise<HttpServer> {
+    const options = endpoint && { tls: endpoint.identity };
     const handler: HttpHandler = async (request, from) => {
-      const response = await (door?.handler ?? this.#handler)(request, from);
-      const waitMs = Math.min(longestRefusalMs, Number(response.headers.get('retry-after')) * 1_000);
-      if (waitMs > 0 && this.#delayedRefusals < maxDelayedRefusals) {
-        this.#delayedRefusals += 1;
+      const response = await (endpoint?.handler ?? this.#handler)(request, from);
+      const waitMs = Math.min(maxRejectionDelayMs, Number(response.headers.get('retry-after')) * 1_000);
+      if (waitMs > 0 && this.#delayedRejections < maxDelayedRejections) {
+        this.#delayedRejections += 1;
         await sleep(this.#host.clock, waitMs, request.signal).catch(() => undefined);
-        this.#delayedRefusals -= 1;
+        this.#delayedRejections -= 1;
       }
       return response;
     };

@@ -15,7 +15,7 @@ export interface PrivateNameOptions {
   readonly name: string;
   /** Base URL of the instance metadata service. */
   readonly metadataUrl: string;
-  readonly onTrouble: (message: string) => void;
+  readonly onError: (message: string) => void;
 }
 
 export const defaultMetadataUrl = 'http://169.254.169.254';
@@ -27,7 +27,7 @@ const metadataTimeoutMs = 5_000;
 const sessionSeconds = 60;
 
 /** Points the DNS record at this instance. Retries until it succeeds or `signal` is aborted. */
-export async function pointNameHere(
+export async function updateDnsRecord(
   components: PrivateNameComponents,
   options: PrivateNameOptions,
   signal: AbortSignal,
@@ -39,7 +39,9 @@ export async function pointNameHere(
       return;
     } catch (error) {
       if (signal.aborted) return;
-      options.onTrouble(`cannot update the DNS record ${options.name}, so machines cannot report yet: ${String(error)}`);
+      options.onError(
+        `cannot update the DNS record ${options.name}, so machines cannot report yet: ${String(error)}`,
+      );
       await sleep(components.host.clock, retryMs, signal).catch(() => undefined);
     }
   }
@@ -49,16 +51,18 @@ export async function pointNameHere(
  * Reads this instance's private IPv4 address from the metadata service (IMDSv2). Rejects with `HostError`.
  */
 export async function ownAddress({ fetch }: Host['http'], metadataUrl: string): Promise<string> {
-  const ask = async (path: string, method: string, headers: Record<string, string>): Promise<string> => {
-    const answer = await fetch(`${metadataUrl}${path}`, { method, headers, timeoutMs: metadataTimeoutMs });
-    const text = await answer.text();
-    if (answer.ok) return text.trim();
-    throw new HostError('io', `the instance metadata service returned status ${answer.status} for ${path}`);
+  const request = async (path: string, method: string, headers: Record<string, string>): Promise<string> => {
+    const response = await fetch(`${metadataUrl}${path}`, { method, headers, timeoutMs: metadataTimeoutMs });
+    const text = await response.text();
+    if (response.ok) return text.trim();
+    throw new HostError('io', `the instance metadata service returned status ${response.status} for ${path}`);
   };
-  const session = await ask('/latest/api/token', 'PUT', {
+  const session = await request('/latest/api/token', 'PUT', {
     'x-aws-ec2-metadata-token-ttl-seconds': String(sessionSeconds),
   });
-  const address = await ask('/latest/meta-data/local-ipv4', 'GET', { 'x-aws-ec2-metadata-token': session });
+  const address = await request('/latest/meta-data/local-ipv4', 'GET', {
+    'x-aws-ec2-metadata-token': session,
+  });
   if (addressFamily(address) === 4) return address;
   throw new HostError('io', `the instance metadata service returned an invalid IPv4 address: ${address}`);
 }

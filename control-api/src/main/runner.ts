@@ -33,7 +33,7 @@ export interface RunnerOptions {
   readonly version: string;
   /** Undefined if machines reach the control API through a configured URL. */
   readonly serveAt: DockerLauncherOptions['serveAt'];
-  readonly onTrouble: (message: string) => void;
+  readonly onError: (message: string) => void;
 }
 
 /** Creates the runner that SKEP_RUNNER selects. Rejects if an environment variable is invalid. */
@@ -95,7 +95,7 @@ async function dockerRunner(host: Host, options: RunnerOptions): Promise<Runner>
   return { launcher, start: () => launcher.start() };
 }
 
-async function composeRunner(host: Host, { env, onTrouble }: RunnerOptions): Promise<Runner> {
+async function composeRunner(host: Host, { env, onError }: RunnerOptions): Promise<Runner> {
   const [{ ComposeLauncher }, { DockerEngine }, { ComposeFollower }] = await Promise.all([
     import('../launchers/compose.ts'),
     import('../launchers/docker-engine.ts'),
@@ -123,8 +123,8 @@ async function composeRunner(host: Host, { env, onTrouble }: RunnerOptions): Pro
         {
           cluster: env.SKEP_CLUSTER ?? 'skep',
           contentRoot: '/content',
-          contentInstead: process.execPath,
-          onTrouble,
+          fallbackContent: process.execPath,
+          onError,
         },
       );
       follower.start();
@@ -133,7 +133,7 @@ async function composeRunner(host: Host, { env, onTrouble }: RunnerOptions): Pro
   };
 }
 
-async function awsRunner({ clock }: Host, { env, onTrouble }: RunnerOptions): Promise<Runner> {
+async function awsRunner({ clock }: Host, { env, onError }: RunnerOptions): Promise<Runner> {
   const [{ LambdaClient }, { SQSClient }, { AwsLauncher }] = await Promise.all([
     import('@aws-sdk/client-lambda'),
     import('@aws-sdk/client-sqs'),
@@ -146,7 +146,7 @@ async function awsRunner({ clock }: Host, { env, onTrouble }: RunnerOptions): Pr
       teardownFunction: required(env, 'SKEP_TEARDOWN_FUNCTION'),
       eventsQueue: required(env, 'SKEP_EVENTS_QUEUE'),
       subnets: jsonIn(env, 'SKEP_SUBNETS', z.array(NodeSubnet).min(1)),
-      onTrouble,
+      onError,
     },
   );
   return { launcher, joinTimeoutMs: instanceJoinMs, start: async () => undefined };
@@ -169,10 +169,10 @@ function ownerIn(directory: string, host: Host): string {
   return readFileSync(path, 'utf8').trim();
 }
 
-function numberIn(env: Environment, name: string, least: number, what: string): number | undefined {
+function numberIn(env: Environment, name: string, min: number, what: string): number | undefined {
   const text = env[name];
   if (text === undefined) return undefined;
   const value = Number(text);
-  if (!(value >= least)) throw new Error(`${name} is ${text}: set it to a number of ${what} (at least ${least})`);
+  if (!(value >= min)) throw new Error(`${name} is ${text}: set it to a number of ${what} (at least ${min})`);
   return value;
 }

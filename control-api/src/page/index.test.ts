@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs';
 import { createContext, runInContext } from 'node:vm';
 import { expect, it, vi } from 'vitest';
 
-class Part {
+class FakeElement {
   readonly tag: string;
-  parts: Part[] = [];
+  parts: FakeElement[] = [];
   text = '';
   title = '';
   open = false;
@@ -30,33 +30,34 @@ class Part {
   hasChildNodes() {
     return this.parts.length > 0;
   }
-  append(...parts: (Part | string)[]) {
+  append(...parts: (FakeElement | string)[]) {
     this.parts.push(...parts.map(partOf));
   }
-  prepend(part: Part) {
+  prepend(part: FakeElement) {
     this.parts.unshift(part);
   }
-  replaceChildren(...parts: Part[]) {
+  replaceChildren(...parts: FakeElement[]) {
     this.parts = parts;
   }
   addEventListener() {}
-  all(): Part[] {
+  all(): FakeElement[] {
     return [this, ...this.parts.flatMap((part) => part.all())];
   }
 }
-const partOf = (part: Part | string) => (typeof part === 'string' ? new Part('#text', part) : part);
+const partOf = (part: FakeElement | string) =>
+  typeof part === 'string' ? new FakeElement('#text', part) : part;
 
 /** Runs the page with `fetch` as its server. The returned `refresh` triggers the page's periodic update. */
 function open(fetch: (path: string) => Response, redeployments: readonly object[] = []) {
   const html = readFileSync(new URL('./index.html', import.meta.url), 'utf8');
   const script = /<script>([\s\S]*)<\/script>/.exec(html)![1]!;
-  const byId = new Map<string, Part>();
+  const byId = new Map<string, FakeElement>();
   const intervals: (() => void)[] = [];
   const context = createContext({
     document: {
-      getElementById: (id: string) => byId.get(id) ?? byId.set(id, new Part(id)).get(id),
-      createElement: (tag: string) => new Part(tag),
-      createTextNode: (text: string) => new Part('#text', text),
+      getElementById: (id: string) => byId.get(id) ?? byId.set(id, new FakeElement(id)).get(id),
+      createElement: (tag: string) => new FakeElement(tag),
+      createTextNode: (text: string) => new FakeElement('#text', text),
     },
     location: { hash: '#token=t' },
     fetch: async (path: string) =>
@@ -110,13 +111,13 @@ it('loads the diagram only while it is open, as an image that cannot run scripts
 
 it('shows redeployments', async () => {
   const times = { askedMs: 1_000, acceptedMs: 1_000, servingMs: 2_500, goneMs: 1_012 };
-  const told = { cause: 'evidence', askedBy: 'bootstrap-1@1', attempts: 2, times };
+  const details = { cause: 'evidence', askedBy: 'bootstrap-1@1', attempts: 2, times };
   const page = open(
     (path) => {
       if (path === '/v1/clusters') return Response.json([{ name: 'bees', uid: 'u1' }]);
       return path.includes('/stream') ? new Response(eventOf('elected')) : Response.json({ term: 0 });
     },
-    [{ id: 'peer-1@2', state: 'complete', ...told }],
+    [{ id: 'peer-1@2', state: 'complete', ...details }],
   );
   await vi.waitFor(() =>
     expect(page.part('redeployments').textContent).toBe(

@@ -8,7 +8,7 @@ import { controlApiNode, originOf, type StampedEvent } from '@skep/contract';
  * - `alive`: joined and not known to be dead.
  * - `fenced`: replaced, but not yet confirmed to be gone.
  */
-export type Phase = 'coming' | 'alive' | 'fenced';
+export type Phase = 'starting' | 'alive' | 'fenced';
 
 /**
  * One phase of a machine's lifetime. Rows are log indexes. `fromRow` is -1 if the phase began before the log.
@@ -80,7 +80,7 @@ class Lives {
         break;
       case 'node-joined':
         this.#begin(slot, generation, row);
-        if (this.#phase(slot, generation) === 'coming') this.#enter(slot, generation, 'alive', row);
+        if (this.#phase(slot, generation) === 'starting') this.#enter(slot, generation, 'alive', row);
         break;
       case 'node-dead':
       case 'node-removed':
@@ -116,7 +116,7 @@ class Lives {
     const key = `${slot}@${generation}`;
     if (this.#seen.has(key)) return;
     this.#seen.add(key);
-    this.#enter(slot, generation, 'coming', row);
+    this.#enter(slot, generation, 'starting', row);
   }
 
   #enter(slot: string, generation: number, phase: Phase, row: number): void {

@@ -5,11 +5,11 @@ import { adminToken, createWorld, viewerToken } from '../testing/world.ts';
 import { lanesOf, livesOf } from './lives.ts';
 import { spaceTimeDiagram } from './space-time.ts';
 
-type Told = readonly [kind: string, machine?: string, data?: ClusterEvent['data']];
+type EventSpec = readonly [kind: string, machine?: string, data?: ClusterEvent['data']];
 
 /** Builds events in merged order, with consecutive Lamport timestamps. */
-function log(...told: readonly Told[]): ClusterEvent[] {
-  return told.map(([kind, machine, data = {}], index) => {
+function log(...details: readonly EventSpec[]): ClusterEvent[] {
+  return details.map(([kind, machine, data = {}], index) => {
     const [slot, generation] = machine?.split('@') ?? [];
     return {
       sequence: index + 1,
@@ -57,12 +57,12 @@ describe('machine lifetimes', () => {
     expect(
       livesOf(events).map(({ generation, phase, fromRow, toRow }) => [generation, phase, fromRow, toRow]),
     ).toEqual([
-      [1, 'coming', 0, 1],
+      [1, 'starting', 0, 1],
       [1, 'alive', 1, 3],
       [1, 'fenced', 3, 4],
-      [2, 'coming', 3, 6],
+      [2, 'starting', 3, 6],
       [2, 'alive', 6, 7],
-      [3, 'coming', 8, 9],
+      [3, 'starting', 8, 9],
     ]);
   });
 
@@ -77,7 +77,7 @@ describe('machine lifetimes', () => {
       { slot: 'bootstrap-2', generation: 4, phase: 'alive', fromRow: -1, toRow: 1 },
       { slot: 'bootstrap-1', generation: 1, phase: 'alive', fromRow: -1, toRow: 3 },
       { slot: 'bootstrap-1', generation: 1, phase: 'fenced', fromRow: 3, toRow: 4 },
-      { slot: 'bootstrap-1', generation: 2, phase: 'coming', fromRow: 3, toRow: 4 },
+      { slot: 'bootstrap-1', generation: 2, phase: 'starting', fromRow: 3, toRow: 4 },
     ]);
   });
 

@@ -22,7 +22,7 @@ const timeX = 16;
 const stampX = 150;
 const firstLaneX = 180;
 const textWidth = 660;
-const longestText = 100;
+const maxTextLength = 100;
 /** Arrows that span more rows than this are drawn faintly. */
 const nearRows = 40;
 
@@ -31,7 +31,7 @@ svg{--ink:#1c1917;--soft:#78716c;--line:#d6d3d1;--page:#fafaf9;--membership:#256
 @media (prefers-color-scheme:dark){svg{--ink:#f5f5f4;--soft:#a8a29e;--line:#44403c;--page:#171412;--membership:#60a5fa;--death:#f87171;--leadership:#f59e0b;--redeployment:#4ade80;--other:#a8a29e}}
 text{font:12px system-ui,sans-serif;fill:var(--ink)}.soft{fill:var(--soft)}.count{font-variant-numeric:tabular-nums;text-anchor:end}.title{font-size:16px;font-weight:600}
 .page{fill:var(--page)}.guide{stroke:var(--line);stroke-width:1}.band{fill:var(--ink);opacity:.03}
-.alive{stroke:var(--ink);stroke-width:3}.coming{stroke:var(--ink);stroke-width:2;stroke-dasharray:2 4}.fenced{stroke:var(--death);stroke-width:3;stroke-dasharray:7 4}
+.alive{stroke:var(--ink);stroke-width:3}.starting{stroke:var(--ink);stroke-width:2;stroke-dasharray:2 4}.fenced{stroke:var(--death);stroke-width:3;stroke-dasharray:7 4}
 .about{fill:var(--page);stroke:var(--soft)}.arrow{fill:none;stroke-width:1.5;opacity:.75}.far{opacity:.35}
 .membership{--is:var(--membership)}.death{--is:var(--death)}.leadership{--is:var(--leadership)}.redeployment{--is:var(--redeployment)}.other{--is:var(--other)}
 circle.dot,.head{fill:var(--is)}.arrow{stroke:var(--is)}tspan.kind{fill:var(--is);font-weight:600}`;
@@ -114,7 +114,7 @@ function legend(): string[] {
   ];
   const lines: readonly (readonly [string, string])[] = [
     ['alive', 'alive'],
-    ['coming', 'starting'],
+    ['starting', 'starting'],
     ['fenced', 'replaced, not gone yet'],
   ];
   const parts: string[] = [];
@@ -196,7 +196,7 @@ function described(event: ClusterEvent): string {
 
 function rowText(event: ClusterEvent, x: number, y: number): string {
   const [machine, data] = [machineOf(event), dataOf(event)];
-  const room = longestText - machine.length - event.kind.length;
+  const room = maxTextLength - machine.length - event.kind.length;
   const shown = data.length > room ? `${data.slice(0, Math.max(0, room - 1))}…` : data;
   return `<text x="${x}" y="${y}">${escaped(machine)}<tspan class="kind">${escaped(event.kind)}</tspan> <tspan class="soft">${escaped(shown)}</tspan></text>`;
 }

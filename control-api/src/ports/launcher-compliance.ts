@@ -8,7 +8,7 @@ import {
   machineRef,
 } from './launcher.ts';
 
-export type Behaviour = 'lives' | 'ignores being told to end' | 'ends at once';
+export type Behaviour = 'runs' | 'ignores-stop' | 'exits';
 
 export interface LauncherWorld {
   readonly launcher: Launcher;
@@ -48,11 +48,11 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
     });
     afterEach(() => world.close());
 
-    const promise = (name: string, body: () => Promise<void>) =>
+    const test = (name: string, body: () => Promise<void>) =>
       it(name, () => (world.run === undefined ? body() : world.run(body)));
     const ref = (attempt = 1): MachineRef =>
       machineRef(world.compute, { clusterUid, slot: 'peer-1', generation: 1, attempt });
-    async function request(machine = ref(), behaviour: Behaviour = 'lives'): Promise<LaunchRequest> {
+    async function request(machine = ref(), behaviour: Behaviour = 'runs'): Promise<LaunchRequest> {
       const [addresses] = await launcher.allocate(1, [], { clusterUid });
       const { slot, generation, attempt } = machine;
       const config: LaunchRequest['config'] = {
@@ -76,7 +76,7 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
     }
     const names = async (from = launcher) => (await from.list(clusterUid)).map((machine) => machine.name);
 
-    promise('allocates distinct addresses that are not taken', async () => {
+    test('allocates distinct addresses that are not taken', async () => {
       const first = await launcher.allocate(5, [], { clusterUid });
       const all = [...first, ...(await launcher.allocate(5, first, { clusterUid }))];
       const texts = all.flatMap(({ listen, ringPort, healthPort }) =>
@@ -85,44 +85,44 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
       expect(new Set(texts).size).toBe(30);
     });
 
-    promise('creates one machine per token, across repeated launches and restarts', async () => {
-      const asked = await request();
-      const [first, second] = await Promise.all([launcher.launch(asked), launcher.launch(asked)]);
+    test('creates one machine per token, across repeated launches and restarts', async () => {
+      const launch = await request();
+      const [first, second] = await Promise.all([launcher.launch(launch), launcher.launch(launch)]);
       expect(second.name).toBe(first.name);
-      expect((await launcher.launch(asked)).name).toBe(first.name);
+      expect((await launcher.launch(launch)).name).toBe(first.name);
       const next = world.restart();
-      expect((await next.launch(asked)).name).toBe(first.name);
+      expect((await next.launch(launch)).name).toBe(first.name);
       expect(await names(next)).toEqual([first.name]);
-      await next.stop(asked.machine, { graceMs: 5_000 });
+      await next.stop(launch.machine, { graceMs: 5_000 });
       expect(await names(next)).toEqual([]);
     });
 
-    promise('stops a machine and reports its exit', async () => {
-      const asked = await request();
-      await launcher.launch(asked);
-      await launcher.stop(asked.machine, { graceMs: 5_000 });
+    test('stops a machine and reports its exit', async () => {
+      const launch = await request();
+      await launcher.launch(launch);
+      await launcher.stop(launch.machine, { graceMs: 5_000 });
       expect(await launcher.list()).toEqual([]);
       await world.until(() => exits.length > 0);
-      expect(exits.map(({ machine }) => machine)).toEqual([asked.machine]);
-      await launcher.stop(asked.machine, { graceMs: 5_000 });
+      expect(exits.map(({ machine }) => machine)).toEqual([launch.machine]);
+      await launcher.stop(launch.machine, { graceMs: 5_000 });
     });
 
-    promise('kills a machine that ignores the stop request', async () => {
-      const asked = await request(ref(), 'ignores being told to end');
-      await launcher.launch(asked);
-      await launcher.stop(asked.machine, { graceMs: 50 });
+    test('kills a machine that ignores the stop request', async () => {
+      const launch = await request(ref(), 'ignores-stop');
+      await launcher.launch(launch);
+      await launcher.stop(launch.machine, { graceMs: 50 });
       expect(await launcher.list()).toEqual([]);
     });
 
-    promise('never launches a token that was stopped first, even after a restart', async () => {
-      const asked = await request();
-      await launcher.stop(asked.machine, { graceMs: 0 });
-      await launcher.stop(asked.machine, { graceMs: 0 });
-      await expect(launcher.launch(asked)).rejects.toMatchObject({ code: 'called-off' });
-      await expect(world.restart().launch(asked)).rejects.toMatchObject({ code: 'called-off' });
+    test('never launches a token that was stopped first, even after a restart', async () => {
+      const launch = await request();
+      await launcher.stop(launch.machine, { graceMs: 0 });
+      await launcher.stop(launch.machine, { graceMs: 0 });
+      await expect(launcher.launch(launch)).rejects.toMatchObject({ code: 'called-off' });
+      await expect(world.restart().launch(launch)).rejects.toMatchObject({ code: 'called-off' });
     });
 
-    promise('reports a machine that is killed or exits, and does not relaunch it', async () => {
+    test('reports a machine that is killed or exits, and does not relaunch it', async () => {
       const killed = await request();
       const { name } = await launcher.launch(killed);
       await launcher.kill(killed.machine);
@@ -133,12 +133,12 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
       expect((await launcher.launch(killed)).name).toBe(name);
       await world.until(() => exits.length > 1);
       expect(await names()).toEqual([]);
-      await launcher.launch(await request(ref(2), 'ends at once'));
+      await launcher.launch(await request(ref(2), 'exits'));
       await world.until(() => exits.length > 2);
       expect(exits[2]?.machine.attempt).toBe(2);
     });
 
-    promise('allocates a separate IP address for each slot on request', async () => {
+    test('allocates a separate IP address for each slot on request', async () => {
       if (world.ownHosts === false) return;
       const own = { clusterUid, ownHosts: true };
       const first = await launcher.allocate(3, [], own);
@@ -146,38 +146,38 @@ export function describeLauncher(name: string, make: () => Promise<LauncherWorld
       expect(new Set(all.map(({ listen }) => listen.host)).size).toBe(6);
     });
 
-    promise('keeps a paused machine alive, and can resume and stop it after a restart', async () => {
+    test('keeps a paused machine alive, and can resume and stop it after a restart', async () => {
       if (launcher.pause === undefined) return;
-      const asked = await request();
-      await launcher.pause(asked.machine);
-      const { name } = await launcher.launch(asked);
-      await world.until(() => world.isRunning(asked.machine));
-      await launcher.pause(asked.machine);
-      await launcher.pause(asked.machine);
-      await world.until(async () => !(await world.isRunning(asked.machine)));
+      const launch = await request();
+      await launcher.pause(launch.machine);
+      const { name } = await launcher.launch(launch);
+      await world.until(() => world.isRunning(launch.machine));
+      await launcher.pause(launch.machine);
+      await launcher.pause(launch.machine);
+      await world.until(async () => !(await world.isRunning(launch.machine)));
       expect(await names()).toEqual([name]);
       const next = world.restart();
-      await next.resume!(asked.machine);
-      await world.until(() => world.isRunning(asked.machine));
-      await next.pause!(asked.machine);
-      await next.stop(asked.machine, { graceMs: 50 });
+      await next.resume!(launch.machine);
+      await world.until(() => world.isRunning(launch.machine));
+      await next.pause!(launch.machine);
+      await next.stop(launch.machine, { graceMs: 50 });
       expect(await names(next)).toEqual([]);
-      await next.resume!(asked.machine);
+      await next.resume!(launch.machine);
     });
 
-    promise('reports exits of machines that were launched before a restart', async () => {
-      const asked = await request();
-      await launcher.launch(asked);
+    test('reports exits of machines that were launched before a restart', async () => {
+      const launch = await request();
+      await launcher.launch(launch);
       const next = world.restart();
-      const told: MachineExit[] = [];
-      next.watch((exit) => told.push(exit));
+      const reported: MachineExit[] = [];
+      next.watch((exit) => reported.push(exit));
       expect(await next.list()).toHaveLength(1);
-      await next.kill(asked.machine);
-      await world.until(() => told.length > 0);
-      expect(told[0]?.machine).toEqual(asked.machine);
+      await next.kill(launch.machine);
+      await world.until(() => reported.length > 0);
+      expect(reported[0]?.machine).toEqual(launch.machine);
     });
 
-    promise('tolerates unknown machines and clusters', async () => {
+    test('tolerates unknown machines and clusters', async () => {
       await launcher.kill(ref());
       expect(await launcher.logs(ref(), 100)).toBe('');
       await launcher.forget(clusterUid);

@@ -73,7 +73,7 @@ export interface Launcher {
    */
   readonly modelsNetwork?: boolean;
   /** Max number of concurrent launches and stops. @default 32 */
-  readonly mostAtOnce?: number;
+  readonly maxConcurrency?: number;
   /**
    * Returns distinct, free addresses for `count` new slots, excluding `taken`. With `ownHosts`, each slot
    * gets its own IP address. `zones` lists the preferred zone of each slot, which the runner uses if it can.

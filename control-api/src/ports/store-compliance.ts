@@ -110,14 +110,14 @@ export function describeStore(name: string, make: () => StoreWorld | Promise<Sto
     });
 
     it('notifies subscribers of commits until they unsubscribe', async () => {
-      const told: string[] = [];
-      const leave = store.subscribe('u', () => told.push('u'));
-      store.subscribe('v', () => told.push('v'));
+      const emitted: string[] = [];
+      const unsubscribe = store.subscribe('u', () => emitted.push('u'));
+      store.subscribe('v', () => emitted.push('v'));
       await store.commit([], [event('u', 'one'), event('u', 'two')]);
-      expect(told).toEqual(['u']);
-      leave();
+      expect(emitted).toEqual(['u']);
+      unsubscribe();
       await store.commit([], [event('u', 'three')]);
-      expect(told).toEqual(['u']);
+      expect(emitted).toEqual(['u']);
     });
 
     it('paginates events across commit boundaries', async () => {
@@ -160,8 +160,8 @@ export function describeStore(name: string, make: () => StoreWorld | Promise<Sto
         expectedVersion: 0,
         put: n < largeRows ? large : n,
       }));
-      const told = Array.from({ length: events }, (_, n) => event('u', `kind-${n}`));
-      expect(await store.commit(rows, told)).toBe(true);
+      const emitted = Array.from({ length: events }, (_, n) => event('u', `kind-${n}`));
+      expect(await store.commit(rows, emitted)).toBe(true);
       expect(await store.list('large/')).toHaveLength(writes);
       expect((await store.get('large/0'))?.value).toBe(large);
       expect(await store.read('u', 0, events + 1)).toHaveLength(events);

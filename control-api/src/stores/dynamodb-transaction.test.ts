@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { commitLimits } from '../ports/store.ts';
-import { judgeCancellation, judgeFailure, transactionOf } from './dynamodb-transaction.ts';
+import { classifyCancellation, classifyFailure, transactionOf } from './dynamodb-transaction.ts';
 import type { EncodedCommit } from './encoded-commit.ts';
 
 const commit: EncodedCommit = {
@@ -72,7 +72,7 @@ describe('a commit as a transaction', () => {
 });
 
 it('the largest allowed commit fits into one transaction, for any event sizes', () => {
-  const mostActions = 100;
+  const maxActions = 100;
   const heads = new Map(['u', 'v'].map((uid) => [uid, { sequence: 0, lamport: 0 }]));
   const writes = Array.from({ length: commitLimits.writes }, (_, n) => ({
     key: `a/${n}`,
@@ -92,7 +92,7 @@ it('the largest allowed commit fits into one transaction, for any event sizes', 
         return left < 0 ? [] : [{ clusterUid, lamport: 1, text: 'x'.repeat(length) }];
       });
       const { items } = transactionOf('table', { writes, events }, heads);
-      expect(items.length).toBeLessThanOrEqual(mostActions);
+      expect(items.length).toBeLessThanOrEqual(maxActions);
     }),
     { numRuns: 50 },
   );
@@ -112,7 +112,7 @@ describe('error classification', () => {
     ['refused', ['None', 'ItemCollectionSizeLimitExceeded', 'None']],
   ] as const)('returns %s for the cancellation reasons %j', (meaning, codes) => {
     expect(
-      judgeCancellation(
+      classifyCancellation(
         codes.map((Code) => ({ Code })),
         transaction,
       ),
@@ -129,7 +129,7 @@ describe('error classification', () => {
     ['refused', 'AccessDeniedException', 400],
     ['refused', 'ValidationException', 400],
   ] as const)('returns %s for %s', (meaning, name, httpStatusCode) => {
-    expect(judgeFailure({ name, $metadata: httpStatusCode === undefined ? {} : { httpStatusCode } })).toBe(
+    expect(classifyFailure({ name, $metadata: httpStatusCode === undefined ? {} : { httpStatusCode } })).toBe(
       meaning,
     );
   });

@@ -5,7 +5,7 @@ import { headKey, journalPartition, partitionOf, sequenceKey } from './dynamodb-
 import type { EncodedCommit, EncodedEvent, EncodedWrite } from './encoded-commit.ts';
 
 /** An item holds at most 400 KB, including its keys and other attributes. */
-const mostEventTextBytes = 380_000;
+const maxEventTextBytes = 380_000;
 const encoder = new TextEncoder();
 
 export interface JournalGrowth {
@@ -93,7 +93,7 @@ function eventItems(
     const bytes = encoder.encode(text).length + 1;
     if (bytes > roomBytes) {
       packs.push([]);
-      roomBytes = mostEventTextBytes;
+      roomBytes = maxEventTextBytes;
     }
     packs.at(-1)!.push(text);
     roomBytes -= bytes;
@@ -122,7 +122,7 @@ function eventItems(
 export type Cancellation = 'row-changed' | 'journal-moved' | 'busy' | 'refused';
 
 const conditionFailed = 'ConditionalCheckFailed';
-const passing: readonly (string | undefined)[] = [
+const transientCodes: readonly (string | undefined)[] = [
   'TransactionConflict',
   'ThrottlingError',
   'ProvisionedThroughputExceeded',
@@ -130,14 +130,14 @@ const passing: readonly (string | undefined)[] = [
 ];
 
 /** `reasons` are in the order of the transaction's items. */
-export function judgeCancellation(
+export function classifyCancellation(
   reasons: readonly CancellationReason[],
   { rowCount }: Transaction,
 ): Cancellation {
   const codes = reasons.map(({ Code }) => Code);
   if (codes.slice(0, rowCount).includes(conditionFailed)) return 'row-changed';
   if (codes.slice(rowCount).includes(conditionFailed)) return 'journal-moved';
-  return codes.some((code) => passing.includes(code)) ? 'busy' : 'refused';
+  return codes.some((code) => transientCodes.includes(code)) ? 'busy' : 'refused';
 }
 
 /**
@@ -146,7 +146,7 @@ export function judgeCancellation(
  * - `unknown`: the call may have succeeded. Retry it with the same idempotency token.
  * - `refused`: the call had no effect, and a retry would fail too.
  */
-export function judgeFailure(error: unknown): 'busy' | 'unknown' | 'refused' {
+export function classifyFailure(error: unknown): 'busy' | 'unknown' | 'refused' {
   const { name, $metadata } = error as { name?: string; $metadata?: { httpStatusCode?: number } };
   if (name !== undefined && busyErrors.includes(name)) return 'busy';
   if (name === 'TransactionInProgressException') return 'unknown';

@@ -25,7 +25,12 @@ import type { Clock, Random } from '@skep/p2p-core/host';
 import { type Journal, type JournalHead, journalCapacity } from '../ports/journal.ts';
 import { type Json, type NewEvent, type Row, type Store, StoreError, type Write } from '../ports/store.ts';
 import { headKey, journalPartition, partitionOf, partitionOfAll, sequenceKey } from './dynamodb-keys.ts';
-import { judgeCancellation, judgeFailure, type Transaction, transactionOf } from './dynamodb-transaction.ts';
+import {
+  classifyCancellation,
+  classifyFailure,
+  type Transaction,
+  transactionOf,
+} from './dynamodb-transaction.ts';
 import { type EncodedCommit, encodeCommit } from './encoded-commit.ts';
 import { Subscribers } from './subscribers.ts';
 
@@ -37,16 +42,16 @@ export interface DynamoDbStoreComponents {
 export interface DynamoDbStoreOptions {
   readonly table: string;
   /** Receives errors from background work. */
-  readonly onTrouble?: (message: string) => void;
+  readonly onError?: (message: string) => void;
 }
 
 type Item = Record<string, AttributeValue>;
 
 const emptyHead: JournalHead = { sequence: 0, lamport: 0 };
 /** With backoff, these attempts take about ten seconds. */
-const mostAttempts = 12;
+const maxAttempts = 12;
 const firstWaitMs = 20;
-const longestWaitMs = 2_000;
+const maxWaitMs = 2_000;
 const tokenBytes = 16;
 /** The max number of items per BatchWriteItem call. */
 const batchSize = 25;
@@ -58,7 +63,7 @@ export class DynamoDbStore implements Store, Journal {
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #table: string;
-  readonly #onTrouble: (message: string) => void;
+  readonly #onError: (message: string) => void;
   readonly #subscribers = new Subscribers();
   /** Cached journal heads. A commit with a stale head fails, reads the head again and retries. */
   readonly #heads = new Map<string, JournalHead>();
@@ -69,7 +74,7 @@ export class DynamoDbStore implements Store, Journal {
     this.#clock = host.clock;
     this.#random = host.random;
     this.#table = options.table;
-    this.#onTrouble = options.onTrouble ?? (() => undefined);
+    this.#onError = options.onError ?? (() => undefined);
   }
 
   async get(key: string): Promise<Row | undefined> {
@@ -97,7 +102,7 @@ export class DynamoDbStore implements Store, Journal {
         this.#trim(clusterUid, after.sequence - journalCapacity);
       }
     }
-    this.#subscribers.tell(events);
+    this.#subscribers.notify(events);
     return true;
   }
 
@@ -147,15 +152,12 @@ export class DynamoDbStore implements Store, Journal {
       } catch (error) {
         const verdict =
           error instanceof TransactionCanceledException
-            ? judgeCancellation(error.CancellationReasons ?? [], transaction)
-            : judgeFailure(error);
+            ? classifyCancellation(error.CancellationReasons ?? [], transaction)
+            : classifyFailure(error);
         if (verdict === 'row-changed') return undefined;
         if (verdict === 'refused') throw failed('rejected the write', error);
-        if (attempt === mostAttempts) {
-          throw failed(
-            verdict === 'unknown' ? 'did not confirm the write' : 'is too busy to write',
-            error,
-          );
+        if (attempt === maxAttempts) {
+          throw failed(verdict === 'unknown' ? 'did not confirm the write' : 'is too busy to write', error);
         }
         if (verdict === 'journal-moved') {
           for (const { clusterUid } of transaction.growths) this.#heads.delete(clusterUid);
@@ -175,7 +177,7 @@ export class DynamoDbStore implements Store, Journal {
   }
 
   async #item(pk: string, sk: string): Promise<Item | undefined> {
-    const { Item } = await this.#reading(() =>
+    const { Item } = await this.#withRetries(() =>
       this.#client.send(
         new GetItemCommand({
           TableName: this.#table,
@@ -188,17 +190,17 @@ export class DynamoDbStore implements Store, Journal {
   }
 
   /** Yields the matching items of one partition, sorted by `sk`. */
-  async *#query(pk: string, which: Which): AsyncGenerator<Item> {
+  async *#query(pk: string, query: QueryOptions): AsyncGenerator<Item> {
     let ExclusiveStartKey: Item | undefined;
     do {
-      const page = await this.#reading(() =>
+      const page = await this.#withRetries(() =>
         this.#client.send(
           new QueryCommand({
             TableName: this.#table,
             ConsistentRead: true,
-            ...which,
-            KeyConditionExpression: ['pk = :pk', which.KeyConditionExpression].filter(Boolean).join(' AND '),
-            ExpressionAttributeValues: { ...which.ExpressionAttributeValues, ':pk': { S: pk } },
+            ...query,
+            KeyConditionExpression: ['pk = :pk', query.KeyConditionExpression].filter(Boolean).join(' AND '),
+            ExpressionAttributeValues: { ...query.ExpressionAttributeValues, ':pk': { S: pk } },
             ...(ExclusiveStartKey && { ExclusiveStartKey }),
           }),
         ),
@@ -212,7 +214,7 @@ export class DynamoDbStore implements Store, Journal {
   async *#scan(prefix: string): AsyncGenerator<Item> {
     let ExclusiveStartKey: Item | undefined;
     do {
-      const page = await this.#reading(() =>
+      const page = await this.#withRetries(() =>
         this.#client.send(
           new ScanCommand({
             TableName: this.#table,
@@ -236,7 +238,7 @@ export class DynamoDbStore implements Store, Journal {
     const old = this.#query(journalPartition(clusterUid), { ...between(1, upTo), ...onlyKeys });
     const done = this.#removeAll(old)
       // The next trim deletes any events that remain.
-      .catch((error) => this.#onTrouble(`could not delete old events: ${String(error)}`))
+      .catch((error) => this.#onError(`could not delete old events: ${String(error)}`))
       .finally(() => this.#trimming.delete(done));
     this.#trimming.add(done);
   }
@@ -256,23 +258,23 @@ export class DynamoDbStore implements Store, Journal {
   async #removeBatch(keys: readonly Item[]): Promise<void> {
     let left = keys.map((Key) => ({ DeleteRequest: { Key } }));
     for (let attempt = 1; ; attempt++) {
-      const { UnprocessedItems } = await this.#reading(() =>
+      const { UnprocessedItems } = await this.#withRetries(() =>
         this.#client.send(new BatchWriteItemCommand({ RequestItems: { [this.#table]: left } })),
       );
       left = (UnprocessedItems?.[this.#table] ?? []) as typeof left;
       if (left.length === 0) return;
-      if (attempt === mostAttempts) throw new StoreError('the table is too busy to remove items');
+      if (attempt === maxAttempts) throw new StoreError('the table is too busy to remove items');
       await this.#wait(attempt);
     }
   }
 
   /** Runs an idempotent call and retries it after transient errors. Rejects with `StoreError`. */
-  async #reading<T>(call: () => Promise<T>): Promise<T> {
+  async #withRetries<T>(call: () => Promise<T>): Promise<T> {
     for (let attempt = 1; ; attempt++) {
       try {
         return await call();
       } catch (error) {
-        if (judgeFailure(error) === 'refused' || attempt === mostAttempts)
+        if (classifyFailure(error) === 'refused' || attempt === maxAttempts)
           throw failed('is unavailable', error);
         await this.#wait(attempt);
       }
@@ -280,7 +282,7 @@ export class DynamoDbStore implements Store, Journal {
   }
 
   #wait(attempt: number): Promise<void> {
-    const ceilingMs = Math.min(longestWaitMs, firstWaitMs * 2 ** attempt);
+    const ceilingMs = Math.min(maxWaitMs, firstWaitMs * 2 ** attempt);
     return new Promise((resolve) => this.#clock.setTimer(this.#random.float() * ceilingMs, resolve));
   }
 
@@ -289,11 +291,11 @@ export class DynamoDbStore implements Store, Journal {
   }
 }
 
-type Which = Partial<QueryCommandInput>;
+type QueryOptions = Partial<QueryCommandInput>;
 
-const onlyKeys: Which = { ProjectionExpression: 'pk, sk' };
+const onlyKeys: QueryOptions = { ProjectionExpression: 'pk, sk' };
 
-function startingWith(prefix: string): Which {
+function startingWith(prefix: string): QueryOptions {
   return {
     KeyConditionExpression: 'begins_with(sk, :prefix)',
     ExpressionAttributeValues: { ':prefix': { S: prefix } },
@@ -301,7 +303,7 @@ function startingWith(prefix: string): Which {
 }
 
 /** Selects the items whose last event has a sequence number in this inclusive range. */
-function between(from: number, to = Number.MAX_SAFE_INTEGER): Which {
+function between(from: number, to = Number.MAX_SAFE_INTEGER): QueryOptions {
   return {
     KeyConditionExpression: 'sk BETWEEN :from AND :to',
     ExpressionAttributeValues: { ':from': { S: sequenceKey(from) }, ':to': { S: sequenceKey(to) } },
@@ -318,18 +320,20 @@ function rowOf(item: Item): Row {
 
 function text(item: Item, attribute: string): string {
   const value = item[attribute]?.S;
-  if (value === undefined) throw notOurs(item, attribute);
+  if (value === undefined) throw invalidItem(item, attribute);
   return value;
 }
 
 function number(item: Item, attribute: string): number {
   const value = item[attribute]?.N;
-  if (value === undefined) throw notOurs(item, attribute);
+  if (value === undefined) throw invalidItem(item, attribute);
   return Number(value);
 }
 
-function notOurs({ pk, sk }: Item, attribute: string): StoreError {
-  return new StoreError(`the item ${pk?.S} ${sk?.S} has no ${attribute}: use a table that holds only Skep's data`);
+function invalidItem({ pk, sk }: Item, attribute: string): StoreError {
+  return new StoreError(
+    `the item ${pk?.S} ${sk?.S} has no ${attribute}: use a table that holds only Skep's data`,
+  );
 }
 
 function failed(what: string, error: unknown): StoreError {

@@ -21,14 +21,14 @@ export interface EncodedCommit {
   readonly events: readonly EncodedEvent[];
 }
 
-const mostBytesACharacter = 3;
+const maxBytesPerCodeUnit = 3;
 const encoder = new TextEncoder();
 
 /** Throws `RangeError` if the commit exceeds `commitLimits` or contains a row twice. */
 export function encodeCommit(writes: readonly Write[], events: readonly NewEvent[]): EncodedCommit {
-  refuseAbove(commitLimits.writes, writes.length, 'rows');
-  refuseAbove(commitLimits.events, events.length, 'events');
-  refuseAbove(
+  checkLimit(commitLimits.writes, writes.length, 'rows');
+  checkLimit(commitLimits.events, events.length, 'events');
+  checkLimit(
     commitLimits.clusters,
     new Set(events.map(({ clusterUid }) => clusterUid)).size,
     'clusters with events',
@@ -50,9 +50,9 @@ export function encodeCommit(writes: readonly Write[], events: readonly NewEvent
   };
   const texts = [...encoded.writes, ...encoded.events].flatMap(({ text }) => text ?? []);
   for (const text of texts) {
-    refuseAbove(commitLimits.valueBytes, bytesOf([text], commitLimits.valueBytes), 'bytes in a row or event');
+    checkLimit(commitLimits.valueBytes, bytesOf([text], commitLimits.valueBytes), 'bytes in a row or event');
   }
-  refuseAbove(commitLimits.bytes, bytesOf(texts, commitLimits.bytes), 'bytes');
+  checkLimit(commitLimits.bytes, bytesOf(texts, commitLimits.bytes), 'bytes');
   return encoded;
 }
 
@@ -60,13 +60,13 @@ export function encodeCommit(writes: readonly Write[], events: readonly NewEvent
  * Returns the total UTF-8 length. To save time, returns an upper bound instead if that is within
  * `limitBytes`.
  */
-function bytesOf(texts: readonly string[], enoughBytes: number): number {
-  const mostBytes = texts.reduce((sum, text) => sum + text.length * mostBytesACharacter, 0);
-  if (mostBytes <= enoughBytes) return mostBytes;
+function bytesOf(texts: readonly string[], limitBytes: number): number {
+  const maxBytes = texts.reduce((sum, text) => sum + text.length * maxBytesPerCodeUnit, 0);
+  if (maxBytes <= limitBytes) return maxBytes;
   return texts.reduce((sum, text) => sum + encoder.encode(text).length, 0);
 }
 
-function refuseAbove(most: number, found: number, what: string): void {
-  if (found > most)
-    throw new RangeError(`a commit may have at most ${most} ${what}, but this one has ${found}: split it`);
+function checkLimit(max: number, found: number, what: string): void {
+  if (found > max)
+    throw new RangeError(`a commit may have at most ${max} ${what}, but this one has ${found}: split it`);
 }

@@ -41,7 +41,7 @@ export class MemoryStore implements Store, Journal {
       else if (text !== undefined) this.#rows.set(key, { version: expectedVersion + 1, text });
     }
     for (const event of events) this.#append(event);
-    this.#subscribers.tell(events);
+    this.#subscribers.notify(events);
     return true;
   }
 

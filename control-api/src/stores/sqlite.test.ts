@@ -60,16 +60,16 @@ describe('SqliteStore on disk', () => {
         process.stdout.write(n + '\\n');
       }`;
     const child = spawn(process.execPath, ['--input-type=module', '-e', program, path]);
-    let said = '';
+    let output = '';
     child.stdout.on('data', (data) => {
-      said += data;
-      if (said.split('\n').length > 30) child.kill('SIGKILL');
+      output += data;
+      if (output.split('\n').length > 30) child.kill('SIGKILL');
     });
     await once(child, 'close');
-    const answered = Number(said.trim().split('\n').at(-1));
+    const acknowledged = Number(output.trim().split('\n').at(-1));
     const store = new SqliteStore(path);
     const counted = Number((await store.get('n'))?.value);
-    expect(counted).toBeGreaterThanOrEqual(answered);
+    expect(counted).toBeGreaterThanOrEqual(acknowledged);
     expect((await store.head('u')).sequence).toBe(counted);
     store.close();
   });

@@ -75,7 +75,7 @@ export class SqliteStore implements Store, Journal {
         throw error;
       }
     });
-    if (committed) this.#subscribers.tell(events);
+    if (committed) this.#subscribers.notify(events);
     return committed;
   }
 

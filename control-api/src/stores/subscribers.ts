@@ -20,7 +20,7 @@ export class Subscribers {
   }
 
   /** Calls the subscribers of each cluster that appears in `events`, once each. */
-  tell(events: readonly NewEvent[]): void {
+  notify(events: readonly NewEvent[]): void {
     for (const uid of new Set(events.map((event) => event.clusterUid))) {
       for (const { call } of [...(this.#byCluster.get(uid) ?? [])]) call();
     }

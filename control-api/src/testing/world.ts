@@ -31,7 +31,7 @@ export async function createWorld(seed = 1, options: Partial<ControlApiOptions> 
         version: '1.2.3',
         baseUrl: () => 'http://10.9.9.9',
         masterSecret: new Uint8Array(32).fill(7),
-        onTrouble: (message) => troubles.push(message),
+        onError: (message) => troubles.push(message),
         ...options,
       },
     );

@@ -44,13 +44,13 @@ async function createFallbackApi(
   nodeHost: Host,
   environment: z.infer<typeof WatchdogEnvironment>,
 ): Promise<FallbackApi> {
-  const onTrouble = (message: string): void => console.error(message);
+  const onError = (message: string): void => console.error(message);
   const baseUrl = environment.SKEP_PUBLIC_URL;
   // Use the deployment's certificate and secrets, so that new machines can later join the real control API.
   const home = await openDeployment(
     nodeHost,
     { ...process.env, SKEP_NAME: new URL(baseUrl).hostname },
-    onTrouble,
+    onError,
   );
   const launcher = new AwsLauncher(
     { clock: nodeHost.clock, lambda: new LambdaClient(), sqs: new SQSClient() },
@@ -59,7 +59,7 @@ async function createFallbackApi(
       teardownFunction: environment.SKEP_TEARDOWN_FUNCTION,
       eventsQueue: environment.SKEP_EVENTS_QUEUE,
       subnets: environment.SKEP_SUBNETS,
-      onTrouble,
+      onError,
     },
   );
   const { store, adminToken, viewerToken, masterSecret, tls } = home;
@@ -74,7 +74,7 @@ async function createFallbackApi(
       ...(tls && { apiCertificate: tls.identity.certificate }),
       joinTimeoutMs,
       sharesStore: true,
-      onTrouble,
+      onError,
     },
   );
   return {

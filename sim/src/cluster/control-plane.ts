@@ -132,7 +132,7 @@ export class ControlPlane {
         version: 'simulated',
         baseUrl: () => `http://${controlAddress}:${port}`,
         masterSecret: new Uint8Array(32).fill(7),
-        onTrouble: (message) => log(`control API: ${message}`),
+        onError: (message) => log(`control API: ${message}`),
       },
     );
     await api.start();

@@ -18,9 +18,9 @@ describeLauncher('SimLauncher', async () => {
     compute,
     restart: () => new SimLauncher({ fleet, host: owner }),
     behaving: (request, behaviour) => {
-      if (behaviour === 'ignores being told to end') stubborn.add(request.machine.token);
+      if (behaviour === 'ignores-stop') stubborn.add(request.machine.token);
       // With nobody to report to, an orphan ends as soon as it may.
-      const config = { ...request.config, orphanMs: behaviour === 'ends at once' ? 1_000 : 86_400_000 };
+      const config = { ...request.config, orphanMs: behaviour === 'exits' ? 1_000 : 86_400_000 };
       return { ...request, config };
     },
     isRunning: ({ token }) => {

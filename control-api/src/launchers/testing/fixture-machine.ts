@@ -5,9 +5,9 @@ import { type LaunchRequest, machineRef } from '../../ports/launcher.ts';
 import { clusterUid, type LauncherWorld } from '../../ports/launcher-compliance.ts';
 
 /** The `uploadBytesPerSecond` value that selects each behaviour of the fake agent. */
-export const behaviours = { lives: 0, 'ignores being told to end': 1, 'ends at once': 3 } as const;
+export const behaviours = { runs: 0, 'ignores-stop': 1, exits: 3 } as const;
 
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 const pollMs = 10;
 
 /** The parts of `LauncherWorld` shared by all tests that run the fake agent in real time. */
@@ -17,7 +17,7 @@ export const fixtureWorld = {
     config: { ...request.config, uploadBytesPerSecond: behaviours[behaviour] },
   }),
   async until(condition) {
-    const deadline = performance.now() + patienceMs;
+    const deadline = performance.now() + timeoutMs;
     while (!(await condition())) {
       if (performance.now() > deadline) throw new Error('timed out waiting for the condition');
       await sleep(pollMs);

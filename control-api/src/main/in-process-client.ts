@@ -9,7 +9,7 @@ import type { ControlApi } from '../control-api.ts';
 const baseUrl = 'http://control-api.invalid';
 const remote = { host: '127.0.0.1', port: 0 };
 
-export function clientWithin(api: Pick<ControlApi, 'handler'>, token: string): ApiClient {
+export function inProcessClient(api: Pick<ControlApi, 'handler'>, token: string): ApiClient {
   return createApiClient({
     baseUrl,
     token,

@@ -1,14 +1,14 @@
 /** Combines requests that arrive within a few milliseconds, so that one call handles many machines. */
 import type { Clock } from '@skep/p2p-core/host';
 
-export interface GatheringOptions {
-  readonly mostAtOnce: number;
-  readonly gatherMs: number;
+export interface BatcherOptions {
+  readonly maxBatchSize: number;
+  readonly batchDelayMs: number;
   /** Rate limit: the min average time between items. Short bursts are allowed. @default 0 */
   readonly everyMs?: number;
 }
 
-interface Asked<Item, Result> {
+interface Pending<Item, Result> {
   readonly item: Item;
   readonly result: Promise<Result>;
   readonly resolve: (result: Result) => void;
@@ -16,12 +16,12 @@ interface Asked<Item, Result> {
 }
 
 /** Waiting items with the same key are sent once and share the result. */
-export class Gathering<Item, Result> {
+export class Batcher<Item, Result> {
   readonly #clock: Clock;
-  readonly #options: GatheringOptions;
+  readonly #options: BatcherOptions;
   readonly #keyOf: (item: Item) => string;
-  readonly #carryOut: (items: readonly Item[]) => Promise<readonly Result[]>;
-  readonly #waiting = new Map<string, Asked<Item, Result>>();
+  readonly #runBatch: (items: readonly Item[]) => Promise<readonly Result[]>;
+  readonly #waiting = new Map<string, Pending<Item, Result>>();
   #isScheduled = false;
   /** The time at which the items sent so far would finish if each took `everyMs`. */
   #busyUntilMs = 0;
@@ -31,50 +31,50 @@ export class Gathering<Item, Result> {
     components: {
       clock: Clock;
       keyOf: (item: Item) => string;
-      carryOut: (items: readonly Item[]) => Promise<readonly Result[]>;
+      runBatch: (items: readonly Item[]) => Promise<readonly Result[]>;
     },
-    options: GatheringOptions,
+    options: BatcherOptions,
   ) {
     this.#clock = components.clock;
     this.#keyOf = components.keyOf;
-    this.#carryOut = components.carryOut;
+    this.#runBatch = components.runBatch;
     this.#options = options;
   }
 
-  ask(item: Item): Promise<Result> {
+  add(item: Item): Promise<Result> {
     const key = this.#keyOf(item);
     const known = this.#waiting.get(key);
     if (known !== undefined) return known.result;
     const { promise: result, resolve, reject } = Promise.withResolvers<Result>();
     this.#waiting.set(key, { item, result, resolve, reject });
-    this.#schedule(this.#options.gatherMs);
+    this.#schedule(this.#options.batchDelayMs);
     return result;
   }
 
-  #schedule(leastMs: number): void {
+  #schedule(minDelayMs: number): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    const { mostAtOnce, everyMs = 0 } = this.#options;
-    const aheadMs = this.#busyUntilMs - this.#clock.now() - mostAtOnce * everyMs;
-    this.#clock.setTimer(Math.max(leastMs, aheadMs), () => this.#go());
+    const { maxBatchSize, everyMs = 0 } = this.#options;
+    const aheadMs = this.#busyUntilMs - this.#clock.now() - maxBatchSize * everyMs;
+    this.#clock.setTimer(Math.max(minDelayMs, aheadMs), () => this.#flush());
   }
 
-  #go(): void {
-    const { mostAtOnce, everyMs = 0 } = this.#options;
-    const some = [...this.#waiting].slice(0, mostAtOnce);
-    for (const [key] of some) this.#waiting.delete(key);
-    this.#busyUntilMs = Math.max(this.#busyUntilMs, this.#clock.now()) + some.length * everyMs;
-    void this.#carry(some.map(([, asked]) => asked));
+  #flush(): void {
+    const { maxBatchSize, everyMs = 0 } = this.#options;
+    const batch = [...this.#waiting].slice(0, maxBatchSize);
+    for (const [key] of batch) this.#waiting.delete(key);
+    this.#busyUntilMs = Math.max(this.#busyUntilMs, this.#clock.now()) + batch.length * everyMs;
+    void this.#run(batch.map(([, pending]) => pending));
     this.#isScheduled = false;
     if (this.#waiting.size > 0) this.#schedule(0);
   }
 
-  async #carry(some: readonly Asked<Item, Result>[]): Promise<void> {
+  async #run(batch: readonly Pending<Item, Result>[]): Promise<void> {
     try {
-      const results = await this.#carryOut(some.map(({ item }) => item));
-      for (const [index, { resolve }] of some.entries()) resolve(results[index]!);
+      const results = await this.#runBatch(batch.map(({ item }) => item));
+      for (const [index, { resolve }] of batch.entries()) resolve(results[index]!);
     } catch (error) {
-      for (const { reject } of some) reject(error);
+      for (const { reject } of batch) reject(error);
     }
   }
 }

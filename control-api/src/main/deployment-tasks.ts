@@ -7,25 +7,25 @@ import type { ControlApi } from '../control-api.ts';
 import { Heartbeat } from '../heartbeat.ts';
 import { Orders } from '../orders.ts';
 import type { Store } from '../ports/store.ts';
-import { clientWithin } from './client-within.ts';
+import { inProcessClient } from './in-process-client.ts';
 
-export interface DeploymentDutiesOptions {
+export interface DeploymentTasksOptions {
   readonly adminToken: string;
   readonly version: string;
-  readonly onTrouble: (message: string) => void;
+  readonly onError: (message: string) => void;
 }
 
-export class DeploymentDuties {
+export class DeploymentTasks {
   readonly #heartbeat: Heartbeat;
   readonly #orders: Orders;
 
   constructor(
     { host: { clock }, store, api }: { host: Host; store: Store; api: ControlApi },
-    { adminToken, version, onTrouble }: DeploymentDutiesOptions,
+    { adminToken, version, onError }: DeploymentTasksOptions,
   ) {
-    const client = clientWithin(api, adminToken);
-    this.#heartbeat = new Heartbeat({ clock, store }, { version, onTrouble, onReturn: () => api.refresh() });
-    this.#orders = new Orders({ clock, store, client }, { onTrouble });
+    const client = inProcessClient(api, adminToken);
+    this.#heartbeat = new Heartbeat({ clock, store }, { version, onError, onReturn: () => api.refresh() });
+    this.#orders = new Orders({ clock, store, client }, { onError });
   }
 
   start(): void {
