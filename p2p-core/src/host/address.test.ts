@@ -20,7 +20,7 @@ describe('addresses', () => {
     ['::ffff:192.0.2.1', '192.0.2.1'],
     ['1:2:3:4:5:6:7::', '1:2:3:4:5:6:7:0'],
     ['192.0.2.1', '192.0.2.1'],
-  ])('%s is spelled %s (RFC 5952)', (text, canonical) => {
+  ])('formats %s as %s (RFC 5952)', (text, canonical) => {
     expect(formatIp(parseIp(text)!)).toBe(canonical);
   });
 
@@ -47,7 +47,7 @@ describe('addresses', () => {
     expect(addressFamily(text)).toBeUndefined();
   });
 
-  test('text survives a round trip, whatever the address', () => {
+  test('any address survives formatting and parsing', () => {
     const ip = fc.oneof(
       fc.uint8Array({ minLength: 4, maxLength: 4 }),
       fc.uint8Array({ minLength: 16, maxLength: 16 }),
@@ -74,7 +74,7 @@ describe('addresses', () => {
     expect(parseAddress(text)).toBeUndefined();
   });
 
-  test('compact form is as BEP 23 and BEP 7 lay it out', () => {
+  test('encodes the compact form of BEP 23 and BEP 7', () => {
     expect(encodeCompactAddress({ host: '10.0.0.1', port: 6881 })).toEqual(
       Uint8Array.of(10, 0, 0, 1, 0x1a, 0xe1),
     );
@@ -85,7 +85,7 @@ describe('addresses', () => {
     expect(() => encodeCompactAddress({ host: '1.2.3.4', port: 65536 })).toThrow(RangeError);
   });
 
-  test('a torn tail and port 0 are left out', () => {
+  test('decoding skips port 0 and an incomplete last address', () => {
     const bytes = Uint8Array.of(10, 0, 0, 1, 0x1a, 0xe1, 10, 0, 0, 2, 0, 0, 10, 0, 0, 3, 0, 80, 10, 0, 0);
     expect(decodeCompactAddresses(bytes, 4)).toEqual([
       { host: '10.0.0.1', port: 6881 },

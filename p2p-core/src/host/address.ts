@@ -1,26 +1,28 @@
 /**
- * Addresses as text and as the compact bytes that BitTorrent puts on the wire.
+ * Converts addresses to and from text and BitTorrent's compact wire format.
  *
- * The text of an address is used as a map key all over Skep, so one address has exactly one spelling:
- * IPv6 is written as RFC 5952 says (lower case, longest run of zeros shortened), and an IPv4 address inside IPv6
- * (`::ffff:1.2.3.4`) as IPv4.
+ * Addresses serve as map keys, so each has one canonical text form. IPv6 follows RFC 5952: lower case, with
+ * the longest run of zeros shortened. An IPv4-mapped address (`::ffff:1.2.3.4`) is written as IPv4.
  */
 import type { Address } from './host.ts';
 
 const MAPPED_IPV4_PREFIX = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
 
-/** Bytes of an IP literal: 4 or 16, or undefined if it is not one. Scopes (`%eth0`) and brackets are refused. */
+/**
+ * Parses an IP literal into 4 or 16 bytes. Returns undefined if it is invalid or has a scope (`%eth0`) or
+ * brackets.
+ */
 export function parseIp(host: string): Uint8Array | undefined {
   return host.includes(':') ? parseIpv6(host) : parseIpv4(host);
 }
 
-/** 4 for an IPv4 literal, 6 for an IPv6 literal, undefined for a name or nonsense. */
+/** Returns the IP version, or undefined if `host` is not an IP literal. */
 export function addressFamily(host: string): 4 | 6 | undefined {
   const bytes = parseIp(host);
   return bytes === undefined ? undefined : bytes.length === 4 ? 4 : 6;
 }
 
-/** The one spelling of 4 or 16 address bytes. Throws RangeError on any other length. */
+/** Formats 4 or 16 bytes as a canonical IP literal. Throws RangeError for any other length. */
 export function formatIp(bytes: Uint8Array): string {
   if (bytes.length === 4) return bytes.join('.');
   if (bytes.length !== 16) throw new RangeError(`an IP address has 4 or 16 bytes, not ${bytes.length}`);
@@ -38,10 +40,7 @@ export function formatAddress(address: Address): string {
   return address.host.includes(':') ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`;
 }
 
-/**
- * Reads what `formatAddress` writes. The host must be an IP literal and the port 0 to 65535; anything else
- * gives undefined. IPv6 is brought to its one spelling.
- */
+/** Parses `ip:port` or `[ipv6]:port` into a canonical address. Returns undefined for any other text. */
 export function parseAddress(text: string): Address | undefined {
   const match = /^(?:\[([0-9a-fA-F:.]{2,45})\]|([0-9.]{7,15})):([0-9]{1,5})$/.exec(text);
   if (match === null) return undefined;
@@ -52,8 +51,8 @@ export function parseAddress(text: string): Address | undefined {
 }
 
 /**
- * An address as 6 bytes (IPv4, BEP 23) or 18 bytes (IPv6, BEP 7 and 32), port in network order.
- * Throws RangeError if the host is no IP literal or the port no port.
+ * Encodes an address as 6 bytes (IPv4, BEP 23) or 18 bytes (IPv6, BEP 7 and 32), in network byte order.
+ * Throws RangeError if the host is not an IP literal or the port is invalid.
  */
 export function encodeCompactAddress(address: Address): Uint8Array {
   const ip = parseIp(address.host);
@@ -68,8 +67,8 @@ export function encodeCompactAddress(address: Address): Uint8Array {
 }
 
 /**
- * Addresses laid end to end, 6 bytes each for family 4 and 18 for family 6 (BEP 23, 7, 32). Bytes come from
- * strangers: an incomplete last address and addresses with port 0, which nobody can be reached at, are left out.
+ * Decodes a list of compact addresses (BEP 23, 7 and 32). The input is untrusted, so this skips addresses
+ * with port 0 and an incomplete last address.
  */
 export function decodeCompactAddresses(bytes: Uint8Array, family: 4 | 6): Address[] {
   const ipLength = family === 4 ? 4 : 16;
@@ -86,7 +85,7 @@ function parseIpv4(text: string): Uint8Array | undefined {
   if (parts.length !== 4) return undefined;
   const bytes = new Uint8Array(4);
   for (const [index, part] of parts.entries()) {
-    // A leading zero is octal to some readers and decimal to others, so it is refused.
+    // Reject leading zeros: some parsers read them as octal and others as decimal.
     if (!/^(0|[1-9][0-9]{0,2})$/.test(part) || Number(part) > 255) return undefined;
     bytes[index] = Number(part);
   }
@@ -105,7 +104,7 @@ function parseIpv6(text: string): Uint8Array | undefined {
   return Uint8Array.from([...head, ...new Array<number>(missing).fill(0), ...tail]);
 }
 
-/** Bytes of colon-separated groups; an IPv4 tail is allowed at the very end of an address only. */
+/** Parses colon-separated groups into bytes. Only the last group of an address may use IPv4 notation. */
 function parseGroups(text: string, atEnd: boolean): number[] | undefined {
   if (text === '') return [];
   const bytes: number[] = [];
@@ -135,13 +134,12 @@ function longestZeroRun(groups: readonly number[]): { start: number; length: num
   return best;
 }
 
-/** Whether `text` can be the name of a host. Trackers and links also name hosts with an underscore. */
+/** Whether `text` is a valid host name. Allows underscores, which occur in tracker URLs and magnet links. */
 export function isHostName(text: string): boolean {
-  // A name does not end in a number: that is a mistyped IPv4 address.
+  // A numeric last label indicates a mistyped IPv4 address.
   return text.length <= 253 && /^[a-z0-9_-]+(\.[a-z0-9_-]+)*\.?$/i.test(text) && !/(^|\.)\d+\.?$/.test(text);
 }
 
-/** Whether an IP literal names this computer itself. */
 export function isLoopback(ip: string): boolean {
   return /^(::ffff:)?127\./.test(ip) || ip === '::1';
 }

@@ -1,54 +1,56 @@
 /**
- * What is done to a machine to make it worse than it is: the one vocabulary for ShapedHost, which does it to
- * any Host, and for faults, which ask for it. Every field may be absent, and absent means untouched.
+ * Network, clock and disk conditions that ShapedHost applies to a machine. Faults are expressed in these
+ * terms too. An omitted field has no effect.
  */
 export interface Conditions {
-  /** Absent: no limit. A rate holds for all sockets of the machine together, and each of them gets its fair share. */
+  /** Bandwidth limits, shared fairly by all sockets of the machine. */
   readonly link?: LinkConditions;
-  /** Traffic with a remote host: the first path whose `with` fits decides, and decides alone. */
+  /** Conditions per remote host. Only the first entry whose `with` matches applies. */
   readonly paths?: readonly PathConditions[];
   readonly clock?: ClockConditions;
   readonly disk?: DiskConditions;
 }
 
-/** Rates of what is on the wire, IP headers included. */
+/** The rates include IP headers. */
 export interface LinkConditions {
   readonly upBytesPerSecond?: number;
   readonly downBytesPerSecond?: number;
 }
 
 export interface PathConditions {
-  /** IP literals of remotes. */
+  /** IP literals of the remote hosts. */
   readonly with: 'any' | readonly string[];
-  /** Added to what this end sends: one way, so that a round trip grows by it once. */
+  /** One-way delay of outgoing traffic. The round-trip time grows by the same amount. */
   readonly delayMs?: number;
-  /** Each message is delayed by a further time, uniform in 0 to this. Streams keep their order. */
+  /** Maximum extra delay per message, uniformly distributed. TCP streams stay in order. */
   readonly jitterMs?: number;
-  /** 0 to 1, of what this end sends. A stream loses no bytes by it: it pays with the time of a retransmission. */
+  /** Fraction of outgoing packets lost, 0 to 1. TCP loses no data but is delayed by retransmissions. */
   readonly lossRate?: number;
-  /** 0 to 1: datagrams that arrive twice. */
+  /** Fraction of datagrams that arrive twice, 0 to 1. */
   readonly duplicateRate?: number;
-  /** 0 to 1: datagrams that later ones overtake. */
+  /** Fraction of datagrams that are delayed so that later ones overtake them, 0 to 1. */
   readonly reorderRate?: number;
-  /** Nothing passes this way: datagrams vanish, streams stall until the cut heals or their time is up. */
+  /**
+   * Direction to block. Datagrams are dropped. TCP streams stall until the cut is removed or they time out.
+   */
   readonly cut?: 'both' | 'in' | 'out';
 }
 
 export interface ClockConditions {
-  /** Added to wallTime; monotonic time is never touched. A jump is a skew that is set at once. */
+  /** Offset added to `wallTime`. Changing it makes the wall clock jump. Monotonic time is unaffected. */
   readonly skewMs?: number;
 }
 
 export interface DiskConditions {
-  /** Whatever would write rejects disk-full; reading and removing go on. */
+  /** Writes fail with `disk-full`. Reading and removing still work. */
   readonly full?: boolean;
-  /** Added to each operation. */
+  /** Latency added to each operation. */
   readonly delayMs?: number;
-  /** Of reads and writes together. */
+  /** Throughput limit for reads and writes combined. */
   readonly bytesPerSecond?: number;
-  /** 0 to 1, of operations: they reject io. */
+  /** Fraction of reads (or writes, below) that fail with `io`, 0 to 1. */
   readonly readErrorRate?: number;
   readonly writeErrorRate?: number;
-  /** 0 to 1, of reads of payload: they come back wrong, which a hash tells. */
+  /** Fraction of payload reads that return wrong data without an error, 0 to 1. */
   readonly corruptReadRate?: number;
 }

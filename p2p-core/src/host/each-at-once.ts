@@ -1,4 +1,4 @@
-/** Does `work` for each item, for at most `limit` of them at the same time. Rejects as soon as one fails. */
+/** Runs `work` for each item, with at most `limit` concurrent calls. Rejects on the first failure. */
 export async function eachAtOnce<T>(
   items: Iterable<T>,
   limit: number,

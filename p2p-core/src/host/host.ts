@@ -1,16 +1,16 @@
 /**
- * The Host seam: the one small set of interfaces through which every line of Skep touches the world.
+ * The Host interface provides time, randomness, networking and storage.
  *
- * Protocol code receives a Host and never reaches past it, so the same code runs on real sockets
- * (NodeHost), under virtual time (SimHost) and behind injected faults (ShapedHost). Each interface says
- * what it guarantees; `compliance.ts` holds every implementation to it.
+ * Protocol code does all I/O through a Host. The same code therefore runs on real sockets (NodeHost), in
+ * virtual time (SimHost) and with injected faults (ShapedHost). The tests in `compliance/` check each
+ * implementation.
  *
- * Rules that hold throughout:
- * - Callbacks are never called from inside the call that registered them, only later.
- * - No callback may throw; a Host that catches a throw reports it through `HostOptions.onUncaught` and
- *   destroys the socket it came from.
- * - A failed operation gives a HostError, whose `code` is one of HostErrorCode.
- * - Times are milliseconds, sizes are bytes, rates are bytes per second.
+ * General rules:
+ * - A callback never runs inside the call that registered it.
+ * - Callbacks must not throw. If one does, the Host reports the error to its `onUncaught` option and destroys
+ *   the affected socket.
+ * - Operations fail with a HostError. "Rejects with `not-found`" refers to its `code`.
+ * - Times are in milliseconds, sizes in bytes and rates in bytes per second.
  */
 export interface Host {
   readonly clock: Clock;
@@ -41,7 +41,7 @@ export type HostErrorCode =
   | 'unsafe-path'
   | 'io';
 
-/** A failure of the world, told by code so that callers can decide; `message` says what to do about it. */
+/** An I/O error. Callers branch on `code`; `message` is for the user. */
 export class HostError extends Error {
   readonly code: HostErrorCode;
   constructor(code: HostErrorCode, message: string, options?: ErrorOptions) {
@@ -51,24 +51,26 @@ export class HostError extends Error {
   }
 }
 
-// ---------------------------------------------------------------- time and chance
+// ---------------------------------------------------------------- time and randomness
 
 export interface Clock {
-  /** Monotonic milliseconds since an arbitrary origin; never goes back, is not moved by clock changes. */
+  /** Monotonic milliseconds since an arbitrary origin. Unaffected by changes to the system clock. */
   now(): number;
-  /** Milliseconds since the Unix epoch as this machine believes; may jump either way. */
+  /** Milliseconds since the Unix epoch on this machine's clock. May jump forwards or backwards. */
   wallTime(): number;
-  /** Calls `callback` once, no earlier than `delayMs` from now. Timers due at one instant run in the order set. */
+  /**
+   * Calls `callback` once, after at least `delayMs`. Timers with the same due time fire in creation order.
+   */
   setTimer(delayMs: number, callback: () => void): Timer;
 }
 
 export interface Timer {
-  /** After this returns the callback will not be called. Harmless if it has been, or twice. */
+  /** Prevents the callback from running. Safe to call twice, or after the timer has fired. */
   cancel(): void;
 }
 
 export interface Random {
-  /** `length` bytes; cryptographically strong on a NodeHost, seeded on a SimHost. */
+  /** Returns random bytes: cryptographically strong on a NodeHost, seeded on a SimHost. */
   bytes(length: number): Uint8Array;
   /** Uniform in [0, 1). Not for secrets. */
   float(): number;
@@ -76,108 +78,109 @@ export interface Random {
 
 // ---------------------------------------------------------------- network
 
-/** `host` is an IP literal (v4 or v6, no brackets); names are resolved by `Network.resolve` first. */
+/** `host` is an IPv4 or IPv6 literal without brackets. Resolve names with `Network.resolve` first. */
 export interface Address {
   readonly host: string;
   readonly port: number;
 }
 
 export interface Network {
-  /** Opens a connection; returns at once, and tells `handler` by onOpen or onClose what became of it. */
+  /** Starts connecting and returns immediately. Calls `onOpen` on success and `onClose` on failure. */
   connectTcp(remote: Address, handler: TcpHandler, options?: { timeoutMs?: number }): TcpConnection;
-  /** Port 0 asks for a free one. `accept` gives the handler of each arriving connection. Rejects address-in-use. */
+  /**
+   * Port 0 selects a free port. `accept` returns the handler for each incoming connection. Rejects with
+   * `address-in-use`.
+   */
   listenTcp(local: Address, accept: (connection: TcpConnection) => TcpHandler): Promise<TcpListener>;
-  /** Port 0 asks for a free one. `message` is a borrowed view, valid during the call only. */
+  /** Port 0 selects a free port. `message` is valid only during the callback; copy it to keep it. */
   bindUdp(local: Address, onMessage: (message: Uint8Array, from: Address) => void): Promise<UdpSocket>;
   /**
-   * Joins a multicast group on the network interface that has address `host`, or on all for `0.0.0.0` and `::`. Other
-   * programs may share the port. What the socket sends to the group leaves on the same interfaces, and also comes back.
-   * Rejects address-unavailable where there is no multicast.
+   * Joins a multicast group on the interface with address `host`, or on all interfaces for `0.0.0.0` and
+   * `::`. The socket sends on the same interfaces and also receives its own messages. Other programs may
+   * share the port. Rejects with `address-unavailable` if multicast is not available.
    */
   joinMulticast(
     group: Address,
     host: string,
     onMessage: (message: Uint8Array, from: Address) => void,
   ): Promise<UdpSocket>;
-  /** IP literals of a host name, at least one, v4 first. Rejects name-not-found. */
+  /** Resolves a host name to one or more IP literals, IPv4 first. Rejects with `name-not-found`. */
   resolve(name: string): Promise<readonly string[]>;
 }
 
 export interface TcpListener {
   readonly local: Address;
-  /** Stops accepting; connections already accepted live on. */
+  /** Stops accepting connections. Existing connections stay open. */
   close(): Promise<void>;
 }
 
 export interface UdpSocket {
   readonly local: Address;
-  /** Sends if it can and forgets: loss is normal, errors are not reported. The bytes are copied. */
+  /** Sends a copy of `message`. Delivery is not guaranteed, and errors are not reported. */
   send(message: Uint8Array, to: Address): void;
   close(): void;
 }
 
-/**
- * What becomes of a connection's received bytes. Bytes are offered in order and exactly once consumed.
- * After onClose nothing more is called.
- */
+/** Receives the events of a connection. Bytes arrive in order. `onClose` is always the last call. */
 export interface TcpHandler {
   onOpen?(): void;
   /**
-   * `view` holds the received bytes not consumed yet, is borrowed, and valid during the call only. Returns
-   * how many were consumed; the rest is offered again, in front of what arrives next. A handler that will
-   * never accept what it sees must call `destroy`: what it leaves is buffered, to 2 MiB, then the
-   * connection is destroyed with too-large.
+   * Receives all unconsumed bytes and returns how many it consumed. `view` is valid only during the call.
+   *
+   * The Host buffers the rest and passes it again when more bytes arrive. Above 2 MiB, it destroys the
+   * connection with `too-large`. A handler must call `destroy` if it can never consume the input.
    */
   onBytes(view: Uint8Array): number;
-  /** All of the extent asked for by `receivePayload` has arrived in its buffer. */
+  /** All bytes requested with `receivePayload` are now in the target buffer. */
   onPayload?(): void;
-  /** `queuedBytes` fell below half of `TcpConnection.highWaterBytes` after having been above it. */
+  /** `queuedBytes` exceeded `highWaterBytes` and has now fallen below half of it. */
   onDrain?(): void;
   /**
-   * The peer has ended its side: nothing more arrives. A handler that has this must call `close` itself,
-   * once it has sent what it will; for one without it the connection closes by itself.
+   * The peer has finished sending. A handler that implements this method must call `close` when it has
+   * finished sending too. Without this method, the connection closes automatically.
    */
   onEnd?(): void;
-  /** A block given to `sendBlocks` could not be read. The connection is destroyed after this. */
+  /** A block passed to `sendBlocks` could not be read. The Host then destroys the connection. */
   onReadError?(error: HostError): void;
-  /** Exactly once: both sides are done. `error` is missing after an orderly end. */
+  /** Called exactly once, when the connection has closed. `error` is undefined after a clean close. */
   onClose(error?: HostError): void;
 }
 
 export interface TcpConnection {
   readonly remote: Address;
   readonly local: Address;
-  /** Bytes accepted by send and sendBlocks that the network has not taken yet. */
+  /** Bytes from `send` and `sendBlocks` that are still waiting to be sent. */
   readonly queuedBytes: number;
-  /** A sender that respects back-pressure stops above this and waits for onDrain. */
+  /** Back-pressure threshold. When `queuedBytes` exceeds it, stop sending and wait for `onDrain`. */
   readonly highWaterBytes: number;
   /** Takes ownership of `bytes`: the caller must not change them afterwards. Ignored once closed. */
   send(bytes: Uint8Array): void;
   /**
-   * The data path out: for each block in turn, its header and then its bytes straight from `content`.
-   * Order with `send` is kept. Neighbouring blocks are read together.
+   * Sends each block's header, followed by its bytes from `content`. Shares one ordered queue with `send`.
+   * Adjacent blocks are read together.
    */
   sendBlocks(content: Content, blocks: readonly OutgoingBlock[]): void;
   /**
-   * The data path in: the next `length` bytes of the stream (after those the current onBytes call
-   * reports as consumed) are put into `target` at `targetOffset` without being shown, then onPayload is
-   * called, then onBytes goes on. Called from inside onBytes only, which must return right after.
-   * `target` undefined discards the bytes. A released target discards them too.
+   * Writes the next `length` bytes of the stream to `target` at `targetOffset`, bypassing `onBytes`. The Host
+   * then calls `onPayload` and resumes `onBytes`. It discards the bytes if `target` is undefined or released.
+   *
+   * Call this only from `onBytes`, and return immediately afterwards. The payload starts after the bytes
+   * which that `onBytes` call consumes.
    */
   receivePayload(length: number, target: PieceBuffer | undefined, targetOffset: number): void;
   /**
-   * While held, nothing is offered to the handler: arriving bytes wait with the network, where only so many
-   * find room, and then the sender waits. When let go, what the handler left is offered again, later.
+   * Pauses or resumes delivery to the handler. During a pause, network buffers fill up and then block the
+   * sender. Resuming delivers unconsumed bytes again, asynchronously.
    */
   holdInput(isHeld: boolean): void;
-  /** Sends what is queued, then ends; onClose follows. */
+  /** Sends the queued bytes and closes the connection. `onClose` follows. */
   close(): void;
-  /** Drops everything at once; onClose follows. */
+  /** Closes immediately and discards the queued bytes. `onClose` follows. */
   destroy(error?: HostError): void;
 }
 
 export interface OutgoingBlock {
-  /** Bytes that go before the block: its message header. Owned by the Host from here on. */
+  /** Message header to send before the block. The Host takes ownership of it. */
   readonly header: Uint8Array;
   readonly offset: number;
   readonly length: number;
@@ -187,12 +190,12 @@ export interface OutgoingBlock {
 
 export interface Http {
   /**
-   * The fetch of the Web, without redirects being followed to other schemes than http and https. Rejects
-   * with HostError: `untrusted` if the server has no certificate that this Host trusts for its name. A body that is
-   * not read must be cancelled.
+   * Like the standard `fetch`, but follows redirects only to http and https URLs, and rejects with HostError.
+   * The code is `untrusted` if the server's certificate fails verification. The caller must read or cancel
+   * the body.
    */
   fetch(url: string, init?: HttpInit): Promise<Response>;
-  /** Serves with a fetch-shaped handler; a handler's streaming bodies are streamed. Rejects address-in-use. */
+  /** Starts an HTTP server. Supports streaming response bodies. Rejects with `address-in-use`. */
   serve(local: Address, handler: HttpHandler, options?: HttpServerOptions): Promise<HttpServer>;
 }
 
@@ -200,38 +203,40 @@ export interface HttpInit {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Uint8Array;
-  /** Ends the exchange with `timeout`; covers the body too. Default 30 000; Infinity for streams. */
+  /** Timeout for the whole request, including the response body. Use Infinity for streams. @default 30000 */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
   /**
-   * For trackers, whose servers often break the rules of HTTP. Accepts malformed answers, credentials in the URL,
-   * and ports that browsers forbid. Only for GET. Reads at most 2 MiB of the answer. No error names more of the URL
-   * than its host. Torrents come from strangers, so a request to a loopback address, also after a redirect, is refused
-   * unless its path begins with `/announce` (`ssrf_mitigation` of libtorrent).
+   * Uses a lenient client, for trackers, which often violate the HTTP standard. This client:
+   * - accepts malformed responses, credentials in the URL and ports that browsers forbid;
+   * - supports only GET and reads at most 2 MiB of the response;
+   * - includes only the host of the URL in errors;
+   * - rejects requests and redirects to loopback addresses unless the path starts with `/announce`, because
+   *   torrents are untrusted (libtorrent's `ssrf_mitigation`).
    */
   readonly isLenient?: boolean;
 }
 
 export interface HttpServerOptions {
-  /** Serves https, and nothing else. @default http */
+  /** Serves HTTPS only. @default plain HTTP */
   readonly tls?: ServerIdentity;
 }
 
-/** By what a server is known to who trusts its certificate. Both in PEM. */
+/** The server's TLS key and certificate, in PEM format. */
 export interface ServerIdentity {
   readonly key: string;
   readonly certificate: string;
 }
 
 /**
- * A request's body may be of any length, and comes only as it is read: a handler decides first whether it wants it. One
- * that answers without it is heard all the same.
+ * The request body has no size limit and is streamed as the handler reads it. The client receives the
+ * response even if the handler does not read the body.
  */
 export type HttpHandler = (request: Request, remote: Address) => Response | Promise<Response>;
 
 export interface HttpServer {
   readonly local: Address;
-  /** Stops accepting and ends what is open: streams and held requests included. */
+  /** Stops listening and closes all connections, including streams and pending requests. */
   close(): Promise<void>;
 }
 
@@ -239,41 +244,48 @@ export interface HttpServer {
 
 /** Small files, read and written whole. Payload goes through `Payload`. */
 export interface Files {
-  /** Rejects not-found, or too-large before reading if the file is longer than `maxBytes`. */
+  /** Rejects with `not-found`, or with `too-large` before reading a file that exceeds `maxBytes`. */
   read(path: string, maxBytes: number): Promise<Uint8Array>;
   /**
-   * Replaces or makes the file so that a crash at any moment leaves the old or the new content, never a
-   * mixture, and once resolved the new one survives power loss. Makes missing parent directories.
+   * Creates or replaces a file atomically: a crash leaves either the old or the new content. Once this
+   * resolves, the new content survives power loss. Creates missing parent directories.
    */
   writeAtomic(path: string, bytes: Uint8Array): Promise<void>;
-  /** Appends, making the file if missing. A crash may keep any prefix; no sync is done. Calls on one path keep their order. */
+  /**
+   * Appends to a file, creating it if needed. Does not sync, so a crash may lose the end of the data. Calls
+   * on one path take effect in order.
+   */
   append(path: string, bytes: Uint8Array): Promise<void>;
-  /** Makes a file that must not exist yet; rejects `exists`. Of two racers one wins. */
+  /** Creates a file, or rejects with `exists`. Only one of several concurrent calls succeeds. */
   createExclusive(path: string, bytes: Uint8Array): Promise<void>;
-  /** Entries of a directory, sorted by name in code-unit order. Rejects not-found. */
+  /** Lists a directory, sorted by name in code-unit order. Rejects with `not-found`. */
   list(path: string): Promise<readonly FileEntry[]>;
-  /** Missing files give undefined. Symbolic links are followed. */
+  /** Follows symbolic links. Returns undefined if the file is missing. */
   stat(path: string): Promise<FileStat | undefined>;
-  /** With parents; harmless if it exists. */
+  /** Creates a directory and its parents, unless they exist. */
   makeDirectory(path: string): Promise<void>;
-  /** Text of a symbolic link: a path that is relative to the link's directory, or absolute. Rejects not-found, io. */
+  /**
+   * Returns a symbolic link's target, absolute or relative to the link's directory. Rejects with `not-found`
+   * or `io`.
+   */
   readLink(path: string): Promise<string>;
-  /** A file, or a directory with all that is in it. Harmless if missing. */
+  /** Removes a file or a directory tree. Ignores a missing path. */
   remove(path: string): Promise<void>;
-  /** How many bytes can still be written to the disk that holds a directory, which must exist. Rejects not-found. */
+  /** Returns the free space on the disk that holds `directory`. Rejects with `not-found`. */
   freeBytes(directory: string): Promise<number>;
-  /** Rules for the names of files in a directory. If it does not exist, its nearest parent decides. */
+  /** Returns the file name rules of a directory, or of its nearest existing parent. */
   nameRules(directory: string): Promise<NameRules>;
   /**
-   * Locks a path, which need not exist, against all other processes of this machine and other Hosts of this one.
-   * Nothing is written. The lock ends with `release` or with the process. Rejects locked.
+   * Locks a path against all other processes and Hosts on this machine. The path need not exist, and nothing
+   * is written to it. The lock lasts until `release` or process exit. Rejects with `locked`.
    */
   lock(path: string): Promise<FileLock>;
 }
 
 /**
- * `linux`: a name is any bytes but '/' and NUL. `macos`: a name is Unicode, and case does not matter. `windows`: some
- * characters and names are reserved too.
+ * - `linux`: a name may contain any byte except '/' and NUL.
+ * - `macos`: names are Unicode and case-insensitive.
+ * - `windows`: like `macos`, and some characters and names are reserved.
  */
 export type NameRules = 'linux' | 'macos' | 'windows';
 
@@ -282,7 +294,7 @@ export interface FileLock {
 }
 
 export interface FileEntry {
-  /** Bytes that are not UTF-8 are lone surrogates, here and in all paths (see `decodeFileName`). */
+  /** Names and paths encode invalid UTF-8 bytes as lone surrogates (see `decodeFileName`). */
   readonly name: string;
   readonly kind: 'file' | 'directory' | 'link' | 'other';
 }
@@ -294,22 +306,22 @@ export interface FileStat {
   /** Whether the owner may execute the file. */
   readonly isExecutable: boolean;
   /**
-   * If two calls give the same identity, the file was neither replaced nor changed between them. The part before the
-   * first colon names the file, and stays when the file is changed in place. It is empty where the file system is too
-   * imprecise: there a change can leave the identity as it was.
+   * A fingerprint that changes when the file is modified or replaced. The part before the first colon is the
+   * file ID, which survives in-place changes. The ID is empty on file systems with imprecise metadata, where
+   * the fingerprint can miss a change.
    */
   readonly identity: string;
-  /** A program can write to the file through mapped memory, and its identity stays. @default false */
+  /** Writes through a memory mapping may leave `identity` unchanged. @default false */
   readonly hidesWrites?: true;
 }
 
 // ---------------------------------------------------------------- payload
 
-/** The data path. Payload bytes are the Host's: protocol code moves extents of them and never looks inside. */
+/** The data path. The Host moves payload bytes; protocol code refers to them only by offset and length. */
 export interface Payload {
-  /** Opens files laid end to end as one range of bytes. Nothing is created before something is stored. */
+  /** Opens a list of files as one contiguous byte range. Opening creates no files. */
   openContent(layout: ContentLayout): Promise<Content>;
-  /** A buffer for one piece, pooled; `release` it exactly once. */
+  /** Takes a buffer for one piece from a pool. Call `release` on it exactly once. */
   allocatePiece(length: number): PieceBuffer;
   /**
    * Copies `bytes`, which must fit, into a piece. A released piece discards them.
@@ -319,17 +331,17 @@ export interface Payload {
 }
 
 export interface ContentLayout {
-  /** The directory below which every file lies; nothing outside it is ever opened. */
+  /** The directory that contains all files. The Host never opens a file outside it. */
   readonly root: string;
   readonly files: readonly ContentFile[];
-  /** Symbolic links that `createFiles` makes (BEP 47). Both paths are like those of files. @default none */
+  /** Symbolic links for `createFiles` (BEP 47). Both paths are relative to `root`. @default none */
   readonly links?: readonly { readonly path: string; readonly target: string }[];
-  /** A read-only content is never written: storePiece rejects `permission`. */
+  /** Makes writes reject with `permission`. */
   readonly readOnly?: boolean;
 }
 
 export interface ContentFile {
-  /** Relative, '/'-separated, already sanitised. A Host still refuses paths that leave the root (unsafe-path). */
+  /** Sanitised, '/'-separated path relative to the root. Paths that escape it fail with `unsafe-path`. */
   readonly path: string;
   readonly length: number;
   /** Zeros that are part of the content but not on disk (BEP 47). */
@@ -338,15 +350,15 @@ export interface ContentFile {
   readonly isExecutable?: boolean;
 }
 
-/** What `storePiece` must not change in a file: all of it, or only its data, so that zeros may be replaced. */
+/** The bytes of a file that `storePiece` must not change: `all` bytes, or only the non-zero `data`. */
 export type Protection = 'all' | 'data';
 
 export interface CreateOptions {
-  /** Files that are neither created nor changed, by their place in the layout. @default none */
+  /** Layout indexes of the files to skip. @default none */
   readonly except?: ReadonlySet<number>;
   /**
-   * Runs when the files exist and before a length changes. It receives the files that were missing, by their place in the
-   * layout. If it rejects, the lengths stay as they are.
+   * Called with the layout indexes of the newly created files, before any file is resized. If it rejects, no
+   * file is resized.
    */
   readonly onCreated?: (created: ReadonlySet<number>) => Promise<void>;
 }
@@ -354,9 +366,11 @@ export interface CreateOptions {
 export interface Content {
   readonly length: number;
   /**
-   * Hashes the piece and, only if the result equals `digest`, writes it at `offset`.
-   * Creates sparse files as needed. The buffer may be released once this settles.
-   * Rejects disk-full, not-found (root vanished), permission, io; then nothing of the piece counts as stored.
+   * Writes the piece at `offset` if its hash equals `digest`. Creates sparse files as needed. The caller may
+   * release the buffer once this settles.
+   *
+   * Rejects with `disk-full`, `not-found` (missing root), `permission` or `io`. Treat the whole piece as not
+   * stored in that case.
    */
   storePiece(
     piece: PieceBuffer,
@@ -366,18 +380,18 @@ export interface Content {
   ): Promise<'stored' | 'corrupt'>;
   /** Reads a range into a new array. Only for `withTransport`: protocol code uses `sendBlocks`. */
   read(offset: number, length: number): Promise<Uint8Array>;
-  /** These files, by their place in the layout, were replaced or removed: opens what has their names now. */
+  /** Reopens the files with these layout indexes. Call it after they were replaced or removed. */
   reopen(files: readonly number[]): void;
   /**
-   * Protects these files, by their place in the layout, against `storePiece`: it rejects exists if they hold other
-   * bytes than the piece.
+   * Protects the files with these layout indexes. `storePiece` rejects with `exists` if it would change
+   * protected bytes.
    */
   protect(files: readonly number[], protection: Protection): void;
   /**
-   * Digest of a range, off the main thread. Rejects not-found if the range is not all there.
+   * Hashes a range off the main thread. Rejects with `not-found` if part of the range is missing.
    *
-   * The system may keep files in memory, and after a failure of the disk it may have there what the disk has not. With
-   * `source` disk the range is read from the disk itself, if the file system allows that.
+   * After a disk error, the page cache may hold data that never reached the disk. Set `source` to `disk` to
+   * bypass the cache, on file systems that support this.
    */
   hashRange(
     offset: number,
@@ -386,17 +400,18 @@ export interface Content {
     source?: 'memory' | 'disk',
   ): Promise<Uint8Array>;
   /**
-   * Creates missing files and gives every file exactly its length: extends short ones (sparse) and cuts long ones.
-   * Makes the links too. Rejects exists if something else has the place of a link.
+   * Creates missing files and links. Extends short files sparsely and truncates long ones. Rejects with
+   * `exists` if another entry occupies the path of a link.
    */
   createFiles(options?: CreateOptions): Promise<void>;
   /**
-   * What has been stored survives power loss once this resolves, and so do the given files, by their place in the
-   * layout. If it rejects, the disk may lack any of that. The system may still read it from memory until it restarts,
-   * and a second `sync` may succeed without writing anything. Only `rewrite` helps.
+   * Flushes all stored pieces to disk, and also the files with these layout indexes.
+   *
+   * If this rejects, any of that data may be missing from the disk. Reads may still succeed from the page
+   * cache until a reboot, and a second `sync` may succeed without writing. Use `rewrite` to recover.
    */
   sync(files?: readonly number[]): Promise<void>;
-  /** Puts a new copy in the place of each of these files that exists. The copies survive power loss once this resolves. */
+  /** Replaces each of these files with a new copy and flushes it to disk. Skips missing files. */
   rewrite(files: readonly number[]): Promise<void>;
   close(): Promise<void>;
 }
@@ -413,9 +428,9 @@ export type HashAlgorithm = 'sha1' | 'sha256';
 export const DIGEST_BYTES: Readonly<Record<HashAlgorithm, number>> = { sha1: 20, sha256: 32 };
 
 export interface Compute {
-  /** Digest of a small message, at once (hashing of payload belongs to Content). */
+  /** Hashes a small message synchronously. Use `Content` to hash payload. */
   hash(algorithm: HashAlgorithm, bytes: Uint8Array): Uint8Array;
   hmacSha256(key: Uint8Array, bytes: Uint8Array): Uint8Array;
-  /** How many hashRange calls are worth having under way at once. */
+  /** Recommended number of concurrent `hashRange` calls. */
   readonly parallelism: number;
 }

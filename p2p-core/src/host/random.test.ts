@@ -13,7 +13,7 @@ test('randomInt covers its range and never reaches the bound', () => {
     expect(() => randomInt(scripted(0), bound)).toThrow(RangeError);
 });
 
-test('shuffle is Fisher-Yates: each draw picks among those not placed yet', () => {
+test('shuffle follows the Fisher-Yates algorithm', () => {
   expect(shuffle(scripted(0, 0.5, 0.99), ['a', 'b', 'c', 'd'])).toEqual(['d', 'c', 'b', 'a']);
   expect(shuffle(scripted(), ['only'])).toEqual(['only']);
 });

@@ -1,4 +1,4 @@
-/** Choices drawn from a Host's Random, so that a simulated run replays them exactly. Not for secrets. */
+/** Random helpers that use a Host's Random, so that simulated runs are repeatable. Not for secrets. */
 import type { Random } from './host.ts';
 
 /** A uniform integer in [0, boundExclusive); the bound is a positive integer up to 2^53. */
@@ -8,7 +8,7 @@ export function randomInt(random: Random, boundExclusive: number): number {
   return Math.floor(random.float() * boundExclusive);
 }
 
-/** Shuffles `array` in place (Fisher-Yates), every order equally likely, and returns it. */
+/** Shuffles `array` in place (Fisher-Yates) and returns it. */
 export function shuffle<T>(random: Random, array: T[]): T[] {
   for (let last = array.length - 1; last > 0; last--) {
     const other = randomInt(random, last + 1);

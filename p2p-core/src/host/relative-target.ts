@@ -1,4 +1,7 @@
-/** Text of a symbolic link at `path` that leads to `target`. Both are '/'-separated and relative to one folder. */
+/**
+ * Returns `target` relative to the directory of the link at `path`. Both inputs are '/'-separated and
+ * relative to the same root.
+ */
 export function relativeTarget({ path, target }: { readonly path: string; readonly target: string }): string {
   const from = path.split('/').slice(0, -1);
   const to = target.split('/');

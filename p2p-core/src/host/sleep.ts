@@ -1,7 +1,6 @@
-/** Waiting by a Host's clock, cut short by a signal. */
 import type { Clock } from './host.ts';
 
-/** Resolves after `delayMs`; rejects with the signal's reason if that is aborted first. */
+/** Resolves after `delayMs`. Rejects with the abort reason if `signal` aborts first. */
 export function sleep(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     if (signal.aborted) return reject(signal.reason);

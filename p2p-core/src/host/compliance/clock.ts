@@ -1,4 +1,4 @@
-/** Clock, Random and Compute: the parts of a Host that need no peer. */
+/** Compliance tests for Clock, Random and Compute. */
 import { describe, expect } from 'vitest';
 import type { WorldTest } from './index.ts';
 import { pause } from './probe.ts';
@@ -9,7 +9,7 @@ const hex = (bytes: Uint8Array): string =>
 
 export function describeClock(test: WorldTest): void {
   describe('Clock', () => {
-    test('a timer runs later, once, and not before its time', async (world) => {
+    test('a timer fires asynchronously, once and never early', async (world) => {
       const { clock } = world.machines[0].host;
       for (const delayMs of [0, 1, 7.5, 20]) {
         const setAt = clock.now();
@@ -27,7 +27,7 @@ export function describeClock(test: WorldTest): void {
       }
     });
 
-    test('timers due at one instant run in the order set, earlier ones first', async (world) => {
+    test('timers fire in order of due time, then in order of creation', async (world) => {
       const { clock } = world.machines[0].host;
       const order: string[] = [];
       clock.setTimer(30, () => order.push('late'));
@@ -60,7 +60,7 @@ export function describeClock(test: WorldTest): void {
       for (const timer of timers) timer.cancel();
     });
 
-    test('a throw in a timer is reported and stops nothing else', async (world) => {
+    test('an exception in a timer is reported, and other timers still fire', async (world) => {
       const { clock } = world.machines[0].host;
       let runs = 0;
       clock.setTimer(1, () => {
@@ -72,7 +72,7 @@ export function describeClock(test: WorldTest): void {
       expect(world.uncaught.splice(0)).toMatchObject([{ message: 'from a timer' }]);
     });
 
-    test('now never goes back and wallTime is an instant after 2020', async (world) => {
+    test('now is monotonic and wallTime is in 2020 or later', async (world) => {
       const { clock } = world.machines[0].host;
       let last = clock.now();
       for (let round = 0; round < 100; round++) {
@@ -85,7 +85,7 @@ export function describeClock(test: WorldTest): void {
   });
 
   describe('Random', () => {
-    test('bytes are as many as asked for and not the same twice', async (world) => {
+    test('bytes returns the requested length and differs between calls', async (world) => {
       const { random } = world.machines[0].host;
       expect(random.bytes(0)).toHaveLength(0);
       const first = random.bytes(32);
@@ -93,18 +93,18 @@ export function describeClock(test: WorldTest): void {
       expect(random.bytes(32)).not.toEqual(first);
     });
 
-    test('float stays in [0, 1) and spreads over it', async (world) => {
+    test('float is uniform in [0, 1)', async (world) => {
       const { random } = world.machines[0].host;
       const floats = Array.from({ length: 1000 }, () => random.float());
       expect(floats.every((value) => value >= 0 && value < 1)).toBe(true);
-      // Of a thousand uniform draws, fewer than 30 in a tenth has a chance below 1e-18.
+      // Each tenth expects 100 of the 1,000 values, so this practically never fails at random.
       for (let tenth = 0; tenth < 10; tenth++)
         expect(floats.filter((value) => Math.floor(value * 10) === tenth).length).toBeGreaterThan(30);
     });
   });
 
   describe('Compute', () => {
-    test('digests are those of FIPS 180 and RFC 4231', async (world) => {
+    test('digests match the test vectors of FIPS 180 and RFC 4231', async (world) => {
       const { compute } = world.machines[0].host;
       expect(hex(compute.hash('sha1', text.encode('abc')))).toBe('a9993e364706816aba3e25717850c26c9cd0d89d');
       expect(hex(compute.hash('sha256', text.encode('abc')))).toBe(

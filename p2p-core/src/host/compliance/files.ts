@@ -1,4 +1,4 @@
-/** Files: small files whole, atomic replacement, order, and the codes of what can go wrong. */
+/** Compliance tests for Files. */
 import { describe, expect } from 'vitest';
 import type { WorldTest } from './index.ts';
 import { codeOf, pattern } from './probe.ts';
@@ -8,7 +8,7 @@ const text = (content: Uint8Array): string => new TextDecoder().decode(content);
 
 export function describeFiles(test: WorldTest): void {
   describe('Files', () => {
-    test('writeAtomic makes parents, replaces, and leaves nothing beside the file', async (world) => {
+    test('writeAtomic creates parent directories, replaces the file and cleans up', async (world) => {
       const { host, scratch } = world.machines[0];
       const path = `${scratch}/a/b/state`;
       await host.files.writeAtomic(path, pattern(100_000));
@@ -17,7 +17,7 @@ export function describeFiles(test: WorldTest): void {
       expect(await host.files.list(`${scratch}/a/b`)).toEqual([{ name: 'state', kind: 'file' }]);
     });
 
-    test('writeAtomic calls on one path land in the order called', async (world) => {
+    test('writeAtomic calls on one path take effect in call order', async (world) => {
       const { host, scratch } = world.machines[0];
       const path = `${scratch}/state`;
       await Promise.all(
@@ -29,7 +29,7 @@ export function describeFiles(test: WorldTest): void {
       expect(await host.files.list(scratch)).toHaveLength(1);
     });
 
-    test('a writeAtomic that fails leaves the old content and nothing beside it', async (world) => {
+    test('a failed writeAtomic keeps the old content and leaves no temporary file', async (world) => {
       const { host, scratch } = world.machines[0];
       await host.files.makeDirectory(`${scratch}/taken/inner`);
       expect(await codeOf(host.files.writeAtomic(`${scratch}/taken`, bytes('no')))).not.toBe('no error');
@@ -37,7 +37,7 @@ export function describeFiles(test: WorldTest): void {
       await host.files.writeAtomic(`${scratch}/after`, bytes('still works'));
     });
 
-    test('append makes the file and keeps the order of calls', async (world) => {
+    test('append creates the file and preserves call order', async (world) => {
       const { host, scratch } = world.machines[0];
       const path = `${scratch}/log`;
       const lines = Array.from({ length: 50 }, (_, turn) => `${turn} ${'y'.repeat((turn * 997) % 9_000)}\n`);
@@ -45,7 +45,7 @@ export function describeFiles(test: WorldTest): void {
       expect(text(await host.files.read(path, 2 ** 20))).toBe(lines.join(''));
     });
 
-    test('of two racers for createExclusive one wins, the other gets exists', async (world) => {
+    test('one of two concurrent createExclusive calls fails with "exists"', async (world) => {
       const { host, scratch } = world.machines[0];
       const path = `${scratch}/lock`;
       const codes = await Promise.all(
@@ -55,7 +55,7 @@ export function describeFiles(test: WorldTest): void {
       expect(['one', 'two']).toContain(text(await host.files.read(path, 10)));
     });
 
-    test('read refuses what is missing, longer than asked for, or a directory', async (world) => {
+    test('read rejects missing files, files above the limit and directories', async (world) => {
       const { host, scratch } = world.machines[0];
       await host.files.writeAtomic(`${scratch}/file`, pattern(100));
       expect(await host.files.read(`${scratch}/file`, 100)).toEqual(pattern(100));
@@ -65,7 +65,7 @@ export function describeFiles(test: WorldTest): void {
       expect(await codeOf(host.files.read(scratch, 99))).toBe('io');
     });
 
-    test('list is sorted by code units and tells kinds; stat tells sizes', async (world) => {
+    test('list returns entries sorted by code unit, and stat returns sizes', async (world) => {
       const { host, scratch } = world.machines[0];
       for (const name of ['b', 'a', 'B', 'ä', 'a.b', '10', '9'])
         await host.files.writeAtomic(`${scratch}/${name}`, bytes(name));
@@ -81,7 +81,7 @@ export function describeFiles(test: WorldTest): void {
       expect(await codeOf(host.files.list(`${scratch}/none`))).toBe('not-found');
     });
 
-    test('the identity of a file lasts until it is changed or replaced', async (world) => {
+    test('the identity of a file is stable until the file is changed or replaced', async (world) => {
       const { host, scratch } = world.machines[0];
       const path = `${scratch}/file`;
       const identity = async () => (await host.files.stat(path))?.identity;
@@ -96,7 +96,7 @@ export function describeFiles(test: WorldTest): void {
         files: [{ path: 'file', length: 11 }],
       });
       const piece = host.payload.allocatePiece(1);
-      // Only the right digest writes: a fresh buffer may hold any byte.
+      // A new buffer may hold any byte, so try every digest. Only the matching one writes.
       for (let byte = 0; byte < 256; byte++)
         await content.storePiece(piece, 0, 'sha1', host.compute.hash('sha1', Uint8Array.of(byte)));
       expect(await identity()).not.toBe(second);
@@ -104,7 +104,7 @@ export function describeFiles(test: WorldTest): void {
       await content.close();
     });
 
-    test('a locked path is locked for all until its release, though it is no file', async (world) => {
+    test('a lock is exclusive until released, even if its path does not exist', async (world) => {
       const { host, scratch } = world.machines[0];
       const lock = await host.files.lock(`${scratch}/none/x`);
       expect(await codeOf(host.files.lock(`${scratch}/none/x`))).toBe('locked');
@@ -113,7 +113,7 @@ export function describeFiles(test: WorldTest): void {
       await (await host.files.lock(`${scratch}/none/x`)).release();
     });
 
-    test('list, readLink and stat know links and executable files', async (world) => {
+    test('list, readLink and stat support links and executable files', async (world) => {
       const { host, scratch } = world.machines[0];
       const content = await host.payload.openContent({
         root: scratch,
@@ -149,7 +149,7 @@ export function describeFiles(test: WorldTest): void {
       expect(await host.files.stat(`${scratch}/set/run`)).toBeDefined();
     });
 
-    test('where the rules of Linux hold, names keep all their bytes', async (world) => {
+    test('Linux name rules preserve every byte of a name', async (world) => {
       const { host, scratch } = world.machines[0];
       const rules = await host.files.nameRules(scratch);
       expect(await host.files.nameRules(`${scratch}/none/yet`)).toBe(rules);
@@ -170,7 +170,7 @@ export function describeFiles(test: WorldTest): void {
       expect(await host.files.list(scratch)).toEqual([]);
     });
 
-    test('freeBytes is told of directories that are there', async (world) => {
+    test('freeBytes reports free space and rejects a missing directory', async (world) => {
       const { host, scratch } = world.machines[0];
       await host.files.makeDirectory(`${scratch}/here`);
       const bytes = await host.files.freeBytes(`${scratch}/here`);
@@ -178,7 +178,7 @@ export function describeFiles(test: WorldTest): void {
       expect(await codeOf(host.files.freeBytes(`${scratch}/none`))).toBe('not-found');
     });
 
-    test('remove takes a file, a tree, or nothing', async (world) => {
+    test('remove deletes files and trees and ignores missing paths', async (world) => {
       const { host, scratch } = world.machines[0];
       await host.files.writeAtomic(`${scratch}/tree/a/b`, bytes('deep'));
       await host.files.writeAtomic(`${scratch}/file`, bytes('flat'));

@@ -1,4 +1,4 @@
-/** Http: a fetch and a server that meet in the middle, whole bodies and streams, and every way to end early. */
+/** Compliance tests for Http. */
 import { describe, expect } from 'vitest';
 import type { HttpHandler, HttpServer } from '../host.ts';
 import type { HostWorld, WorldTest } from './index.ts';
@@ -12,7 +12,7 @@ async function serve(world: HostWorld, handler: HttpHandler): Promise<{ server: 
 
 export function describeHttp(test: WorldTest): void {
   describe('HTTP', () => {
-    test('method, path, headers, body and remote reach the handler; status, headers, body come back', async (world) => {
+    test('the handler receives the whole request and the client the whole response', async (world) => {
       const { http } = world.machines[1].host;
       const { server, url } = await serve(world, async (request, remote) => {
         const { pathname, search } = new URL(request.url);
@@ -36,7 +36,7 @@ export function describeHttp(test: WorldTest): void {
       await server.close();
     });
 
-    test('a lenient GET gives the same answer', async (world) => {
+    test('a lenient GET returns the status and body', async (world) => {
       const { http } = world.machines[1].host;
       const { server, url } = await serve(world, ({ url }) => new Response(url, { status: 404 }));
       const response = await http.fetch(`${url}/announce?b=%ff`, { isLenient: true });
@@ -44,7 +44,7 @@ export function describeHttp(test: WorldTest): void {
       await server.close();
     });
 
-    test('a body is streamed: the first part is read while the second is not written yet', async (world) => {
+    test('streams a body: the first chunk arrives before the second is written', async (world) => {
       const { http } = world.machines[1].host;
       const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
       const writer = writable.getWriter();
@@ -61,7 +61,7 @@ export function describeHttp(test: WorldTest): void {
       await server.close();
     });
 
-    test('a streaming body is cancelled when its reader goes away', async (world) => {
+    test('the server cancels a streaming body when the client does', async (world) => {
       const { http } = world.machines[1].host;
       const cancelled = Promise.withResolvers<void>();
       const body = new ReadableStream<Uint8Array>({
@@ -75,7 +75,7 @@ export function describeHttp(test: WorldTest): void {
       await server.close();
     });
 
-    test('an answer that stays away is a timeout, and so is a body that stalls', async (world) => {
+    test('a missing response and a stalled body both time out', async (world) => {
       const { http } = world.machines[1].host;
       const { server, url } = await serve(world, (request) =>
         request.url.endsWith('/body')
@@ -88,7 +88,7 @@ export function describeHttp(test: WorldTest): void {
       await server.close();
     });
 
-    test('an aborted exchange rejects with closed', async (world) => {
+    test('an aborted request rejects with "closed"', async (world) => {
       const { http } = world.machines[1].host;
       const { server, url } = await serve(world, () => new Promise<Response>(() => {}));
       const controller = new AbortController();
@@ -99,7 +99,7 @@ export function describeHttp(test: WorldTest): void {
       await server.close();
     });
 
-    test('closing the server ends held requests and open streams', async (world) => {
+    test('closing the server resets pending requests and open streams', async (world) => {
       const { http } = world.machines[1].host;
       const asked = Promise.withResolvers<void>();
       const { server, url } = await serve(world, (request) => {
@@ -118,7 +118,7 @@ export function describeHttp(test: WorldTest): void {
       expect(await codeOf(http.fetch(url))).toBe('refused');
     });
 
-    test('nobody there is refused; a taken port is address-in-use', async (world) => {
+    test('fetch fails on a closed port, and serve fails on a port in use', async (world) => {
       const [first, second] = world.machines;
       const port = await unusedPort(first.host.net, first.address);
       expect(await codeOf(second.host.http.fetch(`http://${first.address}:${port}/`))).toBe('refused');
@@ -127,7 +127,7 @@ export function describeHttp(test: WorldTest): void {
       await server.close();
     });
 
-    test('a handler that throws answers 500, tells onUncaught, and the server goes on', async (world) => {
+    test('a handler that throws causes a 500 and onUncaught, and the server keeps running', async (world) => {
       const { http } = world.machines[1].host;
       const { server, url } = await serve(world, (request) => {
         if (request.url.endsWith('/bad')) throw new Error('from a handler');
@@ -141,7 +141,7 @@ export function describeHttp(test: WorldTest): void {
       await server.close();
     });
 
-    test('an answer is heard although the handler left the body unread', async (world) => {
+    test('the client receives the response even if the handler does not read the body', async (world) => {
       const { http } = world.machines[1].host;
       const { server, url } = await serve(world, async (request) => {
         if (request.url.endsWith('/first')) await request.body!.getReader().read();

@@ -1,11 +1,11 @@
-/** Network: TCP's order, ends and limits, UDP, names. */
+/** Compliance tests for Network: TCP, UDP, multicast and name resolution. */
 import { describe, expect } from 'vitest';
 import type { WorldTest } from './index.ts';
 import { codeOf, connectPair, Probe, pattern, pause, sameBytes, unusedPort } from './probe.ts';
 
 export function describeNetwork(test: WorldTest): void {
   describe('TCP', () => {
-    test('both sides open, later than the call, and agree on their addresses', async (world) => {
+    test('both sides open asynchronously and agree on their addresses', async (world) => {
       const [first, second] = world.machines;
       const client = new Probe();
       const server = new Probe();
@@ -26,7 +26,7 @@ export function describeNetwork(test: WorldTest): void {
       expect(server.connection.remote.host).toBe(second.address);
     });
 
-    test('bytes sent before the connection is open arrive once it is', async (world) => {
+    test('bytes sent before the connection opens are delivered', async (world) => {
       const [first, second] = world.machines;
       const server = new Probe();
       const listener = await first.host.net.listenTcp({ host: first.address, port: 0 }, () => server);
@@ -38,7 +38,7 @@ export function describeNetwork(test: WorldTest): void {
       expect(server.received).toEqual(pattern(1000));
     });
 
-    test('bytes arrive in order, both ways at once', async (world) => {
+    test('bytes arrive in order in both directions', async (world) => {
       const { client, server } = await connectPair(world);
       const out = pattern(300_000, 2);
       const back = pattern(200_000, 3);
@@ -51,7 +51,7 @@ export function describeNetwork(test: WorldTest): void {
       expect(client.connection.queuedBytes).toBe(0);
     });
 
-    test('what onBytes leaves is offered again in front of what comes next', async (world) => {
+    test('onBytes receives unconsumed bytes again, followed by new bytes', async (world) => {
       const server = new Probe();
       // Messages of 10,007 bytes, consumed only when whole.
       server.consume = (view) => view.length - (view.length % 10_007);
@@ -62,11 +62,11 @@ export function describeNetwork(test: WorldTest): void {
       expect(sameBytes(server.received, sent)).toBe(true);
     });
 
-    test('a handler that leaves more than 2 MiB loses the connection with too-large', async (world) => {
+    test('more than 2 MiB of unconsumed bytes close the connection with "too-large"', async (world) => {
       const server = new Probe();
-      let most = 0;
+      let maxLength = 0;
       server.consume = (view) => {
-        most = Math.max(most, view.length);
+        maxLength = Math.max(maxLength, view.length);
         return 0;
       };
       const { client } = await connectPair(world, new Probe(), server);
@@ -74,11 +74,11 @@ export function describeNetwork(test: WorldTest): void {
       await server.until(() => server.closed);
       await client.until(() => client.closed);
       expect(server.closeError?.code).toBe('too-large');
-      expect(most).toBeGreaterThan(2 ** 20);
-      expect(most).toBeLessThan(4 * 2 ** 20);
+      expect(maxLength).toBeGreaterThan(2 ** 20);
+      expect(maxLength).toBeLessThan(4 * 2 ** 20);
     });
 
-    test('close sends what is queued, then both sides end without error, once', async (world) => {
+    test('close flushes the queue, then each side closes once without an error', async (world) => {
       const { client, server } = await connectPair(world);
       client.connection.send(pattern(3_000_000, 5));
       client.connection.close();
@@ -93,7 +93,7 @@ export function describeNetwork(test: WorldTest): void {
       expect(client.calls.filter((call) => call !== 'drain')).toEqual(['open', 'close']);
     });
 
-    test('the end of one side ends the other after its own queue is sent', async (world) => {
+    test('when one side closes, the other flushes its queue and closes too', async (world) => {
       const { client, server } = await connectPair(world);
       server.connection.send(pattern(2_000_000, 6));
       client.connection.close();
@@ -103,11 +103,11 @@ export function describeNetwork(test: WorldTest): void {
       expect(server.closeError).toBeUndefined();
     });
 
-    test('a handler that hears of the end may go on sending, and closes when it has', async (world) => {
+    test('a handler with onEnd can keep sending until it calls close', async (world) => {
       const server = new Probe();
       const ended = Promise.withResolvers<void>();
-      const hears = Object.assign(server, { onEnd: () => ended.resolve() });
-      const { client } = await connectPair(world, new Probe(), hears);
+      const halfOpen = Object.assign(server, { onEnd: () => ended.resolve() });
+      const { client } = await connectPair(world, new Probe(), halfOpen);
       client.connection.send(pattern(100_000, 7));
       client.connection.close();
       await ended.promise;
@@ -122,7 +122,7 @@ export function describeNetwork(test: WorldTest): void {
       expect([server.closeError, client.closeError]).toEqual([undefined, undefined]);
     });
 
-    test('held input is not offered and stops the sender; let go, all of it comes, leftovers first', async (world) => {
+    test('holding input blocks the sender, and releasing it delivers all bytes in order', async (world) => {
       const server = new Probe();
       server.consume = (view) => {
         if (server.received.length > 0) return view.length;
@@ -138,7 +138,7 @@ export function describeNetwork(test: WorldTest): void {
       expect(server.received.length).toBe(3);
       expect(client.connection.queuedBytes).toBeGreaterThan(0);
       expect(server.calls).toEqual(['open']);
-      // A count and a sum, for a Probe that keeps megabytes copies them at every view.
+      // Count and compare in place. Probe would copy all received megabytes on every call.
       let count = 3;
       let isSame = true;
       server.onBytes = (view) => {
@@ -152,7 +152,7 @@ export function describeNetwork(test: WorldTest): void {
       expect([count, isSame, server.closeError]).toEqual([sent.length, true, undefined]);
     });
 
-    test('input held and let go within one call is offered again all the same', async (world) => {
+    test('unconsumed bytes are delivered if one onBytes call holds and releases input', async (world) => {
       const server = new Probe();
       let views = 0;
       server.consume = (view) => {
@@ -167,7 +167,7 @@ export function describeNetwork(test: WorldTest): void {
       expect([...server.received]).toEqual([1, 2, 3]);
     });
 
-    test('input held in the middle comes on with no more arriving, payload included', async (world) => {
+    test('releasing input delivers buffered bytes and payload without new traffic', async (world) => {
       const server = new Probe();
       const piece = world.machines[0].host.payload.allocatePiece(4);
       let views = 0;
@@ -190,7 +190,7 @@ export function describeNetwork(test: WorldTest): void {
       piece.release();
     });
 
-    test('destroy drops everything at once and ends both sides, once', async (world) => {
+    test('destroy discards data and closes each side once', async (world) => {
       const { client, server } = await connectPair(world);
       client.connection.destroy();
       expect(client.closed).toBe(false);
@@ -205,7 +205,7 @@ export function describeNetwork(test: WorldTest): void {
       expect(server.received).toHaveLength(0);
     });
 
-    test('a throw in a callback is reported and costs only its own connection', async (world) => {
+    test('an exception in a callback is reported and closes only that connection', async (world) => {
       const bad = new Probe();
       const pairs = [await connectPair(world), await connectPair(world, new Probe(), bad)] as const;
       bad.consume = () => {
@@ -219,7 +219,7 @@ export function describeNetwork(test: WorldTest): void {
       await pairs[0].server.until(() => pairs[0].server.received.length === 1);
     });
 
-    test('queuedBytes tells what waits; onDrain comes once it has fallen', async (world) => {
+    test('queuedBytes counts unsent bytes, and onDrain fires when the queue shrinks', async (world) => {
       const { client, server } = await connectPair(world);
       const { highWaterBytes } = client.connection;
       expect(highWaterBytes).toBeGreaterThanOrEqual(65_536);
@@ -244,7 +244,7 @@ export function describeNetwork(test: WorldTest): void {
       expect(client.calls.filter((call) => call === 'drain')).toHaveLength(1);
     });
 
-    test('a connection that nobody listens for is refused', async (world) => {
+    test('a connection to a closed port is refused', async (world) => {
       const [first, second] = world.machines;
       const port = await unusedPort(first.host.net, first.address);
       const client = new Probe();
@@ -254,7 +254,7 @@ export function describeNetwork(test: WorldTest): void {
       expect(client.calls).toEqual(['close']);
     });
 
-    test('a taken port is address-in-use; a closed listener refuses, its connections live on', async (world) => {
+    test('a listener owns its port, and closing it affects only new connections', async (world) => {
       const [first, second] = world.machines;
       const { client, server, listener } = await connectPair(world);
       expect(await codeOf(first.host.net.listenTcp(listener.local, () => new Probe()))).toBe(
@@ -271,7 +271,7 @@ export function describeNetwork(test: WorldTest): void {
   });
 
   describe('UDP', () => {
-    test('a message arrives whole, with the address it is answered at', async (world) => {
+    test('a message arrives intact with the address of its sender', async (world) => {
       const [first, second] = world.machines;
       const answered = Promise.withResolvers<Uint8Array>();
       const server = await first.host.net.bindUdp({ host: first.address, port: 0 }, (message, from) =>
@@ -292,7 +292,7 @@ export function describeNetwork(test: WorldTest): void {
       server.close();
     });
 
-    test('sending to nobody, or too much, is no error; a taken port is', async (world) => {
+    test('send ignores closed ports and oversized messages; bind rejects a port in use', async (world) => {
       const [first, second] = world.machines;
       const taken = await first.host.net.bindUdp({ host: first.address, port: 0 }, () => {});
       expect(await codeOf(first.host.net.bindUdp(taken.local, () => {}))).toBe('address-in-use');
@@ -308,15 +308,15 @@ export function describeNetwork(test: WorldTest): void {
   });
 
   describe('multicast', () => {
-    test('reaches everyone in the group, or is address-unavailable', async (world) => {
+    test('reaches all group members, or joining fails with "address-unavailable"', async (world) => {
       const [first, second] = world.machines;
       const group = { host: '239.192.0.7', port: await unusedPort(first.host.net, first.address) };
-      const heard = [first, second].map(() => Promise.withResolvers<Uint8Array>());
+      const received = [first, second].map(() => Promise.withResolvers<Uint8Array>());
       const joins = await Promise.allSettled(
         [first, second].map(({ host, address }, index) =>
           host.net.joinMulticast(group, address, (message, from) => {
             expect(from.host).toBe(first.address);
-            heard[index]!.resolve(message.slice());
+            received[index]!.resolve(message.slice());
           }),
         ),
       );
@@ -324,14 +324,14 @@ export function describeNetwork(test: WorldTest): void {
       if (sockets.length === 0)
         return expect(joins[0]).toMatchObject({ reason: { code: 'address-unavailable' } });
       sockets[0]!.send(pattern(100), group);
-      for (const { promise } of heard) expect(await promise).toEqual(pattern(100));
+      for (const { promise } of received) expect(await promise).toEqual(pattern(100));
       for (const socket of sockets) socket.close();
       sockets[0]!.send(pattern(100), group);
     });
   });
 
-  describe('names', () => {
-    test('an IP literal is its own address; an unknown name is name-not-found', async (world) => {
+  describe('name resolution', () => {
+    test('an IP literal resolves to itself; an unknown name fails with "name-not-found"', async (world) => {
       const { net } = world.machines[0].host;
       expect(await net.resolve('192.0.2.7')).toEqual(['192.0.2.7']);
       expect(await net.resolve('2001:db8::1')).toEqual(['2001:db8::1']);

@@ -1,4 +1,4 @@
-/** Payload: blocks from file to socket, socket to piece, piece to file and hashed. */
+/** Compliance tests for the data path: sending blocks, receiving pieces, hashing and storing them. */
 import { describe, expect } from 'vitest';
 import type { Content, ContentLayout, OutgoingBlock, PieceBuffer } from '../host.ts';
 import type { HostWorld, Machine, WorldTest } from './index.ts';
@@ -7,7 +7,7 @@ import { codeOf, connectPair, Probe, pattern, pause, sameBytes } from './probe.t
 const BLOCK = 16_384;
 const HEADER = 13;
 
-/** Files `a`, `sub/empty`, `sub/b`, `c` with no boundary on a block's. */
+/** No boundary between these files is aligned with a block. */
 const FILES = [
   { path: 'a', length: 70_001 },
   { path: 'sub/empty', length: 0 },
@@ -61,7 +61,7 @@ class PieceReceiver extends Probe {
   }
 }
 
-/** Moves [offset, offset + length) of `content` on the first machine into a piece of the second. */
+/** Sends a range of `content` from the first machine into a piece buffer on the second. */
 async function transfer(
   world: HostWorld,
   content: Content,
@@ -80,7 +80,7 @@ async function transfer(
 
 export function describeDataPath(stream: string, test: WorldTest): void {
   describe(`Payload over ${stream}`, () => {
-    test('a piece travels from files to socket to files, hashed, and reads back the same', async (world) => {
+    test('pieces are sent, verified and stored, and read back unchanged', async (world) => {
       const [first, second] = world.machines;
       const bytes = pattern(LENGTH);
       const from = await seed(first, bytes);
@@ -114,7 +114,7 @@ export function describeDataPath(stream: string, test: WorldTest): void {
       await Promise.all([from.close(), to.close()]);
     });
 
-    test('a piece with another hash is corrupt and nothing of it is written', async (world) => {
+    test('a piece with the wrong hash is reported as corrupt and not written', async (world) => {
       const [first, second] = world.machines;
       const from = await seed(first, pattern(LENGTH));
       const layout = await emptyLayout(second);
@@ -126,7 +126,7 @@ export function describeDataPath(stream: string, test: WorldTest): void {
       await Promise.all([from.close(), to.close()]);
     });
 
-    test('send and sendBlocks keep their order, and ordinary readers see plain bytes', async (world) => {
+    test('send and sendBlocks produce one byte stream in call order', async (world) => {
       const bytes = pattern(LENGTH);
       const from = await seed(world.machines[0], bytes);
       const { client, server } = await connectPair(world);
@@ -160,7 +160,7 @@ export function describeDataPath(stream: string, test: WorldTest): void {
       await from.close();
     });
 
-    test('payload is not shown to onBytes; what follows it is, even in one packet', async (world) => {
+    test('payload bypasses onBytes, but later bytes of the same packet do not', async (world) => {
       const client = new Probe();
       const { server } = await connectPair(world, client);
       const piece = world.machines[1].host.payload.allocatePiece(10);
@@ -186,7 +186,7 @@ export function describeDataPath(stream: string, test: WorldTest): void {
       piece.release();
     });
 
-    test('a released piece discards what still arrives for it; releasing twice is harmless', async (world) => {
+    test('a released piece discards further payload; releasing twice is harmless', async (world) => {
       const client = new Probe();
       const { server } = await connectPair(world, client);
       const piece = world.machines[1].host.payload.allocatePiece(100_000);
@@ -204,7 +204,7 @@ export function describeDataPath(stream: string, test: WorldTest): void {
       piece.release();
     });
 
-    test('payload that does not fit its piece is a mistake that costs the connection', async (world) => {
+    test('payload that overflows its piece throws and closes the connection', async (world) => {
       const client = new Probe();
       const { server } = await connectPair(world, client);
       const piece = world.machines[1].host.payload.allocatePiece(10);
@@ -218,7 +218,7 @@ export function describeDataPath(stream: string, test: WorldTest): void {
       piece.release();
     });
 
-    test('a connection that ends inside a payload closes without onPayload', async (world) => {
+    test('onPayload is not called if the connection closes in the middle of a payload', async (world) => {
       const client = new Probe();
       const { server } = await connectPair(world, client);
       const piece = world.machines[1].host.payload.allocatePiece(1_000);
@@ -233,7 +233,7 @@ export function describeDataPath(stream: string, test: WorldTest): void {
       piece.release();
     });
 
-    test('a block that cannot be read ends the connection with onReadError first', async (world) => {
+    test('an unreadable block calls onReadError and then closes the connection', async (world) => {
       const [first] = world.machines;
       const content = await first.host.payload.openContent(await emptyLayout(first));
       const { client, server } = await connectPair(world);
@@ -284,7 +284,7 @@ export function describePayload(test: WorldTest): void {
       await content.close();
     });
 
-    test('createFiles makes every file at its length; a range never stored reads as zeros', async (world) => {
+    test('createFiles creates every file at full length, filled with zeros', async (world) => {
       const [machine] = world.machines;
       const layout = await emptyLayout(machine);
       const content = await machine.host.payload.openContent(layout);
@@ -302,7 +302,7 @@ export function describePayload(test: WorldTest): void {
       await content.close();
     });
 
-    test('protected files accept the bytes that they hold, and keep them otherwise', async (world) => {
+    test('storePiece accepts identical bytes for a protected file and rejects different ones', async (world) => {
       const [machine] = world.machines;
       const { root } = await emptyLayout(machine);
       const files = [
@@ -322,7 +322,7 @@ export function describePayload(test: WorldTest): void {
       expect(await content.storePiece(piece, 0, 'sha1', digest)).toBe('stored');
       expect(await machine.host.files.read(`${root}/other`, 100)).toEqual(new Uint8Array(100));
       piece.release();
-      // Zeros may be replaced where only data is protected.
+      // The `data` protection allows overwriting zeros.
       content.protect([0], 'data');
       const other = await seed(machine, pattern(LENGTH));
       const data = await transfer(world, other, 0, 100);
@@ -336,7 +336,7 @@ export function describePayload(test: WorldTest): void {
       await Promise.all([content.close(), from.close(), other.close()]);
     });
 
-    test('createFiles cuts a longer file, and keeps what the others hold', async (world) => {
+    test('createFiles truncates long files and extends short ones, keeping their data', async (world) => {
       const [machine] = world.machines;
       const { root } = await emptyLayout(machine);
       await machine.host.files.writeAtomic(`${root}/long`, pattern(900));
@@ -354,7 +354,7 @@ export function describePayload(test: WorldTest): void {
       await content.close();
     });
 
-    test('padding is zeros that are part of the content and in no file', async (world) => {
+    test('padding reads as zeros and is not stored on disk', async (world) => {
       const [first, second] = world.machines;
       const { root } = await emptyLayout(first);
       const files = [
@@ -386,7 +386,7 @@ export function describePayload(test: WorldTest): void {
       await Promise.all([from.close(), to.close()]);
     });
 
-    test('a file shorter than its layout is not-found; a range outside the content is a RangeError', async (world) => {
+    test('hashRange rejects a truncated file and a range outside the content', async (world) => {
       const [machine] = world.machines;
       const content = await seed(machine, pattern(LENGTH));
       await machine.host.files.writeAtomic(`${machine.scratch}/seed/c`, pattern(10));
@@ -395,7 +395,7 @@ export function describePayload(test: WorldTest): void {
       await content.close();
     });
 
-    test('a read-only content stores nothing', async (world) => {
+    test('read-only content rejects writes', async (world) => {
       const [machine] = world.machines;
       const content = await seed(machine, pattern(LENGTH));
       const piece = machine.host.payload.allocatePiece(100);
@@ -405,7 +405,7 @@ export function describePayload(test: WorldTest): void {
       await content.close();
     });
 
-    test('a root that is not there is not-found, and is not made', async (world) => {
+    test('a missing root fails with "not-found" and is not created', async (world) => {
       const [machine] = world.machines;
       const content = await machine.host.payload.openContent({
         root: `${machine.scratch}/gone`,
@@ -413,14 +413,14 @@ export function describePayload(test: WorldTest): void {
       });
       const piece = machine.host.payload.allocatePiece(100);
       expect(await codeOf(content.createFiles())).toBe('not-found');
-      // Whatever the fresh buffer holds, this is not its hash: corrupt is told without touching the disk.
+      // This digest cannot match, so storePiece returns `corrupt` without accessing the disk.
       expect(await content.storePiece(piece, 0, 'sha1', new Uint8Array(20))).toBe('corrupt');
       expect(await machine.host.files.list(machine.scratch)).toEqual([]);
       piece.release();
       await content.close();
     });
 
-    test('a path that could leave the root is refused before anything is opened', async (world) => {
+    test('openContent rejects paths that could escape the root', async (world) => {
       const [machine] = world.machines;
       const { root } = await emptyLayout(machine);
       for (const path of ['../out', '/abs', 'a/../../out', 'a//b', '.', '..', '', 'a/./b', 'a/', 'nul\0byte'])

@@ -1,12 +1,12 @@
-/** A TCP handler that remembers what it was told, and the few moves that most network tests begin with. */
+/** Helpers for network tests. */
 
 import type { HostError, Network, TcpConnection, TcpHandler, TcpListener } from '../host.ts';
 import { HostError as HostErrorClass } from '../host.ts';
 import type { HostWorld } from './index.ts';
 
-/** Remembers every callback; `until` waits for a state of affairs, looked at after each of them. */
+/** A TCP handler that records its callbacks. */
 export class Probe implements TcpHandler {
-  /** Names of the callbacks in the order they came, onBytes left out. */
+  /** Callback names in call order, except onBytes. */
   readonly calls: string[] = [];
   received: Uint8Array = new Uint8Array(0);
   closeError: HostError | undefined;
@@ -26,15 +26,15 @@ export class Probe implements TcpHandler {
   }
 
   onBytes(view: Uint8Array): number {
-    // A Buffer's `slice` shares memory, which would turn a copy that protocol code takes into a view.
+    // `Buffer.slice` shares memory, but protocol code relies on `slice` to copy.
     if (Object.getPrototypeOf(view) !== Uint8Array.prototype)
-      throw new TypeError('the view is no plain Uint8Array');
+      throw new TypeError('the view is not a plain Uint8Array');
     const consumed = this.consume(view);
     const grown = new Uint8Array(this.received.length + consumed);
     grown.set(this.received);
     grown.set(view.subarray(0, consumed), this.received.length);
     this.received = grown;
-    this.#look();
+    this.#checkWaiters();
     return consumed;
   }
 
@@ -56,7 +56,7 @@ export class Probe implements TcpHandler {
     this.#called('close');
   }
 
-  /** Resolves when `condition` holds; rejects never, so a test that waits in vain times out. */
+  /** Checks `condition` after each callback and resolves when it is true. Has no timeout of its own. */
   until(condition: () => boolean): Promise<void> {
     if (condition()) return Promise.resolve();
     return new Promise((resolve) => this.#waiting.push({ condition, resolve }));
@@ -64,10 +64,10 @@ export class Probe implements TcpHandler {
 
   #called(name: string): void {
     this.calls.push(name);
-    this.#look();
+    this.#checkWaiters();
   }
 
-  #look(): void {
+  #checkWaiters(): void {
     this.#waiting = this.#waiting.filter(({ condition, resolve }) => {
       if (!condition()) return true;
       resolve();
@@ -83,7 +83,7 @@ export interface Pair {
   readonly listener: TcpListener;
 }
 
-/** Opens a Pair; `client` and `server` may be given to have their `consume` set before bytes flow. */
+/** Connects the two machines. Pass your own probes to set `consume` before any bytes arrive. */
 export async function connectPair(
   world: HostWorld,
   client: Probe = new Probe(),
@@ -102,19 +102,18 @@ export async function connectPair(
   return { client, server, listener };
 }
 
-/** A port of `host` that nobody listens on. */
 export async function unusedPort(net: Network, host: string): Promise<number> {
   const listener = await net.listenTcp({ host, port: 0 }, () => new Probe());
   await listener.close();
   return listener.local.port;
 }
 
-/** Resolves after `delayMs` of the world's own time. */
+/** Waits for `delayMs` on the world's clock. */
 export function pause(world: HostWorld, delayMs: number): Promise<void> {
   return new Promise((resolve) => world.machines[0].host.clock.setTimer(delayMs, resolve));
 }
 
-/** The code of the HostError that `attempt` rejects with; anything else is thrown on. */
+/** Returns the code of the HostError that `attempt` rejects with, or `no error`. Rethrows other errors. */
 export async function codeOf(attempt: Promise<unknown>): Promise<string> {
   try {
     await attempt;
@@ -125,7 +124,7 @@ export async function codeOf(attempt: Promise<unknown>): Promise<string> {
   return 'no error';
 }
 
-/** `length` bytes that differ everywhere, so that shifted or swapped bytes show. */
+/** Returns pseudo-random bytes, so that tests detect shifted or swapped data. */
 export function pattern(length: number, seed = 1): Uint8Array {
   const bytes = new Uint8Array(length);
   let state = (seed * 2654435761) >>> 0 || 1;
@@ -138,7 +137,7 @@ export function pattern(length: number, seed = 1): Uint8Array {
   return bytes;
 }
 
-/** Equality without the cost of a printed difference of megabytes. */
+/** Compares bytes. Unlike `toEqual`, it does not print a huge diff on failure. */
 export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && a.every((byte, at) => byte === b[at]);
 }

@@ -1,4 +1,4 @@
-/** What is done to a machine's disk: its operations are held up, and fail or read wrong by chance. */
+/** Applies disk conditions: delays, random errors and corrupt reads. */
 import type { DiskConditions } from '../conditions.ts';
 import type { Clock, Random } from '../host.ts';
 import { HostError } from '../host.ts';
@@ -7,9 +7,9 @@ export class DiskShape {
   readonly #clock: Clock;
   readonly #random: Random;
   #conditions: DiskConditions = {};
-  /** Whether nothing is done to the disk. */
+  /** True if no disk condition is active. */
   isPlain = true;
-  /** When the disk will have moved all it was asked to, at its rate. */
+  /** Time at which the rate-limited disk finishes its pending transfers. */
   #freeAtMs = 0;
 
   constructor(components: { clock: Clock; random: Random }) {
@@ -26,7 +26,7 @@ export class DiskShape {
     return this.#conditions.full === true;
   }
 
-  /** Calls `done`, at once if nothing holds it up, when `bytes` have been moved. */
+  /** Calls `done` after the time it takes to transfer `bytes`, or synchronously if there is no delay. */
   move(bytes: number, done: () => void): void {
     const { delayMs = 0, bytesPerSecond } = this.#conditions;
     const now = this.#clock.now();
@@ -39,12 +39,12 @@ export class DiskShape {
     else done();
   }
 
-  /** The time of an operation that moves `bytes`. */
+  /** Promise version of `move`. */
   moved(bytes: number): Promise<void> {
     return new Promise((resolve) => this.move(bytes, resolve));
   }
 
-  /** How a write fails, by chance or for want of space; drawn once for each. */
+  /** Returns the error to inject into a write, if any. Call it once per write. */
   drawWriteError(what: string): HostError | undefined {
     if (this.#conditions.full)
       return new HostError('disk-full', `${what}: no space left on the disk; free some and try again`);
@@ -55,7 +55,7 @@ export class DiskShape {
     return this.#draw(this.#conditions.readErrorRate) ? ioError('reading', what) : undefined;
   }
 
-  /** Whether a read of payload comes back wrong. */
+  /** Decides at random whether to corrupt a payload read. */
   drawCorruption(): boolean {
     return this.#draw(this.#conditions.corruptReadRate);
   }
@@ -66,5 +66,5 @@ export class DiskShape {
 }
 
 function ioError(doing: string, what: string): HostError {
-  return new HostError('io', `${doing} ${what}: the disk failed; try again, and replace it if it goes on`);
+  return new HostError('io', `${doing} ${what}: the disk failed; retry, and replace the disk if the error persists`);
 }

@@ -1,6 +1,6 @@
 /**
- * HTTP over shaped paths. A Host's HTTP need not run over its own sockets, so an exchange is shaped as a whole:
- * the request is held for its time on link and path, and so is each part of the answer; in a cut it waits.
+ * Applies network conditions to HTTP. A Host's HTTP may bypass its `Network`, so this file delays whole
+ * requests and response chunks instead of TCP streams. They wait while the path is cut.
  */
 import type {
   Address,
@@ -13,13 +13,13 @@ import type {
 } from '../host.ts';
 import { HostError } from '../host.ts';
 import { Crossing, streamWireBytes } from './link.ts';
-import { LEAST_RETRY_MS, type Path, type Shape } from './shape.ts';
+import { MIN_RETRY_MS, type Path, type Shape } from './shape.ts';
 
 const DEFAULT_TIMEOUT_MS = 30_000;
-/** Request line or status, and headers. */
+/** Assumed size of the request or status line plus headers. */
 const HEAD_BYTES = 400;
-/** Parts of an answer that may be on a path with delay at once. */
-const PARTS_UNDER_WAY = 16;
+/** Maximum number of response chunks in flight on a shaped path. */
+const MAX_CHUNKS_IN_FLIGHT = 16;
 
 export class ShapedHttp implements Http {
   readonly #http: Http;
@@ -35,11 +35,11 @@ export class ShapedHttp implements Http {
   async fetch(url: string, init: HttpInit = {}): Promise<Response> {
     const exchange = new Exchange(this.#shape, url, init);
     try {
-      const passage = new Passage(this.#shape, await this.#hostOf(url), exchange.signal);
-      if (!passage.isPlainOut) await exchange.orEnd(passage.goOut(HEAD_BYTES + lengthOf(init.body)));
+      const route = new Route(this.#shape, await this.#hostOf(url), exchange.signal);
+      if (!route.isPlainOut) await exchange.race(route.delayOutgoing(HEAD_BYTES + lengthOf(init.body)));
       const { signal, leftMs } = exchange;
-      const response = await exchange.orEnd(this.#http.fetch(url, { ...init, signal, timeoutMs: leftMs }));
-      if (!passage.isPlainIn) await exchange.orEnd(passage.comeIn(HEAD_BYTES));
+      const response = await exchange.race(this.#http.fetch(url, { ...init, signal, timeoutMs: leftMs }));
+      if (!route.isPlainIn) await exchange.race(route.delayIncoming(HEAD_BYTES));
       if (response.body === null) {
         exchange.end();
         return response;
@@ -47,7 +47,7 @@ export class ShapedHttp implements Http {
       const { status, statusText, headers } = response;
       const body = shapeBody(response.body, {
         pass: async (bytes) => {
-          if (!passage.isPlainIn) await exchange.orEnd(passage.comeIn(bytes));
+          if (!route.isPlainIn) await exchange.race(route.delayIncoming(bytes));
         },
         ahead: () => 1,
         failed: (error) => exchange.failure ?? error,
@@ -65,27 +65,29 @@ export class ShapedHttp implements Http {
   }
 
   async #serve(request: Request, remote: Address, handler: HttpHandler): Promise<Response> {
-    const passage = new Passage(this.#shape, remote.host, request.signal);
-    if (!passage.isPlainIn)
-      await passage.comeIn(HEAD_BYTES + Number(request.headers.get('content-length') ?? 0));
-    // It waited until its sender gave it up: it never got here, and nobody hears the answer.
+    const route = new Route(this.#shape, remote.host, request.signal);
+    if (!route.isPlainIn)
+      await route.delayIncoming(HEAD_BYTES + Number(request.headers.get('content-length') ?? 0));
+    // The client aborted while the request was delayed. Skip the handler; the response is discarded.
     if (request.signal.aborted) return new Response(null, { status: 503 });
     const response = await handler(request, remote);
-    if (!passage.isPlainOut) await passage.goOut(HEAD_BYTES);
+    if (!route.isPlainOut) await route.delayOutgoing(HEAD_BYTES);
     if (response.body === null) return response;
     const { status, statusText, headers } = response;
     const body = shapeBody(response.body, {
       pass: async (bytes) => {
-        if (!passage.isPlainOut) await passage.goOut(bytes);
+        if (!route.isPlainOut) await route.delayOutgoing(bytes);
       },
-      ahead: () => (passage.isPlainOut ? 1 : PARTS_UNDER_WAY),
+      ahead: () => (route.isPlainOut ? 1 : MAX_CHUNKS_IN_FLIGHT),
       failed: (error) => error,
       ended: () => undefined,
     });
     return new Response(body, { status, statusText, headers });
   }
 
-  /** The address that decides about the path; a name where it makes no difference, or is nobody's. */
+  /**
+   * Resolves the URL's host for the path lookup. Returns the name if all paths are alike or resolving fails.
+   */
   async #hostOf(url: string): Promise<string> {
     const name = URL.parse(url)?.hostname.replace(/^\[|\]$/g, '') ?? '';
     if (!this.#shape.hasNamedPaths || name === '') return name;
@@ -97,8 +99,8 @@ export class ShapedHttp implements Http {
   }
 }
 
-/** The two ways between this machine and one remote. Waiting ends, too, when nobody waits for the exchange any more. */
-class Passage {
+/** Delays traffic to and from one remote host. Aborting `signal` stops waits for the link or for a cut. */
+class Route {
   readonly #shape: Shape;
   readonly #host: string;
   readonly #signal: AbortSignal;
@@ -118,19 +120,19 @@ class Passage {
     return !this.#path.isCutIn && !this.#shape.down.isLimited;
   }
 
-  async goOut(bytes: number): Promise<void> {
+  async delayOutgoing(bytes: number): Promise<void> {
     const { clock } = this.#shape;
-    await this.#uncut('isCutOut');
+    await this.#waitWhileCut('isCutOut');
     if (this.#shape.up.isLimited) await this.#cross('up', bytes);
     const atMs = clock.now() + this.#shape.drawDelayMs(this.#path) + this.#lossMs();
     this.#lastOutMs = Math.max(this.#lastOutMs, atMs);
     const waitMs = this.#lastOutMs - clock.now();
     if (waitMs > 0) await new Promise<void>((resolve) => clock.setTimer(waitMs, resolve));
-    await this.#uncut('isCutOut');
+    await this.#waitWhileCut('isCutOut');
   }
 
-  async comeIn(bytes: number): Promise<void> {
-    await this.#uncut('isCutIn');
+  async delayIncoming(bytes: number): Promise<void> {
+    await this.#waitWhileCut('isCutIn');
     if (this.#shape.down.isLimited) await this.#cross('down', bytes);
   }
 
@@ -141,26 +143,26 @@ class Passage {
   #cross(way: 'up' | 'down', bytes: number): Promise<void> | undefined {
     if (bytes === 0 || this.#signal.aborted) return undefined;
     return new Promise((resolve) => {
-      const over = (): void => {
+      const finish = (): void => {
         this.#signal.removeEventListener('abort', giveUp);
         resolve();
       };
       const giveUp = (): void => {
         crossing.cancel();
-        over();
+        finish();
       };
       this.#signal.addEventListener('abort', giveUp);
-      const crossing = new Crossing(this.#shape[way], streamWireBytes(bytes), over);
+      const crossing = new Crossing(this.#shape[way], streamWireBytes(bytes), finish);
     });
   }
 
   #lossMs(): number {
     const path = this.#path;
     if (path.isCutOut) return 0;
-    return this.#shape.drawRetriesMs(path, Math.max(LEAST_RETRY_MS, 4 * path.delayMs));
+    return this.#shape.drawRetriesMs(path, Math.max(MIN_RETRY_MS, 4 * path.delayMs));
   }
 
-  #uncut(way: 'isCutIn' | 'isCutOut'): Promise<void> | undefined {
+  #waitWhileCut(way: 'isCutIn' | 'isCutOut'): Promise<void> | undefined {
     if (!this.#path[way] || this.#signal.aborted) return undefined;
     return new Promise((resolve) => {
       const go = (): void => {
@@ -175,7 +177,7 @@ class Passage {
   }
 }
 
-/** One request of ours: its time limit and its end. */
+/** Tracks the timeout and cancellation of an outgoing request. */
 class Exchange {
   readonly #shape: Shape;
   readonly #controller = new AbortController();
@@ -185,8 +187,8 @@ class Exchange {
   readonly #ended: Promise<never>;
   #reject!: (error: HostError) => void;
   readonly #onAbort = (): void =>
-    this.#fail(new HostError('closed', 'the request was given up by its caller'));
-  /** Why it ended before its time. */
+    this.#fail(new HostError('closed', 'the caller aborted the request'));
+  /** Set if the request timed out or was aborted. */
   failure: HostError | undefined;
 
   constructor(shape: Shape, url: string, { timeoutMs = DEFAULT_TIMEOUT_MS, signal }: HttpInit) {
@@ -218,8 +220,8 @@ class Exchange {
     return this.#deadlineMs - this.#shape.clock.now();
   }
 
-  /** `work`, or the failure that ends the exchange first. */
-  orEnd<T>(work: Promise<T>): Promise<T> {
+  /** Waits for `work`, but rejects if the request times out or is aborted first. */
+  race<T>(work: Promise<T>): Promise<T> {
     return Promise.race([this.#ended, work]);
   }
 
@@ -236,9 +238,9 @@ class Exchange {
 }
 
 interface BodyShape {
-  /** Resolves when a part of so many bytes has passed. */
+  /** Waits for the transfer time of a chunk of this size. */
   pass(bytes: number): Promise<void>;
-  /** How many parts may be read before the first of them has passed. */
+  /** Maximum number of chunks in flight. */
   ahead(): number;
   failed(error: unknown): unknown;
   ended(): void;
@@ -246,13 +248,13 @@ interface BodyShape {
 
 type Part = Awaited<ReturnType<ReadableStreamDefaultReader<Uint8Array<ArrayBuffer>>['read']>>;
 
-/** `body` with each part in its time. */
+/** Returns a stream that delays each chunk of `body`. */
 function shapeBody(
   body: ReadableStream<Uint8Array<ArrayBuffer>>,
   shape: BodyShape,
 ): ReadableStream<Uint8Array<ArrayBuffer>> {
   const reader = body.getReader();
-  const underWay: Promise<Part>[] = [];
+  const inFlight: Promise<Part>[] = [];
   const next = async (): Promise<Part> => {
     const part = await reader.read();
     if (!part.done) await shape.pass(part.value.length);
@@ -262,13 +264,13 @@ function shapeBody(
     {
       pull: async (controller) => {
         try {
-          while (underWay.length < shape.ahead() || underWay.length === 0) {
+          while (inFlight.length < shape.ahead() || inFlight.length === 0) {
             const part = next();
-            // It is told of in its turn, if its turn comes.
+            // Avoid an unhandled rejection. The error surfaces when this chunk is awaited below.
             part.catch(() => undefined);
-            underWay.push(part);
+            inFlight.push(part);
           }
-          const { done, value } = await underWay.shift()!;
+          const { done, value } = await inFlight.shift()!;
           if (!done) return controller.enqueue(value);
           shape.ended();
           controller.close();

@@ -1,4 +1,3 @@
-/** ShapedHost: any Host, made worse than it is by Conditions that may change at any time. */
 import type { Conditions } from '../conditions.ts';
 import type { Clock, Compute, Files, Host, Http, Network, Payload, Random, Timer } from '../host.ts';
 import { ShapedHttp } from './http.ts';
@@ -7,8 +6,9 @@ import { Shape } from './shape.ts';
 import { ShapedFiles, ShapedPayload } from './storage.ts';
 
 /**
- * Decorates `host`. All time and chance are the inner Host's, so that over a simulated one a run replays
- * exactly; without conditions everything passes by.
+ * Wraps a Host and applies network, clock and disk conditions, which can change at any time. It uses the
+ * inner Host's clock and random numbers, so simulated runs stay repeatable. Without conditions, calls pass
+ * through.
  */
 export class ShapedHost implements Host {
   readonly clock: Clock;
@@ -20,7 +20,7 @@ export class ShapedHost implements Host {
   readonly compute: Compute;
   readonly #shape: Shape;
 
-  /** Throws RangeError as `setConditions` does. */
+  /** Throws RangeError if a condition is out of range. */
   constructor(host: Host, conditions: Conditions = {}) {
     const shape = new Shape(host);
     this.#shape = shape;
@@ -35,8 +35,8 @@ export class ShapedHost implements Host {
   }
 
   /**
-   * From now on these hold and no others, for open connections too; what the network or disk beneath has
-   * taken already is on its way. Throws RangeError, changing nothing, at a number that cannot be.
+   * Replaces all conditions, also for open connections. Data already passed to the inner Host is unaffected.
+   * Throws RangeError and changes nothing if a value is out of range.
    */
   setConditions(conditions: Conditions): void {
     this.#shape.set(conditions);

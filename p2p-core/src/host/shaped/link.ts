@@ -1,28 +1,28 @@
 /**
- * A link of a given rate that all traffic of a machine crosses one way: chunk after chunk, each flow in turn.
+ * A rate-limited link that carries all traffic of a machine in one direction.
  *
- * A flow has at most one chunk on the link, so that flows with something to send share it fairly. Time on the
- * link is reckoned on a clock of its own, which goes on from where the chunk before ended, not from when a late
- * timer noticed: over time the rate is exact, however coarse the machine's timers are.
+ * Flows take turns to send one chunk each, so they share the link fairly. Each chunk starts at the calculated
+ * end time of the previous one, even if the timer fires late. This keeps the average rate exact with coarse
+ * timers.
  */
 import type { Clock, Timer } from '../host.ts';
 
-/** Something with bytes to send over a link. */
+/** A source of traffic on a link. */
 export interface Flow {
-  /** Takes the next chunk, of about `mostBytes` at most, and gives its length on the wire; 0 if there is none now. */
-  begin(mostBytes: number): number;
-  /** The chunk has crossed, at `atMs`, which may be a little ago. A flow with more enters again. */
+  /** Starts the next chunk of up to about `maxBytes`. Returns its size on the wire, or 0 if none is ready. */
+  begin(maxBytes: number): number;
+  /** The chunk finished crossing at `atMs`, possibly in the past. Call `Link.enter` again to send more. */
   crossed(atMs: number): void;
 }
 
-/** How long a chunk may have the link, where that is no less than a few packets and no more than Linux's largest. */
+/** Target duration of a chunk. Its size is kept between two TCP segments and 64 KiB. */
 const CHUNK_MS = 10;
-const LEAST_CHUNK_BYTES = 2_896;
-const LARGEST_CHUNK_BYTES = 65_536;
-/** A flow that comes back so soon has not left the link idle: it took this long to hear that its turn was over. */
-const RETURN_MS = 5;
-/** What a link makes up for, of the time in which its process did not run; a longer stall costs throughput. */
-const LONGEST_CARRY_MS = 100;
+const MIN_CHUNK_BYTES = 2_896;
+const MAX_CHUNK_BYTES = 65_536;
+/** Idle gaps up to this length count as scheduling delay, and the link catches up on them. */
+const MAX_GAP_MS = 5;
+/** Maximum time that the link catches up on after the process stalls. Longer stalls reduce throughput. */
+const MAX_CATCH_UP_MS = 100;
 
 export class Link {
   readonly #clock: Clock;
@@ -31,7 +31,7 @@ export class Link {
   #crossing: Flow | undefined;
   #freeAtMs = 0;
   #idleSinceMs = Number.NEGATIVE_INFINITY;
-  /** When something last came to an idle link: nothing has crossed before. */
+  /** Time at which the link last became busy. It is the lower bound for reported crossing times. */
   #enteredMs = 0;
   #isRunning = false;
   #timer: Timer | undefined;
@@ -44,7 +44,7 @@ export class Link {
     return this.#bytesPerSecond !== Number.POSITIVE_INFINITY;
   }
 
-  /** Infinity for no limit. What is on the link now has the rest of its way at the new rate. */
+  /** Sets the rate, also for the rest of the current chunk. Infinity means no limit. */
   setRate(bytesPerSecond: number): void {
     const now = this.#clock.now();
     if (this.#crossing !== undefined && this.#freeAtMs > now) {
@@ -55,13 +55,13 @@ export class Link {
     this.#run();
   }
 
-  /** Lets `flow` have its turn; harmless if it waits already. Without a limit its turn is now. */
+  /** Queues `flow` unless it is already queued. An unlimited link serves it immediately. */
   enter(flow: Flow): void {
     this.#waiting.add(flow);
     if (this.#crossing === undefined && !this.#isRunning) this.#run();
   }
 
-  /** Takes `flow` out of the queue; a chunk that is crossing crosses. */
+  /** Removes `flow` from the queue. A chunk that has already started still completes. */
   leave(flow: Flow): void {
     this.#waiting.delete(flow);
   }
@@ -81,12 +81,12 @@ export class Link {
     if (this.#crossing === undefined) {
       if (this.#waiting.size === 0) return;
       this.#enteredMs = now;
-      const hasStayed = now - this.#idleSinceMs <= RETURN_MS;
-      this.#freeAtMs = Math.max(this.#freeAtMs, hasStayed ? now - LONGEST_CARRY_MS : now);
+      const isShortGap = now - this.#idleSinceMs <= MAX_GAP_MS;
+      this.#freeAtMs = Math.max(this.#freeAtMs, isShortGap ? now - MAX_CATCH_UP_MS : now);
       if (!this.#beginNext()) return;
     }
     while (this.#freeAtMs <= now) {
-      this.#freeAtMs = Math.max(this.#freeAtMs, now - LONGEST_CARRY_MS);
+      this.#freeAtMs = Math.max(this.#freeAtMs, now - MAX_CATCH_UP_MS);
       const crossing = this.#crossing;
       this.#crossing = undefined;
       crossing?.crossed(Math.max(this.#freeAtMs, this.#enteredMs));
@@ -112,11 +112,11 @@ export class Link {
 
   #chunkBytes(): number {
     const bytes = (this.#bytesPerSecond * CHUNK_MS) / 1_000;
-    return Math.min(LARGEST_CHUNK_BYTES, Math.max(LEAST_CHUNK_BYTES, Math.floor(bytes)));
+    return Math.min(MAX_CHUNK_BYTES, Math.max(MIN_CHUNK_BYTES, Math.floor(bytes)));
   }
 }
 
-/** Crosses `link` with `bytes`, in turns with all other flows; `done` is told when the last has crossed. */
+/** A flow that sends a fixed number of bytes over `link` and then calls `done`. */
 export class Crossing implements Flow {
   readonly #link: Link;
   readonly #done: (atMs: number) => void;
@@ -129,8 +129,8 @@ export class Crossing implements Flow {
     link.enter(this);
   }
 
-  begin(mostBytes: number): number {
-    const bytes = Math.min(mostBytes, this.#leftBytes);
+  begin(maxBytes: number): number {
+    const bytes = Math.min(maxBytes, this.#leftBytes);
     this.#leftBytes -= bytes;
     return bytes;
   }
@@ -140,7 +140,7 @@ export class Crossing implements Flow {
     else this.#done(atMs);
   }
 
-  /** Leaves the link to others; `done` may still be told of the chunk that is on it. */
+  /** Drops the remaining bytes. `done` is still called if a chunk is in progress. */
   cancel(): void {
     this.#leftBytes = 0;
     this.#link.leave(this);
@@ -151,7 +151,7 @@ const SEGMENT_BYTES = 1_448;
 const TCP_HEADER_BYTES = 52;
 const UDP_HEADER_BYTES = 28;
 
-/** What a stream's bytes take on the wire: IP and TCP headers, as on an Ethernet path, spread over them. */
+/** Adds the average TCP and IP header overhead of an Ethernet path to `bytes`. */
 export function streamWireBytes(bytes: number): number {
   return bytes * (1 + TCP_HEADER_BYTES / SEGMENT_BYTES);
 }

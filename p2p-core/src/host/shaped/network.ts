@@ -1,4 +1,4 @@
-/** A network whose paths have delay, loss and cuts, and whose links have rates. */
+/** Applies delay, loss, cuts and bandwidth limits to a Network. */
 import { addressFamily, formatAddress } from '../address.ts';
 import type { Address, Network, TcpConnection, TcpHandler, TcpListener, Timer, UdpSocket } from '../host.ts';
 import { HostError } from '../host.ts';
@@ -7,7 +7,7 @@ import { ShapedTcp, type TcpContext } from './tcp.ts';
 import { ShapedUdp } from './udp.ts';
 
 const CONNECT_TIMEOUT_MS = 10_000;
-/** When a connection's first packet is sent again (RFC 6298, 2.1); the time doubles each time. */
+/** Initial SYN retransmission timeout (RFC 6298, 2.1). It doubles with each retry. */
 const FIRST_SYN_RETRY_MS = 1_000;
 
 export class ShapedNetwork implements Network {
@@ -18,7 +18,7 @@ export class ShapedNetwork implements Network {
   constructor(components: { net: Network; shape: Shape }) {
     this.#net = components.net;
     this.#shape = components.shape;
-    this.#context = { shape: this.#shape, open: new Set(), unshown: new Set() };
+    this.#context = { shape: this.#shape, open: new Set(), backlog: new Set() };
     this.#shape.onChange(() => {
       for (const connection of [...this.#context.open]) connection.refresh();
     });
@@ -69,7 +69,7 @@ export class ShapedNetwork implements Network {
     return socket;
   }
 
-  /** Not shaped: it finds peers, and what these exchange is. */
+  /** Conditions do not apply to multicast, which is used only for peer discovery. */
   joinMulticast(
     group: Address,
     host: string,
@@ -83,7 +83,7 @@ export class ShapedNetwork implements Network {
   }
 }
 
-/** An attempt to connect: sends its first packet, again and again until one gets there and its answer back. */
+/** Models the TCP handshake: retries the SYN until one gets through, then calls `begin`. */
 class Attempt {
   readonly #shape: Shape;
   readonly #host: string;

@@ -1,16 +1,16 @@
-/** The conditions in force on one machine, in the form that its sockets, disk and clock ask for them. */
+/** The current conditions of one machine, shared by its shaped sockets, disk and clock. */
 import { formatIp, parseIp } from '../address.ts';
 import type { Conditions, PathConditions } from '../conditions.ts';
 import type { Clock, Random } from '../host.ts';
 import { DiskShape } from './disk.ts';
 import { Link } from './link.ts';
 
-/** Linux's least retransmission timeout and its longest, and how often it retries (tcp_retries2). */
-export const LEAST_RETRY_MS = 200;
-export const LONGEST_RETRY_MS = 120_000;
+/** Linux's minimum and maximum retransmission timeouts, and its retry limit (tcp_retries2). */
+export const MIN_RETRY_MS = 200;
+export const MAX_RETRY_MS = 120_000;
 const TCP_RETRIES = 15;
 
-/** What becomes of traffic with one remote. */
+/** Conditions for traffic with one remote host. */
 export interface Path {
   readonly delayMs: number;
   readonly jitterMs: number;
@@ -19,7 +19,7 @@ export interface Path {
   readonly reorderRate: number;
   readonly isCutIn: boolean;
   readonly isCutOut: boolean;
-  /** Nothing is done to what this end sends, links apart. */
+  /** True if the path does not affect outgoing traffic. Bandwidth limits may still apply. */
   readonly isPlain: boolean;
 }
 
@@ -32,7 +32,7 @@ export class Shape {
   readonly down: Link;
   readonly disk: DiskShape;
   skewMs = 0;
-  /** The path of those that none names. */
+  /** Default for hosts that have no entry in `#paths`. */
   #anyPath = PLAIN;
   #paths = new Map<string, Path>();
   readonly #listeners = new Set<() => void>();
@@ -45,7 +45,7 @@ export class Shape {
     this.disk = new DiskShape(components);
   }
 
-  /** Throws RangeError, changing nothing, at a number that cannot be. */
+  /** Throws RangeError and changes nothing if a value is out of range. */
   set(conditions: Conditions): void {
     check(conditions);
     const { link, paths = [], clock, disk } = conditions;
@@ -60,7 +60,7 @@ export class Shape {
       }
       const state = pathFrom(path);
       for (const host of path.with) {
-        const plain = plainHost(host);
+        const plain = canonicalHost(host);
         if (!this.#paths.has(plain)) this.#paths.set(plain, state);
       }
     }
@@ -69,12 +69,12 @@ export class Shape {
     for (const listener of [...this.#listeners]) listener();
   }
 
-  /** `host` is an IP literal, or a name, which no list of literals fits. */
+  /** Returns the path for an IP literal. Host names get the default path. */
   pathOf(host: string): Path {
-    return this.#paths.size === 0 ? this.#anyPath : (this.#paths.get(plainHost(host)) ?? this.#anyPath);
+    return this.#paths.size === 0 ? this.#anyPath : (this.#paths.get(canonicalHost(host)) ?? this.#anyPath);
   }
 
-  /** Whether traffic with one remote may fare otherwise than with another. */
+  /** Whether any conditions apply only to specific hosts. */
   get hasNamedPaths(): boolean {
     return this.#paths.size > 0;
   }
@@ -85,22 +85,25 @@ export class Shape {
     return () => this.#listeners.delete(listener);
   }
 
-  /** One way over `path`, with a fresh draw of its jitter. */
+  /** Returns the one-way delay of `path`, including random jitter. */
   drawDelayMs(path: Path): number {
     return path.delayMs + (path.jitterMs > 0 ? path.jitterMs * this.random.float() : 0);
   }
 
-  /** How long what is lost keeps being sent again, at first after `retryMs` and then ever later (RFC 6298, 5.5). */
+  /**
+   * Returns a random total retransmission delay. The timeout starts at `retryMs` and doubles after each loss
+   * (RFC 6298, 5.5).
+   */
   drawRetriesMs({ lossRate }: Path, retryMs: number): number {
     let lateMs = 0;
     for (let retry = 0; retry < TCP_RETRIES && this.draw(lossRate); retry++)
-      lateMs += Math.min(LONGEST_RETRY_MS, retryMs * 2 ** retry);
+      lateMs += Math.min(MAX_RETRY_MS, retryMs * 2 ** retry);
     return lateMs;
   }
 
   /**
-   * Calls what belongs to someone else from inside our own work, which must go on: what it throws is thrown on
-   * in a turn of its own, where the Host beneath reports it. Gives whether it threw.
+   * Runs a user callback and returns whether it threw. An exception is rethrown from a timer, so that the
+   * inner Host reports it and the caller can continue.
    */
   callGuarded(callback: () => void): boolean {
     try {
@@ -114,7 +117,7 @@ export class Shape {
     }
   }
 
-  /** Draws only where there is a chance, so that what is not asked for leaves the random numbers as they are. */
+  /** Returns true with probability `rate`. A rate of 0 does not advance the random sequence. */
   draw(rate: number): boolean {
     return rate > 0 && this.random.float() < rate;
   }
@@ -128,20 +131,20 @@ function pathFrom(path: PathConditions): Path {
   return { delayMs, jitterMs, lossRate, duplicateRate, reorderRate, isCutIn, isCutOut, isPlain };
 }
 
-function plainHost(host: string): string {
+function canonicalHost(host: string): string {
   const bytes = parseIp(host);
   return bytes === undefined ? host : formatIp(bytes);
 }
 
 function check({ link = {}, paths = [], clock = {}, disk = {} }: Conditions): void {
   for (const [name, rate] of Object.entries({ ...link, diskBytesPerSecond: disk.bytesPerSecond }))
-    if (rate !== undefined && !(rate > 0)) throw new RangeError(`${name} is above 0, not ${rate}`);
+    if (rate !== undefined && !(rate > 0)) throw new RangeError(`${name} must be above 0, but is ${rate}`);
   for (const group of [...paths, clock, disk])
     for (const [name, value] of Object.entries(group)) {
       if (typeof value !== 'number') continue;
       const isRate = name.endsWith('Rate');
       const fits = name === 'skewMs' ? Number.isFinite(value) : value >= 0 && (!isRate || value <= 1);
       if (!fits || value === Number.POSITIVE_INFINITY)
-        throw new RangeError(`${name} cannot be ${value}; a Rate is 0 to 1, a time at least 0`);
+        throw new RangeError(`${name} cannot be ${value}; use 0 to 1 for probabilities and at least 0 for delays`);
     }
 }

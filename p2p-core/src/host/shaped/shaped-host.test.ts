@@ -1,6 +1,6 @@
 /**
- * ShapedHost over real sockets: without conditions it keeps Host's promises, and under some it does what it
- * should by order and bounds. How exactly it does so is told over virtual time, in the simulator's tests.
+ * Tests ShapedHost on real sockets. Real timing varies, so these tests check only order and lower bounds. The
+ * simulator's tests check exact timing.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -59,7 +59,7 @@ async function connect(): Promise<{ client: Probe; server: Probe }> {
 }
 
 test.each(['up', 'down'] as const)(
-  'a link %s is never faster than its rate, and bytes are the same',
+  'the %slink stays within its rate and delivers the bytes unchanged',
   async (way) => {
     const { client, server } = await connect();
     const sent = pattern(100_000);
@@ -71,12 +71,12 @@ test.each(['up', 'down'] as const)(
     await server.until(() => server.closed);
     expect(sameBytes(server.received, sent)).toBe(true);
     expect(server.closeError).toBeUndefined();
-    // 16 KiB may be shown before they are paid for.
+    // The first 16 KiB may be delivered before their transfer time has passed.
     expect(near.clock.now() - startMs).toBeGreaterThan(165);
   },
 );
 
-test('a delay holds bytes back for as long at least, and streams and datagrams alike', async () => {
+test('a delay applies to TCP and UDP traffic', async () => {
   const { client, server } = await connect();
   const arrived = Promise.withResolvers<void>();
   const receiver = await far.net.bindUdp({ host: LOOPBACK, port: 0 }, () => arrived.resolve());
@@ -89,7 +89,7 @@ test('a delay holds bytes back for as long at least, and streams and datagrams a
   expect(near.clock.now() - startMs).toBeGreaterThanOrEqual(40);
 });
 
-test('what is sent after a delay has ended does not overtake what was sent before', async () => {
+test('bytes stay in order when a delay is removed', async () => {
   const { client, server } = await connect();
   near.setConditions({ paths: [{ with: [LOOPBACK], delayMs: 40 }] });
   client.connection.send(Uint8Array.of(1));
@@ -99,7 +99,7 @@ test('what is sent after a delay has ended does not overtake what was sent befor
   expect([...server.received]).toEqual([1, 2]);
 });
 
-test('a cut stops streams, datagrams and requests; after it all goes on', async () => {
+test('a cut blocks TCP and HTTP traffic until it is removed', async () => {
   const { client, server } = await connect();
   const web = await far.http.serve({ host: LOOPBACK, port: 0 }, () => new Response('here'));
   const url = `http://${LOOPBACK}:${web.local.port}/`;

@@ -1,4 +1,4 @@
-/** Files and payload on a disk that may be slow, full, failing or wrong. */
+/** Applies disk conditions to Files and Payload. */
 import type {
   Content,
   ContentLayout,
@@ -44,7 +44,7 @@ export class ShapedFiles implements Files {
     return this.#writing(path, bytes, (own) => this.#files.writeAtomic(path, own));
   }
 
-  /** Time on the disk is spent before the write is asked for, so calls on one path must be kept in line here. */
+  /** Queues appends per path, because injected delays could otherwise reorder them. */
   append(path: string, bytes: Uint8Array): Promise<void> {
     const before = this.#appends.get(path);
     if (before === undefined && this.#disk.isPlain) return this.#files.append(path, bytes);
@@ -52,10 +52,10 @@ export class ShapedFiles implements Files {
     const append = (): Promise<void> => this.#writing(path, own, () => this.#files.append(path, own));
     const appended = before === undefined ? append() : before.then(append, append);
     this.#appends.set(path, appended);
-    const over = (): void => {
+    const finish = (): void => {
       if (this.#appends.get(path) === appended) this.#appends.delete(path);
     };
-    appended.then(over, over);
+    appended.then(finish, finish);
     return appended;
   }
 
@@ -87,7 +87,7 @@ export class ShapedFiles implements Files {
     return this.#files.lock(path);
   }
 
-  /** Ends of the last append to each path with one under way. */
+  /** The last pending append for each path. */
   readonly #appends = new Map<string, Promise<void>>();
 
   async #reading<T>(path: string, read: () => Promise<T>): Promise<T> {
@@ -105,7 +105,7 @@ export class ShapedFiles implements Files {
     write: (bytes: Uint8Array) => Promise<void>,
   ): Promise<void> {
     if (this.#disk.isPlain) return write(bytes);
-    // The caller may use its bytes again while they wait for the disk.
+    // Copy the bytes, because the caller may reuse them during the delay.
     const own = bytes.slice();
     const error = this.#disk.drawWriteError(path);
     await this.#disk.moved(error === undefined ? own.length : 0);
@@ -138,7 +138,7 @@ export class ShapedPayload implements Payload {
   }
 }
 
-/** `inner` is what the shaped Host's own sockets send from. */
+/** Exposes `inner` because the inner Host's sockets can send only from their own Content. */
 export class ShapedContent implements Content {
   readonly inner: Content;
   readonly length: number;

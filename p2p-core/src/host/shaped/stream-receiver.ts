@@ -1,38 +1,38 @@
 /**
- * The receiving half of a shaped connection: holds input back so that it comes no faster than the link lets it.
- * Nothing is copied: what has not crossed the link yet waits in the connection beneath.
+ * The receiving half of a shaped connection. It limits the download rate by holding input on the inner
+ * connection, so it copies no data.
  *
- * Payload is told of once all of it has crossed. Other bytes are shown a chunk at a time, and each chunk's time
- * on the link is spent before the next is shown.
+ * It calls `onPayload` after the whole payload has crossed the link. It delivers other bytes one chunk at a
+ * time, and waits for each chunk's transfer time before it delivers the next.
  */
 import type { TcpHandler } from '../host.ts';
 import { type Flow, type Link, streamWireBytes } from './link.ts';
 
-/** What the receiver needs of its connection. */
+/** The receiver's view of its connection. */
 export interface ReceiverSource {
   readonly handler: TcpHandler;
-  /** Tells the handler of its payload; never throws. */
+  /** Calls the handler's `onPayload`. Never throws. */
   payloadCrossed(): void;
   /** Input is held while bytes cross the link. */
   holdForLink(isHeld: boolean): void;
 }
 
-/** The most that is shown before it is paid for. */
-const SHOWN_BYTES = 16_384;
+/** Maximum number of bytes delivered before their transfer time has passed. */
+const MAX_BURST_BYTES = 16_384;
 
 export class StreamReceiver implements Flow {
   readonly #link: Link;
   readonly #source: ReceiverSource;
-  /** Bytes at the front of the stream that the handler has seen, and the link has been charged with. */
+  /** Bytes that the handler has seen but not consumed. They already count against the rate limit. */
   #seenBytes = 0;
-  #payloadAsked: number | undefined;
-  /** Of the payload asked for: what was not seen. */
+  #payloadRequested: number | undefined;
+  /** Bytes of the requested payload that are not included in `#seenBytes`. */
   #payloadBytes = 0;
-  #owesPayload = false;
-  /** Bytes that have still to cross. */
-  #owedBytes = 0;
-  /** What was seen is to be offered all the same. */
-  #isOffered = false;
+  #isPayloadPending = false;
+  /** Bytes that have not crossed the link yet. */
+  #pendingBytes = 0;
+  /** Whether to call the handler even if there are no new bytes. */
+  #shouldRedeliver = false;
 
   constructor(components: { link: Link; source: ReceiverSource }) {
     this.#link = components.link;
@@ -43,73 +43,73 @@ export class StreamReceiver implements Flow {
     const isLimited = this.#link.isLimited;
     if (!isLimited && this.#seenBytes === 0) {
       const consumed = this.#source.handler.onBytes(view);
-      this.#payloadBytes = this.#payloadAsked ?? 0;
-      this.#payloadAsked = undefined;
+      this.#payloadBytes = this.#payloadRequested ?? 0;
+      this.#payloadRequested = undefined;
       return consumed;
     }
-    // Old news: all of it was left by the handler, to be offered with what comes next.
-    if (view.length === this.#seenBytes && !this.#isOffered) return 0;
-    const shownBytes = isLimited ? Math.min(view.length, this.#seenBytes + SHOWN_BYTES) : view.length;
+    // The handler has already seen all these bytes. Wait for more.
+    if (view.length === this.#seenBytes && !this.#shouldRedeliver) return 0;
+    const shownBytes = isLimited ? Math.min(view.length, this.#seenBytes + MAX_BURST_BYTES) : view.length;
     const freshBytes = shownBytes - this.#seenBytes;
-    this.#isOffered = false;
+    this.#shouldRedeliver = false;
     const consumed = this.#source.handler.onBytes(view.subarray(0, shownBytes));
     this.#seenBytes = shownBytes - consumed;
-    const asked = this.#payloadAsked;
-    this.#payloadAsked = undefined;
-    if (asked !== undefined) this.#isOffered = true;
-    if (isLimited) this.#owedBytes += freshBytes;
+    const asked = this.#payloadRequested;
+    this.#payloadRequested = undefined;
+    if (asked !== undefined) this.#shouldRedeliver = true;
+    if (isLimited) this.#pendingBytes += freshBytes;
     if (asked !== undefined) {
       this.#payloadBytes = Math.max(0, asked - this.#seenBytes);
       this.#seenBytes = Math.max(0, this.#seenBytes - asked);
-    } else if (this.#owedBytes > 0) {
-      this.#pay();
+    } else if (this.#pendingBytes > 0) {
+      this.#startTransfer();
     }
     return consumed;
   }
 
-  /** The handler let its input go, and is offered again what it left. */
+  /** Allows unconsumed bytes to be delivered again, after the handler resumes input. */
   offerAgain(): void {
-    this.#isOffered = true;
+    this.#shouldRedeliver = true;
   }
 
-  /** The handler asked for `length` bytes of payload from inside `onBytes`. */
-  payloadAsked(length: number): void {
-    this.#payloadAsked = length;
+  /** Records a `receivePayload` call by the handler. */
+  payloadRequested(length: number): void {
+    this.#payloadRequested = length;
   }
 
   onPayload(): void {
     if (!this.#link.isLimited) return void this.#source.handler.onPayload?.();
-    this.#owedBytes += this.#payloadBytes;
-    this.#owesPayload = true;
-    this.#pay();
+    this.#pendingBytes += this.#payloadBytes;
+    this.#isPayloadPending = true;
+    this.#startTransfer();
   }
 
   stop(): void {
     this.#link.leave(this);
-    this.#owedBytes = 0;
-    this.#owesPayload = false;
+    this.#pendingBytes = 0;
+    this.#isPayloadPending = false;
   }
 
-  begin(mostBytes: number): number {
-    const bytes = Math.min(mostBytes, this.#owedBytes);
-    this.#owedBytes -= bytes;
+  begin(maxBytes: number): number {
+    const bytes = Math.min(maxBytes, this.#pendingBytes);
+    this.#pendingBytes -= bytes;
     return streamWireBytes(bytes);
   }
 
   crossed(): void {
-    if (this.#owedBytes > 0) return void this.#link.enter(this);
-    this.#paid();
+    if (this.#pendingBytes > 0) return void this.#link.enter(this);
+    this.#finishTransfer();
   }
 
-  #pay(): void {
-    if (this.#owedBytes === 0) return void this.#paid();
+  #startTransfer(): void {
+    if (this.#pendingBytes === 0) return void this.#finishTransfer();
     this.#source.holdForLink(true);
     this.#link.enter(this);
   }
 
-  #paid(): void {
-    if (this.#owesPayload) {
-      this.#owesPayload = false;
+  #finishTransfer(): void {
+    if (this.#isPayloadPending) {
+      this.#isPayloadPending = false;
       this.#source.payloadCrossed();
     }
     this.#source.holdForLink(false);

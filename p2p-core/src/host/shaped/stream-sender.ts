@@ -1,33 +1,32 @@
 /**
- * The sending half of a shaped connection: what is queued crosses the link in its turn, then spends the path's
- * delay on the line, and is then given to the connection beneath. Blocks stay references to their content
- * until then.
+ * The sending half of a shaped connection. Data passes three stages before it reaches the inner connection:
+ * the queue, the rate-limited link, and the delay line, where it waits for the path's delay. Blocks remain
+ * references to their content in all stages.
  *
- * Loss and cuts never change bytes. A lost segment holds the stream up for as long as TCP takes to send it
- * again and halves the window; a cut holds it until TCP would try the next time after the heal.
+ * Loss and cuts only delay data. A lost segment adds TCP's retransmission time and halves the window. A cut
+ * stalls the stream until the first retransmission after the cut is removed.
  */
 import type { HostError, OutgoingBlock, Timer } from '../host.ts';
 import { type Flow, streamWireBytes } from './link.ts';
-import { LEAST_RETRY_MS, LONGEST_RETRY_MS, type Path, type Shape } from './shape.ts';
+import { MIN_RETRY_MS, MAX_RETRY_MS, type Path, type Shape } from './shape.ts';
 import type { ShapedContent } from './storage.ts';
 
-/** What the sender needs of its connection. */
+/** The sender's view of its connection. */
 export interface SenderSink {
   readonly path: Path;
-  /** The connection beneath takes bytes. */
+  /** Whether the inner connection is open. */
   readonly isOpen: boolean;
   sendBytes(bytes: Uint8Array): void;
   sendBlocks(content: ShapedContent, blocks: readonly OutgoingBlock[]): void;
-  /** The end has got through: an orderly one, or the reset of a connection that was dropped. */
+  /** A FIN (`end`) or RST (`reset`) has left the delay line. */
   ended(kind: 'end' | 'reset'): void;
-  /** Less is queued than before. */
+  /** `queuedBytes` has decreased. */
   taken(): void;
   readFailed(error: HostError): void;
-  /** Nothing has got through for longer than TCP tries. */
+  /** The stream has stalled for longer than TCP would retry. */
   timedOut(): void;
 }
 
-/** A block's bytes, or others; a block waits until the disk has read it. */
 interface Bytes {
   readonly kind: 'bytes';
   readonly bytes: Uint8Array;
@@ -38,6 +37,7 @@ interface Block {
   readonly offset: number;
   readonly length: number;
 }
+/** Placeholder for a block while its disk read is delayed. */
 interface Reading {
   readonly kind: 'reading';
   readonly length: number;
@@ -58,14 +58,14 @@ interface Chunk {
 
 const SEGMENT_BYTES = 1_448;
 const END_WIRE_BYTES = 52;
-/** The largest window, of which half is on its way out while the other half is being acknowledged. */
-const LARGEST_WINDOW_BYTES = 4 * 2 ** 20;
-const SMALLEST_WINDOW_BYTES = 4 * SEGMENT_BYTES;
-/** How much leaves while no acknowledgement comes back. */
-const UNANSWERED_BYTES = 256 * 2 ** 10;
-/** The time of all of Linux's retries (tcp_retries2). */
+/** Maximum congestion window. Half of it is in the delay line; the other half awaits acknowledgement. */
+const MAX_WINDOW_BYTES = 4 * 2 ** 20;
+const MIN_WINDOW_BYTES = 4 * SEGMENT_BYTES;
+/** Maximum number of bytes sent while a cut blocks acknowledgements. */
+const MAX_UNACKED_BYTES = 256 * 2 ** 10;
+/** Total duration of Linux's retransmissions (tcp_retries2). */
 const GIVE_UP_MS = 924_600;
-/** The same for a connection that was closed and has nobody waiting for it. */
+/** The shorter timeout for a stalled connection that is closing. */
 const LINGER_MS = 30_000;
 
 export class StreamSender implements Flow {
@@ -73,23 +73,23 @@ export class StreamSender implements Flow {
   readonly #sink: SenderSink;
   #queue: Item[] = [];
   #head = 0;
-  /** On the link. */
+  /** The chunk that is on the link. */
   #crossing: Chunk | undefined;
   #line: Chunk[] = [];
   #lineHead = 0;
   #lineBytes = 0;
   #lastDueMs = 0;
   #lineTimer: Timer | undefined;
-  #windowBytes = LARGEST_WINDOW_BYTES;
-  /** Until then losses are of one and the same window. */
+  #windowBytes = MAX_WINDOW_BYTES;
+  /** Further losses before this time do not shrink the window again. */
   #recoversAtMs = 0;
-  #unansweredBytes = 0;
+  #unackedBytes = 0;
   #stalledSinceMs: number | undefined;
   #resumesAtMs = 0;
   #giveUpTimer: Timer | undefined;
   #isClosing = false;
   #isStopped = false;
-  /** Not on the link yet. */
+  /** Bytes that have not reached the link yet. */
   queuedBytes = 0;
 
   constructor(components: { shape: Shape; sink: SenderSink }) {
@@ -97,7 +97,7 @@ export class StreamSender implements Flow {
     this.#sink = components.sink;
   }
 
-  /** Whether nothing is held: what is sent next may pass by. */
+  /** Whether no data is pending, so that new data can bypass the sender without reordering. */
   get isIdle(): boolean {
     return (
       this.#head === this.#queue.length &&
@@ -107,7 +107,6 @@ export class StreamSender implements Flow {
     );
   }
 
-  /** Whether all that has left has arrived. */
   get isLineEmpty(): boolean {
     return this.#lineHead === this.#line.length;
   }
@@ -136,11 +135,11 @@ export class StreamSender implements Flow {
     if (this.#isStopped) return;
     this.#isClosing = true;
     this.#push({ kind: 'end' }, 0);
-    this.#awaitAnswer();
+    this.#restartGiveUpTimer();
     this.pump();
   }
 
-  /** Forgets what has not left, and sends a reset after what has. */
+  /** Discards the queue and sends a reset after the data in the delay line. */
   reset(): void {
     if (this.#isStopped) return;
     this.#queue = [];
@@ -151,7 +150,7 @@ export class StreamSender implements Flow {
     this.#flush();
   }
 
-  /** The connection is over; nothing is called from here on. */
+  /** Discards all data and stops calling the sink. */
   stop(): void {
     this.#isStopped = true;
     this.#queue = [];
@@ -163,17 +162,17 @@ export class StreamSender implements Flow {
     this.#giveUpTimer?.cancel();
   }
 
-  /** Path or link changed, or the connection opened. */
+  /** Call this when the conditions change or the connection opens. */
   refresh(): void {
     if (this.#isStopped) return;
     const { path } = this.#sink;
-    if (path.lossRate === 0) this.#windowBytes = LARGEST_WINDOW_BYTES;
+    if (path.lossRate === 0) this.#windowBytes = MAX_WINDOW_BYTES;
     if (this.#stalledSinceMs !== undefined && !path.isCutOut && !path.isCutIn) this.#heal();
     this.#flush();
     this.pump();
   }
 
-  /** Sends on what may go. */
+  /** Requests a turn on the link if data is ready to send. */
   pump(): void {
     if (this.#isStopped || this.#crossing !== undefined || this.#head === this.#queue.length) return;
     if (this.#sink.path.isCutOut) this.#stall();
@@ -182,11 +181,11 @@ export class StreamSender implements Flow {
 
   // ---------------------------------------------------------------- the link
 
-  begin(mostBytes: number): number {
+  begin(maxBytes: number): number {
     if (this.#crossing !== undefined || this.#isStopped || this.#isBlocked()) return 0;
     const items: Item[] = [];
     let bytes = 0;
-    while (this.#head < this.#queue.length && bytes < mostBytes) {
+    while (this.#head < this.#queue.length && bytes < maxBytes) {
       const item = this.#queue[this.#head]!;
       if (item.kind === 'reading') break;
       if (item.kind === 'end' || item.kind === 'reset') {
@@ -194,7 +193,7 @@ export class StreamSender implements Flow {
         this.#head++;
         break;
       }
-      const taken = Math.min(lengthOf(item), mostBytes - bytes);
+      const taken = Math.min(lengthOf(item), maxBytes - bytes);
       bytes += taken;
       if (taken === lengthOf(item)) {
         items.push(item);
@@ -221,7 +220,7 @@ export class StreamSender implements Flow {
     this.pump();
   }
 
-  // ---------------------------------------------------------------- the line
+  // ---------------------------------------------------------------- the delay line
 
   #put(chunk: Chunk, atMs: number): void {
     const { path } = this.#sink;
@@ -230,11 +229,11 @@ export class StreamSender implements Flow {
     this.#line.push(chunk);
     this.#lineBytes += chunk.bytes;
     if (!path.isCutIn) return;
-    this.#unansweredBytes += chunk.bytes;
+    this.#unackedBytes += chunk.bytes;
     this.#stall();
   }
 
-  /** Gives on what is due. */
+  /** Passes the chunks whose delay has elapsed to the inner connection. */
   #flush(): void {
     const { clock } = this.#shape;
     while (this.#lineHead < this.#line.length && !this.#isStopped) {
@@ -278,7 +277,7 @@ export class StreamSender implements Flow {
         header = NOTHING;
         continue;
       }
-      // Bytes go with the block that follows them, if one does.
+      // The pending bytes are not followed by a block, so send them on their own.
       if (header.length > 0) {
         sendBlocks();
         sendHeader();
@@ -295,24 +294,24 @@ export class StreamSender implements Flow {
 
   // ---------------------------------------------------------------- loss and cuts
 
-  /** By how much a chunk is late because segments of it were lost, and sent again (RFC 5681, RFC 6298). */
+  /** Returns a chunk's random retransmission delay and updates the window (RFC 5681, RFC 6298). */
   #lossMs(chunk: Chunk, atMs: number): number {
     const { path } = this.#sink;
     if (path.lossRate === 0 || path.isCutOut) return 0;
     const segments = Math.max(1, Math.ceil(chunk.bytes / SEGMENT_BYTES));
     if (!this.#shape.draw(1 - (1 - path.lossRate) ** segments)) {
       this.#windowBytes += (SEGMENT_BYTES * chunk.bytes) / this.#windowBytes;
-      this.#windowBytes = Math.min(this.#windowBytes, LARGEST_WINDOW_BYTES);
+      this.#windowBytes = Math.min(this.#windowBytes, MAX_WINDOW_BYTES);
       return 0;
     }
     const roundTripMs = Math.max(1, 2 * path.delayMs);
     if (atMs >= this.#recoversAtMs) {
-      // Half of what is in flight, of which the line holds one way.
-      this.#windowBytes = Math.max(SMALLEST_WINDOW_BYTES, Math.min(this.#windowBytes / 2, this.#lineBytes));
+      // Halve the data in flight. The delay line covers one direction, so it holds half of that data.
+      this.#windowBytes = Math.max(MIN_WINDOW_BYTES, Math.min(this.#windowBytes / 2, this.#lineBytes));
       this.#recoversAtMs = atMs + roundTripMs;
     }
-    const retryMs = Math.max(LEAST_RETRY_MS, 2 * roundTripMs);
-    // What follows tells of the loss within a round trip; the last bytes have only the timer.
+    const retryMs = Math.max(MIN_RETRY_MS, 2 * roundTripMs);
+    // Later segments reveal a loss within one round trip. A loss at the tail waits for the timeout.
     let lateMs = this.#head < this.#queue.length || chunk.bytes > 3 * SEGMENT_BYTES ? roundTripMs : retryMs;
     lateMs += this.#shape.drawRetriesMs(path, retryMs);
     return lateMs;
@@ -325,16 +324,16 @@ export class StreamSender implements Flow {
       path.isCutOut ||
       this.#resumesAtMs > this.#shape.clock.now() ||
       this.#lineBytes >= this.#windowBytes / 2 ||
-      (path.isCutIn && this.#unansweredBytes >= UNANSWERED_BYTES)
+      (path.isCutIn && this.#unackedBytes >= MAX_UNACKED_BYTES)
     );
   }
 
   #stall(): void {
     this.#stalledSinceMs ??= this.#shape.clock.now();
-    if (this.#giveUpTimer === undefined) this.#awaitAnswer();
+    if (this.#giveUpTimer === undefined) this.#restartGiveUpTimer();
   }
 
-  #awaitAnswer(): void {
+  #restartGiveUpTimer(): void {
     if (this.#stalledSinceMs === undefined) return;
     this.#giveUpTimer?.cancel();
     this.#giveUpTimer = this.#shape.clock.setTimer(this.#isClosing ? LINGER_MS : GIVE_UP_MS, () => {
@@ -343,18 +342,18 @@ export class StreamSender implements Flow {
     });
   }
 
-  /** The next retry of those that back off from the start of the stall on gets through. */
+  /** Resumes at the next retransmission, with exponential backoff counted from the start of the stall. */
   #heal(): void {
     const { clock } = this.#shape;
     const now = clock.now();
-    let stepMs = Math.max(LEAST_RETRY_MS, 4 * this.#sink.path.delayMs);
+    let stepMs = Math.max(MIN_RETRY_MS, 4 * this.#sink.path.delayMs);
     let retryAtMs = this.#stalledSinceMs! + stepMs;
     while (retryAtMs < now) {
-      stepMs = Math.min(LONGEST_RETRY_MS, 2 * stepMs);
+      stepMs = Math.min(MAX_RETRY_MS, 2 * stepMs);
       retryAtMs += stepMs;
     }
     this.#stalledSinceMs = undefined;
-    this.#unansweredBytes = 0;
+    this.#unackedBytes = 0;
     this.#giveUpTimer?.cancel();
     this.#giveUpTimer = undefined;
     this.#resumesAtMs = retryAtMs;

@@ -1,6 +1,6 @@
 /**
- * One shaped connection: stands between the handler and a connection of the Host beneath. While nothing is
- * done to its path it passes everything by; conditions may change at any time.
+ * A shaped TCP connection, placed between the handler and a connection of the inner Host. Data passes
+ * straight through while no condition applies. Conditions can change at any time.
  */
 import type {
   Address,
@@ -18,22 +18,24 @@ import { StreamReceiver } from './stream-receiver.ts';
 import { StreamSender } from './stream-sender.ts';
 
 const HIGH_WATER_BYTES = 2 ** 20;
-/** How often a queue that the connection beneath has taken over is looked at: it tells of its own drains only. */
+/**
+ * Polling interval for the inner queue, which calls `onDrain` only if it exceeded its own high-water mark.
+ */
 const DRAIN_POLL_MS = 5;
 /** Linux's default backlog of a listener. */
-const MOST_UNSHOWN = 128;
+const MAX_BACKLOG = 128;
 const UNCONNECTED: TcpHandler = { onBytes: () => 0, onClose: () => undefined };
 
 /** Why input is held back. */
-type Hold = 'link' | 'cut' | 'handler' | 'unaccepted' | 'over';
+type Hold = 'link' | 'cut' | 'handler' | 'unaccepted' | 'closed';
 
-/** What connections of one Host share. */
+/** State shared by the connections of one Host. */
 export interface TcpContext {
   readonly shape: Shape;
-  /** Those that must hear of changed conditions. */
+  /** Connections to notify when the conditions change. */
   readonly open: Set<ShapedTcp>;
-  /** Those that arrived through a cut and wait to be shown. */
-  readonly unshown: Set<ShapedTcp>;
+  /** Connections that arrived during a cut and have not been accepted yet. */
+  readonly backlog: Set<ShapedTcp>;
 }
 
 export class ShapedTcp implements TcpConnection, TcpHandler {
@@ -49,17 +51,17 @@ export class ShapedTcp implements TcpConnection, TcpHandler {
   #isOpen = false;
   #isClosing = false;
   #isDestroyed = false;
-  /** The handler was told, or will be in a moment, that it is over; the connection beneath may live on. */
-  #isOver = false;
-  /** The connection beneath has ended, and with what. */
+  /** The handler's `onClose` has been called or scheduled. The inner connection may still be open. */
+  #isClosed = false;
+  /** Set when the inner connection has closed. */
   #innerEnd: { readonly error: HostError | undefined } | undefined;
-  /** Nothing is to be done to what is sent: it passes by. */
-  #isPassing = false;
+  /** Whether outgoing data goes straight to the inner connection. */
+  #isPassThrough = false;
   #aboveHighWater = false;
   #drainTimer: Timer | undefined;
-  /** Of a connection that arrived during a cut. */
+  /** The postponed accept callback of a connection that arrived during a cut. */
   #accept: ((connection: TcpConnection) => TcpHandler) | undefined;
-  /** Takes back an attempt to connect that was not begun yet. */
+  /** Cancels a connection attempt that has not reached the inner Host yet. */
   #cancelAttempt: (() => void) | undefined;
 
   constructor(context: TcpContext, remote: Address, unconnected: Address) {
@@ -81,7 +83,7 @@ export class ShapedTcp implements TcpConnection, TcpHandler {
         sendBytes: (bytes) => this.#inner?.send(bytes),
         sendBlocks: (content, blocks) => this.#inner?.sendBlocks(content.inner, blocks),
         ended: (kind) => (kind === 'end' ? this.#inner?.close() : this.#inner?.destroy()),
-        taken: () => this.#lookAtQueue(),
+        taken: () => this.#checkDrain(),
         readFailed: (error) => this.#readFailed(error),
         timedOut: () => this.#giveUp(),
       },
@@ -100,9 +102,9 @@ export class ShapedTcp implements TcpConnection, TcpHandler {
     context.open.add(this);
   }
 
-  // ---------------------------------------------------------------- how it comes to be
+  // ---------------------------------------------------------------- setup
 
-  /** An attempt to connect that the network has still to let through; `connected` or `failed` follow. */
+  /** Registers an outgoing connection attempt. A call to `connected` or `failed` follows. */
   connecting(handler: TcpHandler, cancelAttempt: () => void): void {
     this.#handler = handler;
     this.#cancelAttempt = cancelAttempt;
@@ -112,16 +114,16 @@ export class ShapedTcp implements TcpConnection, TcpHandler {
     this.#cancelAttempt = undefined;
     this.#inner = inner;
     if (this.#holds.size > 0) inner.holdInput(true);
-    this.#passAgain();
+    this.#updatePassThrough();
   }
 
-  /** The attempt failed before there was a connection beneath. */
+  /** Reports that the attempt failed before the inner connection was created. */
   failed(error: HostError): void {
     this.#innerEnd ??= { error };
-    this.#tellClose(error);
+    this.#notifyClose(error);
   }
 
-  /** A connection that arrived; one from behind a cut waits to be shown. */
+  /** Accepts an incoming connection. During a cut, `accept` is postponed until the cut is removed. */
   accepted(inner: TcpConnection, accept: (connection: TcpConnection) => TcpHandler): void {
     this.connected(inner);
     if (!this.#path.isCutIn && !this.#path.isCutOut) {
@@ -129,27 +131,27 @@ export class ShapedTcp implements TcpConnection, TcpHandler {
       return;
     }
     this.#accept = accept;
-    this.#context.unshown.add(this);
+    this.#context.backlog.add(this);
     this.#hold('unaccepted', true);
-    if (this.#context.unshown.size > MOST_UNSHOWN) inner.destroy();
+    if (this.#context.backlog.size > MAX_BACKLOG) inner.destroy();
   }
 
-  /** Conditions changed. */
+  /** Applies changed conditions. */
   refresh(): void {
     const { shape } = this.#context;
     this.#path = shape.pathOf(this.remote.host);
-    this.#isPassing = false;
+    this.#isPassThrough = false;
     const isCut = this.#path.isCutIn || this.#path.isCutOut;
     if (this.#accept !== undefined && !isCut) shape.clock.setTimer(0, () => this.#acceptLate());
     this.#hold('cut', this.#path.isCutIn);
     const end = this.#innerEnd;
-    if (end !== undefined && !this.#isOver && !this.#path.isCutIn)
-      return void shape.clock.setTimer(0, () => this.#tellClose(end.error));
-    // From here on the queue beneath is a part of ours.
+    if (end !== undefined && !this.#isClosed && !this.#path.isCutIn)
+      return void shape.clock.setTimer(0, () => this.#notifyClose(end.error));
+    // The handler may be waiting for the inner queue to drain. This class must now report that.
     if (this.#inner !== undefined && this.#inner.queuedBytes > this.highWaterBytes / 2)
       this.#aboveHighWater = true;
     this.#sender.refresh();
-    this.#passAgain();
+    this.#updatePassThrough();
   }
 
   // ---------------------------------------------------------------- TcpConnection
@@ -167,27 +169,27 @@ export class ShapedTcp implements TcpConnection, TcpHandler {
   }
 
   send(bytes: Uint8Array): void {
-    if (this.#isPassing || this.#passAgain()) return void this.#inner!.send(bytes);
-    if (this.#isClosing || this.#isOver) return;
+    if (this.#isPassThrough || this.#updatePassThrough()) return void this.#inner!.send(bytes);
+    if (this.#isClosing || this.#isClosed) return;
     this.#sender.send(bytes);
-    this.#lookAtQueue();
+    this.#checkDrain();
   }
 
   sendBlocks(content: Content, blocks: readonly OutgoingBlock[]): void {
     if (!(content instanceof ShapedContent)) throw new TypeError('the content belongs to another Host');
     const isPlain = this.#context.shape.disk.isPlain;
-    if (isPlain && (this.#isPassing || this.#passAgain()))
+    if (isPlain && (this.#isPassThrough || this.#updatePassThrough()))
       return void this.#inner!.sendBlocks(content.inner, blocks);
-    if (this.#isClosing || this.#isOver) return;
-    this.#isPassing = false;
+    if (this.#isClosing || this.#isClosed) return;
+    this.#isPassThrough = false;
     this.#sender.sendBlocks(content, blocks);
-    this.#lookAtQueue();
+    this.#checkDrain();
   }
 
   receivePayload(length: number, target: PieceBuffer | undefined, targetOffset: number): void {
-    if (this.#inner === undefined) throw new Error('receivePayload is called from inside onBytes only');
+    if (this.#inner === undefined) throw new Error('Call receivePayload only from inside onBytes');
     this.#inner.receivePayload(length, target, targetOffset);
-    this.#receiver.payloadAsked(length);
+    this.#receiver.payloadRequested(length);
   }
 
   holdInput(isHeld: boolean): void {
@@ -196,106 +198,106 @@ export class ShapedTcp implements TcpConnection, TcpHandler {
   }
 
   close(): void {
-    if (this.#isClosing || this.#isOver) return;
+    if (this.#isClosing || this.#isClosed) return;
     this.#isClosing = true;
-    if (this.#isPassing || this.#passAgain()) this.#inner!.close();
+    if (this.#isPassThrough || this.#updatePassThrough()) this.#inner!.close();
     else this.#sender.end();
-    this.#isPassing = false;
+    this.#isPassThrough = false;
   }
 
   destroy(error?: HostError): void {
-    if (this.#isOver) return;
+    if (this.#isClosed) return;
     const isPlain = this.#path.isPlain && !this.#path.isCutIn && this.#sender.isLineEmpty;
     if (this.#inner === undefined || this.#innerEnd !== undefined || !isPlain) return void this.#end(error);
     this.#isClosing = this.#isDestroyed = true;
-    this.#isPassing = false;
+    this.#isPassThrough = false;
     this.#sender.stop();
     this.#receiver.stop();
     this.#inner.destroy(error);
   }
 
-  // ---------------------------------------------------------------- TcpHandler, of the connection beneath
+  // ---------------------------------------------------------------- TcpHandler for the inner connection
 
   onOpen(): void {
     this.#isOpen = true;
-    if (this.#accept === undefined && !this.#isOver) this.#handler.onOpen?.();
+    if (this.#accept === undefined && !this.#isClosed) this.#handler.onOpen?.();
     this.#sender.refresh();
   }
 
   onBytes(view: Uint8Array): number {
-    return this.#isOver ? view.length : this.#receiver.onBytes(view);
+    return this.#isClosed ? view.length : this.#receiver.onBytes(view);
   }
 
   onPayload(): void {
-    if (!this.#isOver) this.#receiver.onPayload();
+    if (!this.#isClosed) this.#receiver.onPayload();
   }
 
   onDrain(): void {
-    if (!this.#isPassing) return void this.#lookAtQueue();
+    if (!this.#isPassThrough) return void this.#checkDrain();
     this.#aboveHighWater = false;
     this.#handler.onDrain?.();
   }
 
   onEnd(): void {
-    if (this.#isOver) return;
+    if (this.#isClosed) return;
     if (this.#handler.onEnd === undefined) this.close();
     else this.#handler.onEnd();
   }
 
   onReadError(error: HostError): void {
-    if (!this.#isOver) this.#handler.onReadError?.(error);
+    if (!this.#isClosed) this.#handler.onReadError?.(error);
   }
 
   onClose(error?: HostError): void {
     this.#innerEnd = { error };
-    this.#isPassing = false;
+    this.#isPassThrough = false;
     this.#sender.stop();
     this.#receiver.stop();
-    this.#context.unshown.delete(this);
-    if (this.#isOver || this.#accept !== undefined) return void this.#context.open.delete(this);
-    // What the far end did is not heard of through a cut.
-    const isFar = !this.#isDestroyed && this.#isOpen && (error === undefined || error.code === 'reset');
-    if (!isFar || !this.#path.isCutIn) this.#tellClose(error);
+    this.#context.backlog.delete(this);
+    if (this.#isClosed || this.#accept !== undefined) return void this.#context.open.delete(this);
+    // During an inbound cut, postpone reporting a close by the remote side.
+    const isRemoteClose = !this.#isDestroyed && this.#isOpen && (error === undefined || error.code === 'reset');
+    if (!isRemoteClose || !this.#path.isCutIn) this.#notifyClose(error);
   }
 
-  // ---------------------------------------------------------------- passing by
+  // ---------------------------------------------------------------- pass-through
 
-  #mayPass(): boolean {
+  #canPassThrough(): boolean {
     return (
       this.#inner !== undefined &&
       this.#path.isPlain &&
       !this.#path.isCutIn &&
       !this.#context.shape.up.isLimited &&
       !this.#isClosing &&
-      !this.#isOver &&
+      !this.#isClosed &&
       this.#sender.isIdle
     );
   }
 
-  /** Whether what held the stream back is gone, and nothing is left of it to be overtaken. */
-  #passAgain(): boolean {
-    this.#isPassing = this.#mayPass();
-    return this.#isPassing;
+  /** Enables pass-through if no condition applies and no delayed data remains. Returns the new state. */
+  #updatePassThrough(): boolean {
+    this.#isPassThrough = this.#canPassThrough();
+    return this.#isPassThrough;
   }
 
-  /** Tells of a drain, later, when the whole queue has fallen so far. */
-  #lookAtQueue(): void {
+  /** Schedules `onDrain` once the two queues together fall below half the high-water mark. */
+  #checkDrain(): void {
     const { queuedBytes, highWaterBytes } = this;
     if (queuedBytes > highWaterBytes) this.#aboveHighWater = true;
-    if (!this.#aboveHighWater || this.#drainTimer !== undefined || this.#isOver) return;
+    if (!this.#aboveHighWater || this.#drainTimer !== undefined || this.#isClosed) return;
     const isLow = queuedBytes < highWaterBytes / 2;
-    const isUntold = this.#sender.queuedBytes === 0 && queuedBytes <= highWaterBytes;
-    if (!isLow && !isUntold) return;
+    const needsPolling = this.#sender.queuedBytes === 0 && queuedBytes <= highWaterBytes;
+    if (!isLow && !needsPolling) return;
     this.#drainTimer = this.#context.shape.clock.setTimer(isLow ? 0 : DRAIN_POLL_MS, () => {
       this.#drainTimer = undefined;
-      if (this.queuedBytes >= highWaterBytes / 2) return this.#lookAtQueue();
-      if (!this.#aboveHighWater || this.#isOver) return;
+      if (this.queuedBytes >= highWaterBytes / 2) return this.#checkDrain();
+      if (!this.#aboveHighWater || this.#isClosed) return;
       this.#aboveHighWater = false;
       this.#call(() => this.#handler.onDrain?.());
     });
   }
 
-  // ---------------------------------------------------------------- holding back
+  // ---------------------------------------------------------------- holding input
 
   #hold(reason: Hold, isHeld: boolean): void {
     const wasHeld = this.#holds.size > 0;
@@ -309,13 +311,13 @@ export class ShapedTcp implements TcpConnection, TcpHandler {
     if (accept === undefined || this.#innerEnd !== undefined) return;
     if (this.#path.isCutIn || this.#path.isCutOut) return;
     this.#accept = undefined;
-    this.#context.unshown.delete(this);
+    this.#context.backlog.delete(this);
     const isBroken = this.#context.shape.callGuarded(() => {
       this.#handler = this.#acceptBy(accept);
     });
     if (isBroken) return;
     this.#context.shape.clock.setTimer(0, () => {
-      if (this.#isOpen && !this.#isOver) this.#call(() => this.#handler.onOpen?.());
+      if (this.#isOpen && !this.#isClosed) this.#call(() => this.#handler.onOpen?.());
       this.#hold('unaccepted', false);
     });
   }
@@ -324,34 +326,34 @@ export class ShapedTcp implements TcpConnection, TcpHandler {
     try {
       return accept(this);
     } catch (error) {
-      this.#isOver = true;
+      this.#isClosed = true;
       this.#context.open.delete(this);
       this.#inner?.destroy();
       throw error;
     }
   }
 
-  // ---------------------------------------------------------------- ends
+  // ---------------------------------------------------------------- closing
 
   #readFailed(error: HostError): void {
-    if (this.#isOver) return;
+    if (this.#isClosed) return;
     this.#call(() => this.#handler.onReadError?.(error));
     this.destroy(error);
   }
 
   #giveUp(): void {
-    if (this.#isOver) return void this.#inner?.destroy();
+    if (this.#isClosed) return void this.#inner?.destroy();
     const { host } = this.remote;
     this.#end(new HostError('timeout', `${host} stopped answering; check that it is up and reachable`));
   }
 
-  /** Over for the handler. The far end hears of it as the path lets it. */
+  /** Closes the connection for the handler. The reset reaches the peer subject to the path's conditions. */
   #end(error: HostError | undefined): void {
-    this.#isOver = true;
-    this.#isPassing = false;
+    this.#isClosed = true;
+    this.#isPassThrough = false;
     this.#receiver.stop();
     this.#cancelAttempt?.();
-    this.#hold('over', true);
+    this.#hold('closed', true);
     if (this.#inner === undefined || this.#innerEnd !== undefined) {
       this.#sender.stop();
       this.#context.open.delete(this);
@@ -361,18 +363,18 @@ export class ShapedTcp implements TcpConnection, TcpHandler {
     this.#context.shape.clock.setTimer(0, () => this.#call(() => this.#handler.onClose(error)));
   }
 
-  #tellClose(error: HostError | undefined): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
-    this.#isPassing = false;
+  #notifyClose(error: HostError | undefined): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#isPassThrough = false;
     this.#sender.stop();
     this.#context.open.delete(this);
     this.#call(() => this.#handler.onClose(error));
   }
 
-  /** Calls the handler out of our own work; a throw is reported and costs the connection. */
+  /** Calls the handler. If it throws, reports the error and destroys the connection. */
   #call(callback: () => void): void {
     if (!this.#context.shape.callGuarded(callback)) return;
-    this.destroy(new HostError('io', 'the handler of the connection threw'));
+    this.destroy(new HostError('io', 'the connection handler threw an exception'));
   }
 }

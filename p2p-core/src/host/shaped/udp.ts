@@ -1,13 +1,13 @@
-/** Datagrams over links of a given rate, and paths that delay, lose, double and reorder them. */
+/** Applies bandwidth limits, delay, loss, duplication and reordering to UDP. */
 import type { Address, UdpSocket } from '../host.ts';
 import { datagramWireBytes, type Flow, type Link } from './link.ts';
 import type { Shape } from './shape.ts';
 
-/** A queue before a link drops what does not fit: about Linux's default for a socket's sends. */
+/** Capacity of a link queue, equal to Linux's default send buffer. Excess datagrams are dropped. */
 const QUEUE_BYTES = 212_992;
-/** A datagram that is overtaken waits for one more delay, but at least this long. */
-const LEAST_OVERTAKEN_MS = 5;
-/** What is on its way at once, of one socket; beyond that the path loses it. */
+/** A reordered datagram waits for the path's delay a second time, and at least this long. */
+const MIN_REORDER_DELAY_MS = 5;
+/** Maximum bytes in flight per socket. Excess datagrams are dropped. */
 const LINE_BYTES = 8 * 2 ** 20;
 
 export class ShapedUdp implements UdpSocket {
@@ -51,21 +51,21 @@ export class ShapedUdp implements UdpSocket {
     this.#inner?.close();
   }
 
-  /** `message` is borrowed. */
+  /** Handles an incoming datagram. `message` is valid only during the call. */
   arrived(message: Uint8Array, from: Address): void {
     if (this.#isClosed || this.#shape.pathOf(from.host).isCutIn) return;
     if (this.#shape.down.isLimited) this.#down.push(message.slice(), from);
     else this.#onMessage(message, from);
   }
 
-  /** What has crossed the link goes on its way. */
+  /** Applies the path's conditions to a datagram that has crossed the link. */
   #leave(message: Uint8Array, to: Address, atMs: number): void {
     const path = this.#shape.pathOf(to.host);
     if (path.isCutOut || this.#shape.draw(path.lossRate)) return;
     const copies = this.#shape.draw(path.duplicateRate) ? 2 : 1;
     for (let copy = 0; copy < copies; copy++) {
       let delayMs = this.#shape.drawDelayMs(path);
-      if (this.#shape.draw(path.reorderRate)) delayMs += Math.max(LEAST_OVERTAKEN_MS, path.delayMs);
+      if (this.#shape.draw(path.reorderRate)) delayMs += Math.max(MIN_REORDER_DELAY_MS, path.delayMs);
       this.#travel(message, to, atMs + delayMs - this.#shape.clock.now());
     }
   }
@@ -109,13 +109,13 @@ class DatagramQueue implements Flow {
     this.#head = this.#bytes = this.#crossing = 0;
   }
 
-  /** As many as fit a chunk, and one at least. */
-  begin(mostBytes: number): number {
+  /** Takes as many datagrams as fit into a chunk, and at least one. */
+  begin(maxBytes: number): number {
     let bytes = 0;
     let end = this.#head;
     for (; end < this.#queue.length; end++) {
       const more = datagramWireBytes(this.#queue[end]!.message.length);
-      if (bytes > 0 && bytes + more > mostBytes) break;
+      if (bytes > 0 && bytes + more > maxBytes) break;
       bytes += more;
     }
     this.#crossing = end - this.#head;
