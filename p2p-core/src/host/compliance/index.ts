@@ -1,39 +1,40 @@
 /**
- * The compliance suite that every Host passes: what `host.ts` promises, as tests.
+ * The compliance suite: tests of the guarantees in `host.ts`, which every Host must pass.
  *
- * The suite knows no clock of its own and touches nothing but the Host, so it runs the same on real sockets
- * and under virtual time: a world drives time through `run`.
+ * The tests use only the Host interface, so they run both on real sockets and in virtual time.
  */
 import { describe, expect, test } from 'vitest';
 import type { Host } from '../host.ts';
+import { type Transport, withTransport } from '../transport.ts';
 import { describeClock } from './clock.ts';
 import { describeFiles } from './files.ts';
 import { describeHttp } from './http.ts';
 import { describeNetwork } from './network.ts';
-import { describePayload } from './payload.ts';
+import { describeDataPath, describePayload } from './payload.ts';
+import { cipherTransport, pipeTransports } from './transports.ts';
 
-/** One machine of a world: a Host, the IP literal it listens at and is reached at, and an empty directory. */
+/** A Host with its IP address and an empty scratch directory. */
 export interface Machine {
   readonly host: Host;
   readonly address: string;
   readonly scratch: string;
 }
 
-/** Two or more machines that reach each other without loss. */
+/** Two or more machines on a network without packet loss. */
 export interface HostWorld {
   readonly machines: readonly [Machine, Machine, ...Machine[]];
-  /** What the machines' `onUncaught` were told, oldest first. A test that expects some takes them out. */
+  /** Errors passed to `onUncaught`, oldest first. A test must remove the errors that it expects. */
   readonly uncaught: unknown[];
-  /** Runs `body` to its end, moving time along as it needs, and gives its result. */
+  /** Runs `body` and returns its result. A simulated world advances its clock meanwhile. */
   run<T>(body: () => Promise<T>): Promise<T>;
-  /** Ends the machines; nothing of them stays alive or on disk. */
+  /** Stops the machines and deletes their files. */
   close(): Promise<void>;
 }
 
-/** Declares a test that runs `body` inside a fresh world and fails if anything was thrown unseen. */
+/** Declares a test that runs in a new world and fails on uncaught errors. */
 export type WorldTest = (title: string, body: (world: HostWorld) => Promise<void>) => void;
 
-/** Declares the whole suite under `name`; `makeWorld` is called once a test. */
+/** Declares the suite. Calls `makeWorld` once per test. */
 export function describeHost(name: string, makeWorld: () => Promise<HostWorld>): void {
   const worldTest: WorldTest = (title, body) => {
     test(title, async () => {
@@ -46,11 +47,24 @@ export function describeHost(name: string, makeWorld: () => Promise<HostWorld>):
       }
     });
   };
-  describe(`${name} keeps the promises of Host`, () => {
+  const testOver = (transportOf: (host: Host) => Transport): WorldTest => {
+    const adapt = (machine: Machine) => ({
+      ...machine,
+      host: withTransport(machine.host, transportOf(machine.host)),
+    });
+    return (title, body) =>
+      worldTest(title, (world) =>
+        body({ ...world, machines: [adapt(world.machines[0]), adapt(world.machines[1])] }),
+      );
+  };
+  describe(`${name} complies with the Host interface`, () => {
     describeClock(worldTest);
     describeNetwork(worldTest);
     describeHttp(worldTest);
     describeFiles(worldTest);
     describePayload(worldTest);
+    describeDataPath('TCP', worldTest);
+    describeDataPath('an encrypted stream', testOver(cipherTransport));
+    describeDataPath('a stream that is not TCP', testOver(pipeTransports()));
   });
 }

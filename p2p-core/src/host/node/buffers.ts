@@ -1,15 +1,14 @@
 /**
- * Pooled memory of the data path. Pieces live in shared memory, so that a worker hashes and writes them
- * where they lie; read buffers carry blocks from file to socket. Both are recycled, since at full rate
- * fresh ones would cost more than the work done on them.
+ * Buffer pools for the data path, where allocation would otherwise be the main cost. Pieces use shared
+ * memory, so worker threads can hash and write them without a copy.
  */
 import type { PieceBuffer } from '../host.ts';
 
-/** Free memory kept for reuse, per pool; what is released beyond that goes to the garbage collector. */
+/** Maximum free memory that each pool keeps for reuse. */
 const KEPT_BYTES = 64 * 2 ** 20;
-const SMALLEST = 2 ** 14;
+const MIN_BUFFER_BYTES = 2 ** 14;
 
-/** Recycles blocks of memory by size class, a class being twice the one before. */
+/** Recycles buffers in power-of-two size classes. */
 class Pool<T extends { readonly byteLength: number }> {
   readonly #make: (byteLength: number) => T;
   readonly #free = new Map<number, T[]>();
@@ -19,16 +18,16 @@ class Pool<T extends { readonly byteLength: number }> {
     this.#make = make;
   }
 
-  /** At least `length` bytes of undefined content. */
+  /** Returns a buffer of at least `length` bytes. It may contain old data. */
   take(length: number): T {
-    const size = Math.max(SMALLEST, 2 ** Math.ceil(Math.log2(length)));
+    const size = Math.max(MIN_BUFFER_BYTES, 2 ** Math.ceil(Math.log2(length)));
     const recycled = this.#free.get(size)?.pop();
     if (recycled === undefined) return this.#make(size);
     this.#keptBytes -= size;
     return recycled;
   }
 
-  give(memory: T): void {
+  recycle(memory: T): void {
     if (this.#keptBytes + memory.byteLength > KEPT_BYTES) return;
     const free = this.#free.get(memory.byteLength);
     if (free === undefined) this.#free.set(memory.byteLength, [memory]);
@@ -37,7 +36,7 @@ class Pool<T extends { readonly byteLength: number }> {
   }
 }
 
-/** Buffers that blocks are read into on their way to a socket. */
+/** Buffers for blocks that are read from disk and sent to a socket. */
 export class ReadBuffers extends Pool<Uint8Array<ArrayBuffer>> {
   constructor() {
     super((length) => new Uint8Array(new ArrayBuffer(length)));
@@ -82,12 +81,12 @@ export class SharedPiece implements PieceBuffer {
     this.unpin();
   }
 
-  /** Keeps the memory from reuse until `unpin`, even if the owner releases too early. */
+  /** Prevents reuse of the memory until `unpin`, even if the piece is released first. */
   pin(): void {
     this.#users++;
   }
 
   unpin(): void {
-    if (--this.#users === 0) this.#pool.give(this.memory);
+    if (--this.#users === 0) this.#pool.recycle(this.memory);
   }
 }

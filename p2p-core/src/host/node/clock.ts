@@ -1,12 +1,12 @@
-/** Time, chance and small digests of a real machine. */
+/** NodeHost's Clock, Random and Compute. */
 import { createHmac, hash, randomFillSync } from 'node:crypto';
 import { availableParallelism } from 'node:os';
 import type { Clock, Compute, Random, Timer } from '../host.ts';
 
-/** The longest delay a Node timer takes; a longer one would run at once. */
-const LONGEST_DELAY_MS = 2 ** 31 - 1;
+/** Maximum delay of `setTimeout`. A longer timer would fire immediately. */
+const MAX_DELAY_MS = 2 ** 31 - 1;
 
-/** Calls a callback that belongs to someone else; what it throws is reported, not passed on. */
+/** Runs a user callback, catching and reporting any exception. */
 export type Guard = (callback: () => void) => void;
 
 export class NodeClock implements Clock {
@@ -24,11 +24,11 @@ export class NodeClock implements Clock {
   }
 
   setTimer(delayMs: number, callback: () => void): Timer {
-    // Node counts whole milliseconds and may be early by a part of one; a timer of ours never is.
+    // Node's timers can fire up to 1 ms early, which the Clock interface forbids.
     let leftMs = delayMs > 0 ? Math.ceil(delayMs) + 1 : 0;
     let timeout: NodeJS.Timeout;
     const arm = (): void => {
-      const stepMs = Math.min(leftMs, LONGEST_DELAY_MS);
+      const stepMs = Math.min(leftMs, MAX_DELAY_MS);
       leftMs -= stepMs;
       timeout = setTimeout(() => (leftMs > 0 ? arm() : this.#guard(callback)), stepMs);
     };

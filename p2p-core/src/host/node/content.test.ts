@@ -1,4 +1,7 @@
-/** What NodeHost's storage promises beyond the compliance suite: links, full disks, few descriptors, dead threads. */
+/**
+ * NodeHost storage tests beyond the compliance suite: links, full disks, descriptor limits and worker
+ * crashes.
+ */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
@@ -19,7 +22,7 @@ import { codeOf, pattern } from '../compliance/probe.ts';
 import { PiecePool, type SharedPiece } from './buffers.ts';
 import { type ContentContext, FILE_TASKS, NodeContent } from './content.ts';
 import { OpenFiles } from './open-files.ts';
-import { Slots } from './slots.ts';
+import { Semaphore } from './semaphore.ts';
 import { WorkerPool } from './worker-pool.ts';
 
 let directory: string;
@@ -32,7 +35,7 @@ beforeEach(() => {
     openFiles: new OpenFiles(4),
     workers: new WorkerPool(1),
     contents: new Set(),
-    slots: new Slots(FILE_TASKS),
+    semaphore: new Semaphore(FILE_TASKS),
   };
 });
 
@@ -60,7 +63,7 @@ async function store(content: NodeContent, bytes: Uint8Array, offset: number): P
 }
 
 describe('links', () => {
-  test('a directory that leads out of the root is not entered, and nothing is made behind it', async () => {
+  test('creates nothing in a linked directory outside the root', async () => {
     const root = join(directory, 'root');
     const outside = join(directory, 'outside');
     mkdirSync(root);
@@ -74,20 +77,20 @@ describe('links', () => {
     expect(readdirSync(outside)).toEqual([]);
   });
 
-  test('a link that leads out of the root is followed only in content that is read only', async () => {
+  test('follows a link out of the root only for read-only content', async () => {
     writeFileSync(join(directory, 'secret'), 'hidden');
     mkdirSync(join(directory, 'root'));
     symlinkSync(join(directory, 'secret'), join(directory, 'root/file'));
     const layout = { root: join(directory, 'root'), files: [{ path: 'file', length: 6 }] };
     expect(await codeOf(store(new NodeContent(context, layout), pattern(6), 0))).toBe('unsafe-path');
     expect(await codeOf(new NodeContent(context, layout).hashRange(0, 6, 'sha1'))).toBe('unsafe-path');
-    // What its owner shares may be anywhere.
+    // Users may share files from any location.
     const shared = new NodeContent(context, { ...layout, readOnly: true });
     expect(await codeOf(shared.hashRange(0, 6, 'sha1'))).toBe('no error');
     expect(readFileSync(join(directory, 'secret'), 'utf8')).toBe('hidden');
   });
 
-  test('never writes through a link that stands in the place of a file', async () => {
+  test('never writes through a link at the path of a file', async () => {
     const root = join(directory, 'root');
     mkdirSync(root);
     writeFileSync(join(root, 'real'), '');
@@ -98,13 +101,13 @@ describe('links', () => {
     expect(readlinkSync(join(root, 'file'))).toBe('real');
   });
 
-  test('a pipe in the place of a file is refused and blocks nothing', async () => {
+  test('rejects a named pipe without blocking', async () => {
     execFileSync('mkfifo', [join(directory, 'pipe')]);
     const content = new NodeContent(context, { root: directory, files: [{ path: 'pipe', length: 6 }] });
     expect(await codeOf(content.hashRange(0, 6, 'sha1'))).toBe('unsafe-path');
   });
 
-  test('a root that is itself a link is the directory it leads to', async () => {
+  test('accepts a root that is a link', async () => {
     mkdirSync(join(directory, 'real'));
     symlinkSync(join(directory, 'real'), join(directory, 'alias'));
     const content = new NodeContent(context, {
@@ -116,7 +119,7 @@ describe('links', () => {
   });
 });
 
-test('a file below 1,500 folders is stored and read without delay', async () => {
+test('stores and reads a file 1,500 folders deep without excessive CPU time', async () => {
   const root = join(directory, 'root');
   mkdirSync(root);
   const path = `${'d/'.repeat(1_500)}file`;
@@ -131,7 +134,7 @@ test('a file below 1,500 folders is stored and read without delay', async () => 
   execFileSync('rm', ['-r', root]);
 });
 
-describe('what createFiles makes beside the bytes (BEP 47)', () => {
+describe('file attributes (BEP 47)', () => {
   const root = () => join(directory, 'root');
   const layout = (more: object) => ({
     root: root(),
@@ -142,7 +145,7 @@ describe('what createFiles makes beside the bytes (BEP 47)', () => {
     ...more,
   });
 
-  test('links lead to their targets, and executable files can be run', async () => {
+  test('creates links and sets executable bits', async () => {
     mkdirSync(root());
     const links = [
       { path: 'set/deep/link', target: 'set/plain' },
@@ -158,7 +161,7 @@ describe('what createFiles makes beside the bytes (BEP 47)', () => {
     expect(statSync(join(root(), 'set/plain')).mode & 0o111).toBe(0);
   });
 
-  test('a link replaces nothing, and never leads out of the root', async () => {
+  test('a link never replaces a file or points outside the root', async () => {
     mkdirSync(join(root(), 'set'), { recursive: true });
     writeFileSync(join(root(), 'set/mine'), 'mine');
     const mine = new NodeContent(context, layout({ links: [{ path: 'set/mine', target: 'set/plain' }] }));
@@ -171,7 +174,7 @@ describe('what createFiles makes beside the bytes (BEP 47)', () => {
   });
 });
 
-test('padding that is not zeros is corrupt, whether its files are open or not', async () => {
+test('non-zero padding is corrupt, whether or not the files are already open', async () => {
   const files = [
     { path: 'a', length: 100 },
     { path: 'pad', length: 28, isPadding: true as const },
@@ -184,22 +187,22 @@ test('padding that is not zeros is corrupt, whether its files are open or not', 
   await content.close();
 });
 
-test('a piece of thousands of files needs few descriptors', async () => {
+test('a piece that spans thousands of files uses few descriptors', async () => {
   const files = Array.from({ length: 3_000 }, (_, index) => ({ path: `f${index}`, length: 10 }));
   const content = new NodeContent(context, { root: directory, files });
   const bytes = pattern(30_000);
-  let most = 0;
+  let maxOpen = 0;
   const watch = setInterval(() => {
-    most = Math.max(most, readdirSync('/proc/self/fd').length);
+    maxOpen = Math.max(maxOpen, readdirSync('/proc/self/fd').length);
   });
   expect(await store(content, bytes, 0)).toBe('stored');
   expect(await content.hashRange(0, 30_000, 'sha1')).toEqual(new Uint8Array(sha1(bytes)));
   clearInterval(watch);
-  expect(most).toBeLessThan(300);
+  expect(maxOpen).toBeLessThan(300);
   await content.close();
 });
 
-test('more files than descriptors are stored and read back; no more stay open than allowed', async () => {
+test('stays within the descriptor limit when there are more files', async () => {
   const files = Array.from({ length: 40 }, (_, index) => ({
     path: `d${index % 3}/f${index}`,
     length: 1_000,
@@ -222,7 +225,7 @@ test('more files than descriptors are stored and read back; no more stay open th
   expect(await codeOf(content.hashRange(0, 1, 'sha1'))).toBe('closed');
 });
 
-test('a deleted file is not written into unseen: not-found, then it is made again', async () => {
+test('a write to a deleted file fails with "not-found", and a retry recreates the file', async () => {
   const content = new NodeContent(context, { root: directory, files: [{ path: 'file', length: 10 }] });
   expect(await store(content, pattern(5), 0)).toBe('stored');
   rmSync(join(directory, 'file'));
@@ -231,7 +234,7 @@ test('a deleted file is not written into unseen: not-found, then it is made agai
   expect(readFileSync(join(directory, 'file'))).toHaveLength(10);
 });
 
-test('a thread that dies rejects its work with io and is replaced', async () => {
+test('a crashed worker fails its jobs with "io" and is replaced', async () => {
   writeFileSync(join(directory, 'file'), new Uint8Array(64 * 2 ** 20));
   const content = new NodeContent(context, {
     root: directory,
@@ -243,14 +246,14 @@ test('a thread that dies rejects its work with io and is replaced', async () => 
   const [first] = context.workers.threadIds;
   await context.workers.kill(first!);
   const codes = await Promise.all(jobs);
-  // Only what had been handed to it is lost; what waited goes to its successor.
+  // Only the jobs assigned to the crashed worker fail. Its replacement runs the queued jobs.
   expect(codes.filter((code) => code === 'io').length).toBeGreaterThanOrEqual(1);
   expect(codes.filter((code) => code === 'io').length).toBeLessThanOrEqual(2);
   expect(codes.filter((code) => code === 'no error').length).toBeGreaterThanOrEqual(4);
   expect(context.workers.threadIds).not.toContain(first);
 });
 
-test('closing the threads rejects what they had to do with closed', async () => {
+test('closing the worker pool rejects jobs with "closed"', async () => {
   writeFileSync(join(directory, 'file'), new Uint8Array(2 ** 20));
   const content = new NodeContent(context, { root: directory, files: [{ path: 'file', length: 2 ** 20 }] });
   const job = codeOf(content.hashRange(0, 2 ** 20, 'sha1'));
@@ -260,7 +263,7 @@ test('closing the threads rejects what they had to do with closed', async () => 
   expect(await codeOf(content.hashRange(0, 1, 'sha1'))).toBe('closed');
 });
 
-test('memory released while a job uses it is not given out again before the job is over', async () => {
+test('the memory of a released piece is not reused until its job finishes', async () => {
   const content = new NodeContent(context, { root: directory, files: [{ path: 'file', length: 100_000 }] });
   const bytes = pattern(100_000);
   const piece = pieceOf(bytes);
@@ -276,8 +279,8 @@ test('memory released while a job uses it is not given out again before the job 
   for (const used of [other, again]) used.release();
 });
 
-/** A file-size limit stands in for a full disk where nothing may be mounted; the system tells it as EFBIG. */
-test('a full disk is disk-full, and nothing of the piece counts', async () => {
+/** Simulates a full disk with a file size limit (EFBIG), because tests may not be allowed to mount one. */
+test('a full disk fails with "disk-full", and pieces that fit are still stored', async () => {
   const script = `
     import { createNodeHost } from ${JSON.stringify(new URL('./index.ts', import.meta.url).href)};
     const host = createNodeHost({ workers: 1 });
@@ -309,20 +312,20 @@ test('a full disk is disk-full, and nothing of the piece counts', async () => {
   expect(JSON.parse(run)).toEqual(['stored', 'disk-full', 'stored']);
 });
 
-describe('files are created', () => {
+describe('createFiles', () => {
   const files = [
     { path: 'run', length: 0, isExecutable: true },
     { path: 'data', length: 100 },
   ];
 
-  test('with their executable bit, also if the process ends before all have their length', async () => {
+  test('sets the executable bit even if it is interrupted before resizing', async () => {
     const content = new NodeContent(context, { root: directory, files });
     const killed = new Error('killed');
     await expect(content.createFiles({ onCreated: () => Promise.reject(killed) })).rejects.toBe(killed);
     expect(statSync(join(directory, 'run')).mode & 0o700).toBe(0o700);
   });
 
-  test('again if somebody removes one meanwhile', async () => {
+  test('recreates a file that is removed during the call', async () => {
     const content = new NodeContent(context, { root: directory, files });
     await content.createFiles({ onCreated: async () => rmSync(join(directory, 'data')) });
     expect(statSync(join(directory, 'data')).size).toBe(100);

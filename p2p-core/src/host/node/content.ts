@@ -1,6 +1,5 @@
 /**
- * Content over files: one range of bytes laid over files end to end. Blocks are read on Node's own threads,
- * pieces are hashed and written, and ranges hashed, on the workers.
+ * Content stored in files. Node's thread pool reads blocks; our worker threads do the hashing and writing.
  */
 import { createHash } from 'node:crypto';
 import { close, fchmod, fdatasync, fstatSync, ftruncate } from 'node:fs';
@@ -19,22 +18,22 @@ import { DIGEST_BYTES, HostError } from '../host.ts';
 import { SharedPiece } from './buffers.ts';
 import { hostErrorFrom } from './errors.ts';
 import { fileId } from './file-id.ts';
-import { readFully, splitViews } from './file-reads.ts';
-import * as fs from './fs.ts';
 import {
-  checkApart,
-  type LaidFile,
-  layFiles,
+  checkDistinct,
+  type LayoutFile,
+  layOutFiles,
   type Mode,
   NO_FILE,
   partsOf,
   type Span,
   spansOf,
-} from './laid-files.ts';
+} from './file-layout.ts';
+import { readFully, splitViews } from './file-reads.ts';
+import * as fs from './fs.ts';
 import type { OpenFile, OpenFiles } from './open-files.ts';
 import { type CheckedFolders, linkBelow, type OpenMode, openBelow, replaceByCopy } from './paths.ts';
 import { type Checksum, type FileRange, type JobFailure, PADDING_FD } from './payload-worker.ts';
-import type { Slots } from './slots.ts';
+import type { Semaphore } from './semaphore.ts';
 import { syncDirectories } from './sync-directories.ts';
 import type { WorkerPool } from './worker-pool.ts';
 
@@ -43,20 +42,20 @@ const truncate = promisify(ftruncate);
 const changeMode = promisify(fchmod);
 const syncData = promisify(fdatasync);
 
-/** What the contents of a Host share. */
+/** State shared by all Content objects of a Host. */
 export interface ContentContext {
   readonly openFiles: OpenFiles;
   readonly workers: WorkerPool;
   readonly contents: Set<NodeContent>;
-  /** `FILE_TASKS` of them. */
-  readonly slots: Slots;
+  /** Limits concurrent file tasks to `FILE_TASKS`. */
+  readonly semaphore: Semaphore;
 }
 
-/** Files that one task opens. A piece of tiny files lies in thousands, and a process may open only so many. */
-const MOST_FILES = 16;
-/** Tasks that may open files at the same time. */
+/** A piece can span thousands of tiny files, so tasks are split to stay within the descriptor limit. */
+const MAX_FILES_PER_TASK = 16;
+/** Maximum number of concurrent tasks that open files. */
 export const FILE_TASKS = 16;
-/** What one task reads of many files. */
+/** Maximum bytes that one task reads when a hash is split into parts. */
 const READ_BYTES = 2 ** 20;
 
 const PADDING: OpenFile = { fd: PADDING_FD };
@@ -68,20 +67,20 @@ export class NodeContent implements Content {
   readonly #context: ContentContext;
   readonly #root: string;
   readonly #readOnly: boolean;
-  readonly #files: readonly LaidFile[];
+  readonly #files: readonly LayoutFile[];
   readonly #links: NonNullable<ContentLayout['links']>;
-  /** Files with something stored since the last sync. */
-  #unsynced = new Set<LaidFile>();
-  #underWay = new Set<Promise<unknown>>();
+  /** Files changed since the last sync. */
+  #unsynced = new Set<LayoutFile>();
+  #pending = new Set<Promise<unknown>>();
   #closed = false;
   readonly #checkedFolders: CheckedFolders = new Map();
 
-  /** Throws unsafe-path for a path that could leave the root, and for two files of one path. */
+  /** Throws `unsafe-path` for duplicate paths and paths that could escape the root. */
   constructor(context: ContentContext, layout: ContentLayout) {
     this.#context = context;
     this.#root = resolvePath(layout.root);
     this.#readOnly = layout.readOnly ?? false;
-    const { files, length } = layFiles(layout, nextContentId++);
+    const { files, length } = layOutFiles(layout, nextContentId++);
     this.#files = files;
     this.#links = layout.links ?? [];
     this.length = length;
@@ -92,22 +91,22 @@ export class NodeContent implements Content {
   checkRange(offset: number, length: number): void {
     const fits = Number.isSafeInteger(offset) && Number.isSafeInteger(length) && offset >= 0 && length >= 0;
     if (!fits || offset + length > this.length)
-      throw new RangeError(`${length} bytes at ${offset} are outside a content of ${this.length}`);
+      throw new RangeError(`${length} bytes at ${offset} are outside the content (${this.length} bytes)`);
   }
 
-  /** Reads `length` bytes at `offset` into `views`, which hold exactly as many. `done` is called later. */
+  /** Fills `views`, whose sizes must add up to `length`. Calls `done` asynchronously. */
   readInto(views: Uint8Array[], offset: number, length: number, done: (error?: unknown) => void): void {
     const span = spansOf(this.#files, offset, length);
     const open = span.length === 1 && !this.#closed ? this.#acquireOpen(span[0]!.file, 'read') : undefined;
-    const doing = this.#doing('reading', span);
+    const action = this.#action('reading', span);
     if (open !== undefined) {
-      readFully(open, views, span[0]!.position, length, doing, (error) => {
+      readFully(open, views, span[0]!.position, length, action, (error) => {
         this.#release([open]);
         done(error);
       });
       return;
     }
-    this.#run(() => this.#readSpans(span, views, doing)).then(() => done(), done);
+    this.#run(() => this.#readSpans(span, views, action)).then(() => done(), done);
   }
 
   read(offset: number, length: number): Promise<Uint8Array> {
@@ -135,7 +134,7 @@ export class NodeContent implements Content {
       try {
         return await this.#store(piece, spans, { algorithm, digest });
       } catch (error) {
-        throw hostErrorFrom(error, this.#doing('writing', spans));
+        throw hostErrorFrom(error, this.#action('writing', spans));
       } finally {
         piece.unpin();
       }
@@ -148,10 +147,10 @@ export class NodeContent implements Content {
     isFromDisk: boolean,
   ): Promise<Uint8Array> {
     const digest = createHash(algorithm);
-    for (const part of partsOf(spans, MOST_FILES, READ_BYTES)) {
+    for (const part of partsOf(spans, MAX_FILES_PER_TASK, READ_BYTES)) {
       const read = (reads: FileRange[]) => this.#context.workers.run({ kind: 'read', reads, isFromDisk });
       const bytes = await this.#withFiles(part, 'read', read).catch((error) => {
-        throw hostErrorFrom(error, this.#doing('reading', part, error));
+        throw hostErrorFrom(error, this.#action('reading', part, error));
       });
       digest.update(bytes as Uint8Array);
     }
@@ -177,7 +176,7 @@ export class NodeContent implements Content {
       this.checkRange(offset, length);
       const spans = spansOf(this.#files, offset, length);
       try {
-        if (spans.length > MOST_FILES) return await this.#hashInParts(spans, algorithm, isFromDisk);
+        if (spans.length > MAX_FILES_PER_TASK) return await this.#hashInParts(spans, algorithm, isFromDisk);
         return await this.#withFiles(
           spans,
           'read',
@@ -185,7 +184,7 @@ export class NodeContent implements Content {
             (await this.#context.workers.run({ kind: 'hash', algorithm, reads, isFromDisk })) as Uint8Array,
         );
       } catch (error) {
-        throw hostErrorFrom(error, this.#doing('reading', spans, error));
+        throw hostErrorFrom(error, this.#action('reading', spans, error));
       }
     });
   }
@@ -194,22 +193,22 @@ export class NodeContent implements Content {
     return this.#run(async () => {
       this.#checkWritable();
       const created = new Set<number>();
-      const unfinished: LaidFile[] = [];
+      const unfinished: LayoutFile[] = [];
       await eachAtOnce(this.#files.entries(), FILE_TASKS, async ([index, file]) => {
         if (file.isPadding) return;
         const mayChange = except?.has(index) !== true;
         const claim = () => this.#claim(file, mayChange);
-        const { wasMissing, isReady } = await this.#context.slots.run(claim).catch((error) => {
-          throw hostErrorFrom(error, this.#doing('creating', [{ file, position: 0, length: 0 }]));
+        const { wasMissing, isReady } = await this.#context.semaphore.run(claim).catch((error) => {
+          throw hostErrorFrom(error, this.#action('creating', [{ file, position: 0, length: 0 }]));
         });
         if (wasMissing) created.add(index);
         if (!isReady && mayChange) unfinished.push(file);
       });
-      checkApart(this.#files.filter((_, index) => except?.has(index) !== true));
+      checkDistinct(this.#files.filter((_, index) => except?.has(index) !== true));
       await onCreated?.(created);
       await eachAtOnce(unfinished, FILE_TASKS, (file) =>
         this.#finishFile(file).catch(async (error: HostError) => {
-          // Somebody may have removed it meanwhile. Another file that is there now is left alone.
+          // Recreate the file if it was removed meanwhile. If it was replaced, leave it and fail.
           if (error.code !== 'not-found' || !(await this.#claim(file, true)).wasMissing) throw error;
           await this.#finishFile(file);
         }),
@@ -219,10 +218,10 @@ export class NodeContent implements Content {
   }
 
   /**
-   * Creates the file if it is missing and `mayCreate` is set, and allows writing to it from now on. `isReady` tells
-   * whether it has its length and mode: complete files may be read-only.
+   * Creates a missing file if `mayCreate` is set, and records its ID for later writes. `isReady` means that
+   * its length and mode are correct, so a complete read-only file need not be opened for writing.
    */
-  async #claim(file: LaidFile, mayCreate: boolean): Promise<{ wasMissing: boolean; isReady: boolean }> {
+  async #claim(file: LayoutFile, mayCreate: boolean): Promise<{ wasMissing: boolean; isReady: boolean }> {
     this.#closeFile(file);
     const open = (mode: OpenMode) => openBelow(this.#root, file.path, mode, this.#checkedFolders);
     const unless = (code: HostError['code']) => (error: HostError) => {
@@ -234,12 +233,12 @@ export class NodeContent implements Content {
     const wasMissing = created !== undefined;
     const fd = created ?? (await open('read').catch(unless('not-found')));
     if (fd === undefined) {
-      file.ownId = NO_FILE;
+      file.expectedId = NO_FILE;
       return { wasMissing, isReady: false };
     }
     try {
       const stat = fs.exactFstat(fd);
-      file.ownId = await fileId(stat, this.#root);
+      file.expectedId = await fileId(stat, this.#root);
       file.hasOneName = stat.nlink === 1n;
       const mode = Number(stat.mode);
       const hasMode = !file.isExecutable || executable(mode) === mode;
@@ -249,16 +248,16 @@ export class NodeContent implements Content {
     }
   }
 
-  #finishFile(file: LaidFile): Promise<void> {
+  #finishFile(file: LayoutFile): Promise<void> {
     return this.#withFiles([{ file, position: 0, length: file.length }], 'write', async ([range]) => {
       const { size, mode } = fstatSync(range!.fd);
       if (size !== file.length)
         await truncate(range!.fd, file.length).catch((error: unknown) => {
           throw hostErrorFrom(error, `making room for ${file.path}`);
         });
-      // The file is ours, so a refusal means that the file system has no such bit.
+      // We own the file, so a failure means that the file system has no executable bit.
       if (file.isExecutable) await changeMode(range!.fd, executable(mode) & 0o7777).catch(() => undefined);
-      // The others become durable with their first piece.
+      // Other files are marked for sync when a piece is written to them.
       if (file.length === 0 || file.isExecutable) this.#unsynced.add(file);
     });
   }
@@ -267,17 +266,17 @@ export class NodeContent implements Content {
     return this.#run(async () => {
       const written = this.#unsynced;
       this.#unsynced = new Set();
-      // Complete files may be read-only. Windows flushes only what may be written.
-      const modeOf = (file: LaidFile): Mode =>
+      // Complete files may be read-only, but Windows can flush only files opened for writing.
+      const modeOf = (file: LayoutFile): Mode =>
         written.has(file) || process.platform === 'win32' ? 'write' : 'read';
       const files = new Set([...written, ...others.map((index) => this.#files[index]!)]);
       try {
         await eachAtOnce(files, FILE_TASKS, async (file) => {
-          // The content was given up: nobody relies on it.
+          // Skip the remaining files so that `close` does not wait for them.
           if (this.#closed) return;
           const span = { file, position: 0, length: file.length };
           await this.#withFiles([span], modeOf(file), ([range]) => syncData(range!.fd));
-          // Some file systems tell only then what they did not take.
+          // Some file systems report write errors only when the file is closed.
           if (written.has(file)) await this.#context.openFiles.closed(file.keys.write);
         });
         await syncDirectories(this.#root, files);
@@ -290,7 +289,7 @@ export class NodeContent implements Content {
 
   rewrite(files: readonly number[]): Promise<void> {
     return this.#run(async () => {
-      const copied: LaidFile[] = [];
+      const copied: LayoutFile[] = [];
       for (const index of files) {
         const file = this.#files[index]!;
         this.#closeFile(file);
@@ -300,7 +299,7 @@ export class NodeContent implements Content {
         } catch (error) {
           if ((error as HostError).code !== 'not-found') throw error;
         }
-        file.ownId = undefined;
+        file.expectedId = undefined;
       }
       await syncDirectories(this.#root, copied);
     });
@@ -309,23 +308,23 @@ export class NodeContent implements Content {
   async close(): Promise<void> {
     this.#closed = true;
     this.#context.contents.delete(this);
-    await Promise.allSettled(this.#underWay);
+    await Promise.allSettled(this.#pending);
     for (const file of this.#files) this.#closeFile(file);
     await this.#context.openFiles.settled();
   }
 
-  #closeFile({ keys }: LaidFile): void {
+  #closeFile({ keys }: LayoutFile): void {
     this.#context.openFiles.forget(keys.read);
     this.#context.openFiles.forget(keys.write);
   }
 
-  /** Rejects not-found if another file has taken the place of the one that `createFiles` left. */
-  async #open(file: LaidFile, mode: Mode): Promise<number> {
-    // A file that was removed must not come back without its bookkeeping.
-    const openMode = mode === 'write' && file.ownId !== undefined ? 'update' : mode;
+  /** In write mode, rejects with `not-found` if the file was replaced after `createFiles`. */
+  async #open(file: LayoutFile, mode: Mode): Promise<number> {
+    // Do not silently recreate a removed file: the caller still counts its pieces as stored.
+    const openMode = mode === 'write' && file.expectedId !== undefined ? 'update' : mode;
     const fd = await openBelow(this.#root, file.path, openMode, this.#checkedFolders, this.#readOnly);
     const stat = fs.exactFstat(fd);
-    const isOther = file.ownId !== undefined && (await fileId(stat, this.#root)) !== file.ownId;
+    const isOther = file.expectedId !== undefined && (await fileId(stat, this.#root)) !== file.expectedId;
     if (mode === 'read' || (!isOther && stat.nlink < 2n)) return fd;
     await closeNow(fd);
     if (isOther)
@@ -333,34 +332,33 @@ export class NodeContent implements Content {
         'not-found',
         `another file has taken the place of ${file.path} in ${this.#root}; remove it, or choose another folder`,
       );
-    // What is written must not reach the other names of a hard-linked file.
+    // Break the hard link, so that writes do not change the file under its other names.
     await replaceByCopy(this.#root, file.path);
     const own = await openBelow(this.#root, file.path, mode, this.#checkedFolders);
-    file.ownId = await fileId(fs.exactFstat(own), this.#root);
+    file.expectedId = await fileId(fs.exactFstat(own), this.#root);
     return own;
   }
 
-  /** Does `work`, which `close` waits for. */
+  /** Runs `work` and tracks it so that `close` can wait for it. */
   #run<T>(work: () => Promise<T>): Promise<T> {
     if (this.#closed)
       return Promise.reject(new HostError('closed', `the content of ${this.#root} was closed`));
     const promise = work();
-    this.#underWay.add(promise);
-    const over = (): void => void this.#underWay.delete(promise);
-    promise.then(over, over);
+    this.#pending.add(promise);
+    const untrack = (): void => void this.#pending.delete(promise);
+    promise.then(untrack, untrack);
     return promise;
   }
 
-  /** Names the file that an error is about, if the error says which. */
-  #doing(verb: string, spans: readonly Span[], error?: unknown): string {
+  /** Describes the operation for an error message. Names the exact file if `error` identifies it. */
+  #action(verb: string, spans: readonly Span[], error?: unknown): string {
     const { range } = (error ?? {}) as Partial<JobFailure>;
     const others = spans.length > 1 && range === undefined ? ' or a file after it' : '';
     return `${verb} ${spans[range ?? 0]?.file.path ?? 'the content'}${others} in ${this.#root}`;
   }
 
   #checkWritable(): void {
-    if (this.#readOnly)
-      throw new HostError('permission', `the content in ${this.#root} was opened to be read only`);
+    if (this.#readOnly) throw new HostError('permission', `the content in ${this.#root} is read-only`);
   }
 
   async #store(
@@ -371,11 +369,11 @@ export class NodeContent implements Content {
     const open = this.#acquireAllOpen(spans);
     if (open !== undefined)
       return this.#using(open, spans, (writes) => this.#write(piece, spans, writes, expected));
-    // No file is made for a corrupt piece: where one is not open yet, the hash comes first, alone.
+    // Verify the hash before opening files, so that a corrupt piece creates none.
     if ((await this.#write(piece, [], [], expected)) === 'corrupt') return 'corrupt';
     let start = 0;
-    for (let next = 0; next < spans.length; next += MOST_FILES) {
-      const some = spans.slice(next, next + MOST_FILES);
+    for (let next = 0; next < spans.length; next += MAX_FILES_PER_TASK) {
+      const some = spans.slice(next, next + MAX_FILES_PER_TASK);
       const write = (writes: FileRange[]) => this.#write(piece, some, writes, undefined, start);
       if ((await this.#withFiles(some, 'write', write)) === 'corrupt') return 'corrupt';
       for (const { length } of some) start += length;
@@ -409,12 +407,12 @@ export class NodeContent implements Content {
     return open;
   }
 
-  #acquireOpen(file: LaidFile, mode: Mode): OpenFile | undefined {
+  #acquireOpen(file: LayoutFile, mode: Mode): OpenFile | undefined {
     return file.isPadding ? PADDING : this.#context.openFiles.acquireOpen(file.keys[allowed(file, mode)]);
   }
 
   #withFiles<T>(spans: readonly Span[], mode: Mode, work: (ranges: FileRange[]) => Promise<T>): Promise<T> {
-    return this.#context.slots.run(() => this.#openAll(spans, mode, work));
+    return this.#context.semaphore.run(() => this.#openAll(spans, mode, work));
   }
 
   async #openAll<T>(
@@ -440,7 +438,7 @@ export class NodeContent implements Content {
     return this.#using(open, spans, work);
   }
 
-  /** Gives `open` back when `work` is done; descriptors that failed are not used again. */
+  /** Runs `work` and releases the descriptors. After a failure, also removes them from the cache. */
   async #using<T>(
     open: readonly OpenFile[],
     spans: readonly Span[],
@@ -467,7 +465,7 @@ export class NodeContent implements Content {
     for (const file of open) if (file !== PADDING) this.#context.openFiles.release(file);
   }
 
-  async #readSpans(spans: readonly Span[], views: readonly Uint8Array[], doing: string): Promise<void> {
+  async #readSpans(spans: readonly Span[], views: readonly Uint8Array[], action: string): Promise<void> {
     let rest = [...views];
     for (const span of spans) {
       const [mine, others] = splitViews(rest, span.length);
@@ -477,7 +475,7 @@ export class NodeContent implements Content {
         'read',
         ([range]) =>
           new Promise<void>((resolve, reject) => {
-            readFully(range!, mine, span.position, span.length, doing, (error) =>
+            readFully(range!, mine, span.position, span.length, action, (error) =>
               error === undefined ? resolve() : reject(error),
             );
           }),
@@ -486,10 +484,10 @@ export class NodeContent implements Content {
   }
 }
 
-/** Protected files may be read-only. */
-const allowed = (file: LaidFile, mode: Mode): Mode => (file.protection === 'all' ? 'read' : mode);
+/** Opens fully protected files only for reading, because they may be read-only. */
+const allowed = (file: LayoutFile, mode: Mode): Mode => (file.protection === 'all' ? 'read' : mode);
 
-/** Whoever may read the file may execute it. */
+/** Adds an execute bit for each read bit. */
 function executable(mode: number): number {
   return mode | ((mode & 0o444) >> 2);
 }

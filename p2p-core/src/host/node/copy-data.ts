@@ -1,4 +1,4 @@
-/** Copies files of which the disk may lack something. */
+/** Copies files after a disk error. */
 import type { FileHandle } from 'node:fs/promises';
 import * as fs from './fs.ts';
 
@@ -7,8 +7,8 @@ const PAGE_BYTES = 4_096;
 const ZEROS = new Uint8Array(PART_BYTES);
 
 /**
- * Copies what can be read of `from` to the new file `to`, and flushes it with `sync`. What cannot be read becomes zeros.
- * The system's own ways to copy a file may copy what the disk has, and not what the system still has in memory.
+ * Copies `from` to the new file `to` and flushes it with `sync`. Unreadable pages become zeros. Avoids
+ * `copyFile`, which may clone the blocks on disk and miss data that exists only in the page cache.
  */
 export async function copyData(from: string, to: string, sync: (fd: number) => Promise<void>): Promise<void> {
   const source = await fs.open(from, 'r');
@@ -33,7 +33,7 @@ export async function copyData(from: string, to: string, sync: (fd: number) => P
   }
 }
 
-/** Fills `buffer` as far as the file goes; gives how far. */
+/** Reads into `buffer`, filling unreadable pages with zeros. Returns the number of bytes read. */
 async function readReadable(file: FileHandle, buffer: Uint8Array, position: number): Promise<number> {
   try {
     return (await file.read(buffer, 0, buffer.length, position)).bytesRead;

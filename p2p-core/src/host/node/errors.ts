@@ -1,39 +1,37 @@
-/** What Node and the system say went wrong, as HostError: one stable code, and a sentence with a way out. */
+/** Converts Node and system errors to HostErrors with a stable code and advice for the user. */
 import type { HostErrorCode } from '../host.ts';
 import { HostError } from '../host.ts';
 
 const CODES: Readonly<Record<string, readonly [HostErrorCode, string]>> = {
-  ECONNREFUSED: ['refused', 'nobody listens there; check the address, or start what should'],
-  ETIMEDOUT: ['timeout', 'no answer in time; check that the machine is up and reachable'],
-  UND_ERR_CONNECT_TIMEOUT: ['timeout', 'no answer in time; check that the machine is up and reachable'],
-  UND_ERR_HEADERS_TIMEOUT: ['timeout', 'the server took the request and did not answer in time'],
-  UND_ERR_BODY_TIMEOUT: ['timeout', 'the server stopped sending in the middle of its answer'],
+  ECONNREFUSED: ['refused', 'connection refused; check the address and that the server is running'],
+  ETIMEDOUT: ['timeout', 'timed out; check that the machine is up and reachable'],
+  UND_ERR_CONNECT_TIMEOUT: ['timeout', 'timed out; check that the machine is up and reachable'],
+  UND_ERR_HEADERS_TIMEOUT: ['timeout', 'timed out waiting for the response'],
+  UND_ERR_BODY_TIMEOUT: ['timeout', 'timed out reading the response body'],
   ECONNRESET: ['reset', 'the other side dropped the connection; try again'],
   ECONNABORTED: ['reset', 'the connection was aborted; try again'],
   EPIPE: ['reset', 'the other side dropped the connection; try again'],
   UND_ERR_SOCKET: ['reset', 'the other side dropped the connection; try again'],
-  EHOSTUNREACH: ['unreachable', 'there is no route to it; check the network'],
-  ENETUNREACH: ['unreachable', 'there is no route to it; check the network'],
+  EHOSTUNREACH: ['unreachable', 'no route to the host; check the network'],
+  ENETUNREACH: ['unreachable', 'no route to the host; check the network'],
   ERR_IP_BLOCKED: ['unreachable', 'SKEP_OFFLINE blocks public addresses; unset it to connect'],
   ENETDOWN: ['unreachable', 'the network is down'],
-  EADDRINUSE: ['address-in-use', 'another program has this port; choose another, or 0 for a free one'],
+  EADDRINUSE: ['address-in-use', 'the port is in use; choose another, or 0 for a free one'],
   EADDRNOTAVAIL: ['address-unavailable', 'this machine does not have that address'],
-  ENOTFOUND: ['name-not-found', 'no such name; check its spelling and the resolver'],
-  EAI_AGAIN: ['name-not-found', 'the name could not be looked up; check the resolver and try again'],
+  ENOTFOUND: ['name-not-found', 'host name not found; check the spelling and your DNS settings'],
+  EAI_AGAIN: ['name-not-found', 'the DNS lookup failed; check your DNS settings and try again'],
   EAI_NODATA: ['name-not-found', 'the name has no address'],
-  EAI_FAIL: ['name-not-found', 'the name could not be looked up; check the resolver'],
+  EAI_FAIL: ['name-not-found', 'the DNS lookup failed; check your DNS settings'],
   ENOENT: ['not-found', 'it does not exist'],
-  ENOTDIR: ['not-found', 'a file is where a folder is needed; remove or rename it'],
-  EEXIST: ['exists', 'it exists already'],
-  EACCES: ['permission', 'it may not be used by this user; check owner and mode'],
-  EPERM: ['permission', 'it may not be used by this user; check owner and mode'],
-  EROFS: ['permission', 'the file system is mounted read-only; mount it again to write to it'],
+  ENOTDIR: ['not-found', 'expected a folder but found a file; remove or rename it'],
+  EEXIST: ['exists', 'it already exists'],
+  EACCES: ['permission', 'permission denied; check the owner and permissions'],
+  EPERM: ['permission', 'permission denied; check the owner and permissions'],
+  EROFS: ['permission', 'the file system is mounted read-only; remount it with write access'],
   ENOSPC: ['disk-full', 'no space left; free some and try again'],
   EDQUOT: ['disk-full', 'the quota is used up; free some space and try again'],
-  EFBIG: ['disk-full', 'the file system or a limit takes no file that long'],
-  ...untrusted(
-    'the server shows a certificate of its own that is not among those trusted; check whose it is',
-  )(
+  EFBIG: ['disk-full', 'the file exceeds the size limit of the file system or process'],
+  ...untrusted('the server certificate is not trusted; check who issued it')(
     'DEPTH_ZERO_SELF_SIGNED_CERT',
     'SELF_SIGNED_CERT_IN_CHAIN',
     'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
@@ -42,46 +40,52 @@ const CODES: Readonly<Record<string, readonly [HostErrorCode, string]>> = {
     'CERT_SIGNATURE_FAILURE',
     'CERT_UNTRUSTED',
   ),
-  ...untrusted('the certificate of the server is for another name; ask it by the name that it has')(
+  ...untrusted('the server certificate is for another name; connect with that host name')(
     'ERR_TLS_CERT_ALTNAME_INVALID',
   ),
-  ...untrusted('the certificate of the server is not valid now; check the clock, or have it renewed')(
+  ...untrusted('the server certificate is expired or not yet valid; check the clock or renew it')(
     'CERT_HAS_EXPIRED',
     'CERT_NOT_YET_VALID',
   ),
-  ERR_SSL_WRONG_VERSION_NUMBER: ['refused', 'the server does not speak TLS there; check scheme and port'],
-  EPROTO: ['refused', 'the server does not speak TLS there; check scheme and port'],
+  ERR_SSL_WRONG_VERSION_NUMBER: [
+    'refused',
+    'the server does not use TLS on this port; check the scheme and port',
+  ],
+  EPROTO: ['refused', 'the server does not use TLS on this port; check the scheme and port'],
   ELOOP: ['unsafe-path', 'a symbolic link is in the way; remove it'],
   EIO: ['io', 'the disk failed'],
   EBADMSG: ['io', 'the file system is damaged; repair it, for instance with fsck'],
   EUCLEAN: ['io', 'the file system is damaged; repair it, for instance with fsck'],
-  ERR_BUFFER_TOO_LARGE: ['too-large', 'the answer is too long'],
+  ERR_BUFFER_TOO_LARGE: ['too-large', 'the response is too large'],
   EMFILE: ['io', 'too many open files; raise the limit (ulimit -n)'],
   ENFILE: ['io', 'the system has too many open files'],
-  EISDIR: ['io', 'a folder is where a file is needed; remove or rename it'],
-  ERR_STREAM_DESTROYED: ['closed', 'the connection was closed already'],
-  EBADF: ['closed', 'it was closed already'],
+  EISDIR: ['io', 'expected a file but found a folder; remove or rename it'],
+  ERR_STREAM_DESTROYED: ['closed', 'the connection is already closed'],
+  EBADF: ['closed', 'it is already closed'],
 };
 
-/** Errors of Linux that Node has no names for. */
+/** Linux error numbers that Node has no names for. */
 const UNNAMED: Readonly<Record<number, string>> = { [-74]: 'EBADMSG', [-117]: 'EUCLEAN', [-122]: 'EDQUOT' };
 
-/** The same of each of some codes. */
+/** Builds `untrusted` entries that share the same advice. */
 function untrusted(advice: string): (...codes: string[]) => Record<string, readonly [HostErrorCode, string]> {
   return (...codes) => Object.fromEntries(codes.map((code) => [code, ['untrusted', advice]]));
 }
 
-/** `error` as HostError; one that is none yet gets the code of its errno, or `io`. `doing` begins the sentence. */
-export function hostErrorFrom(error: unknown, doing: string): HostError {
+/**
+ * Converts `error` to a HostError. Unknown errors get the code `io`. `action` starts the message, for example
+ * "reading a.txt".
+ */
+export function hostErrorFrom(error: unknown, action: string): HostError {
   if (error instanceof HostError) return error;
   const code = errnoOf(error);
   const [hostCode, advice] = CODES[code ?? ''] ?? ['io', messageOf(error)];
-  return new HostError(hostCode, `${doing}: ${advice}${code === undefined ? '' : ` (${code})`}`, {
+  return new HostError(hostCode, `${action}: ${advice}${code === undefined ? '' : ` (${code})`}`, {
     cause: error,
   });
 }
 
-/** The system's code of an error, looked for in its causes too, as fetch and happy eyeballs wrap it. */
+/** Finds the system error code. Also searches nested errors, because `fetch` and `connect` wrap them. */
 function errnoOf(error: unknown): string | undefined {
   for (let depth = 0; depth < 4 && typeof error === 'object' && error !== null; depth++) {
     const name = 'errno' in error ? UNNAMED[Number(error.errno)] : undefined;

@@ -1,8 +1,8 @@
-/** Identifies a file beyond its name. */
+/** Identifies files independently of their paths. */
 import type { BigIntStats } from 'node:fs';
 import * as fs from './fs.ts';
 
-/** File systems whose inode numbers can change while a file exists, by the type that `statfs` gives. */
+/** `statfs` types of file systems whose inode numbers can change while a file exists. */
 const RENUMBERING: ReadonlySet<number> = new Set([
   0x65735546, // FUSE, as sshfs and rclone use it
   0x4d44, // FAT
@@ -12,13 +12,13 @@ const RENUMBERING: ReadonlySet<number> = new Set([
   0xff534d42, // CIFS
 ]);
 
-/** File systems in memory. A program that writes through mapped memory does not change the times of the file there. */
+/** In-memory file systems. Writes through a memory mapping do not update their file timestamps. */
 const IN_MEMORY: ReadonlySet<number> = new Set([
   0x01021994, // tmpfs
   0x858458f6, // ramfs
 ]);
 
-/** Types of file systems, by the number of the device. Only Linux has them. */
+/** Cache of file system types by device number. The type is 0 on platforms other than Linux. */
 const types = new Map<bigint, number>();
 
 async function typeOf(device: bigint, path: string): Promise<number> {
@@ -31,14 +31,14 @@ async function typeOf(device: bigint, path: string): Promise<number> {
 }
 
 /**
- * Stays the same as long as the file exists, and differs from that of files that come later: inode numbers alone are used
- * again. Empty where the file system has no such thing. `path` is any path on the file's device.
+ * Returns a stable file ID, or an empty string if the file system has no stable inodes. The ID includes the
+ * birth time because inode numbers are reused. `path` is any path on the file's device.
  */
 export async function fileId({ dev, ino, birthtimeNs }: BigIntStats, path: string): Promise<string> {
   return RENUMBERING.has(await typeOf(dev, path)) ? '' : `${ino}.${birthtimeNs}`;
 }
 
-/** As FileStat has it. `path` is any path on the file's device. */
+/** See `FileStat.hidesWrites`. `path` is any path on the file's device. */
 export async function hidesWrites({ dev }: BigIntStats, path: string): Promise<boolean> {
   return IN_MEMORY.has(await typeOf(dev, path));
 }

@@ -1,17 +1,17 @@
-/** Reads of files into buffers. */
+/** Helpers for vectored file reads. */
 import { readv } from 'node:fs';
 import { HostError } from '../host.ts';
 import { hostErrorFrom } from './errors.ts';
 import type { OpenFile } from './open-files.ts';
 import { PADDING_FD } from './payload-worker.ts';
 
-/** Fills `views`, which hold `length` bytes together. `doing` begins the sentence of an error. */
+/** Fills `views`, whose sizes must add up to `length`. `action` starts any error message. */
 export function readFully(
   file: OpenFile,
   views: readonly Uint8Array[],
   position: number,
   length: number,
-  doing: string,
+  action: string,
   done: (error?: HostError) => void,
 ): void {
   if (file.fd === PADDING_FD) {
@@ -20,13 +20,14 @@ export function readFully(
     return;
   }
   readv(file.fd, views as Uint8Array[], position, (error, got) => {
-    if (error !== null) done(hostErrorFrom(error, doing));
+    if (error !== null) done(hostErrorFrom(error, action));
     else if (got === length) done();
-    else done(new HostError('not-found', `${doing}: the file is shorter than its content; check it again`));
+    else
+      done(new HostError('not-found', `${action}: the file is shorter than expected; verify the download`));
   });
 }
 
-/** Cuts `views` in two after `length` bytes. */
+/** Splits `views` into the first `length` bytes and the rest. */
 export function splitViews(views: readonly Uint8Array[], length: number): [Uint8Array[], Uint8Array[]] {
   const first: Uint8Array[] = [];
   let at = 0;

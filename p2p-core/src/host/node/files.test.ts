@@ -11,25 +11,25 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-it.runIf(existsSync('/dev/shm'))('a file system in memory hides writes through mapped memory', async () => {
+it.runIf(existsSync('/dev/shm'))('stat sets hidesWrites on an in-memory file system', async () => {
   expect(await host.files.stat('/dev/shm')).toMatchObject({ hidesWrites: true });
   expect(await host.files.stat('/proc')).not.toHaveProperty('hidesWrites');
 });
 
 describe('makeDirectory', () => {
-  it('makes parents, and does not mind others doing the same', async () => {
+  it('creates parents and tolerates concurrent calls', async () => {
     const paths = ['a/b/c', 'a/b/d', 'a/b/c', 'a'].map((path) => join(directory, path));
     await Promise.all(paths.map((path) => host.files.makeDirectory(path)));
     for (const path of paths) expect((await host.files.stat(path))?.kind).toBe('directory');
   });
 
-  it('says so when a file is in the way', async () => {
+  it('rejects if a file occupies the path', async () => {
     writeFileSync(join(directory, 'file'), '');
     await expect(host.files.makeDirectory(join(directory, 'file'))).rejects.toMatchObject({ code: 'exists' });
     await expect(host.files.makeDirectory(join(directory, 'file/below'))).rejects.toThrow();
   });
 
-  it.runIf(existsSync('/proc/self'))('gives up where nothing can be made', async () => {
+  it.runIf(existsSync('/proc/self'))('fails instead of hanging under /proc', async () => {
     await expect(host.files.makeDirectory('/proc/skep/below')).rejects.toMatchObject({ name: 'HostError' });
   });
 });

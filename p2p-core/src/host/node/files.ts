@@ -1,4 +1,4 @@
-/** Small files, whole: atomic replacement, ordered appends, and errors by code. */
+/** NodeHost's implementation of Files. */
 import { randomBytes } from 'node:crypto';
 import { type BigIntStats, constants } from 'node:fs';
 import { dirname, join, resolve as resolvePath } from 'node:path';
@@ -12,7 +12,7 @@ import { nameRules } from './name-rules.ts';
 import { syncDirectory } from './sync-directories.ts';
 
 export class NodeFiles implements Files {
-  /** The last write under way of each path, which the next one waits for. */
+  /** The last pending write for each path. The next write waits for it. */
   readonly #writes = new Map<string, Promise<void>>();
 
   read(path: string, maxBytes: number): Promise<Uint8Array> {
@@ -24,9 +24,9 @@ export class NodeFiles implements Files {
         if (!stats.isFile()) throw new HostError('io', `${path} is not a file`);
         const { size } = stats;
         const tooLarge = (): HostError =>
-          new HostError('too-large', `${path} is longer than the ${maxBytes} bytes it may have`);
+          new HostError('too-large', `${path} is longer than the limit of ${maxBytes} bytes`);
         if (size > maxBytes) throw tooLarge();
-        // Some files (under /proc, or growing) have more than they say: one byte over shows it.
+        // Growing files and files in /proc can exceed their reported size. The extra byte detects this.
         let bytes = new Uint8Array(size + 1);
         let length = 0;
         for (;;) {
@@ -66,13 +66,13 @@ export class NodeFiles implements Files {
   }
 
   createExclusive(path: string, bytes: Uint8Array): Promise<void> {
-    return translated(`making ${path}`, async () => {
-      // Linked when complete, so that nobody ever sees it half written.
+    return translated(`creating ${path}`, async () => {
+      // Write a temporary file and link it, so that readers never see partial content.
       const directory = dirname(path);
       const temporary = await writeTemporary(directory, bytes);
       try {
         await fs.link(temporary, path).catch((error) => {
-          if (!isWithoutLinks(error)) throw error;
+          if (!isLinkUnsupported(error)) throw error;
           return writeNew(path, bytes);
         });
       } finally {
@@ -92,7 +92,7 @@ export class NodeFiles implements Files {
   }
 
   stat(path: string): Promise<FileStat | undefined> {
-    return translated(`looking at ${path}`, async () => {
+    return translated(`checking ${path}`, async () => {
       try {
         const stat = await fs.exactStat(path);
         const file = statOf(stat, await fileId(stat, path));
@@ -106,7 +106,7 @@ export class NodeFiles implements Files {
   }
 
   makeDirectory(path: string): Promise<void> {
-    return translated(`making the directory ${path}`, async () => {
+    return translated(`creating the directory ${path}`, async () => {
       await makeWithParents(resolvePath(path));
     });
   }
@@ -120,37 +120,36 @@ export class NodeFiles implements Files {
   }
 
   freeBytes(directory: string): Promise<number> {
-    return translated(`looking for space in ${directory}`, async () => {
+    return translated(`checking free space in ${directory}`, async () => {
       const { bavail, bsize } = await fs.statfs(directory);
       return bavail * bsize;
     });
   }
 
   nameRules(directory: string): Promise<NameRules> {
-    return translated(`looking at the file system of ${directory}`, () => nameRules(resolvePath(directory)));
+    return translated(`checking the file system of ${directory}`, () => nameRules(resolvePath(directory)));
   }
 
   lock(path: string): Promise<FileLock> {
     return translated(`locking ${path}`, () => lockPath(path));
   }
 
-  async #inOrder(path: string, doing: string, work: () => Promise<void>): Promise<void> {
+  async #inOrder(path: string, action: string, work: () => Promise<void>): Promise<void> {
     const key = resolvePath(path);
     const before = this.#writes.get(key) ?? Promise.resolve();
-    const turn = before.then(() => translated(doing, work));
-    const over = turn.catch(() => {});
-    this.#writes.set(key, over);
+    const turn = before.then(() => translated(action, work));
+    const settled = turn.catch(() => {});
+    this.#writes.set(key, settled);
     try {
       await turn;
     } finally {
-      if (this.#writes.get(key) === over) this.#writes.delete(key);
+      if (this.#writes.get(key) === settled) this.#writes.delete(key);
     }
   }
 }
 
-/** `path` with its parents, each made durable in its own parent. */
-/** FAT and exFAT, as on most USB sticks, have no links. */
-function isWithoutLinks(error: NodeJS.ErrnoException): boolean {
+/** FAT and exFAT, common on USB drives, do not support hard links. */
+function isLinkUnsupported(error: NodeJS.ErrnoException): boolean {
   return ['EPERM', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP'].includes(error.code ?? '');
 }
 
@@ -173,8 +172,8 @@ async function makeDurableDirectory(path: string): Promise<void> {
 }
 
 /**
- * Gives the highest directory that had to be made, if any. Node's own recursive mkdir never returns where the
- * file system says ENOENT though the parent is there, as /proc does.
+ * Creates a directory and its parents. Returns the topmost one created, if any. Node's recursive `mkdir`
+ * hangs if the file system reports ENOENT although the parent exists, as /proc does.
  */
 async function makeWithParents(path: string): Promise<string | undefined> {
   try {
@@ -189,14 +188,14 @@ async function makeWithParents(path: string): Promise<string | undefined> {
   try {
     await fs.mkdir(path);
   } catch (error) {
-    // Somebody else was quicker.
+    // A concurrent call may have created it.
     if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
     return first;
   }
   return first ?? path;
 }
 
-/** A new file in `directory` with `bytes` in it, on disk; none if that failed. */
+/** Writes and syncs a temporary file and returns its path. Removes the file on failure. */
 async function writeTemporary(directory: string, bytes: Uint8Array): Promise<string> {
   const path = join(directory, `.tmp-${process.pid}-${randomBytes(8).toString('hex')}`);
   const handle = await fs.open(path, 'wx');
@@ -212,11 +211,11 @@ async function writeTemporary(directory: string, bytes: Uint8Array): Promise<str
   return path;
 }
 
-async function translated<T>(doing: string, work: () => Promise<T>): Promise<T> {
+async function translated<T>(action: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {
-    throw hostErrorFrom(error, doing);
+    throw hostErrorFrom(error, action);
   }
 }
 
@@ -226,7 +225,7 @@ const OWNER_EXECUTES = 0o100n;
 function statOf(stats: BigIntStats, id: string): FileStat {
   const { mode, size, mtimeNs, ctimeNs } = stats;
   let identity = `${id}:${size}:${mtimeNs}:${ctimeNs}`;
-  // Some file systems keep whole seconds: there, a further change in the same second would not show.
+  // With timestamps in whole seconds, another change could go unnoticed. Treat recent files as changed.
   const ageMs = Date.now() - Number(ctimeNs / 1_000_000n);
   if (ctimeNs % NS_PER_SECOND === 0n && ageMs < 2_000) identity += `:${process.hrtime.bigint()}`;
   return {

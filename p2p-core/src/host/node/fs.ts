@@ -1,6 +1,6 @@
 /**
- * The functions of node:fs/promises that NodeHost uses, for paths whose names may not be UTF-8. Node would change such
- * names, so they go to the system as bytes and come back through `decodeFileName`.
+ * Wrappers for node:fs/promises that support file names with invalid UTF-8. Node would corrupt such names, so
+ * the wrappers pass them as bytes and decode results with `decodeFileName`.
  */
 import {
   type BigIntStats,
@@ -21,7 +21,7 @@ export interface DirectoryEntry {
   isSymbolicLink(): boolean;
 }
 
-/** `path` as functions of node:fs take it. */
+/** Converts a path for use with node:fs. */
 export function nativePath(path: string): PathLike {
   return path.isWellFormed() ? path : Buffer.from(encodeFileName(path));
 }
@@ -34,7 +34,7 @@ export function appendFile(path: string, bytes: Uint8Array): Promise<void> {
   return fs.appendFile(nativePath(path), bytes);
 }
 
-/** Shares the blocks with the original where the file system can. */
+/** Uses copy-on-write if the file system supports it. */
 export function copyFile(from: string, to: string): Promise<void> {
   return fs.copyFile(nativePath(from), nativePath(to), constants.COPYFILE_FICLONE);
 }
@@ -73,17 +73,16 @@ export function stat(path: string): Promise<Stats> {
   return fs.stat(nativePath(path));
 }
 
-/** Tells of a link itself, not of what it leads to. */
 export function lstat(path: string): Promise<Stats> {
   return fs.lstat(nativePath(path));
 }
 
-/** Has times in nanoseconds. */
+/** Like `stat`, with nanosecond timestamps. */
 export function exactStat(path: string): Promise<BigIntStats> {
   return fs.stat(nativePath(path), { bigint: true });
 }
 
-/** Of an open file, about which the system knows all, so that it costs less to wait than to be called back. */
+/** Synchronous because the metadata of an open file is cached, so an asynchronous call would cost more. */
 export function exactFstat(fd: number): BigIntStats {
   return fstatSync(fd, { bigint: true });
 }
@@ -96,7 +95,7 @@ export function mkdir(path: string): Promise<void> {
   return fs.mkdir(nativePath(path));
 }
 
-/** Harmless if there is nothing. */
+/** Ignores a missing path. */
 export function rm(path: string, options: { readonly recursive?: boolean } = {}): Promise<void> {
   return fs.rm(nativePath(path), { ...options, force: true });
 }

@@ -1,4 +1,4 @@
-/** The Web's fetch with a time limit over the whole exchange, and HostErrors. */
+/** Wraps `fetch` to add an overall timeout and to reject with HostErrors. */
 import type { HttpInit } from '../host.ts';
 import { HostError } from '../host.ts';
 import { hostErrorFrom } from './errors.ts';
@@ -6,7 +6,7 @@ import { fetchLeniently, type HttpClientOptions } from './lenient-client.ts';
 import { fetchLocal } from './offline.ts';
 
 const DEFAULT_TIMEOUT_MS = 30_000;
-/** Statuses whose responses have no body; Response refuses to be made with one. */
+/** The Response constructor rejects a body for these statuses. */
 const BODILESS = new Set([101, 204, 205, 304]);
 
 export async function fetchUrl(
@@ -14,7 +14,7 @@ export async function fetchUrl(
   init: HttpInit = {},
   options: HttpClientOptions,
 ): Promise<Response> {
-  // The rest of a tracker's URL may hold a password.
+  // Name only the host in errors, because a tracker URL may contain a password.
   const exchange = new Exchange(init.isLenient ? (URL.parse(url)?.host ?? 'the server') : url, init);
   try {
     const response = init.isLenient
@@ -35,14 +35,14 @@ export async function fetchUrl(
   }
 }
 
-/** One request and its answer: its time limit, its end, and what its errors mean. */
+/** Tracks the timeout and cancellation of one request and converts its errors. */
 class Exchange {
   readonly #url: string;
   readonly #controller = new AbortController();
   readonly #caller: AbortSignal | undefined;
   readonly #timer: NodeJS.Timeout | undefined;
   readonly #onAbort = (): void => {
-    this.#controller.abort(new HostError('closed', `the request to ${this.#url} was given up by its caller`));
+    this.#controller.abort(new HostError('closed', `the caller aborted the request to ${this.#url}`));
   };
 
   constructor(url: string, init: HttpInit) {
@@ -67,17 +67,17 @@ class Exchange {
     this.#caller?.removeEventListener('abort', this.#onAbort);
   }
 
-  /** Ends the exchange, and gives the error to tell: an end of our own making explains all others. */
+  /** Cleans up and returns the error to throw. A timeout or abort takes precedence over `error`. */
   fail(error: unknown): HostError {
     this.end();
     const reason: unknown = this.#controller.signal.reason;
     if (reason instanceof HostError) return reason;
-    if (isCut(error))
-      return new HostError('reset', `${this.#url} ended its answer in the middle`, { cause: error });
+    if (isTruncated(error))
+      return new HostError('reset', `${this.#url} sent an incomplete response`, { cause: error });
     return hostErrorFrom(error, `fetching ${this.#url}`);
   }
 
-  /** `body`, with its errors told as HostErrors and its end ending the exchange. */
+  /** Wraps `body` to convert its errors and to clean up when it finishes. */
   guard(body: ReadableStream<Uint8Array>): ReadableStream<Uint8Array<ArrayBuffer>> {
     const reader = body.getReader();
     return new ReadableStream<Uint8Array<ArrayBuffer>>(
@@ -102,7 +102,7 @@ class Exchange {
   }
 }
 
-/** fetch tells a connection lost in the middle of a body by `terminated`, with or without a code. */
-function isCut(error: unknown): boolean {
+/** `fetch` throws `terminated`, sometimes without a code, if the connection drops during the body. */
+function isTruncated(error: unknown): boolean {
   return error instanceof TypeError && error.message === 'terminated';
 }

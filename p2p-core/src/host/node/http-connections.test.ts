@@ -1,4 +1,4 @@
-/** One client that takes all connections of an HTTP server keeps nobody else out. */
+/** Tests that one client cannot lock others out by exhausting the server's connections. */
 import { createServer } from 'node:http';
 import { type AddressInfo, connect, Socket } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
@@ -11,9 +11,9 @@ afterEach(() => {
 
 test.each([
   ['that send nothing', ''],
-  ['that do not read their answers', 'GET /large HTTP/1.1\r\nhost: x\r\n\r\n'],
-  ['whose requests never end', 'POST / HTTP/1.1\r\nhost: x\r\ncontent-length: 9\r\n\r\n'],
-])('connections %s make room for others', async (_, text) => {
+  ['that do not read their responses', 'GET /large HTTP/1.1\r\nhost: x\r\n\r\n'],
+  ['with unfinished requests', 'POST / HTTP/1.1\r\nhost: x\r\ncontent-length: 9\r\n\r\n'],
+])('evicts connections %s to admit new ones', async (_, text) => {
   const connections = new HttpConnections(5);
   const server = createServer((request, response) => {
     connections.serve(request, response);
@@ -29,7 +29,7 @@ test.each([
     await new Promise((resolve) => socket.once('connect', resolve));
     await new Promise((resolve) => socket.write(text === '' ? 'P' : text, resolve));
   }
-  // Until it is seen twice that nothing was read.
+  // The server needs two checks, one second apart, to detect an unread response.
   if (text.includes('large')) await new Promise((resolve) => setTimeout(resolve, 2_500));
   const response = await fetch(`http://127.0.0.1:${port}/`, { method: 'POST', body: 'hi' });
   expect(await response.text()).toBe('hello');
@@ -37,7 +37,7 @@ test.each([
   server.close();
 });
 
-test('a client with many addresses of this machine costs others no connection', async () => {
+test('eviction treats all loopback addresses as one client', async () => {
   const connections = new HttpConnections(5);
   const server = createServer();
   server.on('connection', (socket) => connections.add(socket));
@@ -57,7 +57,7 @@ test('a client with many addresses of this machine costs others no connection', 
   server.close();
 });
 
-test('answers that nobody reads take no more memory than all may together', async () => {
+test('unread responses stay within the total memory limit', async () => {
   const connections = new HttpConnections();
   const server = createServer((request, response) => {
     if (connections.serve(request, response)) response.end(new Uint8Array(20_000_000));
@@ -74,7 +74,7 @@ test('answers that nobody reads take no more memory than all may together', asyn
   const connected = () =>
     new Promise<number>((resolve) => server.getConnections((_, count) => resolve(count)));
   while ((await connected()) !== 12) await new Promise((resolve) => setTimeout(resolve, 10));
-  // 240 MB, of which 128 MiB may stay.
+  // The responses total 240 MB, and the limit is 128 MiB.
   while ((await connected()) > 6) await new Promise((resolve) => setTimeout(resolve, 10));
   expect(await connected()).toBeGreaterThan(3);
   server.closeAllConnections();

@@ -1,28 +1,32 @@
 /**
- * The connections of an HTTP server, of which there are only so many. When all are taken, a new one replaces one whose client
- * does not read its answer. If there is none, it replaces the one that has waited longest without a whole request, at the
- * address that has most of those. So a client that holds many connections open keeps nobody else out.
+ * Limits the connections of an HTTP server so that one client cannot lock others out.
+ *
+ * At the limit, a new connection evicts one whose client is not reading its response. If there is none, it
+ * evicts the oldest idle connection of the client with the most idle connections. A connection is idle while
+ * the server waits for a complete request.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { isLoopback } from '../address.ts';
-import { UnreadAnswers } from './unread-answers.ts';
+import { UnreadResponses } from './unread-responses.ts';
 
 const MAX_CONNECTIONS = 4_096;
-/** Requests of one connection that may wait for their answers. Few clients send one before they have the last answer. */
+/** Maximum pending requests per connection. Few clients use pipelining at all. */
 const MAX_PIPELINED = 8;
 const PART_BYTES = 1_024;
 
 export class HttpConnections {
   readonly #maxConnections: number;
-  /** By `keyOf`. */
+  /** All TCP sockets, keyed by `keyOf`. */
   readonly #all = new Map<string, Socket>();
-  /** How many requests of a connection wait for their answers. Under TLS it is another socket than in `#all`. */
+  /**
+   * Number of pending requests per socket. For HTTPS, the key is the TLS socket instead of the TCP socket.
+   */
   readonly #pending = new WeakMap<Socket, number>();
-  /** Those without a whole request, by client, then by `keyOf`, the longest waiting first. */
+  /** Idle connections, keyed by client and then by `keyOf`, oldest first. */
   readonly #waiting = new Map<string, Map<string, Socket>>();
 
-  readonly #unread = new UnreadAnswers();
+  readonly #unread = new UnreadResponses();
 
   constructor(maxConnections = MAX_CONNECTIONS) {
     this.#maxConnections = maxConnections;
@@ -34,14 +38,14 @@ export class HttpConnections {
     const key = keyOf(ends);
     // A client may reset a connection and reuse its port before the old socket reports the reset.
     this.#all.get(key)?.destroy();
-    if (this.#all.size >= this.#maxConnections && !this.#unread.giveUpOne()) {
-      const unneeded = this.#leastNeeded();
+    if (this.#all.size >= this.#maxConnections && !this.#unread.evictOne()) {
+      const unneeded = this.#evictionCandidate();
       if (unneeded === undefined) return void socket.destroy();
       this.#forget(unneeded);
       unneeded.destroy();
     }
     this.#all.set(key, socket);
-    this.#waits(socket);
+    this.#markIdle(socket);
     socket.on('close', () => {
       if (this.#all.get(key) !== socket) return;
       this.#all.delete(key);
@@ -50,8 +54,8 @@ export class HttpConnections {
   }
 
   /**
-   * Gives Node's parser the bytes of `socket` in small parts. Otherwise Node parses all that it has read, perhaps thousands
-   * of requests, even if `serve` closes the connection at the first of them. Call it after the server's own listeners.
+   * Feeds Node's HTTP parser in small parts. Otherwise it may parse thousands of buffered requests after
+   * `serve` has closed the connection. Call this after the server has added its own listeners.
    */
   parseInParts(socket: Socket): void {
     // Without a listener, Node's parser reads from the system directly, and not through `push`.
@@ -67,8 +71,8 @@ export class HttpConnections {
   }
 
   /**
-   * A request begins on this connection. It is over once its response is closed. False if it must not be answered: the
-   * connection sent too many at once, and is closed.
+   * Tracks a request until its response closes. Returns false if the caller must ignore the request, because
+   * the connection is closed or has exceeded the pipelining limit.
    */
   serve(request: IncomingMessage, response: ServerResponse): boolean {
     const { socket } = request;
@@ -79,34 +83,34 @@ export class HttpConnections {
     }
     this.#pending.set(socket, pending);
     this.#unread.add(response, socket);
-    let isOver = false;
-    const isWhole = (): void => {
-      if (!isOver && !socket.destroyed) this.#forget(socket);
+    let isClosed = false;
+    const markBusy = (): void => {
+      if (!isClosed && !socket.destroyed) this.#forget(socket);
     };
-    if (hasBody(request)) request.on('end', isWhole);
-    else isWhole();
+    if (hasBody(request)) request.on('end', markBusy);
+    else markBusy();
     response.on('close', () => {
-      isOver = true;
+      isClosed = true;
       this.#unread.remove(response);
       if (socket.destroyed) return;
       this.#pending.set(socket, this.#pending.get(socket)! - 1);
-      this.#waits(socket);
+      this.#markIdle(socket);
     });
     return true;
   }
 
   destroy(): void {
-    // Those in the middle of a TLS handshake are not the server's connections yet.
+    // Unlike `server.closeAllConnections`, this includes sockets that are still in the TLS handshake.
     for (const socket of this.#all.values()) socket.destroy();
   }
 
-  #waits(socket: Socket): void {
+  #markIdle(socket: Socket): void {
     const client = clientOf(socket);
     const ofClient = this.#waiting.get(client) ?? new Map<string, Socket>();
     this.#waiting.set(client, ofClient.set(keyOf(socket), socket));
   }
 
-  /** A socket under TLS has the same address as the one that it speaks through. */
+  /** Looks up by address, so it accepts either a TLS socket or its underlying TCP socket. */
   #forget(socket: Ends): void {
     const client = clientOf(socket);
     const ofClient = this.#waiting.get(client);
@@ -114,10 +118,11 @@ export class HttpConnections {
     if (ofClient?.size === 0) this.#waiting.delete(client);
   }
 
-  #leastNeeded(): Socket | undefined {
-    let most: Map<string, Socket> | undefined;
-    for (const ofClient of this.#waiting.values()) if (ofClient.size > (most?.size ?? 0)) most = ofClient;
-    return most?.values().next().value;
+  #evictionCandidate(): Socket | undefined {
+    let largest: Map<string, Socket> | undefined;
+    for (const ofClient of this.#waiting.values())
+      if (ofClient.size > (largest?.size ?? 0)) largest = ofClient;
+    return largest?.values().next().value;
   }
 }
 
@@ -128,7 +133,7 @@ function keyOf({ remoteAddress, remotePort, localAddress }: Ends): string {
   return `${remoteAddress} ${remotePort} ${localAddress}`;
 }
 
-/** Each program of this machine has all addresses of 127.0.0.0/8. */
+/** All loopback addresses count as one client, because any local program can use any of them. */
 function clientOf({ remoteAddress = '' }: Ends): string {
   return isLoopback(remoteAddress) ? 'this machine' : remoteAddress;
 }

@@ -1,4 +1,4 @@
-/** What NodeHost's HTTP server does with requests that fetch would never send, and with answers that fail. */
+/** Tests the HTTP server with malformed requests and failing responses. */
 import { connect } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { HttpHandler, HttpServer } from '../host.ts';
@@ -17,7 +17,7 @@ afterEach(() => host.close());
 const serve = (handler: HttpHandler): Promise<HttpServer> =>
   host.http.serve({ host: LOOPBACK, port: 0 }, handler);
 
-/** Sends `request` as it is and gives all that comes back. */
+/** Sends a raw request and returns everything received until the connection closes. */
 function exchange(server: HttpServer, request: string): Promise<string> {
   return new Promise((resolve) => {
     const socket = connect(server.local.port, LOOPBACK, () => socket.write(request));
@@ -36,7 +36,7 @@ test.each([
   'TRACE / HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n',
   'GET //// HTTP/1.1\r\nHost: [\r\nConnection: close\r\n\r\n',
   'nonsense\r\n\r\n',
-])('%j is answered 400 and never reaches the handler', async (request) => {
+])('rejects %j with 400 without calling the handler', async (request) => {
   const server = await serve(() => {
     throw new Error('reached');
   });
@@ -44,14 +44,14 @@ test.each([
   expect(uncaught).toEqual([]);
 });
 
-test('a client that sends requests without end and waits for no answer is left', async () => {
+test('disconnects a client that pipelines too many requests', async () => {
   const served: (() => void)[] = [];
   const server = await serve(
     () => new Promise((resolve) => served.push(() => resolve(new Response('late')))),
   );
   const request = 'GET / HTTP/1.1\r\nHost: h\r\n\r\n';
   expect(await exchange(server, request.repeat(1_000))).toBe('');
-  // The body of a first request must not hide the others.
+  // The limit also applies if the first request has a body.
   const withBody = 'POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 2\r\n\r\nhi';
   expect(await exchange(server, withBody + request.repeat(1_000))).toBe('');
   expect(served.length).toBeLessThan(20);
@@ -71,7 +71,7 @@ test.each(['Host: h\r\nExpect: z', 'No-Host: h'])(
   },
 );
 
-test('the event loop turns between requests that arrive together', async () => {
+test('yields to the event loop between requests that arrive together', async () => {
   const order: string[] = [];
   const server = await serve(() => {
     order.push('request');
@@ -91,7 +91,7 @@ test.each([`/ HTTP/1.1\r\nHost: ${'%E8%AA%9E'.repeat(100)}`, `http://${'%E8%AA%9
   },
 );
 
-test('a body in very many tiny chunks is not read to its end', async () => {
+test('disconnects a client that sends a body in too many tiny chunks', async () => {
   const read: string[] = [];
   const server = await serve(async (request) => {
     read.push(await request.text());
@@ -107,7 +107,7 @@ test('a body in very many tiny chunks is not read to its end', async () => {
   expect(read).toHaveLength(2);
 });
 
-test('a client that leaves in the middle of its body is no error', async () => {
+test('reports no error if the client disconnects while sending its body', async () => {
   const server = await serve(() => new Response('never'));
   const socket = connect(server.local.port, LOOPBACK);
   socket.write('POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 1000\r\n\r\nhalf');
@@ -117,7 +117,7 @@ test('a client that leaves in the middle of its body is no error', async () => {
   expect(uncaught).toEqual([]);
 });
 
-test('cookies stay apart, HEAD has no body, 204 has none either', async () => {
+test('keeps Set-Cookie headers separate and sends no body for HEAD or 204', async () => {
   const server = await serve((request) => {
     if (request.url.endsWith('/none')) return new Response(null, { status: 204 });
     const headers = new Headers([
@@ -133,7 +133,7 @@ test('cookies stay apart, HEAD has no body, 204 has none either', async () => {
   expect((await host.http.fetch(`${url}/none`)).status).toBe(204);
 });
 
-test('a body that fails in the middle cuts the connection, so that nobody takes the half for the whole', async () => {
+test('resets the connection if the response body fails midway', async () => {
   const failing = new ReadableStream<Uint8Array>(
     {
       start(controller) {
@@ -151,7 +151,7 @@ test('a body that fails in the middle cuts the connection, so that nobody takes 
   expect(uncaught).toMatchObject([{ message: 'from a body' }]);
 });
 
-test('the signal of a request tells the handler that its client has gone', async () => {
+test('aborts the request signal when the client disconnects', async () => {
   const gone = Promise.withResolvers<void>();
   const asked = Promise.withResolvers<void>();
   const server = await serve((request) => {

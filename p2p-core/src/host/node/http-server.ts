@@ -1,4 +1,4 @@
-/** A fetch-shaped HTTP server over node:http and node:https: bodies are streamed both ways, and everything ends with it. */
+/** Adapts node:http and node:https to Fetch API handlers. Request and response bodies are streamed. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -7,15 +7,15 @@ import type { Address, HttpHandler, HttpServer, HttpServerOptions } from '../hos
 import { HttpConnections, hasBody } from './http-connections.ts';
 import { listening, plainAddress } from './tcp.ts';
 
-/** So much of a body that nobody wants is read and dropped, so that its sender gets to hear the answer. */
+/** Maximum bytes of an unread request body to drain, so that the client can still receive the response. */
 const DISCARD_BYTES = 16 * 2 ** 20;
-/** Tiny chunks take much time to parse. After this many, chunks must have `LEAST_CHUNK_BYTES` on average. */
+/** Tiny chunks are expensive to parse. After this many, their average size must reach `MIN_CHUNK_BYTES`. */
 const FREE_CHUNKS = 100;
-const LEAST_CHUNK_BYTES = 64;
-/** A long international host name takes milliseconds to parse. */
+const MIN_CHUNK_BYTES = 64;
+/** Allows only short ASCII hosts, because a long international name takes milliseconds to parse. */
 const PLAIN_ORIGIN = /^https?:\/\/[\w.:[\]-]{1,260}(\/|$)/i;
 
-/** Serves at `local`. What the handler throws is told to `report` and answered with status 500. */
+/** Starts a server. If the handler throws, passes the error to `report` and responds with status 500. */
 export async function serveHttp(
   local: Address,
   handler: HttpHandler,
@@ -36,7 +36,7 @@ export async function serveHttp(
       await new Promise(setImmediate);
     });
   };
-  // An import of these modules would also load Node's fetch, which takes longer than all else at the start.
+  // Importing the HTTP modules would also load Node's fetch, which would dominate the startup time.
   const { getBuiltinModule } = process;
   // Node would itself answer requests without `Host` or with an unknown `Expect`, outside the limits of `connections`.
   const options = { requireHostHeader: false };
@@ -54,13 +54,12 @@ export async function serveHttp(
   server.on(parsed, (socket: Socket) => connections.parseInParts(socket));
   await listening(server, local);
   server.on('error', report);
-  server.on('clientError', refuseBytes);
+  server.on('clientError', handleClientError);
   const { address, port } = server.address() as AddressInfo;
   let closed: Promise<void> | undefined;
   const close = (): Promise<void> => {
     closed ??= new Promise((resolve) => {
       server.close(() => resolve());
-      // Those in the middle of a TLS handshake are not the server's connections yet.
       connections.destroy();
     });
     return closed;
@@ -81,31 +80,31 @@ async function answer(
 ): Promise<void> {
   const gone = new AbortController();
   outgoing.on('close', () => gone.abort());
-  // A connection that breaks is an end like any other, told by 'close'.
+  // The 'close' listener already handles broken connections.
   incoming.on('error', () => {});
   outgoing.on('error', () => {});
   const body = new RequestBody(incoming);
   const request = makeRequest(incoming, scheme, body.stream, gone.signal);
   if (request === undefined) {
     body.drop();
-    return sendProblem(outgoing, 400, 'the request line or a header cannot be understood');
+    return sendProblem(outgoing, 400, 'the request line or a header is invalid');
   }
   const { remoteAddress, remotePort } = incoming.socket;
   let response: Response;
   try {
     response = await handler(request, plainAddress(remoteAddress ?? '0.0.0.0', remotePort ?? 0));
   } catch (error) {
-    // A client that left in the middle of its body is no fault of the handler.
+    // Do not report errors caused by a client that disconnected while sending its body.
     if (incoming.destroyed && !incoming.complete) return;
     report(error);
-    return sendProblem(outgoing, 500, 'the server failed at this request; its log says why');
+    return sendProblem(outgoing, 500, 'the server could not handle the request; see its log');
   } finally {
     body.drop();
   }
   await send(response, outgoing, incoming.method === 'HEAD', report);
 }
 
-/** What a request carries. It is taken from the connection only as fast as it is read. */
+/** Streams a request body with back-pressure. */
 class RequestBody {
   readonly stream: ReadableStream<Uint8Array>;
   readonly #incoming: IncomingMessage;
@@ -126,7 +125,9 @@ class RequestBody {
     );
   }
 
-  /** Lets the rest come and forgets it, up to a limit: the sender reads no answer before it has sent all. */
+  /**
+   * Drains the rest of the body, up to a limit. Many clients read the response only after sending everything.
+   */
   drop(): void {
     this.#isWanted = false;
     this.#incoming.resume();
@@ -136,7 +137,7 @@ class RequestBody {
     const incoming = this.#incoming;
     incoming.on('data', (chunk: Uint8Array) => {
       this.#bytes += chunk.length;
-      if (++this.#chunks > FREE_CHUNKS && this.#bytes < this.#chunks * LEAST_CHUNK_BYTES)
+      if (++this.#chunks > FREE_CHUNKS && this.#bytes < this.#chunks * MIN_CHUNK_BYTES)
         return void incoming.destroy();
       if (this.#isWanted) {
         incoming.pause();
@@ -151,12 +152,13 @@ class RequestBody {
       if (this.#isWanted) controller.close();
     });
     incoming.on('close', () => {
-      if (this.#isWanted && !incoming.complete) controller.error(new Error('The request broke off.'));
+      if (this.#isWanted && !incoming.complete)
+        controller.error(new Error('The request body is incomplete.'));
     });
   }
 }
 
-/** The request as the Web has it; undefined if its method, target or headers are not the Web's. */
+/** Builds a Fetch API Request. Returns undefined if the method, URL or headers are not valid for it. */
 function makeRequest(
   incoming: IncomingMessage,
   scheme: string,
@@ -192,7 +194,7 @@ async function send(
     return;
   }
   const reader = response.body.getReader();
-  // Until the body says its first word it may be long in coming; the headers do not wait for it.
+  // Send the headers now, because the first chunk of a stream may take a long time.
   writeHead(response, outgoing).flushHeaders();
   const leave = (): void => void reader.cancel().catch(() => {});
   outgoing.on('close', leave);
@@ -206,7 +208,7 @@ async function send(
     outgoing.end();
   } catch (error) {
     outgoing.off('close', leave);
-    // The status is out already; a broken connection is the one way left to say that this is not all.
+    // The status is already sent, so only a broken connection can signal the incomplete body.
     report(error);
     outgoing.destroy();
   }
@@ -221,7 +223,7 @@ function writeHead(response: Response, outgoing: ServerResponse): ServerResponse
   return outgoing;
 }
 
-/** The connection takes more, or is gone. */
+/** Resolves when the connection drains or closes. */
 function drained(outgoing: ServerResponse): Promise<void> {
   return new Promise((resolve) => {
     const go = (): void => {
@@ -235,10 +237,10 @@ function drained(outgoing: ServerResponse): Promise<void> {
   });
 }
 
-/** What the server itself refuses, as RFC 9457 problem documents: status, code, title. */
+/** Code and title of the RFC 9457 problem documents that the server itself sends, by status. */
 const refusals = {
   400: ['bad-request', 'The request is malformed'],
-  408: ['bad-request', 'The request did not come in time'],
+  408: ['bad-request', 'The request timed out'],
   431: ['too-large', 'The headers are too large'],
   500: ['internal', 'Internal error'],
 } as const;
@@ -255,8 +257,8 @@ function sendProblem(outgoing: ServerResponse, status: keyof typeof refusals, de
   outgoing.end(problemText(status, detail));
 }
 
-/** Answers what is not HTTP, and ends the connection. */
-function refuseBytes(error: Error & { code?: string }, socket: Duplex): void {
+/** Responds to a parse error or request timeout and closes the connection. */
+function handleClientError(error: Error & { code?: string }, socket: Duplex): void {
   if (!socket.writable || error.code === 'ECONNRESET') {
     socket.destroy();
     return;
@@ -266,7 +268,7 @@ function refuseBytes(error: Error & { code?: string }, socket: Duplex): void {
       ? ([431, 'send fewer or shorter headers'] as const)
       : error.code === 'ERR_HTTP_REQUEST_TIMEOUT'
         ? ([408, 'send the whole request at once'] as const)
-        : ([400, 'what was sent is not HTTP/1.1'] as const);
+        : ([400, 'the request is not HTTP/1.1'] as const);
   const text = problemText(status, detail);
   const head = Object.entries(problemHeaders).map(([name, value]) => `${name}: ${value}\r\n`);
   socket.end(

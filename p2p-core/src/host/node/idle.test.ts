@@ -1,4 +1,3 @@
-/** An idle NodeHost keeps no process alive, closed or not, and a connect that nobody answers ends in time. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -10,7 +9,7 @@ import { createNodeHost } from './index.ts';
 
 const HOST_MODULE = JSON.stringify(new URL('./index.ts', import.meta.url).href);
 
-test('a process whose Host has done its work ends by itself, threads and open files notwithstanding', () => {
+test('idle workers and open files do not keep the process alive', () => {
   const directory = mkdtempSync(join(tmpdir(), 'skep-idle-'));
   try {
     const script = `
@@ -30,8 +29,10 @@ test('a process whose Host has done its work ends by itself, threads and open fi
   }
 });
 
-/** On Linux a stopped process whose backlog is full answers no further connection: a machine that went silent. */
-test.runIf(process.platform === 'linux')('a connection that nobody answers is a timeout', async () => {
+/**
+ * Simulates an unresponsive machine: Linux ignores new connections once a stopped process's backlog is full.
+ */
+test.runIf(process.platform === 'linux')('a connection to an unresponsive host times out', async () => {
   const script = `
     const server = require('net').createServer();
     server.listen({ port: 0, host: '127.0.0.1', backlog: 1 }, () => {

@@ -1,26 +1,25 @@
 /**
- * The receiving half of a connection: hands arriving bytes to the handler without copying where nothing is
- * left over, keeps what the handler leaves, and puts payload straight into its piece.
+ * The receiving half of a connection. It passes incoming bytes to the handler, buffers any that the handler
+ * does not consume (leftovers), and copies payload directly into its piece.
  */
 import type { PieceBuffer, TcpHandler } from '../host.ts';
 import { HostError } from '../host.ts';
 import { SharedPiece } from './buffers.ts';
 
-/** What a handler leaves is kept up to this many bytes. */
-const LARGEST_LEFTOVER = 2 * 2 ** 20;
-/** Room in front of the read buffer where leftovers are put, so that they and the new bytes are one view. */
+const MAX_LEFTOVER_BYTES = 2 * 2 ** 20;
+/** Space for leftovers at the start of the read buffer, so that they form one view with the new bytes. */
 export const HEADROOM = 64 * 2 ** 10;
 export const READ_BYTES = 256 * 2 ** 10;
 
 export class Inbox {
   readonly #handler: TcpHandler;
   readonly #isOpen: () => boolean;
-  /** Leftovers lie in its first `#leftLength` bytes. */
+  /** The first `#leftLength` bytes are the leftovers. */
   #left = new Uint8Array(0);
   #leftLength = 0;
   #inHandler = false;
   #payloadLeft = 0;
-  #payloadAsked = false;
+  #payloadRequested = false;
   #payloadAt = 0;
   #target: SharedPiece | undefined;
 
@@ -30,28 +29,28 @@ export class Inbox {
   }
 
   receivePayload(length: number, target: PieceBuffer | undefined, targetOffset: number): void {
-    if (!this.#inHandler || this.#payloadAsked)
-      throw new Error('receivePayload is called from inside onBytes only, and once');
+    if (!this.#inHandler || this.#payloadRequested)
+      throw new Error('Call receivePayload only from inside onBytes, and only once');
     if (target !== undefined && !(target instanceof SharedPiece))
       throw new TypeError('the piece belongs to another Host');
-    if (!Number.isSafeInteger(length) || length < 0) throw new RangeError(`no payload has ${length} bytes`);
+    if (!Number.isSafeInteger(length) || length < 0) throw new RangeError(`invalid payload length ${length}`);
     if (target !== undefined && !(targetOffset >= 0 && targetOffset + length <= target.length))
       throw new RangeError(
         `${length} bytes at ${targetOffset} do not fit a piece of ${target.length}; check the block against its piece`,
       );
-    this.#payloadAsked = true;
+    this.#payloadRequested = true;
     this.#payloadLeft = length;
     this.#payloadAt = targetOffset;
     this.#target = target;
   }
 
   /**
-   * Takes `length` bytes that lie in `buffer` at HEADROOM. What the handler throws is thrown on; leftovers
-   * over the limit throw too-large.
+   * Processes `length` new bytes at offset HEADROOM in `buffer`. Propagates the handler's exceptions. Throws
+   * `too-large` if the leftovers exceed the limit.
    */
   feedRead(buffer: Uint8Array, length: number): void {
     if (this.#leftLength > HEADROOM) {
-      this.#feedBehind(buffer.subarray(HEADROOM, HEADROOM + length));
+      this.#appendAndFeed(buffer.subarray(HEADROOM, HEADROOM + length));
       return;
     }
     const start = HEADROOM - this.#leftLength;
@@ -60,8 +59,10 @@ export class Inbox {
     this.#keep(this.#offer(buffer.subarray(start, HEADROOM + length)));
   }
 
-  /** The same where so much is left over that the bytes are copied behind it. */
-  #feedBehind(bytes: Uint8Array): void {
+  /**
+   * Appends `bytes` to the leftovers and processes both. Used when the leftovers do not fit into HEADROOM.
+   */
+  #appendAndFeed(bytes: Uint8Array): void {
     this.#reserve(this.#leftLength + bytes.length);
     this.#left.set(bytes, this.#leftLength);
     const rest = this.#offer(this.#left.subarray(0, this.#leftLength + bytes.length));
@@ -70,31 +71,31 @@ export class Inbox {
     this.#checkLeft();
   }
 
-  /** Offers what was left over once more, for a handler that was not to be asked before. */
+  /** Delivers the leftovers again after input resumes. */
   offerAgain(): void {
-    this.#feedBehind(new Uint8Array(0));
+    this.#appendAndFeed(new Uint8Array(0));
   }
 
-  /** Offers `view` to payload and handler in turn until neither takes more, and returns the rest. */
+  /** Passes `view` to the handler or the requested payload until neither consumes more. Returns the rest. */
   #offer(view: Uint8Array): Uint8Array {
     let at = 0;
     while (this.#isOpen()) {
-      if (this.#payloadAsked) {
+      if (this.#payloadRequested) {
         at += this.#takePayload(view, at);
         if (this.#payloadLeft > 0) break;
-        this.#payloadAsked = false;
+        this.#payloadRequested = false;
         this.#target = undefined;
         this.#handler.onPayload?.();
         continue;
       }
       if (at === view.length) break;
-      at += this.#ask(at === 0 ? view : view.subarray(at));
-      if (!this.#payloadAsked) break;
+      at += this.#callOnBytes(at === 0 ? view : view.subarray(at));
+      if (!this.#payloadRequested) break;
     }
     return view.subarray(at);
   }
 
-  #ask(view: Uint8Array): number {
+  #callOnBytes(view: Uint8Array): number {
     this.#inHandler = true;
     try {
       const consumed = this.#handler.onBytes(view);
@@ -109,7 +110,7 @@ export class Inbox {
   #takePayload(view: Uint8Array, at: number): number {
     const length = Math.min(this.#payloadLeft, view.length - at);
     if (this.#target !== undefined && !this.#target.released && length > 0)
-      // Twice as fast as `set`, which copies into shared memory word by atomic word.
+      // Twice as fast as `set`, which copies into shared memory with atomic operations.
       Buffer.prototype.copy.call(view, this.#target.bytes, this.#payloadAt, at, at + length);
     this.#payloadAt += length;
     this.#payloadLeft -= length;
@@ -126,12 +127,12 @@ export class Inbox {
   }
 
   #checkLeft(): void {
-    if (this.#leftLength > LARGEST_LEFTOVER)
+    if (this.#leftLength > MAX_LEFTOVER_BYTES)
       throw new HostError(
         'too-large',
-        `the peer sent more than ${LARGEST_LEFTOVER} bytes that no message ended in`,
+        `the peer sent more than ${MAX_LEFTOVER_BYTES} bytes without completing a message`,
       );
-    // A large message is rare; its room is not kept for the life of the connection.
+    // Large messages are rare, so free the large buffer.
     if (this.#leftLength === 0 && this.#left.length > HEADROOM) this.#left = new Uint8Array(0);
   }
 

@@ -1,4 +1,4 @@
-/** NodeHost: the Host of a real machine, on Node's sockets, files, threads and fetch. */
+/** NodeHost implements the Host interface with Node's sockets, files, threads and fetch. */
 import { availableParallelism } from 'node:os';
 import type { ContentLayout, Host, Http, Payload } from '../host.ts';
 import { PiecePool, ReadBuffers, SharedPiece } from './buffers.ts';
@@ -10,27 +10,29 @@ import { serveHttp } from './http-server.ts';
 import { NodeNetwork } from './network.ts';
 import { isOffline, publicAddresses } from './offline.ts';
 import { OpenFiles } from './open-files.ts';
-import { Slots } from './slots.ts';
+import { Semaphore } from './semaphore.ts';
 import type { TcpContext } from './tcp.ts';
 import { WorkerPool } from './worker-pool.ts';
 
 export { isOffline } from './offline.ts';
 
 export interface NodeHostOptions {
-  /** Told what a callback threw. By default it is thrown on as an uncaught exception, which ends the process. */
+  /**
+   * Receives exceptions from callbacks. By default they become uncaught exceptions, which exit the process.
+   */
   readonly onUncaught?: (error: unknown) => void;
-  /** Threads that hash and write. @default as many as the machine runs at once */
+  /** Maximum number of threads for hashing and writing. @default the number of CPUs */
   readonly workers?: number;
   /**
-   * IP literal of this machine that outgoing TCP connections and requests to trackers come from, where the remote is of its family. On
-   * Linux any of 127.0.0.0/8 will do, so that processes of one machine can be told apart.
-   * @default as the system routes
+   * Source IP address for TCP connections and HTTP tracker requests to the same address family. Linux accepts
+   * any address in 127.0.0.0/8, so each local process can have its own.
+   * @default chosen by the operating system
    */
   readonly outgoingHost?: string;
   /**
-   * Certificates in PEM that servers are trusted by, and no others. Node has one list of them: this sets that of the
-   * whole process, for all its Hosts.
-   * @default those that Node ships
+   * The only certificates to trust, in PEM format. This setting affects the whole process, including other
+   * Hosts.
+   * @default Node's bundled certificates
    */
   readonly trustedCertificates?: readonly string[];
   /**
@@ -41,11 +43,11 @@ export interface NodeHostOptions {
 }
 
 export interface NodeHost extends Host {
-  /** Ends connections, listeners, servers and threads, and closes every file; nothing of the Host stays alive. */
+  /** Closes all connections, listeners, servers and files, and stops the worker threads. */
   close(): Promise<void>;
 }
 
-/** A Host of this machine. It keeps the process alive only by sockets, servers, timers and work under way. */
+/** Creates a Host for this machine. Only sockets, servers, timers and pending work keep the process alive. */
 export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
   const report = options.onUncaught ?? throwLater;
   if (options.trustedCertificates !== undefined)
@@ -70,7 +72,7 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
     openFiles: new OpenFiles(),
     workers: new WorkerPool(Math.max(1, options.workers ?? availableParallelism())),
     contents: new Set(),
-    slots: new Slots(FILE_TASKS),
+    semaphore: new Semaphore(FILE_TASKS),
   };
   const pieces = new PiecePool();
   const servers = new Set<{ close(): Promise<void> }>();
@@ -114,7 +116,7 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
   };
 }
 
-/** Out of the stack that it was caught in, where it would break what it must not. */
+/** Rethrows in a microtask, so that the exception does not interrupt the Host's own code. */
 function throwLater(error: unknown): void {
   queueMicrotask(() => {
     throw error;

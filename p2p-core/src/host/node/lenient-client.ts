@@ -1,6 +1,6 @@
 /**
- * The HTTP client behind `HttpInit.isLenient`. The rules of browsers, which `fetch` applies, do not hold for trackers:
- * it accepts credentials in URLs, every port, and malformed answers.
+ * The HTTP client for `HttpInit.isLenient`. Unlike `fetch`, it accepts credentials in URLs, any port and
+ * malformed responses, all of which occur with real trackers.
  */
 import { connect, isIP, type Socket } from 'node:net';
 import { promisify } from 'node:util';
@@ -14,16 +14,16 @@ import { refusePublicHost } from './offline.ts';
 export interface HttpClientOptions {
   /** Blocks public addresses. */
   readonly isOffline: boolean;
-  /** IP literal that lenient requests come from. */
+  /** Source IP address for lenient requests. */
   readonly outgoingHost: string | undefined;
 }
 
 const MAX_REDIRECTS = 10;
 const MAX_BODY_BYTES = 2 * 1024 * 1024;
 const NO_LOCAL_REQUEST =
-  'a torrent may only ask this computer for paths that begin with /announce, so that it cannot reach other programs';
+  'blocked to protect local programs: the path of a tracker on this computer must begin with /announce';
 
-/** Rejects with the reason of `signal` once that is aborted. */
+/** Sends a GET request and follows redirects. Rejects with the abort reason if `signal` aborts. */
 export async function fetchLeniently(
   url: string,
   init: HttpInit,
@@ -52,7 +52,7 @@ export async function fetchLeniently(
 function openSocket(url: URL, outgoingHost: string | undefined): Socket {
   const host = url.hostname.replace(/^\[|\]$/g, '');
   const family = isIP(outgoingHost ?? '');
-  // A connection can only come from an address of its own family.
+  // The source and destination must have the same address family.
   const isPossible = family !== 0 && [0, family].includes(isIP(host));
   const origin = isPossible ? { localAddress: outgoingHost, family } : {};
   if (url.protocol === 'http:') return connect({ host, port: Number(url.port || 80), ...origin });
@@ -62,7 +62,7 @@ function openSocket(url: URL, outgoingHost: string | undefined): Socket {
     .connect({ host, port: Number(url.port || 443), servername, ...origin });
 }
 
-interface Answer {
+interface RawResponse {
   readonly status: number;
   readonly headers: Headers;
   readonly body: Buffer<ArrayBuffer>;
@@ -71,29 +71,29 @@ interface Answer {
 function exchange(
   socket: Socket,
   { url, init, signal }: { readonly url: URL; readonly init: HttpInit; readonly signal: AbortSignal },
-): Promise<Answer> {
+): Promise<RawResponse> {
   return new Promise((resolve, reject) => {
-    const answer = new LenientResponse();
+    const raw = new LenientResponse();
     const giveUp = (): void => {
       socket.destroy();
     };
     signal.addEventListener('abort', giveUp);
-    let failure: unknown = new HostError('reset', 'the server closed the connection without an answer');
+    let failure: unknown = new HostError('reset', 'the server closed the connection without a response');
     socket.on('error', (error) => {
       failure = error;
     });
     socket.on('data', (bytes: Buffer) => {
       try {
-        if (answer.push(bytes)) socket.destroy();
+        if (raw.push(bytes)) socket.destroy();
       } catch (error) {
         socket.destroy(error as HostError);
       }
     });
     socket.on('close', () => {
       signal.removeEventListener('abort', giveUp);
-      const { status, headers, body } = answer;
+      const { status, headers, body } = raw;
       if (signal.aborted) reject(signal.reason);
-      // An answer that was cut short may still be of use.
+      // A truncated response may still be usable.
       else if (body !== undefined) resolve({ status, headers, body });
       else reject(failure);
     });
@@ -128,7 +128,7 @@ function redirect(from: URL, location: string): URL {
   return to;
 }
 
-/** Looks at the bytes, because some servers compress without saying so, and others say so and do not. */
+/** Detects compression from the first bytes, because some servers send a wrong Content-Encoding or none. */
 async function decompress(body: Buffer<ArrayBuffer>): Promise<Buffer<ArrayBuffer>> {
   const isGzip = body[0] === 0x1f && body[1] === 0x8b;
   const isDeflate = body[0] === 0x78 && body.length > 1 && body.readUInt16BE(0) % 31 === 0;

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { HostError } from '../host.ts';
 import { LenientResponse } from './lenient-response.ts';
 
-test('hostile bytes, cut anywhere, give an answer or a HostError', () => {
+test('arbitrary input in arbitrary chunks yields a response or a HostError', () => {
   const line = fc.constantFrom(
     'HTTP/1.1 200 OK',
     'HTTP/1.1 100 C',

@@ -1,6 +1,6 @@
 /**
- * Reads the answer of an HTTP server that breaks the rules: bare line feeds, malformed header lines, a wrong length.
- * Node's parser refuses some of these even with `insecureHTTPParser`.
+ * Parses malformed HTTP responses: bare line feeds, invalid header lines and wrong lengths. Node's parser
+ * rejects some of these even with `insecureHTTPParser`.
  */
 import { HostError } from '../host.ts';
 
@@ -16,20 +16,20 @@ export class LenientResponse {
   #length = 0;
   /** Start of the next line to read. */
   #next = 0;
-  /** There is no line feed between `#next` and here. */
+  /** Offset at which the search for the next line feed resumes. */
   #searched = 0;
   /** Undefined until the headers are complete. */
   #body: { readonly start: number; readonly end: number } | undefined;
   /** Undefined unless the body is chunked. */
   #chunks: { readonly start: number; readonly end: number }[] | undefined;
 
-  /** Takes received bytes. True once the answer is complete, or has reached 2 MiB. Throws HostError. */
+  /** Adds received bytes. Returns true once the response is complete or reaches 2 MiB. Throws HostError. */
   push(bytes: Buffer): boolean {
     this.#length += bytes.copy(this.#received, this.#length);
     return this.#isComplete() || this.#length === MAX_BYTES;
   }
 
-  /** The body as far as it has arrived; undefined if the headers are incomplete. */
+  /** The body received so far, or undefined if the headers are incomplete. */
   get body(): Buffer<ArrayBuffer> | undefined {
     if (this.#body === undefined) return undefined;
     const parts = this.#chunks ?? [{ start: this.#body.start, end: this.#length }];
@@ -59,10 +59,10 @@ export class LenientResponse {
       try {
         this.headers.set(line.slice(0, Math.max(0, colon)).trim(), line.slice(colon + 1).trim());
       } catch {
-        // A line that is not a valid header has nothing that a caller could ask for.
+        // Ignore invalid header lines.
       }
     } else if (this.status < 200) {
-      // The real answer follows.
+      // Skip a 1xx response. The final response follows.
       this.status = 0;
     } else {
       this.#beginBody();
@@ -72,7 +72,7 @@ export class LenientResponse {
   #beginBody(): void {
     const isEmpty = this.status === 204 || (this.status >= 300 && this.status < 400);
     const length = isEmpty ? 0 : Number.parseInt(this.headers.get('content-length') ?? '', 10);
-    // Without a usable length the body lasts until the server hangs up.
+    // Without a valid length, read until the server closes the connection.
     this.#body = { start: this.#next, end: length >= 0 ? this.#next + length : Number.POSITIVE_INFINITY };
     if (/chunked/i.test(this.headers.get('transfer-encoding') ?? '') && !isEmpty) this.#chunks = [];
   }

@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 import { codeOf } from '../compliance/probe.ts';
 import { lockPath } from './lock.ts';
 
-test('a lock keeps another process out, under any name of the folder, until it is killed', async () => {
+test('a lock excludes other processes, even through a link, until its owner is killed', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'skep-lock-'));
   try {
     const script = `const { lockPath } = await import(${JSON.stringify(new URL('lock.ts', import.meta.url))});

@@ -1,8 +1,8 @@
 /**
- * Locks on paths that end with their process, however it ends.
+ * Path locks that are released when the process exits, even after a crash.
  *
- * Node has no `flock`, and a lock file stays behind when its process is killed. A local socket does not: the system
- * lets one process listen under a name and frees the name when that process ends.
+ * Node has no `flock`, and a lock file would outlive a killed process. So a lock is a local socket: only one
+ * process can listen on a name, and the operating system frees the name on exit.
  */
 import { createHash } from 'node:crypto';
 import { connect, createServer } from 'node:net';
@@ -12,7 +12,7 @@ import type { FileLock } from '../host.ts';
 import { HostError } from '../host.ts';
 import * as fs from './fs.ts';
 
-/** Rejects locked. */
+/** Rejects with `locked` if the path is already locked. */
 export async function lockPath(path: string): Promise<FileLock> {
   const name = `skep-${createHash('sha256')
     .update(join(await folderName(dirname(resolve(path))), basename(path)))
@@ -34,13 +34,13 @@ export async function lockPath(path: string): Promise<FileLock> {
       server.listen(address, () => settle(false));
     });
     if (!isTaken) return { release: () => new Promise((done) => server.close(() => done())) };
-    if (!isFile || (await isAnswered(address)))
-      throw new HostError('locked', `another process has locked ${path}; wait until it ends`);
+    if (!isFile || (await hasListener(address)))
+      throw new HostError('locked', `another process has locked ${path}; wait until it exits`);
     await fs.rm(address);
   }
 }
 
-function isAnswered(address: string): Promise<boolean> {
+function hasListener(address: string): Promise<boolean> {
   return new Promise((settle) => {
     const socket = connect(address);
     socket.once('connect', () => settle(true)).once('error', () => settle(false));
@@ -48,7 +48,10 @@ function isAnswered(address: string): Promise<boolean> {
   });
 }
 
-/** Names a folder by the inode of its nearest parent that exists, because a bind mount gives it a second path. */
+/**
+ * Identifies a folder by its inode, because a bind mount gives it a second path. For a missing folder, uses
+ * the inode of the nearest existing parent plus the rest of the path.
+ */
 async function folderName(folder: string): Promise<string> {
   try {
     const { dev, ino } = await fs.exactStat(folder);

@@ -1,28 +1,30 @@
-/** Multicast on several network interfaces of this machine, which may come and go. */
+/** Multicast on several network interfaces, which may appear and disappear at any time. */
 import type { Socket } from 'node:dgram';
 import { networkInterfaces } from 'node:os';
 
-export interface MulticastPlace {
+export interface MulticastScope {
   readonly group: string;
   /** Address of the interface to use, or `0.0.0.0` or `::` for all. */
   readonly host: string;
   readonly onlyLoopback: boolean;
 }
 
-/** Joins the group where that is still to be done. False if no interface takes part. */
-export function joinGroup(socket: Socket, place: MulticastPlace): boolean {
-  const joined = interfacesOf(place).filter((each) => isDone(() => socket.addMembership(place.group, each)));
+/** Joins the group on each interface that has not joined yet. Returns whether any join succeeded. */
+export function joinGroup(socket: Socket, scope: MulticastScope): boolean {
+  const joined = interfacesOf(scope).filter((each) =>
+    succeeds(() => socket.addMembership(scope.group, each)),
+  );
   return joined.length > 0;
 }
 
-/** Calls `send` once for each interface, with the socket set to it. */
-export function sendFromEach(socket: Socket, place: MulticastPlace, send: () => void): void {
-  joinGroup(socket, place);
-  for (const each of interfacesOf(place)) if (isDone(() => socket.setMulticastInterface(each))) send();
+/** Selects each interface in turn and calls `send`. */
+export function sendFromEach(socket: Socket, scope: MulticastScope, send: () => void): void {
+  joinGroup(socket, scope);
+  for (const each of interfacesOf(scope)) if (succeeds(() => socket.setMulticastInterface(each))) send();
 }
 
-/** As `node:dgram` names them: IPv4 interfaces by their address. */
-function interfacesOf({ host, onlyLoopback }: MulticastPlace): string[] {
+/** Lists interfaces in `node:dgram` notation: an address for IPv4, a scope for IPv6. */
+function interfacesOf({ host, onlyLoopback }: MulticastScope): string[] {
   // The loopback interface lists only 127.0.0.1, but has all of 127.0.0.0/8.
   if (host.startsWith('127.')) return [host];
   const family = host.includes(':') ? 'IPv6' : 'IPv4';
@@ -39,8 +41,11 @@ function interfacesOf({ host, onlyLoopback }: MulticastPlace): string[] {
   return [...new Set(found)];
 }
 
-/** Fails where an interface has no multicast, is gone or has joined already, and once the socket is closed. */
-function isDone(act: () => void): boolean {
+/**
+ * Failures are expected: an interface may lack multicast, be gone or have joined already, or the socket may
+ * be closed.
+ */
+function succeeds(act: () => void): boolean {
   try {
     act();
     return true;

@@ -1,10 +1,10 @@
-/** Finds out which names a file system can store. */
+/** Detects the file name rules of a file system. */
 import { dirname } from 'node:path';
 import type { NameRules } from '../host.ts';
 import { hostErrorFrom } from './errors.ts';
 import * as fs from './fs.ts';
 
-/** Types that `statfs` gives on Linux. Other types follow the rules of Linux. */
+/** Rules by Linux `statfs` type. All other types use the `linux` rules. */
 const RULES: ReadonlyMap<number, NameRules> = new Map([
   [0x4d44, 'windows'], // FAT
   [0x2011bab0, 'windows'], // exFAT
@@ -16,7 +16,7 @@ const RULES: ReadonlyMap<number, NameRules> = new Map([
   [0x482b, 'macos'], // HFS+
 ]);
 
-/** Asks the nearest parent if `directory` does not exist. */
+/** Uses the nearest existing parent if `directory` is missing. */
 export async function nameRules(directory: string): Promise<NameRules> {
   if (process.platform === 'win32') return 'windows';
   if (process.platform === 'darwin') return 'macos';

@@ -1,4 +1,4 @@
-/** Network over the system's sockets and resolver. */
+/** NodeHost's implementation of Network. */
 import { createSocket, type Socket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { addressFamily, formatAddress, isLoopback } from '../address.ts';
@@ -35,17 +35,17 @@ export class NodeNetwork implements Network {
   async joinMulticast(group: Address, host: string, onMessage: OnMessage): Promise<UdpSocket> {
     const onlyLoopback = this.#context.blockList !== undefined || isLoopback(host);
     const local = { host: addressFamily(group.host) === 6 ? '::' : '0.0.0.0', port: group.port };
-    // The system also delivers what other programs have joined on other interfaces.
+    // The socket also receives traffic from interfaces on which other programs joined the group.
     const filter: OnMessage = (message, from) => {
       if (!onlyLoopback || isLoopback(from.host)) onMessage(message, from);
     };
     const { socket, bound } = await this.#bind(local, filter, true);
-    const place = { group: group.host, host, onlyLoopback };
-    if (!joinGroup(socket, place)) {
+    const scope = { group: group.host, host, onlyLoopback };
+    if (!joinGroup(socket, scope)) {
       bound.close();
       throw new HostError('address-unavailable', `No network interface of ${host} has multicast.`);
     }
-    return { ...bound, send: (message, to) => sendFromEach(socket, place, () => bound.send(message, to)) };
+    return { ...bound, send: (message, to) => sendFromEach(socket, scope, () => bound.send(message, to)) };
   }
 
   async #bind(
@@ -62,7 +62,7 @@ export class NodeNetwork implements Network {
       reuseAddr: isShared,
       recvBufferSize: UDP_BUFFER_BYTES,
       sendBlockList: this.#context.blockList,
-      // Addresses are literals: looked up at once, a message leaves in the call that sends it.
+      // Addresses are IP literals. A synchronous lookup lets `send` transmit immediately.
       lookup: (host, _options, callback) => callback(null, host, family),
     });
     await new Promise<void>((resolve, reject) => {
@@ -76,11 +76,11 @@ export class NodeNetwork implements Network {
         resolve();
       });
     });
-    // Errors of single messages (nobody there, no route) are loss like any other.
+    // Treat send errors, such as a closed port or a missing route, as packet loss.
     socket.on('error', () => {});
     socket.on('message', (message, from) =>
       this.#context.guard(() =>
-        // Not as a Buffer, whose `slice` shares memory where every other one copies.
+        // Pass a plain Uint8Array, because `Buffer.slice` shares memory instead of copying.
         onMessage(
           new Uint8Array(message.buffer, message.byteOffset, message.length),
           plainAddress(from.address, from.port),

@@ -1,4 +1,3 @@
-/** NodeHost keeps Host's promises. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** SKEP_OFFLINE: what a Host may contact, and how it refuses the rest. 11.0.0.0/8 is public, and nobody answers there. */
+/** Tests SKEP_OFFLINE. Uses 11.0.0.0/8, a public range in which no host is expected to respond. */
 import dns from 'node:dns';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { HostError } from '../host.ts';
@@ -29,7 +29,7 @@ test.each([
   expect(publicAddresses.check(address, address.includes(':') ? 'ipv6' : 'ipv4')).toBe(false);
 });
 
-test('the environment turns it on', () => {
+test('SKEP_OFFLINE enables offline mode unless it is empty or 0', () => {
   expect(['1', 'true', '0', '', undefined].map((SKEP_OFFLINE) => isOffline({ SKEP_OFFLINE }))).toEqual([
     true,
     true,
@@ -57,7 +57,7 @@ describe('an HTTP request', () => {
     },
   );
 
-  test('follows a redirect to this machine, and none to a public address', async () => {
+  test('follows local redirects and rejects public ones', async () => {
     const server = await host.http.serve({ host: '127.0.0.1', port: 0 }, async (request) => {
       const { pathname, origin } = new URL(request.url);
       if (pathname === '/away') return Response.redirect('https://11.0.0.1/');
@@ -76,8 +76,8 @@ describe('a name', () => {
   const servers = dns.getServers();
   afterEach(() => dns.setServers(servers));
 
-  test('that leads to a public address is refused', async () => {
-    // The resolver reads it as 11.0.0.1, without asking any server.
+  test('that resolves to a public address is rejected', async () => {
+    // The resolver expands 11.1 to 11.0.0.1 without a DNS query.
     await expect(refusePublicHost('11.1', signal)).rejects.toBeInstanceOf(HostError);
     await expect(refusePublicHost('127.1', signal)).resolves.toBeUndefined();
   });

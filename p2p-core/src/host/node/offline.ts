@@ -1,6 +1,6 @@
 /**
- * SKEP_OFFLINE=1 allows loopback, private, link-local and multicast addresses only, and no look-ups at other name
- * servers.
+ * SKEP_OFFLINE=1 allows only loopback, private, link-local and multicast addresses. It also blocks lookups at
+ * public DNS servers.
  */
 import dns from 'node:dns';
 import { lookup } from 'node:dns/promises';
@@ -9,7 +9,7 @@ import { addressFamily, parseAddress } from '../address.ts';
 import { HostError } from '../host.ts';
 import { hostErrorFrom } from './errors.ts';
 
-/** The first and last address of each range between the allowed ones. */
+/** First and last address of each blocked range. */
 const PUBLIC_RANGES = [
   ['0.0.0.1', '9.255.255.255'],
   ['11.0.0.0', '126.255.255.255'],
@@ -26,7 +26,7 @@ const PUBLIC_RANGES = [
 ] as const;
 
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
-/** As many as fetch follows. */
+/** The same limit as `fetch`. */
 const MAX_REDIRECTS = 20;
 
 /** For the `blockList` options of `node:net`, `node:http` and `node:dgram`. `tls.connect` ignores it. */
@@ -39,23 +39,23 @@ export function isOffline({ SKEP_OFFLINE }: Readonly<Record<string, string | und
   return SKEP_OFFLINE !== undefined && SKEP_OFFLINE !== '' && SKEP_OFFLINE !== '0';
 }
 
-/** Throws a HostError if a public name server would be asked for `name`. */
+/** Throws a HostError if resolving `name` could query a public DNS server. */
 export function refusePublicLookup(name: string): void {
   if (name === 'localhost' || addressFamily(name) !== undefined) return;
   const server = dns.getServers().find((each) => isPublic(parseAddress(each)?.host ?? each));
   if (server === undefined) return;
   throw new HostError(
     'name-not-found',
-    `SKEP_OFFLINE blocks looking up ${name} at the public name server ${server}. Give an IP address.`,
+    `SKEP_OFFLINE blocks looking up ${name} at the public name server ${server}. Use an IP address.`,
   );
 }
 
-/** Rejects with a HostError if `host`, a name or an IP address, leads to a public address, or if `signal` is aborted. */
+/** Rejects if `host` is a public address or resolves to one, or if `signal` aborts. */
 export async function refusePublicHost(host: string, signal: AbortSignal): Promise<void> {
   signal.throwIfAborted();
   const literal = host.replace(/^\[|\]$/g, '');
   refusePublicLookup(literal);
-  // A name server may take longer than the request is allowed to.
+  // The lookup cannot be cancelled and may outlast the request's timeout.
   const aborted = new Promise<never>((_, reject) => {
     signal.addEventListener('abort', () => reject(signal.reason), { once: true });
   });
@@ -67,7 +67,7 @@ export async function refusePublicHost(host: string, signal: AbortSignal): Promi
   throw new HostError('unreachable', `SKEP_OFFLINE blocks ${host}, a public address. Unset it to connect.`);
 }
 
-/** The Web's fetch, except that it refuses public addresses, also as the target of a redirect. */
+/** Like `fetch`, but rejects public addresses, including redirect targets. */
 export async function fetchLocal(
   url: string,
   init: RequestInit & { readonly signal: AbortSignal },
@@ -79,10 +79,10 @@ export async function fetchLocal(
     if (target === null) return response;
     await response.body?.cancel();
     url = new URL(target, url).href;
-    // Only 307 and 308 ask for the same method and body again.
+    // Only 307 and 308 preserve the method and body.
     if (response.status < 307) init = { ...init, method: 'GET', body: null };
   }
-  throw new HostError('io', `${url} is one redirect too many; check the server`);
+  throw new HostError('io', `too many redirects at ${url}; check the server`);
 }
 
 function isPublic(address: string): boolean {

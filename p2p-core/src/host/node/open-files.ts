@@ -1,10 +1,10 @@
-/** File descriptors kept open between uses, a bounded number of them; the one unused longest is closed first. */
+/** A least-recently-used cache of file descriptors. */
 import { close } from 'node:fs';
 
-/** Kept open at once. Those in use at this moment are not closed, so there may briefly be more. */
+/** Descriptors in use are never evicted, so the cache may briefly exceed this limit. */
 const DEFAULT_LIMIT = 256;
 
-/** A descriptor in use: give it back with `release`. */
+/** An acquired descriptor. Return it with `release`. */
 export interface OpenFile {
   readonly fd: number;
 }
@@ -12,17 +12,17 @@ export interface OpenFile {
 interface Entry extends OpenFile {
   readonly key: string;
   users: number;
-  /** No longer in the cache: closed once the last user is done. */
+  /** Removed from the cache. The descriptor closes when its last user releases it. */
   stale: boolean;
 }
 
 export class OpenFiles {
   readonly #limit: number;
-  /** In order of last use. */
+  /** Least recently used first. */
   readonly #entries = new Map<string, Entry>();
   readonly #opening = new Map<string, Promise<number>>();
   readonly #closing = new Set<Promise<void>>();
-  /** Why descriptors could not be closed. */
+  /** Errors from closing descriptors, kept until `closed` reports them. */
   readonly #closeErrors = new Map<string, Error>();
 
   constructor(limit: number = DEFAULT_LIMIT) {
@@ -37,7 +37,7 @@ export class OpenFiles {
     return this.#entries.has(key);
   }
 
-  /** The file if it is open already. */
+  /** Acquires the file only if it is already open. */
   acquireOpen(key: string): OpenFile | undefined {
     const entry = this.#entries.get(key);
     if (entry === undefined) return undefined;
@@ -47,14 +47,14 @@ export class OpenFiles {
     return entry;
   }
 
-  /** The file, opened by `open` if it is not open yet; callers at the same time share one opening. */
+  /** Acquires the file, calling `open` if necessary. Concurrent callers share one `open` call. */
   async acquire(key: string, open: () => Promise<number>): Promise<OpenFile> {
     for (;;) {
       const entry = this.acquireOpen(key);
       if (entry !== undefined) return entry;
-      const underWay = this.#opening.get(key);
-      if (underWay !== undefined) {
-        await underWay;
+      const pending = this.#opening.get(key);
+      if (pending !== undefined) {
+        await pending;
         continue;
       }
       const opening = open();
@@ -78,7 +78,7 @@ export class OpenFiles {
     else this.#evict();
   }
 
-  /** The file will be opened anew at its next use, because this descriptor has gone bad. */
+  /** Removes the descriptor from the cache, so that the next `acquire` reopens the file. */
   forget(key: string): void {
     const entry = this.#entries.get(key);
     if (entry === undefined) return;
@@ -88,8 +88,8 @@ export class OpenFiles {
   }
 
   /**
-   * Gives the file up, and resolves when all its descriptors that nobody uses are closed. Rejects with the error of the system if
-   * that failed, also earlier.
+   * Evicts the file and waits until its unused descriptors are closed. Rejects if closing one failed, now or
+   * earlier.
    */
   async closed(key: string): Promise<void> {
     this.forget(key);
@@ -100,7 +100,7 @@ export class OpenFiles {
     throw error;
   }
 
-  /** Resolves when every descriptor given up so far is closed, those in use excepted. */
+  /** Waits for all pending close calls. Does not wait for descriptors that are still in use. */
   async settled(): Promise<void> {
     await Promise.all(this.#closing);
   }

@@ -3,7 +3,7 @@ import { ReadBuffers } from './buffers.ts';
 import type { NodeContent } from './content.ts';
 import { HIGH_WATER_BYTES, Outbox } from './outbox.ts';
 
-test('small messages to a peer that does not read are joined, and arrive in order', () => {
+test('merges small messages for a stalled peer and keeps their order', () => {
   const writes: { bytes: Uint8Array; done: (lost: boolean) => void }[] = [];
   const sink = {
     write: (bytes: Uint8Array, done: (lost: boolean) => void) => void writes.push({ bytes, done }),

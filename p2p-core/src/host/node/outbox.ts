@@ -1,47 +1,48 @@
 /**
- * The sending half of a connection: one queue of messages and of blocks to be read, so that order is kept.
+ * The sending half of a connection. Messages and blocks share one queue, which keeps them in order.
  *
- * Blocks are gathered into segments. A segment is one pooled buffer that its headers and blocks share; a run
- * of neighbouring blocks is one vectored read that scatters the file's bytes between the headers, and the
- * whole segment is then one write to the socket. A few segments are read ahead of the socket, and only a few:
- * a slow peer holds little memory, a fast one never waits for the disk.
+ * Blocks are grouped into segments. A segment is one pooled buffer that holds headers and blocks and takes
+ * one socket write. Adjacent blocks take one vectored read, which fills the gaps between the headers. A small
+ * read-ahead keeps fast peers busy and limits the memory that slow peers use.
  */
 import type { OutgoingBlock } from '../host.ts';
 import type { ReadBuffers } from './buffers.ts';
 import type { NodeContent } from './content.ts';
 
-/** A sender that heeds back-pressure stops above this. */
+/** See `TcpConnection.highWaterBytes`. */
 export const HIGH_WATER_BYTES = 2 ** 20;
-/** How much lies in the socket's own queue at most, beyond the write that crosses it. */
+/** Writing pauses once the socket's own queue holds this many bytes. */
 const WINDOW_BYTES = 512 * 2 ** 10;
-/** Writes that the socket has not finished. Each one costs more memory than a small message. */
-const MOST_WRITES = 64;
-/** Small messages that wait are joined up to this size. */
+/** Maximum pending socket writes. The overhead of a write exceeds the size of a small message. */
+const MAX_WRITES = 64;
+/** Queued small messages are merged up to this size. */
 const JOINED_BYTES = 4096;
-/** How much is read, or being read, ahead of the socket. */
+/** Maximum bytes read from disk, or being read, but not yet sent. */
 const READ_AHEAD_BYTES = 2 ** 20;
 /** A tiny block still needs a disk read and a pooled buffer, so it counts as this many bytes. */
 const MIN_BLOCK_COST_BYTES = 16_000;
 const SEGMENT_BYTES = 256 * 2 ** 10;
-/** Views in one vectored read; the system's limit is 1024. */
-const MOST_READ_VIEWS = 256;
+/** Maximum buffers per vectored read. The system limit is 1024. */
+const MAX_READ_VIEWS = 256;
 
-/** What the outbox needs of its socket. */
+/** The outbox's view of its socket. */
 export interface Sink {
-  /** Writes all of `bytes`; `done` is told when the system has taken them, or that they are lost. */
+  /**
+   * Writes `bytes`. Calls `done` when the kernel has accepted them, or with `lost` set if the write failed.
+   */
   write(bytes: Uint8Array, done: (lost: boolean) => void): void;
   /** The queue fell below half of HIGH_WATER_BYTES after having been above it. */
   drained(): void;
   /** A block could not be read; nothing more is sent. */
   readFailed(error: unknown): void;
-  /** All that was queued is with the system. */
+  /** The kernel has accepted all queued bytes. */
   emptied(): void;
 }
 
 interface Message {
   readonly kind: 'message';
   bytes: Uint8Array;
-  /** `bytes` is the beginning of it. Missing until a second message was joined. */
+  /** Backing buffer for merged messages, allocated on the first merge. `bytes` is a prefix of it. */
   room?: Uint8Array;
 }
 
@@ -60,9 +61,9 @@ export class Outbox {
   readonly #sink: Sink;
   readonly #buffers: ReadBuffers;
   #queue: (Message | Segment)[] = [];
-  /** Entries of #queue before this one have been written; cut off now and then. */
+  /** Index of the next entry to write. Earlier entries are removed in batches. */
   #head = 0;
-  /** Segments before this entry of #queue have had their read started. */
+  /** Index of the next entry to consider for read-ahead. */
   #readHead = 0;
   #readAheadBytes = 0;
   #windowBytes = 0;
@@ -78,7 +79,7 @@ export class Outbox {
 
   send(bytes: Uint8Array): void {
     if (this.#stopped || bytes.length === 0) return;
-    // In slices, so that queuedBytes falls as a large message goes out.
+    // Split large messages so that `queuedBytes` falls gradually.
     for (let at = 0; at < bytes.length; at += SEGMENT_BYTES) {
       const slice = bytes.subarray(at, at + SEGMENT_BYTES);
       if (!this.#join(slice)) this.#queue.push({ kind: 'message', bytes: slice });
@@ -86,7 +87,9 @@ export class Outbox {
     this.#added(bytes.length);
   }
 
-  /** Adds a small message to the last one, if that waits too. A peer that does not read then costs only its bytes. */
+  /**
+   * Tries to merge `bytes` into the last queued message. This limits the memory overhead of a stalled peer.
+   */
   #join(bytes: Uint8Array): boolean {
     const last = this.#head < this.#queue.length ? this.#queue.at(-1) : undefined;
     if (last?.kind !== 'message' || last.bytes.length + bytes.length > JOINED_BYTES) return false;
@@ -127,12 +130,12 @@ export class Outbox {
     this.#added(total);
   }
 
-  /** Drops what is queued. Buffers still being read into or written from are let go of when that ends. */
+  /** Discards the queue. Buffers with pending I/O are released when the I/O finishes. */
   stop(): void {
     this.#stopped = true;
     for (const entry of this.#queue.slice(this.#head))
       if (entry.kind === 'segment' && entry.ready && entry.buffer !== undefined)
-        this.#buffers.give(entry.buffer);
+        this.#buffers.recycle(entry.buffer);
     this.#queue = [];
     this.#head = this.#readHead = 0;
     this.queuedBytes = 0;
@@ -165,7 +168,7 @@ export class Outbox {
     const done = (error?: unknown): void => {
       failure ??= error;
       if (--waiting > 0) return;
-      if (this.#stopped) this.#buffers.give(buffer);
+      if (this.#stopped) this.#buffers.recycle(buffer);
       else if (failure !== undefined) this.#sink.readFailed(failure);
       else {
         segment.ready = true;
@@ -186,7 +189,7 @@ export class Outbox {
       buffer.set(header, at);
       at += header.length;
       if (length === 0) continue;
-      if (offset !== end || views.length === MOST_READ_VIEWS) {
+      if (offset !== end || views.length === MAX_READ_VIEWS) {
         flush();
         start = offset;
       }
@@ -204,7 +207,7 @@ export class Outbox {
       !this.#stopped &&
       this.#head < this.#queue.length &&
       this.#windowBytes < WINDOW_BYTES &&
-      this.#writes < MOST_WRITES
+      this.#writes < MAX_WRITES
     ) {
       const entry = this.#queue[this.#head]!;
       if (entry.kind === 'message') this.#writeBytes(entry.bytes, undefined);
@@ -229,8 +232,8 @@ export class Outbox {
       this.#writes--;
       if (segment !== undefined) {
         this.#readAheadBytes -= segment.costBytes;
-        // After a failed write the system may not be done with the buffer: it is left to the collector.
-        if (!lost) this.#buffers.give(segment.buffer!);
+        // After a failed write the kernel may still use the buffer, so do not recycle it.
+        if (!lost) this.#buffers.recycle(segment.buffer!);
       }
       if (this.#stopped || lost) return;
       this.queuedBytes -= segment?.costBytes ?? bytes.length;

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { linkBelow, openBelow } from './paths.ts';
 
-test('no file is made behind a link that takes the place of a folder after its check', async () => {
+test('creates no file outside the root if a link replaces a checked folder', async () => {
   const scratch = await mkdtemp(join(tmpdir(), 'skep-paths-'));
   const [root, outside] = [join(scratch, 'root'), join(scratch, 'outside')];
   await mkdir(root);

@@ -1,6 +1,6 @@
 /**
- * Opening files below a root and nowhere else. Names come from torrents, that is from strangers, and the
- * directory may hold links that others put there.
+ * Confines file access to a root directory. File names come from untrusted torrents, and the directory may
+ * already contain symbolic links.
  */
 import { randomBytes } from 'node:crypto';
 import { close, closeSync, constants, fstatSync, open, readlinkSync, rmSync } from 'node:fs';
@@ -12,7 +12,9 @@ import { copyData } from './copy-data.ts';
 import { hostErrorFrom } from './errors.ts';
 import * as fs from './fs.ts';
 
-/** Throws unsafe-path unless `path` is relative, '/'-separated, and made of plain names. */
+/**
+ * Throws `unsafe-path` unless `path` is relative, '/'-separated and free of empty, `.` and `..` components.
+ */
 export function checkRelativePath(path: string): void {
   const plain = path
     .split('/')
@@ -20,25 +22,25 @@ export function checkRelativePath(path: string): void {
       (name) => name !== '' && name !== '.' && name !== '..' && !name.includes('\0') && !hasSeparator(name),
     );
   if (!plain)
-    throw new HostError('unsafe-path', `${JSON.stringify(path)} could leave its directory; it is not opened`);
+    throw new HostError('unsafe-path', `the path ${JSON.stringify(path)} could leave its directory`);
 }
 
-/** On Windows a name with a backslash or a colon means another place. */
+/** On Windows, a backslash separates folders, and a colon selects a drive or data stream. */
 function hasSeparator(name: string): boolean {
   return sep === '\\' && /[\\:]/.test(name);
 }
 
-/** Folders that were found to lie below the root, with their real paths. */
+/** Cache of folders verified to be inside the root, with their real paths. */
 export type CheckedFolders = Map<string, { readonly directory: string; readonly checkedMs: number }>;
 
-/** A pipe put in the place of a file would block the open without this; files do not care. */
+/** Prevents `open` from blocking on a named pipe. Has no effect on regular files. */
 const NON_BLOCKING = constants.O_NONBLOCK ?? 0;
 const READ = constants.O_RDONLY | NON_BLOCKING;
 
-/** A folder is checked again after this time, since somebody may put a link in its place. */
+/** Cached checks expire after this time, because a link may replace the folder. */
 const CHECK_MS = 1_000;
 
-/** `update` writes to a file that must exist, `create` and `create-executable` make one that must not, `write` does either. */
+/** `update` requires an existing file. The `create` modes require a new file. `write` accepts both. */
 export type OpenMode = 'read' | 'update' | 'create' | 'create-executable' | 'write';
 
 const WRITE_FLAGS = {
@@ -49,10 +51,12 @@ const WRITE_FLAGS = {
 } as const;
 
 /**
- * Opens the regular file `path` below `root` and gives its descriptor. `create` and `write` also make the folders on the
- * way; the root is never made. Links that lead out of the root are refused with unsafe-path.
+ * Opens the regular file `path` under `root` and returns its descriptor. The `create` and `write` modes
+ * create missing folders, except the root itself. Rejects with `unsafe-path` if a link points outside the
+ * root.
  *
- * `followsLinks` also opens what links lead to elsewhere. It is for content that its owner shares, and that is only read.
+ * `followsLinks` allows such links and opens the file read-only. Use it only for content that the user
+ * shares.
  */
 export async function openBelow(
   root: string,
@@ -112,15 +116,15 @@ async function openHere(file: string, mode: OpenMode): Promise<number> {
     WRITE_FLAGS[mode] | NON_BLOCKING | noFollow,
     mode === 'create-executable' ? 0o777 : 0o666,
   );
-  requirePlace(fd, file, mode);
+  verifyLocation(fd, file, mode);
   return fd;
 }
 
 /**
- * After a folder was checked, somebody may have put a link in its place. Then the file is elsewhere: throws not-found, and
- * leaves no new file there. Only Linux tells where an open file is.
+ * Verifies the location of an open file, in case a link replaced its folder after the check. On a mismatch,
+ * throws `not-found`; the `create` modes also remove the new file. Needs /proc, so it works only on Linux.
  */
-function requirePlace(fd: number, file: string, mode: OpenMode): void {
+function verifyLocation(fd: number, file: string, mode: OpenMode): void {
   if (process.platform !== 'linux') return;
   const place = readlinkSync(`/proc/self/fd/${fd}`, 'buffer');
   if (place.equals(encodeFileName(file))) return;
@@ -133,7 +137,7 @@ const folderOf = (path: string): string => path.slice(0, Math.max(0, path.lastIn
 
 const prefixOf = (root: string): string => (root.endsWith(sep) ? root : root + sep);
 
-/** The real path of the folder that holds `path`, checked step by step to lie inside the root. */
+/** Returns the real path of the parent folder. Checks that each component is inside the root. */
 async function enterParent(
   root: string,
   path: string,
@@ -149,8 +153,8 @@ async function enterParent(
   for (const name of folder === '' ? [] : folder.split('/')) {
     const next = join(directory, name);
     const makesFolders = mode.startsWith('create') || mode === 'write';
-    const isPlain = (makesFolders && (await makeOne(next))) || (await fs.lstat(next)).isDirectory();
-    // A torrent may have folders 2,000 deep, so only links are resolved: that reads the whole path.
+    const isPlain = (makesFolders && (await makeDirectory(next))) || (await fs.lstat(next)).isDirectory();
+    // Resolve only links: `realpath` walks the whole path, and a torrent may nest 2,000 folders.
     directory = isPlain ? next : await fs.realpath(next);
     if (!directory.startsWith(prefix))
       throw new HostError(
@@ -162,8 +166,8 @@ async function enterParent(
   return directory;
 }
 
-/** Gives false if there is one already, or a link to one. */
-async function makeOne(directory: string): Promise<boolean> {
+/** Creates a directory. Returns false if a directory or a link to one already exists. */
+async function makeDirectory(directory: string): Promise<boolean> {
   try {
     await fs.mkdir(directory);
     return true;
@@ -198,8 +202,8 @@ function openRegular(file: string, flags: number, permissions = 0o666): Promise<
 }
 
 /**
- * Makes the symbolic link `path` below `root` to `target`, which is below it too. Rejects exists if anything but this
- * link is there already.
+ * Creates a symbolic link from `path` to `target`, both relative to `root`. Keeps an identical link. Rejects
+ * with `exists` if anything else occupies the path.
  */
 export async function linkBelow(
   root: string,
@@ -229,13 +233,13 @@ export async function linkBelow(
         'io',
         `The file system of ${root} cannot store the link ${path}. Choose another folder.`,
       );
-    throw hostErrorFrom(error, `making the link ${path} in ${root}`);
+    throw hostErrorFrom(error, `creating the link ${path} in ${root}`);
   }
 }
 
 /**
- * Puts a copy in the place of the file `path` below `root`, so that it shares its bytes with no other name. If `sync`
- * rejects for the copy, the file stays as it is.
+ * Replaces a file with a copy, which detaches it from other hard links. Keeps the original if `sync` fails
+ * for the copy.
  */
 export async function replaceByCopy(
   root: string,

@@ -1,18 +1,18 @@
-/** The thread that hashes and writes pieces and hashes files. It holds no state: each job carries all it needs. */
+/** The worker thread that hashes and writes pieces and hashes files. Jobs are self-contained. */
 import { createHash, hash } from 'node:crypto';
 import { closeSync, constants, fstatSync, openSync, readSync, writeSync } from 'node:fs';
 import { parentPort } from 'node:worker_threads';
 import type { HashAlgorithm, Protection } from '../host.ts';
 
-/** Stands for the descriptor of padding: zeros that are in no file. */
+/** Placeholder descriptor for padding, which reads as zeros and has no file. */
 export const PADDING_FD = -1;
 
-/** Bytes of one file: `position` is in the file. */
+/** A byte range. `position` is relative to the start of the file. */
 export interface FileRange {
   readonly fd: number;
   readonly position: number;
   readonly length: number;
-  /** For a write. */
+  /** Applies only to writes. */
   readonly protection?: Protection | undefined;
 }
 
@@ -22,8 +22,8 @@ export interface Checksum {
 }
 
 /**
- * `store` checks `length` bytes of `memory` against `expected`, if that is given. Unless they are corrupt, it
- * writes the bytes from `start` on, one range after the other.
+ * A `store` job verifies `length` bytes of `memory` against `expected`, if set. It then writes consecutive
+ * bytes, beginning at `start`, to the ranges in `writes`.
  */
 export type Job =
   | {
@@ -39,18 +39,18 @@ export type Job =
 
 interface Reads {
   readonly reads: readonly FileRange[];
-  /** Reads the disk, and not what the system keeps of it in memory. */
+  /** Bypasses the page cache. */
   readonly isFromDisk: boolean;
 }
 
 export type JobResult = 'stored' | 'corrupt' | Uint8Array;
 
-/** What the system says of a failed job. */
+/** The system error of a failed job. */
 export interface JobFailure {
   readonly code: string;
   readonly errno: number | undefined;
   readonly message: string;
-  /** Which of the ranges could not be read. */
+  /** Index of the range that could not be read. */
   readonly range: number | undefined;
 }
 
@@ -59,7 +59,7 @@ export type Reply =
   | { readonly id: number; readonly failure: JobFailure };
 
 const READ_BYTES = 2 ** 20;
-/** Where reads from the disk itself may begin, in the file and in memory. */
+/** Alignment of file offsets and buffers that O_DIRECT requires. */
 const PAGE_BYTES = 4_096;
 let readBuffer: Uint8Array | undefined;
 
@@ -84,7 +84,7 @@ function perform(job: Job): JobResult {
     parts.push([range, bytes.subarray(at, at + range.length)]);
     at += range.length;
   }
-  // Padding is zeros (BEP 47), so other bytes could not be read again.
+  // Padding always reads back as zeros (BEP 47), so any other bytes would be lost.
   for (const [{ fd }, part] of parts)
     if (fd === PADDING_FD && Buffer.compare(part, new Uint8Array(part.length)) !== 0) return 'corrupt';
   for (const [range, part] of parts) if (range.protection !== undefined) checkProtected(range, part);
@@ -98,16 +98,16 @@ function checkProtected({ fd, position, protection }: FileRange, bytes: Uint8Arr
   try {
     got = readSync(fd, present, 0, present.length, position);
   } catch (error) {
-    // Nobody has any use for what cannot be read.
+    // Unreadable data is already lost, so it may be overwritten.
     if (protection === 'data' && (error as NodeJS.ErrnoException).code === 'EIO') return;
     throw error;
   }
   const isSame = got === bytes.length && Buffer.compare(present, bytes) === 0;
   if (isSame || (protection === 'data' && hasOnlyPartOf(bytes, present))) return;
-  throw failure('EEXIST', 'the file that is there differs');
+  throw failure('EEXIST', 'the existing file has different content');
 }
 
-/** Whether each byte of `present` is zero or right. */
+/** Whether each byte of `present` is zero or matches `bytes`. */
 function hasOnlyPartOf(bytes: Uint8Array, present: Uint8Array): boolean {
   return (
     Buffer.compare(present, new Uint8Array(present.length)) === 0 ||
@@ -124,9 +124,9 @@ function writeRange({ fd, position }: FileRange, bytes: Uint8Array): void {
     written += writeSync(fd, bytes, written, bytes.length - written, position + written);
 }
 
-/** `take` must copy what it keeps. */
+/** The buffer passed to `take` is reused, so `take` must copy any bytes that it keeps. */
 function readRanges({ reads, isFromDisk }: Reads, take: (bytes: Uint8Array) => void): void {
-  // Memory that could grow begins with a page.
+  // A resizable ArrayBuffer is page-aligned, as O_DIRECT requires.
   readBuffer ??= new Uint8Array(new ArrayBuffer(READ_BYTES, { maxByteLength: READ_BYTES }));
   for (const [range, { fd, position, length }] of reads.entries()) {
     const file = new RangeReader(fd, isFromDisk && fd !== PADDING_FD);
@@ -137,7 +137,7 @@ function readRanges({ reads, isFromDisk }: Reads, take: (bytes: Uint8Array) => v
         const pages = Math.ceil((skipped + end - at) / PAGE_BYTES);
         const buffer = readBuffer.subarray(0, pages * PAGE_BYTES);
         const got = file.read(buffer, at - skipped) - skipped;
-        if (got <= 0) throw failure('ENOENT', 'the file is shorter than its content');
+        if (got <= 0) throw failure('ENOENT', 'the file is shorter than expected');
         take(readBuffer.subarray(skipped, skipped + Math.min(got, end - at)));
         at += got;
       }
@@ -151,7 +151,7 @@ function readRanges({ reads, isFromDisk }: Reads, take: (bytes: Uint8Array) => v
 
 class RangeReader {
   readonly #fd: number;
-  /** Reads from the disk itself. Undefined if the system or the file system cannot do that. */
+  /** An O_DIRECT descriptor, if direct reads are requested and supported. */
   #direct: number | undefined;
 
   constructor(fd: number, isFromDisk: boolean) {
@@ -160,11 +160,11 @@ class RangeReader {
     try {
       this.#direct = openSync(`/proc/self/fd/${fd}`, constants.O_RDONLY | constants.O_DIRECT);
     } catch {
-      // Read as usual.
+      // Fall back to cached reads.
     }
   }
 
-  /** Fills `buffer` as far as the file goes. */
+  /** Returns the number of bytes read. */
   read(buffer: Uint8Array, position: number): number {
     if (this.#fd === PADDING_FD) return buffer.fill(0).length;
     if (this.#direct !== undefined)

@@ -1,14 +1,14 @@
-/** Processes known by pid and start time, because a pid alone may by now be somebody else's. */
+/** Identifies processes by PID and start time, because PIDs are reused. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 
 export interface ProcessIdentity {
   readonly pid: number;
-  /** As the system writes it; only compared. */
+  /** An opaque, platform-specific value, used only for comparison. */
   readonly startTime: string;
 }
 
-/** Undefined if no such process lives; a zombie lives no more. */
+/** Returns undefined if the process does not exist or, on Linux, is a zombie. */
 export function identifyProcess(pid: number): ProcessIdentity | undefined {
   const startTime = existsSync('/proc/self/stat') ? startTimeFromProc(pid) : startTimeFromPs(pid);
   return startTime === undefined ? undefined : { pid, startTime };
@@ -18,7 +18,7 @@ export function isAlive(identity: ProcessIdentity): boolean {
   return identifyProcess(identity.pid)?.startTime === identity.startTime;
 }
 
-/** Sends a signal to this very process. False if it is gone. */
+/** Sends a signal if the process is still alive. Returns whether it was sent. */
 export function signalProcess(identity: ProcessIdentity, signal: NodeJS.Signals): boolean {
   if (!isAlive(identity)) return false;
   try {
@@ -31,7 +31,7 @@ export function signalProcess(identity: ProcessIdentity, signal: NodeJS.Signals)
 function startTimeFromProc(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-    // The name in parentheses may hold anything, so fields are counted from its end: state is the third.
+    // The command name may contain spaces and parentheses, so count fields after it, starting with the state.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
     return fields[0] === 'Z' || fields[0] === 'X' ? undefined : fields[19];
   } catch {

@@ -2,7 +2,7 @@ import { connect, type Socket } from 'node:net';
 import { expect, test } from 'vitest';
 import { createNodeHost } from './index.ts';
 
-test('timers have their turn while many peers send more than can be understood', async () => {
+test('timers still fire while peers send faster than the process can handle', async () => {
   const host = createNodeHost({ workers: 1 });
   let reads = 0;
   const listener = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, () => ({
@@ -22,7 +22,7 @@ test('timers have their turn while many peers send more than can be understood',
   while (reads === 0) await new Promise((resolve) => setTimeout(resolve));
   const before = reads;
   for (let turn = 0; turn < 10; turn++) await new Promise((resolve) => setTimeout(resolve));
-  // Without turns, some 100 reads come first.
+  // Without ReadTurns, about 100 reads would happen in this time.
   expect(reads - before).toBeLessThan(60);
   for (const socket of sockets) socket.destroy();
   await host.close();

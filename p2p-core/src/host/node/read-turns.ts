@@ -1,9 +1,9 @@
 /**
- * Peers can send more than this process understands in seconds, and Node reads all of it before it looks at timers. So after
- * some time of reading, all connections pause until everything else has had its turn.
+ * Prevents busy sockets from starving timers. Node handles available input before it runs timers, which can
+ * take seconds. After a time limit, all connections therefore pause until the next turn of the event loop.
  */
 
-const LONGEST_TURN_MS = 50;
+const MAX_TURN_MS = 50;
 
 export interface Reader {
   /** Stops reading until `resumeReading`. */
@@ -25,14 +25,14 @@ export class ReadTurns {
     this.#readers.delete(reader);
   }
 
-  /** Does the work that some bytes cause. */
+  /** Runs a read callback, then pauses all readers if this turn has exceeded its time limit. */
   run(current: Reader, work: () => void): void {
     if (this.#begunMs === undefined) {
       this.#begunMs = performance.now();
       setImmediate(() => this.#end());
     }
     work();
-    if (this.#lastReader !== undefined || performance.now() - this.#begunMs < LONGEST_TURN_MS) return;
+    if (this.#lastReader !== undefined || performance.now() - this.#begunMs < MAX_TURN_MS) return;
     this.#lastReader = current;
     for (const reader of this.#readers) reader.pauseReading();
   }

@@ -1,8 +1,8 @@
-/** Makes the names of files survive a loss of power. */
+/** Flushes directories, so that new directory entries survive power loss. */
 import { join } from 'node:path';
 import * as fs from './fs.ts';
 
-/** Also the names of the folders between `root` and the files. */
+/** Flushes every directory from `root` down to each file. */
 export async function syncDirectories(
   root: string,
   files: Iterable<{ readonly path: string }>,
@@ -15,7 +15,7 @@ export async function syncDirectories(
   for (const directory of directories) await syncDirectory(directory);
 }
 
-/** A name made in `directory` survives power loss once this resolves. */
+/** Does nothing on Windows, which cannot flush directories. */
 export async function syncDirectory(directory: string): Promise<void> {
   if (process.platform === 'win32') return;
   const handle = await fs.open(directory, 'r');

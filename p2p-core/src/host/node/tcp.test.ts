@@ -1,4 +1,6 @@
-/** What NodeHost's sockets promise beyond the compliance suite: bulk, memory, odd addresses, an end to everything. */
+/**
+ * NodeHost socket tests beyond the compliance suite: bulk transfer, memory, invalid addresses and shutdown.
+ */
 import { createHash } from 'node:crypto';
 import { closeSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
 import { connect, createServer, type Server } from 'node:net';
@@ -18,7 +20,7 @@ beforeEach(() => {
 });
 afterEach(() => host.close());
 
-test('64 MiB of blocks arrive whole, and a receiver that stalls costs the sender little memory', async () => {
+test('sends 64 MiB intact and uses little memory while the receiver stalls', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'skep-bulk-'));
   try {
     const length = 64 * 2 ** 20;
@@ -49,7 +51,7 @@ test('64 MiB of blocks arrive whole, and a receiver that stalls costs the sender
     const before = process.memoryUsage().arrayBuffers;
     server.connection.sendBlocks(content, blocks);
     expect(server.connection.queuedBytes).toBe(length);
-    // The content's own work goes through the same disk queue, so reads ahead have happened once this is over.
+    // Hashing the whole file leaves time for the read-ahead to finish.
     await content.hashRange(0, length, 'sha1');
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(8 * 2 ** 20);
     const received = createHash('sha256');
@@ -64,7 +66,7 @@ test('64 MiB of blocks arrive whole, and a receiver that stalls costs the sender
   }
 });
 
-test('what is no address ends like one that cannot be reached', async () => {
+test('an invalid address fails with "unreachable"', async () => {
   for (const remote of [
     { host: 'localhost', port: 80 },
     { host: LOOPBACK, port: 0 },
@@ -80,7 +82,7 @@ test('what is no address ends like one that cannot be reached', async () => {
   }
 });
 
-test('a peer that resets is reset', async () => {
+test('a reset by the peer closes the connection with "reset"', async () => {
   const server: Server = createServer((socket) => socket.resetAndDestroy());
   await new Promise<void>((resolve) => server.listen(0, LOOPBACK, resolve));
   const probe = new Probe();
@@ -90,7 +92,7 @@ test('a peer that resets is reset', async () => {
   server.close();
 });
 
-test('an accept that throws is reported and costs only its connection', async () => {
+test('an exception in accept is reported and closes that connection', async () => {
   const uncaught: unknown[] = [];
   const careful = createNodeHost({ onUncaught: (error) => uncaught.push(error) });
   const listener = await careful.net.listenTcp({ host: LOOPBACK, port: 0 }, () => {
@@ -103,7 +105,7 @@ test('an accept that throws is reported and costs only its connection', async ()
   await careful.close();
 });
 
-test('close ends connections, listeners and servers, and nothing of them stays', async () => {
+test('closing the Host closes its connections, listeners and servers', async () => {
   const other = createNodeHost();
   const server = new Probe();
   const listener = await other.net.listenTcp({ host: LOOPBACK, port: 0 }, () => server);
@@ -124,7 +126,7 @@ test('close ends connections, listeners and servers, and nothing of them stays',
   expect(late.closeError?.code).toBe('refused');
 });
 
-test.runIf(process.platform === 'linux')('outgoing connections come from the address asked for', async () => {
+test.runIf(process.platform === 'linux')('uses outgoingHost as the source address', async () => {
   const other = createNodeHost({ outgoingHost: '127.9.8.7' });
   const hasIpv6 = networkInterfaces().lo?.some(({ address }) => address === '::1');
   for (const listening of hasIpv6 ? [LOOPBACK, '::1'] : [LOOPBACK]) {
@@ -137,14 +139,14 @@ test.runIf(process.platform === 'linux')('outgoing connections come from the add
     client.connection = other.net.connectTcp(listener.local, client);
     await client.until(() => client.calls.length > 0);
     await server.until(() => server.calls.length > 0);
-    // Another family is left as the system routes it.
+    // `outgoingHost` does not apply to the other address family.
     const from = listening === LOOPBACK ? '127.9.8.7' : '::1';
     expect([server.connection.remote.host, client.connection.local.host]).toEqual([from, from]);
   }
   await other.close();
 });
 
-test('an outgoing address that the machine does not have ends the connection', async () => {
+test('connecting fails if outgoingHost is not an address of this machine', async () => {
   const other = createNodeHost({ outgoingHost: '192.0.2.1' });
   const listener = await host.net.listenTcp({ host: LOOPBACK, port: 0 }, () => new Probe());
   const client = new Probe();
@@ -154,13 +156,13 @@ test('an outgoing address that the machine does not have ends the connection', a
   await other.close();
 });
 
-test('addresses the system gives are brought to one spelling', () => {
+test('plainAddress returns the canonical form', () => {
   expect(plainAddress('::ffff:192.0.2.1', 5)).toEqual({ host: '192.0.2.1', port: 5 });
   expect(plainAddress('fe80::1%eth0', 5)).toEqual({ host: 'fe80::1', port: 5 });
   expect(plainAddress('0:0:0:0:0:0:0:1', 5)).toEqual({ host: '::1', port: 5 });
 });
 
-test('where a handle cannot be adopted, accepted connections work all the same', async () => {
+test('accepted connections work even if their handle cannot be adopted', async () => {
   const sent = pattern(2 ** 20, 3);
   const server = new Probe();
   const listener = await host.net.listenTcp({ host: LOOPBACK, port: 0 }, (connection) => {
@@ -168,7 +170,7 @@ test('where a handle cannot be adopted, accepted connections work all the same',
     return server;
   });
   const client = connect({ host: LOOPBACK, port: listener.local.port });
-  // Before the connection is accepted, in a later turn of the loop: what a future Node may lack.
+  // Simulate a Node version without `useUserBuffer`. The server accepts in a later event loop turn.
   const methods = Object.getPrototypeOf((client as unknown as { _handle: object })._handle);
   Object.defineProperty(methods, 'useUserBuffer', { value: undefined, configurable: true });
   try {

@@ -1,4 +1,4 @@
-/** TCP over node:net: one connection, its two halves, and how it ends. */
+/** TCP connections and listeners on top of node:net. */
 import { type BlockList, connect, createServer, type Server, Socket } from 'node:net';
 import { addressFamily, formatAddress, formatIp, parseIp } from '../address.ts';
 import type {
@@ -20,12 +20,12 @@ import { HIGH_WATER_BYTES, Outbox } from './outbox.ts';
 import { type Reader, ReadTurns } from './read-turns.ts';
 
 const CONNECT_TIMEOUT_MS = 10_000;
-/** After `close`, a peer that neither reads nor ends its side for this long is dropped. */
+/** Idle timeout after `close`, for peers that neither read nor close their side. */
 const LINGER_IDLE_MS = 30_000;
 
 /**
- * All sockets of the thread read into one buffer: it is filled and handed over in one turn, so it is never
- * in two hands, and stays in the cache. Windows hands buffers to the system ahead of time and needs one each.
+ * All sockets of a thread share one read buffer, which stays in the CPU cache. This is safe because each read
+ * is processed synchronously. Windows fills buffers asynchronously, so each socket needs its own there.
  */
 const sharedReadBuffer = process.platform === 'win32' ? undefined : newReadBuffer();
 
@@ -33,23 +33,23 @@ function newReadBuffer(): Uint8Array {
   return new Uint8Array(HEADROOM + READ_BYTES);
 }
 
-/** Of all Hosts of the thread. */
+/** Shared by all Hosts in this thread. */
 const readTurns = new ReadTurns();
 
-/** What connections share. */
+/** State shared by the sockets of one Host. */
 export interface TcpContext {
   readonly buffers: ReadBuffers;
   readonly guard: Guard;
   readonly report: (error: unknown) => void;
-  /** Connections and listeners that are open, to be ended with the Host. */
+  /** Open sockets and listeners, which the Host destroys when it closes. */
   readonly open: Set<{ destroy(): void }>;
-  /** Where outgoing connections come from, if not from where the system routes them. */
+  /** See `NodeHostOptions.outgoingHost`. */
   readonly outgoingHost: string | undefined;
-  /** Addresses that no connection goes to or comes from. */
+  /** Addresses blocked for both incoming and outgoing connections. */
   readonly blockList: BlockList | undefined;
 }
 
-/** A `Socket` whose handle can be given to another one. `_handle` is Node's own: see `adopt` for where it is missing. */
+/** Exposes Node's internal `_handle` for `adopt`. */
 type SocketWithHandle = Socket & { _handle?: { useUserBuffer?: unknown } | null };
 
 export class NodeTcpConnection implements TcpConnection, Reader {
@@ -81,7 +81,7 @@ export class NodeTcpConnection implements TcpConnection, Reader {
     this.#outbox = new Outbox(
       {
         write: (bytes, done) => this.#write(bytes, done),
-        drained: () => this.#tell(() => this.#handler.onDrain?.()),
+        drained: () => this.#callHandler(() => this.#handler.onDrain?.()),
         readFailed: (error) => this.#readFailed(error),
         emptied: () => this.#endIfDone(),
       },
@@ -131,7 +131,7 @@ export class NodeTcpConnection implements TcpConnection, Reader {
     if (this.#inputHeld === isHeld || this.#destroyed) return;
     this.#inputHeld = isHeld;
     if (isHeld) this.#socket.pause();
-    else process.nextTick(() => this.#letInput());
+    else process.nextTick(() => this.#resumeInput());
   }
 
   close(): void {
@@ -150,7 +150,7 @@ export class NodeTcpConnection implements TcpConnection, Reader {
   }
 
   #read(length: number): boolean {
-    readTurns.run(this, () => this.#tell(() => this.#inbox.feedRead(this.#readBuffer, length)));
+    readTurns.run(this, () => this.#callHandler(() => this.#inbox.feedRead(this.#readBuffer, length)));
     return true;
   }
 
@@ -162,8 +162,11 @@ export class NodeTcpConnection implements TcpConnection, Reader {
     if (!this.#inputHeld && !this.#destroyed) this.#socket.resume();
   }
 
-  /** Calls the handler's side; a HostError thrown by our own halves ends the connection, anything else is a fault too. */
-  #tell(callback: () => void): boolean {
+  /**
+   * Runs `callback`. Any exception destroys the connection. Exceptions other than HostError are also
+   * reported.
+   */
+  #callHandler(callback: () => void): boolean {
     if (this.#destroyed) return true;
     try {
       callback();
@@ -178,10 +181,10 @@ export class NodeTcpConnection implements TcpConnection, Reader {
     const socket = this.#socket;
     socket.on('end', () => {
       if (this.#handler.onEnd === undefined) this.close();
-      else this.#tell(() => this.#handler.onEnd?.());
+      else this.#callHandler(() => this.#handler.onEnd?.());
     });
     socket.on('timeout', () => {
-      // Before `close` the only timeout is the one of connecting.
+      // Before `close`, only the connect timeout can fire.
       if (!this.#closing)
         this.#error ??= new HostError('timeout', `${formatAddress(this.remote)} did not answer in time`);
       this.destroy();
@@ -198,23 +201,23 @@ export class NodeTcpConnection implements TcpConnection, Reader {
     });
   }
 
-  /** What was left over comes before what the socket will read. */
-  #letInput(): void {
+  /** Delivers the leftover bytes first, then resumes the socket. */
+  #resumeInput(): void {
     if (this.#inputHeld || this.#destroyed) return;
-    this.#tell(() => this.#inbox.offerAgain());
+    this.#callHandler(() => this.#inbox.offerAgain());
     if (!this.#inputHeld) this.#socket.resume();
   }
 
-  /** The socket is connected: tells the handler so. */
+  /** Records the local address and calls `onOpen` once the socket has connected. */
   opened(): void {
     const { localAddress, localPort } = this.#socket;
     if (localAddress !== undefined && localPort !== undefined)
       this.#local = plainAddress(localAddress, localPort);
     if (!this.#closing) this.#socket.setTimeout(0);
-    this.#tell(() => this.#handler.onOpen?.());
+    this.#callHandler(() => this.#handler.onOpen?.());
   }
 
-  /** Writes of one turn go out together. */
+  /** Batches all writes of the current tick. */
   #write(bytes: Uint8Array, done: (lost: boolean) => void): void {
     if (this.#uncork === undefined) {
       this.#socket.cork();
@@ -233,7 +236,7 @@ export class NodeTcpConnection implements TcpConnection, Reader {
 
   #readFailed(error: unknown): void {
     const failure = hostErrorFrom(error, 'reading a block to send');
-    this.#tell(() => this.#handler.onReadError?.(failure));
+    this.#callHandler(() => this.#handler.onReadError?.(failure));
     this.destroy(failure);
   }
 }
@@ -257,10 +260,12 @@ export function connectTcp(
     () => handler,
     (options) => {
       if (addressFamily(remote.host) === undefined || !(remote.port > 0 && remote.port < 65536)) {
-        // No address of anything: ends like any other that cannot be reached, only sooner.
+        // Report an invalid address through `onClose`, like any unreachable address.
         const socket = new Socket(options);
         const advice = 'resolve names first; ports are 1 to 65535';
-        socket.destroy(new HostError('unreachable', `${formatAddress(remote)} is no address: ${advice}`));
+        socket.destroy(
+          new HostError('unreachable', `${formatAddress(remote)} is not a valid address: ${advice}`),
+        );
         return socket;
       }
       const { outgoingHost, blockList } = context;
@@ -298,7 +303,7 @@ export async function listenTcp(
   server.on('error', context.report);
   server.on('connection', (socket: Socket) => {
     const { remoteAddress, remotePort, localAddress, localPort } = socket;
-    // Gone before it was accepted.
+    // The peer has already disconnected.
     if (remoteAddress === undefined || remotePort === undefined) return void socket.destroy();
     context.guard(() => {
       const connection = new NodeTcpConnection(
@@ -325,9 +330,9 @@ export async function listenTcp(
 }
 
 /**
- * Takes an accepted socket's handle into a socket that reads into our buffer, which node:net offers for
- * outgoing connections only. Reads are four times as long that way and allocate nothing. On a Node that does
- * not have what this needs, the socket stays as it is, and what it reads is copied.
+ * Moves an accepted socket's handle to a new socket with the `onread` option, which node:net offers only for
+ * outgoing connections. Reads are then four times as large and allocate nothing. Falls back to copying if
+ * this Node version lacks the required internals.
  */
 function adopt(accepted: SocketWithHandle, options: ReadOptions): Socket {
   const handle = accepted._handle;
@@ -365,7 +370,7 @@ export function listening(server: Server, local: Address): Promise<void> {
   });
 }
 
-/** The one spelling of an address the system gave: IPv4 seen through an IPv6 socket is IPv4, scopes are cut off. */
+/** Returns the canonical form of an address: unwraps IPv4-mapped addresses and removes the scope. */
 export function plainAddress(host: string, port: number): Address {
   const bytes = parseIp(host.replace(/%.*$/, ''));
   return { host: bytes === undefined ? host : formatIp(bytes), port };

@@ -1,10 +1,12 @@
-/** Threads for work that would hold up the main one. Started when first needed, and no reason to stay alive. */
+/**
+ * Worker threads for hashing and disk I/O. They start on demand and do not keep the process alive when idle.
+ */
 import { Worker } from 'node:worker_threads';
 import { HostError } from '../host.ts';
 import type { Job, JobResult, Reply } from './payload-worker.ts';
 
-/** A job beside the one at work, so that a thread goes from one to the next without waiting for us. */
-const JOBS_A_WORKER = 2;
+/** One running and one queued job, so that a worker does not wait for the main thread between jobs. */
+const JOBS_PER_WORKER = 2;
 
 interface Pending {
   readonly id: number;
@@ -29,30 +31,31 @@ export class WorkerPool {
     this.size = size;
   }
 
-  /** Thread ids of the workers alive now. */
   get threadIds(): number[] {
     return [...this.#members].map(({ worker }) => worker.threadId);
   }
 
-  /** Runs `job` on some thread. Rejects with the error of the system, its `code` kept; io if the thread dies. */
+  /**
+   * Runs `job` on a worker. Rejects with the system error and its `code`, or with `io` if the worker crashes.
+   */
   run(job: Job): Promise<JobResult> {
     return new Promise((resolve, reject) => {
-      if (this.#closed) return reject(new HostError('closed', 'the Host was closed; make a new one'));
+      if (this.#closed) return reject(new HostError('closed', 'the Host was closed; create a new one'));
       this.#waiting.push({ id: this.#nextId++, job, resolve, reject });
       this.#assign();
     });
   }
 
-  /** Ends all threads at once; jobs under way reject with closed. */
+  /** Stops all workers immediately. Pending jobs reject with `closed`. */
   async close(): Promise<void> {
     this.#closed = true;
-    const error = new HostError('closed', 'the Host was closed while this was under way');
+    const error = new HostError('closed', 'the Host was closed during this operation');
     for (const pending of this.#waiting.splice(0)) pending.reject(error);
     const members = [...this.#members];
     await Promise.all(members.map((member) => this.#end(member, error)));
   }
 
-  /** Ends one thread as a crash would, for tests of what follows. */
+  /** Simulates a worker crash, for tests. */
   async kill(threadId: number): Promise<void> {
     for (const { worker } of this.#members) if (worker.threadId === threadId) await worker.terminate();
   }
@@ -74,11 +77,12 @@ export class WorkerPool {
       if (best === undefined || member.jobs.size < best.jobs.size) best = member;
     if (best?.jobs.size === 0) return best;
     if (this.#members.size < this.size) return this.#start();
-    return best !== undefined && best.jobs.size < JOBS_A_WORKER ? best : undefined;
+    return best !== undefined && best.jobs.size < JOBS_PER_WORKER ? best : undefined;
   }
 
   #start(): Member {
-    // It lies beside this file and has its extension: .ts from the sources, .js as published, .mjs in a bundle.
+    // The worker script has this file's folder and extension: .ts in sources, .js in packages, .mjs in
+    // bundles.
     const file = import.meta.url.replace(/[^/]+?(\.[a-z]+)(\?.*)?$/, 'payload-worker$1');
     const worker = new Worker(new URL(file), { name: 'skep-payload', execArgv: [], stdin: false });
     worker.unref();
@@ -104,7 +108,7 @@ export class WorkerPool {
     this.#members.delete(member);
     const jobs = [...member.jobs.values()];
     member.jobs.clear();
-    // Only once the thread is gone may its descriptors and memory be used for something else.
+    // Reject only after the worker has stopped, because callers then reuse its descriptors and memory.
     await member.worker.terminate();
     for (const pending of jobs) pending.reject(error);
     if (!this.#closed) this.#assign();
@@ -112,5 +116,5 @@ export class WorkerPool {
 }
 
 function lost(cause: unknown): HostError {
-  return new HostError('io', 'the thread that did this work died; try again', { cause });
+  return new HostError('io', 'the worker thread crashed; try again', { cause });
 }

@@ -66,5 +66,8 @@ export class DiskShape {
 }
 
 function ioError(doing: string, what: string): HostError {
-  return new HostError('io', `${doing} ${what}: the disk failed; retry, and replace the disk if the error persists`);
+  return new HostError(
+    'io',
+    `${doing} ${what}: the disk failed; retry, and replace the disk if the error persists`,
+  );
 }

@@ -186,8 +186,7 @@ class Exchange {
   readonly #timer: { cancel(): void } | undefined;
   readonly #ended: Promise<never>;
   #reject!: (error: HostError) => void;
-  readonly #onAbort = (): void =>
-    this.#fail(new HostError('closed', 'the caller aborted the request'));
+  readonly #onAbort = (): void => this.#fail(new HostError('closed', 'the caller aborted the request'));
   /** Set if the request timed out or was aborted. */
   failure: HostError | undefined;
 

@@ -145,6 +145,8 @@ function check({ link = {}, paths = [], clock = {}, disk = {} }: Conditions): vo
       const isRate = name.endsWith('Rate');
       const fits = name === 'skewMs' ? Number.isFinite(value) : value >= 0 && (!isRate || value <= 1);
       if (!fits || value === Number.POSITIVE_INFINITY)
-        throw new RangeError(`${name} cannot be ${value}; use 0 to 1 for probabilities and at least 0 for delays`);
+        throw new RangeError(
+          `${name} cannot be ${value}; use 0 to 1 for probabilities and at least 0 for delays`,
+        );
     }
 }

@@ -8,7 +8,7 @@
  */
 import type { HostError, OutgoingBlock, Timer } from '../host.ts';
 import { type Flow, streamWireBytes } from './link.ts';
-import { MIN_RETRY_MS, MAX_RETRY_MS, type Path, type Shape } from './shape.ts';
+import { MAX_RETRY_MS, MIN_RETRY_MS, type Path, type Shape } from './shape.ts';
 import type { ShapedContent } from './storage.ts';
 
 /** The sender's view of its connection. */

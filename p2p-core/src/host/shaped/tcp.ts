@@ -256,7 +256,8 @@ export class ShapedTcp implements TcpConnection, TcpHandler {
     this.#context.backlog.delete(this);
     if (this.#isClosed || this.#accept !== undefined) return void this.#context.open.delete(this);
     // During an inbound cut, postpone reporting a close by the remote side.
-    const isRemoteClose = !this.#isDestroyed && this.#isOpen && (error === undefined || error.code === 'reset');
+    const isRemoteClose =
+      !this.#isDestroyed && this.#isOpen && (error === undefined || error.code === 'reset');
     if (!isRemoteClose || !this.#path.isCutIn) this.#notifyClose(error);
   }
 

@@ -1,43 +1,43 @@
-/** The files of a content, laid end to end. */
+/** Maps byte ranges of the content to its files. */
 import { type ContentFile, type ContentLayout, HostError, type Protection } from '../host.ts';
 import { checkRelativePath } from './paths.ts';
 
 export type Mode = 'read' | 'write';
 
-export interface LaidFile extends ContentFile {
+export interface LayoutFile extends ContentFile {
   readonly start: number;
-  /** Names it among the open files of the Host. */
+  /** Keys in the `OpenFiles` cache. */
   readonly keys: Readonly<Record<Mode, string>>;
   /** Set by `protect`. */
   protection?: Protection;
-  /** The file that `createFiles` left, which alone may be written to; undefined before. */
-  ownId?: string;
-  /** It had no other hard link when `ownId` was found. */
+  /** File ID recorded by `createFiles`. Once it is set, writes to a file with another ID fail. */
+  expectedId?: string;
+  /** Whether the file had no other hard links when its ID was recorded. */
   hasOneName?: boolean;
 }
 
 /** A part of one file. */
 export interface Span {
-  readonly file: LaidFile;
+  readonly file: LayoutFile;
   readonly position: number;
   readonly length: number;
 }
 
-/** No file has this identity. */
+/** The ID recorded for a missing file. It matches no real file. */
 export const NO_FILE = 'none';
 
 /**
- * Lays out the files of a content, whose `id` no other has in this process. Throws unsafe-path for a path that could leave the
- * root, and for two files of one path.
+ * Computes the offset of each file. `id` must be unique in this process. Throws `unsafe-path` for duplicate
+ * paths and paths that could escape the root.
  */
-export function layFiles(
+export function layOutFiles(
   { files, links = [] }: ContentLayout,
   id: number,
-): { files: LaidFile[]; length: number } {
+): { files: LayoutFile[]; length: number } {
   const paths = new Set<string>();
   const claim = (path: string): void => {
     checkRelativePath(path);
-    if (paths.has(path)) throw new HostError('unsafe-path', `${path} is laid out twice`);
+    if (paths.has(path)) throw new HostError('unsafe-path', `${path} appears twice in the layout`);
     paths.add(path);
   };
   let start = 0;
@@ -57,8 +57,8 @@ export function layFiles(
   return { files: laid, length: start };
 }
 
-/** The files that a range lies in, found by bisection; empty files and ranges have no spans. */
-export function spansOf(files: readonly LaidFile[], offset: number, length: number): Span[] {
+/** Splits a range into one span per file, using binary search. Omits empty spans. */
+export function spansOf(files: readonly LayoutFile[], offset: number, length: number): Span[] {
   let low = 0;
   let high = files.length;
   while (low < high) {
@@ -78,17 +78,17 @@ export function spansOf(files: readonly LaidFile[], offset: number, length: numb
   return spans;
 }
 
-/** The same bytes in order, in parts of at most `mostFiles` files and `mostBytes` bytes. */
-export function partsOf(spans: readonly Span[], mostFiles: number, mostBytes: number): Span[][] {
+/** Groups spans, in order, into parts of at most `maxFiles` files and `maxBytes` bytes. */
+export function partsOf(spans: readonly Span[], maxFiles: number, maxBytes: number): Span[][] {
   const parts: Span[][] = [];
   let part: Span[] = [];
   let free = 0;
   for (const { file, position, length } of spans)
     for (let done = 0; done < length; ) {
-      if (free === 0 || part.length === mostFiles) {
+      if (free === 0 || part.length === maxFiles) {
         part = [];
         parts.push(part);
-        free = mostBytes;
+        free = maxBytes;
       }
       const taken = Math.min(length - done, free);
       part.push({ file, position: position + done, length: taken });
@@ -98,17 +98,19 @@ export function partsOf(spans: readonly Span[], mostFiles: number, mostBytes: nu
   return parts;
 }
 
-/** Two paths lead to one file if a folder on the way is a link. What is written to one would destroy the other. */
-export function checkApart(files: readonly LaidFile[]): void {
+/**
+ * Throws if symbolic links make two paths refer to one file, because their writes would overwrite each other.
+ */
+export function checkDistinct(files: readonly LayoutFile[]): void {
   const paths = new Map<string, string>();
-  for (const { path, ownId = '', hasOneName } of files) {
-    if (ownId === '' || ownId === NO_FILE || hasOneName !== true) continue;
-    const other = paths.get(ownId);
+  for (const { path, expectedId = '', hasOneName } of files) {
+    if (expectedId === '' || expectedId === NO_FILE || hasOneName !== true) continue;
+    const other = paths.get(expectedId);
     if (other !== undefined)
       throw new HostError(
         'unsafe-path',
         `${other} and ${path} are the same file, because one of them, or a folder, is a link. Remove the link.`,
       );
-    paths.set(ownId, path);
+    paths.set(expectedId, path);
   }
 }

@@ -1,5 +1,5 @@
-/** Lets a limited number of tasks run at once. The others wait in the order in which they came. */
-export class Slots {
+/** Limits the number of concurrent tasks. Waiting tasks start in order of arrival. */
+export class Semaphore {
   #free: number;
   readonly #waiting: (() => void)[] = [];
 
