@@ -285,13 +285,13 @@ describe('the machine', () => {
     const args = [...local, '--port', String(port)];
     const target = join(directory, 'target');
     await Promise.all([
-      refuses(['seed', path, ...args], 7, /another program has this port/),
-      refuses(['get', nobodyHas, '-o', target, ...args], 7, /another program has this port/),
+      refuses(['seed', path, ...args], 7, /the port is in use/),
+      refuses(['get', nobodyHas, '-o', target, ...args], 7, /the port is in use/),
     ]);
     const api = startControlApi(join(directory, 'api'), `127.0.0.1:${port}`);
     expect(await api.ended).toEqual({
       code: 7,
-      stderr: expect.stringMatching(/^[^\n]+has this port[^\n]+\n$/),
+      stderr: expect.stringMatching(/^[^\n]+the port is in use[^\n]+\n$/),
     });
   });
 

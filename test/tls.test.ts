@@ -26,9 +26,9 @@ it('is answered by a server whose certificate is trusted', async () => {
 });
 
 it.each([
-  ['has a certificate of its own', stranger, 'https', 'untrusted', /not among those trusted/],
+  ['has a certificate of its own', stranger, 'https', 'untrusted', /certificate is not trusted/],
   ['has the certificate of another name', elsewhere, 'https', 'untrusted', /for another name/],
-  ['does not speak TLS', undefined, 'https', 'refused', /does not speak TLS/],
+  ['does not speak TLS', undefined, 'https', 'refused', /does not use TLS/],
   ['speaks TLS only', known, 'http', 'reset', /dropped the connection/],
 ] as const)('asks no server that %s', async (_, tls, scheme, code, message) => {
   const server = await serve(tls);

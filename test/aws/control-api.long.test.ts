@@ -200,7 +200,7 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)('the control API of a deploymen
     // The join secret is invalid. The agent receives the rejection only if it trusts the certificate.
     expect(await outputOf(known)).toContain('"reason":"refused"');
     const untrusted = await outputOf(stranger);
-    expect(untrusted).toContain('not among those trusted');
+    expect(untrusted).toContain('certificate is not trusted');
     expect(untrusted).toContain('"reason":"orphaned"');
     expect((await serving(client))[0]?.machine).toBe(first!.machine);
     await client.deleteCluster({ params });

@@ -3,7 +3,7 @@
  * files and options always produce the same torrent.
  */
 import { encodeFileName } from '../bytes.ts';
-import { eachAtOnce } from '../host/each-at-once.ts';
+import { forEachLimit } from '../host/for-each-limit.ts';
 import { type ContentLayout, type Host, HostError } from '../host/host.ts';
 import { type EncodableValue, encodeBencode } from '../wire/bencode.ts';
 import { MetainfoError } from './errors.ts';
@@ -222,7 +222,7 @@ function layoutOf({ diskPath, name, isFolder, files }: Source): ContentLayout {
 
 /** If a file changed during hashing, the hashes may describe a mix of old and new data. */
 function assertUnchanged(host: Host, { files, diskPath, name }: Source): Promise<void> {
-  return eachAtOnce(files, FILE_CONCURRENCY, async ({ path, stat }) => {
+  return forEachLimit(files, FILE_CONCURRENCY, async ({ path, stat }) => {
     const now = await host.files.stat(diskPath + path.slice(name.length));
     if (now?.sizeBytes !== stat.sizeBytes || now.modifiedMs !== stat.modifiedMs) throw changed(path);
   });

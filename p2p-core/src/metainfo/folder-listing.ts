@@ -1,5 +1,5 @@
 /** Lists a folder for torrent creation. All returned paths start with the torrent's name. */
-import { eachAtOnce } from '../host/each-at-once.ts';
+import { forEachLimit } from '../host/for-each-limit.ts';
 import { type FileEntry, type FileStat, type Host, HostError } from '../host/host.ts';
 import { MetainfoError } from './errors.ts';
 import { isPaddingName } from './file-list.ts';
@@ -69,7 +69,7 @@ export async function listFolder(
     else if (kind === 'other') others.push(path);
     else found.push({ path, kind });
   }
-  await eachAtOnce(found, FILE_CONCURRENCY, (one) =>
+  await forEachLimit(found, FILE_CONCURRENCY, (one) =>
     unlessUnreadable(one.path, async () => {
       const diskPath = diskPathOf(one.path);
       if (one.kind === 'link') one.text = await host.files.readLink(diskPath);

@@ -1,5 +1,5 @@
 /** Looks at the places on disk where the files and links of a torrent belong. */
-import { eachAtOnce } from '../host/each-at-once.ts';
+import { forEachLimit } from '../host/for-each-limit.ts';
 import type { FileStat, Host } from '../host/host.ts';
 import { relativeTarget } from '../host/relative-target.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
@@ -10,7 +10,7 @@ const STATS_AT_ONCE = 16;
 
 export async function statFiles(host: Host, root: string, places: readonly FilePlace[]): Promise<FilesNow> {
   const files: (FileStat | undefined)[] = [];
-  await eachAtOnce(places, STATS_AT_ONCE, async ({ index, path }) => {
+  await forEachLimit(places, STATS_AT_ONCE, async ({ index, path }) => {
     const stat = await host.files.stat(`${root}/${path}`);
     files[index] = stat?.kind === 'file' ? stat : undefined;
   });

@@ -5,7 +5,7 @@ import { createHash } from 'node:crypto';
 import { close, fchmod, fdatasync, fstatSync, ftruncate } from 'node:fs';
 import { resolve as resolvePath } from 'node:path';
 import { promisify } from 'node:util';
-import { eachAtOnce } from '../each-at-once.ts';
+import { forEachLimit } from '../for-each-limit.ts';
 import type {
   Content,
   ContentLayout,
@@ -194,7 +194,7 @@ export class NodeContent implements Content {
       this.#checkWritable();
       const created = new Set<number>();
       const unfinished: LayoutFile[] = [];
-      await eachAtOnce(this.#files.entries(), FILE_TASKS, async ([index, file]) => {
+      await forEachLimit(this.#files.entries(), FILE_TASKS, async ([index, file]) => {
         if (file.isPadding) return;
         const mayChange = except?.has(index) !== true;
         const claim = () => this.#claim(file, mayChange);
@@ -206,7 +206,7 @@ export class NodeContent implements Content {
       });
       checkDistinct(this.#files.filter((_, index) => except?.has(index) !== true));
       await onCreated?.(created);
-      await eachAtOnce(unfinished, FILE_TASKS, (file) =>
+      await forEachLimit(unfinished, FILE_TASKS, (file) =>
         this.#finishFile(file).catch(async (error: HostError) => {
           // Recreate the file if it was removed meanwhile. If it was replaced, leave it and fail.
           if (error.code !== 'not-found' || !(await this.#claim(file, true)).wasMissing) throw error;
@@ -271,7 +271,7 @@ export class NodeContent implements Content {
         written.has(file) || process.platform === 'win32' ? 'write' : 'read';
       const files = new Set([...written, ...others.map((index) => this.#files[index]!)]);
       try {
-        await eachAtOnce(files, FILE_TASKS, async (file) => {
+        await forEachLimit(files, FILE_TASKS, async (file) => {
           // Skip the remaining files so that `close` does not wait for them.
           if (this.#closed) return;
           const span = { file, position: 0, length: file.length };

@@ -1,5 +1,5 @@
 /** Runs `work` for each item, with at most `limit` concurrent calls. Rejects on the first failure. */
-export async function eachAtOnce<T>(
+export async function forEachLimit<T>(
   items: Iterable<T>,
   limit: number,
   work: (item: T) => Promise<void>,
