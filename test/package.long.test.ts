@@ -135,7 +135,7 @@ beforeAll(async () => {
 afterAll(() => {
   server.close();
   rmSync(scratch, { recursive: true, force: true });
-});
+}, 300_000);
 
 describe('the installed packages', { timeout: 180_000 }, () => {
   it('need no @skep package from a registry', () => {
