@@ -1,4 +1,4 @@
-/** The calls that agents make. They stand alone, so that an agent loads no other schemas. */
+/** The endpoints that agents call. They have their own table so that an agent loads no other schemas. */
 import * as z from 'zod';
 import { JoinAnswer, JoinRequest, Report, ReportAnswer } from './agent.ts';
 import type { ClientOf } from './client.ts';
@@ -14,12 +14,12 @@ export const agentEndpoints = {
     method: 'GET',
     path: '/healthz',
     access: 'anyone',
-    summary: 'Whether the control API and its store answer.',
+    summary: 'Checks that the control API and its store respond.',
     status: 200,
     response: z.object({
       ok: z.boolean(),
       version: z.string(),
-      /** The control API's wall clock at this moment, in milliseconds since the Unix epoch: what nodes compare theirs with. */
+      /** The control API's current Unix time. Nodes compare their clocks with it. */
       wallTimeMs: z.number(),
     }),
   }),
@@ -27,7 +27,7 @@ export const agentEndpoints = {
     method: 'POST',
     path: '/v1/clusters/{cluster}/join',
     access: 'joiner',
-    summary: 'An agent exchanges its join secret for the right to use the token that it made.',
+    summary: 'Registers the token that an agent generated. The join secret authenticates the request.',
     params: cluster,
     body: JoinRequest,
     status: 200,
@@ -37,7 +37,7 @@ export const agentEndpoints = {
     method: 'POST',
     path: '/v1/clusters/{cluster}/reports',
     access: 'agent',
-    summary: 'An agent’s report; held until its commands change or `waitMs` has passed.',
+    summary: 'Accepts an agent’s report. Responds when its commands change or `waitMs` has passed.',
     params: cluster,
     body: Report,
     status: 200,
@@ -47,7 +47,7 @@ export const agentEndpoints = {
     method: 'PUT',
     path: '/v1/clusters/{cluster}/lease',
     access: 'agent',
-    summary: 'Acquires the lease for a higher term than its own, or renews it for the same holder and term.',
+    summary: 'Acquires the lease for a higher term, or renews it for the same holder and term.',
     params: cluster,
     body: LeaseRequest,
     status: 200,
@@ -57,7 +57,7 @@ export const agentEndpoints = {
     method: 'POST',
     path: '/v1/clusters/{cluster}/redeployments',
     access: 'agent',
-    summary: 'The leader asks that a dead generation be replaced. Asking again is harmless.',
+    summary: 'Replaces a dead machine at the leader’s request. Idempotent.',
     params: cluster,
     body: RedeploymentRequest,
     status: 202,

@@ -1,4 +1,4 @@
-/** What an agent is started with, what it reports, and the commands that ride back on the answer. */
+/** An agent's configuration, its reports, and the commands that it receives in response. */
 import * as z from 'zod';
 import { Conditions } from './conditions.ts';
 import { FaultId, mostFaults } from './fault-id.ts';
@@ -18,13 +18,13 @@ import { SelfTestId, SelfTestReport } from './self-test.ts';
 import { TorrentHolding } from './torrent-holding.ts';
 
 /**
- * An agent's configuration: the file that a launcher writes, named by `SKEP_CONFIG`. Deterministic in
- * (cluster uid, slot, generation, attempt), so that a launch tried twice is the same launch.
+ * The configuration file that a launcher writes for an agent. `SKEP_CONFIG` holds its path. The same cluster
+ * uid, slot, generation and attempt produce the same content, so a launch is safe to retry.
  */
 export const AgentConfig = z
   .strictObject({
     apiUrl: z.url({ protocol: /^https?$/ }),
-    /** The control API's certificate, in PEM: where there is one, the agent trusts no other. */
+    /** The control API's certificate in PEM format. If set, the agent trusts only this certificate. */
     apiCertificate: z.string().startsWith('-----BEGIN CERTIFICATE-----').max(8_192).optional(),
     cluster: ClusterName,
     clusterUid: ClusterUid,
@@ -32,37 +32,37 @@ export const AgentConfig = z
     role: Role,
     generation: Generation,
     attempt: z.int().min(1),
-    /** Exchanged once for the agent's own credential; worthless afterwards and for any other machine. */
+    /** Lets this machine register its token once. No other machine can use it. */
     joinSecret: z.string().regex(/^[0-9a-f]{64}$/),
     /** TCP and DHT share this port; the ring's datagrams use `ringPort`. */
     listen: Address,
     ringPort: z.int().min(1).max(65535).optional(),
     /** Health and metrics, loopback only. */
     healthPort: z.int().min(1).max(65535),
-    /** The slot's data: outlives the machine where the runner can keep it. */
+    /** Directory for the slot's data. Some runners keep it for the next generation. */
     dataDirectory: z.string().min(1),
     reportIntervalMs: z.int().min(50),
     graceMs: z.int().min(500),
     orphanMs: z.int().min(1_000),
     uploadBytesPerSecond: z.int().min(0),
     downloadBytesPerSecond: z.int().min(0),
-    /** The agent wraps its host in a ShapedHost, and connects from the address that it listens at. */
+    /** If true, the agent wraps its Host in a ShapedHost and connects from its listen address. */
     shaped: z.boolean().optional(),
-    /** Of an ephemeral cluster: removed by the machine if it ends as an orphan. */
+    /** Set in ephemeral clusters. The agent removes this directory if it exits after `orphanMs`. */
     ephemeralDirectory: z.string().min(1).optional(),
-    /** Removed whole by the last orphan: when no process that an identity file below it names lives any more. */
+    /** An orphaned agent also removes this directory if no identity file in it names a running process. */
     ephemeralRoot: z.string().min(1).optional(),
   })
   .meta({ id: 'AgentConfig' });
 export type AgentConfig = z.infer<typeof AgentConfig>;
 
-/** `key` is made and saved by the agent first, so that a lost answer can be asked for again. */
+/** The agent saves its token before it sends this request, so it can retry if the response is lost. */
 export const JoinRequest = z
   .strictObject({
     machine: MachineId,
     attempt: z.int().min(1),
     joinSecret: z.string().regex(/^[0-9a-f]{64}$/),
-    /** SHA-256 of the bearer token that the agent made for itself. */
+    /** SHA-256 of the bearer token that the agent generated. */
     tokenSha256: Sha256,
     /** How long the agent has been running. */
     runningMs: z.number().min(0).optional(),
@@ -72,13 +72,13 @@ export type JoinRequest = z.infer<typeof JoinRequest>;
 
 export const JoinAnswer = z.object({ machine: MachineId }).meta({ id: 'JoinAnswer' });
 
-/** Something that happened at a node, stamped by its Lamport clock. `sequence` grows by one for each of a machine's life. */
+/** An event at a node, with its Lamport timestamp. Each machine numbers its events 1, 2, 3 and so on. */
 export const AgentEvent = z
   .object({
     sequence: z.int().min(1),
     lamport: z.int().min(0),
     kind: z.string().regex(/^[a-z][a-z-]{1,39}$/),
-    /** How long ago it happened when it was reported, by the node's monotonic clock. */
+    /** Age of the event when it was reported, by the node's monotonic clock. */
     ageMs: z.number().min(0).optional(),
     data: z
       .record(z.string().max(64), z.union([z.string().max(400), z.number(), z.boolean()]))
@@ -94,9 +94,9 @@ export const Report = z
     attempt: z.int().min(1),
     state: z.enum(['joined', 'serving', 'stopping']),
     lamport: z.int().min(0),
-    /** Revision of the commands that the node has made so; empty at first. */
+    /** Revision of the commands that the node last applied. Empty at first. */
     revision: z.string().max(64),
-    /** Longest the answer may be held back for a change of the commands. */
+    /** Max time that the control API may delay its response while it waits for new commands. */
     waitMs: z.int().min(0).max(60_000),
     dhtNodes: z.int().min(0),
     ring: z
@@ -104,12 +104,12 @@ export const Report = z
         role: z.enum(['follower', 'candidate', 'leader']),
         term: z.int().min(0),
         configurationVersion: z.int().min(0),
-        /** Members that this node holds dead by silence. */
+        /** Ring members that this node considers dead because they are silent. */
         dead: z.array(MachineId).max(128),
       })
       .optional(),
     torrents: z.array(TorrentHolding).max(1_000),
-    /** What came of the self-test that is commanded, once it is done and for as long as it is commanded. */
+    /** Result of the finished self-test. Every report repeats it until the command is withdrawn. */
     selfTest: SelfTestReport.optional(),
     events: z.array(AgentEvent).max(100),
   })
@@ -117,14 +117,13 @@ export const Report = z
 export type Report = z.infer<typeof Report>;
 
 /**
- * What a shaped node is to live under: `base` as long as it lives, and the faults of now. The node
- * ends each fault by its own monotonic clock, `forMs` after it began, also when nobody can tell it to; one that
- * is no longer named ends at once.
+ * The conditions for a node with a ShapedHost: the permanent `base` plus the active faults. The node expires
+ * each fault `forMs` after its start, even if it cannot reach the control API. It removes a fault immediately
+ * when the command no longer lists it.
  *
- * Durations, not times of day: a skewed clock is itself a fault. `ageMs` is how long the fault had lasted when
- * this was sent, so that a machine that is launched in the middle of it does not live under it from the
- * beginning. It does not count in the revision, and a node that sees a fault again keeps the earlier end of the
- * two: a report that is repeated or an answer that is late prolong nothing.
+ * Faults use durations because a clock fault makes wall time unreliable. `ageMs` is the fault's age when the
+ * command was sent, so a new machine applies only the remaining time. `ageMs` does not affect the revision.
+ * If a node receives a fault twice, it keeps the earlier expiry, so delays never extend a fault.
  */
 const SetConditions = z.object({
   kind: z.literal('set-conditions'),
@@ -139,11 +138,13 @@ export type SetConditions = z.infer<typeof SetConditions>;
 
 export const Command = z
   .discriminatedUnion('kind', [
-    /** Join the DHT through these. */
+    /** Join the DHT through these addresses. */
     z.object({ kind: z.literal('bootstrap-from'), addresses: z.array(Address).max(128) }),
     /**
-     * `ageMs`: since the cluster was created. `leaseMs`: how long the lease of a leader lasts. `keys`: by slot, what
-     * this machine shares with that member alone, to authenticate the ring's datagrams.
+     * Join the ring.
+     * - `keys`: the key shared with each other member, used to authenticate ring datagrams.
+     * - `ageMs`: time since the cluster was created.
+     * - `leaseMs`: duration of the leader's lease.
      */
     z.object({
       kind: z.literal('form-ring'),
@@ -152,7 +153,7 @@ export const Command = z
       ageMs: z.number().min(0),
       leaseMs: z.number().min(0),
     }),
-    /** Machines known dead by evidence and not replaced yet, and machines that joined and stopped reporting. */
+    /** Lists machines that are confirmed dead but not yet replaced, and machines that stopped reporting. */
     z.object({
       kind: z.literal('apply-deaths'),
       deaths: z.array(z.object({ machine: MachineId, evidence: z.string() })).max(1_000),
@@ -165,30 +166,32 @@ export const Command = z
       kind: z.literal('hold-torrent'),
       infoHash: InfoHash,
       magnet: z.string(),
-      /** With the .torrent, in base64, it seeds: content that lies in this directory, or that it first fetches from the web. */
+      /**
+       * The .torrent file, sent only to seeds. A seed reads `contentRoot` or first downloads `contentUrl`.
+       */
       metainfo: z.base64().optional(),
       contentRoot: z.string().optional(),
       contentUrl: z.string().optional(),
     }),
     SetConditions,
     /**
-     * Test what the node stands in, once for each id, and report what came of it. Meanwhile it seeds a small torrent of
-     * its own, made from the id and its name, and fetches that of `partner`, which is missing where nobody else is tested.
+     * Run the self-test once per id and report the result. The node seeds a small test torrent and downloads
+     * the one that `partner` seeds. There is no partner if only one node is tested.
      */
     z.object({
       kind: z.literal('self-test'),
       id: SelfTestId,
       partner: z.object({ machine: MachineId, address: Address }).optional(),
     }),
-    /** `over`: another generation has the slot. `drained`: finish cleanly. */
+    /** `over`: a newer generation has replaced this machine. `drained`: shut down gracefully. */
     z.object({ kind: z.literal('stop'), reason: z.enum(['over', 'drained']) }),
   ])
   .meta({ id: 'Command' });
 export type Command = z.infer<typeof Command>;
 
 /**
- * `commands` is the whole list of standing commands, present only if `revision` differs from the report's:
- * the node makes it so. What is no longer in the list is undone.
+ * `commands` is present only if `revision` differs from the one in the report. It lists all active commands:
+ * the node applies them and undoes any that are no longer listed.
  */
 export const ReportAnswer = z
   .object({

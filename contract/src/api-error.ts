@@ -1,7 +1,7 @@
-/** Stands alone, so that programs that only tell of errors need no schemas. */
+/** ApiError has its own module so that error-handling code can import it without loading schemas. */
 import type { Problem } from './problem.ts';
 
-/** The control API answered with a problem document, or with something that is none of its answers. */
+/** The control API returned a problem document or an unexpected response. */
 export class ApiError extends Error {
   readonly status: number;
   readonly problem: Problem | undefined;

@@ -1,30 +1,29 @@
 /**
- * The bundle: the directory that a run leaves, `NAME-SEED-RUNNER/`. Two runs of the simulator with one scenario
- * and one seed leave the same bytes: nothing in it tells the real time that a simulation took.
+ * A bundle is the directory of a run's results, `NAME-SEED-RUNNER/`. Simulated runs with the same scenario
+ * and seed produce identical bundles, so a bundle does not record how long the simulation really took.
  */
 import * as z from 'zod';
 import { Generation, InfoHash, SlotName } from './identity.ts';
 import { RunnerName } from './scenario.ts';
 
-/** What lies in a bundle's directory. */
 export const bundleFiles = {
-  /** The scenario, byte for byte as it was given. */
+  /** An exact copy of the scenario file. */
   scenario: 'scenario.yaml',
   /** One RunRecord. */
   run: 'run.json',
-  /** A RunEvent a line, in the order of their times. */
+  /** One RunEvent per line, in time order. */
   events: 'events.ndjson',
-  /** A RunSample a line, in the order of their times. */
+  /** One RunSample per line, in time order. */
   samples: 'samples.ndjson',
 } as const;
 
 export const bundleFormat = 1;
 
-/** Milliseconds since the cluster served, by the clock of the runner; negative before that. */
+/** Milliseconds since the cluster became ready, by the runner's clock. Negative during startup. */
 const RunTimeMs = z.number();
 const Facts = z.record(z.string(), z.union([z.string(), z.number(), z.boolean()]));
 
-/** Something that happened: in the cluster, as its journal has it, or to it, as the run did it. */
+/** An event from the cluster's journal, or an action of the run such as injecting a fault. */
 export const RunEvent = z
   .strictObject({
     atMs: RunTimeMs,
@@ -37,7 +36,7 @@ export const RunEvent = z
   .meta({ id: 'RunEvent' });
 export type RunEvent = z.infer<typeof RunEvent>;
 
-/** One node at one moment, as the control API shows it. */
+/** A snapshot of one node, as reported by the control API. */
 export const RunSample = z
   .strictObject({
     atMs: RunTimeMs,
@@ -64,7 +63,7 @@ export const RunSample = z
   .meta({ id: 'RunSample' });
 export type RunSample = z.infer<typeof RunSample>;
 
-/** How one content spread. Times are from its start to the last verified piece, in ms. */
+/** Download statistics for one file. Times run from adding the file to the last verified piece. */
 export const DownloadSummary = z.strictObject({
   content: z.string(),
   infoHash: InfoHash,
@@ -74,23 +73,23 @@ export const DownloadSummary = z.strictObject({
   medianMs: z.number().optional(),
   p95Ms: z.number().optional(),
   lastMs: z.number().optional(),
-  /** No swarm of such links does it faster; missing where links have no limits. */
+  /** Theoretical minimum for `lastMs`, given the link rates. Absent if the rates are unlimited. */
   boundMs: z.number().optional(),
-  /** Those that were there from the start, by the time they took; others from the moment they came. */
+  /** Finished leeches, fastest first. A leech that was added later is timed from its arrival. */
   finished: z.array(z.strictObject({ slot: SlotName, generation: Generation, tookMs: z.number() })),
 });
 export type DownloadSummary = z.infer<typeof DownloadSummary>;
 
 export const ExpectationOutcome = z.strictObject({
   expectation: z.enum(['downloads', 'healed', 'lastFinisher', 'invariants']),
-  /** `not-judged`: this runner cannot see it. */
+  /** `not-judged`: the run could not evaluate this expectation. */
   outcome: z.enum(['passed', 'failed', 'not-judged']),
-  /** What was measured, in a sentence. */
+  /** The measurement, as text for the user. */
   detail: z.string(),
 });
 export type ExpectationOutcome = z.infer<typeof ExpectationOutcome>;
 
-/** `failed`: the subject broke an expectation. `broken`: the platform could not run it, so nothing is known. */
+/** `failed`: an expectation was not met. `broken`: the run could not be completed and is inconclusive. */
 export const Verdict = z.enum(['passed', 'failed', 'broken']);
 export type Verdict = z.infer<typeof Verdict>;
 
@@ -102,26 +101,26 @@ export const RunRecord = z
     runner: RunnerName,
     versions: z.strictObject({ skep: z.string() }),
     verdict: Verdict,
-    /** Why it is broken. */
+    /** The reason for a `broken` verdict. */
     problem: z.string().optional(),
     expectations: z.array(ExpectationOutcome),
-    /** From the cluster's being asked for to its serving. */
+    /** Time from the start of the run until the cluster was ready. */
     startupMs: z.number().optional(),
-    /** From its serving to the end of the run. */
+    /** Time from when the cluster was ready until the end of the run. */
     durationMs: z.number().optional(),
     downloads: z.array(DownloadSummary),
     healing: z
       .strictObject({
         faults: z.int(),
         lastFaultEndedMs: RunTimeMs,
-        /** From there to a whole cluster; missing if it did not come to that. */
+        /** Time from the end of the last fault until the cluster was healthy. Absent if it did not heal. */
         healedAfterMs: z.number().optional(),
         redeployments: z.int(),
       })
       .optional(),
-    /** Rules of the design that were broken; of the simulator only. */
+    /** Violated invariants. Only the simulator checks them. */
     violations: z.array(z.strictObject({ invariant: z.string(), atMs: z.number(), detail: z.string() })),
-    /** Over all that crossed the simulated network: equal for runs that took one course. */
+    /** Hash of all simulated network traffic. Identical runs have the same hash. */
     traceHash: z.string().optional(),
   })
   .meta({ id: 'RunRecord' });

@@ -12,7 +12,7 @@ type Part<E, K extends 'params' | 'query' | 'body'> = E extends { readonly [P in
     : { readonly [P in K]: Input<S> }
   : unknown;
 
-/** What a call takes: the parts that its endpoint has, beside a time limit and a signal. */
+/** The arguments of a call: the endpoint's params, query and body, plus a timeout and an abort signal. */
 export type CallInput<E> = Part<E, 'params'> &
   Part<E, 'query'> &
   Part<E, 'body'> & { readonly timeoutMs?: number; readonly signal?: AbortSignal };
@@ -25,7 +25,7 @@ type Answer<E> = E extends { readonly response: infer R }
       : Response
   : never;
 
-/** One method per endpoint. JSON answers are checked and returned; other ones come as the Response. */
+/** One method per endpoint. A method returns validated JSON, or the raw Response for other media types. */
 export type ClientOf<E extends Readonly<Record<string, Endpoint>>> = {
   readonly [N in keyof E]: (input: CallInput<E[N]>) => Promise<Answer<E[N]>>;
 };
@@ -50,8 +50,8 @@ export interface ApiClientOptions {
 }
 
 /**
- * Makes a client of some endpoints. A call rejects with ApiError if the API refuses, and with what `fetch` rejects with
- * (a HostError) if it cannot be reached.
+ * Creates a client for an endpoint table. A call rejects with ApiError if the API returns an error. If the
+ * API is unreachable, it rejects with the error from `fetch` (a HostError).
  */
 export function createClient<E extends Readonly<Record<string, Endpoint>>>(
   endpoints: E,
@@ -93,7 +93,7 @@ async function call(options: ApiClientOptions, endpoint: Endpoint, input: LooseI
   if (parsed.success) return parsed.data;
   throw new ApiError(
     response.status,
-    `${endpoint.method} ${endpoint.path} gave an answer that this client does not understand: check that both sides are of one version`,
+    `${endpoint.method} ${endpoint.path} returned an unexpected response: check that the client and the control API have the same version`,
   );
 }
 
@@ -114,7 +114,7 @@ async function apiErrorOf(response: Response): Promise<ApiError> {
     ? new ApiError(response.status, problem.data.detail, problem.data)
     : new ApiError(
         response.status,
-        `the address answered ${response.status}, but not as a Skep control API does`,
+        `the server returned status ${response.status} and does not appear to be a Skep control API`,
       );
 }
 

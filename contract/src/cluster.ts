@@ -1,4 +1,4 @@
-/** A cluster: what is asked for (spec) and what is (views). */
+/** The desired state of a cluster (its spec) and its current state (the views). */
 import * as z from 'zod';
 import { Address, ClusterName, ClusterUid, Generation, Role, SlotName } from './identity.ts';
 import { NetworkSpec } from './network.ts';
@@ -6,63 +6,129 @@ import { TorrentHolding } from './torrent-holding.ts';
 
 const names = z.array(z.string().min(1).max(64)).min(1).max(8);
 
-/** What machines may be made of and where, best first; for runners that have instance types and zones. */
 export const Placement = z
   .strictObject({
-    /** Tried in this order, in a slot's own zone first. */
-    instanceTypes: names.optional(),
-    /** Slots are spread over them by ordinal; a slot's launches move on only where its own zone fails. */
-    zones: names.optional(),
+    instanceTypes: names
+      .optional()
+      .describe("Instance types, in order of preference. Launches try them in the slot's own zone first."),
+    zones: names
+      .optional()
+      .describe(
+        'Zones that the slots are assigned to in turn. A slot uses another zone only if launches in its ' +
+          'own zone fail.',
+      ),
   })
   .meta({ id: 'Placement' });
 export type Placement = z.infer<typeof Placement>;
 
-/** What one attempt's machine is made of, and where. */
+/** The instance type and zone of one launch attempt. */
 export const MachinePlacement = z
   .object({ instanceType: z.string().optional(), zone: z.string().optional() })
   .meta({ id: 'MachinePlacement' });
 export type MachinePlacement = z.infer<typeof MachinePlacement>;
 
-/** The most bootstrap slots of a cluster, those added later counted. */
+/** Max bootstrap slots per cluster, including slots added later. */
 export const mostBootstrap = 100;
 
 export const ClusterSpec = z
   .strictObject({
-    name: ClusterName,
-    /** An odd number keeps a majority with the fewest machines. At most as many as a ring has members. */
-    bootstrap: z.int().min(1).max(mostBootstrap).default(3),
-    /** Nodes that are to hold the index of what the cluster's torrents are. Until they have one they only serve the DHT. */
-    index: z.int().min(0).max(100).default(0),
-    peers: z.int().min(0).max(10_000).default(5),
-    /** Which roles are redeployed when they die. */
-    heal: z.array(Role).default(['bootstrap', 'index', 'peer']),
-    /** How long silence is only suspicion. Longer than any pause that must be survived. */
-    graceMs: z.int().min(500).max(600_000).default(6_000),
-    leaseMs: z.int().min(500).max(600_000).default(5_000),
-    /** The control API heals by itself when nobody has held the lease for this long. */
-    watchdogMs: z.int().min(1_000).max(3_600_000).default(15_000),
-    reportIntervalMs: z.int().min(50).max(60_000).default(1_000),
-    /** An agent that could not reach the control API for this long ends itself. */
-    orphanMs: z.int().min(1_000).max(86_400_000).default(60_000),
-    /** Budgets against redeployment storms, in any 60 seconds. */
-    redeploymentsPerSlot: z.int().min(1).max(100).default(4),
-    redeploymentsPerCluster: z.int().min(1).max(1_000).default(20),
-    /** Payload limits of each node; 0 is unlimited. */
-    uploadBytesPerSecond: z.int().min(0).default(0),
-    downloadBytesPerSecond: z.int().min(0).default(0),
-    /** The network that machines stand in. Needed, if only empty, by faults of network, clock and disk. */
-    network: NetworkSpec.optional(),
-    /** Missing: as the runner chooses. Runners that know neither instance types nor zones pay no heed to it. */
-    placement: Placement.optional(),
-    /** Nothing of the cluster outlives it: machines remove their data when they end. */
-    ephemeral: z.boolean().default(false),
+    name: ClusterName.describe('Name of the cluster.'),
+    bootstrap: z
+      .int()
+      .min(1)
+      .max(mostBootstrap)
+      .default(3)
+      .describe('Number of bootstrap nodes. Prefer an odd number, because elections need a majority.'),
+    index: z
+      .int()
+      .min(0)
+      .max(100)
+      .default(0)
+      .describe('Number of index nodes. For now they only serve the DHT.'),
+    peers: z
+      .int()
+      .min(0)
+      .max(10_000)
+      .default(5)
+      .describe('Number of peers. Peers seed and download content.'),
+    heal: z
+      .array(Role)
+      .default(['bootstrap', 'index', 'peer'])
+      .describe('Roles whose dead machines are redeployed. By default, all roles.'),
+    graceMs: z
+      .int()
+      .min(500)
+      .max(600_000)
+      .default(6_000)
+      .describe(
+        'Grace period: how long a node may be silent before it is declared dead. Set it higher than any ' +
+          'pause that nodes should survive.',
+      ),
+    leaseMs: z
+      .int()
+      .min(500)
+      .max(600_000)
+      .default(5_000)
+      .describe("How long the leader's lease lasts unless it is renewed."),
+    watchdogMs: z
+      .int()
+      .min(1_000)
+      .max(3_600_000)
+      .default(15_000)
+      .describe(
+        'If no node has held the lease for this long, the control API replaces dead machines itself.',
+      ),
+    reportIntervalMs: z
+      .int()
+      .min(50)
+      .max(60_000)
+      .default(1_000)
+      .describe("Interval between an agent's reports to the control API."),
+    orphanMs: z
+      .int()
+      .min(1_000)
+      .max(86_400_000)
+      .default(60_000)
+      .describe('An agent exits if it cannot reach the control API for this long.'),
+    redeploymentsPerSlot: z
+      .int()
+      .min(1)
+      .max(100)
+      .default(4)
+      .describe('Max redeployments of one slot in any 60 seconds.'),
+    redeploymentsPerCluster: z
+      .int()
+      .min(1)
+      .max(1_000)
+      .default(20)
+      .describe('Max redeployments in the whole cluster in any 60 seconds.'),
+    uploadBytesPerSecond: z
+      .int()
+      .min(0)
+      .default(0)
+      .describe('Max payload upload rate of each node. 0 means unlimited.'),
+    downloadBytesPerSecond: z
+      .int()
+      .min(0)
+      .default(0)
+      .describe('Max payload download rate of each node. 0 means unlimited.'),
+    network: NetworkSpec.optional().describe(
+      'Network conditions. Partition, degrade, clock and disk faults require this field, but it may be ' +
+        'empty.',
+    ),
+    placement: Placement.optional().describe(
+      'Instance types and zones. By default, the runner chooses. Runners without instance types or ' +
+        'zones ignore this field.',
+    ),
+    ephemeral: z.boolean().default(false).describe('If true, machines delete their data when they exit.'),
   })
-  .meta({ id: 'ClusterSpec', description: 'What a cluster should be.' });
+  .meta({ id: 'ClusterSpec', description: 'The desired state of a cluster.' });
 export type ClusterSpec = z.infer<typeof ClusterSpec>;
 
 /**
- * The life of a slot's present generation. `dead` is known by evidence or fenced silence and waits to be
- * redeployed; `failed` could not be launched and is tried again with the next attempt.
+ * State of a slot's current generation.
+ * - `dead`: the machine exited, or was declared dead after silence, and awaits redeployment.
+ * - `failed`: the launch failed and will be retried.
  */
 export const NodeState = z
   .enum(['launching', 'joined', 'serving', 'stopping', 'dead', 'failed', 'stopped'])
@@ -74,7 +140,7 @@ export const LeaseView = z
     term: z.int().min(0),
     /** A slot@generation, or `watchdog`; missing before the first lease. */
     holder: z.string().optional(),
-    /** Whether it is still running, by the control API's clock. */
+    /** True until the lease expires, by the control API's clock. */
     held: z.boolean(),
   })
   .meta({ id: 'Lease' });
@@ -89,17 +155,17 @@ export const NodeView = z
     state: NodeState,
     address: Address,
     placement: MachinePlacement.optional(),
-    /** On its way in, as a member of the ring that does not vote yet; or out, being removed. */
+    /** `joining`: a new ring member that does not vote yet. `leaving`: the slot is being removed. */
     moving: z.enum(['joining', 'leaving']).optional(),
-    /** Its redeployment was cancelled: it stays empty until an operator has it redeployed. */
+    /** The redeployment was cancelled. The slot stays empty until an operator redeploys it. */
     held: z.literal(true).optional(),
-    /** The runner's own name of the machine: for processes the pid. */
+    /** The runner's id for the machine, such as a process id. */
     machine: z.string().optional(),
-    /** Why it is dead or failed. */
+    /** The reason for a `dead` or `failed` state. */
     reason: z.string().optional(),
     /** Milliseconds since the last report. */
     heardAgoMs: z.number().optional(),
-    /** It should have reported since. It may be paused, cut off or dead. */
+    /** A report is overdue. The node may be paused, partitioned or dead. */
     silent: z.literal(true).optional(),
     lamport: z.number().optional(),
     dhtNodes: z.int().optional(),
@@ -107,7 +173,7 @@ export const NodeView = z
     term: z.int().optional(),
     torrents: z.array(TorrentHolding),
   })
-  .meta({ id: 'Node', description: 'A slot and the machine that is in it now.' });
+  .meta({ id: 'Node', description: 'A slot and its current machine.' });
 export type NodeView = z.infer<typeof NodeView>;
 
 export const ClusterView = z
@@ -125,35 +191,35 @@ export type ClusterView = z.infer<typeof ClusterView>;
 
 export const NewNode = z
   .strictObject({
-    /** A bootstrap node joins the ring, and votes as soon as it serves with the ring's configuration. */
+    /** A new bootstrap node starts to vote once it is serving and has the ring's configuration. */
     role: Role.default('peer'),
-    /** Bootstrap slots that it joins the DHT through; default all of the ring. */
+    /** Bootstrap slots through which the node joins the DHT. Default: all of them. */
     bootstrap: z.array(SlotName).min(1).optional(),
   })
   .refine(({ role, bootstrap }) => role !== 'bootstrap' || bootstrap === undefined, {
     path: ['bootstrap'],
-    message: 'a bootstrap node joins through the whole ring: only others have bootstrap slots of their own',
+    message: 'a bootstrap node always joins through the whole ring: omit the bootstrap field',
   })
   .meta({ id: 'NewNode' });
 export type NewNode = z.infer<typeof NewNode>;
 
-/** Where a seed has its content: at a path of its own machine, or at a web address that it fetches it from first. */
+/** A seed and the source of its content: a directory on its machine, or a URL to download first. */
 export const Seed = z
   .union([
     z.strictObject({ slot: SlotName, contentRoot: z.string().min(1).max(4096) }),
-    /** For torrents of one file. It may hold a signature: it is told to that machine alone. */
+    /** For single-file torrents only. The URL may be signed, so only this machine receives it. */
     z.strictObject({ slot: SlotName, contentUrl: z.url({ protocol: /^https?$/ }).max(4096) }),
   ])
   .meta({ id: 'Seed' });
 export type Seed = z.infer<typeof Seed>;
 
-/** A torrent to spread: seeds hold the content, leeches get the magnet link. */
+/** A torrent to distribute. Seeds have the content, and leeches receive the magnet link. */
 export const NewTorrent = z
   .strictObject({
     /** The .torrent file, in base64. */
     metainfo: z.base64().max(14_000_000),
     seeds: z.array(Seed).min(1),
-    /** `all`: every peer slot that is no seed, those added later too. */
+    /** `all`: every peer that is not a seed, including peers added later. */
     leeches: z.union([z.literal('all'), z.array(SlotName)]).default('all'),
   })
   .meta({ id: 'NewTorrent' });

@@ -6,14 +6,14 @@ import { Conditions, type PathConditions } from './conditions.ts';
 const [a, b, c] = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
 
 describe('combineConditions', () => {
-  it('is nothing for nothing', () => {
+  it('returns no conditions for empty layers', () => {
     expect(combineConditions([])).toEqual({});
     expect(
       combineConditions([{}, { link: {}, paths: [], clock: {}, disk: {} }, { clock: { skewMs: 0 } }]),
     ).toEqual({});
   });
 
-  it('adds times up, takes the lowest rate, and lets chances be independent', () => {
+  it('adds times, takes the lowest rate and treats probabilities as independent', () => {
     expect(
       combineConditions([
         { link: { upBytesPerSecond: 100 }, clock: { skewMs: 70 }, disk: { delayMs: 1, readErrorRate: 0.5 } },
@@ -30,7 +30,7 @@ describe('combineConditions', () => {
     });
   });
 
-  it('keeps for each remote what every layer does to it', () => {
+  it('combines the paths of all layers per remote', () => {
     const base = [
       { with: [a, b], delayMs: 40 },
       { with: 'any' as const, delayMs: 5 },
@@ -46,7 +46,7 @@ describe('combineConditions', () => {
     });
   });
 
-  it('spares a remote that a layer spares', () => {
+  it('keeps a remote exempt from a catch-all path', () => {
     const paths: PathConditions[] = [{ with: [a] }, { with: 'any', cut: 'both' }];
     expect(combineConditions([{ paths }])).toEqual({ paths });
   });
@@ -55,12 +55,12 @@ describe('combineConditions', () => {
     ['in', 'in', 'in'],
     ['in', 'out', 'both'],
     ['both', 'out', 'both'],
-  ] as const)('cuts %s and %s come to %s', (one, other, both) => {
+  ] as const)('combines cuts %s and %s into %s', (one, other, both) => {
     const layers = [one, other].map((cut) => ({ paths: [{ with: 'any' as const, cut }] }));
     expect(combineConditions(layers).paths).toEqual([{ with: 'any', cut: both }]);
   });
 
-  it('does to any remote what the layers do to it one by one', () => {
+  it('has the same effect on each remote as applying the layers one by one', () => {
     const path = fc.record(
       {
         with: fc.oneof(

@@ -1,9 +1,9 @@
-/** The schemas of p2p-core's `Conditions`, where the fields are documented. */
+/** Schemas for p2p-core's `Conditions`. */
 import type * as core from '@skep/p2p-core/host';
 import * as z from 'zod';
 
 export const longestDelayMs = 600_000;
-/** Beyond a cluster's largest size, its control API included. */
+/** More than the largest possible cluster, including its control API. */
 export const mostRemotes = 11_000;
 
 /** A schema for every field of `T`. The compiler reports fields that are missing or do not fit. */
@@ -14,18 +14,25 @@ const DelayMs = z.number().min(0).max(longestDelayMs);
 const BytesPerSecond = z.number().min(1).max(1e12);
 
 export const LinkConditions = z.strictObject({
-  upBytesPerSecond: BytesPerSecond.optional(),
-  downBytesPerSecond: BytesPerSecond.optional(),
+  upBytesPerSecond: BytesPerSecond.optional().describe(
+    "Max upload rate of the machine's link, including IP headers.",
+  ),
+  downBytesPerSecond: BytesPerSecond.optional().describe(
+    "Max download rate of the machine's link, including IP headers.",
+  ),
 } satisfies Fields<core.LinkConditions>);
 export type LinkConditions = core.LinkConditions;
 
-/** What becomes of what this end sends to a remote. */
+/** Impairments of the traffic that a machine sends to a remote. */
 export const PathImpairments = z.strictObject({
-  delayMs: DelayMs.optional(),
-  jitterMs: DelayMs.optional(),
-  lossRate: Rate.optional(),
-  duplicateRate: Rate.optional(),
-  reorderRate: Rate.optional(),
+  delayMs: DelayMs.optional().describe('One-way delay added to each message.'),
+  jitterMs: DelayMs.optional().describe('Each message gets an extra random delay between 0 and this value.'),
+  lossRate: Rate.optional().describe(
+    'Fraction of sent packets that are lost, from 0 to 1. Datagrams are dropped; streams are delayed ' +
+      'by retransmissions.',
+  ),
+  duplicateRate: Rate.optional().describe('Fraction of datagrams that arrive twice, from 0 to 1.'),
+  reorderRate: Rate.optional().describe('Fraction of datagrams that arrive out of order, from 0 to 1.'),
 });
 
 export const PathConditions = z.strictObject({
@@ -43,16 +50,21 @@ export const PathConditions = z.strictObject({
 export type PathConditions = core.PathConditions;
 
 export const DiskConditions = z.strictObject({
-  full: z.boolean().optional(),
-  delayMs: DelayMs.optional(),
-  bytesPerSecond: BytesPerSecond.optional(),
-  readErrorRate: Rate.optional(),
-  writeErrorRate: Rate.optional(),
-  corruptReadRate: Rate.optional(),
+  full: z
+    .boolean()
+    .optional()
+    .describe('If true, writes fail because the disk is full. Reads and deletions still work.'),
+  delayMs: DelayMs.optional().describe('Delay added to each disk operation.'),
+  bytesPerSecond: BytesPerSecond.optional().describe('Max combined rate of reads and writes.'),
+  readErrorRate: Rate.optional().describe('Fraction of reads that fail with an I/O error, from 0 to 1.'),
+  writeErrorRate: Rate.optional().describe('Fraction of writes that fail with an I/O error, from 0 to 1.'),
+  corruptReadRate: Rate.optional().describe(
+    'Fraction of payload reads that return corrupt data, from 0 to 1.',
+  ),
 } satisfies Fields<core.DiskConditions>);
 export type DiskConditions = core.DiskConditions;
 
-/** At most a year either way. */
+/** At most one year in either direction. */
 export const SkewMs = z.number().min(-31_536_000_000).max(31_536_000_000);
 
 export const Conditions = z
@@ -62,5 +74,5 @@ export const Conditions = z
     clock: z.strictObject({ skewMs: SkewMs.optional() } satisfies Fields<core.ClockConditions>).optional(),
     disk: DiskConditions.optional(),
   } satisfies Fields<core.Conditions>)
-  .meta({ id: 'Conditions', description: 'What is done to a machine to make it worse than it is.' });
+  .meta({ id: 'Conditions', description: 'Impairments of a machine’s network, clock and disk.' });
 export type Conditions = core.Conditions;

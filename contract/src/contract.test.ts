@@ -24,14 +24,14 @@ describe('the client', () => {
     return { client, calls };
   };
 
-  it('fills in path and query, and sends token and body', async () => {
+  it('fills in the path and query and sends the token', async () => {
     const { client, calls } = clientAnswering(() => Response.json([]));
     await client.listEvents({ params: { cluster: 'bees' }, query: { after: 7 } });
     expect(calls[0]!.url).toBe('http://127.0.0.1:1/v1/clusters/bees/events?after=7');
     expect(calls[0]!.init.headers).toMatchObject({ authorization: 'Bearer secret' });
   });
 
-  it('turns a problem document into an ApiError with its sentence', async () => {
+  it('turns a problem document into an ApiError', async () => {
     const problem = {
       type: 'about:blank',
       title: 'Not found',
@@ -47,10 +47,14 @@ describe('the client', () => {
   });
 
   it.each([
-    ['an answer of another shape', () => Response.json({ hello: 'world' }), /one version/],
-    ['no JSON', () => new Response('<html>', { status: 200 }), /one version/],
-    ['another server’s error', () => new Response('<html>', { status: 502 }), /not as a Skep control API/],
-  ])('refuses %s', async (_, answer, message) => {
+    ['JSON that does not match the schema', () => Response.json({ hello: 'world' }), /same version/],
+    ['a response that is not JSON', () => new Response('<html>', { status: 200 }), /same version/],
+    [
+      'another server’s error',
+      () => new Response('<html>', { status: 502 }),
+      /not appear to be a Skep control API/,
+    ],
+  ])('rejects %s', async (_, answer, message) => {
     const { client } = clientAnswering(answer);
     await expect(client.getCluster({ params: { cluster: 'bees' } })).rejects.toThrow(message);
   });
@@ -59,7 +63,7 @@ describe('the client', () => {
 describe('the OpenAPI document', () => {
   const document = JSON.parse(JSON.stringify(openApiDocument('1.2.3')));
 
-  it('has every endpoint once, with its answers', () => {
+  it('lists every endpoint once', () => {
     const operations = Object.values<Record<string, { operationId: string }>>(document.paths).flatMap(
       (path) => Object.values(path).map((operation) => operation.operationId),
     );
@@ -73,7 +77,7 @@ describe('the OpenAPI document', () => {
     for (const [, name] of references) expect(Object.keys(document.components.schemas)).toContain(name);
   });
 
-  it('lets a request leave out what has a default, and an answer not', () => {
+  it('makes fields with defaults optional in requests and required in responses', () => {
     const { ClusterSpec: output, ClusterSpecInput: input } = document.components.schemas;
     expect(input.required).toEqual(['name']);
     expect(output.required).toContain('bootstrap');
@@ -81,17 +85,14 @@ describe('the OpenAPI document', () => {
 });
 
 describe('names', () => {
-  it.each(Role.options)('there are of every role: %s', (role) => {
+  it.each(Role.options)('accepts the role %s', (role) => {
     expect(SlotName.safeParse(`${role}-12`).success).toBe(true);
     expect(RedeploymentId.safeParse(`${role}-12@3`).success).toBe(true);
   });
 
-  it.each(['queen-1', 'index', 'index-0', 'xindex-1', 'index-1x', 'index-1@1'])(
-    'are no others: %s',
-    (name) => {
-      expect(SlotName.safeParse(name).success).toBe(false);
-    },
-  );
+  it.each(['queen-1', 'index', 'index-0', 'xindex-1', 'index-1x', 'index-1@1'])('rejects %s', (name) => {
+    expect(SlotName.safeParse(name).success).toBe(false);
+  });
 });
 
 describe('a cluster spec', () => {
@@ -112,7 +113,7 @@ describe('a cluster spec', () => {
     { name: 'bees', peers: -1 },
     { name: 'bees', index: 101 },
     { name: 'bees', typo: 1 },
-  ])('refuses %j', (spec) => {
+  ])('rejects %j', (spec) => {
     expect(ClusterSpec.safeParse(spec).success).toBe(false);
   });
 });

@@ -1,15 +1,19 @@
-/** The form of an entry in the endpoint tables. */
+/** The type of an entry in the endpoint tables. */
 import type * as z from 'zod';
 
 /**
- * Who may call: `anyone`; `joiner` proves itself by the join secret in the body; `agent` is one machine of
- * the cluster; `viewer` reads; `admin` does all that viewers do and changes things.
+ * The credential that an endpoint requires:
+ * - `anyone`: none.
+ * - `joiner`: a join secret in the body.
+ * - `agent`: the token of a machine in the cluster.
+ * - `viewer`: the read-only token or the admin token.
+ * - `admin`: the admin token.
  */
 export type Access = 'anyone' | 'joiner' | 'agent' | 'viewer' | 'admin';
 
 export interface Endpoint {
   readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
-  /** Path with `{name}` for parameters, as OpenAPI writes it. */
+  /** Path with OpenAPI-style `{name}` parameters. */
   readonly path: string;
   readonly access: Access;
   readonly summary: string;
@@ -17,9 +21,9 @@ export interface Endpoint {
   readonly query?: z.ZodObject;
   readonly body?: z.ZodType;
   readonly status: 200 | 201 | 202 | 204;
-  /** Schema of a JSON answer; or the media type of another one. */
+  /** The schema of a JSON response, or the media type of any other response. */
   readonly response: z.ZodType | 'text/plain' | 'text/event-stream' | 'image/svg+xml' | 'none';
 }
 
-/** Keeps the literal types of an entry while checking its form. */
+/** Type-checks an entry and preserves its literal types. */
 export const endpoint = <const E extends Endpoint>(entry: E): E => entry;

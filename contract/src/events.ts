@@ -1,9 +1,11 @@
-/** The journal's events: what happened to a cluster, in one order. */
+/** The events in a cluster's journal. */
 import type { RingFact } from '@skep/p2p-core/ring';
 import * as z from 'zod';
 import { ClusterName, Generation, SlotName } from './identity.ts';
 
-/** Kinds the control API itself writes; a node's own events (ring, downloads) come under the kinds it chose. */
+/**
+ * Event kinds that the control API writes. Nodes define their own kinds, such as ring and download events.
+ */
 export const eventKinds = [
   'cluster-created',
   'cluster-deleting',
@@ -32,7 +34,7 @@ export const eventKinds = [
   'tests-done',
 ] as const;
 
-/** Kinds that only the ring of bootstrap nodes tells. */
+/** Event kinds that only bootstrap nodes report. */
 const ringEvents: Readonly<Record<RingFact['type'], true>> = {
   'member-suspected': true,
   'member-refuted': true,
@@ -57,12 +59,12 @@ export const isRingEvent = (kind: string): boolean => Object.hasOwn(ringEvents, 
 
 export const ClusterEvent = z
   .object({
-    /** Grows by one in a journal; the `id` of its server-sent event. */
+    /** Position in the journal. Also the `id` of the server-sent event. */
     sequence: z.int().min(1),
     cluster: ClusterName,
-    /** When it was written, by the control API's wall clock. */
+    /** When the event was recorded, by the control API's wall clock. */
     atMs: z.number(),
-    /** When it happened, by the same clock, where that is known to be earlier: a node reports late. */
+    /** When the event happened, by the same clock. Set if a node reported it after a delay. */
     happenedAtMs: z.number().optional(),
     kind: z.string(),
     slot: SlotName.optional(),

@@ -1,4 +1,4 @@
-/** What agents know of faults. */
+/** Separate from fault.ts so that agents do not load the fault schemas. */
 import * as z from 'zod';
 
 export const FaultId = z.string().regex(/^[0-9]{1,9}$/);

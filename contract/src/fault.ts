@@ -1,18 +1,18 @@
 /**
- * Faults: what can be done to a running cluster, in the words of whoever does it. One vocabulary for the API,
- * scenarios and every runner. Each fault that lasts says for how long, and ends by itself.
+ * Faults that can be injected into a running cluster. The API, scenarios and all runners share these schemas.
+ * A fault with a duration expires automatically.
  */
 import * as z from 'zod';
 import { DiskConditions, LinkConditions, mostRemotes, PathImpairments, SkewMs } from './conditions.ts';
 import { FaultId } from './fault-id.ts';
 import { SlotName } from './identity.ts';
 
-/** How the control API is named among the nodes. */
+/** The name of the control API in a fault's node lists. */
 export const controlApiNode = 'control-api';
 
 /**
- * A slot, or `control-api`. Crash, pause and restart befall the machine that is in the slot then; the other
- * faults befall the slot, its next machine too while they last.
+ * A slot, or `control-api`. Crash, pause and restart affect only the slot's current machine. Other faults
+ * also affect a replacement that starts while they are active.
  */
 export const FaultNode = z.union([SlotName, z.literal(controlApiNode)]).meta({
   id: 'FaultNode',
@@ -20,75 +20,95 @@ export const FaultNode = z.union([SlotName, z.literal(controlApiNode)]).meta({
 });
 export type FaultNode = z.infer<typeof FaultNode>;
 
-const Slots = z.array(SlotName).min(1).max(mostRemotes);
-const Nodes = z.array(FaultNode).min(1).max(mostRemotes);
-/** At most a day: what is to last longer is how the cluster is, not its fault. */
-const longestMs = 86_400_000;
-/** From the injection on. */
-const ForMs = z.int().min(1).max(longestMs);
+const Slots = z
+  .array(SlotName)
+  .min(1)
+  .max(mostRemotes)
+  .describe('The affected nodes. This fault does not support the control API.');
+const Nodes = z.array(FaultNode).min(1).max(mostRemotes).describe('The affected nodes.');
+/** One day. Permanent conditions belong in the cluster's network spec. */
+const maxDurationMs = 86_400_000;
+const ForMs = z.int().min(1).max(maxDurationMs).describe('Duration of the fault.');
 
-/** Ends the machine's process at once; with `power` what was not yet synced to its disk goes too, where the runner can. */
 export const CrashFault = z.strictObject({
-  kind: z.literal('crash'),
+  kind: z.literal('crash').describe("Kills the machine's process immediately."),
   nodes: Nodes,
-  power: z.boolean().optional(),
+  power: z
+    .boolean()
+    .optional()
+    .describe('If true, also discards writes that were not synced to disk, if the runner supports it.'),
 });
 
-/** The machine stands still, and notices nothing of it but that time has passed. */
-export const PauseFault = z.strictObject({ kind: z.literal('pause'), nodes: Nodes, forMs: ForMs });
-
-/** Ends the machine at once, and starts its slot's next one, also of a role that is not healed. */
-export const RestartFault = z.strictObject({
-  kind: z.literal('restart'),
+export const PauseFault = z.strictObject({
+  kind: z.literal('pause').describe('Freezes the machine, then resumes it.'),
   nodes: Nodes,
-  /** Whether the next machine finds what the slot's disk held. */
-  disk: z.enum(['keep', 'lose']),
-});
-
-/** Nothing passes between `nodes` and `from`. Inside each of the two groups all is as before. */
-export const PartitionFault = z.strictObject({
-  kind: z.literal('partition'),
-  nodes: Nodes,
-  /** Default: all others, the control API included. What is in `nodes` too is not meant. */
-  from: Nodes.optional(),
-  /** As seen from `nodes`: `out` is what they send, `in` what they receive. */
-  way: z.enum(['both', 'in', 'out']),
   forMs: ForMs,
 });
 
-/**
- * Makes links and paths worse. The rates are of the links of `nodes`; the rest is of each path between `nodes`
- * and `with`, and in each direction.
- */
+export const RestartFault = z.strictObject({
+  kind: z
+    .literal('restart')
+    .describe("Kills the machine and starts the slot's next generation, even if `heal` excludes its role."),
+  nodes: Nodes,
+  disk: z
+    .enum(['keep', 'lose'])
+    .describe("Whether the new machine keeps or loses the data on the slot's disk."),
+});
+
+export const PartitionFault = z.strictObject({
+  kind: z
+    .literal('partition')
+    .describe('Blocks traffic between `nodes` and `from`. Traffic within each group is not affected.'),
+  nodes: Nodes,
+  from: Nodes.optional().describe(
+    'The other side of the partition, excluding any in `nodes`. By default, all other nodes and the ' +
+      'control API.',
+  ),
+  way: z
+    .enum(['both', 'in', 'out'])
+    .describe('The direction to block: traffic from `nodes` (`out`), traffic to `nodes` (`in`), or `both`.'),
+  forMs: ForMs,
+});
+
 export const DegradeFault = z
   .strictObject({
-    kind: z.literal('degrade'),
+    kind: z
+      .literal('degrade')
+      .describe(
+        'Degrades the network. Upload and download limits apply to the links of `nodes`. The other ' +
+          'settings apply in both directions between `nodes` and `with`.',
+      ),
     nodes: Nodes,
-    /** Default: all others, the control API included. What is in `nodes` too is not meant. */
-    with: Nodes.optional(),
+    with: Nodes.optional().describe(
+      'The other end of the degraded paths, excluding any in `nodes`. By default, all other nodes and ' +
+        'the control API.',
+    ),
     forMs: ForMs,
     ...LinkConditions.shape,
     ...PathImpairments.shape,
   })
   .refine(
-    ({ kind: _kind, nodes: _nodes, with: _with, forMs: _forMs, ...worse }) => hasAny(worse),
-    'say what gets worse: for instance delayMs, lossRate or upBytesPerSecond',
+    ({ kind: _kind, nodes: _nodes, with: _with, forMs: _forMs, ...impairments }) => hasAny(impairments),
+    'the fault has no effect: set a field such as delayMs, lossRate or upBytesPerSecond',
   );
 
-/** The wall clock is wrong by `skewMs` from now on. Monotonic time is not touched. */
 export const ClockFault = z.strictObject({
-  kind: z.literal('clock'),
+  kind: z.literal('clock').describe('Shifts the wall clock. Monotonic time is not affected.'),
   nodes: Slots,
-  skewMs: SkewMs,
-  /** Default: a day, which is for good as experiments go. */
-  forMs: ForMs.default(longestMs),
+  skewMs: SkewMs.describe('Offset added to the wall clock. It may be negative.'),
+  forMs: ForMs.default(maxDurationMs).describe('Duration of the fault.'),
 });
 
 export const DiskFault = z
-  .strictObject({ kind: z.literal('disk'), nodes: Slots, forMs: ForMs, ...DiskConditions.shape })
+  .strictObject({
+    kind: z.literal('disk').describe('Makes the disk full, slow or unreliable.'),
+    nodes: Slots,
+    forMs: ForMs,
+    ...DiskConditions.shape,
+  })
   .refine(
-    ({ kind: _kind, nodes: _nodes, forMs: _forMs, ...worse }) => hasAny(worse),
-    'say what gets worse: for instance full, delayMs or readErrorRate',
+    ({ kind: _kind, nodes: _nodes, forMs: _forMs, ...impairments }) => hasAny(impairments),
+    'the fault has no effect: set a field such as full, delayMs or readErrorRate',
   );
 
 export const Fault = z
@@ -103,7 +123,7 @@ export const Fault = z
   ])
   .meta({
     id: 'Fault',
-    description: 'Something done to nodes of a running cluster. Times are milliseconds.',
+    description: 'A fault to inject into a running cluster. Times are in milliseconds.',
   });
 export type Fault = z.infer<typeof Fault>;
 
@@ -111,13 +131,13 @@ export const FaultView = z
   .object({
     id: FaultId,
     fault: Fault,
-    /** `over` by itself; `cancelled` before its time. */
+    /** `over`: the fault expired. `cancelled`: it was stopped early. */
     state: z.enum(['active', 'over', 'cancelled']),
     injectedAtMs: z.number(),
-    /** When it ends, or ended. */
+    /** When the fault ends or ended. */
     untilMs: z.number(),
   })
-  .meta({ id: 'FaultView', description: 'A fault as it was injected, and what became of it.' });
+  .meta({ id: 'FaultView', description: 'An injected fault and its state.' });
 export type FaultView = z.infer<typeof FaultView>;
 
 function hasAny(fields: object): boolean {

@@ -1,21 +1,18 @@
-/** Names of things: clusters, slots, generations, addresses. Everything else in the contract is made of these. */
+/** Identifiers used throughout the contract: clusters, slots, generations and addresses. */
 import * as z from 'zod';
 
 export const ClusterName = z
   .string()
   .regex(
     /^[a-z][a-z0-9-]{0,38}[a-z0-9]$/,
-    'lower-case letters, digits and dashes, 2 to 40, starting with a letter',
+    'use 2 to 40 lower-case letters, digits and dashes, starting with a letter',
   )
-  .meta({ id: 'ClusterName', description: 'Name of a cluster. Can be used again; its uid never is.' });
+  .meta({ id: 'ClusterName', description: 'Name of a cluster. Names can be reused, but uids cannot.' });
 export type ClusterName = z.infer<typeof ClusterName>;
 
 export const ClusterUid = z.string().regex(/^[0-9a-f]{32}$/);
 
-/**
- * What a node is for. An index node joins the DHT and serves, and holds no content. A peer seeds or leeches, by what it
- * holds.
- */
+/** A node's role. Bootstrap nodes form the ring, index nodes serve the DHT, and peers seed or leech. */
 export const Role = z.enum(['bootstrap', 'index', 'peer']).meta({ id: 'Role' });
 export type Role = z.infer<typeof Role>;
 
@@ -35,16 +32,14 @@ export type SlotName = z.infer<typeof SlotName>;
 /** How many machines the slot has had; starts at 1. */
 export const Generation = z.int().min(1);
 
-/** One machine's life. */
 export const MachineId = z
   .object({ slot: SlotName, generation: Generation })
-  .meta({ id: 'MachineId', description: 'Slot and generation: names one machine’s life.' });
+  .meta({ id: 'MachineId', description: 'Identifies a machine by its slot and generation.' });
 export type MachineId = z.infer<typeof MachineId>;
 
-/** `bootstrap-2@1`: a machine's name in text, as `formatMachineId` gives it. */
+/** A MachineId as text, such as `bootstrap-2@1`. */
 export const MachineName = z.string().regex(new RegExp(`^${slotPattern}@${generationPattern}$`));
 
-/** `bootstrap-2@1`: a machine's name in text. */
 export function formatMachineId(machine: MachineId): string {
   return `${machine.slot}@${machine.generation}`;
 }
@@ -62,7 +57,7 @@ export const Address = z
   .meta({ id: 'Address', description: 'An IP literal and a port.' });
 export type Address = z.infer<typeof Address>;
 
-/** Number of a leadership: the fencing token of all that a leader asks for. */
+/** Increases with each election. The control API uses it to reject requests from former leaders. */
 export const Term = z.int().min(1);
 
 export const InfoHash = z

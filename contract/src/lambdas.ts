@@ -1,12 +1,13 @@
 /**
- * What the Lambda functions of a deployment are asked and what they answer, and the orders that they leave for the
- * control API. A deployment is what one `cdk deploy` makes: one control API, its table, its functions. Its name is the
- * value of the tag `skep:cluster` of all that it owns, and the condition under which a function may touch anything.
+ * Requests and responses of the Lambda functions, and the orders that they queue for the control API.
  *
- * A machine is made by RunInstances with a network interface of its own at the slot's address, made and deleted with it
- * (an interface that is there before gets no public address, without which a network that has no NAT reaches nothing).
- * The address stays the slot's: a generation is launched only when the one before is gone. Instance, volume and
- * interface carry the tags from the first moment.
+ * A deployment is the result of one `cdk deploy`: a control API, its table and its functions. All its
+ * resources have the deployment's name in the tag `skep:cluster`. Functions may only change resources with
+ * that tag.
+ *
+ * RunInstances creates and tags a machine's instance, volume and network interface together. An existing
+ * interface would get no public address, which machines need in a network without NAT. The interface uses the
+ * slot's address, so a new generation launches only after the previous one is gone.
  */
 import * as z from 'zod';
 import { AgentConfig } from './agent.ts';
@@ -14,23 +15,23 @@ import { ClusterSpec, MachinePlacement, NodeState } from './cluster.ts';
 import { ClusterName, ClusterUid, Generation, SlotName } from './identity.ts';
 import { SelfTestResult } from './self-test.ts';
 
-/** Keys of the tags by which resources are found. The values are text; `expiresAt` is ISO 8601. */
+/** Tag keys used to find resources. The value of `expiresAt` is an ISO 8601 time. */
 export const tagKeys = {
-  /** The deployment's name. Policies grant by it. */
+  /** The deployment's name. IAM policies use this tag as a condition. */
   deployment: 'skep:cluster',
   uid: 'skep:uid',
   slot: 'skep:slot',
   role: 'skep:role',
   generation: 'skep:generation',
   attempt: 'skep:attempt',
-  /** The machine's token, which is also the ClientToken that its instance was asked for with. */
+  /** The machine's token, also used as the ClientToken of RunInstances. */
   token: 'skep:token',
-  /** Id of the CloudFormation stack without which nobody would end what carries it. */
+  /** Id of the CloudFormation stack that is responsible for deleting the resource. */
   stack: 'skep:stack',
   expiresAt: 'skep:expires-at',
 } as const;
 
-/** One attempt at one generation of a slot; `token` is its idempotency token (64 hexadecimal digits). */
+/** Identifies one launch attempt of a machine. `token` is its idempotency token. */
 export const MachineToken = z
   .strictObject({
     clusterUid: ClusterUid,
@@ -42,7 +43,7 @@ export const MachineToken = z
   .meta({ id: 'MachineToken' });
 export type MachineToken = z.infer<typeof MachineToken>;
 
-/** Directories are the machine's own affair, so that the order is the same whoever gives it. */
+/** The machine chooses its own directories, so that every caller sends an identical order. */
 export const MachineOrder = z.strictObject({
   machine: MachineToken,
   config: AgentConfig.omit({ dataDirectory: true, ephemeralDirectory: true, ephemeralRoot: true }),
@@ -52,16 +53,19 @@ export const MachineOrder = z.strictObject({
 export type MachineOrder = z.infer<typeof MachineOrder>;
 
 /**
- * What came of one launch. `launched`: the token has its instance, from now or before. `exited`: it had one, which is
- * gone; there will be no other. `called-off`: teardown came first. `no-capacity`: nothing was made, nor will be, for this
- * placement now. `not-launched`: nothing is known of the outcome, or nothing was made; ask again with the same token.
+ * The result of one launch:
+ * - `launched`: this call or an earlier one created the token's instance.
+ * - `exited`: the token's instance is gone. The token cannot launch another.
+ * - `called-off`: a teardown cancelled the launch.
+ * - `no-capacity`: this placement has no capacity now. Nothing was created.
+ * - `not-launched`: the launch failed or its result is unknown. Retry with the same token.
  */
 export const LaunchOutcome = z.discriminatedUnion('outcome', [
   z.object({ token: z.string(), outcome: z.literal('launched'), instanceId: z.string() }),
   z.object({
     token: z.string(),
     outcome: z.literal('exited'),
-    /** Missing where EC2 has forgotten it. */
+    /** Absent if EC2 no longer lists the instance. */
     instanceId: z.string().optional(),
     evidence: z.string(),
   }),
@@ -74,15 +78,15 @@ export const LaunchOutcome = z.discriminatedUnion('outcome', [
 export type LaunchOutcome = z.infer<typeof LaunchOutcome>;
 
 export const DeployRequest = z.discriminatedUnion('action', [
-  /** Leaves the control API the order to create a cluster, and waits until all of its nodes serve or `waitMs` is over. */
+  /** Orders the control API to create a cluster, then waits up to `waitMs` until all nodes are serving. */
   z.strictObject({
     action: z.literal('stand-up'),
     spec: ClusterSpec,
     waitMs: z.int().min(0).max(840_000).default(600_000),
   }),
-  /** Launches machines side by side; partial failures are told slot by slot. */
+  /** Launches machines in parallel and returns an outcome for each. */
   z.strictObject({ action: z.literal('launch'), machines: z.array(MachineOrder).min(1).max(100) }),
-  /** The instances of the deployment that are not terminated: all, those of one cluster, or those of these that are. */
+  /** Lists the deployment's instances that are not terminated, optionally filtered by cluster or id. */
   z.strictObject({
     action: z.literal('list'),
     clusterUid: ClusterUid.optional(),
@@ -92,7 +96,7 @@ export const DeployRequest = z.discriminatedUnion('action', [
       .max(200)
       .optional(),
   }),
-  /** The end of an instance's console output. */
+  /** Returns the end of an instance's console output. */
   z.strictObject({
     action: z.literal('console'),
     machine: MachineToken,
@@ -110,9 +114,9 @@ export const SlotStatus = z.object({
 
 export const StandUpAnswer = z.object({
   cluster: ClusterName,
-  /** Missing while the control API has not created it. */
+  /** Absent until the control API has created the cluster. */
   uid: ClusterUid.optional(),
-  /** Whether all nodes serve. */
+  /** True if all nodes are serving. */
   complete: z.boolean(),
   slots: z.array(SlotStatus),
   /** Why there are no slots yet. */
@@ -130,39 +134,39 @@ export const ConsoleAnswer = z.object({ text: z.string() });
 
 export const TeardownRequest = z.discriminatedUnion('scope', [
   /**
-   * Everything of the deployment, or of one of its clusters: machines, then network interfaces. Nothing is launched any
-   * more for a cluster once this has begun; for a deployment, not before the next `stand-up`.
+   * Deletes the machines, then the network interfaces, of one cluster or of the whole deployment. Also blocks
+   * launches: permanently for a cluster, and until the next `stand-up` for a deployment.
    */
   z.strictObject({
     scope: z.literal('cluster'),
     clusterUid: ClusterUid.optional(),
     waitMs: z.int().min(0).max(840_000).default(600_000),
   }),
-  /** Single machines, ended side by side; one is called off if it was never launched. */
+  /** Terminates machines in parallel. Cancels the launch of any that have not been launched yet. */
   z.strictObject({
     scope: z.literal('machines'),
     machines: z.array(MachineToken).min(1).max(100),
-    /** How long to wait for all to be gone before answering `ending`. */
+    /** How long to wait for termination before returning `ending`. */
     waitMs: z.int().min(0).max(840_000).default(0),
   }),
 ]);
 export type TeardownRequest = z.infer<typeof TeardownRequest>;
 
-/** `gone`: proven by listing that nothing is left. `ending`: ask again. */
+/** `gone`: a listing confirmed that nothing is left. `ending`: repeat the request. */
 export const TeardownAnswer = z.object({
   state: z.enum(['gone', 'ending']),
-  /** What is still there, in words. */
+  /** Descriptions of the remaining resources. */
   left: z.array(z.string()),
-  /** Of the machines asked for: the tokens of those proven gone. */
+  /** Tokens of the requested machines that are confirmed gone. */
   gone: z.array(z.string()),
 });
 export type TeardownAnswer = z.infer<typeof TeardownAnswer>;
 
-/** Builds the image of a source, or finds the one there is; a source whose last build failed is built again. */
+/** Builds the image for a source unless it exists already. Retries if the last build failed. */
 export const BuildRequest = z.strictObject({
-  /** Names the source: its content's hash, which is also the image's tag. */
+  /** Hash of the source's content, also used as the image tag. */
   sourceHash: z.string().regex(/^[0-9a-zA-Z_.-]{1,128}$/),
-  /** How long to wait for a build that runs. */
+  /** How long to wait for a running build. */
   waitMs: z.int().min(0).max(840_000).default(0),
 });
 export type BuildRequest = z.infer<typeof BuildRequest>;
@@ -171,7 +175,7 @@ export const BuildAnswer = z.object({
   /** `repository@sha256:…`, once built. */
   image: z.string().optional(),
   buildId: z.string().optional(),
-  /** Where the log is, or what failed. */
+  /** The location of the log, or an error message. */
   message: z.string().optional(),
   logGroup: z.string().optional(),
   logStream: z.string().optional(),
@@ -185,84 +189,87 @@ export const RunTestsRequest = z.strictObject({
 export type RunTestsRequest = z.infer<typeof RunTestsRequest>;
 export const RunTestsAnswer = z.object({ ok: z.boolean(), results: z.array(SelfTestResult) });
 
-/** What the build is told in its environment: its image's tag. */
+/** Names of the environment variables passed to the build. */
 export const buildVariables = { tag: 'SKEP_IMAGE_TAG' } as const;
 
 export const WatchdogAnswer = z.object({
-  /** How long ago the control API last said that it lives; missing if it never has. */
+  /** Time since the control API's last heartbeat. Absent if there has been none. */
   controlApiSilentMs: z.number().optional(),
-  /** Whether this call healed in its place. */
+  /** True if the watchdog took over healing from the control API during this call. */
   acted: z.boolean(),
-  /** What it asked for: cluster, and the machine to come, for instance `bees bootstrap-2@3`. */
+  /** Requested redeployments, each as cluster and new machine, such as `bees bootstrap-2@3`. */
   redeployments: z.array(z.string()),
 });
 
 export const ReapAnswer = z.object({
   terminated: z.array(z.string()),
   interfaces: z.array(z.string()),
-  /** Groups of control planes that were set to no instances. */
+  /** Control plane Auto Scaling groups that were scaled to zero. */
   groups: z.array(z.string()),
   /** ARNs of load balancers. */
   balancers: z.array(z.string()),
-  /** What is past its time and could not be ended now. */
+  /** Expired resources that could not be deleted yet. */
   left: z.array(z.string()),
 });
 
 /**
- * Properties of the custom resources that the function `lifecycle` serves. CloudFormation makes text of all values,
- * so the spec travels as JSON. `Deploy`, `Teardown` and `Build` are the names of the functions that do it: were they in the
- * environment of `lifecycle`, the image would have to be there before the function that has it built.
+ * Properties of the custom resources that the `lifecycle` function handles. CloudFormation converts all
+ * values to strings, so the spec is passed as JSON.
+ *
+ * `Deploy`, `Teardown` and `Build` name the functions to invoke. Environment variables would create a
+ * dependency cycle: `lifecycle` would depend on the image that it builds.
  */
 export const LifecycleProperties = z.discriminatedUnion('Kind', [
   /**
-   * Creation ends with all nodes serving, deletion with no machine left of any cluster. Attribute: `Uid` of the cluster.
-   * Without a spec nothing is stood up: clusters are made later, and end with the deployment all the same.
+   * Creation waits until all nodes are serving and returns the attribute `Uid`. Without `Spec`, it creates no
+   * cluster. Deletion terminates the machines of all clusters, including clusters created later.
    */
   z.object({
     Kind: z.literal('cluster'),
     Spec: z.string().optional(),
-    /** ISO 8601. Nothing is stood up after it. */
+    /** An ISO 8601 time after which no cluster is created. */
     ExpiresAt: z.string().optional(),
     Deploy: z.string(),
     Teardown: z.string(),
   }),
-  /** Creation ends with an image that can be pulled. Attribute: `Image`, as `repository@sha256:…`. */
+  /** Creation waits for the build and returns the attribute `Image` (`repository@sha256:…`). */
   z.object({ Kind: z.literal('image'), SourceHash: BuildRequest.shape.sourceHash, Build: z.string() }),
-  /** Deletion ends with no such record in the zone: the control API set it, and the zone can't be deleted with it. */
+  /** Deletion removes the control API's DNS record, which would block deletion of the hosted zone. */
   z.object({ Kind: z.literal('name'), HostedZone: z.string(), Name: z.string() }),
 ]);
 export type LifecycleProperties = z.infer<typeof LifecycleProperties>;
 
 /**
- * Orders lie in the table under `order/<id>`, where the control API looks for them every two seconds: functions
- * outside the network need no way to it. Who reads `done` or `failed` removes the order.
+ * A request from a Lambda function to the control API, stored in the table under `order/<id>`. The control
+ * API polls for orders every two seconds, so functions need no network route to it. The function deletes the
+ * order after it reads `done` or `failed`.
  */
 export const Order = z.object({
   ask: z.discriminatedUnion('kind', [
-    /** A cluster that there is already is brought to the size of the spec. It fails if it differs in other ways. */
+    /** Resizes the cluster if it exists. Fails if the existing spec differs in anything but size. */
     z.object({ kind: z.literal('create-cluster'), spec: ClusterSpec }),
     z.object({ kind: z.literal('run-tests'), cluster: ClusterName }),
   ]),
   askedAtMs: z.number(),
   state: z.enum(['asked', 'working', 'done', 'failed']),
-  /** Of `create-cluster`, once it is created. */
+  /** The result of `create-cluster`. */
   clusterUid: ClusterUid.optional(),
-  /** Of `run-tests`. */
+  /** The result of `run-tests`. */
   results: z.array(SelfTestResult).optional(),
   message: z.string().optional(),
 });
 export type Order = z.infer<typeof Order>;
 
-/** Rows of the table that are no cluster's: who may read and write which is said in docs/architecture.md. */
+/** Keys of the table rows that are not part of a cluster's state. */
 export const tableKeys = {
   order: (id: string) => `order/${id}`,
   orders: 'order/',
   /** `{ atMs, version }`, written by the control API every ten seconds. */
   heartbeat: 'heartbeat/control-api',
-  /** What deploy and teardown agree by on one token. */
+  /** Coordinates the deploy and teardown functions for one launch token. */
   launch: (machine: { clusterUid: string; token: string }) => `launch/${machine.clusterUid}/${machine.token}`,
-  /** Of one cluster, or of the deployment. */
+  /** Key prefix of the launches of one cluster, or of the whole deployment. */
   launches: (clusterUid?: string) => (clusterUid === undefined ? 'launch/' : `launch/${clusterUid}/`),
-  /** While there, nothing is launched any more: in one cluster, or in the deployment. */
+  /** While this row exists, launches are blocked for the cluster or for the whole deployment. */
   closed: (clusterUid?: string) => `closed/${clusterUid ?? 'deployment'}`,
 } as const;

@@ -1,14 +1,14 @@
 /**
- * Lamport time over HTTP: each request of an agent and each answer to one carry the sender's stamp, so that
- * whatever follows from a call is stamped after it, at both ends.
+ * Lamport time over HTTP. Agent requests and their responses carry the sender's timestamp, so the effects of
+ * a call get later timestamps on both sides.
  */
 
-/** A decimal count. Missing or anything else: nothing is known, and nothing is merged. */
+/** The value is a decimal integer. Receivers ignore any other value. */
 export const lamportHeader = 'skep-lamport';
 
-/** The stamp of a request or an answer, if it has a proper one. */
+/** Returns the Lamport timestamp in the headers, or undefined if it is missing or invalid. */
 export function lamportOf(headers: Pick<Headers, 'get'>): number | undefined {
   const text = headers.get(lamportHeader);
-  // 15 digits are below what a number counts exactly.
+  // Any 15-digit number is a safe integer.
   return text !== null && /^[0-9]{1,15}$/.test(text) ? Number(text) : undefined;
 }

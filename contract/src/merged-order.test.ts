@@ -1,10 +1,9 @@
-/** The merged log: its order, and what it knows of causes. */
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ClusterEvent } from './events.ts';
 import { Causes, causesOf, mergedOrder, originOf } from './merged-order.ts';
 
-interface Told {
+interface EventInput {
   readonly at?: string;
   readonly kind: string;
   readonly lamport: number;
@@ -13,8 +12,8 @@ interface Told {
 
 let sequence = 0;
 
-/** `at`: the slot@generation that it is of. */
-function event({ at, kind, lamport, data = {} }: Told): ClusterEvent {
+/** `at` names the event's machine as slot@generation. */
+function event({ at, kind, lamport, data = {} }: EventInput): ClusterEvent {
   sequence += 1;
   const [slot, generation] = at?.split('@') ?? [];
   return {
@@ -32,9 +31,9 @@ const a = 'bootstrap-1@1';
 const b = 'bootstrap-2@1';
 const c = 'bootstrap-3@1';
 
-/** How a leader's death goes, in the order of the stamps. */
+/** The events that follow a leader's death. */
 function healing(): ClusterEvent[] {
-  const told: Told[] = [
+  const inputs: EventInput[] = [
     { kind: 'node-joined', at: a, lamport: 1 },
     { kind: 'node-joined', at: b, lamport: 2 },
     { kind: 'node-dead', at: c, lamport: 10, data: { evidence: 'exited with status 137' } },
@@ -60,7 +59,7 @@ function healing(): ClusterEvent[] {
       lamport: 42,
       data: { from: 1, term: 5, by: a },
     },
-    // Its answer was late: asked again, which caused nothing.
+    // A retry after a late response. It is not the cause of any event.
     { kind: 'redeployment-asked', at: a, lamport: 43, data: { slot: 'bootstrap-3', generation: 1, term: 5 } },
     {
       kind: 'configuration-adopted',
@@ -72,7 +71,7 @@ function healing(): ClusterEvent[] {
     { kind: 'ring-changed', at: 'bootstrap-4@1', lamport: 60, data: { change: 'promoted', version: 3 } },
     { kind: 'configuration-adopted', at: b, lamport: 62, data: { version: 3 } },
   ];
-  return told.map(event);
+  return inputs.map(event);
 }
 
 /** `effect < cause` for each pair, by kind and origin. */
@@ -82,7 +81,7 @@ function described(ordered: readonly ClusterEvent[]): string[] {
 }
 
 describe('the merged order', () => {
-  it('goes by stamp, then by who stamped, then as the journal has it', () => {
+  it('sorts by timestamp, then origin, then sequence', () => {
     const events = [
       event({ kind: 'elected', at: b, lamport: 7 }),
       event({ kind: 'node-joined', at: b, lamport: 7 }),
@@ -105,7 +104,7 @@ describe('the merged order', () => {
     ]);
   });
 
-  it('does not depend on the order in which events were told', () => {
+  it('does not depend on the input order', () => {
     const events = healing();
     const expected = mergedOrder(events);
     fc.assert(
@@ -117,11 +116,11 @@ describe('the merged order', () => {
 });
 
 describe('causes', () => {
-  it('are found where an effect names its cause, and only there', () => {
+  it('are found only when an effect identifies its cause', () => {
     expect(described(mergedOrder(healing()))).toEqual([
       `member-dead ${a} < node-joined control-api`,
       `member-dead ${a} < node-dead control-api`,
-      // It tells of no evidence of its own, so from whom it learnt is not known.
+      // This event has no `detail`, so it cannot be linked to node-dead.
       `member-dead ${b} < node-joined control-api`,
       `vote-granted ${b} < election-started ${a}`,
       `elected ${a} < election-started ${a}`,
@@ -135,27 +134,27 @@ describe('causes', () => {
     ]);
   });
 
-  it('of a candidacy are a leadership handed over, if nobody was asked for a pre-vote', () => {
+  it('include a leader transfer if the election had no pre-vote', () => {
     const transfer = event({ kind: 'leader-transfer', at: a, lamport: 5, data: { term: 6, to: b } });
-    const stands = (lamport: number, phase: string) =>
+    const candidacy = (lamport: number, phase: string) =>
       event({ kind: 'election-started', at: b, lamport, data: { term: 6, phase } });
-    expect(described([transfer, stands(8, 'vote')])).toEqual([
+    expect(described([transfer, candidacy(8, 'vote')])).toEqual([
       `election-started ${b} < leader-transfer ${a}`,
     ]);
-    expect(described([transfer, stands(3, 'pre-vote'), stands(8, 'vote')])).toEqual([]);
+    expect(described([transfer, candidacy(3, 'pre-vote'), candidacy(8, 'vote')])).toEqual([]);
   });
 
-  it('are the same in whatever order reports come, if each origin’s events come as they happened', () => {
+  it('do not depend on how events from different origins are interleaved', () => {
     const events = healing();
     const origins = [...new Set(events.map(originOf))];
-    const pairsOf = (told: readonly ClusterEvent[]) => {
+    const pairsOf = (inputs: readonly ClusterEvent[]) => {
       const causes = new Causes<ClusterEvent>();
-      return told
+      return inputs
         .flatMap((one) => causes.add(one))
         .map(({ cause, effect }) => `${cause.sequence} ${effect.sequence}`)
         .sort();
     };
-    // A control API's stamps and a node's are each in order; the whole may come interleaved in any way.
+    // Events from one origin must stay in order.
     const inOrder = mergedOrder(events);
     const expected = pairsOf(inOrder);
     expect(expected.length).toBe(12);
@@ -163,12 +162,14 @@ describe('causes', () => {
     fc.assert(
       fc.property(turns, (order) => {
         const queues = origins.map((origin) => inOrder.filter((one) => originOf(one) === origin));
-        const told = [...order, ...origins.flatMap((_, index) => Array(20).fill(index))].flatMap((index) => {
-          const next = queues[index as number]!.shift();
-          return next === undefined ? [] : [next];
-        });
-        expect(told.length).toBe(events.length);
-        expect(pairsOf(told)).toEqual(expected);
+        const inputs = [...order, ...origins.flatMap((_, index) => Array(20).fill(index))].flatMap(
+          (index) => {
+            const next = queues[index as number]!.shift();
+            return next === undefined ? [] : [next];
+          },
+        );
+        expect(inputs.length).toBe(events.length);
+        expect(pairsOf(inputs)).toEqual(expected);
       }),
       { numRuns: 50 },
     );

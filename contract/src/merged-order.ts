@@ -1,17 +1,17 @@
 /**
- * The events of all nodes as one log: in which order, and which is known to have caused which.
+ * Merges the events of all nodes into one log and finds causal links between them.
  *
- * The journal has events in the order in which they were told, which is that of reports. Their Lamport stamps
- * (Communications of the ACM 21(7), 1978) give the order in which they can have happened: no effect stands before
- * its cause, and equal stamps, which say that neither can have caused the other, are told apart by who stamped.
+ * The journal stores events in the order in which reports arrived. Sorting by Lamport timestamp puts every
+ * cause before its effects (Communications of the ACM 21(7), 1978). Events with equal timestamps are
+ * concurrent, and their origin breaks the tie.
  */
 import { type ClusterEvent, eventKinds } from './events.ts';
 import { controlApiNode } from './fault.ts';
 
-/** What of an event tells its place and its causes. */
+/** The fields that determine an event's order and causes. */
 export type StampedEvent = Pick<ClusterEvent, 'kind' | 'slot' | 'generation' | 'lamport' | 'data'>;
 
-/** An effect and what caused it, as places in a list of events. */
+/** A cause and its effect, as indexes into a list of events. */
 export interface Causation {
   readonly from: number;
   readonly to: number;
@@ -19,12 +19,12 @@ export interface Causation {
 
 const ofControlApi: ReadonlySet<string> = new Set(eventKinds);
 
-/** Who stamped an event: `control-api`, which also tells of slots, or the machine that it happened at, `bootstrap-2@1`. */
+/** The source of an event's timestamp: `control-api` or a machine such as `bootstrap-2@1`. */
 export function originOf({ kind, slot, generation }: StampedEvent): string {
   return ofControlApi.has(kind) || slot === undefined ? controlApiNode : `${slot}@${generation}`;
 }
 
-/** The events in their one total order: by stamp, then by who stamped, then as the journal has them. */
+/** Sorts events by Lamport timestamp, then origin, then journal sequence. */
 export function mergedOrder(events: readonly ClusterEvent[]): ClusterEvent[] {
   return [...events].sort(
     (one, other) =>
@@ -32,7 +32,7 @@ export function mergedOrder(events: readonly ClusterEvent[]): ClusterEvent[] {
   );
 }
 
-/** Which events of a merged order caused which, as far as they say so themselves; in the order of the effects. */
+/** Finds the causal links among events in merged order. The result is sorted by effect. */
 export function causesOf(ordered: readonly StampedEvent[]): readonly Causation[] {
   const causes = new Causes();
   const places = new Map(ordered.map((event, place) => [event, place]));
@@ -43,19 +43,20 @@ export function causesOf(ordered: readonly StampedEvent[]): readonly Causation[]
 }
 
 /**
- * Finds pairs of cause and effect among events that come in any order, but for those of one origin, which come as
- * they happened. Only what is certain is a pair: an effect names its cause by what no second event can be, a vote
- * for instance by its term and candidate; of one that is repeated, as asking is, the first is meant.
+ * Pairs causes with effects. Events from one origin must be added in order; origins may be interleaved.
+ *
+ * A pair is reported only if the effect identifies its cause uniquely. For example, a vote identifies a
+ * candidacy by term and candidate. If a cause repeats, as a retried request does, the first one counts.
  */
 export class Causes<E extends StampedEvent = StampedEvent> {
   readonly #known = new Map<string, E>();
-  /** Effects whose cause has not come. */
+  /** Effects whose cause has not been added yet. */
   readonly #waiting = new Map<string, E[]>();
-  /** By term and candidate. */
+  /** Keyed by term and candidate. */
   readonly #preVotes = new Set<string>();
   readonly #begun = new Set<string>();
 
-  /** The pairs that are known now and were not before. */
+  /** Adds an event and returns the new pairs. */
   add(event: E): { readonly cause: E; readonly effect: E }[] {
     const origin = originOf(event);
     const pairs: { cause: E; effect: E }[] = [];
@@ -77,19 +78,19 @@ export class Causes<E extends StampedEvent = StampedEvent> {
     const names = causeNames(event, origin);
     if (event.kind === 'election-started') {
       const { term, phase } = event.data;
-      // Only whom the leader told to stand in its place does so without asking who would vote.
+      // A candidate skips the pre-vote only after a leader transfer.
       if (phase === 'vote' && !this.#preVotes.has(`${term} ${origin}`))
         names.push(`transfer ${term} ${origin}`);
       if (phase === 'pre-vote') this.#preVotes.add(`${term} ${origin}`);
     }
-    // A machine does nothing that is told of before it has joined.
+    // A machine's first event always follows its join.
     if (origin !== controlApiNode && !this.#begun.has(origin)) names.push(`joined ${origin}`);
     this.#begun.add(origin);
     return names;
   }
 }
 
-/** What later events may know an event by. */
+/** The key by which effects refer to this event. */
 function nameOf({ kind, slot, generation, data }: StampedEvent, origin: string): string | undefined {
   switch (kind) {
     case 'election-started':
@@ -118,7 +119,7 @@ function nameOf({ kind, slot, generation, data }: StampedEvent, origin: string):
   }
 }
 
-/** The names of what an event says that it follows from. */
+/** The keys of this event's causes. */
 function causeNames({ kind, slot, generation, data }: StampedEvent, origin: string): string[] {
   switch (kind) {
     case 'vote-granted':
@@ -130,12 +131,12 @@ function causeNames({ kind, slot, generation, data }: StampedEvent, origin: stri
     case 'agent-lease-granted':
       return [`lease ${data.term}`];
     case 'leader-changed':
-      // The leader itself tells that the leader is another just before it tells that it was elected.
+      // A new leader emits leader-changed before elected, so elected is not the cause here.
       return data.leader === undefined || data.leader === origin
         ? []
         : [`elected ${data.term} ${data.leader}`];
     case 'member-dead':
-      // Others learnt it by gossip, or saw it themselves.
+      // Without `detail`, the node learned of the death by gossip or detected it itself.
       return data.detail === undefined ? [] : [`death ${data.member} ${data.detail}`];
     case 'redeployment-accepted':
       return [`asked ${data.term} ${slot}@${data.from} ${data.by}`];
@@ -155,15 +156,15 @@ function causeNames({ kind, slot, generation, data }: StampedEvent, origin: stri
   }
 }
 
-/** Agents cut what they tell. */
-const longestText = 400;
+/** Agents truncate event text to this length. */
+const maxTextLength = 400;
 
 function machinesOf(list: unknown): string[] {
   return typeof list === 'string' ? list.split(' ') : [];
 }
 
 function short(text: unknown): string {
-  return String(text).slice(0, longestText);
+  return String(text).slice(0, maxTextLength);
 }
 
 function compare(one: string, other: string): number {

@@ -5,7 +5,7 @@ import { regionLatencyMs } from './region-latencies.ts';
 const slots = Array.from({ length: 20 }, (_, index) => `peer-${index + 1}`);
 
 describe('a network spec', () => {
-  it('is nothing in particular when empty', () => {
+  it('defaults to no latency and no limits', () => {
     expect(NetworkSpec.parse({})).toEqual({ latencyMs: 0 });
   });
 
@@ -18,13 +18,13 @@ describe('a network spec', () => {
     { links: { byRole: { king: {} } } },
     { links: { bySlot: { 'king-1': {} } } },
     { links: { default: { upBytesPerSecond: 0 } } },
-  ])('refuses %j', (spec) => {
+  ])('rejects %j', (spec) => {
     expect(NetworkSpec.safeParse(spec).success).toBe(false);
   });
 });
 
 describe('latencyBetweenMs', () => {
-  it('gives each pair a figure of its own within the bounds, the same both ways and always', () => {
+  it('assigns each pair its own stable, symmetric latency within the range', () => {
     const network = NetworkSpec.parse({ latencyMs: { minMs: 10, maxMs: 50 } });
     const drawn = slots.flatMap((one) => slots.map((other) => latencyBetweenMs(network, one, other)));
     expect(Math.min(...drawn)).toBeGreaterThanOrEqual(10);
@@ -33,11 +33,11 @@ describe('latencyBetweenMs', () => {
     expect(mean).toBeGreaterThan(28);
     expect(mean).toBeLessThan(32);
     expect(new Set(drawn).size).toBe((slots.length * (slots.length + 1)) / 2);
-    // Pinned: another figure would be another network for whoever repeats a run.
+    // This value must not change, or earlier runs could not be reproduced.
     expect(latencyBetweenMs(network, 'peer-1', 'control-api')).toBeCloseTo(35.8243, 4);
   });
 
-  it('stands slots in the regions in turn, the control API in the first', () => {
+  it('assigns slots to regions in turn and the control API to the first region', () => {
     const regions = ['eu-central-1', 'us-east-1', 'ap-south-1'] as const;
     const network = NetworkSpec.parse({ latencyMs: { regions: [...regions] } });
     expect(
@@ -49,7 +49,7 @@ describe('latencyBetweenMs', () => {
   });
 });
 
-it('gives a slot the link of the nearest word about it', () => {
+it('chooses a link by slot, then role, then default', () => {
   const network = NetworkSpec.parse({
     links: {
       default: { upBytesPerSecond: 1 },

@@ -1,7 +1,4 @@
-/**
- * The network that a cluster's machines stand in, apart from any fault: how far they are from each other, and
- * how fast their links are. Whatever the runner, the same spec gives the same figures.
- */
+/** A cluster's base network conditions: latencies and link rates. They are the same on every runner. */
 import * as z from 'zod';
 import { LinkConditions, PathImpairments } from './conditions.ts';
 import { controlApiNode, type FaultNode } from './fault.ts';
@@ -10,54 +7,66 @@ import { type AwsRegion, awsRegions, regionLatencyMs } from './region-latencies.
 
 const LatencyMs = z.number().min(0).max(60_000);
 
-/** An AWS region whose latencies to the others are published. */
+/** An AWS region with published latencies. */
 const RegionName = z
   .enum(awsRegions as [AwsRegion, ...AwsRegion[]])
   .meta({ id: 'RegionName', description: 'An AWS region, for instance eu-central-1.' });
 
 export const NetworkSpec = z
   .strictObject({
-    /**
-     * One way, from machine to machine, in ms: a round trip takes twice this. A number is the same between any two; `minMs`
-     * and `maxMs` give each pair of slots its own, evenly spread; with `regions` slots stand in them in turn,
-     * and have the latencies published for those.
-     */
     latencyMs: z
       .union([
         LatencyMs,
         z
-          .strictObject({ minMs: LatencyMs, maxMs: LatencyMs })
-          .refine(({ minMs, maxMs }) => minMs <= maxMs, 'minMs is at most maxMs'),
-        z.strictObject({ regions: z.array(RegionName).min(1).max(64) }),
+          .strictObject({
+            minMs: LatencyMs.describe('Min one-way latency.'),
+            maxMs: LatencyMs.describe('Max one-way latency.'),
+          })
+          .refine(({ minMs, maxMs }) => minMs <= maxMs, 'minMs must not exceed maxMs'),
+        z.strictObject({
+          regions: z
+            .array(RegionName)
+            .min(1)
+            .max(64)
+            .describe(
+              'AWS regions whose published latencies apply. Slots are assigned to them in turn, and the control ' +
+                'API is in the first.',
+            ),
+        }),
       ])
-      .default(0),
-    /** Each message is late by a further time, uniform in 0 to this. */
+      .default(0)
+      .describe(
+        'One-way latency between machines. Set one value for all pairs of slots, a range from which each ' +
+          'pair gets a fixed value, or a list of AWS regions.',
+      ),
     jitterMs: PathImpairments.shape.jitterMs,
-    /** 0 to 1, of what each machine sends. Streams lose time by it, datagrams are lost. */
     lossRate: PathImpairments.shape.lossRate,
-    /** Rates of the machines' links: those of the slot, or else of its role, or else the default, or else no limit. */
     links: z
       .strictObject({
-        default: LinkConditions.optional(),
-        byRole: z.partialRecord(Role, LinkConditions).optional(),
+        default: LinkConditions.optional().describe(
+          'Link rates for machines that have no entry in `bySlot` or `byRole`.',
+        ),
+        byRole: z
+          .partialRecord(Role, LinkConditions)
+          .optional()
+          .describe('Link rates per role. An entry replaces `default`.'),
         bySlot: z
           .partialRecord(SlotName, LinkConditions)
           .refine((links) => Object.keys(links).length <= 11_000, 'at most 11 000 slots')
-          .optional(),
+          .optional()
+          .describe('Link rates per slot. An entry replaces `byRole` and `default`.'),
       })
-      .optional(),
+      .optional()
+      .describe("Rates of the machines' links. A machine without a matching entry has no limit."),
   })
   .meta({
     id: 'NetworkSpec',
     description:
-      'The network that machines stand in. With one, even an empty one, each has an address of its own and can be partitioned, degraded, and have its clock and disk made worse.',
+      'Network conditions. If set, even to {}, each machine has its own address and supports partition, degrade, clock and disk faults.',
   });
 export type NetworkSpec = z.infer<typeof NetworkSpec>;
 
-/**
- * One way, in ms; the same in both directions. `one` and `other` are slots, or `control-api`, which stands in
- * the first region.
- */
+/** The one-way latency between two nodes. It is the same in both directions. */
 export function latencyBetweenMs({ latencyMs }: NetworkSpec, one: FaultNode, other: FaultNode): number {
   if (typeof latencyMs === 'number') return latencyMs;
   if ('regions' in latencyMs) {
@@ -67,18 +76,18 @@ export function latencyBetweenMs({ latencyMs }: NetworkSpec, one: FaultNode, oth
   return minMs + (maxMs - minMs) * fractionOf(one < other ? `${one} ${other}` : `${other} ${one}`);
 }
 
-/** Slots of each role stand in the regions in turn, so that every region has some of both. */
+/** Assigns the slots of each role to the regions in turn. The control API is in the first region. */
 export function regionOf(regions: readonly AwsRegion[], node: FaultNode): AwsRegion {
   const ordinal = node === controlApiNode ? 1 : Number(node.slice(node.indexOf('-') + 1));
   return regions[(ordinal - 1) % regions.length]!;
 }
 
-/** What the slot's link carries. */
+/** The slot's link rates, or undefined if it has no limits. */
 export function linkOf({ links = {} }: NetworkSpec, role: Role, slot: SlotName): LinkConditions | undefined {
   return links.bySlot?.[slot] ?? links.byRole?.[role] ?? links.default;
 }
 
-/** Evenly spread over [0, 1), and the same for the same text everywhere: FNV-1a, mixed as mulberry32 does. */
+/** Hashes text to a uniform value in [0, 1), using FNV-1a followed by the mulberry32 mixer. */
 function fractionOf(text: string): number {
   let mixed = 0x811c9dc5;
   for (let index = 0; index < text.length; index++) {

@@ -1,4 +1,4 @@
-/** The OpenAPI 3.1 document of the control API, made from the endpoint table. */
+/** Generates the control API's OpenAPI 3.1 document from the endpoint table. */
 import * as z from 'zod';
 import './problem.ts';
 import type { Endpoint } from './endpoint.ts';
@@ -7,7 +7,7 @@ import { endpoints } from './endpoints.ts';
 type Schemas = { [id: string]: Json };
 type Json = string | number | boolean | null | undefined | Json[] | { [key: string]: Json };
 
-/** The whole document; `version` is that of the control API. */
+/** `version` is the control API's version. */
 export function openApiDocument(version: string): { [key: string]: Json } {
   const inputs = inputForms();
   const paths: Record<string, Record<string, Json>> = {};
@@ -21,7 +21,7 @@ export function openApiDocument(version: string): { [key: string]: Json } {
     info: {
       title: 'Skep control API',
       version,
-      description: 'Keeps clusters of BitTorrent nodes: creates them, hears them, heals them.',
+      description: 'Creates, monitors and heals clusters of BitTorrent nodes.',
       license: { name: 'Apache-2.0', identifier: 'Apache-2.0' },
     },
     paths,
@@ -49,7 +49,7 @@ function operationOf(name: string, endpoint: Endpoint, inputs: Schemas): Json {
           },
         }),
     responses: {
-      [String(endpoint.status)]: answerOf(endpoint),
+      [String(endpoint.status)]: responseOf(endpoint),
       default: {
         description: 'A problem document (RFC 9457).',
         content: { 'application/problem+json': { schema: { $ref: '#/components/schemas/Problem' } } },
@@ -58,7 +58,7 @@ function operationOf(name: string, endpoint: Endpoint, inputs: Schemas): Json {
   };
 }
 
-function answerOf(endpoint: Endpoint): Json {
+function responseOf(endpoint: Endpoint): Json {
   if (endpoint.response === 'none') return { description: 'Done.' };
   if (typeof endpoint.response === 'string') {
     return { description: 'Done.', content: { [endpoint.response]: { schema: { type: 'string' } } } };
@@ -81,8 +81,8 @@ function parametersOf(schema: z.ZodObject | undefined, place: 'path' | 'query'):
 const reference = (id: string): string => `#/components/schemas/${id}`;
 
 /**
- * Schemas with an id become references. A spec with defaults has an input form of its own: what may be left
- * out of a request is always there in an answer; `inputs` asks for that form.
+ * Converts a schema to JSON Schema, or to a reference if it has an id. Pass `inputs` to get the request form,
+ * in which fields with defaults are optional.
  */
 function schemaOf(schema: z.ZodType, inputs?: Schemas): Json {
   const id = schema.meta()?.id;

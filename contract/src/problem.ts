@@ -1,4 +1,4 @@
-/** RFC 9457 problem documents: a stable code for programs, a sentence that says what to do for people. */
+/** RFC 9457 problem documents, with a stable code for programs and a message for people. */
 import * as z from 'zod';
 
 export const ProblemCode = z.enum([
@@ -39,9 +39,9 @@ export const Problem = z
     code: ProblemCode,
     /** What went wrong here, and what to do about it. */
     detail: z.string(),
-    /** For `bad-request`: where in the request, and what was expected. */
+    /** For `bad-request`: the invalid fields. */
     issues: z.array(z.object({ path: z.string(), message: z.string() })).optional(),
-    /** For `old-term` and `wrong-generation`: what it is now. */
+    /** For `old-term` and `wrong-generation`: the current term or generation. */
     current: z.number().optional(),
   })
   .meta({ id: 'Problem' });

@@ -5,28 +5,28 @@ import { Generation, MachineName, SlotName } from './identity.ts';
 /** When each step of a redeployment happened, by the control API's clock. Launch steps are those of the latest attempt. */
 export const RedeploymentTimes = z
   .object({
-    /** First request, even if it was refused. */
+    /** The first request arrived, even if it was rejected. */
     askedMs: z.number(),
-    /** Accepted. From here on the old generation is refused, and it is being stopped. */
+    /** The request was accepted. From then on, the control API rejects the old machine and stops it. */
     acceptedMs: z.number(),
-    /** The old machine was proven gone. */
+    /** The old machine was confirmed gone. */
     goneMs: z.number().optional(),
-    /** The launch could begin: the old machine is gone, and the back-off is over. */
+    /** The launch could begin: the old machine was gone and the back-off had expired. */
     launchingMs: z.number().optional(),
-    /** The launcher had made the machine. */
+    /** The launcher created the new machine. */
     launchedMs: z.number().optional(),
     /** The agent's own start time. */
     bootedMs: z.number().optional(),
     joinedMs: z.number().optional(),
     servingMs: z.number().optional(),
-    /** It serves, and the old one is gone. */
+    /** The new machine was serving and the old one was gone. */
     completeMs: z.number().optional(),
     cancelledMs: z.number().optional(),
   })
   .meta({ id: 'RedeploymentTimes' });
 export type RedeploymentTimes = z.infer<typeof RedeploymentTimes>;
 
-/** `serving`: the new machine serves while the old one is not proven gone. */
+/** `serving`: the new machine is serving, but the old one is not yet confirmed gone. */
 export const RedeploymentState = z
   .enum(['stopping', 'launching', 'booting', 'joining', 'serving', 'complete', 'cancelled'])
   .meta({ id: 'RedeploymentState' });
@@ -46,7 +46,7 @@ export const RedeploymentView = z
     term: z.int().min(0),
     /** A slot@generation, `watchdog`, `operator`, or `fault ` and its id. */
     askedBy: z.string(),
-    /** How the death was known, or who wanted it without one. */
+    /** `evidence` and `silence` say how a death was detected. `fault` and `operator` are deliberate. */
     cause: z.enum(['evidence', 'silence', 'fault', 'operator']),
     reason: z.string(),
     state: RedeploymentState,

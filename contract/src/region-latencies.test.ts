@@ -2,13 +2,13 @@ import { describe, expect, it } from 'vitest';
 import { awsRegions, isAwsRegion, regionLatencyMs } from './region-latencies.ts';
 
 describe('latencies between AWS regions', () => {
-  it('are half of what was published', () => {
+  it('are half of the published round-trip times', () => {
     expect(regionLatencyMs('us-east-1', 'us-west-2')).toBeCloseTo(64.419 / 2, 0);
     expect(regionLatencyMs('eu-west-1', 'ap-southeast-2')).toBeCloseTo(255.742 / 2, 0);
     expect(regionLatencyMs('eu-central-1', 'eu-central-1')).toBeLessThan(5);
   });
 
-  it('are there for every pair, the same both ways, and possible at the speed of light in glass', () => {
+  it('are symmetric and physically plausible for every pair', () => {
     for (const one of awsRegions)
       for (const other of awsRegions) {
         const latencyMs = regionLatencyMs(one, other);
@@ -16,11 +16,11 @@ describe('latencies between AWS regions', () => {
         expect(latencyMs).toBeGreaterThan(one === other ? 0.5 : 2);
         expect(latencyMs).toBeLessThan(one === other ? 6 : 250);
       }
-    // Dublin and Sydney are 17 200 km apart; light in glass makes 200 km in a millisecond.
+    // Dublin and Sydney are 17,200 km apart. Light in fibre travels 200 km per millisecond.
     expect(regionLatencyMs('eu-west-1', 'ap-southeast-2')).toBeGreaterThan(17_200 / 200);
   });
 
-  it('are known of all regions that its list names, and a stranger is told which', () => {
+  it('cover 33 regions, which the error for an unknown region lists', () => {
     expect(awsRegions.length).toBe(33);
     expect([...awsRegions].sort()).toEqual([...awsRegions]);
     expect(isAwsRegion('us-east-1')).toBe(true);

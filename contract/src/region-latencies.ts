@@ -1,15 +1,13 @@
 /**
- * How far AWS regions are from each other, as published by cloudping.co, which measures round trips between all of
- * them all the time: the medians (50th percentile) of the year up to July 2025, as
- * https://www.cloudping.co/api/latencies?percentile=p_50&timeframe=1Y gave them and the repository
- * commonwarexyz/monorepo has kept them since 2025-07-17 (examples/estimator/src/p50.json).
+ * Median round-trip times between AWS regions for the year up to July 2025, measured by cloudping.co.
+ * Source: https://www.cloudping.co/api/latencies?percentile=p_50&timeframe=1Y, as saved on 2025-07-17 in the
+ * repository commonwarexyz/monorepo (examples/estimator/src/p50.json).
  *
- * Both directions of a pair were measured and are averaged here. What it measures is a TCP exchange between Lambda
- * functions, which adds some milliseconds: so a region's own figure is a few ms, where two instances in one zone
- * are below 1 ms apart.
+ * Each value is the average of both directions. The site measures TCP exchanges between Lambda functions,
+ * which adds a few milliseconds. Real instances in one zone are less than 1 ms apart.
  */
 
-/** Round trips in ms: a row holds those to the regions above it, its own last. */
+/** Each row lists the times to the regions above it, followed by the time within its own region. */
 const roundTripsMs = {
   'af-south-1': [4.5],
   'ap-east-1': [350.3, 2.8],
@@ -104,7 +102,7 @@ const roundTripsMs = {
 
 export type AwsRegion = keyof typeof roundTripsMs;
 
-/** The regions that figures are known of, sorted by name. */
+/** The regions with latency data, sorted by name. */
 export const awsRegions = Object.keys(roundTripsMs) as readonly AwsRegion[];
 
 const ordinals: ReadonlyMap<string, number> = new Map(awsRegions.map((region, ordinal) => [region, ordinal]));
@@ -113,10 +111,7 @@ export function isAwsRegion(name: string): name is AwsRegion {
   return ordinals.has(name);
 }
 
-/**
- * One way between machines in two regions, or in one, in ms: half of the round trip. Throws RangeError where a
- * region is none of `awsRegions`.
- */
+/** The one-way latency between two regions: half the round trip. Throws RangeError for an unknown region. */
 export function regionLatencyMs(one: string, other: string): number {
   const [low, high] = [ordinalOf(one), ordinalOf(other)].sort((a, b) => a - b) as [number, number];
   const row: readonly number[] = roundTripsMs[awsRegions[high]!];
@@ -126,6 +121,6 @@ export function regionLatencyMs(one: string, other: string): number {
 function ordinalOf(region: string): number {
   const ordinal = ordinals.get(region);
   if (ordinal === undefined)
-    throw new RangeError(`no latencies are known of ${region}; choose one of ${awsRegions.join(', ')}`);
+    throw new RangeError(`no latency data for ${region}; choose one of ${awsRegions.join(', ')}`);
   return ordinal;
 }

@@ -1,4 +1,4 @@
-/** What bootstrap nodes and the control API say to each other about leadership. */
+/** Ring configurations, and the lease and redeployment requests that bootstrap nodes send. */
 import type * as core from '@skep/p2p-core/ring';
 import * as z from 'zod';
 import { Address, Generation, MachineId, SlotName, Term } from './identity.ts';
@@ -24,7 +24,7 @@ export type LeaseRequest = z.infer<typeof LeaseRequest>;
 export const LeaseAnswer = z
   .discriminatedUnion('granted', [
     z.object({ granted: z.literal(true), term: Term, durationMs: z.number() }),
-    /** `term` is that of the lease as it stands. */
+    /** `term` is the term of the current lease. */
     z.object({ granted: z.literal(false), term: z.int().min(0) }),
   ])
   .meta({ id: 'LeaseAnswer' });
@@ -36,14 +36,14 @@ export const RedeploymentRequest = z
     generation: Generation,
     term: Term,
     reason: z.string().max(200),
-    /** `silence` may be refused while the control API still hears the machine itself. */
+    /** The control API may reject `silence` if it still receives the machine's reports. */
     cause: z.enum(['evidence', 'silence']).default('evidence'),
-    /** Of a silence: how long it had lasted when this was asked. */
+    /** For `silence`: how long the machine had been silent at the time of the request. */
     silentMs: z.number().min(0).optional(),
   })
   .meta({
     id: 'RedeploymentRequest',
     description:
-      'Asks that the dead generation of a slot be replaced. Only the lease holder of this term is heard.',
+      'A request to replace a dead machine. Only the lease holder of the current term may send it.',
   });
 export type RedeploymentRequest = z.infer<typeof RedeploymentRequest>;

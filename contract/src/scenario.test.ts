@@ -1,13 +1,14 @@
-/** Scenarios as people write them: what units come to, and what is said of mistakes. */
+/** Tests parsing and error messages for scenario files. */
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { ClusterSpec } from './cluster.ts';
+import { fileField, sayTime } from './file-form.ts';
 import { Duration, Rate, Size } from './quantities.ts';
 import { Scenario, scenarioJsonSchema } from './scenario.ts';
 import { scenarioIssues } from './scenario-issues.ts';
-import { sayTime, spokenField } from './spoken.ts';
 
-const least = {
-  name: 'least',
+const minimal = {
+  name: 'minimal',
   content: [{ name: 'a.bin', bytes: '1 MiB' }],
   expect: { downloads: { within: '1m' } },
 };
@@ -44,12 +45,12 @@ describe('quantities', () => {
     [Duration, '-1s'],
     [Duration, '1m30s'],
     [Duration, '1e3s'],
-  ])('%#: %s is refused with an example', (schema, text) => {
+  ])('%#: rejects %s and shows an example', (schema, text) => {
     const { error } = schema.safeParse(text);
     expect(error?.issues[0]?.message).toMatch(/^Write a (size|rate|time)/);
   });
 
-  it('times are said so that they read back', () => {
+  it('parses formatted times back to the same value', () => {
     fc.assert(
       fc.property(fc.nat(10_000_000), (ms) => {
         expect(Duration.parse(sayTime(ms))).toBe(ms);
@@ -64,14 +65,14 @@ describe('quantities', () => {
     ['bytes', 'bytes'],
     ['lossRate', 'lossRate'],
   ])('%s is written %s', (key, name) => {
-    expect(spokenField(key).name).toBe(name);
+    expect(fileField(key).name).toBe(name);
   });
 });
 
 describe('a scenario', () => {
-  it('has every default filled in, in the form of programs', () => {
-    expect(Scenario.parse(least)).toEqual({
-      name: 'least',
+  it('fills in all defaults', () => {
+    expect(Scenario.parse(minimal)).toEqual({
+      name: 'minimal',
       cluster: expect.objectContaining({
         bootstrap: 3,
         peers: 5,
@@ -87,9 +88,9 @@ describe('a scenario', () => {
     });
   });
 
-  it('turns every unit of cluster, network, timeline and simulation', () => {
+  it('converts units in cluster, network, timeline and sim', () => {
     const plan = Scenario.parse({
-      ...least,
+      ...minimal,
       cluster: { grace: '4s', upload: '8 Mbit/s' },
       network: {
         latency: { min: '5ms', max: '40ms' },
@@ -126,15 +127,20 @@ describe('a scenario', () => {
   const fault = (fields: object) => ({ network: {}, timeline: [{ at: '1s', fault: fields }] });
 
   it.each<[string, object, string, RegExp]>([
-    ['a field that is none', { clusters: {} }, 'clusters', /no field clusters here/],
-    ['a program’s field', { cluster: { graceMs: 4 } }, 'cluster.graceMs', /write grace, and the unit/],
-    ['a value too small', { cluster: { grace: '1ms' } }, 'cluster.grace', /^The least is 500ms\.$/],
-    ['a value too big', { cluster: { peers: 10_001 } }, 'cluster.peers', /^The most is 10000\.$/],
-    ['a missing field', { expect: { downloads: {} } }, 'expect.downloads.within', /must be given/],
-    ['nothing expected', { expect: {} }, 'expect', /cannot fail/],
-    ['nothing expected in truth', { expect: { invariants: false } }, 'expect', /cannot fail/],
-    ['healing from nothing', { expect: { healed: { within: '1s' } } }, 'expect.healed', /no fault/],
-    ['downloads of nothing', { content: [] }, 'expect.downloads', /add content/],
+    ['an unknown field', { clusters: {} }, 'clusters', /no field clusters here/],
+    ['an API field name', { cluster: { graceMs: 4 } }, 'cluster.graceMs', /write grace, and add the unit/],
+    ['a value too small', { cluster: { grace: '1ms' } }, 'cluster.grace', /^The minimum is 500ms\.$/],
+    ['a value too big', { cluster: { peers: 10_001 } }, 'cluster.peers', /^The maximum is 10000\.$/],
+    ['a missing field', { expect: { downloads: {} } }, 'expect.downloads.within', /is required/],
+    ['no expectations', { expect: {} }, 'expect', /cannot fail/],
+    ['only disabled expectations', { expect: { invariants: false } }, 'expect', /cannot fail/],
+    [
+      'expected healing without a fault',
+      { expect: { healed: { within: '1s' } } },
+      'expect.healed',
+      /no fault/,
+    ],
+    ['expected downloads without content', { content: [] }, 'expect.downloads', /add content/],
     [
       'a bound without links',
       { expect: { lastFinisher: { timesBound: 2 } } },
@@ -142,43 +148,43 @@ describe('a scenario', () => {
       /links/,
     ],
     ['a run longer than its limit', { for: '11m' }, 'for', /limit/],
-    ['a time after the end', { content: [{ ...least.content[0], at: '11m' }] }, 'content[0].at', /limit/],
+    ['a time after the end', { content: [{ ...minimal.content[0], at: '11m' }] }, 'content[0].at', /limit/],
     [
-      'a range the wrong way',
+      'a reversed range',
       { network: { latency: { min: '2ms', max: '1ms' } } },
       'network.latency',
-      /^Min is at most max\.$/,
+      /^Min must not exceed max\.$/,
     ],
-    ['no latency at all', { network: { latency: 'far' } }, 'network.latency', /Write a time/],
+    ['an invalid latency', { network: { latency: 'far' } }, 'network.latency', /Write a time/],
     [
       'more seeds than peers',
-      { content: [{ ...least.content[0], seeds: 6 }] },
+      { content: [{ ...minimal.content[0], seeds: 6 }] },
       'content[0].seeds',
       /5 peers/,
     ],
     [
-      'a seed that comes later',
-      { content: [{ ...least.content[0], seeds: ['peer-6'] }] },
+      'a seed that does not exist at the start',
+      { content: [{ ...minimal.content[0], seeds: ['peer-6'] }] },
       'content[0].seeds',
       /peer-6/,
     ],
     [
-      'a leech that never comes',
-      { content: [{ ...least.content[0], leeches: ['peer-9'] }] },
+      'an unknown leech',
+      { content: [{ ...minimal.content[0], leeches: ['peer-9'] }] },
       'content[0].leeches',
       /peer-9/,
     ],
     [
       'more seeds and leeches than peers',
-      { content: [{ ...least.content[0], seeds: 2, leeches: 4 }], timeline: [{ at: '1s', addPeers: 1 }] },
+      { content: [{ ...minimal.content[0], seeds: 2, leeches: 4 }], timeline: [{ at: '1s', addPeers: 1 }] },
       'content[0].leeches',
-      /^3 peers are left that do not seed it/,
+      /^Only 3 peers are not seeds/,
     ],
     [
-      'seeds alone',
-      { content: [{ ...least.content[0], seeds: 5 }] },
+      'content without leeches',
+      { content: [{ ...minimal.content[0], seeds: 5 }] },
       'content[0].leeches',
-      /^Nobody downloads it/,
+      /^No peer downloads this file/,
     ],
     [
       'a fault that outlasts the run',
@@ -187,36 +193,41 @@ describe('a scenario', () => {
       /limit/,
     ],
     [
-      'two contents of a name',
-      { content: [least.content[0], least.content[0]] },
+      'duplicate content names',
+      { content: [minimal.content[0], minimal.content[0]] },
       'content[1].name',
-      /^Another content/,
+      /^Another file/,
     ],
-    ['a path as name', { content: [{ name: '../x', bytes: 1 }] }, 'content[0].name', /^Letters/],
     [
-      'two things at once',
+      'a path as a content name',
+      { content: [{ name: '../x', bytes: 1 }] },
+      'content[0].name',
+      /^Use 1 to 100 letters/,
+    ],
+    [
+      'a timeline entry with two actions',
       { timeline: [{ at: '1s', addPeers: 1, addContent: 'a.bin' }] },
       'timeline[0]',
-      /one thing/,
+      /one action/,
     ],
-    ['nothing at a time', { timeline: [{ at: '1s' }] }, 'timeline[0]', /one thing/],
+    ['a timeline entry without an action', { timeline: [{ at: '1s' }] }, 'timeline[0]', /one action/],
     ['unknown content', { timeline: [{ at: '1s', addContent: 'b' }] }, 'timeline[0].addContent', /named b/],
     ['an unknown fault', fault({ kind: 'flood', nodes: 'peer' }), 'timeline[0].fault.kind', /crash/],
     ['an unknown node', fault({ kind: 'crash', nodes: 'queen' }), 'timeline[0].fault.nodes', /name a slot/i],
     [
-      'a slot beyond the cluster',
+      'a slot that does not exist',
       fault({ kind: 'crash', nodes: 'peer-6' }),
       'timeline[0].fault.nodes',
       /no peer-6/,
     ],
     [
-      'index nodes that nobody asked for',
+      'an index slot in a cluster without index nodes',
       fault({ kind: 'crash', nodes: 'index-1' }),
       'timeline[0].fault.nodes',
       /no index-1/,
     ],
     [
-      'more than there are',
+      'selecting more nodes than exist',
       fault({ kind: 'crash', nodes: { some: 9, of: 'peer' } }),
       'timeline[0].fault.nodes',
       /only 5/,
@@ -227,45 +238,62 @@ describe('a scenario', () => {
       'timeline[0].fault',
       /delay, lossRate/,
     ],
-    ['a fault for ever', fault({ kind: 'pause', nodes: 'peer' }), 'timeline[0].fault.for', /must be given/],
     [
-      'a fault of paths without a network',
+      'a pause without a duration',
+      fault({ kind: 'pause', nodes: 'peer' }),
+      'timeline[0].fault.for',
+      /is required/,
+    ],
+    [
+      'a network fault without a network',
       { timeline: [{ at: '1s', fault: { kind: 'degrade', nodes: 'peer', delay: '1ms', for: '1s' } }] },
       'timeline[0].fault.kind',
       /network/,
     ],
-  ])('is refused for %s', (_what, fields, field, sentence) => {
-    const { error } = Scenario.safeParse({ ...least, ...fields });
+  ])('is rejected for %s', (_what, fields, field, sentence) => {
+    const { error } = Scenario.safeParse({ ...minimal, ...fields });
     const issues = scenarioIssues(error!).map(({ path, message }) => ({ field: dotted(path), message }));
     expect(issues).toContainEqual({ field, message: expect.stringMatching(sentence) });
   });
 
-  it('index nodes may be named, each, all, and by chance', () => {
+  it('can select index nodes by slot, by role and at random', () => {
     const timeline = ['index-2', 'index', { some: 2, of: 'index' }].map((nodes) => ({
       at: '1s',
       fault: { kind: 'crash', nodes },
     }));
-    expect(Scenario.safeParse({ ...least, cluster: { index: 2 }, timeline }).success).toBe(true);
+    expect(Scenario.safeParse({ ...minimal, cluster: { index: 2 }, timeline }).success).toBe(true);
   });
 
-  it('peers that come later may be named', () => {
+  it('can select peers that are added later', () => {
     const timeline = [
       { at: '1s', addPeers: 1 },
       { at: '2s', fault: { kind: 'crash', nodes: 'peer-6' } },
     ];
-    expect(Scenario.safeParse({ ...least, timeline }).success).toBe(true);
+    expect(Scenario.safeParse({ ...minimal, timeline }).success).toBe(true);
   });
 
-  it('never throws, whatever a file holds', () => {
+  it('validates arbitrary input without throwing', () => {
     fc.assert(
       fc.property(fc.object({ maxDepth: 4 }), (object) => {
-        const { error } = Scenario.safeParse({ ...least, ...object });
+        const { error } = Scenario.safeParse({ ...minimal, ...object });
         if (error !== undefined) expect(scenarioIssues(error).length).toBeGreaterThan(0);
       }),
     );
   });
 
-  it('has a JSON Schema in the words of the file', () => {
+  it('describes every field for the reference docs', () => {
+    const missing: string[] = [];
+    JSON.stringify([scenarioJsonSchema(), ClusterSpec.toJSONSchema()], (key, value) => {
+      if (key === 'properties')
+        missing.push(
+          ...Object.keys(value).filter((name) => /^(Default|$)/.test(value[name].description ?? '')),
+        );
+      return value;
+    });
+    expect(missing).toEqual([]);
+  });
+
+  it('has a JSON Schema with the field names used in files', () => {
     const text = JSON.stringify(scenarioJsonSchema());
     for (const word of ['"grace"', '"within"', '|leader|', '"latency"', 'Mbit']) expect(text).toContain(word);
     expect(text).not.toMatch(/"\w+(Ms|BytesPerSecond)"/);

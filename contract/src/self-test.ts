@@ -1,16 +1,16 @@
-/** A node's own tests of what it stands in: what a test run has every serving node do, and what comes back. */
+/** Self-tests, in which every serving node checks its environment. */
 import * as z from 'zod';
 import { Generation, SlotName } from './identity.ts';
 
-/** Names a test run. */
+/** Identifies a self-test run. */
 export const SelfTestId = z.string().regex(/^[0-9a-f]{16}$/);
 
-/** One check of one node. `skipped` says in `detail` why it has nothing to check. */
+/** The result of one check on one node. */
 export const SelfTestCheck = z
   .object({
     name: z.enum(['ring', 'dht', 'transfer', 'disk', 'clock']),
     outcome: z.enum(['passed', 'failed', 'skipped']),
-    /** What was measured, or what failed, in a sentence. */
+    /** The measurement, the error, or the reason for skipping the check. */
     detail: z.string().max(400),
     tookMs: z.number().min(0).max(86_400_000),
   })
@@ -19,7 +19,7 @@ export type SelfTestCheck = z.infer<typeof SelfTestCheck>;
 
 const Checks = z.array(SelfTestCheck).max(16);
 
-/** What a node tells of a test run that it has done its part of. */
+/** A node's report after it has finished its checks. */
 export const SelfTestReport = z.strictObject({ id: SelfTestId, checks: Checks.min(1) });
 export type SelfTestReport = z.infer<typeof SelfTestReport>;
 
@@ -34,23 +34,23 @@ export const SelfTestResult = z
   .meta({ id: 'SelfTestResult' });
 export type SelfTestResult = z.infer<typeof SelfTestResult>;
 
-/** The tests of all nodes that served when they were asked for. */
+/** Covers all nodes that were serving when the run started. */
 export const SelfTestRun = z
   .object({
     id: SelfTestId,
     state: z.enum(['running', 'done']),
     startedAtMs: z.number(),
-    /** Who has not reported by then is missing. */
+    /** Nodes that have not reported by this time count as `missing`. */
     untilMs: z.number(),
     /** How many nodes are tested. */
     nodes: z.int().min(0),
-    /** By role and ordinal; of a run that is done, one for every node. */
+    /** Sorted by role and slot number. A finished run has one result per node. */
     results: z.array(SelfTestResult),
   })
   .meta({ id: 'SelfTestRun', description: 'One run of the self-tests of a cluster.' });
 export type SelfTestRun = z.infer<typeof SelfTestRun>;
 
-/** Whether a run is done, with every node having passed. */
+/** True if the run has finished and every node passed. */
 export function hasPassed({ state, results }: SelfTestRun): boolean {
   return state === 'done' && results.every(({ outcome }) => outcome === 'passed');
 }

@@ -20,7 +20,7 @@ it.each([
   ['192.168.255.132', 'subnet-c'],
   ['192.168.255.254', 'subnet-c'],
   ['::1', undefined],
-])('%s may be a machine’s address in %s', (address, subnetId) => {
+])('maps the address %s to the subnet %s', (address, subnetId) => {
   expect(subnetOf(address, subnets)?.subnetId).toBe(subnetId);
 });
 
@@ -30,7 +30,7 @@ it.each([
   ['10.0.1.9/28', '10.0.1.4', 11],
   ['255.255.255.0/24', '255.255.255.4', 251],
   ['10.0.1.0/30', '10.0.1.4', 0],
-])('the machines of %s have addresses from %s, %i of them', (cidr, first, count) => {
+])('the host range of %s starts at %s and has %i addresses', (cidr, first, count) => {
   const range = hostRange(cidr);
   expect([ipv4Text(range.first), range.count]).toEqual([first, count]);
 });

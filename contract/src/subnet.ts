@@ -1,4 +1,4 @@
-/** Subnets in which machines stand, and arithmetic on their addresses. A slot's address lies in one, which gives its zone. */
+/** Subnets for machines. A slot's address determines its subnet and therefore its zone. */
 import * as z from 'zod';
 import { ipv4Number, ipv4Range } from './ipv4.ts';
 
@@ -9,11 +9,11 @@ export const NodeSubnet = z.object({
 });
 export type NodeSubnet = z.infer<typeof NodeSubnet>;
 
-/** The network's own address, the router's, the resolver's and one kept for later are the first four; the last is the broadcast's. */
+/** AWS reserves the first four addresses of a subnet and the last one. */
 const reservedFirst = 4;
 const reservedLast = 1;
 
-/** The addresses of a subnet that machines may have: the first, and how many there are. */
+/** The range of a subnet's addresses that machines can use. */
 export function hostRange(cidr: string): { readonly first: number; readonly count: number } {
   const { first, last } = ipv4Range(cidr);
   return {
@@ -22,7 +22,7 @@ export function hostRange(cidr: string): { readonly first: number; readonly coun
   };
 }
 
-/** The subnet among whose hosts an IPv4 address is; undefined if there is none. */
+/** Finds the subnet whose host range contains an IPv4 address. */
 export function subnetOf(address: string, subnets: readonly NodeSubnet[]): NodeSubnet | undefined {
   const number = ipv4Number(address);
   return subnets.find(({ cidr }) => {

@@ -13,15 +13,15 @@ export const TorrentHolding = z
     uploadRate: z.number(),
     downloadedBytes: z.number(),
     uploadedBytes: z.number(),
-    /** Downloaded again or beyond need. */
+    /** Duplicate or unneeded bytes that were downloaded. */
     wastedBytes: z.number(),
     peers: z.int(),
-    /** From the command to the last verified piece. */
+    /** Time from the `hold-torrent` command to the last verified piece. */
     seconds: z.number().optional(),
     /** Milliseconds from the command to the first peer that a DHT lookup found. */
     firstPeerMs: z.number().optional(),
-    /** SHA-256 of the content laid end to end, read back from disk once complete. */
+    /** SHA-256 of the concatenated files, read from disk after the download. */
     sha256: z.string().max(64).optional(),
   })
-  .meta({ id: 'TorrentHolding', description: 'One torrent as one node holds it.' });
+  .meta({ id: 'TorrentHolding', description: 'The state of one torrent on one node.' });
 export type TorrentHolding = z.infer<typeof TorrentHolding>;
