@@ -1,7 +1,7 @@
 /** An agent's configuration, its reports, and the commands that it receives in response. */
 import * as z from 'zod';
 import { Conditions } from './conditions.ts';
-import { FaultId, mostFaults } from './fault-id.ts';
+import { FaultId, maxFaults } from './fault-id.ts';
 import {
   Address,
   ClusterName,
@@ -132,7 +132,7 @@ const SetConditions = z.object({
     .array(
       z.object({ id: FaultId, conditions: Conditions, forMs: z.number().min(0), ageMs: z.number().min(0) }),
     )
-    .max(mostFaults),
+    .max(maxFaults),
 });
 export type SetConditions = z.infer<typeof SetConditions>;
 

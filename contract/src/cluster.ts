@@ -28,7 +28,7 @@ export const MachinePlacement = z
 export type MachinePlacement = z.infer<typeof MachinePlacement>;
 
 /** Max bootstrap slots per cluster, including slots added later. */
-export const mostBootstrap = 100;
+export const maxBootstrap = 100;
 
 export const ClusterSpec = z
   .strictObject({
@@ -36,7 +36,7 @@ export const ClusterSpec = z
     bootstrap: z
       .int()
       .min(1)
-      .max(mostBootstrap)
+      .max(maxBootstrap)
       .default(3)
       .describe('Number of bootstrap nodes. Prefer an odd number, because elections need a majority.'),
     index: z

@@ -2,15 +2,15 @@
 import type * as core from '@skep/p2p-core/host';
 import * as z from 'zod';
 
-export const longestDelayMs = 600_000;
+export const maxDelayMs = 600_000;
 /** More than the largest possible cluster, including its control API. */
-export const mostRemotes = 11_000;
+export const maxRemotes = 11_000;
 
 /** A schema for every field of `T`. The compiler reports fields that are missing or do not fit. */
 type Fields<T> = { [K in keyof Required<T>]: z.ZodType<T[K]> };
 
 const Rate = z.number().min(0).max(1);
-const DelayMs = z.number().min(0).max(longestDelayMs);
+const DelayMs = z.number().min(0).max(maxDelayMs);
 const BytesPerSecond = z.number().min(1).max(1e12);
 
 export const LinkConditions = z.strictObject({
@@ -41,7 +41,7 @@ export const PathConditions = z.strictObject({
     z
       .array(z.union([z.ipv4(), z.ipv6()]))
       .min(1)
-      .max(mostRemotes)
+      .max(maxRemotes)
       .readonly(),
   ]),
   ...PathImpairments.shape,
@@ -70,7 +70,7 @@ export const SkewMs = z.number().min(-31_536_000_000).max(31_536_000_000);
 export const Conditions = z
   .strictObject({
     link: LinkConditions.optional(),
-    paths: z.array(PathConditions).max(mostRemotes).readonly().optional(),
+    paths: z.array(PathConditions).max(maxRemotes).readonly().optional(),
     clock: z.strictObject({ skewMs: SkewMs.optional() } satisfies Fields<core.ClockConditions>).optional(),
     disk: DiskConditions.optional(),
   } satisfies Fields<core.Conditions>)

@@ -4,4 +4,4 @@ import * as z from 'zod';
 export const FaultId = z.string().regex(/^[0-9]{1,9}$/);
 
 /** How many faults may be active in a cluster at once. */
-export const mostFaults = 1_000;
+export const maxFaults = 1_000;

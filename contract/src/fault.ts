@@ -3,7 +3,7 @@
  * A fault with a duration expires automatically.
  */
 import * as z from 'zod';
-import { DiskConditions, LinkConditions, mostRemotes, PathImpairments, SkewMs } from './conditions.ts';
+import { DiskConditions, LinkConditions, maxRemotes, PathImpairments, SkewMs } from './conditions.ts';
 import { FaultId } from './fault-id.ts';
 import { SlotName } from './identity.ts';
 
@@ -23,9 +23,9 @@ export type FaultNode = z.infer<typeof FaultNode>;
 const Slots = z
   .array(SlotName)
   .min(1)
-  .max(mostRemotes)
+  .max(maxRemotes)
   .describe('The affected nodes. This fault does not support the control API.');
-const Nodes = z.array(FaultNode).min(1).max(mostRemotes).describe('The affected nodes.');
+const Nodes = z.array(FaultNode).min(1).max(maxRemotes).describe('The affected nodes.');
 /** One day. Permanent conditions belong in the cluster's network spec. */
 const maxDurationMs = 86_400_000;
 const ForMs = z.int().min(1).max(maxDurationMs).describe('Duration of the fault.');

@@ -100,13 +100,13 @@ function describe(schema: z.ZodType, quantity: unknown): string | undefined {
 }
 
 function formatQuantity(value: number, quantity: unknown): string {
-  if (quantity === Duration || quantity === SignedDuration) return sayTime(value);
+  if (quantity === Duration || quantity === SignedDuration) return formatTime(value);
   if (quantity === Rate) return `${value} B/s`;
   return quantity === Size ? `${value} B` : String(value);
 }
 
 /** Formats a time in the largest unit that divides it evenly: 90000 becomes `90s`. */
-export function sayTime(ms: number): string {
+export function formatTime(ms: number): string {
   if (ms !== 0 && ms % 3_600_000 === 0) return `${ms / 3_600_000}h`;
   if (ms !== 0 && ms % 60_000 === 0) return `${ms / 60_000}m`;
   return ms % 1_000 === 0 ? `${ms / 1_000}s` : `${ms}ms`;

@@ -2,7 +2,7 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ClusterSpec } from './cluster.ts';
-import { fileField, sayTime } from './file-form.ts';
+import { fileField, formatTime } from './file-form.ts';
 import { Duration, Rate, Size } from './quantities.ts';
 import { Scenario, scenarioJsonSchema } from './scenario.ts';
 import { scenarioIssues } from './scenario-issues.ts';
@@ -53,7 +53,7 @@ describe('quantities', () => {
   it('parses formatted times back to the same value', () => {
     fc.assert(
       fc.property(fc.nat(10_000_000), (ms) => {
-        expect(Duration.parse(sayTime(ms))).toBe(ms);
+        expect(Duration.parse(formatTime(ms))).toBe(ms);
       }),
     );
   });

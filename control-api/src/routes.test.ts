@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { Script } from 'node:vm';
-import { ClusterSpec, endpoints, mostBootstrap, Problem } from '@skep/contract';
+import { ClusterSpec, endpoints, maxBootstrap, Problem } from '@skep/contract';
 import { encodeMetainfo, parseInfo } from '@skep/p2p-core/metainfo';
 import { checkConfiguration } from '@skep/p2p-core/ring';
 import { encodeBencode } from '@skep/p2p-core/wire';
@@ -286,8 +286,8 @@ describe('a cluster that is asked for', () => {
       })),
     });
     const takes = (bootstrap: number) => ClusterSpec.safeParse({ name: 'bees', bootstrap }).success;
-    expect([takes(mostBootstrap), takes(mostBootstrap + 1)]).toEqual([true, false]);
-    expect(() => checkConfiguration(ringOf(mostBootstrap))).not.toThrow();
+    expect([takes(maxBootstrap), takes(maxBootstrap + 1)]).toEqual([true, false]);
+    expect(() => checkConfiguration(ringOf(maxBootstrap))).not.toThrow();
   });
 });
 

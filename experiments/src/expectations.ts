@@ -3,7 +3,7 @@
  * `undecided` may become either; what is decided stays so.
  */
 import type { ExpectationOutcome, Expectations, RunnerName, Verdict } from '@skep/contract';
-import { sayTime } from '@skep/contract';
+import { formatTime } from '@skep/contract';
 import type { Spread } from './downloads.ts';
 import type { HealingWatch } from './healing-watch.ts';
 
@@ -72,7 +72,7 @@ function downloadsComplete({ withinMs, share }: { withinMs: number; share: numbe
         pending += open;
         leeches += count;
       }
-      const detail = `${inTime} of ${leeches} downloads complete within ${sayTime(withinMs)}${
+      const detail = `${inTime} of ${leeches} downloads complete within ${formatTime(withinMs)}${
         wrong > 0 ? `; ${wrong} have another SHA-256 than the original` : ''
       }${share < 1 ? `; ${Math.round(share * 100)} % are enough` : ''}`;
       if (failed || wrong > 0) return { outcome: 'failed', detail };
@@ -87,7 +87,7 @@ function clusterHealed({ withinMs }: { withinMs: number }): Expectation {
   return {
     name: 'healed',
     look({ nowMs, timelineDone, healing, lacking }) {
-      const within = `within ${sayTime(withinMs)} of the last fault's end`;
+      const within = `within ${formatTime(withinMs)} of the last fault's end`;
       if (!timelineDone || healing.lastEndMs === undefined) {
         return { outcome: 'undecided', detail: 'the faults are not over' };
       }

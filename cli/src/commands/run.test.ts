@@ -149,7 +149,7 @@ describe('what cannot be run', { timeout: 60_000 }, () => {
       small.replace('grace: 2s', 'grace: 1ms'),
       [],
       2,
-      /:3: cluster\.grace: The least is 500ms/,
+      /:3: cluster\.grace: The minimum is 500ms/,
     ],
     [
       'a misspelt field',

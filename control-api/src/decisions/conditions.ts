@@ -12,7 +12,7 @@ import {
   type FaultNode,
   latencyBetweenMs,
   linkOf,
-  longestDelayMs,
+  maxDelayMs,
   type NetworkSpec,
   type PathConditions,
 } from '@skep/contract';
@@ -198,7 +198,7 @@ function nonEmpty({ link = {}, paths = [] }: Pick<Conditions, 'link' | 'paths'>)
 
 function bothWays(path: Path): Path {
   const twice = (amount: number | undefined) =>
-    amount === undefined ? undefined : Math.min(amount * 2, longestDelayMs);
+    amount === undefined ? undefined : Math.min(amount * 2, maxDelayMs);
   const either = (rate: number | undefined) => (rate === undefined ? undefined : 1 - (1 - rate) ** 2);
   return withoutAbsent({
     ...path,

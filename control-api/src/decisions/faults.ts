@@ -3,7 +3,7 @@
  * others change nothing but a row, from which the machines' standing commands are derived. Every fault has its
  * end in its row, so that whoever comes after a crash of the control API ends it.
  */
-import { controlApiNode, type Fault, type FaultNode, mostFaults } from '@skep/contract';
+import { controlApiNode, type Fault, type FaultNode, maxFaults } from '@skep/contract';
 import {
   type Change,
   type ClusterState,
@@ -141,7 +141,7 @@ function refusalOf(state: ClusterState, ask: FaultAsk): Refused | undefined {
   const unknown = named.find((node) => node !== controlApiNode && !slots.has(node));
   if (unknown !== undefined) return refuse('node-not-found', `${about.name} has no slot ${unknown}`);
   const active = [...state.faults.values()].filter((row) => row.state === 'active').length;
-  if (active >= mostFaults) {
+  if (active >= maxFaults) {
     return impossible(`${about.name} is under ${active} faults already: wait for one to end, or end one`);
   }
   const namesControlApi = named.includes(controlApiNode);

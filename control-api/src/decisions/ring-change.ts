@@ -18,7 +18,7 @@ import {
   type ClusterSpec,
   formatMachineId,
   type MachineId,
-  mostBootstrap,
+  maxBootstrap,
   type NewNode,
   type Report,
   type RingConfiguration,
@@ -86,7 +86,7 @@ export function decideAddNode(
   }
   const underWay = changing(state);
   if (underWay !== undefined) return underWay;
-  if (ring.members.length >= mostBootstrap) {
+  if (ring.members.length >= maxBootstrap) {
     return refuse('ring-size', `${about.name} has ${ring.members.length} bootstrap slots: no ring is larger`);
   }
   const { ordinal, next: numbered } = takeOrdinal(about, 'bootstrap');
