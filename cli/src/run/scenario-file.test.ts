@@ -19,7 +19,7 @@ describe('scenario files', () => {
 
   it.each([
     ['name: a\nexpect: [', /^s\.yaml:2: /],
-    ['name: ab\nexpect: {}\n', /^s\.yaml:2: expect: A scenario that expects nothing/],
+    ['name: ab\nexpect: {}\n', /^s\.yaml:2: expect: A scenario without expectations/],
     ['name: ab\n', /^s\.yaml:1: expect: This field is required|^s\.yaml:1: expect: /],
     ['name: ab\nname: ac\n', /^s\.yaml:2: .*unique/],
     [
