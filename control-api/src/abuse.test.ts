@@ -1,4 +1,7 @@
-/** What one machine's token allows: neither to fill the journal or the memory, nor to speak as another role. */
+/**
+ * A hostile agent with a valid token must not be able to fill the journal, exhaust memory or impersonate a
+ * role.
+ */
 import type { AgentEvent } from '@skep/contract';
 import { beforeEach, expect, it } from 'vitest';
 import { createWorld, type PretendedAgent, viewerToken, type World } from './testing/world.ts';
@@ -19,7 +22,7 @@ beforeEach(async () => {
 const events = () =>
   world.client(viewerToken).listEvents({ params: { cluster: 'bees' }, query: { limit: 1_000 } });
 
-it('a machine that tells without end adds little to the journal, and can tell again later', async () => {
+it('limits the journal space of one machine and accepts its events again later', async () => {
   const data = Object.fromEntries(Array.from({ length: 20 }, (_, key) => [`k${key}`, 'x'.repeat(400)]));
   let taken = 0;
   for (let round = 0; round < 20; round++) {
@@ -34,7 +37,7 @@ it('a machine that tells without end adds little to the journal, and can tell ag
   expect((await peer.report('serving', { events: [event] })).eventsTaken).toBe(taken + 1);
 });
 
-it('a machine has room for a few thousand small events at once, and no more', async () => {
+it('accepts a burst of only a few thousand small events', async () => {
   let taken = 0;
   for (let round = 0; round < 100; round++) {
     const told = Array.from({ length: 100 }, (_, index): AgentEvent => {
@@ -46,7 +49,7 @@ it('a machine has room for a few thousand small events at once, and no more', as
   expect(taken).toBeLessThan(3_000);
 });
 
-it('a machine that is refused again and again adds little to the journal', async () => {
+it('limits the refusal events that one machine causes', async () => {
   await leader.acquire(2);
   for (let round = 0; round < 2_000; round++) await leader.acquire(1).catch(() => undefined);
   const { length } = (await events()).filter(({ kind }) => kind === 'lease-refused');
@@ -54,7 +57,7 @@ it('a machine that is refused again and again adds little to the journal', async
   expect(length).toBeLessThan(600);
 });
 
-it('a peer is no source of the ring’s events, shows no term, and has nobody replaced', async () => {
+it('does not accept ring events, terms or redeployment requests from a peer', async () => {
   const forged = ['elected', 'agent-lease-granted', 'member-dead', 'downloaded'].map(
     (kind, index): AgentEvent => ({ sequence: index + 1, lamport: 1, kind, data: {} }),
   );
@@ -68,7 +71,7 @@ it('a peer is no source of the ring’s events, shows no term, and has nobody re
   expect(await events()).toHaveLength(before);
 });
 
-it('a report of very many fields is refused before each is checked', async () => {
+it('rejects a report with too many fields before validating them', async () => {
   const data = Object.fromEntries(Array.from({ length: 60_000 }, (_, at) => [`k${at}`, at]));
   const event = { sequence: 1, lamport: 1, kind: 'noise', data } as unknown as AgentEvent;
   await expect(peer.report('serving', { events: [event] })).rejects.toMatchObject({
@@ -76,7 +79,7 @@ it('a report of very many fields is refused before each is checked', async () =>
   });
 });
 
-it('a machine that floods the control API is refused, and the others are not', async () => {
+it('rate-limits a flooding machine without affecting others', async () => {
   const flood = Array.from({ length: 2_500 }, () => peer.report().catch((error) => error.problem?.code));
   expect((await Promise.all(flood)).filter((code) => code === 'too-many-requests').length).toBeGreaterThan(
     100,
@@ -86,7 +89,7 @@ it('a machine that floods the control API is refused, and the others are not', a
   await peer.report();
 });
 
-it('a bootstrap node that takes the lease in ever higher terms is refused', async () => {
+it('rate-limits a bootstrap node that keeps acquiring higher terms', async () => {
   await leader.report('serving', { term: 1 });
   const codes = new Set<string | undefined>();
   for (let term = 2; term < 200; term++)
@@ -101,7 +104,7 @@ it('a bootstrap node that takes the lease in ever higher terms is refused', asyn
   await peer.report();
 });
 
-it('a machine that floods takes nothing from the one that replaces it', async () => {
+it('does not charge a flood of requests to the next generation', async () => {
   world.launcher.crash(peer.launched.machine, 'killed by SIGKILL');
   await world.advance(10);
   const { lease } = await world.client(viewerToken).getCluster({ params: { cluster: 'bees' } });
@@ -113,7 +116,7 @@ it('a machine that floods takes nothing from the one that replaces it', async ()
   await next.report();
 });
 
-it('a body of very many small objects is refused before it is parsed', async () => {
+it('rejects a body with too many objects before parsing it', async () => {
   const body = `[${Array(125_000).fill('{"":{}}').join()}]`;
   const headers = { authorization: `Bearer ${peer.token}` };
   const request = new Request('http://10.9.9.9/v1/clusters/bees/reports', { method: 'POST', headers, body });
@@ -124,7 +127,7 @@ it('a body of very many small objects is refused before it is parsed', async () 
 it.each([
   ['POST', 'reports', 401],
   ['POST', 'join', 413],
-])('a body to %s %s without a token is not taken into memory', async (method, path, status) => {
+])('does not buffer the body of an unauthenticated %s %s', async (method, path, status) => {
   let read = 0;
   const body = new ReadableStream<Uint8Array>(
     {
@@ -146,7 +149,7 @@ it.each([
   expect(read).toBeLessThanOrEqual(2 ** 17);
 });
 
-it('a torrent of very many files is refused before it takes long', async () => {
+it('rejects a torrent with too many files', async () => {
   const file = 'd6:lengthi1e4:pathl1:aee';
   const text = `d4:infod5:filesl${file.repeat(100_001)}e4:name1:n12:piece lengthi16384e6:pieces20:${'x'.repeat(20)}ee`;
   const body = { metainfo: btoa(text), seeds: [{ slot: 'peer-1', contentRoot: '/' }] };

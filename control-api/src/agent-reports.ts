@@ -1,4 +1,6 @@
-/** Takes agents' reports, and holds the answer back until there is something to say. */
+/**
+ * Handles agent reports as long polls: the response waits until the commands change or the poll times out.
+ */
 import type { Command, MachineId, Report, ReportAnswer, SlotName } from '@skep/contract';
 import type { Clock } from '@skep/p2p-core/host';
 import { Allowance } from './allowance.ts';
@@ -22,12 +24,12 @@ export interface AgentReportsComponents {
   readonly selfTests: SelfTests;
   readonly wakeups: Wakeups;
   readonly commitAllowance: Allowance;
-  /** Characters of the journal. */
+  /** Limits how many characters each machine adds to the journal. */
   readonly journalAllowance: Allowance;
   readonly surroundings: () => Surroundings;
-  /** SHA-256 to hexadecimal. */
+  /** Returns the SHA-256 hash in hex. */
   readonly hash: (text: string) => string;
-  /** By slot, in hexadecimal: what `self` shares with each other member. */
+  /** Returns the hex key that `self` shares with each other ring member, by slot. */
   readonly ringKeys: (ring: {
     clusterUid: string;
     self: MachineId;
@@ -35,7 +37,7 @@ export interface AgentReportsComponents {
   }) => Record<SlotName, string>;
 }
 
-/** The name of a machine's commands, and what they were derived from. */
+/** The cached hash (`name`) of a machine's commands, with the inputs that invalidate it. */
 interface Revision {
   readonly name: string;
   readonly epoch: number;
@@ -45,18 +47,18 @@ interface Revision {
 
 const none: readonly Silent[] = [];
 /**
- * Characters of commands that a machine may have. Those of a seed contain its .torrents, perhaps tens of megabytes, and
- * an honest machine needs them again only after a change.
+ * Limits the characters of commands sent to one machine. A seed's commands contain its .torrent files, which
+ * can be tens of megabytes. A correct agent needs them again only after a change.
  */
 const commandAllowance = { perSecond: 4_000_000, most: 60_000_000 };
-/** How often to look whether a machine may have its commands again. */
+/** Interval between checks of a machine that has used up its command allowance. */
 const lookMs = 1_000;
 
 export class AgentReports {
   readonly #components: AgentReportsComponents;
-  /** The newest report of each machine; an older one still held is let go. */
+  /** The newest pending report of each machine. A new report releases the previous long poll. */
   readonly #newest = new Map<string, symbol>();
-  /** By a machine's row as it is now: hashing every machine's commands at every change would be most of the work. */
+  /** Cache by machine row. Without it, hashing all commands after every change would dominate CPU time. */
   readonly #revisions = new WeakMap<MachineRow, Revision>();
 
   readonly #commandAllowance: Allowance;
@@ -66,12 +68,15 @@ export class AgentReports {
     this.#commandAllowance = new Allowance(components.clock, commandAllowance);
   }
 
-  /** The caller must be `report.machine`. Rejects ProblemError `generation-over`, or `not-found` once the cluster ended. */
+  /**
+   * The caller must be authenticated as `report.machine`. Rejects with ProblemError `generation-over`, or
+   * `not-found` if the cluster was deleted.
+   */
   async answer(record: ClusterRecord, report: Report, signal: AbortSignal): Promise<ReportAnswer> {
     const { clusters, liveness, selfTests, wakeups } = this.#components;
     const eventsTaken = await this.#take(record, report);
     if (report.selfTest !== undefined) await selfTests.take(record, report.machine, report.selfTest);
-    // It may have come to be over meanwhile; then nothing is kept of it.
+    // Check again: the machine may have been replaced during the commits above.
     this.#machine(record, report);
     liveness.record(record.uid, report, clusters.now());
     clusters.mergeLamport(record, report.lamport);
@@ -84,7 +89,7 @@ export class AgentReports {
     const machine = this.#machine(record, report);
     if (!changesAnything(machine, report)) return machine.eventsTaken;
     const { clusters, commitAllowance, journalAllowance } = this.#components;
-    // It says the same again with its next report.
+    // Nothing is lost: the agent repeats its state and events in its next report.
     if (commitAllowance.left(record, machine) < 1) return machine.eventsTaken;
     commitAllowance.spend(record, machine, 1);
     const { eventsTaken } = await clusters.transact(record, (state, now) =>
@@ -144,7 +149,7 @@ export class AgentReports {
     return commandsFor(record, machine, surroundings(), clusters.now(), this.#silent(record, machine));
   }
 
-  /** Always that of `#commands`. */
+  /** Returns the revision of `#commands`, from the cache if possible. */
   #revision(record: ClusterRecord, machine: MachineRow): string {
     const basis = {
       epoch: record.commandEpoch,
@@ -164,7 +169,7 @@ export class AgentReports {
     return name;
   }
 
-  /** Whom nobody hears is the ring's concern only. */
+  /** Only bootstrap nodes are notified of silent machines. */
   #silent(record: ClusterRecord, { slot }: MachineRow): readonly Silent[] {
     return record.slots.get(slot)?.role === 'bootstrap' ? this.#components.silence.of(record) : none;
   }
@@ -177,13 +182,13 @@ export class AgentReports {
     const current = record.slots.get(slot)?.generation;
     throw new ProblemError({
       code: 'generation-over',
-      detail: `${slot}@${generation} is over: stop; another one has its place`,
+      detail: `${slot}@${generation} has been replaced and must stop`,
       ...(current === undefined ? {} : { current }),
     });
   }
 }
 
-/** Without what is always short. */
+/** Counts only the .torrent files. The other fields are small in comparison. */
 function charactersOf(commands: readonly Command[]): number {
   const lengths = commands.map((command) =>
     command.kind === 'hold-torrent' ? (command.metainfo?.length ?? 0) : 0,

@@ -1,6 +1,6 @@
 /**
- * How much each machine of a cluster may take of something: an amount that is used up and comes back with time (a token
- * bucket for each). A machine that misbehaves runs out of it alone, and not the one that replaces it.
+ * A rate limiter with one token bucket per machine. A machine that exceeds its limit does not affect other
+ * machines, including its own replacement.
  */
 import type { MachineId } from '@skep/contract';
 import type { Clock } from '@skep/p2p-core/host';
@@ -12,13 +12,13 @@ export interface AllowanceOptions {
   readonly most: number;
 }
 
-/** A machine that goes on asking when it has nothing left owes at most what comes back in this time. */
+/** A bucket can go negative, but by no more than it refills in this time. */
 const longestDebtSeconds = 30;
 
 export class Allowance {
   readonly #clock: Clock;
   readonly #options: AllowanceOptions;
-  /** What each machine had left, and when. */
+  /** Each machine's balance and the time of its last update. */
   readonly #left = new WeakMap<
     ClusterRecord,
     Map<string, { readonly amount: number; readonly atMs: number }>
@@ -29,7 +29,7 @@ export class Allowance {
     this.#options = options;
   }
 
-  /** Less than zero if more was spent than there was. */
+  /** Returns the machine's balance, which is negative if it has overspent. */
   left(record: ClusterRecord, { slot, generation }: MachineId): number {
     const { perSecond, most } = this.#options;
     const known = this.#left.get(record)?.get(machineKey(slot, generation));

@@ -1,43 +1,43 @@
 /**
- * What is in the store of clusters that are not, or no longer, there. A commit is bounded, a cluster is not: a large
- * one is made in several commits and is there with the last of them, which writes its `about` row and its name; it is
- * gone with the commit that removes these two. What lies before the one and after the other is named by the row
- * `gone/<uid>`, which is written before there is anything to remove and removed after all of it, so that no crash
- * leaves rows that nobody knows of.
+ * Removes the rows of deleted and partly created clusters.
+ *
+ * A large cluster does not fit in one commit. It exists only while its `about` row and its name row exist, so
+ * creation writes these two last and deletion removes them first. A marker row, `gone/<uid>`, tracks the
+ * other rows during both operations. After a crash, the sweep finds them through that marker.
  */
 import { ClusterRecord } from './cluster-record.ts';
 import type { Journal } from './ports/journal.ts';
 import { commitLimits, type Row, type Store, type Write } from './ports/store.ts';
 
-/** Names leftovers of a cluster. With `makingSinceMs` they may yet become one. */
+/** The marker row. `makingSinceMs` is set while the cluster is being created. */
 interface Leftovers {
   readonly name: string;
   readonly makingSinceMs?: number;
 }
 
-/** A cluster that takes longer to be made was left so by a process that is gone. */
+/** If creation takes longer than this, the creating process is assumed to have died. */
 const makingPatienceMs = 600_000;
 
 export function leftoversKey(uid: string): string {
   return `gone/${uid}`;
 }
 
-/** From now on there may be rows of a cluster that is being made. */
+/** Writes the marker before the first rows of a new cluster. */
 export function makingRow(uid: string, name: string, now: number): Write {
   return { key: leftoversKey(uid), expectedVersion: 0, put: { name, makingSinceMs: now } };
 }
 
-/** There is such a cluster now. Conflicts if its rows have been given up meanwhile. */
+/** Removes the marker when creation completes. Conflicts if a sweep has already claimed the rows. */
 export function madeRow(uid: string): Write {
   return { key: leftoversKey(uid), expectedVersion: 1, remove: true };
 }
 
-/** There is no such cluster any more. */
+/** Writes the marker of a deleted cluster. */
 export function goneRow(uid: string, name: string): Write {
   return { key: leftoversKey(uid), expectedVersion: 0, put: { name } };
 }
 
-/** Removes what it finds, in as many commits as it takes. What others are at work on is left for the next time. */
+/** Removes leftover rows in batches. After a conflict, the cluster is left for the next sweep. */
 export async function sweepLeftovers(
   components: { store: Store; journal: Journal },
   now: number,
@@ -54,7 +54,7 @@ async function sweepCluster(
   let expectedVersion = version;
   if (makingSinceMs !== undefined) {
     if (now - makingSinceMs < makingPatienceMs) return;
-    // From this commit on the cluster cannot be made any more.
+    // Changing the marker's version prevents a slow creation from completing.
     if (!(await store.commit([{ key, expectedVersion, put: { name } }]))) return;
     expectedVersion += 1;
   }

@@ -1,4 +1,4 @@
-/** One cluster's rows in memory, with their versions: what decisions read, kept equal to the store. */
+/** An in-memory copy of one cluster's rows and their versions. Decisions read from it. */
 import type { RingConfiguration } from '@skep/contract';
 import type { Change, ClusterState } from './decisions/decision.ts';
 import {
@@ -50,13 +50,13 @@ export class ClusterRecord implements ClusterState {
   readonly uid: string;
   /** Lamport time of the control API in this cluster. */
   lamport = 0;
-  /** Grows with every change of what commands are derived from. */
+  /** Increases with every change that can affect a machine's commands. */
   commandEpoch = 0;
-  /** Deleted: nothing is in the store any more. */
+  /** True once the cluster has been deleted. */
   ended = false;
   readonly #maps = Object.fromEntries(tableNames.map((table) => [table, new Map()])) as unknown as Maps;
   readonly #versions = new Map<string, number>();
-  /** Machine keys by the hash of the credential they joined with. */
+  /** Maps the hash of an agent's token to its machine key. */
   readonly #byToken = new Map<string, string>();
 
   constructor(uid: string) {
@@ -123,7 +123,7 @@ export class ClusterRecord implements ClusterState {
     return this.#versions.entries();
   }
 
-  /** Takes over the rows of the store as they are. */
+  /** Replaces the whole copy with rows read from the store. */
   load(rows: readonly Row[]): void {
     for (const map of Object.values(this.#maps)) map.clear();
     this.#versions.clear();
@@ -137,7 +137,7 @@ export class ClusterRecord implements ClusterState {
     }
   }
 
-  /** Takes over a change that was committed. */
+  /** Applies a committed change. */
   apply(change: Change): void {
     if (this.#bearsOnCommands(change)) this.commandEpoch += 1;
     const { table, id, value } = change;
@@ -152,7 +152,7 @@ export class ClusterRecord implements ClusterState {
     this.#versions.delete(key);
   }
 
-  /** Most commits are of leases, of effects, and of which events of a machine were taken. */
+  /** Most commits only change the lease, effects or `eventsTaken`. These do not affect commands. */
   #bearsOnCommands({ table, id, value }: Change): boolean {
     if (bearsOnNoCommand.has(table)) return false;
     if (table !== 'machines') return true;

@@ -1,8 +1,8 @@
 /**
- * All clusters: each one's rows in memory, changed by deciding, committing, and applying what was committed.
+ * Keeps all clusters in memory. Each update makes a decision, commits it to the store, then applies it.
  *
- * Decisions about one cluster are taken one after the other, so they conflict only with another process on
- * the same store; then the rows are read again and the decision is taken again.
+ * Decisions for one cluster run in sequence, so they can conflict only with another process that shares the
+ * store. After a conflict, the rows are reloaded and the decision is retried.
  */
 import type { Clock, Host } from '@skep/p2p-core/host';
 import { maxLamportTimeAtAge } from '@skep/p2p-core/ring';
@@ -22,7 +22,7 @@ import { ProblemError } from './problems.ts';
 import { Turns } from './turns.ts';
 
 const mostAttempts = 20;
-/** Rows that were read so long ago are the rows as they are, as far as a refusal goes. */
+/** With a shared store, rows older than this are reloaded before a request is rejected. */
 const freshMs = 1_000;
 
 export interface ClustersOptions {
@@ -54,8 +54,8 @@ export class Clusters {
   }
 
   /**
-   * Whole milliseconds since the Unix epoch, by the wall clock at the start, and monotonic since. Over restarts
-   * it never goes back: leases, budgets and back-offs would else wait for a wall clock that was set back.
+   * Whole milliseconds since the Unix epoch. Starts from the wall clock and is monotonic, even across
+   * restarts. Otherwise, setting the wall clock back would extend leases, budgets and back-offs.
    */
   now(): number {
     return Math.floor(this.#wallOriginMs + this.#clock.now());
@@ -81,13 +81,13 @@ export class Clusters {
     return [...this.#records.values()];
   }
 
-  /** Calls `listener` after every commit; returns what ends that. */
+  /** Calls `listener` after every commit. Returns a function that unsubscribes. */
   onChange(listener: (record: ClusterRecord) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** Rejects ProblemError `cluster-exists`. Whatever comes in between, the cluster is there whole or not at all. */
+  /** Creates a cluster atomically. Rejects with ProblemError `cluster-exists`. */
   async create(name: string, uid: string, decision: Decided<undefined>): Promise<ClusterRecord> {
     const record = new ClusterRecord(uid);
     let committed: boolean;
@@ -95,17 +95,17 @@ export class Clusters {
       committed = await this.#make(record, name, decision);
     } catch (error) {
       this.#stale.delete(record);
-      // The answer may have been lost after the commit: then the cluster is there, and must be looked after.
+      // The commit may have succeeded although its response was lost. If so, adopt the cluster.
       const found = await this.#adopt(name);
       if (found?.uid === uid) return found;
       throw error;
     }
     if (!committed) {
       const found = await this.#adopt(name);
-      if (found === undefined) throw new StoreError(`${name} took too long to be made: ask again`);
+      if (found === undefined) throw new StoreError(`creating ${name} timed out`);
       throw new ProblemError({
         code: 'cluster-exists',
-        detail: `there is a cluster ${name} already: delete it, or take another name`,
+        detail: `Cluster ${name} already exists. Delete it or choose another name.`,
       });
     }
     this.#records.set(name, record);
@@ -113,7 +113,7 @@ export class Clusters {
     return record;
   }
 
-  /** In one commit if it fits, or else the rows that make it a cluster last. */
+  /** Uses one commit if the rows fit. Otherwise writes batches, with the `about` and name rows last. */
   async #make(record: ClusterRecord, name: string, decision: Decided<undefined>): Promise<boolean> {
     const { uid } = record;
     const changes = decision.changes ?? [];
@@ -129,7 +129,7 @@ export class Clusters {
     return this.#commit(record, name, { ...decision, changes: last }, [named, madeRow(uid)]);
   }
 
-  /** Takes up the cluster that the store has under a name, if any. */
+  /** Loads the named cluster from the store, if it exists. */
   async #adopt(name: string): Promise<ClusterRecord | undefined> {
     const row = await this.#store.get(`name/${name}`);
     const known = this.#records.get(name);
@@ -143,8 +143,8 @@ export class Clusters {
   }
 
   /**
-   * Decides about a cluster and makes it so. Resolves with the decision's answer; rejects ProblemError if it
-   * refuses (its events are kept all the same), StoreError if the store fails.
+   * Makes a decision, commits it and returns its answer. Rejects with StoreError if the store fails, or with
+   * ProblemError if the decision is a refusal. The events of a refusal are still recorded.
    */
   transact<A>(record: ClusterRecord, decide: (state: ClusterState, now: number) => Decision<A>): Promise<A> {
     return this.#turns.take(record.uid, async () => {
@@ -153,7 +153,7 @@ export class Clusters {
         if (record.ended) throw gone(record);
         const decision = decide(record, this.now());
         if ('refusal' in decision && this.#mayBeOutdated(record)) {
-          // A write would find out; a refusal writes nothing, and must not rest on what another process has changed.
+          // A refusal usually writes nothing, so compare-and-set cannot detect that it used stale rows.
           await this.#reload(record);
           continue;
         }
@@ -164,11 +164,11 @@ export class Clusters {
         }
         this.#stale.add(record);
       }
-      throw new StoreError('the store changes faster than decisions can be made');
+      throw new StoreError('too many conflicting writes to the store');
     });
   }
 
-  /** Reads all clusters again: another process may have changed them for long. Rejects StoreError. */
+  /** Reloads all clusters to pick up changes by another process. Rejects with StoreError. */
   async refresh(): Promise<void> {
     await Promise.all(this.all().map((record) => this.#turns.take(record.uid, () => this.#reload(record))));
   }
@@ -180,11 +180,12 @@ export class Clusters {
   }
 
   /**
-   * Ends a cluster in one commit. `sweep` removes what is left of it, its journal too, once streams have read its end.
+   * Deletes a cluster in one commit. `sweep` removes its other rows and its journal later, so that event
+   * streams can still read the last event.
    */
   end(record: ClusterRecord): Promise<void> {
     return this.#turns.take(record.uid, async () => {
-      // An end whose answer was lost may have come about.
+      // An earlier attempt may have succeeded although its response was lost.
       if (this.#stale.has(record)) await this.#reload(record);
       if (record.ended) return;
       const { name } = record.about;
@@ -199,7 +200,7 @@ export class Clusters {
       ]);
       if (!committed) {
         this.#stale.add(record);
-        throw new StoreError(`${name} changed while it was being forgotten`);
+        throw new StoreError(`${name} changed while it was being deleted`);
       }
       record.ended = true;
       this.#records.delete(name);
@@ -207,30 +208,30 @@ export class Clusters {
     });
   }
 
-  /** Removes what is left of clusters that ended, or were never made. */
+  /** Removes the rows of deleted and partly created clusters. */
   sweep(): Promise<void> {
     return sweepLeftovers({ store: this.#store, journal: this.#journal }, this.now());
   }
 
-  /** A message came: what follows from it is stamped after it. `seen` is its stamp, if it had one. */
+  /** Advances the Lamport clock for a received message. `seen` is the message's timestamp, if any. */
   receiveLamport(record: ClusterRecord, seen: number | undefined): void {
     if (seen !== undefined) this.mergeLamport(record, seen);
     record.lamport += 1;
   }
 
-  /** The stamp of a message being sent. */
+  /** Returns the Lamport timestamp for an outgoing message. */
   sendLamport(record: ClusterRecord): number {
     record.lamport += 1;
     return record.lamport;
   }
 
-  /** Takes over a Lamport time seen, unless the cluster cannot have reached it. */
+  /** Merges a received Lamport time. Ignores values that are impossibly high for the cluster's age. */
   mergeLamport(record: ClusterRecord, lamport: number): void {
     const greatest = maxLamportTimeAtAge(this.now() - record.about.createdAtMs);
     if (lamport > record.lamport && lamport <= greatest) record.lamport = lamport;
   }
 
-  /** False, with nothing changed, if the store holds other versions. */
+  /** Returns false and changes nothing if a row version conflicts. */
   async #commit(
     record: ClusterRecord,
     name: string,
@@ -248,7 +249,7 @@ export class Clusters {
         : { key, expectedVersion, put: value as unknown as Json };
     });
     const written = new Set([...writes, ...extra].map(({ key }) => key));
-    // Whatever is decided about a cluster is so only as long as there is one.
+    // Always guard `about`, so that the commit fails if another process has deleted the cluster.
     const guards = new Set(['about' as const, ...('guards' in decision ? (decision.guards ?? []) : [])]);
     for (const table of guards) {
       const key = record.key(table, single);
@@ -276,7 +277,7 @@ export class Clusters {
       clusterUid: record.uid,
       cluster: name,
       ...happening(ageMs, atMs, record),
-      // No more than was merged: what is in the journal counts again after a restart.
+      // Do not store a time that `mergeLamport` ignored: a restart restores the clock from the journal.
       lamport: Math.min(event.lamport ?? record.lamport, record.lamport),
       data: event.data ?? {},
     };
@@ -300,8 +301,8 @@ export class Clusters {
   }
 
   /**
-   * A cluster's rows, of one moment as far as slots and machines go: a list may come in parts, between which another
-   * process replaces a machine.
+   * Reads a cluster's rows, and retries until slots and machines are consistent. The store may list rows in
+   * pages, and another process may replace a machine between two pages.
    */
   async #whole({ uid }: ClusterRecord): Promise<readonly Row[]> {
     for (let attempt = 0; attempt < mostAttempts; attempt++) {
@@ -324,7 +325,7 @@ function isOfOneMoment(uid: string, rows: readonly Row[]): boolean {
   );
 }
 
-/** When an event is written, and when it happened if that was earlier: never before the cluster was created. */
+/** The time an event is recorded and, given its age, the time it happened (at or after cluster creation). */
 function happening(
   ageMs: number | undefined,
   atMs: number,
@@ -334,7 +335,7 @@ function happening(
   return { atMs, happenedAtMs: Math.max(about.createdAtMs, Math.floor(atMs - ageMs)) };
 }
 
-/** The latest moment that the rows tell of. */
+/** The latest time at which the rows are known to have been written. */
 function newestTime({ about, lease, machines, redeployments, faults, tests }: ClusterState): number {
   let newestMs = Math.max(about.createdAtMs, lease.untilMs - about.spec.leaseMs);
   for (const { sinceMs } of machines.values()) newestMs = Math.max(newestMs, sinceMs);
@@ -344,7 +345,7 @@ function newestTime({ about, lease, machines, redeployments, faults, tests }: Cl
   return newestMs;
 }
 
-/** What is said of a cluster that is not, or no longer, there. */
+/** The error for an unknown or deleted cluster. */
 export function gone(cluster: { readonly about?: { readonly name: string } } | string): ProblemError {
   const name = typeof cluster === 'string' ? cluster : cluster.about?.name;
   return new ProblemError({ code: 'not-found', detail: `there is no cluster ${name ?? 'of that name'}` });

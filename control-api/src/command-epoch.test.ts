@@ -1,4 +1,4 @@
-/** Whatever changes a machine's commands moves the epoch on, or they would be told too late; what happens all the time does not. */
+/** `commandEpoch` invalidates cached commands. If it misses a change, agents receive their commands late. */
 import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { commandsFor, revisionOf } from './decisions/commands.ts';
@@ -29,7 +29,7 @@ const torrent = {
 const report = reportOf('bootstrap-1', 1, 'serving');
 const heardOf = (slot: string) => ({ slot, heard: false, drainMs: 0, reportedTerm: 0 });
 
-it('moves on with what any machine is told, and only then', () => {
+it('advances on changes that affect commands, but not on routine commits', () => {
   const state = serving({ network: {} });
   const names = () =>
     new Map(
@@ -49,7 +49,7 @@ it('moves on with what any machine is told, and only then', () => {
       () => decideLease(state, { action: 'renew', holder: told('bootstrap-1') as never, term: 5 }, t0 + 9),
     ],
     [
-      'a fault begins',
+      'a fault is injected',
       true,
       () =>
         decideInjectFault(
@@ -63,27 +63,27 @@ it('moves on with what any machine is told, and only then', () => {
           t0,
         ),
     ],
-    ['a fault is over', true, () => decideFaultsDue(state, 0, t0 + 9)],
+    ['a fault expires', true, () => decideFaultsDue(state, 0, t0 + 9)],
     ['a bootstrap node stops', true, () => decideReport(state, { ...report, state: 'stopping' }, t0)],
     ['a torrent is added', true, () => decideAddTorrent(state, torrent)],
     ['a torrent is removed', true, () => decideRemoveTorrent(state, infoHash)],
     ['a machine dies', true, () => decideExit(state, told('bootstrap-2'), 'exit code 1', 0, t0)],
-    ['it is replaced', true, () => decideRedeployNode(state, heardOf('bootstrap-2'), t0)],
+    ['the dead machine is replaced', true, () => decideRedeployNode(state, heardOf('bootstrap-2'), t0)],
     [
-      'the old one is gone',
+      'the old machine is gone',
       true,
       () => decideStopped(state, [...state.effects.values()].find(({ kind }) => kind === 'stop')!, t0),
     ],
     [
-      'the new one is launched',
+      'the new machine is launched',
       false,
       () =>
         decideLaunched(state, [...state.effects.values()].find(({ kind }) => kind === 'launch')!, 'm', t0),
     ],
     ['a slot is added', true, () => decideAddNode(state, { role: 'bootstrap' }, addresses, t0)],
-    ['it is taken back', true, () => decideRemoveNode(state, 'bootstrap-4', reports, 0, t0)],
-    ['a voter is to go', true, () => decideRemoveNode(state, 'bootstrap-3', reports, 0, t0)],
-    ['it goes', true, () => decideRingStep(state, reports, 0, t0)],
+    ['the new slot is removed', true, () => decideRemoveNode(state, 'bootstrap-4', reports, 0, t0)],
+    ['a voter is demoted', true, () => decideRemoveNode(state, 'bootstrap-3', reports, 0, t0)],
+    ['the demoted member leaves the ring', true, () => decideRingStep(state, reports, 0, t0)],
     [
       'events are reported',
       false,
@@ -98,14 +98,14 @@ it('moves on with what any machine is told, and only then', () => {
           t0,
         ),
     ],
-    ['all is deleted', true, () => decideDelete(state, t0)],
+    ['the cluster is deleted', true, () => decideDelete(state, t0)],
   ];
   for (const [what, moves, decide] of steps) {
     const [before, epoch] = [names(), state.commandEpoch];
     apply(state, decide());
     const changed = [...names()].filter(([key, { machine, name }]) => {
       const known = before.get(key);
-      // A row of its own that changed is not looked up under the old one.
+      // The cache is keyed by row, so a machine whose own row changed needs no new epoch.
       return known !== undefined && known.machine === machine && known.name !== name;
     });
     if (changed.length > 0) expect(state.commandEpoch, what).toBeGreaterThan(epoch);

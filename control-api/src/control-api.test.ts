@@ -25,7 +25,7 @@ async function createServing(overrides: object = {}) {
   >;
 }
 
-/** Keeps the given agents heard while time passes. */
+/** Advances time while the given agents report once a second. */
 async function reporting(agents: readonly { report(): Promise<unknown> }[], durationMs: number) {
   for (let passedMs = 0; passedMs < durationMs; passedMs += 1_000) {
     await Promise.all(agents.map((agent) => agent.report()));
@@ -34,7 +34,7 @@ async function reporting(agents: readonly { report(): Promise<unknown> }[], dura
 }
 
 describe('a cluster', () => {
-  it('is launched, joins, serves, and is told so', async () => {
+  it('launches its nodes and records when they join and serve', async () => {
     const created = await world.client(adminToken).createCluster({ body: spec });
     expect(created.nodes.map(({ slot, state }) => [slot, state])).toEqual(
       [...bootstraps, 'peer-1', 'peer-2'].map((slot) => [slot, 'launching']),
@@ -62,7 +62,7 @@ describe('a cluster', () => {
     );
   });
 
-  it('gives each two ring members a key of their own, and every attempt a secret', async () => {
+  it('has a unique key per pair of ring members and a unique join secret per machine', async () => {
     await world.client(adminToken).createCluster({ body: spec });
     const configs = await Promise.all(
       [...bootstraps, 'peer-1'].map(async (slot) => (await world.agent(slot)).launched.config),
@@ -85,7 +85,7 @@ describe('a cluster', () => {
     expect(await keysOf('peer-1')).toBeUndefined();
   });
 
-  it('tries a launch again, by the same token, as long as its outcome is unknown', async () => {
+  it('retries a launch with the same token while its outcome is unknown', async () => {
     world.launcher.failures = 3;
     await world.client(adminToken).createCluster({ body: { ...spec, bootstrap: 1, peers: 0 } });
     await world.until(async () => (await world.node('bees', 'bootstrap-1')).machine !== undefined);
@@ -93,7 +93,7 @@ describe('a cluster', () => {
     expect(await world.node('bees', 'bootstrap-1')).toMatchObject({ attempt: 1, state: 'launching' });
   });
 
-  it('goes on to the next attempt when a machine ends before it joined, or never joins', async () => {
+  it('starts the next attempt when a machine exits or times out before joining', async () => {
     await world.client(adminToken).createCluster({ body: { ...spec, bootstrap: 1, peers: 0 } });
     const first = await world.agent('bootstrap-1');
     world.launcher.crash(first.launched.machine, 'exit code 3');
@@ -108,7 +108,7 @@ describe('a cluster', () => {
     );
   });
 
-  it('is deleted with every machine, and its name is free again', async () => {
+  it('stops all machines and frees its name when deleted', async () => {
     await createServing();
     await world.client(adminToken).deleteCluster({ params });
     await world.until(
@@ -121,7 +121,7 @@ describe('a cluster', () => {
     await world.client(adminToken).createCluster({ body: spec });
   });
 
-  it('is waited for at the end of the process with patience, not for ever', async () => {
+  it('is reported as remaining if deletion at shutdown times out', async () => {
     await createServing({ ephemeral: true });
     world.launcher.stop = () => new Promise(() => undefined);
     let left: readonly string[] | undefined;
@@ -134,14 +134,14 @@ describe('a cluster', () => {
     expect(left).toEqual(['bees']);
   });
 
-  it.each(['was not taken', 'was taken without an answer'])('ends though a commit %s', async (which) => {
+  it.each(['fails', 'succeeds without a response'])('is deleted even if a commit %s', async (which) => {
     await createServing({ ephemeral: true });
     const commit = world.store.commit.bind(world.store);
     let failing = 3;
     world.store.commit = async (writes, events) => {
       const ends = events?.some(({ kind }) => kind === 'cluster-deleting' || kind === 'cluster-deleted');
       if (!ends || failing-- <= 0) return commit(writes, events);
-      if (which !== 'was not taken') await commit(writes, events);
+      if (which !== 'fails') await commit(writes, events);
       throw new StoreError('the disk is full');
     };
     let left: readonly string[] | undefined;
@@ -154,7 +154,7 @@ describe('a cluster', () => {
     expect(world.launcher.forgotten.length).toBeGreaterThan(0);
   });
 
-  it('refuses a name that is taken', async () => {
+  it('cannot be created with a name that is in use', async () => {
     await world.client(adminToken).createCluster({ body: spec });
     const body = JSON.stringify(spec);
     const both = await world.request('POST', '/v1/clusters', { token: adminToken, body });
@@ -164,7 +164,7 @@ describe('a cluster', () => {
 });
 
 describe('joining', () => {
-  it('may be repeated with the same token, and by nobody else', async () => {
+  it('accepts a retry, but rejects another token or the secret of another machine', async () => {
     await world.client(adminToken).createCluster({ body: spec });
     const agent = await world.agent('peer-1');
     await agent.join();
@@ -184,7 +184,7 @@ describe('joining', () => {
 });
 
 describe('reports', () => {
-  it('are held until commands change, and then answered within 10 ms', async () => {
+  it('wait until the commands change, then return within 10 ms', async () => {
     const agents = await createServing();
     const peer = agents['peer-1']!;
     await peer.report();
@@ -204,7 +204,7 @@ describe('reports', () => {
     });
   });
 
-  it('are answered without commands when their time is over', async () => {
+  it('return without commands when the long poll times out', async () => {
     const { 'peer-1': peer } = await createServing();
     await peer!.report();
     const held = peer!.report('serving', { waitMs: 1_000 });
@@ -212,7 +212,7 @@ describe('reports', () => {
     expect((await held).commands).toBeUndefined();
   });
 
-  it('bring events into the journal once, and cannot speak as the control API', async () => {
+  it('add each event to the journal once and cannot forge control API events', async () => {
     const { 'peer-1': peer } = await createServing();
     const events: AgentEvent[] = [
       { sequence: 1, lamport: 41, kind: 'downloaded', data: { bytes: 5 } },
@@ -226,7 +226,7 @@ describe('reports', () => {
     expect((await peer!.report()).lamport).toBeGreaterThanOrEqual(42);
   });
 
-  it('do not undo later ones that overtook them', async () => {
+  it('do not revert the machine state when they arrive out of order', async () => {
     const { 'peer-1': peer } = await createServing();
     await peer!.report('joined');
     expect((await world.node('bees', 'peer-1')).state).toBe('serving');
@@ -237,7 +237,7 @@ describe('reports', () => {
     expect(kinds.filter((kind) => kind === 'node-serving peer-1@1')).toHaveLength(1);
   });
 
-  it('cannot push the Lamport clock out of reach, neither at once nor step by step', async () => {
+  it('cannot inflate the Lamport clock in one jump or in many steps', async () => {
     const { 'peer-1': peer } = await createServing();
     const push = (lamport: number, sequence: number) =>
       peer!.report('serving', { events: [{ sequence, lamport, kind: 'forged', data: {} }] });
@@ -250,7 +250,7 @@ describe('reports', () => {
     expect((await peer!.report()).lamport).toBeLessThan(100_000_000);
   });
 
-  it('are heard from the machine itself only', async () => {
+  it('are accepted only from the machine that they describe', async () => {
     const { 'peer-1': one, 'peer-2': other } = await createServing();
     const body = {
       machine: one!.id,
@@ -270,7 +270,7 @@ describe('reports', () => {
 });
 
 describe('healing', () => {
-  it('replaces a dead bootstrap node at the leader’s word, once', async () => {
+  it('replaces a dead bootstrap node once, even if the leader asks twice', async () => {
     const agents = await createServing();
     const leader = agents['bootstrap-1']!;
     expect(await leader.acquire(1)).toMatchObject({ granted: true, term: 1 });
@@ -312,7 +312,7 @@ describe('healing', () => {
     }
   });
 
-  it('keeps a node that only the leader cannot hear', async () => {
+  it('keeps a node that only the leader cannot reach', async () => {
     const agents = await createServing();
     const [leader, follower, accused] = bootstraps.map((slot) => agents[slot]!);
     await leader!.acquire(1);
@@ -325,7 +325,7 @@ describe('healing', () => {
     await leader!.redeploy('bootstrap-3', 1, 1, 60_000);
   });
 
-  it('refuses an old leader, and tells the replaced machine that it is over', async () => {
+  it('rejects requests from an old leader and from a replaced machine', async () => {
     const agents = await createServing();
     const [old, fresh, lost] = bootstraps.map((slot) => agents[slot]!);
     await old!.acquire(1);
@@ -355,7 +355,7 @@ describe('healing', () => {
     });
   });
 
-  it('lets no bootstrap node push the term out of reach', async () => {
+  it('ignores impossibly high terms', async () => {
     const agents = await createServing();
     const [hostile, honest] = bootstraps.map((slot) => agents[slot]!);
     expect(await hostile!.acquire(Number.MAX_SAFE_INTEGER)).toEqual({ granted: false, term: 0 });
@@ -369,7 +369,7 @@ describe('healing', () => {
     );
   });
 
-  it('lets a node that it still hears finish, and stops it when it does not', async () => {
+  it('lets a reporting node shut down, and stops it after the timeout', async () => {
     const agents = await createServing();
     await agents['bootstrap-1']!.acquire(1);
     await agents['peer-1']!.report();
@@ -391,7 +391,7 @@ describe('healing', () => {
     });
   });
 
-  it('keeps to its budgets', async () => {
+  it('enforces the redeployment budget of a slot', async () => {
     const agents = await createServing({ redeploymentsPerSlot: 1 });
     await agents['bootstrap-1']!.acquire(1);
     await agents['bootstrap-1']!.redeploy('peer-1', 1, 1);
@@ -404,7 +404,7 @@ describe('healing', () => {
     });
   });
 
-  it('admits the new generation above every term that was reported', async () => {
+  it('lets a new generation vote only above the highest reported term', async () => {
     const agents = await createServing();
     await agents['bootstrap-1']!.acquire(2);
     await agents['bootstrap-2']!.report('serving', { term: 3 });
@@ -419,7 +419,7 @@ describe('healing', () => {
     expect(form?.configuration.members[2]).toMatchObject({ generation: 2, admittedAtTerm: 4 });
   });
 
-  it('counts no silence while the next report is not due', async () => {
+  it('does not count silence before the next report is due', async () => {
     const agents = await createServing({ reportIntervalMs: 60_000 });
     world.launcher.crash(agents['bootstrap-3']!.launched.machine, 'killed by SIGKILL');
     await world.advance(59_000);
@@ -427,10 +427,10 @@ describe('healing', () => {
     expect(replaced.map(({ slot }) => slot)).toEqual(['bootstrap-3']);
   });
 
-  it('is done by the watchdog, and at once, when the majority is dead by evidence', async () => {
+  it('uses the watchdog immediately when a majority is confirmed dead', async () => {
     const agents = await createServing();
     await agents['bootstrap-1']!.acquire(4);
-    // At no tick of the watchdog's timer: the exit is what wakes it.
+    // Stay between two timer ticks, to show that the exit itself triggers the watchdog.
     await world.advance(60);
     for (const slot of ['bootstrap-1', 'bootstrap-2']) world.launcher.crash(agents[slot]!.launched.machine);
     await world.advance(10);
@@ -441,7 +441,7 @@ describe('healing', () => {
     expect(await agents['bootstrap-3']!.acquire(6)).toMatchObject({ granted: true });
   });
 
-  it('looks for each death of one more, and not again for what it changes itself', async () => {
+  it('runs the watchdog after each death, but not after its own commits', async () => {
     const agents = await createServing({ redeploymentsPerCluster: 1 });
     await agents['bootstrap-1']!.acquire(4);
     await world.advance(60);
@@ -449,14 +449,14 @@ describe('healing', () => {
     await world.advance(10);
     const refused = async () =>
       (await world.kinds('bees')).filter((kind) => kind.startsWith('redeployment-refused')).length;
-    // The budget is for one: the two others are asked for and refused at the second and third death, no more.
+    // The budget allows one redeployment. The others are rejected only at the second and third death.
     expect(await refused()).toBeLessThanOrEqual(4);
     const soFar = await refused();
     await world.advance(100);
     expect(await refused()).toBe(soFar);
   });
 
-  it('waits for its time where a minority is dead', async () => {
+  it('waits for the watchdog timeout when only a minority is dead', async () => {
     const agents = await createServing();
     await agents['bootstrap-1']!.acquire(4);
     world.launcher.crash(agents['bootstrap-1']!.launched.machine);
@@ -467,7 +467,7 @@ describe('healing', () => {
     expect(world.launcher.living('bootstrap-1')?.machine.generation).toBe(2);
   });
 
-  it('takes silence for death where a majority is silent, and never right after a restart', async () => {
+  it('replaces a silent majority, but not right after a restart', async () => {
     const agents = await createServing();
     await reporting([agents['bootstrap-1']!, agents['bootstrap-2']!], 29_000);
     expect(world.launcher.living('bootstrap-3')?.machine.generation).toBe(1);
@@ -480,12 +480,12 @@ describe('healing', () => {
     expect(world.launcher.mostAlive).toBe(1);
   });
 
-  it('takes itself for cut off when it hears nobody, until all others must have ended themselves', async () => {
+  it('waits for the orphan timeout when no machine reports', async () => {
     const agents = await createServing();
     const peer = agents['peer-1']!;
     const living = () => bootstraps.map((slot) => world.launcher.living(slot)?.machine.generation);
     await world.advance(55_000);
-    // What was missed meanwhile counts for nothing once one is heard again.
+    // Once any machine reports again, the earlier silence no longer counts.
     await reporting([peer], 20_000);
     expect(living()).toEqual([1, 1, 1]);
     await world.advance(58_000);
@@ -494,7 +494,7 @@ describe('healing', () => {
     expect(living()).toEqual([2, 2, 2]);
   });
 
-  it('takes a single silence for death once the ring has elected nobody for twice the patience', async () => {
+  it('replaces one silent member after two watchdog timeouts without a leader', async () => {
     const agents = await createServing();
     const leader = agents['bootstrap-1']!;
     const leading = { report: async () => [await leader.acquire(1), await leader.report()] };
@@ -505,7 +505,7 @@ describe('healing', () => {
     expect(bootstraps.map((slot) => world.launcher.living(slot)?.machine.generation)).toEqual([1, 1, 2]);
   });
 
-  it('tells the ring which machines it hears no more, until they are heard or replaced', async () => {
+  it('notifies the ring of silent machines until they report or are replaced', async () => {
     const agents = await createServing();
     const [leader, silent] = ['bootstrap-1', 'peer-2'].map((slot) => agents[slot]!);
     const others = ['bootstrap-2', 'bootstrap-3', 'peer-1'].map((slot) => agents[slot]!);
@@ -534,7 +534,7 @@ describe('healing', () => {
     expect(await told()).toBeUndefined();
   });
 
-  it('counts no silence from before a machine joined, however long it took to boot', async () => {
+  it('does not count boot time as silence', async () => {
     const agents = await createServing();
     const leader = agents['bootstrap-1']!;
     await world.client(adminToken).addNode({ params, body: {} });
@@ -547,7 +547,7 @@ describe('healing', () => {
     expect(commands?.find((command) => command.kind === 'apply-deaths')?.silent).toBeUndefined();
   });
 
-  it('lets a held report go when a peer falls silent, and only those of the ring', async () => {
+  it('releases only the long polls of ring members when a peer falls silent', async () => {
     const agents = await createServing();
     const [leader, peer, other] = ['bootstrap-1', 'peer-1', 'bootstrap-2'].map((slot) => agents[slot]!);
     await reporting([leader!, peer!], 5_000);
@@ -560,7 +560,7 @@ describe('healing', () => {
     expect(answers).toEqual(['leader']);
   });
 
-  it('counts no silence from before it listened itself', async () => {
+  it('does not count control API downtime as silence', async () => {
     const agents = await createServing();
     const leader = agents['bootstrap-1']!;
     const silences = async () => {
@@ -577,7 +577,7 @@ describe('healing', () => {
 });
 
 describe('a restart', () => {
-  it('heals though the wall clock was set back meanwhile', async () => {
+  it('still heals if the wall clock was set back', async () => {
     const agents = await createServing();
     await agents['bootstrap-1']!.acquire(1);
     const { wallTime } = world.host.clock;
@@ -590,7 +590,7 @@ describe('a restart', () => {
     expect(world.launcher.living('bootstrap-1')?.machine.generation).toBe(2);
   });
 
-  it('adopts what lives, learns what died, and forgets nothing', async () => {
+  it('adopts running machines, detects missed exits and keeps the journal and lease', async () => {
     const agents = await createServing();
     await agents['bootstrap-1']!.acquire(3);
     const before = await world.kinds('bees');
@@ -620,7 +620,7 @@ describe('a restart', () => {
     expect(await world.client(viewerToken).getCluster({ params })).toMatchObject({ spec: created });
   });
 
-  it('takes up what was decided and not done', async () => {
+  it('resumes pending effects', async () => {
     const agents = await createServing();
     await agents['bootstrap-1']!.acquire(1);
     world.launcher.crash(agents['peer-1']!.launched.machine);
@@ -631,7 +631,7 @@ describe('a restart', () => {
     expect(world.launcher.mostAlive).toBe(1);
   });
 
-  it('ends machines that no row wants', async () => {
+  it('stops machines that are not in the store', async () => {
     await createServing();
     const [stray] = await world.launcher.list();
     const machine = { ...stray!.machine, generation: 9, token: 'f'.repeat(64) };

@@ -1,6 +1,6 @@
 /**
- * The control API put together: one per process, over any store, journal and launcher. It touches the world
- * only through the Host and those three, so that it runs in the simulator unchanged.
+ * Assembles the control API. All its I/O goes through the Host, the store, the journal and the launcher, so
+ * it runs unchanged in the simulator.
  */
 import type { Host, HttpHandler } from '@skep/p2p-core/host';
 import { AgentReports } from './agent-reports.ts';
@@ -38,60 +38,64 @@ export interface ControlApiOptions {
   readonly viewerToken?: string;
   /** Shown in /healthz and in the OpenAPI document. */
   readonly version: string;
-  /** Where agents reach this API, for instance http://127.0.0.1:7700; asked for when a machine is launched. */
+  /** Returns the URL that agents use, such as http://127.0.0.1:7700. Called for each launch. */
   readonly baseUrl: () => string;
-  /** In PEM: the only one that agents trust at `baseUrl`. The same over restarts. @default any that Node trusts */
+  /**
+   * The only certificate (PEM) that agents trust at `baseUrl`. Must stay the same across restarts.
+   * @default any certificate that Node trusts
+   */
   readonly apiCertificate?: string;
-  /** At least 16 bytes; the same over restarts, or no machine launched before can join. */
+  /** At least 16 bytes. Must stay the same across restarts, or machines launched earlier cannot join. */
   readonly masterSecret: Uint8Array;
-  /** Other processes may write to the store: a control API that stands in for this one. @default false */
+  /** Whether another process, such as a second control API, may write to the store. @default false */
   readonly sharesStore?: boolean;
-  /** Every cluster is given a network, if only an empty one, so that every fault can be done to it. */
+  /** Adds an empty `network` to clusters that have none, so that they support every kind of fault. */
   readonly alwaysShaped?: boolean;
   /** @default 5000 */
   readonly stopGraceMs?: number;
   /** @default 60000 */
   readonly joinTimeoutMs?: number;
-  /** Told, in sentences, of what went wrong without a caller to tell it to. */
+  /** Receives messages about internal and background errors. */
   readonly onError?: (message: string) => void;
 }
 
 export interface ControlApi {
-  /** Answers requests; serve it with `host.http.serve`, or call it. */
+  /** Handles requests. Pass it to `host.http.serve` or call it directly. */
   readonly handler: HttpHandler;
-  /** The same without the pages and the OpenAPI document: it answers nobody without a token, but for health. */
+  /** Like `handler`, without the pages and the OpenAPI document. Only the health check is public. */
   readonly closedHandler: HttpHandler;
-  /** Adopts running machines, takes up the effects that wait, begins to watch. Serve only after it resolved. */
+  /**
+   * Adopts running machines, resumes pending effects and starts monitoring. Await it before serving requests.
+   */
   start(): Promise<void>;
-  /** Reads all clusters again, which another control API may have looked after meanwhile. Rejects StoreError. */
+  /** Reloads all clusters to pick up changes by another control API. Rejects with StoreError. */
   refresh(): Promise<void>;
-  /** Answers what is held, ends streams and timers. Machines run on. */
+  /** Releases long polls, closes streams and cancels timers. Machines keep running. */
   stop(): Promise<void>;
   /**
-   * Deletes the clusters that must not outlive this process. Resolves when they are gone, or after `patienceMs`,
-   * with the names of those that are not.
+   * Deletes the clusters that must not outlive this process, and waits up to `timeoutMs`. Returns the names
+   * of the ephemeral clusters that still exist.
    */
   deleteEphemeralClusters(patienceMs: number): Promise<readonly string[]>;
 }
 
-/**
- * Characters that one machine may add to a cluster's journal: a few thousand events at once, and some 20 a second in the
- * long run.
- */
+/** Journal characters per machine: a burst of a few thousand events, then about 20 per second. */
 const ofJournal = { perSecond: 4_000, most: 500_000 };
-/** Commits that one machine may cause. Each keeps all others waiting for the disk. A leader renews its lease with some. */
+/**
+ * Commits per machine, including lease renewals. Each commit blocks the others while it waits for the disk.
+ */
 const ofCommits = { perSecond: 10, most: 30 };
 const shortestSecretBytes = 16;
-/** How often a deletion that the store did not take is tried again. */
+/** Retry interval for a deletion that could not be committed. */
 const deletionRetryMs = 500;
 
-/** Reads the store. Rejects StoreError. */
+/** Loads all clusters from the store. Rejects with StoreError. */
 export async function createControlApi(
   components: ControlApiComponents,
   options: ControlApiOptions,
 ): Promise<ControlApi> {
   if (options.masterSecret.length < shortestSecretBytes || options.adminToken.length < shortestSecretBytes) {
-    throw new Error(`masterSecret and adminToken must be at least ${shortestSecretBytes} long`);
+    throw new Error(`masterSecret and adminToken must be at least ${shortestSecretBytes} bytes long`);
   }
   const { host, store, journal, launcher } = components;
   const { clock, compute, random } = host;
@@ -195,7 +199,7 @@ export async function createControlApi(
           left.map((record) =>
             clusters.transact(record, decideDelete).catch((error) => {
               if (!(error instanceof ProblemError))
-                onError(`${record.about.name} lives on: ${String(error)}`);
+                onError(`could not delete ${record.about.name}: ${String(error)}`);
             }),
           ),
         );
@@ -209,7 +213,7 @@ export async function createControlApi(
   };
 }
 
-/** What a machine is started with: the same for the same attempt, whoever launches it and when. */
+/** A machine's agent configuration. It is deterministic, so a retried launch gets the same one. */
 function configFor(host: Host, options: ControlApiOptions, state: ClusterState, machine: MachineRef) {
   const { about } = state;
   const { spec } = about;

@@ -1,11 +1,10 @@
-/** Who shares which key in the ring. */
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { expect, it } from 'vitest';
 import { ringKeys } from './credentials.ts';
 
 const masterSecret = new Uint8Array(32).fill(7);
 
-it('gives a machine keys that its successor in the slot does not get', async () => {
+it('derives different ring keys for each generation and cluster', async () => {
   const host = createNodeHost();
   const keyOf = (generation: number, clusterUid = 'a') => {
     const members = [{ slot: 'bootstrap-2', generation: 1 }] as const;

@@ -1,6 +1,6 @@
 /**
- * Secrets and tokens. What a launch is given is derived from the master secret, never drawn, so that a launch
- * tried twice is the same launch. Tokens are compared by their hashes, in constant time.
+ * Secrets and tokens. A machine's secrets are derived from the master secret, so a retried launch gets the
+ * same ones. Tokens are compared by their hashes, in constant time.
  */
 import type { MachineId, SlotName } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
@@ -10,13 +10,13 @@ import type { MachineRef } from './ports/launcher.ts';
 
 const encoder = new TextEncoder();
 
-/** What the machine proves itself with once: 64 hex digits, good for exactly this attempt. */
+/** The secret that authenticates a machine's join: 64 hex digits, valid only for this launch attempt. */
 export function joinSecret(compute: Compute, masterSecret: Uint8Array, machine: MachineRef): string {
   const { clusterUid, slot, generation, attempt } = machine;
   return derive(compute, masterSecret, ['join', clusterUid, slot, generation, attempt]);
 }
 
-/** By slot: what `self` shares with each other member, to authenticate the datagrams between them. The same for both. */
+/** The symmetric keys that authenticate datagrams between `self` and each other ring member, by slot. */
 export function ringKeys(
   compute: Compute,
   masterSecret: Uint8Array,

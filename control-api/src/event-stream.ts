@@ -1,6 +1,6 @@
 /**
- * A cluster's events and nodes as server-sent events. The stream is pulled: it reads the journal from where
- * its reader is, so a slow reader costs nothing and misses nothing.
+ * Streams a cluster's events and nodes as server-sent events. The stream reads the journal on demand, so a
+ * slow client needs no buffer and misses no events.
  */
 import type { Clock } from '@skep/p2p-core/host';
 import type { ClusterRecord } from './cluster-record.ts';
@@ -22,7 +22,7 @@ const keepAliveMs = 15_000;
 const eventsPerPull = 100;
 const encoder = new TextEncoder();
 
-/** Streams the events after `after`, and the nodes whenever they changed, until either side ends it. */
+/** Sends the events after sequence number `after`, and the node list whenever it changes. */
 export function eventStream(
   components: EventStreamComponents,
   record: ClusterRecord,
@@ -31,7 +31,7 @@ export function eventStream(
   const { clock, journal, liveness, wakeups, now } = components;
   const closing = new AbortController();
   const topic = viewTopic(record.uid);
-  /** Something came into the journal since it was last read; waking alone is lost on who does not wait yet. */
+  /** Set when the journal grows. A wakeup alone would be lost if it came during a read. */
   let unread = false;
   const unsubscribe = journal.subscribe(record.uid, () => {
     unread = true;
@@ -56,7 +56,7 @@ export function eventStream(
       const sinceShownMs = clock.now() - shownAtMs;
       if (sinceShownMs >= nodesIntervalMs) {
         const nodes = nodeViews(record, liveness, now());
-        // Time passing alone is no change.
+        // Ignore `heardAgoMs`, which changes constantly.
         const text = JSON.stringify(nodes, (key, value) => (key === 'heardAgoMs' ? undefined : value));
         if (text !== shown) {
           shown = text;

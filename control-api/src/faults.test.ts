@@ -35,7 +35,7 @@ const partition: Injection = {
 };
 
 describe('faults', () => {
-  it('are injected by admins, listed to viewers newest first, ended early, and told of', async () => {
+  it('can be injected and cancelled by admins, and appear in the fault list and the journal', async () => {
     await createServing();
     const body = JSON.stringify(partition);
     const path = '/v1/clusters/bees/faults';
@@ -75,13 +75,13 @@ describe('faults', () => {
   });
 
   it.each([
-    ['no such kind', { kind: 'flood', nodes: ['peer-1'] }],
-    ['nobody', { kind: 'crash', nodes: [] }],
-    ['no end', { kind: 'pause', nodes: ['peer-1'] }],
-    ['nothing that gets worse', { kind: 'degrade', nodes: ['peer-1'], forMs: 5 }],
-    ['what no disk has', { kind: 'disk', nodes: ['peer-1'], forMs: 5, lossRate: 1 }],
-    ['more than all of it', { kind: 'degrade', nodes: ['peer-1'], forMs: 5, lossRate: 1.5 }],
-  ])('are refused with %s', async (_, fault) => {
+    ['an unknown kind', { kind: 'flood', nodes: ['peer-1'] }],
+    ['no nodes', { kind: 'crash', nodes: [] }],
+    ['no duration', { kind: 'pause', nodes: ['peer-1'] }],
+    ['a degradation that sets no conditions', { kind: 'degrade', nodes: ['peer-1'], forMs: 5 }],
+    ['a network field in a disk fault', { kind: 'disk', nodes: ['peer-1'], forMs: 5, lossRate: 1 }],
+    ['a loss rate above 1', { kind: 'degrade', nodes: ['peer-1'], forMs: 5, lossRate: 1.5 }],
+  ])('are rejected with %s', async (_, fault) => {
     await createServing();
     const body = JSON.stringify(fault);
     const response = await world.request('POST', '/v1/clusters/bees/faults', { token: adminToken, body });
@@ -89,7 +89,7 @@ describe('faults', () => {
     expect(await response.json()).toMatchObject({ code: 'bad-request' });
   });
 
-  it('of network, clock and disk need a network, and say so', async () => {
+  it('that shape traffic require a network in the cluster spec', async () => {
     await createServing({});
     await expect(inject(partition)).rejects.toMatchObject({
       status: 409,
@@ -100,13 +100,13 @@ describe('faults', () => {
 });
 
 describe('a control API', () => {
-  it('can give every cluster a network, so that every fault can be done', async () => {
+  it('allows network faults in every cluster with alwaysShaped', async () => {
     world = await createWorld(1, { alwaysShaped: true });
     await createServing({});
     expect(await inject(partition)).toMatchObject({ state: 'active' });
   });
 
-  it('that does not know its own address is not named in vain', async () => {
+  it('rejects faults that name it while its address is unknown', async () => {
     world = await createWorld(1, { baseUrl: () => 'http://nowhere.invalid' });
     await createServing();
     expect(world.troubles.join()).toContain('faults cannot name the control API');
@@ -117,8 +117,8 @@ describe('a control API', () => {
   });
 });
 
-describe('what nodes endure', () => {
-  it('rides on the answer to a held report as soon as it begins, and again as soon as it ends', async () => {
+describe('network conditions', () => {
+  it('reach a waiting agent as soon as a fault starts or expires', async () => {
     const { peer, other, bootstrap } = await createServing();
     expect(peer.launched.config.shaped).toBe(true);
     await Promise.all([peer.report(), other.report(), bootstrap.report()]);
@@ -146,7 +146,7 @@ describe('what nodes endure', () => {
     expect((await after).commands!.map(({ kind }) => kind)).not.toContain('set-conditions');
   });
 
-  it('is told with the ways to the control API at the address that agents reach it at', async () => {
+  it('apply the round-trip delay to the address of the control API', async () => {
     const { peer } = await createServing({ network: { latencyMs: 20 } });
     const { commands } = await (async () => {
       peer.revision = '';
@@ -158,7 +158,7 @@ describe('what nodes endure', () => {
   });
 });
 
-it('can name the control API once the name that machines know it by leads somewhere', async () => {
+it('accepts faults that name the control API once its host name resolves', async () => {
   const named = await createWorld(1, { baseUrl: () => 'https://control-api.internal:7700' });
   await named.client(adminToken).createCluster({ body: { name: 'bees', network: {} } });
   const body: Injection = { kind: 'partition', nodes: ['control-api'], way: 'both', forMs: 100 };
@@ -172,7 +172,7 @@ it('can name the control API once the name that machines know it by leads somewh
 });
 
 describe('machines', () => {
-  it('that crash are dead, as by any failure', async () => {
+  it('are marked dead after a crash fault', async () => {
     await createServing();
     await inject({ kind: 'crash', nodes: ['peer-1', 'peer-2'] });
     await world.until(async () => (await world.node('bees', 'peer-2')).state === 'dead');
@@ -180,7 +180,7 @@ describe('machines', () => {
     expect(await states()).toEqual(['1 over']);
   });
 
-  it('that are paused go on at the time, also when another control API has come meanwhile', async () => {
+  it('resume on time if the control API restarts during a pause', async () => {
     await createServing({});
     await inject({ kind: 'pause', nodes: ['peer-1'], forMs: 10_000 });
     await world.until(() => world.launcher.paused().length > 0);
@@ -192,7 +192,7 @@ describe('machines', () => {
     expect(await states()).toEqual(['1 over']);
   });
 
-  it('that are paused go on at once when their time came while nobody was there', async () => {
+  it('resume immediately if the pause expired while the control API was down', async () => {
     await createServing({});
     await inject({ kind: 'pause', nodes: ['peer-1'], forMs: 3_000 });
     await world.until(() => world.launcher.paused().length > 0);
@@ -201,7 +201,7 @@ describe('machines', () => {
     expect(world.launcher.paused()).toEqual([]);
   });
 
-  it('go on although the store fails when it is time', async () => {
+  it('resume after a store failure delays the end of the pause', async () => {
     await createServing({});
     await inject({ kind: 'pause', nodes: ['peer-1'], forMs: 1_000 });
     await world.until(() => world.launcher.paused().length > 0);
@@ -211,13 +211,13 @@ describe('machines', () => {
     };
     await world.advance(5_000);
     expect(world.launcher.paused()).toEqual(['peer-1']);
-    expect(world.troubles.join()).toContain('could not be done or ended yet');
+    expect(world.troubles.join()).toContain('could not apply or expire a fault');
     world.store.commit = commit;
     await world.advance(1_000);
     expect(world.launcher.paused()).toEqual([]);
   });
 
-  it('that are restarted have a successor at once, with an empty disk if it was lost', async () => {
+  it('are replaced immediately by a restart fault, with an empty disk if requested', async () => {
     const { peer, other } = await createServing();
     await inject({ kind: 'restart', nodes: ['peer-1'], disk: 'lose' });
     await inject({ kind: 'restart', nodes: ['peer-2'], disk: 'keep' });

@@ -1,7 +1,6 @@
 /**
- * Faults as they are asked for, and the timers that end them, or go on with those that strike many machines. A timer
- * that is lost with the process is set again by the next one; a machine under conditions ends them by its own clock
- * besides.
+ * Injects and cancels faults. Timers expire them and continue faults that need several commits. The timers
+ * are restored after a restart. Agents also expire their conditions by their own clocks.
  */
 import type { Fault } from '@skep/contract';
 import { addressFamily, type Host, type Timer } from '@skep/p2p-core/host';
@@ -14,9 +13,9 @@ import type { FaultRow } from './decisions/rows.ts';
 import type { Healing } from './healing.ts';
 import type { Launcher } from './ports/launcher.ts';
 
-/** How soon what the store did not take is tried again. */
+/** Retry interval after a failed commit. */
 const retryMs = 500;
-/** How soon the control API's own name is looked up again: it may have become known only as this process started. */
+/** Retry interval for resolving the control API's host name, whose DNS record may be new. */
 const lookUpAgainMs = 5_000;
 
 export interface FaultsComponents {
@@ -51,7 +50,10 @@ export class Faults {
     };
   }
 
-  /** What standing commands are derived with. The same object for as long as nothing of it changes. */
+  /**
+   * An input of `commandsFor`. Returns the same object while nothing changes, because caches compare
+   * identity.
+   */
   get surroundings(): Surroundings {
     const controlApiHosts = [...this.#ownHosts, ...(this.#components.launcher.apiHosts?.() ?? [])];
     const known = this.#surroundings.controlApiHosts;
@@ -76,7 +78,7 @@ export class Faults {
     this.#timers.clear();
   }
 
-  /** Rejects ProblemError as decideInjectFault refuses. */
+  /** Rejects with ProblemError if `decideInjectFault` refuses. */
   inject(record: ClusterRecord, fault: Fault): Promise<FaultRow> {
     const { clusters, healing, launcher } = this.#components;
     const canPause = launcher.pause !== undefined && launcher.resume !== undefined;
@@ -87,7 +89,7 @@ export class Faults {
     });
   }
 
-  /** Rejects ProblemError `not-found`. */
+  /** Rejects with ProblemError `not-found`. */
   cancel(record: ClusterRecord, id: string): Promise<FaultRow> {
     return this.#components.clusters.transact(record, (state, now) => decideCancelFault(state, id, now));
   }
@@ -112,7 +114,7 @@ export class Faults {
         (error) => {
           if (record.ended) return;
           this.#options.onError(
-            `a fault of ${record.about.name} could not be done or ended yet: ${String(error)}`,
+            `could not apply or expire a fault in ${record.about.name}, retrying: ${String(error)}`,
           );
           this.#setTimer(record, dueMs, retryMs);
         },
@@ -121,7 +123,7 @@ export class Faults {
     this.#timers.set(record, { dueMs, timer });
   }
 
-  /** Until it is known by which addresses machines know the control API. */
+  /** Resolves the addresses at which agents reach the control API. Retries in the background on failure. */
   async #lookUpOwnHosts(isFirst = true): Promise<void> {
     const { host } = this.#components;
     const { hostname } = new URL(this.#options.baseUrl());

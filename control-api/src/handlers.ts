@@ -1,4 +1,4 @@
-/** What each endpoint does, once its request is validated and its caller known: decide, commit, answer. */
+/** The endpoint handlers. `routes.ts` validates and authorises each request before it calls them. */
 import {
   type ClusterSpec,
   type EndpointName,
@@ -56,7 +56,7 @@ export interface Call<E = unknown> {
   readonly params: Part<E, 'params'>;
   readonly query: Part<E, 'query'>;
   readonly body: Part<E, 'body'>;
-  /** The machine that calls; for endpoints of agents only. */
+  /** The calling machine. Set only for agent endpoints. */
   readonly machine: MachineRow | undefined;
   readonly request: Request;
 }
@@ -69,7 +69,7 @@ type Answer<E> = E extends { readonly response: infer R }
       : Response
   : never;
 
-/** Answers as the endpoint's schema says; rejects ProblemError. */
+/** Each handler returns its endpoint's response type or rejects with ProblemError. */
 export type Handlers = {
   readonly [N in EndpointName]: (call: Call<Endpoints[N]>) => Promise<Answer<Endpoints[N]>>;
 };
@@ -87,7 +87,7 @@ export interface HandlerComponents {
   readonly selfTests: SelfTests;
   readonly reports: AgentReports;
   readonly commitAllowance: Allowance;
-  /** Characters of the journal. */
+  /** Limits how many characters each machine adds to the journal. */
   readonly journalAllowance: Allowance;
   readonly streams: EventStreamComponents;
 }
@@ -96,11 +96,11 @@ export interface HandlerOptions {
   readonly version: string;
   readonly viewerToken?: string;
   readonly masterSecret: Uint8Array;
-  /** Every cluster is given a network, if only an empty one, so that every fault can be done to it. */
+  /** Adds an empty `network` to clusters that have none, so that they support every kind of fault. */
   readonly alwaysShaped?: boolean;
 }
 
-/** Characters that one event may take in the journal. */
+/** The journal allowance charged for one refusal event. */
 const refusalCharacters = 200;
 
 export function createHandlers(components: HandlerComponents, options: HandlerOptions): Handlers {
@@ -131,7 +131,9 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
   const refOf = (record: ClusterRecord, { slot, generation, attempt }: Attempt) =>
     machineRef(host.compute, { clusterUid: record.uid, slot, generation, attempt });
 
-  /** The journal lists refusals too, so a machine could fill it with requests that are refused. */
+  /**
+   * Rate-limits a machine's commits and refusal events, so that rejected requests cannot fill the journal.
+   */
   const withinAllowance = <A>(record: ClusterRecord, machine: MachineRow, decision: Decision<A>) => {
     if ((decision.changes?.length ?? 0) > 0) {
       if (commitAllowance.left(record, machine) < 1) throw tooMany(machine);
@@ -157,11 +159,10 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
       const spec = options.alwaysShaped ? { network: { latencyMs: 0 }, ...body } : body;
       const known = clusters.byName(spec.name);
       if (known !== undefined) {
-        const deleting =
-          known.about.state === 'deleting' ? ' and is being deleted: wait, or' : ': delete it, or';
+        const deleting = known.about.state === 'deleting' ? ' and is being deleted. Wait' : '. Delete it';
         throw new ProblemError({
           code: 'cluster-exists',
-          detail: `${spec.name} exists${deleting} take another name`,
+          detail: `Cluster ${spec.name} already exists${deleting} or choose another name.`,
         });
       }
       const uid = toHex(host.random.bytes(16));
@@ -213,7 +214,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
       const generation = query.generation ?? slot.generation;
       const machine = record.machines.get(`${slot.slot}@${generation}`);
       if (machine === undefined) {
-        const detail = `nothing is known of ${slot.slot}@${generation}: it is in generation ${slot.generation}`;
+        const detail = `Unknown machine ${slot.slot}@${generation}. The slot is in generation ${slot.generation}.`;
         throw new ProblemError({ code: 'node-not-found', detail });
       }
       const text = await launcher.logs(refOf(record, machine), query.tailBytes);
@@ -251,11 +252,11 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
       const caller = machine!;
       const { generation, role } = slotOf(record, caller.slot);
       if (role !== 'bootstrap') {
-        const detail = `${caller.slot} is no bootstrap node: only those lead, and have others replaced`;
+        const detail = `${caller.slot} is not a bootstrap node, so it cannot request redeployments`;
         throw new ProblemError({ code: 'forbidden', detail });
       }
       if (generation !== caller.generation) {
-        const detail = `${formatMachineId(caller)} is over: ${caller.slot} is in generation ${generation}`;
+        const detail = `${formatMachineId(caller)} has been replaced: ${caller.slot} is in generation ${generation}`;
         throw new ProblemError({ code: 'generation-over', detail, current: generation });
       }
       const ask = { ...body, by: machineActor(caller) };
@@ -289,7 +290,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
       if (info.files.length > 1 && body.seeds.some((seed) => 'contentUrl' in seed)) {
         throw new ProblemError({
           code: 'bad-request',
-          detail: `${info.name} has several files: only a torrent of one file can be fetched from a contentUrl`,
+          detail: `${info.name} has several files, but contentUrl supports only single-file torrents`,
         });
       }
       const infoHash = toHex(info.infoHash);
@@ -383,10 +384,9 @@ function slotOf(record: ClusterRecord, name: string): SlotRow {
 /** Torrents with more files would block the control API and the nodes for longer than a lease lasts. */
 const mostFiles = 100_000;
 
-/** An agent speaks for its own machine only. */
 function ownOnly(caller: MachineRow | undefined, named: MachineId): void {
   if (caller?.slot === named.slot && caller.generation === named.generation) return;
-  const detail = `this token is not that of ${formatMachineId(named)}: an agent speaks for its own machine only`;
+  const detail = `This token does not belong to ${formatMachineId(named)}. An agent can act only for its own machine.`;
   throw new ProblemError({ code: 'forbidden', detail });
 }
 

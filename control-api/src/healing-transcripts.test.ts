@@ -1,16 +1,23 @@
 /**
- * Golden transcripts of healing as the control API sees it: each file of `testdata/` is a script (lines that begin
- * with `>`; `#` is a remark) with what its journal said after each line, in order and without times. `vitest run --update=all FILE` writes what it says now;
- * read the difference before you keep it.
+ * Golden transcripts of healing. Each file in `testdata/` has commands (`>`), comments (`#`) and the output
+ * after each command. Regenerate them with `vitest run --update=all FILE`, and review the diff.
  *
- *   cluster [KEY=VALUE of the spec, zones=A,B instanceTypes=A,B]   run MS   lead SLOT
- *   crash SLOT [EVIDENCE]     mute SLOT  /  unmute SLOT (its reports)
- *   suspect SLOT  /  clear SLOT (the ring's silence)
- *   boots-in MS               fail TIMES (launches, outcome unknown)      full PLACEMENT  /  room PLACEMENT
- *   cancel REDEPLOYMENT       redeploy SLOT       restart MS (the control API, down that long)       show
+ * Commands:
+ * - `cluster [KEY=VALUE ...]`: create the cluster. Takes spec fields, `zones=A,B` and `instanceTypes=A,B`.
+ * - `run MS`: advance time.
+ * - `lead SLOT`: request the lease with the next term.
+ * - `crash SLOT [EVIDENCE]`: make a machine exit.
+ * - `mute SLOT`, `unmute SLOT`: stop or resume its reports.
+ * - `suspect SLOT`, `clear SLOT`: start or end its silence in the ring.
+ * - `boots-in MS`: set the boot time of new machines.
+ * - `fail TIMES`: make launches fail with an unknown outcome.
+ * - `full PLACEMENT`, `room PLACEMENT`: remove or restore capacity.
+ * - `cancel REDEPLOYMENT`, `redeploy SLOT`: send an operator request.
+ * - `restart MS`: restart the control API with this downtime.
+ * - `show`: list the redeployments, and the nodes that are not serving.
  *
- * Machines join, serve and report by themselves; the one that leads renews its lease, and asks each second for what
- * it heeds as dead and for the machines that the ring has held silent for the grace of 6 s.
+ * Machines join, serve and report automatically. Every second the leader renews its lease, and requests
+ * replacements for machines that are dead or have been silent for the grace period of 6 s.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -31,7 +38,7 @@ interface Actor {
   readonly bootedMs: number;
   joined: boolean;
   nextReportMs: number;
-  /** Generations by slot that its commands name dead. */
+  /** The dead machines listed in its last `apply-deaths` command. */
   deaths: readonly (readonly [slot: string, generation: number])[];
 }
 
@@ -177,7 +184,7 @@ class Player {
     }
   }
 
-  /** What a leader does each second. */
+  /** Renews the lease and requests redeployments. */
   async #inOffice(): Promise<void> {
     const launched = this.#world.launcher.living(this.#leader!);
     const leader = launched && this.#actors.get(launched.machine.token);
@@ -210,7 +217,7 @@ class Player {
     }
   }
 
-  /** What the journal has had since. */
+  /** Formats the journal events since the previous call. */
   async #news(): Promise<string[]> {
     const query = { after: this.#sequence, limit: 1_000 };
     const events = await this.#world.client(viewerToken).listEvents({ params, query });
@@ -222,7 +229,7 @@ class Player {
     });
   }
 
-  /** Redeployments, oldest first, with their steps; slots that do not serve. */
+  /** Lists redeployments with their milestones, oldest first, then the nodes that are not serving. */
   async #show(): Promise<string[]> {
     const redeployments = await this.#world.client(viewerToken).listRedeployments({ params });
     const nodes = await this.#world.nodes('bees');
@@ -246,7 +253,7 @@ afterEach(async () => {
 });
 
 for (const name of readdirSync(directory)) {
-  it(`follows ${name}`, async () => {
+  it(`matches ${name}`, async () => {
     const path = `${directory}${name}`;
     const script = readFileSync(path, 'utf8')
       .split('\n')

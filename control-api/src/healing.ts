@@ -1,6 +1,6 @@
 /**
- * Redeployment as leaders and the watchdog ask for it, and the watchdog itself: a timer over pure decisions, which
- * looks at once where the evidence of a death shows that a majority is lost.
+ * Handles redeployment requests and runs the watchdog. The watchdog checks each cluster on a timer, and
+ * immediately when a confirmed death leaves the ring without a majority.
  */
 import type { Clock, Timer } from '@skep/p2p-core/host';
 import { maxTermAtAge } from '@skep/p2p-core/ring';
@@ -20,10 +20,10 @@ import type { Silence } from './silence.ts';
 import { silenceTopic, type Wakeups } from './wakeups.ts';
 
 const tickMs = 250;
-/** A machine that reported within this many intervals is heard, and let finish. */
+/** A machine that reported within this many intervals counts as alive and gets time to shut down. */
 const heardIntervals = 2;
 
-/** What the control API itself knows of a machine that is to be replaced. */
+/** The control API's own observations of the machine to be replaced. */
 type Observed = Pick<
   RedeploymentAsk,
   'heard' | 'heardAgoMs' | 'isHeardByOthers' | 'drainMs' | 'reportedTerm'
@@ -43,12 +43,12 @@ export class Healing {
   readonly #drainMs: number;
   readonly #onError: (message: string) => void;
   readonly #busy = new Set<ClusterRecord>();
-  /** To be looked at once more as soon as the look that is under way is over. */
+  /** Clusters to check again when their current check finishes. */
   readonly #again = new Set<ClusterRecord>();
-  /** Voters that were dead by evidence when last a row changed. */
+  /** Number of voters that were confirmed dead at the last row change. */
   readonly #lost = new WeakMap<ClusterRecord, number>();
   readonly #hearing: Hearing;
-  /** When a node, and not the watchdog, was last seen to lead. */
+  /** When a node (not the watchdog) was last seen holding the lease. */
   readonly #ledAtMs = new WeakMap<ClusterRecord, number>();
   #timer: Timer | undefined;
   #unsubscribe: () => void = () => undefined;
@@ -77,7 +77,7 @@ export class Healing {
     this.#timer = undefined;
   }
 
-  /** Rejects ProblemError as decideRedeployment refuses. `adjust` may change the events of the decision. */
+  /** Rejects with ProblemError if `decideRedeployment` refuses. `adjust` may change the decision's events. */
   redeploy(
     record: ClusterRecord,
     ask: Asked,
@@ -88,7 +88,7 @@ export class Healing {
     );
   }
 
-  /** As an operator wants it. Rejects ProblemError as decideRedeployNode refuses. */
+  /** Handles an operator's request. Rejects with ProblemError if `decideRedeployNode` refuses. */
   redeployNode(record: ClusterRecord, slot: string): Promise<RedeploymentRow> {
     return this.#components.clusters.transact(record, (state, now) => {
       const generation = state.slots.get(slot)?.generation ?? 0;
@@ -133,7 +133,7 @@ export class Healing {
     return balance > 0;
   }
 
-  /** The highest term that a bootstrap node has reported, and that the cluster can have reached. */
+  /** The highest term that a bootstrap node has reported. Ignores terms too high for the cluster's age. */
   reportedTerm(record: ClusterRecord): number {
     const greatest = maxTermAtAge(this.#components.clusters.now() - record.about.createdAtMs);
     const terms = record.ring.members.map(
@@ -148,7 +148,9 @@ export class Healing {
     for (const record of this.#components.clusters.all()) this.#look(record);
   }
 
-  /** A look for each death, not for each change: what the watchdog does changes rows too. */
+  /**
+   * Checks only after a new death. Checking after every change would loop, since the watchdog changes rows.
+   */
   #onChange(record: ClusterRecord): void {
     if (record.ended) return;
     const { lost, canElect } = lostVoters(record);
@@ -192,7 +194,7 @@ export class Healing {
           by: { kind: 'watchdog' },
         });
       } catch (error) {
-        // A budget or a race; the next tick looks again.
+        // The budget is used up or another request came first. The next tick checks again.
         if (!(error instanceof ProblemError)) throw error;
       }
     }
@@ -205,8 +207,8 @@ export class Healing {
   }
 
   /**
-   * Bootstrap slots unheard for longer than the grace and the watchdog's own patience together, counted from
-   * when their next report was due: a held one may be as old as the interval.
+   * Bootstrap slots whose report is overdue by more than `graceMs` plus `watchdogMs`. A report is due one
+   * interval after the previous one, because a long poll can last that long.
    */
   #silent(record: ClusterRecord, silenceSinceMs: number, now: number): ReadonlySet<string> {
     const { graceMs, watchdogMs, reportIntervalMs } = record.about.spec;

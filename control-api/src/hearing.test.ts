@@ -7,7 +7,7 @@ import { serving } from './testing/serving-cluster.ts';
 
 const tickMs = 250;
 
-/** What a control API that began at 0 makes of reports at these times, looked at from tick to tick. */
+/** Ticks from 0 to `untilMs` with reports at `reportsMs`. `absentMs` holds the start and end of a stall. */
 function listening(
   record: ClusterRecord,
   reportsMs: readonly number[],
@@ -34,33 +34,33 @@ function listening(
 const everySecond = (fromMs: number, toMs: number) =>
   Array.from({ length: (toMs - fromMs) / 1_000 + 1 }, (_, index) => fromMs + index * 1_000);
 
-describe('what silence is counted from', () => {
+describe('silence counts from', () => {
   it.each([
-    ['the start, while reports come', everySecond(0, 30_000), 30_000, [], 0, 0],
-    ['now, while nobody is heard', everySecond(0, 10_000), 30_000, [], 0, 30_000],
-    ['not now, once the others must have ended', everySecond(0, 10_000), 70_250, [], 0, 0],
-    ['now, after a start that nothing followed', [], 30_000, [], 0, 30_000],
+    ['startup, while reports arrive', everySecond(0, 30_000), 30_000, [], 0, 0],
+    ['now, while no machine reports', everySecond(0, 10_000), 30_000, [], 0, 30_000],
+    ['startup again, after the orphan timeout', everySecond(0, 10_000), 70_250, [], 0, 0],
+    ['now, if no report has arrived since startup', [], 30_000, [], 0, 30_000],
     [
-      'the first report after a time without any',
+      'the first report after a long gap',
       [...everySecond(0, 10_000), ...everySecond(25_000, 30_000)],
       30_000,
       [],
       25_000,
       25_000,
     ],
-    ['the return from an absence', everySecond(0, 30_000), 30_000, [10_000, 20_000], 20_000, 20_000],
+    ['the end of a stall', everySecond(0, 30_000), 30_000, [10_000, 20_000], 20_000, 20_000],
   ])('%s', (_, reportsMs, untilMs, absentMs, sinceMs, silenceSinceMs) => {
     expect(listening(serving(), reportsMs, untilMs, absentMs)).toEqual({ sinceMs, silenceSinceMs });
   });
 
-  it('is the return from an absence also for who asks before the first tick after it', () => {
+  it('the end of a stall, even before the next tick', () => {
     const hearing = new Hearing(new Liveness(), tickMs);
     hearing.start(0);
     hearing.tick(tickMs);
     expect(hearing.of(serving(), 20_000).sinceMs).toBe(20_000);
   });
 
-  it('is not its own where there is one machine only', () => {
+  it('startup, if the only machine stops reporting', () => {
     const record = serving({ bootstrap: 1, peers: 0 });
     for (const [key, machine] of [...record.machines]) {
       if (machine.slot !== 'bootstrap-1') record.apply({ table: 'machines', id: key, value: undefined });

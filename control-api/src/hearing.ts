@@ -1,34 +1,35 @@
 /**
- * Since when this control API could have heard a cluster's machines, and so since when not to hear one says anything
- * of it. Who has just started, or stood still, missed reports itself. Who hears none of several machines is likelier
- * cut off than all of them dead at once: until `orphanMs` have passed that counts against nobody; then they have
- * ended themselves, having been cut off as long.
+ * Tracks how long the control API has been reachable, so that it does not blame machines for its own outages.
+ *
+ * It misses reports before it starts and while its process is stalled. If all of several machines fall
+ * silent, the control API is probably the one that is cut off. That silence counts only after `orphanMs`,
+ * when agents without contact have shut themselves down.
  */
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Liveness } from './liveness.ts';
 
-/** A tick that is later than it should be by more than this means that the process stood still. */
+/** A tick that is delayed by more than this means that the process was stalled. */
 const absentMs = 1_000;
-/** Agents report at least this often, whatever their interval. */
+/** Max delay before an agent retries a failed report. */
 const longestRetryMs = 1_000;
-/** A held report may be as old as the interval, and the next one be as late. */
+/** One interval for the long poll, and one as a margin for the next report. */
 const lateIntervals = 2;
 
 interface Heard {
-  /** The last report of any machine of the cluster. */
+  /** Time of the latest report from any machine of the cluster. */
   readonly atMs: number;
-  /** Since it, there was no long time without one. */
+  /** Start of the current period without a long gap between reports. */
   readonly sinceMs: number;
 }
 
 export interface Listening {
-  /** Who has anything to say would have been heard since. */
+  /** The control API has been reachable since this time. */
   readonly sinceMs: number;
-  /** Silence is counted from here: from now, as long as nobody at all is heard. */
+  /** Silence counts from this time. It equals `now` while the control API seems to be cut off. */
   readonly silenceSinceMs: number;
 }
 
-/** How late a report may be of a machine that is well, ms. */
+/** The longest expected gap between two reports of a healthy machine. */
 export function latenessMs({ about }: Pick<ClusterRecord, 'about'>): number {
   return lateIntervals * Math.max(about.spec.reportIntervalMs, longestRetryMs);
 }
@@ -40,7 +41,7 @@ export class Hearing {
   #startedMs = 0;
   #tickedMs = 0;
 
-  /** It is to be told of every tick, each `tickMs` after the one before: from lateness it knows that the process stood still. */
+  /** Call `tick` every `tickMs`. A late call shows that the process was stalled. */
   constructor(liveness: Liveness, tickMs: number) {
     this.#liveness = liveness;
     this.#tickMs = tickMs;
@@ -56,7 +57,7 @@ export class Hearing {
     this.#tickedMs = now;
   }
 
-  /** To be asked at every tick, and by whoever has waited for anything since: it may have been a standstill. */
+  /** Call this on every tick, and again after an `await`, during which the process may have stalled. */
   of(record: ClusterRecord, now: number): Listening {
     this.#noticeStandstill(now);
     const { atMs, sinceMs } = this.#hear(record);
@@ -80,7 +81,7 @@ export class Hearing {
   }
 }
 
-/** One machine alone is as likely to be cut off as this process. */
+/** With only one machine, silence does not show which side is cut off. */
 function areSeveral({ machines }: ClusterRecord): boolean {
   let joined = 0;
   for (const { tokenSha256, gone } of machines.values()) {

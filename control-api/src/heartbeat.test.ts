@@ -4,7 +4,7 @@ import { Heartbeat } from './heartbeat.ts';
 import { MemoryStore } from './stores/memory.ts';
 import { createVirtualHost } from './testing/virtual-host.ts';
 
-it('tells every ten seconds that the control API lives, whatever the store made of it before', async () => {
+it('writes a heartbeat every ten seconds and recovers from store failures', async () => {
   const { host, advance } = createVirtualHost();
   const store = new MemoryStore();
   const troubles: string[] = [];
@@ -26,14 +26,14 @@ it('tells every ten seconds that the control API lives, whatever the store made 
   const { commit } = store;
   store.commit = () => Promise.reject(new Error('full'));
   await advance(40_000);
-  expect(troubles).toEqual(['the heartbeat is not written: Error: full']);
+  expect(troubles).toEqual(['could not write the heartbeat: Error: full']);
   store.commit = commit;
   expect(returns).toBe(0);
   await store.commit([{ key: tableKeys.heartbeat, expectedVersion: 1, put: { atMs: 0, version: 'other' } }]);
   await advance(10_000);
   expect(await heard()).toEqual({ atMs: startedAtMs + 50_000, version: '1.2.3' });
 
-  // It was silent for longer than a watchdog waits.
+  // The 50 s gap was long enough to trigger the callback.
   expect(returns).toBe(1);
   await advance(60_000);
   expect(returns).toBe(1);

@@ -1,4 +1,7 @@
-/** Says in the store, again and again, that the control API lives, for a watchdog that sees nothing else of it. */
+/**
+ * Writes a periodic heartbeat to the store, so that an external watchdog can see that the control API is
+ * alive.
+ */
 import { tableKeys } from '@skep/contract';
 import type { Clock, Timer } from '@skep/p2p-core/host';
 import type { Store } from './ports/store.ts';
@@ -10,13 +13,15 @@ export interface HeartbeatComponents {
 
 export interface HeartbeatOptions {
   readonly version: string;
-  /** Called after a silence so long that somebody may have stood in for this control API. What it rejects is told. */
+  /**
+   * Called after a gap so long that another control API may have taken over. Its errors go to `onError`.
+   */
   readonly onReturn: () => Promise<void>;
   readonly onError: (message: string) => void;
 }
 
 const everyMs = 10_000;
-/** Well before a watchdog takes the control API for dead, which it does after a minute. */
+/** Well below the one minute after which the external watchdog considers the control API dead. */
 const longSilenceMs = 40_000;
 
 export class Heartbeat {
@@ -47,14 +52,14 @@ export class Heartbeat {
     try {
       const expectedVersion = (await store.get(key))?.version ?? 0;
       const put = { atMs: clock.wallTime(), version: this.#options.version };
-      // False if another control API said so at this very moment, which is as good.
+      // A conflict is harmless: another control API has just written the heartbeat.
       await store.commit([{ key, expectedVersion, put }]);
       const silentMs = clock.now() - (this.#beatAtMs ?? clock.now());
       if (silentMs > longSilenceMs) await this.#options.onReturn();
       this.#beatAtMs = clock.now();
       this.#inTrouble = false;
     } catch (error) {
-      if (!this.#inTrouble) this.#options.onError(`the heartbeat is not written: ${String(error)}`);
+      if (!this.#inTrouble) this.#options.onError(`could not write the heartbeat: ${String(error)}`);
       this.#inTrouble = true;
     }
     if (!this.#stopped) this.#timer = clock.setTimer(everyMs, () => void this.#beat());

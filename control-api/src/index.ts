@@ -1,4 +1,6 @@
-/** The control API as a component: what composes one needs. Stores and launchers of the real world are under their own paths. */
+/**
+ * Exports for embedding the control API. Persistent stores and real launchers have their own entry points.
+ */
 
 export { Clusters } from './clusters.ts';
 export {

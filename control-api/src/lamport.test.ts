@@ -1,9 +1,8 @@
-/** Lamport time over HTTP: what the control API does at an agent's call is stamped after it, refusals included. */
 import { lamportHeader, lamportOf } from '@skep/contract';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { adminToken, createWorld, type PretendedAgent, viewerToken, type World } from './testing/world.ts';
 
-describe('the Lamport time of a call', () => {
+describe('Lamport time over HTTP', () => {
   let world: World;
   let leader: PretendedAgent;
 
@@ -36,14 +35,14 @@ describe('the Lamport time of a call', () => {
   const redeploy = (generation: number, lamport: number) =>
     send('POST', 'redeployments', { slot: 'peer-1', generation, term: 1, reason: 'dead' }, lamport);
 
-  it('puts what is granted after the call, and the answer after what is granted', async () => {
+  it('orders a lease grant between its request and its response', async () => {
     const answer = await acquire(1, 500);
     const granted = (await events()).find(({ kind }) => kind === 'lease-granted')!;
     expect(granted.lamport).toBeGreaterThan(500);
     expect(answer.lamport).toBeGreaterThan(granted.lamport);
   });
 
-  it('puts a refusal between the call and its answer too', async () => {
+  it('orders a refusal between its request and its response', async () => {
     await acquire(1);
     const answer = await redeploy(7, 900);
     expect(answer.status).toBe(409);
@@ -52,7 +51,7 @@ describe('the Lamport time of a call', () => {
     expect(answer.lamport).toBeGreaterThan(refused.lamport);
   });
 
-  it('goes on at each message, whatever its stamp', async () => {
+  it('advances with every message, even if its timestamp is old or missing', async () => {
     const first = await acquire(1, 700);
     const second = await acquire(1, 3);
     const third = await acquire(1);
@@ -61,14 +60,14 @@ describe('the Lamport time of a call', () => {
   });
 
   it.each(['-1', '1.5', '1e9', ' ', '99999999999999999999', String(2 ** 49), 'soon'])(
-    'is not moved far by %j',
+    'ignores the invalid timestamp %j',
     async (stamp) => {
       const { lamport } = await acquire(1, 40);
       expect((await acquire(1, stamp)).lamport).toBeLessThan(lamport + 10);
     },
   );
 
-  it('is not moved by who has no token or a wrong join secret', async () => {
+  it('ignores timestamps sent with a wrong token or join secret', async () => {
     const { lamport } = await acquire(1, 40);
     const join = {
       machine: leader.id,
@@ -84,7 +83,7 @@ describe('the Lamport time of a call', () => {
     expect((await acquire(1)).lamport).toBeLessThan(lamport + 10);
   });
 
-  it('tells when an event happened that was reported late', async () => {
+  it('records when a delayed event happened', async () => {
     await world.advance(3_000);
     const event = { sequence: 1, lamport: 5, kind: 'elected', data: {} };
     await leader.report('serving', { events: [{ ...event, ageMs: 2_500 }] });
@@ -95,7 +94,7 @@ describe('the Lamport time of a call', () => {
     expect((await events()).find(({ kind }) => kind === 'node-serving')).not.toHaveProperty('happenedAtMs');
   });
 
-  it('dates no event before the cluster was created', async () => {
+  it('never dates an event before the creation of its cluster', async () => {
     const event = { sequence: 1, lamport: 5, kind: 'elected', data: {}, ageMs: 1e15 };
     await leader.report('serving', { events: [event] });
     const { createdAtMs } = await world.client(viewerToken).getCluster({ params: { cluster: 'bees' } });

@@ -1,4 +1,4 @@
-/** What takes more than one commit is whole or not at all in the end, wherever the control API dies in between. */
+/** Operations that span several commits must finish or roll back, wherever the control API crashes. */
 import { ClusterSpec } from '@skep/contract';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runsAll } from '../../test/thorough.ts';
@@ -14,7 +14,7 @@ const peers = 100;
 const nodes = peers + 3;
 const params = { cluster: 'bees' };
 const body = { name: 'bees', peers, heal: [] };
-/** Longer than a cluster that is being made is waited for. */
+/** Longer than the timeout for cluster creation. */
 const givenUpMs = 700_000;
 
 let world: World;
@@ -27,14 +27,14 @@ afterEach(async () => {
 });
 
 const admin = () => world.client(adminToken);
-/** One step of many that a large cluster takes; not those that are of one machine. */
+/** Matches batch commits and marker-row commits, but not commits for a single machine. */
 const isStep = (writes: readonly Write[]) =>
   writes.length > 12 || writes.some(({ key }) => key.startsWith('gone/'));
 const allLaunched = () => world.until(async () => (await world.launcher.list()).length === nodes);
 const uidsIn = (rows: readonly Row[]) =>
   new Set(rows.filter(({ key }) => key.startsWith('cluster/')).map(({ key }) => key.split('/')[1]));
 
-/** Has the control API die at a step, and start anew on what is in the store then. */
+/** Crashes the control API at the given step, then restarts it. */
 async function dieAt(at: number, made: boolean, meanwhile: () => Promise<unknown>): Promise<void> {
   const death = letDie(world.store, { at, counts: isStep, made });
   await meanwhile().catch(() => undefined);
@@ -43,7 +43,7 @@ async function dieAt(at: number, made: boolean, meanwhile: () => Promise<unknown
   await world.restart();
 }
 
-/** Without SKEP_TEST_ALL, every third. */
+/** Crash points before and after each step. Without SKEP_TEST_ALL, only every third one runs. */
 const places = (steps: number) =>
   Array.from({ length: steps }, (_, index) => [
     ['before', index + 1, false] as const,
@@ -52,9 +52,9 @@ const places = (steps: number) =>
     .flat()
     .filter((_, index) => runsAll || index % 3 === 0);
 
-// The leftovers' row, five batches of slots, and the commit that makes it a cluster.
-describe.each(places(7))('a control API that dies %s step %i of making a cluster', (_, step, made) => {
-  it('leaves a cluster or nothing', async () => {
+// Steps: the marker row, five batches of slots, and the final commit.
+describe.each(places(7))('a control API that crashes %s step %i of creating a cluster', (_, step, made) => {
+  it('leaves a complete cluster or no rows', async () => {
     await dieAt(step, made, () => admin().createCluster({ body }));
     const isThere = step === 7 && made;
     expect((await admin().listClusters({})).map(({ name }) => name)).toEqual(isThere ? ['bees'] : []);
@@ -68,9 +68,9 @@ describe.each(places(7))('a control API that dies %s step %i of making a cluster
   });
 });
 
-// Two batches of machines to stop, the end, three batches of rows, and the leftovers' row.
-describe.each(places(7))('a control API that dies %s step %i of deleting a cluster', (_, step, made) => {
-  it('leaves nothing', async () => {
+// Steps: two batches of stops, the deletion commit, three batches of row removals, and the marker row.
+describe.each(places(7))('a control API that crashes %s step %i of deleting a cluster', (_, step, made) => {
+  it('leaves no rows or machines', async () => {
     await admin().createCluster({ body });
     await allLaunched();
     await dieAt(step, made, () => admin().deleteCluster({ params }));
@@ -82,9 +82,9 @@ describe.each(places(7))('a control API that dies %s step %i of deleting a clust
 });
 
 describe.each(places(8))(
-  'a control API that dies %s step %i of restarting many machines',
+  'a control API that crashes %s step %i of restarting many machines',
   (_, step, made) => {
-    it('restarts each once, if the fault was injected', async () => {
+    it('restarts each machine once if the fault was committed', async () => {
       await admin().createCluster({ body });
       await allLaunched();
       const slots = (await world.nodes('bees')).map(({ slot }) => slot);
@@ -103,7 +103,7 @@ describe.each(places(8))(
   },
 );
 
-it('a cluster whose making was given up by another control API is refused, and swept', async () => {
+it('fails a slow cluster creation after another control API has swept its rows', async () => {
   const { host, advance } = createVirtualHost();
   const store = new MemoryStore();
   const [slow, other] = [0, 1].map(() => new Clusters({ host, store, journal: store }));
@@ -123,6 +123,6 @@ it('a cluster whose making was given up by another control API is refused, and s
   await other!.sweep();
   expect(await store.list('')).toEqual([]);
   held.resolve();
-  await expect(made).rejects.toThrow(/took too long to be made/);
+  await expect(made).rejects.toThrow(/creating bees timed out/);
   expect(await store.list('')).toEqual([]);
 });

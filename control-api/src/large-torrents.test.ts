@@ -1,11 +1,11 @@
-/** A .torrent that no row has room for: spread whole, removed whole, wherever the control API dies in between. */
+/** Tests .torrent files that are too large for one row. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { commitLimits, type Write } from './ports/store.ts';
 import { letDie } from './testing/dying-store.ts';
 import { adminToken, createWorld, type PretendedAgent, type World } from './testing/world.ts';
 
 const params = { cluster: 'bees' };
-/** Twenty bytes a piece: some three megabytes in base64, which take thirteen rows and two commits. */
+/** At 20 bytes per piece, this is about 3 MB of base64: 13 rows and two commits. */
 const pieces = 120_000;
 
 let world: World;
@@ -34,7 +34,7 @@ const held = async (agent: PretendedAgent) => {
   return commands!.find(({ kind }) => kind === 'hold-torrent') as { metainfo?: string } | undefined;
 };
 
-it('is handed to its seed as it was given, and to no other', async () => {
+it('sends the complete .torrent file only to the seed', async () => {
   const [seed, leech] = await Promise.all(
     ['peer-1', 'peer-2'].map(async (slot) => (await world.agent(slot)).serve()),
   );
@@ -48,7 +48,7 @@ it('is handed to its seed as it was given, and to no other', async () => {
   expect((await held(seed!))?.metainfo).toBe(metainfo);
 });
 
-it('is handed out only so often, and reports count meanwhile', async () => {
+it('rate-limits sending the file while still accepting reports', async () => {
   const seed = await (await world.agent('peer-1')).serve();
   await add();
   const askOften = async () => {
@@ -71,7 +71,7 @@ it.each([
   [2, true],
   [3, false],
   [3, true],
-])('is added whole or not at all, though the control API dies at commit %i (made: %s)', async (at, made) => {
+])('adds the torrent atomically despite a crash at commit %i (committed: %s)', async (at, made) => {
   const counts = (writes: readonly Write[]) =>
     writes.some(({ key }) => /\/(metainfoParts|torrents)\//.test(key));
   const death = letDie(world.store, { at, counts, made });
@@ -89,7 +89,7 @@ it.each([
   expect(await partRows()).toEqual([]);
 });
 
-it('is refused where what else is said of it has no room in a row', async () => {
+it('rejects a torrent whose list of seeds does not fit in a row', async () => {
   const contentRoot = `/${'x'.repeat(4_000)}`;
   const seeds = Array.from({ length: 100 }, () => ({ slot: 'peer-1', contentRoot }));
   await expect(
@@ -98,7 +98,7 @@ it('is refused where what else is said of it has no room in a row', async () => 
   expect(await world.client(adminToken).listTorrents({ params })).toEqual([]);
 });
 
-/** Hashes of no content: nobody looks at it here. */
+/** Arbitrary piece hashes. These tests never verify content. */
 function hashes(): Uint8Array {
   return new Uint8Array(pieces * 20).map((_, index) => (index * 7) % 251);
 }

@@ -1,6 +1,6 @@
 /**
- * Two leaders, a watchdog, crashes, lost answers and restarts in every order that chance gives: never two
- * holders of a term, never two machines of a slot, never two of a (slot, generation).
+ * Randomly interleaves competing leaders, the watchdog, crashes, lost responses and restarts. A term must
+ * never have two holders, and a slot must never have two running machines.
  */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
@@ -15,7 +15,7 @@ const spec = {
 };
 const slots = ['bootstrap-1', 'bootstrap-2', 'bootstrap-3', 'peer-1'];
 
-/** Terms are relative to the last one granted, and `stale` asks as somebody else did before. */
+/** `ahead` is relative to the last granted term. With `stale`, a random member acts instead of the leader. */
 const step = fc.oneof(
   {
     weight: 2,
@@ -110,7 +110,7 @@ it('keeps the invariants of healing under any interleaving', async () => {
           expect(world.launcher.mostAlive).toBeLessThanOrEqual(1);
         }
         await Promise.all([...pending, world.advance(1_000)]);
-        // Every dead slot is filled once there is time: agents serve, the watchdog heals what nobody leads.
+        // Every slot must recover eventually. Without a leader, the watchdog heals it.
         for (let round = 0; round < 300; round++) {
           for (const slot of slots) {
             if (world.launcher.living(slot) !== undefined) {
@@ -132,6 +132,6 @@ it('keeps the invariants of healing under any interleaving', async () => {
     }),
     { numRuns: 12, seed: 42 },
   );
-  // A search that never gets past the refusals proves nothing.
+  // Make sure that enough requests were accepted for the test to be meaningful.
   expect(replaced).toBeGreaterThan(12);
 }, 120_000);

@@ -1,6 +1,6 @@
 /**
- * What machines reported last, and when: in memory only, since it is worth nothing after a restart. Of each
- * slot the newest generation counts.
+ * Keeps the latest report from the newest generation of each slot. Reports are not persisted, because they
+ * would be outdated after a restart.
  */
 import type { Report } from '@skep/contract';
 
@@ -17,7 +17,7 @@ interface Heard {
 export class Liveness {
   readonly #clusters = new Map<string, Cluster>();
 
-  /** `atMs` by the clock of `Clusters.now`. */
+  /** `atMs` must come from `Clusters.now`. */
   record(clusterUid: string, report: Report, atMs: number): void {
     const known = this.#clusters.get(clusterUid);
     const cluster = known ?? { slots: new Map<string, Heard>(), newestMs: atMs };
@@ -26,19 +26,19 @@ export class Liveness {
     const { slots } = cluster;
     const { slot, generation } = report.machine;
     if ((slots.get(slot)?.report.machine.generation ?? 0) <= generation) {
-      // Events are the journal's, tests have rows of their own; here they would only be kept twice.
+      // Events and self-test results are already in the store.
       const { selfTest: _, ...rest } = report;
       slots.set(slot, { atMs, report: { ...rest, events: [] } });
     }
   }
 
-  /** The last report of a machine, missing if this process has heard none. */
+  /** The machine's latest report, or undefined if this process has received none. */
   of(clusterUid: string, machine: { slot: string; generation: number }): Heard | undefined {
     const heard = this.#clusters.get(clusterUid)?.slots.get(machine.slot);
     return heard?.report.machine.generation === machine.generation ? heard : undefined;
   }
 
-  /** When any machine of the cluster was last heard; 0 if none was. */
+  /** Time of the latest report from any machine of the cluster, or 0. */
   newestMs(clusterUid: string): number {
     return this.#clusters.get(clusterUid)?.newestMs ?? 0;
   }

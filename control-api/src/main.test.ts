@@ -1,4 +1,4 @@
-/** The control API as a process, with processes for machines: restarts, adoption, ends. */
+/** Tests startup, restart and shutdown of the control API as a real process with the process launcher. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -67,7 +67,7 @@ async function until<T>(look: () => Promise<T | undefined> | T | undefined): Pro
   for (;;) {
     const found = await look();
     if (found !== undefined) return found;
-    if (performance.now() > deadline) throw new Error('it did not come about');
+    if (performance.now() > deadline) throw new Error('timed out');
     await sleep(10);
   }
 }
@@ -89,7 +89,7 @@ const gone = (client: Client) =>
     ),
   );
 
-it('adopts its machines after kill -9, at the same address, and ends them when asked', async () => {
+it('keeps its address after kill -9, adopts its machines and can stop them', async () => {
   const first = await start();
   await first.client.createCluster({ body: spec });
   const before = await pids(first.client);
@@ -128,7 +128,7 @@ it.skipIf(process.platform !== 'linux')('passes SKEP_OFFLINE on to its agents', 
   await gone(client);
 });
 
-it('leaves nothing of an ephemeral cluster when its parent is gone', async () => {
+it('removes an ephemeral cluster and its files when the parent exits', async () => {
   const { child, client } = await start({ SKEP_EXIT_WITH_PARENT: '1', SKEP_EPHEMERAL_ROOT: directory });
   await client.createCluster({ body: { ...spec, ephemeral: true } });
   const before = await pids(client);
@@ -138,7 +138,7 @@ it('leaves nothing of an ephemeral cluster when its parent is gone', async () =>
   expect(existsSync(directory)).toBe(false);
 });
 
-it('refuses a directory that another one uses', async () => {
+it('rejects a state directory that another control API uses', async () => {
   await start();
   await expect(start()).rejects.toThrow(/another control API/);
 });

@@ -1,40 +1,53 @@
 #!/usr/bin/env node
 /**
- * The control API as a process of its own, put together as its environment says.
+ * Runs the control API as a process, configured by environment variables.
  *
- * Environment:
- * - SKEP_STORE: `sqlite` (the default): state and tokens are in SKEP_STATE_DIRECTORY, one control API a directory; or
- *   `dynamodb`: in the table and the secrets of a deployment (main/deployment-home.ts names their variables), shared
- *   with its functions, whose orders it carries out. It then speaks TLS at SKEP_LISTEN, and answers nobody there
- *   without a token, but for health; with SKEP_PAGES_OVER_TLS=1 the pages are there too, for people to come in by.
- * - SKEP_LISTEN: address to listen at; port 0 takes a free one, and the same again at the next start.
- *   Default 127.0.0.1:7700.
- * - SKEP_AGENT_LISTEN: address to serve agents at, over TLS. If this process ends and another program takes its port,
- *   agents do not trust that one. Default: SKEP_LISTEN.
- * - SKEP_LOCAL_LISTEN: loopback address to listen at without TLS too, for people and checks of health.
- * - SKEP_PUBLIC_URL: where agents reach it, if not at SKEP_LISTEN.
- * - SKEP_ADMIN_TOKEN_FILE, SKEP_VIEWER_TOKEN_FILE: made if missing. Default in the state directory.
- * - SKEP_EXIT_WITH_PARENT=1: when stdin ends it deletes the ephemeral clusters and exits.
- * - SKEP_EPHEMERAL_ROOT: directory that this process removes when it ends with its parent. Should both be
- *   killed, the last orphaned agent of an ephemeral cluster does. Identities are in `owner.json` files below it.
- * - SKEP_SHAPED=1: every cluster is given a network, if only an empty one: each of its nodes then has a loopback
- *   address of its own, and every fault can be done to it.
- * - SKEP_OFFLINE=1: blocks public addresses, for its agents too.
- * - SKEP_RUNNER: `process` (the default), `docker`, `compose` or `aws`.
- * - SKEP_AGENT_PROGRAM: of processes, which live in SKEP_STATE_DIRECTORY, the agent to run instead of node-agent's own.
- * - SKEP_IMAGE: of containers, the image; default skep:VERSION. SKEP_DOCKER_MEMORY (bytes) and SKEP_DOCKER_CPUS: what
- *   each may use. SKEP_DOCKER_ADDRESSES: range that clusters' networks are taken from, as in 10.64.0.0/10. SKEP_CONTENT:
- *   JSON array of the files and folders that they may read. The control API listens, beside SKEP_LISTEN, at the
- *   gateway of each cluster's network, unless SKEP_PUBLIC_URL says how it is reached. SKEP_DOCKER_OWNER: what tells its
- *   containers from those of others, if not a name that is made once.
- * - SKEP_CLUSTER: of a compose project, the name of its cluster; default skep.
- * - SKEP_DEPLOY_FUNCTION, SKEP_TEARDOWN_FUNCTION, SKEP_EVENTS_QUEUE, SKEP_SUBNETS (JSON): of instances, who makes and
- *   ends them, who tells of their ends, and where their addresses are.
+ * State:
+ * - SKEP_STORE: `sqlite` (default) or `dynamodb`. With `dynamodb` it uses the table and secrets of an AWS
+ *   deployment (see main/deployment-home.ts), executes orders from its Lambda functions, and serves TLS at
+ *   SKEP_LISTEN, where only the health check is public.
+ * - SKEP_STATE_DIRECTORY: holds the SQLite store, the tokens and the files of agent processes. Each control
+ *   API needs its own directory.
+ * - SKEP_ADMIN_TOKEN_FILE, SKEP_VIEWER_TOKEN_FILE: created if missing. Default: in the state directory.
  *
- * Prints one line of JSON when it is ready: `url`, `localUrl`, `adminTokenFile`, `viewerTokenFile`, `pid`. What goes wrong
- * later is told on stderr. On SIGTERM and SIGINT it deletes the ephemeral clusters, leaves the others running
- * to be adopted by the next start, and exits 0; or 1 if an ephemeral cluster could not be ended in half a minute.
- * Its agents then end themselves as orphans.
+ * Network:
+ * - SKEP_LISTEN: listen address. Port 0 picks a free port and reuses it after a restart. Default:
+ *   127.0.0.1:7700.
+ * - SKEP_AGENT_LISTEN: TLS listen address for agents. TLS keeps them from trusting another program that takes
+ *   the port after this process exits. Default: agents use SKEP_LISTEN.
+ * - SKEP_LOCAL_LISTEN: additional loopback address without TLS, for operators and health checks.
+ * - SKEP_PUBLIC_URL: the URL that agents use, if it differs from SKEP_LISTEN. Without it, the Docker runner
+ *   also listens at the gateway of each cluster's network.
+ * - SKEP_PAGES_OVER_TLS=1: also serve the web pages when SKEP_LISTEN uses TLS.
+ * - SKEP_SHAPED=1: add an empty `network` to clusters that have none. Each node then has its own loopback
+ *   address and supports every kind of fault.
+ * - SKEP_OFFLINE=1: block public addresses, in agents too.
+ *
+ * Shutdown:
+ * - SKEP_EXIT_WITH_PARENT=1: shut down when stdin closes.
+ * - SKEP_EPHEMERAL_ROOT: with SKEP_EXIT_WITH_PARENT, a directory to remove on shutdown. If this process and
+ *   its parent are both killed, the last orphaned agent of an ephemeral cluster removes it. The `owner.json`
+ *   files inside it identify the processes that use it.
+ *
+ * Runner:
+ * - SKEP_RUNNER: `process` (default), `docker`, `compose` or `aws`.
+ * - SKEP_AGENT_PROGRAM: a program that the process runner starts instead of the standard agent.
+ * - SKEP_IMAGE: container image. Default: skep:VERSION.
+ * - SKEP_DOCKER_MEMORY (bytes), SKEP_DOCKER_CPUS: limits per container.
+ * - SKEP_DOCKER_ADDRESSES: address range for cluster networks, such as 10.64.0.0/10.
+ * - SKEP_DOCKER_OWNER: the name that marks this control API's containers. Default: generated once.
+ * - SKEP_CONTENT: JSON array of the files and directories that containers may read.
+ * - SKEP_CLUSTER: name of a Compose project's cluster. Default: skep.
+ * - SKEP_DEPLOY_FUNCTION, SKEP_TEARDOWN_FUNCTION: the Lambda functions that launch and terminate instances.
+ * - SKEP_EVENTS_QUEUE: the queue that reports instance exits.
+ * - SKEP_SUBNETS: the subnets for instances, as JSON.
+ *
+ * When ready, it prints one line of JSON with `url`, `localUrl`, `adminTokenFile`, `viewerTokenFile` and
+ * `pid`. Errors go to stderr.
+ *
+ * On SIGTERM or SIGINT it deletes the ephemeral clusters and exits with 0. Other clusters keep running, and
+ * the next start adopts them. If deletion takes more than 30 s it exits with 1, and the remaining agents exit
+ * after their orphan timeout.
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -51,7 +64,7 @@ import { createRunner } from './main/runner.ts';
 import { createPages } from './page/pages.ts';
 
 const { env } = process;
-/** Exit status when this machine is at fault: a port in use, a disk that is full. */
+/** Exit code for a problem with this computer, such as a port in use or a full disk. */
 const machineFailed = 7;
 const endPatienceMs = 30_000;
 const loopback = '127.0.0.1';
@@ -61,7 +74,7 @@ function tell(message: string): void {
   process.stderr.write(`${new Date().toISOString()} ${message}\n`);
 }
 
-/** A file of an installed package. */
+/** Reads a file from an installed package. */
 function readText(path: string): string {
   return readFileSync(fileURLToPath(import.meta.resolve(path)), 'utf8');
 }
@@ -158,7 +171,7 @@ async function main(): Promise<void> {
   const end = async (why: string): Promise<void> => {
     if (ending) return;
     ending = true;
-    tell(`ending: ${why}`);
+    tell(`shutting down: ${why}`);
     tasks.stop();
     following?.stop();
     const left = await api.deleteEphemeralClusters(endPatienceMs);
@@ -168,9 +181,7 @@ async function main(): Promise<void> {
     await home.close();
     await host.close();
     if (left.length > 0) {
-      fail(
-        `${left.join(', ')} could not be ended: its agents end themselves once nobody has answered for long`,
-      );
+      fail(`Could not delete ${left.join(', ')}. The remaining agents will exit after their orphan timeout.`);
     }
     const root = env.SKEP_EPHEMERAL_ROOT;
     if (root && env.SKEP_EXIT_WITH_PARENT === '1') rmSync(root, { recursive: true, force: true });
@@ -184,7 +195,7 @@ async function main(): Promise<void> {
     process.stdin.on('error', () => endOrFail('the parent is gone'));
     process.stdin.resume();
   }
-  // A parent that no longer reads must not end what it started.
+  // Keep running if the parent closes its end of the pipes.
   process.stdout.on('error', () => undefined);
   process.stderr.on('error', () => undefined);
   process.stdout.write(`${JSON.stringify({ url, localUrl, ...home.tokenFiles, pid: process.pid })}\n`);

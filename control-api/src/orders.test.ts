@@ -22,7 +22,6 @@ afterEach(async () => {
   await Promise.all([world.api.stop(), world.advance(2_000)]);
 });
 
-/** A control API's taking of orders. */
 function take(): Orders {
   const taking = new Orders(
     { clock: world.host.clock, store: world.store, client: world.client(adminToken) },
@@ -50,13 +49,13 @@ async function outcome(id: string): Promise<Order> {
 const uids = async () => (await world.client(adminToken).listClusters({})).map(({ uid }) => uid);
 
 describe('an order to create a cluster', () => {
-  it('is carried out, and answered with its uid', async () => {
+  it('creates the cluster and returns its uid', async () => {
     await give('a', create);
     expect(await outcome('a')).toMatchObject({ state: 'done', clusterUid: expect.any(String) });
     expect(await uids()).toEqual([(await look('a'))!.clusterUid]);
   });
 
-  it('is done if there is that very cluster, and fails if there is another of its name', async () => {
+  it('succeeds if an identical cluster exists, and fails if its spec differs', async () => {
     await give('a', create);
     const { clusterUid } = await outcome('a');
     await give('b', create);
@@ -64,12 +63,12 @@ describe('an order to create a cluster', () => {
     await give('c', { ...create, spec: { ...spec, graceMs: 9_000 } });
     expect(await outcome('c')).toMatchObject({
       state: 'failed',
-      message: expect.stringContaining('take another name'),
+      message: expect.stringContaining('choose another name'),
     });
     expect(await uids()).toEqual([clusterUid]);
   });
 
-  it('changes the size of that cluster', async () => {
+  it('resizes an existing cluster', async () => {
     await give('a', create);
     const { clusterUid } = await outcome('a');
     const slots = async () => {
@@ -86,13 +85,13 @@ describe('an order to create a cluster', () => {
     }
   });
 
-  // The order is taken, the cluster made, the order answered.
+  // The three commits claim the order, create the cluster and store the result.
   it.each(
     [1, 2, 3].flatMap((at) => [
       [at, false],
       [at, true],
     ]) as [number, boolean][],
-  )('makes one cluster, though the control API dies at commit %i (made: %s)', async (at, made) => {
+  )('creates one cluster despite a crash at commit %i (committed: %s)', async (at, made) => {
     const counts = (writes: readonly { key: string }[]) =>
       writes.some(({ key }) => /^(order|name)\//.test(key));
     await give('a', create);
@@ -107,7 +106,7 @@ describe('an order to create a cluster', () => {
     expect(await uids()).toEqual([clusterUid]);
   });
 
-  it('is carried out once by two control APIs', async () => {
+  it('creates one cluster when two control APIs poll for it', async () => {
     const other = take();
     await give('a', create);
     const { clusterUid } = await outcome('a');
@@ -116,7 +115,7 @@ describe('an order to create a cluster', () => {
     other.stop();
   });
 
-  it('is tried again when the store fails, and not tried when nobody waits any more', async () => {
+  it('is retried after a store failure, and dropped if it is expired or invalid', async () => {
     const commit = world.store.commit.bind(world.store);
     await give('a', create);
     await give('b', create, world.host.clock.wallTime() - 3_600_000);
@@ -129,15 +128,20 @@ describe('an order to create a cluster', () => {
     expect((await outcome('a')).state).toBe('done');
     expect(await look('b')).toBeUndefined();
     expect(await world.store.get(tableKeys.order('c'))).toBeUndefined();
-    expect(troubles.join()).toContain('order/a is tried again');
-    expect(troubles.join()).toContain('order/b is dropped');
+    expect(troubles.join()).toContain('order/a failed, retrying');
+    expect(troubles.join()).toContain('dropping order/b');
   });
 });
 
 describe('an order to run the tests', () => {
-  const check: SelfTestCheck = { name: 'clock', outcome: 'passed', detail: 'It is right.', tookMs: 3 };
+  const check: SelfTestCheck = {
+    name: 'clock',
+    outcome: 'passed',
+    detail: 'The clock is correct.',
+    tookMs: 3,
+  };
 
-  it('is answered with the results of every node', async () => {
+  it('returns the results of every node', async () => {
     await give('a', create);
     await outcome('a');
     const agents = [];
@@ -165,7 +169,7 @@ describe('an order to run the tests', () => {
     expect(await outcome('a')).toMatchObject({ state: 'failed', message: expect.stringContaining('bees') });
   });
 
-  it('leaves out what a row has no room for, and nothing that failed', async () => {
+  it('keeps the failures when it truncates the results', async () => {
     orders.stop();
     const checks = [{ ...check, detail: 'x'.repeat(400) }];
     const results = Array.from({ length: 1_000 }, (_, index) => {

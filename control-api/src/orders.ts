@@ -1,7 +1,7 @@
 /**
- * Carries out the orders that functions outside the network leave in the store. Each is done by the API's own handlers,
- * as if it had been asked for over HTTP, and in a way that may be repeated: an order that a control API died over is
- * taken up again by the next one, or by another that runs beside it.
+ * Executes orders: requests that Lambda functions write to the store because they cannot reach the API over
+ * the network. Orders go through the normal API handlers. They are safe to repeat, so another control API can
+ * finish an order if this one dies.
  */
 import {
   type ApiClient,
@@ -19,7 +19,7 @@ import { commitLimits, type Json, type Row, type Store } from './ports/store.ts'
 export interface OrdersComponents {
   readonly clock: Clock;
   readonly store: Store;
-  /** Of this control API, as an admin. */
+  /** An admin client of this control API. */
   readonly client: ApiClient;
 }
 
@@ -29,9 +29,9 @@ export interface OrdersOptions {
 
 const pollMs = 2_000;
 const testsPollMs = 500;
-/** Longer than whoever asks waits for an answer. */
+/** Orders expire after this time, which is longer than any requester waits. */
 const patienceMs = 1_800_000;
-/** Of the results in an order's row; the rest is for what else it says. */
+/** Max size of the results in an order's row. Leaves room for the other fields. */
 const mostResultCharacters = commitLimits.valueBytes / 4;
 
 type Outcome = Pick<Order, 'state' | 'clusterUid' | 'results' | 'message'>;
@@ -39,7 +39,7 @@ type Outcome = Pick<Order, 'state' | 'clusterUid' | 'results' | 'message'>;
 export class Orders {
   readonly #components: OrdersComponents;
   readonly #options: OrdersOptions;
-  /** Keys of those under way. */
+  /** Orders in progress, by row key. */
   readonly #working = new Map<string, Promise<void>>();
   readonly #stopping = new AbortController();
   #timer: Timer | undefined;
@@ -53,7 +53,7 @@ export class Orders {
     void this.#poll();
   }
 
-  /** Begins nothing more. What is under way is left to whoever comes next. */
+  /** Stops polling. The next control API resumes any unfinished orders. */
   stop(): void {
     this.#stopping.abort();
     this.#timer?.cancel();
@@ -64,7 +64,7 @@ export class Orders {
     try {
       for (const row of await store.list(tableKeys.orders)) this.#take(row);
     } catch (error) {
-      this.#options.onError(`orders cannot be read: ${String(error)}`);
+      this.#options.onError(`could not read orders: ${String(error)}`);
     }
     if (!this.#stopping.signal.aborted) this.#timer = clock.setTimer(pollMs, () => void this.#poll());
   }
@@ -74,20 +74,21 @@ export class Orders {
     if (this.#working.has(key) || this.#stopping.signal.aborted) return;
     const done = this.#carryOut(row)
       .catch((error) => {
-        if (!this.#stopping.signal.aborted) this.#options.onError(`${key} is tried again: ${String(error)}`);
+        if (!this.#stopping.signal.aborted)
+          this.#options.onError(`${key} failed, retrying: ${String(error)}`);
       })
       .finally(() => this.#working.delete(key));
     this.#working.set(key, done);
   }
 
-  /** Rejects what may go better the next time. */
+  /** Rejects on errors that a retry may fix. */
   async #carryOut({ key, version, value }: Row): Promise<void> {
     const { clock, store } = this.#components;
     const order = Order.safeParse(value).data;
     const isStale = order === undefined || clock.wallTime() - order.askedAtMs > patienceMs;
     if (order?.state === 'done' || order?.state === 'failed' || isStale) {
       if (!isStale) return;
-      this.#options.onError(`${key} is dropped: it is no order, or nobody waits for it any more`);
+      this.#options.onError(`dropping ${key}: the order is invalid or has expired`);
       await store.commit([{ key, expectedVersion: version, remove: true }]);
       return;
     }
@@ -98,7 +99,7 @@ export class Orders {
       expectedVersion += 1;
     }
     const outcome = await this.#outcomeOf(order.ask);
-    // If it is not there as it was, somebody else has done it, or nobody waits for it.
+    // A conflict is harmless: another control API finished the order, or the requester withdrew it.
     await store.commit([{ key, expectedVersion, put: { ...order, ...outcome } as unknown as Json }]);
   }
 
@@ -125,7 +126,7 @@ export class Orders {
     }
   }
 
-  /** Adds and removes nodes until there are as many as the spec says. */
+  /** Adds and removes nodes until their numbers match the spec. */
   async #resize(spec: ClusterSpec): Promise<void> {
     const { client, clock } = this.#components;
     const params = { cluster: spec.name };
@@ -136,7 +137,7 @@ export class Orders {
         if ('add' in step) await client.addNode({ params, body: { role: step.add } });
         else await client.removeNode({ params: { ...params, slot: step.remove } });
       } catch (error) {
-        // Bootstrap nodes come and go one at a time.
+        // The ring changes one bootstrap node at a time.
         if (!(error instanceof ApiError) || error.problem?.code !== 'ring-changing') throw error;
         await sleep(clock, pollMs, this.#stopping.signal);
       }
@@ -154,14 +155,14 @@ export class Orders {
   }
 }
 
-/** Whether two specs differ in nothing but the number of nodes. */
+/** Whether two specs are equal apart from their node counts. */
 function areAlike(one: ClusterSpec, other: ClusterSpec): boolean {
   const { bootstrap, index, peers } = one;
   const resized = { ...other, bootstrap, index, peers };
   return JSON.stringify(ClusterSpec.parse(one)) === JSON.stringify(ClusterSpec.parse(resized));
 }
 
-/** The next node to add or remove, so that a cluster gets the size of its spec. The youngest slots go first. */
+/** The next node to add or remove to match the spec. The newest slots are removed first. */
 function sizeStep(
   nodes: readonly NodeView[],
   { bootstrap, index, peers }: ClusterSpec,
@@ -175,7 +176,7 @@ function sizeStep(
   return undefined;
 }
 
-/** What a row has room for: failures first, so that what is left out had passed. */
+/** Truncates the results to fit in a row. Drops passed results before failures. */
 function fitting(results: readonly SelfTestResult[]): Pick<Order, 'results' | 'message'> {
   const failuresFirst = [
     ...results.filter(({ outcome }) => outcome !== 'passed'),
@@ -191,6 +192,6 @@ function fitting(results: readonly SelfTestResult[]): Pick<Order, 'results' | 'm
     results: left === 0 ? [...results] : kept,
     ...(left === 0
       ? {}
-      : { message: `${left} of ${results.length} results are left out: ask the control API` }),
+      : { message: `${left} of ${results.length} results are left out. The control API has the full list.` }),
   };
 }

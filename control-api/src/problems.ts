@@ -1,10 +1,10 @@
-/** Refusals as RFC 9457 problem documents: one status and title a code. */
+/** Turns refusals into RFC 9457 problem documents. Each code has a fixed status and title. */
 import type { MachineId, Problem, ProblemCode } from '@skep/contract';
 import type { Refusal } from './decisions/decision.ts';
 
 const titles: Record<ProblemCode, readonly [status: number, title: string]> = {
   'bad-request': [400, 'The request is malformed'],
-  'bad-metainfo': [400, 'This is no torrent'],
+  'bad-metainfo': [400, 'The torrent file is invalid'],
   unauthorized: [401, 'A token is needed'],
   forbidden: [403, 'The token does not allow this'],
   'join-refused': [403, 'The join was refused'],
@@ -15,14 +15,14 @@ const titles: Record<ProblemCode, readonly [status: number, title: string]> = {
   'cluster-deleting': [409, 'The cluster is being deleted'],
   'fault-not-possible': [409, 'This fault is not possible here'],
   'torrent-exists': [409, 'The torrent exists'],
-  'old-term': [409, 'The term is over'],
+  'old-term': [409, 'The term is outdated'],
   'wrong-generation': [409, 'Another generation has the slot'],
-  'not-healed': [409, 'This node is not redeployed'],
+  'not-healed': [409, 'This node cannot be redeployed'],
   'still-reporting': [409, 'This node is still reporting'],
   held: [409, 'An operator holds this slot'],
   'ring-changing': [409, 'The ring cannot change now'],
   'ring-size': [409, 'The ring cannot have this size'],
-  'generation-over': [410, 'The machine’s time is over'],
+  'generation-over': [410, 'The machine has been replaced'],
   'too-large': [413, 'The request is too large'],
   'too-many-requests': [429, 'Too many requests'],
   'budget-exhausted': [429, 'Too many redeployments'],
@@ -31,11 +31,11 @@ const titles: Record<ProblemCode, readonly [status: number, title: string]> = {
   'no-free-address': [503, 'No free address'],
 };
 
-/** Carries a refusal out of wherever it was found. */
+/** A refusal as an exception. The routes turn it into a problem document. */
 export class ProblemError extends Error {
   override readonly name = 'ProblemError';
   readonly refusal: Refusal & Pick<Problem, 'issues'>;
-  /** Headers that the answer gets. */
+  /** Additional response headers. */
   readonly headers: Readonly<Record<string, string>>;
   constructor(
     refusal: Refusal & Pick<Problem, 'issues'>,
@@ -47,10 +47,10 @@ export class ProblemError extends Error {
   }
 }
 
-/** For a machine that has used up its allowance. It should not ask again for so many seconds. */
+/** The error for a machine that exceeds its rate limit. `seconds` sets the Retry-After header. */
 export function tooMany({ slot }: MachineId, seconds = 1): ProblemError {
   const waitSeconds = Math.ceil(seconds);
-  const detail = `${slot} asks too much: wait ${waitSeconds} s`;
+  const detail = `${slot} has sent too many requests. Wait ${waitSeconds} s.`;
   const headers = { 'retry-after': String(waitSeconds) };
   return new ProblemError({ code: 'too-many-requests', detail }, { headers });
 }

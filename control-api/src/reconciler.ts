@@ -1,7 +1,7 @@
 /**
- * Carries out effects: what was decided is done to the world, and then said to be done. Every step can be
- * repeated, so a crash between deciding, doing and saying loses and doubles nothing. A slot's effects happen
- * one after the other, those of different slots side by side.
+ * Executes pending effects through the launcher and records their completion. Every step is idempotent, so a
+ * crash cannot lose or duplicate a machine. One slot's effects run in order; different slots run
+ * concurrently.
  */
 import type { Clock, Random, Timer } from '@skep/p2p-core/host';
 import type { ClusterRecord } from './cluster-record.ts';
@@ -39,15 +39,15 @@ export interface ReconcilerComponents {
 export interface ReconcilerOptions {
   readonly machineRef: (machine: Omit<MachineRef, 'token'>) => MachineRef;
   readonly configFor: (state: ClusterState, machine: MachineRef) => LaunchRequest['config'];
-  /** How long a machine told to end is given before it is made to. */
+  /** Time that a machine gets to shut down before it is killed. */
   readonly stopGraceMs: number;
   /** How long a launched machine may take to join before the next attempt. */
   readonly joinTimeoutMs: number;
   readonly onError: (message: string) => void;
 }
 
-/** Launches and stops under way at once, where the launcher does not say. */
-const defaultMaxConcurrency = 32;
+/** Max concurrent launches and stops, unless the launcher sets its own limit. */
+const defaultMostAtOnce = 32;
 const firstBackOffMs = 100;
 const longestBackOffMs = 10_000;
 const longestAttemptBackOffMs = 30_000;
@@ -73,7 +73,7 @@ export class Reconciler {
     this.#options = options;
   }
 
-  /** Adopts what lives, ends what nobody wants, learns what died meanwhile, and takes up what was not finished. */
+  /** Adopts running machines, stops unknown ones, records missed exits and resumes pending effects. */
   async start(): Promise<void> {
     const { clusters, launcher } = this.#components;
     this.#unsubscribe = [
@@ -85,7 +85,7 @@ export class Reconciler {
     this.#tick();
   }
 
-  /** Begins nothing more; what is under way is given a moment to finish. */
+  /** Starts no new work, and waits up to one second for work in progress. */
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#timer?.cancel();
@@ -104,7 +104,7 @@ export class Reconciler {
     for (const { machine } of living) {
       const record = clusters.all().find(({ uid }) => uid === machine.clusterUid);
       if (record !== undefined && isWanted(record, machine)) continue;
-      this.#options.onError(`ending ${machine.slot}@${machine.generation}, which no cluster wants`);
+      this.#options.onError(`stopping ${machine.slot}@${machine.generation}, which belongs to no cluster`);
       this.#work(`unwanted/${machine.token}`, () => this.#gated(() => this.#stopMachine(machine)));
     }
     for (const record of clusters.all()) {
@@ -143,7 +143,7 @@ export class Reconciler {
     }
   }
 
-  /** Runs one worker a key at a time. */
+  /** Starts the worker, unless one with the same key is already running. */
   #work(key: string, worker: () => Promise<void>): void {
     if (this.#working.has(key) || this.#stopped) return;
     const done = this.#persist(worker).finally(() => this.#working.delete(key));
@@ -153,7 +153,7 @@ export class Reconciler {
   async #workOff(record: ClusterRecord, slot: string): Promise<void> {
     for (;;) {
       const effect = firstEffect(record, slot);
-      // Another process may have ended the cluster, whose effects are then nobody's.
+      // Another process may have deleted the cluster.
       if (effect === undefined || this.#stopped || record.ended) return;
       if (effect.kind === 'launch') await this.#launch(record, effect);
       else if (effect.kind === 'stop') await this.#stop(record, effect);
@@ -182,7 +182,7 @@ export class Reconciler {
       const reason = messageOf(error);
       const code = error instanceof LaunchError ? error.code : undefined;
       if (code === 'called-off' || code === 'no-capacity') {
-        // It is certain that there is no machine: only when all placements were tried is there need to wait.
+        // No machine was created. If capacity is short, back off only after trying every placement.
         const round = effect.attempt / (code === 'no-capacity' ? placementCount(record.about.spec) : 1);
         const backOffMs = Number.isInteger(round) ? this.#attemptBackOffMs(round) : 0;
         await this.#giveUp(record, effect, reason, backOffMs);
@@ -210,7 +210,6 @@ export class Reconciler {
     await this.#transact(record, (state, now) => decideStopped(state, effect, now));
   }
 
-  /** What a fault does to a machine. */
   async #disturb(record: ClusterRecord, effect: EffectRow): Promise<void> {
     const { launcher } = this.#components;
     const machine = this.#ref(record, effect);
@@ -224,14 +223,16 @@ export class Reconciler {
     return this.#components.launcher.stop(machine, { graceMs: this.#options.stopGraceMs });
   }
 
-  /** Waits for an effect's time, or for `early`. False if it is not wanted any more. */
+  /**
+   * Waits until the effect is due or `early` returns true. Returns false if the effect should no longer run.
+   */
   async #until(record: ClusterRecord, effect: EffectRow, early: () => boolean): Promise<boolean> {
     const { clusters, wakeups } = this.#components;
     const key = effectKey(effect);
     for (;;) {
       if (this.#stopped || record.ended || !record.effects.has(key)) return false;
       const leftMs = effect.notBeforeMs - clusters.now();
-      // What the wall clock says across a restart is not trusted with more than the longest wait there is.
+      // A wait far beyond the longest back-off means that the wall clock changed across a restart. Skip it.
       if (leftMs <= 0 || leftMs > longestAttemptBackOffMs * 2 || early()) return true;
       await wakeups.wait([rowsTopic(record.uid)], leftMs);
     }
@@ -276,7 +277,7 @@ export class Reconciler {
     }
   }
 
-  /** Goes on to the next attempt, if this one is still the present one and has not joined after all. */
+  /** Starts the next attempt, unless this one has joined or been superseded. */
   #giveUp(
     record: ClusterRecord,
     attempt: Attempt,
@@ -293,7 +294,10 @@ export class Reconciler {
     if (!this.#stopped && !record.ended) await this.#components.clusters.transact(record, decide);
   }
 
-  /** Repeats what fails, ever less often, until it succeeds or does not matter any more. */
+  /**
+   * Retries with exponential back-off until the action succeeds, throws ProblemError, or the reconciler
+   * stops.
+   */
   async #persist(action: () => Promise<void>): Promise<void> {
     for (let failures = 0; !this.#stopped; failures++) {
       try {
@@ -307,7 +311,7 @@ export class Reconciler {
     }
   }
 
-  /** At most as many of these are under way as the launcher bears. */
+  /** Runs the action within the launcher's concurrency limit. */
   async #gated<T>(action: () => Promise<T>): Promise<T> {
     const { maxConcurrency = defaultMaxConcurrency } = this.#components.launcher;
     if (this.#underWay >= maxConcurrency) await new Promise<void>((go) => this.#queue.push(go));
@@ -342,7 +346,7 @@ function firstEffect(record: ClusterRecord, slot: string): EffectRow | undefined
   return first === undefined ? undefined : record.effects.get(first);
 }
 
-/** Whether the rows have this machine: as the present one of its slot, or as one still to be stopped. */
+/** Whether the rows track this machine, either as a live attempt or through a pending stop. */
 function isWanted(record: ClusterRecord, machine: MachineRef): boolean {
   const row = record.machines.get(machineKey(machine.slot, machine.generation));
   const present = row?.attempt === machine.attempt && !row.gone;

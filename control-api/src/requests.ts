@@ -1,9 +1,9 @@
-/** Reads what callers send: bodies within limits, every part checked against the endpoint's schemas. */
+/** Reads requests within size limits and validates them against the endpoint's schemas. */
 import type { Endpoint } from '@skep/contract';
 import * as z from 'zod';
 import { ProblemError } from './problems.ts';
 
-/** The parts of a request as their schemas say; a part that the endpoint does not have is undefined. */
+/** The validated parts of a request. A part is undefined if the endpoint has no schema for it. */
 export interface ParsedRequest {
   readonly params: unknown;
   readonly query: unknown;
@@ -14,18 +14,20 @@ export interface BodyLimits {
   readonly maxBodyBytes: number;
   /** Charges the caller for work, measured in bytes. Throws if the caller has used up its allowance. */
   readonly charge?: ((bytes: number) => void) | undefined;
-  /** Fields of one object, and objects and lists of the whole body. @default no limit */
+  /** Max fields per object, and max objects and arrays in the body. @default no limit */
   readonly most?: { readonly fields: number; readonly objects: number } | undefined;
 }
 
 /** Listing errors takes much longer than accepting a valid body, and a correct agent sends no invalid ones. */
 const invalidBodyCostBytes = 2_000_000;
-/** Errors of an agent's body are listed only up to this length. A megabyte can have half a million of them. */
+/**
+ * Validation errors are listed only for agent bodies up to this size. A megabyte can contain 500,000 errors.
+ */
 const maxExplainedBytes = 2_048;
 const openBrace = 0x7b;
 const openBracket = 0x5b;
 
-/** Rejects ProblemError `bad-request` with all that is wrong, or `too-large`. */
+/** Rejects with ProblemError `too-large`, or `bad-request` with the validation errors. */
 export async function parseRequest(
   endpoint: Endpoint,
   request: Request,
@@ -68,7 +70,7 @@ function checked(part: string, schema: z.ZodType, value: unknown): unknown {
   const [first] = issues;
   throw new ProblemError({
     code: 'bad-request',
-    detail: `${first?.path ?? part}: ${first?.message ?? 'not understood'}; see /docs for what is expected`,
+    detail: `${first?.path ?? part}: ${first?.message ?? 'invalid'}; see /docs for the schema`,
     issues,
   });
 }
@@ -84,14 +86,17 @@ function parseJson(bytes: Uint8Array, { most }: BodyLimits): unknown {
   try {
     value = JSON.parse(text);
   } catch {
-    throw new ProblemError({ code: 'bad-request', detail: 'the body is no JSON: send a JSON document' });
+    throw new ProblemError({ code: 'bad-request', detail: 'the body is not valid JSON' });
   }
   if (most !== undefined && hasLargerObject(value, most.fields))
     throw new ProblemError({ code: 'bad-request', detail: `an object has more than ${most.fields} fields` });
   return value;
 }
 
-/** Counts opening braces and brackets, also in texts. Parsing a megabyte of small objects takes a large part of a second. */
+/**
+ * Counts opening braces and brackets, including those in strings. This runs before parsing, which can take
+ * most of a second for a megabyte of small objects.
+ */
 function countObjects(json: Uint8Array): number {
   let count = 0;
   for (const byte of json) if (byte === openBrace || byte === openBracket) count += 1;
@@ -111,7 +116,7 @@ function hasLargerObject(value: unknown, mostFields: number): boolean {
   return false;
 }
 
-/** Counts while reading: what a caller says of the length is only believed if it is too much. */
+/** Counts bytes while reading. Content-Length is untrusted and serves only to reject a request early. */
 async function readBody(
   request: Request,
   { maxBodyBytes: maxBytes, charge }: BodyLimits,
@@ -128,7 +133,7 @@ async function readBody(
   while (reader !== undefined) {
     const { done, value } = await reader.read().catch((error) => {
       throw new ProblemError(
-        { code: 'bad-request', detail: 'the body broke off: send it again' },
+        { code: 'bad-request', detail: 'The body is incomplete. Send the request again.' },
         { cause: error },
       );
     });

@@ -1,4 +1,4 @@
-/** Slots added and removed over the API: what reports say of the ring decides when the next step is taken. */
+/** Adds and removes slots through the API. Agent reports drive each step of a ring change. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { adminToken, createWorld, type PretendedAgent, viewerToken, type World } from './testing/world.ts';
 
@@ -32,12 +32,12 @@ describe('the ring over the API', () => {
       .map(({ slot, data }) => `${slot} ${data.change}`);
   };
 
-  it('grows once the new node and most voters have reported it', async () => {
+  it('grows once the new node and a majority of voters have reported the new configuration', async () => {
     expect(await grow()).toMatchObject({ slot: 'bootstrap-4', moving: 'joining', state: 'launching' });
     agents.set('bootstrap-4', await (await world.agent('bootstrap-4')).serve());
     await heard(2, 'bootstrap-1', 'bootstrap-4');
     expect(await movingOf('bootstrap-4')).toBe('joining');
-    // What was reported long ago is not counted on.
+    // Old reports do not count.
     await world.advance(3_000);
     await heard(2, 'bootstrap-2', 'bootstrap-4');
     expect(await movingOf('bootstrap-4')).toBe('joining');
@@ -50,7 +50,7 @@ describe('the ring over the API', () => {
     });
   });
 
-  it('shrinks, and goes on where it was after a restart', async () => {
+  it('continues to shrink after a control API restart', async () => {
     await expect(remove('bootstrap-2')).rejects.toMatchObject({ problem: { code: 'ring-changing' } });
     await heard(1, 'bootstrap-1', 'bootstrap-3');
     expect(await remove('bootstrap-2')).toMatchObject({ moving: 'leaving', state: 'serving' });
@@ -70,7 +70,7 @@ describe('the ring over the API', () => {
     expect(kinds.filter((kind) => kind.startsWith('node-dead'))).toEqual([]);
   });
 
-  it('ends a machine that does not finish by itself', async () => {
+  it('stops a removed machine that does not exit in time', async () => {
     await remove('peer-1');
     await world.advance(4_000);
     expect(world.launcher.living('peer-1')).toBeDefined();
@@ -79,14 +79,14 @@ describe('the ring over the API', () => {
     expect(await world.node('bees', 'peer-1')).toBeUndefined();
   });
 
-  it('is deleted in the middle of a change', async () => {
+  it('allows cluster deletion during a change', async () => {
     await grow();
     await admin().deleteCluster({ params });
     await world.until(async () => (await admin().listClusters({})).length === 0);
     expect(await world.launcher.list()).toEqual([]);
   });
 
-  it('is given bootstrap slots of its own for peers only', async () => {
+  it('rejects a new bootstrap node that has its own list of bootstrap slots', async () => {
     const body = { role: 'bootstrap', bootstrap: ['bootstrap-1'] } as const;
     await expect(
       admin().addNode({ params, body: { ...body, bootstrap: [...body.bootstrap] } }),

@@ -1,4 +1,7 @@
-/** Removing slots, and the steps by which the ring's size changes: pure decisions, told what machines report. */
+/**
+ * Drives slot removal and ring resizing by passing recent reports to the decisions in
+ * decisions/ring-change.ts.
+ */
 import type { Clock, Timer } from '@skep/p2p-core/host';
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Clusters } from './clusters.ts';
@@ -17,7 +20,7 @@ export interface RingChangesComponents {
 }
 
 export interface RingChangesOptions {
-  /** How long the machine of a slot that is removed is given to finish. */
+  /** Time that the machine of a removed slot gets to shut down. */
   readonly drainMs: number;
   readonly onError: (message: string) => void;
 }
@@ -42,7 +45,7 @@ export class RingChanges {
     this.#timer = undefined;
   }
 
-  /** Rejects ProblemError as decideRemoveNode refuses. */
+  /** Rejects with ProblemError if `decideRemoveNode` refuses. */
   remove(record: ClusterRecord, slot: string): Promise<SlotRow> {
     return this.#components.clusters.transact(record, (state, now) =>
       decideRemoveNode(state, slot, this.#reports(record, now), this.#options.drainMs, now),
@@ -57,7 +60,7 @@ export class RingChanges {
       this.#step(record)
         .catch((error) => {
           const expected = error instanceof ProblemError;
-          if (!expected) this.#options.onError(`a change of the ring waits: ${String(error)}`);
+          if (!expected) this.#options.onError(`could not change the ring, retrying: ${String(error)}`);
         })
         .finally(() => this.#busy.delete(record));
     }
@@ -69,7 +72,7 @@ export class RingChanges {
     );
   }
 
-  /** Who is not heard now is not counted on. */
+  /** Ignores members that have not reported recently. */
   #reports(record: ClusterRecord, now: number): RingReports {
     const oldestMs = now - latenessMs(record);
     return (member) => {

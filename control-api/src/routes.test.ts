@@ -30,12 +30,12 @@ const bees = JSON.stringify({ name: 'bees', bootstrap: 1, peers: 2 });
 const params = { cluster: 'bees' };
 const create = () => world.request('POST', '/v1/clusters', { token: adminToken, body: bees });
 
-it('tells admins the token of viewers, and viewers nothing of tokens', async () => {
+it('returns the viewer token only to admins', async () => {
   expect(await world.client(adminToken).getViewerToken({})).toEqual({ token: viewerToken });
   expect((await world.request('GET', '/v1/viewer-token', { token: viewerToken })).status).toBe(403);
 });
 
-it('answers no anonymous call but for health, where it is closed', async () => {
+it('serves only the health check anonymously through closedHandler', async () => {
   await create();
   const document = (await world.request('GET', '/openapi.json')).status;
   const answered: string[] = [];
@@ -53,11 +53,11 @@ it('answers no anonymous call but for health, where it is closed', async () => {
   expect([document, answered]).toEqual([200, ['/healthz']]);
 });
 
-describe('what is wrong becomes a problem document', () => {
+describe('problem documents', () => {
   it.each([
     ['an unknown path', 'GET', '/nowhere', {}, 404, 'not-found'],
-    ['another method', 'PATCH', '/v1/clusters', {}, 405, 'method-not-allowed'],
-    ['another method of a page', 'POST', '/openapi.json', {}, 405, 'method-not-allowed'],
+    ['an unsupported method', 'PATCH', '/v1/clusters', {}, 405, 'method-not-allowed'],
+    ['an unsupported method on a page', 'POST', '/openapi.json', {}, 405, 'method-not-allowed'],
     ['no token', 'GET', '/v1/clusters', {}, 401, 'unauthorized'],
     ['an unknown token', 'GET', '/v1/clusters', { token: 'x' }, 401, 'unauthorized'],
     ['a viewer that writes', 'POST', '/v1/clusters', { token: viewerToken, body: bees }, 403, 'forbidden'],
@@ -70,28 +70,42 @@ describe('what is wrong becomes a problem document', () => {
       'forbidden',
     ],
     [
-      'an agent of a cluster that is gone',
+      'an agent of a deleted cluster',
       'POST',
       '/v1/clusters/bees/reports',
       { token: 'x', body: '{}' },
       404,
       'not-found',
     ],
-    ['no JSON', 'POST', '/v1/clusters', { token: adminToken, body: '{' }, 400, 'bad-request'],
+    ['invalid JSON', 'POST', '/v1/clusters', { token: adminToken, body: '{' }, 400, 'bad-request'],
     ['no body', 'POST', '/v1/clusters', { token: adminToken }, 400, 'bad-request'],
-    ['a wrong body', 'POST', '/v1/clusters', { token: adminToken, body: '{"name":"B"}' }, 400, 'bad-request'],
     [
-      'a field too many',
+      'an invalid body',
+      'POST',
+      '/v1/clusters',
+      { token: adminToken, body: '{"name":"B"}' },
+      400,
+      'bad-request',
+    ],
+    [
+      'an unknown field',
       'POST',
       '/v1/clusters',
       { token: adminToken, body: '{"name":"bees","x":1}' },
       400,
       'bad-request',
     ],
-    ['a wrong parameter', 'GET', '/v1/clusters/BEES', { token: viewerToken }, 400, 'bad-request'],
-    ['a wrong query', 'GET', '/v1/clusters/bees/events?limit=0', { token: viewerToken }, 400, 'bad-request'],
+    ['an invalid path parameter', 'GET', '/v1/clusters/BEES', { token: viewerToken }, 400, 'bad-request'],
     [
-      'a body too large',
+      'an invalid query',
+      'GET',
+      '/v1/clusters/bees/events?limit=0',
+      { token: viewerToken },
+      400,
+      'bad-request',
+    ],
+    [
+      'an oversized body',
       'POST',
       '/v1/clusters',
       { token: adminToken, body: ' '.repeat(5_000_000) },
@@ -103,7 +117,7 @@ describe('what is wrong becomes a problem document', () => {
     expect(await problem(world.request(method, path, options))).toMatchObject({ status, code });
   });
 
-  it('says where a request is wrong, and which methods there are', async () => {
+  it('name the invalid field and the allowed methods', async () => {
     const wrong = await problem(
       world.request('POST', '/v1/clusters', { token: adminToken, body: '{"name":"B"}' }),
     );
@@ -112,7 +126,7 @@ describe('what is wrong becomes a problem document', () => {
     expect(answer.headers.get('allow')).toBe('POST, GET');
   });
 
-  it('a store that fails, and a fault of our own', async () => {
+  it('a store failure and an internal error', async () => {
     await create();
     world.store.get = () => Promise.reject(new StoreError('disk full'));
     expect(await problem(world.request('GET', '/healthz'))).toMatchObject({
@@ -127,7 +141,7 @@ describe('what is wrong becomes a problem document', () => {
     expect(world.troubles.join()).toContain('oops');
   });
 
-  it('a slot that is not there', async () => {
+  it('an unknown slot', async () => {
     await create();
     const path = '/v1/clusters/bees/nodes/peer-9';
     expect(await problem(world.request('POST', `${path}/kill`, { token: adminToken }))).toMatchObject({
@@ -140,7 +154,7 @@ describe('what is wrong becomes a problem document', () => {
 });
 
 describe('the documents', () => {
-  it('are the table’s operations as OpenAPI', async () => {
+  it('include an OpenAPI path for every endpoint', async () => {
     const document = (await (await world.request('GET', '/openapi.json')).json()) as {
       paths: object;
       info: object;
@@ -152,7 +166,7 @@ describe('the documents', () => {
   });
 
   it.each(['index', 'docs'] as const)(
-    'the page %s parses, and its policy lets its own script run and nothing else',
+    'the %s page has a valid script, and its content security policy blocks foreign scripts',
     async (name) => {
       const html = readFileSync(new URL(`./page/${name}.html`, import.meta.url), 'utf8');
       const answer = createPages(world.host.compute, { index: html, docs: html }, () => '')[name]();
@@ -171,7 +185,7 @@ describe('the documents', () => {
 });
 
 describe('nodes', () => {
-  it('are added, killed as by a failure, and give their logs', async () => {
+  it('can be added and killed, and their logs can be read', async () => {
     await create();
     const admin = world.client(adminToken);
     const added = await admin.addNode({ params, body: { bootstrap: ['bootstrap-1'] } });
@@ -203,7 +217,7 @@ describe('torrents', () => {
     return Buffer.from(encodeMetainfo({ info: parsed, trackers: [], nodes: [] })).toString('base64');
   };
 
-  it('are seeded by the seeds, given to the leeches as a magnet, and taken away again', async () => {
+  it('are sent to seeds as metainfo and to leeches as a magnet link, and can be removed', async () => {
     await create();
     const admin = world.client(adminToken);
     const seeds = [{ slot: 'peer-1' as const, contentRoot: '/content' }];
@@ -234,7 +248,7 @@ describe('torrents', () => {
     expect(await admin.listTorrents({ params })).toEqual([]);
   });
 
-  it('are fetched first by a seed that is given a web address, which nobody else is told', async () => {
+  it('reveal their contentUrl only to the seed', async () => {
     await create();
     const admin = world.client(adminToken);
     const contentUrl = 'https://bucket.example/x?signature=s3cret';
@@ -253,7 +267,7 @@ describe('torrents', () => {
     });
   });
 
-  it('are refused when they are none, or name no peer', async () => {
+  it('are rejected if the metainfo is invalid or a named slot is not a peer', async () => {
     await create();
     const add = (body: object) =>
       problem(
@@ -273,8 +287,8 @@ describe('torrents', () => {
   });
 });
 
-describe('a cluster that is asked for', () => {
-  it('has at most as many bootstrap nodes as a ring takes', () => {
+describe('a cluster spec', () => {
+  it('allows no more bootstrap nodes than the ring supports', () => {
     const ringOf = (members: number) => ({
       version: 1,
       members: Array.from({ length: members }, (_, index) => ({
@@ -318,7 +332,7 @@ describe('the event stream', () => {
     return { messages, reader, reading, isEnded: () => ended };
   }
 
-  it('tells at once of what came while it read, and goes no more once it cannot read', async () => {
+  it('delivers events written during a read, and unsubscribes after a read error', async () => {
     await create();
     const stream = await open();
     await world.advance(1_000);
@@ -350,7 +364,7 @@ describe('the event stream', () => {
     expect(unsubscribed).toBe(1);
   });
 
-  it('tells of what was, of what comes, and of nodes at most four times a second', async () => {
+  it('sends events in order, and the node list at most four times a second', async () => {
     await create();
     const stream = await open();
     await world.advance(1_000);
@@ -401,7 +415,7 @@ describe('the event stream', () => {
     await stream.reader.cancel();
   });
 
-  it('goes on from where a reader was', async () => {
+  it('resumes after a given sequence number', async () => {
     await create();
     await world.advance(100);
     const stream = await open('2');
@@ -410,7 +424,7 @@ describe('the event stream', () => {
     await stream.reader.cancel();
   });
 
-  it('says that it still lives, and ends with its cluster', async () => {
+  it('sends keep-alives and closes when the cluster is deleted', async () => {
     await create();
     await world.advance(1_000);
     const stream = await open();
@@ -422,7 +436,7 @@ describe('the event stream', () => {
     expect(JSON.parse(events.at(-1)!.data!).kind).toBe('cluster-deleted');
   });
 
-  it('ends with the control API', async () => {
+  it('closes when the control API stops', async () => {
     await create();
     const stream = await open();
     await world.advance(100);

@@ -1,7 +1,6 @@
 /**
- * The routes, derived from the endpoint table: each validates its request, finds out who calls and whether
- * they may, lets the handler act, and answers as the table says. Everything that goes wrong becomes a
- * problem document.
+ * Builds the routes from the endpoint table. Each route authorises the caller, validates the request and
+ * calls its handler. Every error becomes a problem document.
  */
 import {
   type Access,
@@ -34,18 +33,18 @@ export interface RouteComponents {
 
 export interface RouteOptions {
   readonly version: string;
-  /** Without the pages and the OpenAPI document: nobody is answered without a token, but for health. */
+  /** Omits the pages and the OpenAPI document, so that only the health check is public. */
   readonly isClosed?: boolean;
   readonly adminToken: string;
   readonly viewerToken?: string | undefined;
-  /** Told of what is a fault of the control API itself. */
+  /** Receives internal errors and store errors. */
   readonly onError: (message: string) => void;
 }
 
 const maxUrlLength = 2_048;
 const defaultBodyBytes = 1024 * 1024;
 const bodyBytes: Partial<Record<EndpointName, number>> = {
-  // Read before its sender is known.
+  // Small, because the body is read before the sender is authenticated.
   join: 4 * 1024,
   requestLease: 4 * 1024,
   requestRedeployment: 4 * 1024,
@@ -53,17 +52,17 @@ const bodyBytes: Partial<Record<EndpointName, number>> = {
   addTorrent: 16 * 1024 * 1024,
 };
 /**
- * What one machine may ask, in bytes: 50 small requests or two large reports a second, and ten seconds' worth at once.
- * An honest one needs a few.
+ * Request limit per machine, in bytes: 50 small requests or two large reports per second, with a burst of ten
+ * seconds. A correct agent sends only a few requests per second.
  */
 const requestAllowance = { perSecond: 2_000_000, most: 20_000_000 };
 const requestCost = 40_000;
 /**
- * What an agent's body may have. The schemas would check each field of a larger object, and list what is wrong with it. A
- * report of a thousand torrents has some three thousand objects.
+ * Limits on an agent's request body, which bound the cost of validation. A report of 1,000 torrents has about
+ * 3,000 objects.
  */
 const mostOfAgents = { fields: 64, objects: 20_000 };
-/** Whose requests and answers are stamped. */
+/** Callers whose requests and responses carry Lamport timestamps. */
 const speaksLamport: ReadonlySet<Access> = new Set(['agent', 'joiner']);
 
 export function createRoutes(components: RouteComponents, options: RouteOptions): HttpHandler {
@@ -100,7 +99,7 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
         return respond(endpoint, answer);
       };
       if (record === undefined || !speaksLamport.has(endpoint.access)) return act();
-      // Who only claims to be a machine moves nobody's clock before the join secret was seen to be right.
+      // A joining agent's timestamp is merged only after its join secret has been verified.
       const stamp = lamportOf(request.headers);
       if (machine !== undefined) clusters.receiveLamport(record, stamp);
       const response = await act().catch(failure);
@@ -118,14 +117,14 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
       problemResponse(
         {
           code: 'method-not-allowed',
-          detail: `${context.req.method} is not possible here: use ${allowed.join(' or ')}`,
+          detail: `${context.req.method} is not allowed here. Use ${allowed.join(' or ')}.`,
         },
         { allow: allowed.join(', ') },
       ),
     );
   }
   app.notFound((context) =>
-    problemResponse({ code: 'not-found', detail: `there is nothing at ${context.req.path}: see /docs` }),
+    problemResponse({ code: 'not-found', detail: `Unknown path ${context.req.path}. See /docs.` }),
   );
   app.onError(failure);
   const detail = `The URL has an invalid percent escape, or more than ${maxUrlLength} characters.`;
@@ -143,7 +142,7 @@ function isValidUrl(url: string): boolean {
   }
 }
 
-/** What anybody may read, for it tells of no cluster. */
+/** The static documents. They are public because they contain no cluster data. */
 function documentsOf(
   version: string,
   pages: Pages | undefined,
@@ -164,7 +163,7 @@ function documentsOf(
   ];
 }
 
-/** Turns whatever was thrown into a problem document, and tells of what is a fault of the control API itself. */
+/** Converts errors to problem documents, and reports internal and store errors to `onError`. */
 function failureTeller(onError: (message: string) => void): (error: Error) => Response {
   return (error) => {
     if (error instanceof ProblemError) return problemResponse(error.refusal, error.headers);
@@ -172,18 +171,20 @@ function failureTeller(onError: (message: string) => void): (error: Error) => Re
       onError(error.message);
       return problemResponse({
         code: 'store-unavailable',
-        detail: `the store did not take or give what was asked (${error.message}): see to it, then try again`,
+        detail: `The store failed (${error.message}). Check it, then try again.`,
       });
     }
     onError(error.stack ?? error.message);
     return problemResponse({
       code: 'internal',
-      detail: 'the control API failed; its log says how: report it',
+      detail: 'The control API failed unexpectedly. Please report this with its log.',
     });
   };
 }
 
-/** Finds the calling machine, for endpoints of agents; throws ProblemError if the caller may not. */
+/**
+ * Creates the access check. It throws ProblemError on failure, and returns the caller for agent endpoints.
+ */
 function authoriser({ compute, clusters }: RouteComponents, options: RouteOptions) {
   const admin = hashText(compute, options.adminToken);
   const viewer = options.viewerToken === undefined ? undefined : hashText(compute, options.viewerToken);
@@ -196,17 +197,17 @@ function authoriser({ compute, clusters }: RouteComponents, options: RouteOption
     const isAdmin = equalSecrets(hash, admin);
     const isViewer = viewer !== undefined && equalSecrets(hash, viewer);
     if (access === 'agent') {
-      if (isAdmin || isViewer) throw forbidden('only agents call this, with the token they joined with');
+      if (isAdmin || isViewer) throw forbidden('this endpoint requires an agent token');
       const record = clusters.byName(cluster ?? '');
       // Not `unauthorized`: an agent must learn that its cluster is gone.
       if (record === undefined) throw noCluster(cluster ?? '');
       const machine = record.machineByToken(hash);
-      if (machine === undefined) throw unauthorized('this token is not known here: join first');
+      if (machine === undefined) throw unauthorized('Unknown token. Join the cluster first.');
       return machine;
     }
     if (isAdmin || (isViewer && access === 'viewer')) return undefined;
-    if (isViewer) throw forbidden('a viewer only reads: use the admin token');
-    throw unauthorized('this token is not known here');
+    if (isViewer) throw forbidden('The viewer token is read-only. Use the admin token.');
+    throw unauthorized('unknown token');
   };
 }
 

@@ -1,12 +1,13 @@
-/** The tests of a cluster over the API: commanded on answers, told in reports, shown, and waited for. */
 import type { SelfTestCheck } from '@skep/contract';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { adminToken, createWorld, type PretendedAgent, viewerToken, type World } from './testing/world.ts';
 
 const params = { cluster: 'bees' };
-const checks: SelfTestCheck[] = [{ name: 'clock', outcome: 'passed', detail: 'It is right.', tookMs: 3 }];
+const checks: SelfTestCheck[] = [
+  { name: 'clock', outcome: 'passed', detail: 'The clock is correct.', tookMs: 3 },
+];
 
-describe('the tests of a cluster', () => {
+describe('self-tests through the API', () => {
   let world: World;
   let agents: PretendedAgent[];
 
@@ -22,7 +23,7 @@ describe('the tests of a cluster', () => {
 
   const run = () => world.client(adminToken).runTests({ params });
   const look = (test: string) => world.client(viewerToken).getTests({ params: { ...params, test } });
-  /** As an agent does: the id that it is commanded, told back. */
+  /** Acts like an agent: fetches the self-test command and reports the checks under its id. */
   const obey = async (agent: PretendedAgent, told = checks) => {
     agent.revision = '';
     const { commands } = await agent.report();
@@ -31,7 +32,7 @@ describe('the tests of a cluster', () => {
     return command?.id;
   };
 
-  it('are commanded to each, shown as they are told, and done', async () => {
+  it('run on each node, show partial results and finish', async () => {
     const begun = await run();
     expect(begun).toMatchObject({ state: 'running', nodes: 2, results: [] });
     expect(await obey(agents[1]!)).toBe(begun.id);
@@ -52,13 +53,13 @@ describe('the tests of a cluster', () => {
     expect(await world.kinds('bees')).toEqual(expect.arrayContaining(['tests-started', 'tests-done']));
   });
 
-  it('are not passed by a node that reports no checks', async () => {
+  it('reject a result without checks', async () => {
     const { id } = await run();
     await expect(obey(agents[0]!, [])).rejects.toMatchObject({ status: 400 });
     expect(await look(id)).toMatchObject({ results: [] });
   });
 
-  it('are joined by who asks again, and begun anew once they are done', async () => {
+  it('start a new run only after the current one has finished', async () => {
     const [first, again] = [await run(), await run()];
     expect(again.id).toBe(first.id);
     for (const agent of agents) await obey(agent);
@@ -66,7 +67,7 @@ describe('the tests of a cluster', () => {
     expect((await run()).id).not.toBe(first.id);
   });
 
-  it('let held reports go at once', async () => {
+  it('release long polls immediately', async () => {
     const [agent] = agents;
     const held = agent!.report('serving', { waitMs: 20_000 });
     await world.advance(100);
@@ -75,7 +76,7 @@ describe('the tests of a cluster', () => {
     expect((await held).commands?.some(({ kind }) => kind === 'self-test')).toBe(true);
   });
 
-  it('go on after a restart, and miss who does not tell', async () => {
+  it('continue after a restart and mark nodes without a result as missing', async () => {
     const { id } = await run();
     await obey(agents[0]!);
     await world.restart(30_000);
@@ -87,7 +88,7 @@ describe('the tests of a cluster', () => {
     });
   });
 
-  it('are for admins to begin, for viewers to look at, and of clusters that are there', async () => {
+  it('require the admin token to start, and reject unknown clusters and runs', async () => {
     const code = (call: Promise<unknown>) => call.catch(({ problem }) => problem.code);
     expect(await code(world.client(viewerToken).runTests({ params }))).toBe('forbidden');
     expect(await code(world.client(adminToken).runTests({ params: { cluster: 'wasps' } }))).toBe('not-found');

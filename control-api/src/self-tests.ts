@@ -1,4 +1,4 @@
-/** Runs of the self-tests: begun when asked for, taken from reports, and ended in time. */
+/** Starts self-test runs, collects their results from reports, and enforces their timeout. */
 import type { MachineId, SelfTestReport } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Host, Timer } from '@skep/p2p-core/host';
@@ -46,23 +46,23 @@ export class SelfTests {
     this.#timer = undefined;
   }
 
-  /** Begins a run, or answers the one that goes on. Rejects ProblemError as decideRunTests refuses. */
+  /** Starts a run or returns the one in progress. Rejects with ProblemError if `decideRunTests` refuses. */
   run(record: ClusterRecord): Promise<TestRow> {
     const id = toHex(this.#components.host.random.bytes(idBytes));
     return this.#components.clusters.transact(record, (state, now) => decideRunTests(state, id, now));
   }
 
-  /** The run of this id. Throws ProblemError `not-found`. */
+  /** Throws ProblemError `not-found` for an unknown id. */
   get(record: ClusterRecord, id: string): TestRow {
     const row = record.tests.get(id);
     if (row !== undefined) return row;
-    const detail = `${record.about.name} has no run ${id} of its tests, or has forgotten it: begin another`;
+    const detail = `${record.about.name} has no self-test run ${id}. Only recent runs are kept, so start a new one.`;
     throw new ProblemError({ code: 'not-found', detail });
   }
 
-  /** What a machine's report tells of its test. Rejects StoreError. */
+  /** Stores the self-test result from a machine's report. Rejects with StoreError. */
   async take(record: ClusterRecord, machine: MachineId, report: SelfTestReport): Promise<void> {
-    // It is told again and again for as long as the test is commanded.
+    // The agent repeats its result in every report until the run finishes.
     if (!isAwaited(record, machine, report)) return;
     await this.#components.clusters.transact(record, (state) => decideTestReported(state, machine, report));
   }
@@ -77,7 +77,9 @@ export class SelfTests {
         .transact(record, decideTestsStep)
         .catch((error) => {
           if (!(error instanceof ProblemError))
-            this.#options.onError(`tests of ${record.about.name} do not end yet: ${String(error)}`);
+            this.#options.onError(
+              `could not update the self-tests of ${record.about.name}, retrying: ${String(error)}`,
+            );
         })
         .finally(() => this.#busy.delete(record));
     }

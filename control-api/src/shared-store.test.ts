@@ -1,4 +1,6 @@
-/** Two control APIs on one store, as while a watchdog stands in for one that is cut off from it. */
+/**
+ * Two control APIs share a store, as when the external watchdog takes over from an unreachable control API.
+ */
 import { ClusterSpec } from '@skep/contract';
 import { beforeEach, expect, it } from 'vitest';
 import type { ClusterRecord } from './cluster-record.ts';
@@ -41,17 +43,20 @@ const admit = (state: ClusterState): Decision<string> =>
 it.each([
   [true, 'admitted'],
   [false, 'generation-over'],
-])('of a shared store (%s) nothing is refused by what is remembered only', async (isShared, outcome) => {
-  const [one, other] = [await open(isShared), await open(isShared)];
-  await virtual.advance(2_000);
-  await other.clusters.transact(other.record, moveOn);
-  const answer = await one.clusters
-    .transact(one.record, admit)
-    .catch((error: { refusal: { code: string } }) => error.refusal.code);
-  expect(answer).toBe(outcome);
-});
+])(
+  'reloads old rows before a refusal only if the store is shared (shared: %s)',
+  async (isShared, outcome) => {
+    const [one, other] = [await open(isShared), await open(isShared)];
+    await virtual.advance(2_000);
+    await other.clusters.transact(other.record, moveOn);
+    const answer = await one.clusters
+      .transact(one.record, admit)
+      .catch((error: { refusal: { code: string } }) => error.refusal.code);
+    expect(answer).toBe(outcome);
+  },
+);
 
-it('what has just been read is refused at once, and nothing while the store cannot be read', async () => {
+it('refuses without reloading fresh rows, and fails if old rows cannot be reloaded', async () => {
   const { clusters, record } = await open(true);
   let reads = 0;
   const { list } = store;
@@ -73,7 +78,7 @@ it('what has just been read is refused at once, and nothing while the store cann
   await expect(clusters.transact(record, admit)).rejects.toThrow('cut off');
 });
 
-it('rows that were read in parts, between which a machine was replaced, are read again', async () => {
+it('repeats a paged read during which a machine was replaced', async () => {
   const [one, other] = [await open(true), await open(true)];
   const { list } = store;
   let lists = 0;
@@ -94,7 +99,7 @@ it('rows that were read in parts, between which a machine was replaced, are read
   expect(await one.clusters.transact(one.record, admit)).toBe('admitted');
 });
 
-it('what another one did is known once all is read again', async () => {
+it('sees the changes of another control API after a refresh', async () => {
   const [one, other] = [await open(true), await open(true)];
   await other.clusters.transact(other.record, moveOn);
   expect(one.record.slots.get('peer-1')?.generation).toBe(1);

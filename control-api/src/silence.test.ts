@@ -4,8 +4,8 @@ import { Silence } from './silence.ts';
 import { reportOf, serving, t0 } from './testing/serving-cluster.ts';
 
 /**
- * The silent machines of a cluster with three bootstrap nodes and this many peers. The first `heard` peers report at
- * `heardAtMs`, and so do all bootstrap nodes but `hung`. `change` is made to the last peer's machine.
+ * Returns the silent slots of a cluster with three bootstrap nodes and `peers` peers. The first `heard` peers
+ * and all bootstrap nodes except `hung` report at `heardAtMs`. `change` applies to the last peer's machine.
  */
 function silentOf(
   peers: number,
@@ -40,37 +40,37 @@ function silentOf(
   return silence.of(record).map((each) => each.slot);
 }
 
-describe('who is silent', () => {
+describe('silence detection', () => {
   const late = t0 + 8_001;
   const orphaned = t0 + 60_001;
 
   it.each([
-    ['nobody within the grace and two reports', 3, 2, t0 + 8_000, []],
-    ['one of three after it', 3, 2, late, ['peer-3']],
-    ['all of three, who are few', 3, 0, late, ['peer-1', 'peer-2', 'peer-3']],
-    ['half of four', 4, 2, late, ['peer-3', 'peer-4']],
-    ['nobody where most of four are', 4, 1, late, []],
-    ['nobody where most of four are, until they must have ended', 4, 1, t0 + 60_000, []],
-    ['most of four then', 4, 1, orphaned, ['peer-2', 'peer-3', 'peer-4']],
+    ['waits for the grace period plus two report intervals', 3, 2, t0 + 8_000, []],
+    ['lists one silent peer of three', 3, 2, late, ['peer-3']],
+    ['lists all peers if there are only three', 3, 0, late, ['peer-1', 'peer-2', 'peer-3']],
+    ['lists two silent peers of four', 4, 2, late, ['peer-3', 'peer-4']],
+    ['does not list a silent majority of four peers', 4, 1, late, []],
+    ['does not list a silent majority before the orphan timeout', 4, 1, t0 + 60_000, []],
+    ['lists a silent majority after the orphan timeout', 4, 1, orphaned, ['peer-2', 'peer-3', 'peer-4']],
   ] as const)('%s', (_, peers, heard, now, silent) => {
     expect(silentOf(peers, heard, now, now)).toEqual(silent);
   });
 
   it.each([
-    ['is known dead', { state: 'dead' }],
+    ['is known to be dead', { state: 'dead' }],
     ['has not joined', { state: 'launching' }],
     ['could not be launched', { state: 'failed' }],
-  ] as const)('is not who %s', (_, change) => {
+  ] as const)('ignores a machine that %s', (_, change) => {
     expect(silentOf(3, 2, late, late, { change })).toEqual([]);
   });
 
-  it('is who said that it stops, and did not end', () => {
+  it('lists a machine that hangs while stopping', () => {
     expect(silentOf(3, 2, late, late, { change: { state: 'stopping' } })).toEqual(['peer-3']);
   });
 
   it.each([
-    ['is found like a peer', 3, 3, late, ['bootstrap-3']],
-    ['does not make the silent peers most of all', 4, 2, late, ['bootstrap-3', 'peer-3', 'peer-4']],
+    ['is listed like a peer', 3, 3, late, ['bootstrap-3']],
+    ['does not count towards a silent majority of peers', 4, 2, late, ['bootstrap-3', 'peer-3', 'peer-4']],
   ] as const)('a bootstrap node %s', (_, peers, heard, now, silent) => {
     expect(silentOf(peers, heard, now, now, { hung: 'bootstrap-3' })).toEqual(silent);
   });

@@ -1,11 +1,13 @@
 /**
- * Finds machines that stopped reporting. The control API names them to the ring, whose leader has them replaced.
+ * Finds machines that stopped reporting. The control API sends the list to the ring, whose leader requests
+ * replacements.
  *
- * No ring probes index nodes and peers, so nobody confirms their silence. If most of them are silent at once, the cause
- * is probably the network or a host that they share. Then the control API waits until they must have ended themselves.
+ * The ring does not probe index nodes or peers, so their silence is unconfirmed. If most of them are silent
+ * at once, a shared network or host is the likely cause. The control API then waits for `orphanMs`, after
+ * which the agents have shut themselves down.
  *
- * The ring judges its own members. It needs to hear of silent ones because it takes a member that it never heard for
- * one that is still starting. That is wrong if the member hung before the others were replaced.
+ * Silent ring members are listed too. The ring assumes that a member that never sent a message is still
+ * starting. That is wrong if the member hung before the other members were replaced.
  */
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Silent } from './decisions/commands.ts';
@@ -14,13 +16,13 @@ import { latenessMs } from './hearing.ts';
 import type { Liveness } from './liveness.ts';
 
 const none: readonly Silent[] = [];
-/** A machine that said that it stops may hang before it ends. */
+/** Includes `stopping`, because a machine can hang during shutdown. */
 const reporting: ReadonlySet<MachineRow['state']> = new Set(['joined', 'serving', 'stopping']);
-/** Fewer may all be silent by chance. */
+/** With fewer machines than this, a silent majority may be a coincidence. */
 const fewestForMost = 4;
 /**
- * An agent whose answer got lost waits 5 s longer than it was to be held, and up to one more before it asks again:
- * however short the grace, it could not be heard before.
+ * Lower bound for the grace period. After a lost response, an agent waits 5 s beyond the long poll, and up to
+ * 1 s more before it retries.
  */
 const longestUnheardMs = 6_000;
 
@@ -32,19 +34,19 @@ export class Silence {
     this.#liveness = liveness;
   }
 
-  /** As of the last look. The same array as long as the same machines are silent. */
+  /** The result of the last check. Returns the same array while the result is unchanged. */
   of(record: ClusterRecord): readonly Silent[] {
     return this.#silent.get(record) ?? none;
   }
 
-  /** Looks again. Silence is counted from `silenceSinceMs` at most. True if others are silent now. */
+  /** Updates the list and returns whether it changed. Silence before `silenceSinceMs` does not count. */
   look(record: ClusterRecord, silenceSinceMs: number, now: number): boolean {
     const { graceMs, heal, orphanMs } = record.about.spec;
     const patienceMs = Math.max(graceMs, longestUnheardMs) + latenessMs(record);
     let silent: Silent[] = [];
     let unprobed = 0;
     let silentUnprobed = 0;
-    // By machines and not by slots: there may be ten thousand, and this is looked at four times a second.
+    // Iterate over machines to avoid building a key per slot: this runs four times a second for up to 10,000.
     for (const machine of record.machines.values()) {
       if (!reporting.has(machine.state)) continue;
       const slot = record.slots.get(machine.slot);

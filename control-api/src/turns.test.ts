@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { Turns } from './turns.ts';
 
-it('takes one action a thing at a time, in order, also after one that failed, and other things beside it', async () => {
+it('runs tasks in order per key, even after a failure, and different keys concurrently', async () => {
   const turns = new Turns();
   const said: string[] = [];
   const gate = Promise.withResolvers<void>();
@@ -9,13 +9,13 @@ it('takes one action a thing at a time, in order, also after one that failed, an
     said.push('first begins');
     await gate.promise;
     said.push('first ends');
-    throw new Error('in vain');
+    throw new Error('task failed');
   });
   const second = turns.take('a', async () => said.push('second'));
-  await turns.take('b', async () => said.push('another thing'));
-  expect(said).toEqual(['first begins', 'another thing']);
+  await turns.take('b', async () => said.push('another key'));
+  expect(said).toEqual(['first begins', 'another key']);
   gate.resolve();
-  await expect(first).rejects.toThrow('in vain');
+  await expect(first).rejects.toThrow('task failed');
   await second;
   expect(said.slice(2)).toEqual(['first ends', 'second']);
 });

@@ -1,9 +1,9 @@
-/** Actions about one thing, taken one after the other; those about different things go side by side. */
+/** A task queue per key. Tasks with the same key run in order; tasks with different keys run concurrently. */
 export class Turns {
-  /** By thing: when all that was asked for it so far is over. */
+  /** For each key, a promise that resolves when its last queued task has settled. */
   readonly #over = new Map<string, Promise<void>>();
 
-  /** Begins once what was asked for before is over, however that ended; settles as the action does. */
+  /** Runs `action` after the earlier tasks for the key have settled, and returns its result. */
   take<T>(thing: string, action: () => Promise<T>): Promise<T> {
     const before = this.#over.get(thing) ?? Promise.resolve();
     const turn = before.then(action);

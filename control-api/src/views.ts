@@ -1,4 +1,4 @@
-/** What the API shows of a cluster: its rows, joined with what its machines report. */
+/** Builds API responses from a cluster's rows and its machines' latest reports. */
 import {
   ClusterSpec,
   type ClusterView,
@@ -17,7 +17,7 @@ import { resultsOf } from './decisions/self-tests.ts';
 import { latenessMs } from './hearing.ts';
 import type { Liveness } from './liveness.ts';
 
-/** An earlier version may have stored the spec, with fields that clients do not know any more. */
+/** Drops obsolete fields from specs that an earlier version stored. */
 const StoredSpec = ClusterSpec.strip();
 
 export function leaseView(lease: LeaseRow, now: number): LeaseView {
@@ -69,7 +69,7 @@ function movingOf({ ring }: ClusterState, { slot, role, leaving }: SlotRow): Pic
   return member?.voter === false ? { moving: 'joining' } : {};
 }
 
-/** By role and ordinal. */
+/** Sorted by role and ordinal. */
 export function nodeViews(state: ClusterState, liveness: Liveness, now: number): NodeView[] {
   return [...state.slots.values()]
     .sort((one, other) =>

@@ -1,7 +1,4 @@
-/**
- * Waiting for something to change, by topic. Wakers are gathered for a moment, so that a burst of changes
- * costs those who wait one look.
- */
+/** Lets tasks wait for changes by topic. Wakeups are batched, so a burst of changes wakes each task once. */
 import type { Clock, Timer } from '@skep/p2p-core/host';
 
 const gatherMs = 2;
@@ -17,7 +14,7 @@ export class Wakeups {
     this.#clock = clock;
   }
 
-  /** Resolves when one of the topics is woken, the time is over, `signal` aborts, or all is closed. */
+  /** Resolves on a wakeup of any of the topics, on timeout, on abort, or on `close`. */
   wait(topics: readonly string[], timeoutMs: number, signal?: AbortSignal): Promise<void> {
     if (this.#closed || timeoutMs <= 0 || signal?.aborted) return Promise.resolve();
     return new Promise((resolve) => {
@@ -37,7 +34,7 @@ export class Wakeups {
     });
   }
 
-  /** Wakes those who wait for the topic, within milliseconds. */
+  /** Wakes the topic's waiters after a short batching delay. */
   wake(topic: string): void {
     if (!this.#waiting.has(topic)) return;
     this.#woken.add(topic);
@@ -53,7 +50,7 @@ export class Wakeups {
     return this.#closed;
   }
 
-  /** Nobody waits any more, or ever again. */
+  /** Releases all waiters. Later calls to `wait` resolve immediately. */
   close(): void {
     this.#closed = true;
     this.#timer?.cancel();
@@ -69,7 +66,7 @@ export class Wakeups {
 
 /** A cluster's rows changed. */
 export const rowsTopic = (clusterUid: string): string => `rows/${clusterUid}`;
-/** Other machines are silent than before. */
+/** The list of silent machines changed. */
 export const silenceTopic = (clusterUid: string): string => `silence/${clusterUid}`;
-/** What is shown of a cluster changed: rows, or what its nodes report. */
+/** A cluster's rows changed, or one of its nodes reported. */
 export const viewTopic = (clusterUid: string): string => `view/${clusterUid}`;

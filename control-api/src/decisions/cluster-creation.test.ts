@@ -2,12 +2,12 @@ import { ClusterSpec, parseMachineId } from '@skep/contract';
 import { expect, it } from 'vitest';
 import { decideCreateCluster, slotCount, slotZones } from './cluster-creation.ts';
 
-it('wants each address in the zone in which the slot that takes it is first launched', () => {
+it('requests each address in the zone of its slot’s first launch', () => {
   const placement = { zones: ['a', 'b', 'c'] };
   const spec = ClusterSpec.parse({ name: 'bees', bootstrap: 3, index: 2, peers: 4, placement });
   const zones = slotZones(spec);
   expect(zones).toHaveLength(slotCount(spec));
-  // An address that tells its zone.
+  // The second byte of the address encodes the zone.
   const addresses = zones.map((zone, at) => ({
     listen: { host: `10.${'abc'.indexOf(zone!)}.0.${at}`, port: 1 },
     ringPort: 2,
@@ -30,7 +30,7 @@ it('wants each address in the zone in which the slot that takes it is first laun
   expect(wanted).toEqual(wanted.map(([slot]) => [slot, zoneOf.get(slot!)]));
 });
 
-it('wants them nowhere where the spec says no zones', () => {
+it('requests no zones if the spec has none', () => {
   expect(slotZones(ClusterSpec.parse({ name: 'bees', bootstrap: 1, peers: 1 }))).toEqual([
     undefined,
     undefined,

@@ -1,16 +1,15 @@
-/** Decides what a new cluster is made of, and what a new slot. */
+/** Builds the initial rows of clusters and slots. */
 import type { ClusterSpec, RingConfiguration, Role } from '@skep/contract';
 import type { SlotAddresses } from '../ports/launcher.ts';
 import { type Change, type Decided, put } from './decision.ts';
 import { placementFor } from './placement.ts';
 import type { SlotRow } from './rows.ts';
 
-/** How many addresses a new cluster needs. */
 export function slotCount(spec: ClusterSpec): number {
   return spec.bootstrap + spec.index + spec.peers;
 }
 
-/** In which zone each address of a new cluster is wanted, in the order in which its slots take them. */
+/** The preferred zone of each slot of a new cluster, in the order of address allocation. */
 export function slotZones(spec: ClusterSpec): (string | undefined)[] {
   const { bootstrap, index, peers } = spec;
   return [bootstrap, index, peers].flatMap((count) =>
@@ -18,7 +17,7 @@ export function slotZones(spec: ClusterSpec): (string | undefined)[] {
   );
 }
 
-/** Everything of a new cluster: slots, their first machines and launches, the first ring. */
+/** Creates the slots, their first machines, the launch effects and the initial ring configuration. */
 export function decideCreateCluster(
   spec: ClusterSpec,
   uid: string,
@@ -61,12 +60,11 @@ export function decideCreateCluster(
   };
 }
 
-/** A slot before its first machine was launched. */
 export function newSlot(role: Role, ordinal: number, addresses: SlotAddresses): SlotRow {
   return { slot: `${role}-${ordinal}`, role, ordinal, addresses, generation: 1 };
 }
 
-/** A new slot's rows: its first machine is to be launched. */
+/** The rows of a new slot: the slot itself, its first machine and the launch effect. */
 export function firstMachine(spec: ClusterSpec, slot: SlotRow, now: number): Change[] {
   const machine = { slot: slot.slot, generation: 1, attempt: 1 };
   const placement = placementFor(spec, slot, machine.attempt);
@@ -97,7 +95,7 @@ function firstRing(slots: readonly SlotRow[]): RingConfiguration {
   return { version: 1, members };
 }
 
-/** Where a slot's machine hears the ring. */
+/** The address at which a slot's machine receives ring messages. */
 export function ringAddress({ listen, ringPort }: SlotAddresses): { host: string; port: number } {
   return { host: listen.host, port: ringPort };
 }

@@ -1,6 +1,6 @@
 /**
- * The standing commands of a machine: pure in the cluster's rows, so that whoever asks twice is told the same,
- * and a lost answer costs nothing.
+ * Derives a machine's commands from the cluster's rows. Commands describe the desired state, so an agent that
+ * misses a response gets the same commands with its next report.
  */
 import type { Command, MachineId } from '@skep/contract';
 import { baseConditions, faultConditions, type Surroundings } from './conditions.ts';
@@ -14,14 +14,14 @@ export type PublicCommand =
   | Exclude<Command, { kind: 'form-ring' }>
   | Omit<Extract<Command, { kind: 'form-ring' }>, 'keys'>;
 
-/** A machine that is heard no more, and since when. */
+/** A machine that has not reported since `sinceMs`. */
 export interface Silent extends MachineId {
   readonly sinceMs: number;
 }
 
 /**
- * All that the machine should do now. `now` is only for the ages of the cluster, of faults and of silences.
- * `silent`: the machines that stopped reporting. The ring hears of them.
+ * Returns the machine's current commands. `now` affects only the ages of the cluster, faults and silences.
+ * `silent` lists the machines that stopped reporting, and is sent to bootstrap nodes.
  */
 export function commandsFor(
   state: ClusterState,
@@ -57,8 +57,8 @@ export function commandsFor(
 }
 
 /**
- * An infohash stands for the metainfo, a fault's id for what it does to the machine, and its version for the ring's
- * configuration: all three can be large. Ages change all the time.
+ * Fields left out of the revision hash. Ages change constantly. The other three can be large, and a smaller
+ * field identifies each: the infohash, the fault id and the ring version.
  */
 const namedOtherwise: ReadonlySet<string> = new Set([
   'metainfo',
@@ -68,10 +68,10 @@ const namedOtherwise: ReadonlySet<string> = new Set([
   'silentMs',
 ]);
 
-/** Deaths and silences beyond this many are told once these are healed. */
+/** Max deaths, and max silent machines, in one command. The rest follow once these have been replaced. */
 const mostTold = 1_000;
 
-/** A short name of a list of commands: equal exactly if they are. `hash` is SHA-256 to hexadecimal. */
+/** A short hash that changes when the commands change. `hash` returns SHA-256 in hex. */
 export function revisionOf(commands: readonly PublicCommand[], hash: (text: string) => string): string {
   const texts = commands.map((command) =>
     command.kind === 'bootstrap-from'
@@ -81,11 +81,13 @@ export function revisionOf(commands: readonly PublicCommand[], hash: (text: stri
   return hash(texts.join('\n')).slice(0, 16);
 }
 
-/** Only those that can answer: a change of this list is also the sign to ask them. */
+/**
+ * Lists only joined or serving bootstrap nodes, because an agent contacts them as soon as the list changes.
+ */
 function bootstrapAddresses(state: ClusterState, slot: SlotRow) {
-  // Slots that it was to join through may have been removed since: then any other will do.
+  // If all of the slot's chosen bootstrap slots have been removed, use any.
   const named = slot.bootstrap?.filter((name) => state.slots.has(name)) ?? [];
-  // Bootstrap slots are members of the ring; looking there spares a look at thousands of peers.
+  // The ring lists the bootstrap slots, which avoids a scan of thousands of peers.
   return state.ring.members
     .filter((member) => {
       if (member.slot === slot.slot) return false;

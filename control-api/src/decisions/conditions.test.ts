@@ -17,7 +17,7 @@ const { slots } = serving();
 const hosts = Object.fromEntries([...slots.values()].map((row) => [row.slot, row.addresses.listen.host]));
 const everywhere = { ...hosts, api, stranger };
 
-/** The path that decides towards each remote, by its name. */
+/** The effective path conditions towards each remote, by name. Omits unaffected remotes. */
 function fates(conditions: Conditions | undefined): Record<string, Omit<PathConditions, 'with'>> {
   return Object.fromEntries(
     Object.entries(everywhere).flatMap(([name, host]) => {
@@ -38,60 +38,66 @@ describe('a partition', () => {
 
   it.each([
     [
-      'of two from all',
+      'isolates two nodes from all others',
       { nodes: ['bootstrap-1', 'peer-1'] },
       'bootstrap-1',
       ['bootstrap-2', 'bootstrap-3', 'peer-2', 'api', 'stranger'],
       'both',
     ],
     [
-      'of two from all, seen by another',
+      'blocks the isolated nodes from the other side too',
       { nodes: ['bootstrap-1', 'peer-1'] },
       'peer-2',
       ['bootstrap-1', 'peer-1'],
       'both',
     ],
     [
-      'from some',
+      'blocks only the remotes listed in "from"',
       { nodes: ['peer-1'], from: ['peer-2', 'control-api'] },
       'peer-1',
       ['peer-2', 'api'],
       'both',
     ],
     [
-      'from some, seen by one of them',
+      'also applies on a node listed in "from"',
       { nodes: ['peer-1'], from: ['peer-2', 'control-api'] },
       'peer-2',
       ['peer-1'],
       'both',
     ],
+    ['does not affect unlisted nodes', { nodes: ['peer-1'], from: ['peer-2'] }, 'bootstrap-1', [], 'both'],
     [
-      'from some, seen by one not concerned',
-      { nodes: ['peer-1'], from: ['peer-2'] },
-      'bootstrap-1',
-      [],
-      'both',
-    ],
-    [
-      'from a group that it is in itself',
+      'does not cut a node off from itself',
       { nodes: ['peer-1'], from: ['peer-1', 'peer-2'] },
       'peer-1',
       ['peer-2'],
       'both',
     ],
-    ['of what it sends', { nodes: ['peer-1'], from: ['peer-2'], way: 'out' }, 'peer-1', ['peer-2'], 'out'],
     [
-      'of what it sends, at the other end',
+      'can block only outgoing traffic',
+      { nodes: ['peer-1'], from: ['peer-2'], way: 'out' },
+      'peer-1',
+      ['peer-2'],
+      'out',
+    ],
+    [
+      'turns "out" into "in" at the other end',
       { nodes: ['peer-1'], from: ['peer-2'], way: 'out' },
       'peer-2',
       ['peer-1'],
       'in',
     ],
-    ['of what it hears, at the other end', { nodes: ['peer-1'], way: 'in' }, 'peer-2', ['peer-1'], 'out'],
-    ['of the control API', { nodes: ['control-api'] }, 'peer-2', ['api'], 'both'],
-    ['of the control API, unheard', { nodes: ['control-api'], way: 'in' }, 'peer-2', ['api'], 'out'],
+    ['turns "in" into "out" at the other end', { nodes: ['peer-1'], way: 'in' }, 'peer-2', ['peer-1'], 'out'],
+    ['isolates the control API', { nodes: ['control-api'] }, 'peer-2', ['api'], 'both'],
     [
-      'of a slot and the control API together',
+      'can block only traffic to the control API',
+      { nodes: ['control-api'], way: 'in' },
+      'peer-2',
+      ['api'],
+      'out',
+    ],
+    [
+      'isolates a node together with the control API',
       { nodes: ['control-api', 'peer-1'] },
       'peer-1',
       ['bootstrap-1', 'bootstrap-2', 'bootstrap-3', 'peer-2', 'stranger'],
@@ -109,7 +115,7 @@ describe('a partition', () => {
 });
 
 describe('a degradation', () => {
-  it('is borne by both ends, each for what it sends; for the control API its nodes bear both ways', () => {
+  it('applies at both ends, and twice on the path to the control API', () => {
     const fault = {
       kind: 'degrade',
       nodes: ['peer-1'],
@@ -129,19 +135,19 @@ describe('a degradation', () => {
     expect(ofFault(fault, 'bootstrap-1')).toBeUndefined();
   });
 
-  it('of any size makes conditions that a node takes', () => {
+  it('yields valid conditions even at the maximum delay', () => {
     const fault = { kind: 'degrade', nodes: ['peer-1'], forMs: 9, delayMs: 600_000, jitterMs: 600_000 };
     expect(Conditions.parse(ofFault(fault, 'peer-1'))).toEqual(ofFault(fault, 'peer-1'));
   });
 
-  it('of links alone concerns nobody else', () => {
+  it('that only limits bandwidth does not affect other nodes', () => {
     const fault = { kind: 'degrade', nodes: ['peer-1'], forMs: 9, downBytesPerSecond: 5 };
     expect(ofFault(fault, 'peer-1')).toEqual({ link: { downBytesPerSecond: 5 } });
     expect(ofFault(fault, 'peer-2')).toBeUndefined();
   });
 });
 
-it('a wrong clock and a bad disk are the named slots’ own', () => {
+it('applies clock and disk faults only to the named slots', () => {
   const clock = { kind: 'clock', nodes: ['peer-1'], skewMs: -500, forMs: 9 };
   expect(ofFault(clock, 'peer-1')).toEqual({ clock: { skewMs: -500 } });
   expect(ofFault(clock, 'peer-2')).toBeUndefined();
@@ -151,17 +157,17 @@ it('a wrong clock and a bad disk are the named slots’ own', () => {
   expect(ofFault({ kind: 'crash', nodes: ['peer-1'] }, 'peer-1')).toBeUndefined();
 });
 
-describe('the network as it always is', () => {
+describe('baseConditions', () => {
   const of = (network: object, slot = 'peer-1', around = surroundings) =>
     baseConditions(NetworkSpec.parse(network), slots, slots.get(slot)!, around);
 
-  it('is nothing where the spec asks for nothing, or the runner has it', () => {
+  it('is empty if the spec is empty or the launcher models the network', () => {
     expect(of({})).toEqual({});
     const network = { latencyMs: 9, links: { default: { upBytesPerSecond: 5 } } };
     expect(of(network, 'peer-1', { ...surroundings, modelsNetwork: true })).toEqual({});
   });
 
-  it('delays what goes to anyone but itself by one way, and by both to the control API', () => {
+  it('applies the one-way delay to other hosts and the round-trip delay to the control API', () => {
     const conditions = of({
       latencyMs: 20,
       jitterMs: 2,
@@ -180,7 +186,7 @@ describe('the network as it always is', () => {
     });
   });
 
-  it('tells remotes apart by their regions, in as many entries as there are regions', () => {
+  it('groups remotes into one entry per region', () => {
     const regions = ['eu-central-1', 'us-east-1'] as const;
     const conditions = of({ latencyMs: { regions } }, 'peer-2');
     const [near, far] = [
@@ -197,7 +203,7 @@ describe('the network as it always is', () => {
     expect(conditions.paths!.length).toBeLessThanOrEqual(5);
   });
 
-  it('lies under the faults', () => {
+  it('combines with the conditions of faults', () => {
     const partition = ofFault(
       { kind: 'partition', nodes: ['peer-1'], from: ['peer-2'], way: 'both', forMs: 9 },
       'peer-1',

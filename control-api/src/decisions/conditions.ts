@@ -1,9 +1,8 @@
 /**
- * What a slot's machine is to live under: derived from the cluster's network and its faults, never stored, so
- * that whoever asks twice is told the same.
+ * Derives each machine's network, disk and clock conditions from the network spec and the active faults.
  *
- * Conditions are by address. The control API shapes nothing itself, so nodes bear on what they send to it what
- * both ways of the path are to bear: then a request and its answer take as long as they would.
+ * Network conditions apply per remote address. The control API does not shape its own traffic, so nodes apply
+ * the delay and loss of both directions to their requests. This keeps the round-trip time correct.
  */
 import {
   type Conditions,
@@ -19,25 +18,25 @@ import {
 import type { ClusterState } from './decision.ts';
 import type { SlotRow } from './rows.ts';
 
-/** What the cluster's rows do not say of the world around it. */
+/** Facts about the environment that are not stored in the cluster's rows. */
 export interface Surroundings {
   /** IP literals of the control API; none if unknown. */
   readonly controlApiHosts: readonly string[];
-  /** The launcher's world has the network of the spec by itself. */
+  /** True if the launcher already applies the spec's network, as the simulator does. */
   readonly modelsNetwork: boolean;
 }
 
 type Path = Omit<PathConditions, 'with'>;
 type Slots = ClusterState['slots'];
 
-/** Every report of every machine asks what its faults are: with thousands of nodes in one it must not be derived anew. */
+/** Caches. A fault can name thousands of nodes, so it is too costly to evaluate for every report. */
 const sets = new WeakMap<readonly FaultNode[], ReadonlySet<FaultNode>>();
 const derived = new WeakMap<
   Fault,
   { surroundings: Surroundings; named: Conditions | undefined; other: Conditions | undefined }
 >();
 
-/** The network that the slot stands in while nothing is wrong; `{}` where it is as the spec asks already. */
+/** The slot's network conditions without faults. Returns `{}` if no shaping is needed. */
 export function baseConditions(
   network: NetworkSpec,
   slots: Slots,
@@ -66,7 +65,7 @@ export function baseConditions(
   return { ...(link === undefined ? {} : { link }), ...(shaped ? { paths } : {}) };
 }
 
-/** The hosts of the other slots, by how far they are. */
+/** Groups the hosts of the other slots by latency. */
 function pathsByLatency(network: NetworkSpec, slots: Slots, slot: SlotRow): [number, string[]][] {
   const byLatency = new Map<number, string[]>();
   for (const other of slots.values()) {
@@ -79,12 +78,12 @@ function pathsByLatency(network: NetworkSpec, slots: Slots, slot: SlotRow): [num
   return [...byLatency];
 }
 
-/** Whether a fault names the slot, or has it at the other end, or is nothing to it. */
+/** A slot's part in a fault: listed in `nodes`, at the other end of an affected path, or unaffected. */
 type Side = 'named' | 'other' | 'none';
 
 /**
- * What a fault does to a slot's machine by itself; undefined if nothing. It is the same for all slots of one
- * side and as long as the fault lasts, so it is derived once.
+ * The conditions that one fault imposes on a slot, if any. They are constant and equal for all slots on one
+ * side, so they are cached.
  */
 export function faultConditions(
   fault: Fault,
@@ -152,13 +151,13 @@ function sideConditions(
 
 interface Ends {
   readonly nodes: readonly FaultNode[];
-  /** Missing for all others. */
+  /** Undefined means every node that is not in `nodes`. */
   readonly others: readonly FaultNode[] | undefined;
-  /** Whose paths. */
+  /** The side that applies the conditions. */
   readonly side: 'named' | 'other';
 }
 
-/** The paths between `nodes` and `others` that begin at a side, as that end bears them. */
+/** The conditions that one side applies to the paths between `nodes` and `others`. */
 function pathsOf(
   { nodes, others, side }: Ends,
   slots: Slots,

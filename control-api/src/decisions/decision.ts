@@ -1,7 +1,6 @@
 /**
- * The form of every decision: from (state, request, now) to what changes, what is told, and what is
- * answered. Decisions are pure; `Clusters.transact` reads their state, commits what they say by
- * compare-and-set, and decides again if another was faster.
+ * A decision is a pure function from (state, request, now) to row changes, events and an answer.
+ * `Clusters.transact` commits the result by compare-and-set, and repeats the decision after a conflict.
  */
 import type { ProblemCode, RingConfiguration } from '@skep/contract';
 import { commitLimits } from '../ports/store.ts';
@@ -26,7 +25,7 @@ import {
   testResultKey,
 } from './rows.ts';
 
-/** A cluster as its rows say, read-only. Maps are by slot name, machine key, redeployment id, infohash, effect key, fault id, test id, test result key. */
+/** A read-only view of a cluster's rows. `put` shows the key of each map. */
 export interface ClusterState {
   readonly about: AboutRow;
   readonly lease: LeaseRow;
@@ -46,7 +45,7 @@ export type Change = {
   [T in TableName]: { readonly table: T; readonly id: string; readonly value: Tables[T] | undefined };
 }[TableName];
 
-/** An event without what the commit stamps on it. `lamport` and `ageMs` are given only by events that happened elsewhere. */
+/** An event before the commit adds its cluster and times. Only agent events have `lamport` and `ageMs`. */
 export interface DecidedEvent {
   readonly kind: string;
   readonly slot?: string;
@@ -70,17 +69,17 @@ interface Said {
 export interface Decided<A> extends Said {
   readonly answer: A;
   readonly changes?: readonly Change[];
-  /** Tables of one row that were read and must not have changed when this is committed. */
+  /** Single-row tables that the decision read. The commit fails if one of them has changed. */
   readonly guards?: readonly ('about' | 'lease' | 'ring')[];
 }
 
 export interface Refused extends Said {
   readonly refusal: Refusal;
-  /** What is remembered of having been asked. */
+  /** Changes to commit despite the refusal, such as the time of the request. */
   readonly changes?: readonly Change[];
 }
 
-/** The most changes of one decision. The rest of a commit is for guards, and for rows that are no cluster's. */
+/** Max changes per decision. The rest of a commit is reserved for guards and rows outside the cluster. */
 export const mostChanges = commitLimits.writes - 10;
 
 export type Decision<A> = Decided<A> | Refused;
@@ -89,7 +88,7 @@ export function refuse(code: ProblemCode, detail: string, current?: number): Ref
   return { refusal: { code, detail, ...(current === undefined ? {} : { current }) } };
 }
 
-/** Names a row's change by what it is. */
+/** Builds the change that writes a row, for each table. */
 export const put = {
   about: (value: AboutRow): Change => ({ table: 'about', id: single, value }),
   lease: (value: LeaseRow): Change => ({ table: 'lease', id: single, value }),
@@ -121,14 +120,14 @@ export function remove(table: TableName, id: string): Change {
   return { table, id, value: undefined };
 }
 
-/** The machine that is in a slot now. */
 export function currentMachine(state: ClusterState, slot: SlotRow): MachineRow {
   const machine = state.machines.get(machineKey(slot.slot, slot.generation));
-  if (machine === undefined) throw new Error(`the store has no machine of ${slot.slot}@${slot.generation}`);
+  if (machine === undefined)
+    throw new Error(`the store has no row for machine ${slot.slot}@${slot.generation}`);
   return machine;
 }
 
-/** The pending launches of any attempt of a machine. */
+/** The keys of a machine's pending launch effects, for all attempts. */
 export function pendingLaunches(state: ClusterState, machine: MachineRow): readonly string[] {
   return [...state.effects]
     .filter(

@@ -34,7 +34,7 @@ describe('decideLease', () => {
     }
   });
 
-  it('is nothing for peers and for what is over', () => {
+  it('rejects peers and machines of another generation', () => {
     const state = serving();
     const request = (slot: 'peer-1' | 'bootstrap-1', generation: number) =>
       decideLease(state, { action: 'acquire', holder: { slot, generation }, term: 9 }, t0);
@@ -45,32 +45,37 @@ describe('decideLease', () => {
 
 describe('decideRedeployment', () => {
   it.each([
-    ['an old term of the holder itself', { term: 4 }, 'old-term', 5],
+    ['an old term from the lease holder', { term: 4 }, 'old-term', 5],
     ['a term not yet acquired', { term: 6 }, 'old-term', 5],
-    ['another than the holder', { by: machineActor({ slot: 'bootstrap-2', generation: 1 }) }, 'old-term', 5],
+    [
+      'a requester that does not hold the lease',
+      { by: machineActor({ slot: 'bootstrap-2', generation: 1 }) },
+      'old-term',
+      5,
+    ],
     ['an unknown slot', { slot: 'peer-9' }, 'node-not-found', undefined],
-    ['a generation to come', { generation: 2 }, 'wrong-generation', 1],
-  ] as const)('refuses %s', (_, change, code, current) => {
+    ['a future generation', { generation: 2 }, 'wrong-generation', 1],
+  ] as const)('rejects %s', (_, change, code, current) => {
     const decision = decideRedeployment(serving(), { ...ask, ...change }, t0);
     expect(decision).toMatchObject({ refusal: { code } });
     expect((decision as { refusal: { current?: number } }).refusal.current).toBe(current);
     expect(decision).not.toHaveProperty('changes');
   });
 
-  it('refuses once the lease has run out, to the millisecond', () => {
+  it('rejects requests from the millisecond at which the lease expires', () => {
     const state = serving();
     expect(decideRedeployment(state, ask, t0 + 4_999)).toHaveProperty('answer');
     expect(decideRedeployment(state, ask, t0 + 5_000)).toMatchObject({ refusal: { code: 'old-term' } });
   });
 
-  it('refuses roles that are not healed', () => {
+  it('rejects roles that the spec does not heal', () => {
     const state = serving({ heal: ['bootstrap'] });
     expect(decideRedeployment(state, { ...ask, slot: 'peer-1' }, t0)).toMatchObject({
       refusal: { code: 'not-healed' },
     });
   });
 
-  it('fences, swaps the member, and writes down to stop, then to launch', () => {
+  it('advances the generation, swaps the ring member, and queues the stop before the launch', () => {
     const state = serving();
     apply(state, decideRedeployment(state, ask, t0));
     expect(state.slots.get('bootstrap-3')?.generation).toBe(2);
@@ -92,15 +97,15 @@ describe('decideRedeployment', () => {
   });
 
   it.each([
-    ['above all terms reported, in which the replaced one may have voted', 8, 8],
-    ['above the leader’s term, which is known even if nothing was reported', 0, 5],
+    ['only above the highest reported term', 8, 8],
+    ['only above the leader’s term if no term was reported', 0, 5],
   ])('lets the new generation vote %s', (_, reportedTerm, admittedAtTerm) => {
     const state = serving();
     apply(state, decideRedeployment(state, { ...ask, reportedTerm }, t0));
     expect(state.ring.members[2]).toMatchObject({ generation: 2, admittedAtTerm });
   });
 
-  it('leaves the ring alone for a peer, and drains only what is heard', () => {
+  it('replaces a reporting peer without a ring change and lets it shut down', () => {
     const state = serving();
     apply(state, decideRedeployment(state, { ...ask, slot: 'peer-1', heard: true }, t0));
     expect(state.ring.version).toBe(1);
@@ -108,7 +113,7 @@ describe('decideRedeployment', () => {
     expect(stop?.notBeforeMs).toBe(t0 + 5_000);
   });
 
-  it('answers the one begun when asked again, by a later leader too', () => {
+  it('returns the existing redeployment for a repeated request, even from a later leader', () => {
     const state = serving();
     const first = apply(state, decideRedeployment(state, ask, t0));
     apply(
@@ -124,7 +129,7 @@ describe('decideRedeployment', () => {
       ),
     );
     expect(again).toBe(first);
-    // Generation 2 has not joined yet: it is the same redeployment that is under way.
+    // Generation 2 has not joined yet, so its redeployment is still in progress.
     const next = decideRedeployment(
       state,
       { ...ask, generation: 2, term: 7, by: machineActor({ slot: 'bootstrap-2', generation: 1 }) },
@@ -133,7 +138,7 @@ describe('decideRedeployment', () => {
     expect(next).toEqual({ answer: first });
   });
 
-  it('keeps to the budget of the cluster, in any 60 seconds', () => {
+  it('enforces the cluster budget over a sliding minute', () => {
     const state = serving({ redeploymentsPerCluster: 1, leaseMs: 600_000 });
     apply(
       state,
@@ -148,10 +153,10 @@ describe('decideRedeployment', () => {
   });
 });
 
-describe('the life of a machine', () => {
+describe('machine lifecycle', () => {
   const exited = { slot: 'peer-1', generation: 1, attempt: 1 };
 
-  it('ends dead by evidence, once', () => {
+  it('records a death only once', () => {
     const state = serving();
     expect(decideExit(state, exited, 'exit code 1', 0, t0).events).toMatchObject([{ kind: 'node-dead' }]);
     apply(state, decideExit(state, exited, 'exit code 1', 0, t0));
@@ -162,11 +167,11 @@ describe('the life of a machine', () => {
     ['another attempt', { attempt: 2 }],
     ['another generation', { generation: 2 }],
     ['another slot', { slot: 'peer-9' }],
-  ])('is not touched by the exit of %s', (_, change) => {
+  ])('ignores the exit of %s', (_, change) => {
     expect(decideExit(serving(), { ...exited, ...change }, 'x', 0, t0)).toEqual({ answer: undefined });
   });
 
-  it('is not revived by what comes after the fence', () => {
+  it('ignores the exit of a replaced machine and records its stop once', () => {
     const state = serving();
     apply(state, decideRedeployment(state, { ...ask, slot: 'peer-1' }, t0));
     expect(decideExit(state, exited, 'x', 0, t0)).toEqual({ answer: undefined });
@@ -180,7 +185,7 @@ describe('the life of a machine', () => {
     expect(decideStopped(state, stop, t0)).toEqual({ answer: undefined });
   });
 
-  it('has a next attempt only behind the proof that the one before is gone', () => {
+  it('stops a failed attempt before launching the next', () => {
     const state = serving();
     const { tokenSha256: _, ...unjoined } = currentMachine(state, state.slots.get('peer-1')!);
     apply(state, decideNextAttempt(state, unjoined, 'late', 500, t0));
@@ -191,7 +196,7 @@ describe('the life of a machine', () => {
     ] satisfies EffectRow[]);
   });
 
-  it('ends with its cluster, and the cluster only after all', () => {
+  it('finishes a cluster deletion only after all machines are gone', () => {
     const state = serving();
     apply(state, decideDelete(state, t0));
     expect(isEnded(state)).toBe(false);
@@ -204,7 +209,7 @@ describe('the life of a machine', () => {
     expect(isEnded(state)).toBe(true);
   });
 
-  it('asked again has what another process launched meanwhile end too, and what it was about to launch not begin', () => {
+  it('cancels and stops a launch that another process added during deletion', () => {
     const state = serving();
     apply(state, decideDelete(state, t0));
     for (const effect of [...state.effects.values()]) apply(state, decideStopped(state, effect, t0));
@@ -230,7 +235,7 @@ describe('decideWatchdog', () => {
   const order = (state: ClusterRecord, now: number, silent: string[] = [], since = t0) =>
     decideWatchdog(state, new Set(silent), since, now).answer;
 
-  it('waits for its time, from the end of the lease or from when it began to listen', () => {
+  it('counts its timeout from lease expiry or from becoming reachable, whichever is later', () => {
     const state = kill(serving(), 'bootstrap-2');
     expect(order(state, t0 + afterMs - 1)).toBeUndefined();
     expect(order(state, t0 + afterMs)?.term).toBe(6);
@@ -238,21 +243,33 @@ describe('decideWatchdog', () => {
   });
 
   it.each([
-    ['with the holder among the dead', ['bootstrap-1', 'bootstrap-2'], [], 0, true],
-    ['while a living holder leads', ['bootstrap-2', 'bootstrap-3'], [], 4_999, false],
-    ['when a living holder leads no more', ['bootstrap-2', 'bootstrap-3'], [], 5_000, true],
-    ['where the rest can elect', ['bootstrap-1'], [], afterMs - 1, false],
-    ['where a majority is lost, but not all of it by evidence', ['bootstrap-1'], ['bootstrap-2'], 0, false],
-    ['and after the lease', ['bootstrap-1'], ['bootstrap-2'], afterMs - 1, false],
-    ['where silence says so', [], ['bootstrap-1', 'bootstrap-2', 'bootstrap-3'], afterMs - 1, false],
-  ] as const)('does not wait for what is proven: %s', (_, dead, silent, laterMs, acts) => {
+    ['acts if a majority including the holder is dead', ['bootstrap-1', 'bootstrap-2'], [], 0, true],
+    ['waits while a live node holds the lease', ['bootstrap-2', 'bootstrap-3'], [], 4_999, false],
+    ['acts if a majority is dead and the lease has expired', ['bootstrap-2', 'bootstrap-3'], [], 5_000, true],
+    ['waits if the remaining voters can elect', ['bootstrap-1'], [], afterMs - 1, false],
+    ['waits if one voter is dead and another only silent', ['bootstrap-1'], ['bootstrap-2'], 0, false],
+    [
+      'waits if one is dead and another silent, even after lease expiry',
+      ['bootstrap-1'],
+      ['bootstrap-2'],
+      afterMs - 1,
+      false,
+    ],
+    [
+      'waits if all voters are only silent',
+      [],
+      ['bootstrap-1', 'bootstrap-2', 'bootstrap-3'],
+      afterMs - 1,
+      false,
+    ],
+  ] as const)('before its timeout, %s', (_, dead, silent, laterMs, acts) => {
     const state = kill(serving(), ...dead);
     const decided = order(state, t0 + laterMs, [...silent], t0 + laterMs);
     expect(decided?.victims.map(({ slot }) => slot)).toEqual(acts ? dead : undefined);
     if (acts) expect(decided?.term).toBe(6);
   });
 
-  it('takes the lease of a holder whose slot has moved on, once it is proven gone', () => {
+  it('takes the lease of a replaced holder once that machine is confirmed gone', () => {
     const state = kill(serving(), 'bootstrap-2', 'bootstrap-3');
     apply(
       state,
@@ -264,42 +281,42 @@ describe('decideWatchdog', () => {
     expect(order(state, t0)?.victims.map(({ slot }) => slot)).toEqual(['bootstrap-2', 'bootstrap-3']);
   });
 
-  it('knows that half of an even ring elects nobody', () => {
+  it('acts when exactly half of the voters are dead', () => {
     const state = kill(serving({ bootstrap: 2 }), 'bootstrap-1');
     expect(order(state, t0)?.victims).toMatchObject([{ slot: 'bootstrap-1' }]);
   });
 
   it.each([
-    ['nothing is lost', [], [], undefined],
+    ['all nodes are healthy', [], [], undefined],
     ['one is dead', ['bootstrap-2'], [], ['bootstrap-2']],
     ['one is silent', [], ['bootstrap-2'], undefined],
     ['one is dead, one silent', ['bootstrap-2'], ['bootstrap-3'], ['bootstrap-2', 'bootstrap-3']],
     ['a peer is dead', ['peer-1'], ['bootstrap-3'], ['peer-1']],
-  ])('when %s', (_, dead, silent, victims) => {
+  ])('chooses the machines to replace when %s', (_, dead, silent, victims) => {
     const state = kill(serving(), ...dead);
     expect(order(state, t0 + afterMs, silent)?.victims.map(({ slot }) => slot)).toEqual(victims);
   });
 
   it.each([
-    ['the ring can still elect', 2 * 15_000 - 1, t0, undefined],
-    ['the ring has elected nobody for twice as long', 2 * 15_000, t0, ['bootstrap-2']],
-    ['a node was seen to lead since', 2 * 15_000, t0 + 5_001, undefined],
-  ])('counts the silence of a minority where %s: %i ms after the lease', (_, ms, since, victims) => {
+    ['two timeouts have not yet passed', 2 * 15_000 - 1, t0, undefined],
+    ['two timeouts have passed without a leader', 2 * 15_000, t0, ['bootstrap-2']],
+    ['a node has led in the meantime', 2 * 15_000, t0 + 5_001, undefined],
+  ])('handles a silent minority when %s (%i ms after lease expiry)', (_, ms, since, victims) => {
     const decided = order(serving(), t0 + 5_000 + ms, ['bootstrap-2'], since);
     expect(decided?.victims.map(({ slot }) => slot)).toEqual(victims);
   });
 
-  it('goes on to count it while it leads itself', () => {
+  it('keeps replacing silent members while it holds the lease', () => {
     const state = serving();
     const now = t0 + 5_000 + 30_000;
     apply(state, decideWatchdog(state, new Set(['bootstrap-2']), t0, now));
     expect(order(state, now + 250, ['bootstrap-3'])?.victims).toMatchObject([
-      { slot: 'bootstrap-3', reason: 'silent, with a ring that elects nobody' },
+      { slot: 'bootstrap-3', reason: 'silent, and the ring has not elected a leader' },
     ]);
     expect(order(state, now + 250, ['bootstrap-3'], now)).toBeUndefined();
   });
 
-  it('heals under its own lease, renewed and not taken again', () => {
+  it('renews its lease in the same term while healing', () => {
     const state = kill(serving(), 'bootstrap-1', 'bootstrap-2');
     const now = t0 + afterMs;
     apply(state, decideWatchdog(state, new Set(), t0, now));
@@ -316,7 +333,7 @@ describe('decideWatchdog', () => {
 });
 
 describe('commandsFor', () => {
-  it('is the same for the same rows, and its revision names it', () => {
+  it('derives commands from the rows, with equal revisions for equal commands', () => {
     const hash = (text: string) =>
       [...text]
         .reduce((sum, char) => (sum * 31 + char.charCodeAt(0)) % 2 ** 48, 7)

@@ -1,12 +1,11 @@
-/** Decides how a cluster ends: nothing more is launched, everything is stopped, and only then is it forgotten. */
+/** Cluster deletion: cancels launches and stops all machines before the rows are removed. */
 import { type ClusterState, type Decided, mostChanges, put, remove } from './decision.ts';
 import { cancelled, isFinished } from './redeployment-course.ts';
 import { effectKey } from './rows.ts';
 
 /**
- * Has all that is left of a cluster end, as much at a time as a commit has room for: it is asked again until there is
- * nothing to change. Thus it also makes up for what came to be meanwhile: another process of the control API may have
- * decided something before it knew of the deletion.
+ * Returns the next batch of deletion changes that fits in a commit. The reconciler repeats it until nothing
+ * changes. This also catches launches that another control API added before it saw the deletion.
  */
 export function decideDelete(state: ClusterState, now: number): Decided<undefined> {
   const isBegun = state.about.state === 'deleting';
@@ -37,7 +36,7 @@ export function decideDelete(state: ClusterState, now: number): Decided<undefine
   };
 }
 
-/** Whether every machine of a cluster being deleted is proven gone. */
+/** Whether the cluster is being deleted and all its machines are confirmed gone. */
 export function isEnded(state: ClusterState): boolean {
   return (
     state.about.state === 'deleting' &&

@@ -1,6 +1,6 @@
 /**
- * What crash, pause and restart do to machines, and the end of a pause: as many machines at a time as a commit has room
- * for. Whom that leaves out is in the fault's row, and struck by the next decisions.
+ * Turns crash, pause and restart faults, and the end of a pause, into effects on machines. Machines that do
+ * not fit in one commit stay in `FaultRow.left` for the next decision.
  */
 import {
   type Change,
@@ -21,7 +21,7 @@ import {
   machineKey,
 } from './rows.ts';
 
-/** Changes and events of one commit as they gather; the same row is changed once, the last time counts. */
+/** Collects the changes and events of one commit. The last change to a row wins. */
 export class Strikes {
   readonly #state: ClusterState;
   readonly #reportedTerm: number;
@@ -29,7 +29,7 @@ export class Strikes {
   readonly #changes = new Map<string, Change>();
   readonly events: DecidedEvent[] = [];
 
-  /** `reportedTerm`: as for a redeployment. */
+  /** For `reportedTerm`, see `RedeploymentRequest`. */
   constructor(state: ClusterState, reportedTerm: number, now: number) {
     this.#state = state;
     this.#reportedTerm = reportedTerm;
@@ -40,7 +40,7 @@ export class Strikes {
     return [...this.#changes.values()];
   }
 
-  /** All faults, as changed so far. */
+  /** All faults, with this batch's changes applied. */
   get faults(): readonly FaultRow[] {
     return [...this.#state.faults.values()].map((row) => {
       const change = this.#changes.get(nameOf(put.fault(row)));
@@ -56,7 +56,7 @@ export class Strikes {
     for (const change of changes) this.#changes.set(nameOf(change), change);
   }
 
-  /** Strikes whom `row.left` names while there is room, and puts the row with those that are left then. */
+  /** Applies the fault to the machines in `row.left` until the batch is full, and stores the remainder. */
   strike(row: FaultRow): void {
     this.add([put.fault(row)]);
     let struck = 0;
@@ -104,7 +104,7 @@ export class Strikes {
     return { changes: [...(kills ? [this.#effect('kill', machine)] : []), ...changes], events };
   }
 
-  /** As those replaced by the same commit have changed it. */
+  /** The ring, with this batch's replacements applied. */
   get #ring() {
     const change = this.#changes.get(nameOf(put.ring(this.#state.ring)));
     return change?.table === 'ring' && change.value !== undefined ? change.value : this.#state.ring;
@@ -117,14 +117,14 @@ export class Strikes {
 
 const nothing = { changes: [], events: [] };
 
-/** The machines of slots that there is something to do to. */
+/** The current machines of `slots` that can be killed or paused. */
 export function strikable(state: ClusterState, slots: readonly string[]): readonly MachineRow[] {
   return slots
     .map((slot) => currentMachine(state, state.slots.get(slot)!))
     .filter((machine) => canBeStruck(state, machine));
 }
 
-/** Whether it is the present machine of its slot, was launched, and is not known dead. */
+/** Whether the machine is current in its slot, has been launched, and is not known to be dead. */
 function canBeStruck(state: ClusterState, { slot, generation, attempt }: Attempt): boolean {
   if (state.slots.get(slot)?.generation !== generation) return false;
   const machine = state.machines.get(machineKey(slot, generation));
@@ -133,12 +133,12 @@ function canBeStruck(state: ClusterState, { slot, generation, attempt }: Attempt
   return (name !== undefined || tokenSha256 !== undefined) && at !== 'dead' && !gone;
 }
 
-/** Not yet proven gone: also one that is fenced and waits to be stopped, which must not stand still for ever. */
+/** Whether the machine may still exist. This includes replaced machines, which must not stay paused. */
 export function isPresent(state: ClusterState, { slot, generation }: Attempt): boolean {
   return state.machines.get(machineKey(slot, generation))?.gone === false;
 }
 
-/** An effect that was not carried out yet and now must not be. */
+/** Cancels a pending effect, if there is one. */
 function withdrawn(state: ClusterState, kind: EffectRow['kind'], machine: Attempt): Change[] {
   const key = effectKey({ kind, ...attemptOf(machine) });
   return state.effects.has(key) ? [remove('effects', key)] : [];

@@ -37,28 +37,28 @@ const conditionsCommand = (state: ClusterRecord, slot: string, now: number) =>
     now,
   ).find(({ kind }) => kind === 'set-conditions');
 
-describe('a fault is refused', () => {
+describe('a fault is rejected', () => {
   it.each([
-    ['of a slot that is not there', { kind: 'crash', nodes: ['peer-9'] }, {}, {}, 'node-not-found'],
-    ['from a slot that is not there', { ...partition, from: ['peer-9'] }, shaped, {}, 'node-not-found'],
+    ['if "nodes" has an unknown slot', { kind: 'crash', nodes: ['peer-9'] }, {}, {}, 'node-not-found'],
+    ['if "from" has an unknown slot', { ...partition, from: ['peer-9'] }, shaped, {}, 'node-not-found'],
     [
-      'by the control API on itself',
+      'if it would crash the control API',
       { kind: 'crash', nodes: ['control-api'] },
       shaped,
       {},
       'fault-not-possible',
     ],
-    ['where machines cannot be paused', pause, {}, { canPause: false }, 'fault-not-possible'],
-    ['without addresses to tell nodes apart', partition, {}, {}, 'fault-not-possible'],
+    ['if it is a pause and the launcher cannot pause', pause, {}, { canPause: false }, 'fault-not-possible'],
+    ['if it is a partition and the spec has no network', partition, {}, {}, 'fault-not-possible'],
     [
-      'of a disk without a shaped host',
+      'if it is a disk fault and the spec has no network',
       { kind: 'disk', nodes: ['peer-1'], forMs: 1, full: true },
       {},
       {},
       'fault-not-possible',
     ],
     [
-      'of the control API without its address',
+      'if it names a control API whose address is unknown',
       { ...partition, nodes: ['control-api'] },
       shaped,
       { knowsControlApi: false },
@@ -72,7 +72,7 @@ describe('a fault is refused', () => {
     expect(effects(state)).toEqual(before);
   });
 
-  it('of a cluster that is being deleted, and beyond as many as there may be', () => {
+  it('if too many faults are active or the cluster is being deleted', () => {
     const state = serving(shaped);
     for (let count = 0; count < 1_000; count++) inject(state, partition);
     expect(decide(state, partition)).toMatchObject({ refusal: { code: 'fault-not-possible' } });
@@ -84,7 +84,7 @@ describe('a fault is refused', () => {
 });
 
 describe('a crash', () => {
-  it('is over at once, and kills what is there to be killed', () => {
+  it('finishes immediately and kills each running machine once', () => {
     const state = serving();
     apply(state, decideExit(state, { slot: 'peer-2', generation: 1, attempt: 1 }, 'exit code 1', 0, t0));
     const nodes = ['peer-1', 'peer-1', 'peer-2', 'bootstrap-2'];
@@ -101,7 +101,7 @@ describe('a crash', () => {
     expect(state.effects.size).toBe(0);
   });
 
-  it('of a machine that is still being launched is nothing', () => {
+  it('skips a machine that has not been launched yet', () => {
     const state = serving();
     const { tokenSha256: _, ...unjoined } = currentMachine(state, state.slots.get('peer-1')!);
     apply(state, decideNextAttempt(state, unjoined, 'late', 500, t0));
@@ -117,7 +117,7 @@ describe('a pause', () => {
     for (const effect of [...state.effects.values()]) apply(state, decideDone(state, effect));
   };
 
-  it('ends at its time, and not before', () => {
+  it('expires exactly on time', () => {
     const state = serving();
     const { answer } = decide(state, pause) as { answer: object };
     expect(answer).toMatchObject({ state: 'active', untilMs: t0 + 1_000 });
@@ -133,7 +133,7 @@ describe('a pause', () => {
     expect(decideFaultsDue(state, 0, t0 + 1_001)).toEqual({ answer: undefined });
   });
 
-  it('of two on one machine lasts as long as either', () => {
+  it('resumes a machine only when all overlapping pauses have finished', () => {
     const state = serving();
     inject(state, pause);
     inject(state, { ...pause, nodes: ['peer-1'], forMs: 5_000 });
@@ -144,7 +144,7 @@ describe('a pause', () => {
     expect(effects(state)).toEqual([key('peer-1', 'resume'), key('peer-2', 'resume')]);
   });
 
-  it('that ends before it was carried out withdraws it, and the other way round', () => {
+  it('replaces a pending pause effect with a resume, and vice versa', () => {
     const state = serving();
     inject(state, pause);
     apply(state, decideCancelFault(state, '1', t0 + 1));
@@ -153,7 +153,7 @@ describe('a pause', () => {
     expect(effects(state)).toEqual([key('peer-1', 'pause'), key('peer-2', 'pause')]);
   });
 
-  it('is not the replacement’s, and nothing is done to a machine that is gone', () => {
+  it('resumes neither a machine that is gone nor its replacement', () => {
     const state = serving();
     inject(state, pause);
     carryOut(state);
@@ -184,7 +184,7 @@ describe('a pause', () => {
 });
 
 describe('a restart', () => {
-  it('replaces each machine at once, whatever the role and who leads, with what is left on its disk', () => {
+  it('replaces machines of any role immediately, and keeps or erases their disks', () => {
     const state = serving({ heal: [] });
     const version = state.ring.version;
     const nodes = ['bootstrap-1', 'bootstrap-2', 'peer-1'];
@@ -207,7 +207,7 @@ describe('a restart', () => {
     expect(state.machines.get('peer-2@2')).not.toHaveProperty('emptyDisk');
   });
 
-  it('keeps an empty disk empty over failed attempts, and costs no budget', () => {
+  it('keeps emptyDisk across failed attempts and does not use the budget', () => {
     const state = serving({ redeploymentsPerCluster: 1 });
     inject(state, { kind: 'restart', nodes: ['peer-1'], disk: 'lose' });
     apply(state, decideNextAttempt(state, currentMachine(state, state.slots.get('peer-1')!), 'late', 0, t0));
@@ -228,8 +228,8 @@ describe('a restart', () => {
   });
 });
 
-describe('what is endured', () => {
-  it('follows the faults, its age does not count in the revision, and its end is the same for all', () => {
+describe('the set-conditions command', () => {
+  it('lists active faults and keeps its revision as they age', () => {
     const state = serving(shaped);
     const hash = (text: string) => text;
     expect(conditionsCommand(state, 'peer-1', t0)).toBeUndefined();
@@ -244,7 +244,7 @@ describe('what is endured', () => {
     expect(conditionsCommand(state, 'peer-1', t0 + 1_000)).toBeUndefined();
   });
 
-  it('is the next machine’s too, with the age that the fault has by then', () => {
+  it('also reaches a replacement machine, with the current age of the fault', () => {
     const state = serving(shaped);
     inject(state, partition);
     inject(state, { kind: 'restart', nodes: ['peer-1'], disk: 'keep' }, t0 + 300);
@@ -252,12 +252,12 @@ describe('what is endured', () => {
   });
 });
 
-describe('a fault of more machines than a commit has room for', () => {
+describe('a fault that needs several commits', () => {
   const peers = 150;
   const nodes = Array.from({ length: peers }, (_, index) => `peer-${index + 1}`);
   const ofKind = (state: ClusterRecord, kind: string) =>
     [...state.effects.values()].filter((effect) => effect.kind === kind);
-  /** Applies what is due until nothing is, and counts how often that was. */
+  /** Applies `decideFaultsDue` until nothing is due. Returns the number of decisions. */
   const goOn = (state: ClusterRecord, now: number) => {
     for (let count = 0; ; count++) {
       if ((nextFaultDueMs(state) ?? Number.POSITIVE_INFINITY) > now) return count;
@@ -271,7 +271,7 @@ describe('a fault of more machines than a commit has room for', () => {
     [{ kind: 'crash' }, 'kill'],
     [{ kind: 'pause', forMs: 1_000 }, 'pause'],
     [{ kind: 'restart', disk: 'lose' }, 'launch'],
-  ] as const)('strikes each once: %j', (fault, kind) => {
+  ] as const)('affects each machine once: %j', (fault, kind) => {
     const state = serving({ peers });
     const first = decide(state, { ...fault, nodes });
     expect(first.changes!.length).toBeLessThanOrEqual(mostChanges);
@@ -283,7 +283,7 @@ describe('a fault of more machines than a commit has room for', () => {
     expect(state.faults.get('1')).not.toHaveProperty('left');
   });
 
-  it('has all go on at its end, also those whose pause was not carried out yet', () => {
+  it('resumes all machines on expiry, including those with a pending pause', () => {
     const state = serving({ peers });
     inject(state, { kind: 'pause', nodes, forMs: 1_000 });
     inject(state, { kind: 'pause', nodes: nodes.slice(0, 80), forMs: 1_000 });
@@ -293,7 +293,7 @@ describe('a fault of more machines than a commit has room for', () => {
     expect([...state.faults.values()].map(({ state: at }) => at)).toEqual(['over', 'over']);
   });
 
-  it('passes over who died or was replaced meanwhile, and all once the cluster is being deleted', () => {
+  it('skips dead and replaced machines, and stops when the cluster is being deleted', () => {
     const state = serving({ peers });
     inject(state, { kind: 'crash', nodes });
     inject(state, { kind: 'restart', nodes: ['peer-140'], disk: 'keep' });
@@ -308,7 +308,7 @@ describe('a fault of more machines than a commit has room for', () => {
     expect(killed.length).toBeLessThan(peers);
   });
 
-  it('is refused if one row cannot hold them', () => {
+  it('is rejected if its machines do not fit in one row', () => {
     const state = serving({ peers: 2_001, bootstrap: 1 });
     const all = Array.from({ length: 2_001 }, (_, index) => `peer-${index + 1}`);
     expect(decide(state, { kind: 'crash', nodes: all })).toMatchObject({
@@ -317,7 +317,7 @@ describe('a fault of more machines than a commit has room for', () => {
   });
 });
 
-it('a cluster of any size is deleted by decisions that a commit has room for', () => {
+it('deletes a large cluster in batches that fit in a commit', () => {
   const state = serving({ peers: 150 });
   const sizes: number[] = [];
   for (;;) {
@@ -331,7 +331,7 @@ it('a cluster of any size is deleted by decisions that a commit has room for', (
   expect(state.effects.size).toBe(153);
 });
 
-it('is ended early once, remembered a while, and forgotten', () => {
+it('cancels a fault idempotently and prunes old faults', () => {
   const state = serving(shaped);
   inject(state, partition);
   expect(decideCancelFault(state, '7', t0)).toMatchObject({ refusal: { code: 'not-found' } });
@@ -345,7 +345,7 @@ it('is ended early once, remembered a while, and forgotten', () => {
   expect(state.faults.has('301')).toBe(true);
 });
 
-it('keeps no cluster from ending', () => {
+it('deletes a cluster that has active faults', () => {
   const state = serving(shaped);
   inject(state, pause);
   inject(state, partition);

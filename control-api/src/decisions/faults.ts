@@ -1,7 +1,7 @@
 /**
- * Decides what a fault comes to. Crash, pause and restart are effects on the machines of that moment; the
- * others change nothing but a row, from which the machines' standing commands are derived. Every fault has its
- * end in its row, so that whoever comes after a crash of the control API ends it.
+ * Decisions about faults. Crash, pause and restart create effects on the current machines. Other faults only
+ * add a row, from which commands are derived. The row stores the expiry time, so faults still expire after
+ * the control API restarts.
  */
 import { controlApiNode, type Fault, type FaultNode, maxFaults } from '@skep/contract';
 import {
@@ -21,19 +21,19 @@ import { type Attempt, type EffectRow, effectKey, type FaultRow, machineKey } fr
 
 export interface FaultAsk {
   readonly fault: Fault;
-  /** Whether the launcher can. */
+  /** Whether the launcher supports pause and resume. */
   readonly canPause: boolean;
   readonly knowsControlApi: boolean;
-  /** As for a redeployment. */
+  /** See `RedeploymentRequest.reportedTerm`. */
   readonly reportedTerm: number;
 }
 
-/** How many faults that are over are remembered, and how many are forgotten at once. */
+/** Number of finished faults to keep, and the max removed per commit. */
 const rememberedFaults = 200;
 const mostForgotten = 8;
-/** Of crash, pause and restart, whose machines are listed in one row. */
+/** Max nodes in a crash, pause or restart fault. Their machines must fit in one row. */
 const mostStruck = 2_000;
-/** How many nodes the journal names. */
+/** Max node names in a journal event. */
 const namedNodes = 20;
 
 export function decideInjectFault(state: ClusterState, ask: FaultAsk, now: number): Decision<FaultRow> {
@@ -66,7 +66,7 @@ export function decideInjectFault(state: ClusterState, ask: FaultAsk, now: numbe
   };
 }
 
-/** Whom a fault does something to at its beginning, as they are now. */
+/** The machines that a fault kills, pauses or restarts when it is injected. */
 function struckBy(state: ClusterState, fault: Fault): readonly Attempt[] {
   const slots = [...new Set(fault.nodes)].filter((node) => state.slots.has(node));
   switch (fault.kind) {
@@ -80,7 +80,7 @@ function struckBy(state: ClusterState, fault: Fault): readonly Attempt[] {
   }
 }
 
-/** Ends a fault before its time. Harmless if it is over. */
+/** Cancels a fault. Does nothing if it is no longer active. */
 export function decideCancelFault(state: ClusterState, id: string, now: number): Decision<FaultRow> {
   const row = state.faults.get(id);
   if (row === undefined) return refuse('not-found', `${state.about.name} has no fault ${id}`);
@@ -92,8 +92,8 @@ export function decideCancelFault(state: ClusterState, id: string, now: number):
 }
 
 /**
- * Ends the faults whose time has come, and strikes whom those before had no room for. As much at a time as a commit has
- * room for; `nextFaultDueMs` says when to ask again. `reportedTerm`: as for a redeployment.
+ * Expires faults and applies them to any remaining machines, up to the size of one commit. Call it again at
+ * `nextFaultDueMs`. For `reportedTerm`, see `RedeploymentRequest`.
  */
 export function decideFaultsDue(state: ClusterState, reportedTerm: number, now: number): Decided<undefined> {
   const strikes = new Strikes(state, reportedTerm, now);
@@ -114,7 +114,7 @@ export function decideFaultsDue(state: ClusterState, reportedTerm: number, now: 
     : { answer: undefined, changes, events: [...events, ...strikes.events] };
 }
 
-/** When `decideFaultsDue` has something to do next; undefined if no fault is going on. */
+/** The next time to call `decideFaultsDue`, or undefined if no fault is active or pending. */
 export function nextFaultDueMs(state: ClusterState): number | undefined {
   const dues = [...state.faults.values()].flatMap((row) => {
     if (row.left !== undefined) return 0;
@@ -123,7 +123,7 @@ export function nextFaultDueMs(state: ClusterState): number | undefined {
   return dues.length === 0 ? undefined : Math.min(...dues);
 }
 
-/** A kill, pause or resume was done. */
+/** Removes a completed kill, pause or resume effect. */
 export function decideDone(state: ClusterState, effect: EffectRow): Decided<undefined> {
   const key = effectKey(effect);
   return { answer: undefined, changes: state.effects.has(key) ? [remove('effects', key)] : [] };
@@ -134,7 +134,7 @@ function refusalOf(state: ClusterState, ask: FaultAsk): Refused | undefined {
   const { fault } = ask;
   const impossible = (detail: string) => refuse('fault-not-possible', detail);
   if (about.state === 'deleting') {
-    return refuse('cluster-deleting', `${about.name} is being deleted: nothing is done to it any more`);
+    return refuse('cluster-deleting', `${about.name} is being deleted, so faults cannot be injected`);
   }
   const others = 'from' in fault ? fault.from : 'with' in fault ? fault.with : undefined;
   const named: readonly FaultNode[] = [...fault.nodes, ...(others ?? [])];
@@ -142,7 +142,9 @@ function refusalOf(state: ClusterState, ask: FaultAsk): Refused | undefined {
   if (unknown !== undefined) return refuse('node-not-found', `${about.name} has no slot ${unknown}`);
   const active = [...state.faults.values()].filter((row) => row.state === 'active').length;
   if (active >= maxFaults) {
-    return impossible(`${about.name} is under ${active} faults already: wait for one to end, or end one`);
+    return impossible(
+      `${about.name} already has ${active} active faults. Cancel one or wait for one to expire.`,
+    );
   }
   const namesControlApi = named.includes(controlApiNode);
   switch (fault.kind) {
@@ -150,11 +152,11 @@ function refusalOf(state: ClusterState, ask: FaultAsk): Refused | undefined {
     case 'pause':
     case 'restart':
       if (namesControlApi) {
-        return impossible('the control API does not do this to itself: whoever runs it can');
+        return impossible('The control API cannot crash, pause or restart itself. Name only nodes.');
       }
       if (fault.nodes.length > mostStruck) {
         return impossible(
-          `a ${fault.kind} names at most ${mostStruck} nodes: inject several, one after the other`,
+          `A ${fault.kind} can name at most ${mostStruck} nodes. Split it into several faults.`,
         );
       }
       if (fault.kind === 'pause' && !ask.canPause) {
@@ -164,17 +166,17 @@ function refusalOf(state: ClusterState, ask: FaultAsk): Refused | undefined {
     default:
       if (about.spec.network === undefined) {
         return impossible(
-          `the machines of ${about.name} have neither addresses of their own nor a shaped network: create the cluster with network, if only {}`,
+          `${about.name} has no network shaping. Create the cluster with a network field; {} is enough.`,
         );
       }
       if (namesControlApi && !ask.knowsControlApi) {
-        return impossible('the address of the control API is not known: give it a URL with an IP address');
+        return impossible('The address of the control API is not known. Use an IP address in its URL.');
       }
       return undefined;
   }
 }
 
-/** A fault's row as it is once ended; machines that no other fault pauses go on. Returns what is told. */
+/** Stores a finished fault and resumes the machines that no other fault pauses. Returns the events. */
 function ended(
   state: ClusterState,
   strikes: Strikes,

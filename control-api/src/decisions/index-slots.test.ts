@@ -1,4 +1,4 @@
-/** Index slots: placed, numbered, healed and removed as peers are, and given no content. */
+/** Index slots are placed, numbered, healed and removed like peers, but receive no torrents. */
 import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from '../cluster-record.ts';
 import { Liveness } from '../liveness.ts';
@@ -32,14 +32,14 @@ const film = {
 } as const;
 
 describe('an index slot', () => {
-  it('is spread over the zones by its own ordinal, as those of every role are', () => {
+  it('gets its zone from its ordinal, like other roles', () => {
     const zones = ['north', 'south'];
     const state = serving({ index: 2, placement: { zones } });
     const zoneOf = (slot: string) => currentMachine(state, state.slots.get(slot)!).placement?.zone;
     expect(['index-1', 'index-2', 'peer-1', 'peer-2'].map(zoneOf)).toEqual([...zones, ...zones]);
   });
 
-  it('is no member of the ring', () => {
+  it('is not a member of the ring', () => {
     const state = serving({ index: 2 });
     expect(state.ring.members.map(({ slot }) => slot)).toEqual(['bootstrap-1', 'bootstrap-2', 'bootstrap-3']);
     add(state, 20);
@@ -47,9 +47,9 @@ describe('an index slot', () => {
   });
 
   it.each([
-    ['there were some', 2],
-    ['there were none', 0],
-  ])('has an ordinal that was never used, where %s', (_, index) => {
+    ['two index slots', 2],
+    ['no index slots', 0],
+  ])('gets an unused ordinal in a cluster created with %s', (_, index) => {
     const state = serving({ index });
     const first = add(state, 20);
     expect(first).toBe(`index-${index + 1}`);
@@ -60,21 +60,21 @@ describe('an index slot', () => {
     expect(add(state, 21)).toBe(`index-${index + 2}`);
   });
 
-  it('joins the DHT, and holds nothing that all peers are to hold', () => {
+  it('joins the DHT but does not receive torrents meant for all peers', () => {
     const state = serving({ index: 1 });
     apply(state, decideAddTorrent(state, film));
     expect(commandsOf(state, 'peer-2').map(({ kind }) => kind)).toEqual(['bootstrap-from', 'hold-torrent']);
     expect(commandsOf(state, 'index-1').map(({ kind }) => kind)).toEqual(['bootstrap-from']);
   });
 
-  it('is not named as a leech', () => {
+  it('cannot be a leech', () => {
     const state = serving({ index: 1 });
     expect(decideAddTorrent(state, { ...film, leeches: ['index-1'] })).toMatchObject({
       refusal: { code: 'node-not-found' },
     });
   });
 
-  it('is told of to the leader when it dies, and redeployed at its word', () => {
+  it('is reported to the leader when it dies, and redeployed on request', () => {
     const state = serving({ index: 1 });
     const { slot, generation, attempt } = currentMachine(state, state.slots.get('index-1')!);
     apply(state, decideExit(state, { slot, generation, attempt }, 'exited', 0, t0));
@@ -87,7 +87,7 @@ describe('an index slot', () => {
     expect(state.ring.version).toBe(1);
   });
 
-  it('is healed by the watchdog too, and by neither where the spec does not say so', () => {
+  it('is healed by the watchdog only if the spec heals its role', () => {
     const victims = (heal: object) => {
       const state = serving({ index: 1, ...heal });
       for (const slot of ['index-1', 'bootstrap-1', 'bootstrap-2'])
@@ -98,19 +98,19 @@ describe('an index slot', () => {
     expect(victims({ heal: ['bootstrap', 'peer'] })).toEqual(['bootstrap-1', 'bootstrap-2']);
   });
 
-  it('is missed by the control API, which no ring can do', () => {
+  it('is checked for silence by the control API', () => {
     const state = serving({ index: 1 });
     const silence = new Silence(new Liveness());
     silence.look(state, t0, t0 + 6_000);
     expect(silence.of(state)).toEqual([]);
-    // Peers are silent too here, but the time for which most may be has passed.
+    // All other nodes are silent too, so check after the orphan timeout.
     silence.look(state, t0, t0 + 100_000);
     expect(silence.of(state).map(({ slot }) => slot)).toContain('index-1');
   });
 });
 
-describe('a cluster from before there were index nodes', () => {
-  it('gets them numbered from 1', () => {
+describe('a cluster stored before the index role existed', () => {
+  it('numbers new index slots from 1', () => {
     const state = serving();
     const { index: _, ...spec } = state.about.spec;
     state.apply({

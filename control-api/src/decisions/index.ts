@@ -1,4 +1,4 @@
-/** The decisions of the control API, for those that explore them state by state. */
+/** Exports the pure decisions for tools that explore the control API's state space. */
 export * from './actor.ts';
 export * from './cluster-creation.ts';
 export * from './decision.ts';

@@ -1,13 +1,13 @@
 /**
- * Decides whether an agent is the machine that it says it is. The first join binds the token that the agent
- * made; the same one again is an answer that was lost; any other is somebody else with a stolen secret.
+ * Authenticates a joining agent. The first join binds the agent's token to the machine. A join with the same
+ * token is a retry and succeeds. A different token is rejected, because the join secret may have been stolen.
  */
 import { formatMachineId, type JoinRequest } from '@skep/contract';
 import { type ClusterState, type Decision, put, refuse } from './decision.ts';
 import { reached } from './redeployment-course.ts';
 import { machineKey } from './rows.ts';
 
-/** `secretMatches`: whether the join secret is the one of exactly this (slot, generation, attempt). */
+/** `secretMatches`: whether the join secret is valid for this slot, generation and attempt. */
 export function decideJoin(
   state: ClusterState,
   request: JoinRequest,
@@ -19,25 +19,28 @@ export function decideJoin(
   const row = state.slots.get(slot);
   const machine = state.machines.get(machineKey(slot, generation));
   if (!secretMatches || row === undefined) {
-    return refuse('join-refused', `the join secret is not that of ${name}, attempt ${request.attempt}`);
+    return refuse('join-refused', `wrong join secret for ${name}, attempt ${request.attempt}`);
   }
   if (generation < row.generation) {
     return refuse(
       'generation-over',
-      `${name} is over: ${slot} is in generation ${row.generation}`,
+      `${name} has been replaced: ${slot} is in generation ${row.generation}`,
       row.generation,
     );
   }
   const isOver = machine === undefined || machine.attempt !== request.attempt || machine.state === 'dead';
   if (isOver || row.held || machine.state === 'stopping') {
-    return refuse('generation-over', `${name}, attempt ${request.attempt}, is over: another one was begun`);
+    return refuse(
+      'generation-over',
+      `attempt ${request.attempt} of ${name} is no longer active and must stop`,
+    );
   }
   if (state.about.state === 'deleting') {
-    return refuse('cluster-deleting', `${state.about.name} is being deleted: stop`);
+    return refuse('cluster-deleting', `${state.about.name} is being deleted, so this agent must stop`);
   }
   if (machine.tokenSha256 === request.tokenSha256) return { answer: undefined };
   if (machine.tokenSha256 !== undefined) {
-    return refuse('join-refused', `${name} has joined with another token already`);
+    return refuse('join-refused', `${name} has already joined with another token`);
   }
   const acceptedMs = state.redeployments.get(machineKey(slot, generation))?.times.acceptedMs ?? now;
   const bootedMs = Math.max(acceptedMs, now - Math.round(request.runningMs ?? 0));

@@ -1,7 +1,7 @@
 /**
- * Decides who leads. A term is given to one holder, once: acquiring needs a higher term than the lease has
- * ever had, so elections may disagree as they like and the lease does not. Expiry plays no part in
- * acquiring; it only bounds how long a holder is listened to, and when the watchdog may act.
+ * Grants the lease. Acquiring it requires a higher term than any granted before, so each term has at most one
+ * holder even if elections disagree. Expiry does not affect acquiring. It only limits how long the holder may
+ * request redeployments, and determines when the watchdog may act.
  */
 import { formatMachineId, type LeaseAnswer, type LeaseRequest } from '@skep/contract';
 import { maxTermAtAge } from '@skep/p2p-core/ring';
@@ -9,7 +9,6 @@ import { isSameHolder, machineActor } from './actor.ts';
 import { type ClusterState, type Decision, put, refuse } from './decision.ts';
 import type { LeaseRow } from './rows.ts';
 
-/** Whether the lease is still running. */
 export function isHeld(lease: LeaseRow, now: number): boolean {
   return lease.term > 0 && now < lease.untilMs;
 }
@@ -22,22 +21,22 @@ export function decideLease(state: ClusterState, request: LeaseRequest, now: num
   const name = formatMachineId(request.holder);
   const row = state.slots.get(slot);
   if (row?.role !== 'bootstrap') {
-    return refuse('forbidden', `${slot} is no bootstrap node: only those lead`);
+    return refuse('forbidden', `${slot} is not a bootstrap node, so it cannot hold the lease`);
   }
   if (row.generation !== generation) {
     return refuse(
       'generation-over',
-      `${name} is over: ${slot} is in generation ${row.generation}`,
+      `${name} has been replaced: ${slot} is in generation ${row.generation}`,
       row.generation,
     );
   }
   if (about.state === 'deleting') {
-    return refuse('cluster-deleting', `${about.name} is being deleted: nobody leads it any more`);
+    return refuse('cluster-deleting', `${about.name} is being deleted, so no lease is granted`);
   }
   const member = state.ring.members.find((candidate) => candidate.slot === slot);
-  if (member === undefined) return refuse('forbidden', `${name} is no member of the ring any more`);
+  if (member === undefined) return refuse('forbidden', `${name} is no longer a member of the ring`);
   const own = lease.term === request.term && isSameHolder(lease.holder, holder);
-  // A term near the end of counting would leave the others none to stand in.
+  // Reject impossibly high terms. A term near the maximum would leave no room for later elections.
   const isPossible = request.term <= maxTermAtAge(now - about.createdAtMs);
   const higher = request.action === 'acquire' && request.term > lease.term && isPossible && member.voter;
   if (!own && !higher) {
@@ -49,12 +48,12 @@ export function decideLease(state: ClusterState, request: LeaseRequest, now: num
           : [],
     };
   }
-  // Acquiring one's own lease again is an answer that was lost, and counts as renewing.
+  // If the holder acquires its own term again, it missed the response. Treat this as a renewal.
   const { leaseMs } = about.spec;
   return {
     answer: { granted: true, term: request.term, durationMs: leaseMs },
     changes: [put.lease({ term: request.term, holder, untilMs: now + leaseMs })],
-    // The fence must not have passed in between; it changes the ring whenever it passes a bootstrap slot.
+    // Replacing a bootstrap machine changes the ring, so this guard fails if the holder was just replaced.
     guards: ['ring', 'about'],
     events: own ? [] : [{ kind: 'lease-granted', slot, generation, data: { term: request.term } }],
   };

@@ -1,8 +1,8 @@
 /**
- * Decides what follows from what was seen of machines: launched, could not be launched, exited, proven gone.
+ * Decisions that follow a machine's launch, failed launch, exit or confirmed stop.
  *
- * A machine that exits before it ever joined was a failed launch, and the reconciler tries the next attempt
- * by itself; one that had joined is dead, and only a leader (or the watchdog) has it replaced.
+ * An exit before joining counts as a failed launch, and the reconciler starts the next attempt. An exit after
+ * joining is a death, and the leader or the watchdog must request the replacement.
  */
 import { type Change, type ClusterState, type Decided, pendingLaunches, put, remove } from './decision.ts';
 import { describePlacement, placementFor } from './placement.ts';
@@ -11,7 +11,7 @@ import { type Attempt, type EffectRow, effectKey, type MachineRow, machineKey } 
 
 const nothing: Decided<undefined> = { answer: undefined };
 
-/** The launcher made the machine of a launch effect, or found that it had. */
+/** Records that the launcher created the machine, or found it already created. */
 export function decideLaunched(
   state: ClusterState,
   effect: EffectRow,
@@ -37,7 +37,7 @@ export function decideLaunched(
   return { answer: undefined, changes, events: [{ kind: 'node-launched', slot, generation, data }] };
 }
 
-/** A launch with an unknown outcome, or none: it will be tried again with the same token; told once. */
+/** Records the first error of a launch that may have succeeded. The launch is retried with the same token. */
 export function decideLaunchTrouble(
   state: ClusterState,
   effect: EffectRow,
@@ -85,7 +85,7 @@ export function decideExit(
   };
 }
 
-/** An attempt that did not join and will not, if that is still so. */
+/** Abandons a launch attempt, unless it has joined or been superseded in the meantime. */
 export function decideGivenUp(
   state: ClusterState,
   { slot, generation, attempt }: Attempt,
@@ -98,13 +98,13 @@ export function decideGivenUp(
   return isWanted(state, machine) ? decideNextAttempt(state, machine, reason, backOffMs, now) : nothing;
 }
 
-/** Whether its slot is to have a machine of this generation. */
+/** Whether the slot still needs a machine of this generation. */
 function isWanted(state: ClusterState, { slot, generation }: MachineRow): boolean {
   const row = state.slots.get(slot);
   return row?.generation === generation && !row.held && !row.leaving && state.about.state === 'active';
 }
 
-/** Gives up an attempt that never joined: proves it gone, then launches the next one, elsewhere if it may. */
+/** Stops an attempt that never joined, then launches the next attempt with the next placement. */
 export function decideNextAttempt(
   state: ClusterState,
   machine: MachineRow,
@@ -152,7 +152,7 @@ function placed(placement: MachineRow['placement']): { placement?: string } {
   return placement === undefined ? {} : { placement: describePlacement(placement) };
 }
 
-/** The launcher proved the machine of a stop effect gone: it never stands in the way of a launch again. */
+/** Records that the launcher confirmed a machine is gone. This unblocks the slot's next launch. */
 export function decideStopped(state: ClusterState, effect: EffectRow, now: number): Decided<undefined> {
   const key = effectKey(effect);
   if (!state.effects.has(key)) return nothing;
@@ -173,7 +173,7 @@ export function decideStopped(state: ClusterState, effect: EffectRow, now: numbe
   };
 }
 
-/** When the launch that waited for a machine's end can begin. */
+/** The earliest start of the launch that was waiting for the previous machine to stop. */
 function launchDueMs(
   state: ClusterState,
   slot: string,

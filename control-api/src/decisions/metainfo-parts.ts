@@ -1,20 +1,21 @@
 /**
- * A .torrent that is longer than a row lies in rows of its own: written first, a few in a commit, and the torrent's row
- * last. Without that row they are nobody's: they are written again with the torrent, or go with the cluster.
+ * Splits a large .torrent file across several rows. The parts are written first, in batches, and the
+ * torrent's row last. Parts left by an interrupted upload are overwritten by a retry or deleted with the
+ * cluster.
  */
 import { commitLimits } from '../ports/store.ts';
 import { type Change, type ClusterState, put, remove } from './decision.ts';
 import { type MetainfoPartRow, metainfoPartKey, type TorrentRow } from './rows.ts';
 
-/** Of base64, in one row. */
+/** Base64 characters per row. */
 const partCharacters = 256 * 1024;
-/** How many parts one commit has room for. */
+/** Max parts per commit. */
 export const mostPartsAtOnce = Math.floor(commitLimits.bytes / partCharacters) - 2;
 
-/** By a torrent's row; laying parts end to end is work that every seed's commands would repeat. */
+/** Caches the joined parts, because the commands of every seed need them. */
 const whole = new WeakMap<TorrentRow, string>();
 
-/** How a torrent's row holds a .torrent in base64, and the rows that it takes beside. */
+/** Returns the fields for the torrent's row, and the part rows if the file is too large for that row. */
 export function splitMetainfo(
   infoHash: string,
   base64: string,
@@ -32,17 +33,17 @@ export function splitMetainfo(
   return { held: { metainfoParts: count }, parts };
 }
 
-/** Whether all is there that a torrent's row counts on. */
+/** Whether all parts of the torrent are stored. */
 export function isWhole(state: ClusterState, { infoHash, metainfoParts = 0 }: TorrentRow): boolean {
   return partNumbers(metainfoParts).every((part) => state.metainfoParts.has(metainfoPartKey(infoHash, part)));
 }
 
-/** Characters of a torrent's .torrent in base64, rounded up if it has parts. */
+/** The base64 length of the .torrent file, rounded up to whole parts if it is split. */
 export function lengthOfMetainfo({ metainfo, metainfoParts = 0 }: TorrentRow): number {
   return metainfo?.length ?? metainfoParts * partCharacters;
 }
 
-/** A torrent's .torrent, in base64. */
+/** Returns the .torrent file in base64. */
 export function metainfoOf(state: ClusterState, torrent: TorrentRow): string {
   if (torrent.metainfo !== undefined) return torrent.metainfo;
   const known = whole.get(torrent);
@@ -59,7 +60,7 @@ export function partsPut(parts: readonly MetainfoPartRow[]): readonly Change[] {
   return parts.map(put.metainfoPart);
 }
 
-/** Those of a torrent, also those that an earlier attempt to add it left. */
+/** Removes a torrent's parts, including any left by an interrupted upload. */
 export function partsRemoved(state: ClusterState, infoHash: string): readonly Change[] {
   const changes: Change[] = [];
   for (let part = 0; state.metainfoParts.has(metainfoPartKey(infoHash, part)); part++) {

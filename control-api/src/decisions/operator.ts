@@ -1,4 +1,4 @@
-/** Decides what an operator wants of redeployments: that one be given up, or that a slot have a new machine. */
+/** Decisions for operator requests: cancel a redeployment, or replace a slot's machine. */
 import {
   type Change,
   type ClusterState,
@@ -14,8 +14,8 @@ import { cancelled, isFinished } from './redeployment-course.ts';
 import { type MachineRow, machineKey, type RedeploymentRow, type SlotRow } from './rows.ts';
 
 /**
- * Gives up a redeployment that is not complete. The fence stays: the old generation is over. What was launched, or
- * may have been, is stopped, and the slot is held empty, or the leader would ask at once again.
+ * Cancels an unfinished redeployment. The old generation stays invalid, and the new machine is stopped. The
+ * slot is held empty, because the leader would otherwise request another redeployment immediately.
  */
 export function decideCancelRedeployment(
   state: ClusterState,
@@ -45,7 +45,7 @@ export function decideCancelRedeployment(
   };
 }
 
-/** The stop proves the machine gone also where a launch is under way or its outcome unknown. */
+/** Always adds a stop effect, because a launch may be in progress or have an unknown outcome. */
 function emptied(state: ClusterState, slot: SlotRow, machine: MachineRow, now: number): Change[] {
   const { slot: name, generation, attempt } = machine;
   return [
@@ -58,7 +58,7 @@ function emptied(state: ClusterState, slot: SlotRow, machine: MachineRow, now: n
 
 export type RedeployNodeAsk = Pick<RedeploymentAsk, 'slot' | 'heard' | 'drainMs' | 'reportedTerm'>;
 
-/** Replaces whatever is in a slot: no budget counts it, and no death need be proven. */
+/** Replaces a slot's machine, dead or alive. This does not count against the redeployment budget. */
 export function decideRedeployNode(
   state: ClusterState,
   ask: RedeployNodeAsk,
@@ -66,24 +66,24 @@ export function decideRedeployNode(
 ): Decision<RedeploymentRow> {
   const { about, lease } = state;
   if (about.state === 'deleting') {
-    return refuse('cluster-deleting', `${about.name} is being deleted: nothing is redeployed any more`);
+    return refuse('cluster-deleting', `${about.name} is being deleted, so nodes cannot be redeployed`);
   }
   const slot = state.slots.get(ask.slot);
   if (slot === undefined) return refuse('node-not-found', `${about.name} has no slot ${ask.slot}`);
-  if (slot.leaving) return refuse('held', `${ask.slot} is being removed: it gets no other machine`);
+  if (slot.leaving) return refuse('held', `${ask.slot} is being removed and cannot be redeployed`);
   const machine = currentMachine(state, slot);
   if (machine.tokenSha256 === undefined && !slot.held) {
     const underWay = state.redeployments.get(machineKey(slot.slot, slot.generation));
     if (underWay !== undefined) return { answer: underWay };
     return refuse(
       'not-healed',
-      `${slot.slot}@${slot.generation} is still being launched, which is tried until it succeeds`,
+      `${slot.slot}@${slot.generation} is still being launched. Failed launches are retried automatically.`,
     );
   }
   const by = {
     by: { kind: 'operator' },
     cause: 'operator',
-    reason: 'an operator wants it',
+    reason: 'requested by an operator',
     term: lease.term,
   } as const;
   return replace(state, slot, machine, { ...ask, ...by }, now);

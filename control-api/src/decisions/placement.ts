@@ -1,12 +1,12 @@
 /**
- * Decides what an attempt's machine is made of, and where: pure in (spec, slot, attempt), so that a launch tried
- * twice is the same launch. After a failure first the next instance type is tried, then the next zone, for what a
- * slot keeps (its network interface, its disk) is bound to its zone.
+ * Chooses the instance type and zone of a launch attempt. The choice is deterministic, so a retried launch
+ * gets the same one. All instance types are tried before the next zone, because a slot's network interface
+ * and disk are tied to their zone.
  */
 import type { ClusterSpec, MachinePlacement } from '@skep/contract';
 import type { SlotRow } from './rows.ts';
 
-/** Undefined where the spec leaves it to the runner. */
+/** Returns undefined if the spec leaves placement to the runner. */
 export function placementFor(
   { placement }: ClusterSpec,
   { ordinal }: Pick<SlotRow, 'ordinal'>,
@@ -23,12 +23,12 @@ export function placementFor(
   };
 }
 
-/** How many attempts it takes to try all that the spec allows. */
+/** The number of combinations of instance type and zone. */
 export function placementCount({ placement }: ClusterSpec): number {
   return (placement?.instanceTypes?.length ?? 1) * (placement?.zones?.length ?? 1);
 }
 
-/** In words, for events and reasons: `m7g.large in eu-north-1b`. */
+/** Formats a placement for messages: `m7g.large in eu-north-1b`. */
 export function describePlacement({ instanceType, zone }: MachinePlacement): string {
   return [instanceType, zone === undefined ? undefined : `in ${zone}`].filter(Boolean).join(' ');
 }

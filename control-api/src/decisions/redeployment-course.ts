@@ -1,6 +1,6 @@
 /**
- * How a redeployment moves on. Its state is read off its times, and it is complete only when the new machine
- * serves and the old one is proven gone, whichever comes last.
+ * Tracks a redeployment's progress. Its state is derived from its milestone times. It is complete when the
+ * new machine is serving and the old one is confirmed gone.
  */
 import type { RedeploymentState, RedeploymentTimes } from '@skep/contract';
 import { type Change, type ClusterState, type DecidedEvent, put } from './decision.ts';
@@ -15,12 +15,11 @@ type Milestones = Partial<Omit<RedeploymentTimes, 'askedMs' | 'acceptedMs' | 'co
 
 const nothing: Progress = { changes: [], events: [] };
 
-/** Whether there is nothing left to come. */
 export function isFinished({ state }: RedeploymentRow): boolean {
   return state === 'complete' || state === 'cancelled';
 }
 
-/** Milestones of the redeployment, if any, that makes (or made) this generation; each counts the first time. */
+/** Records milestones of the redeployment that creates this generation, if any. Existing times are kept. */
 export function reached(
   state: ClusterState,
   slot: string,
@@ -52,7 +51,7 @@ export function reached(
   };
 }
 
-/** An attempt failed: what it had reached counts no more. */
+/** Clears the milestones of a failed launch attempt. */
 export function tryingAgain(row: RedeploymentRow): RedeploymentRow {
   const { launchingMs: _, launchedMs: _1, bootedMs: _2, joinedMs: _3, ...times } = row.times;
   return withTimes({ ...row, attempts: row.attempts + 1 }, times);

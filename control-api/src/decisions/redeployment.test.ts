@@ -1,4 +1,3 @@
-/** A redeployment from what it doubts to what it ends in, and what an operator may do to it. */
 import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from '../cluster-record.ts';
 import {
@@ -22,23 +21,35 @@ import { decideReport } from './report.ts';
 import type { EffectRow } from './rows.ts';
 import { decideWatchdog } from './watchdog.ts';
 
-describe('a silence of a machine that still reports', () => {
-  // The grace is 6 s, a report is due each second, and the begin of a silence is known to a second.
+describe('a request to replace a silent machine', () => {
+  // The grace period is 6 s, the report interval is 1 s, and the margin for the start of a silence is 1 s.
   it.each([
-    ['heard just now', { silentMs: 6_000, heardAgoMs: 0 }, true],
-    ['heard well after it fell silent', { silentMs: 6_000, heardAgoMs: 3_999 }, true],
-    ['heard last when it fell silent', { silentMs: 6_000, heardAgoMs: 4_000 }, false],
-    ['heard still when two graces are nearly over', { silentMs: 11_999, heardAgoMs: 0 }, true],
-    ['heard still when two graces are over', { silentMs: 12_000, heardAgoMs: 0 }, false],
-    ['never heard', { silentMs: 6_000 }, false],
+    ['waits if the machine has just reported', { silentMs: 6_000, heardAgoMs: 0 }, true],
     [
-      'heard by the others in the ring, however long the asker waits',
+      'waits if the machine reported well after the silence began',
+      { silentMs: 6_000, heardAgoMs: 3_999 },
+      true,
+    ],
+    ['is accepted if reports stopped when the silence began', { silentMs: 6_000, heardAgoMs: 4_000 }, false],
+    ['waits until two grace periods have passed', { silentMs: 11_999, heardAgoMs: 0 }, true],
+    ['is accepted after two grace periods despite reports', { silentMs: 12_000, heardAgoMs: 0 }, false],
+    ['is accepted if the machine never reported', { silentMs: 6_000 }, false],
+    [
+      'waits indefinitely while the machine reports and other members reach it',
       { silentMs: 60_000, heardAgoMs: 0, isHeardByOthers: true },
       true,
     ],
-    ['heard by nobody but the ring', { silentMs: 60_000, heardAgoMs: 60_000, isHeardByOthers: true }, false],
-    ['silent for nobody knows how long', { heardAgoMs: 0 }, false],
-    ['heard, but refusing connections', { cause: 'evidence', silentMs: 6_000, heardAgoMs: 0 }, false],
+    [
+      'is accepted if other members reach the machine but it stopped reporting',
+      { silentMs: 60_000, heardAgoMs: 60_000, isHeardByOthers: true },
+      false,
+    ],
+    ['is accepted if the length of the silence is unknown', { heardAgoMs: 0 }, false],
+    [
+      'is accepted despite reports if there is evidence of death',
+      { cause: 'evidence', silentMs: 6_000, heardAgoMs: 0 },
+      false,
+    ],
   ] as const)('%s', (_, observed, doubted) => {
     const decision = decideRedeployment(serving(), { ...ask, ...observed }, t0);
     expect('refusal' in decision ? decision.refusal.code : 'accepted').toBe(
@@ -46,7 +57,7 @@ describe('a silence of a machine that still reports', () => {
     );
   });
 
-  it('is none where the exit was seen', () => {
+  it('is accepted with cause "evidence" if the launcher saw the exit', () => {
     const state = serving();
     const exited = { slot: 'bootstrap-3', generation: 1, attempt: 1 };
     apply(state, decideExit(state, exited, 'exit code 1', 0, t0));
@@ -54,7 +65,7 @@ describe('a silence of a machine that still reports', () => {
     expect(decision).toMatchObject({ answer: { cause: 'evidence' } });
   });
 
-  it('is remembered as long as it is asked for, and no longer', () => {
+  it('keeps the time of the first request only while retries continue', () => {
     const state = serving({ leaseMs: 600_000 });
     const holder = { slot: 'bootstrap-1', generation: 1 };
     apply(state, decideLease(state, { action: 'renew', holder, term: 5 }, t0));
@@ -92,7 +103,7 @@ describe('a redeployment', () => {
   }
   const row = (state: ClusterRecord) => state.redeployments.get('peer-1@2')!;
 
-  it('goes its course, each step with its time', () => {
+  it('passes through each state and records its time', () => {
     const state = begun();
     const seen: string[] = [row(state).state];
     const step = (decision: Decision<unknown>) => {
@@ -118,13 +129,13 @@ describe('a redeployment', () => {
     });
   });
 
-  it('believes no machine that it began to run before it was wanted', () => {
+  it('never dates the boot before the redeployment was accepted', () => {
     const state = begun();
     apply(state, decideJoin(state, join(1, 1e300), true, t0 + 5));
     expect(row(state).times.bootedMs).toBe(t0 + 1);
   });
 
-  it('is complete only when the new machine serves and the old one is proven gone, in either order', () => {
+  it('completes only when the new machine is serving and the old one is confirmed gone', () => {
     const state = begun();
     apply(state, decideJoin(state, join(), true, t0 + 3));
     const served = decideReport(state, report('serving'), t0 + 4);
@@ -137,7 +148,7 @@ describe('a redeployment', () => {
     expect(row(state)).toMatchObject({ state: 'complete', times: { servingMs: t0 + 4, completeMs: t0 + 5 } });
   });
 
-  it('counts the times of the attempt that came to serve', () => {
+  it('discards the milestones of a failed attempt', () => {
     const state = begun();
     apply(state, decideStopped(state, effectOf(state, 'stop'), t0 + 2));
     apply(state, decideLaunched(state, effectOf(state, 'launch'), 'm', t0 + 3));
@@ -153,13 +164,13 @@ describe('a redeployment', () => {
     });
   });
 
-  it('ends cancelled with its cluster', () => {
+  it('is cancelled when its cluster is deleted', () => {
     const state = begun();
     apply(state, decideDelete(state, t0 + 2));
     expect(row(state)).toMatchObject({ state: 'cancelled', times: { cancelledMs: t0 + 2 } });
   });
 
-  it('ends cancelled when its machine is replaced before it served', () => {
+  it('is cancelled when its machine is replaced before serving', () => {
     const state = begun();
     apply(state, decideStopped(state, effectOf(state, 'stop'), t0 + 2));
     apply(state, decideJoin(state, join(), true, t0 + 3));
@@ -174,7 +185,7 @@ describe('a redeployment', () => {
       return state;
     }
 
-    it('leaves nothing to be launched, and has what there may be stopped, the old machine first', () => {
+    it('drops the launch and stops both generations, oldest first', () => {
       const inOrder = [...cancelled().effects].sort(([one], [other]) => (one < other ? -1 : 1));
       expect(inOrder.map(([, { kind, generation }]) => [kind, generation])).toEqual([
         ['stop', 1],
@@ -182,7 +193,7 @@ describe('a redeployment', () => {
       ]);
     });
 
-    it('stays so, whatever is learnt of its machine afterwards', () => {
+    it('stays cancelled after a late exit, launch or join', () => {
       const state = cancelled();
       const machine = { slot: 'peer-1', generation: 2, attempt: 1 };
       expect(decideExit(state, machine, 'x', 0, t0 + 3)).toEqual({ answer: undefined });
@@ -201,7 +212,7 @@ describe('a redeployment', () => {
       expect(state.effects.size).toBe(0);
     });
 
-    it('is not begun again by a leader, and by an operator as the next generation', () => {
+    it('holds the slot until an operator requests the next generation', () => {
       const state = cancelled();
       const again = decideRedeployment(state, { ...ask, slot: 'peer-1', generation: 2 }, t0 + 3);
       expect(again).toMatchObject({ refusal: { code: 'held' } });
@@ -213,7 +224,7 @@ describe('a redeployment', () => {
       expect(row(state)).toMatchObject({ state: 'cancelled' });
     });
 
-    it('tells a machine that joined in spite of it to stop', () => {
+    it('sends a stop command to a machine that had already joined', () => {
       const state = begun();
       apply(state, decideJoin(state, join(), true, t0 + 2));
       apply(state, decideCancelRedeployment(state, 'peer-1@2', t0 + 3));
@@ -221,7 +232,7 @@ describe('a redeployment', () => {
       expect(commandsFor(state, machine, surroundings, t0)).toEqual([{ kind: 'stop', reason: 'drained' }]);
     });
 
-    it('is left alone by the watchdog too', () => {
+    it('is not restarted by the watchdog', () => {
       const state = serving();
       const machine = { ...ask, slot: 'bootstrap-2' };
       apply(state, decideRedeployment(state, machine, t0));
@@ -233,14 +244,14 @@ describe('a redeployment', () => {
       expect(answer?.victims.map(({ slot }) => slot)).toEqual(['bootstrap-1', 'bootstrap-3']);
     });
 
-    it('is no more than that once it is over', () => {
+    it('does not change when cancelled again', () => {
       const state = cancelled();
       const again = decideCancelRedeployment(state, 'peer-1@2', t0 + 9);
       expect(again).toEqual({ answer: row(state) });
     });
   });
 
-  it('that an operator wants is counted by no budget, and is one while it is launched', () => {
+  it('requested by an operator uses no budget and is idempotent during the launch', () => {
     const state = serving({ redeploymentsPerCluster: 1, redeploymentsPerSlot: 1 });
     const wanted = { slot: 'peer-1', heard: true, drainMs: 5_000, reportedTerm: 0 };
     const first = apply(state, decideRedeployNode(state, wanted, t0));
@@ -253,7 +264,7 @@ describe('a redeployment', () => {
 
 describe('placement', () => {
   const placement = { instanceTypes: ['large', 'small'], zones: ['a', 'b', 'c'] };
-  it('tries the types in the slot’s own zone, then the next zone, and begins anew', () => {
+  it('tries all instance types in each zone, starting with the slot’s zone, then repeats', () => {
     const spec = serving({ placement }).about.spec;
     const tried = Array.from({ length: 7 }, (_, index) =>
       describePlacement(placementFor(spec, { ordinal: 3 }, index + 1)!),
@@ -275,13 +286,13 @@ describe('placement', () => {
     [{}, {}, 1],
     [{ zones: ['a'] }, { zone: 'a' }, 1],
     [{ instanceTypes: ['large', 'small'] }, { instanceType: 'large' }, 2],
-  ])('of %j', (asked, first, count) => {
+  ])('handles the spec %j', (asked, first, count) => {
     const spec = serving(asked === undefined ? {} : { placement: asked }).about.spec;
     expect(placementFor(spec, { ordinal: 1 }, 1)).toEqual(first);
     expect(placementCount(spec)).toBe(count);
   });
 
-  it('is that of every attempt, the first of a cluster and of a replacement too', () => {
+  it('applies to first launches, replacements and retries', () => {
     const state = serving({ placement, heal: ['peer'] });
     const of = (key: string) => state.machines.get(key)!.placement;
     expect([of('peer-1@1'), of('peer-2@1')].map((one) => one?.zone)).toEqual(['a', 'b']);
@@ -293,7 +304,7 @@ describe('placement', () => {
   });
 });
 
-it('is not for a leader to ask for whose own slot has moved on, though its lease still runs', () => {
+it('rejects a request from a replaced leader whose lease has not expired', () => {
   const state = serving();
   const own = decideRedeployment(state, { ...ask, slot: 'bootstrap-1' }, t0);
   for (const change of own.changes ?? []) state.apply(change);

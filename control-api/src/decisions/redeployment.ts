@@ -1,12 +1,12 @@
 /**
- * Decides whether a slot's dead generation g is replaced by g+1, and with what: in one commit the slot moves
- * on (which fences g everywhere), the ring swaps the member, and the effects stop(g), launch(g+1) are
- * written down, in this order because the two share an address.
+ * Decides whether to replace generation g of a slot with g+1. A single commit:
+ * - advances the slot's generation, which fences g (it can no longer act for the slot);
+ * - swaps the ring member, for a bootstrap slot;
+ * - queues stop(g) before launch(g+1), because both machines use the same address.
  *
- * Changes of the ring are not queued behind one another. Each commit swaps exactly one member; two quick ones
- * can leave old and new configurations without a common majority, but leadership does not rest on that: the
- * lease is given once a term, and a new generation votes only above the term that admitted it. Queueing would
- * instead keep a ring with two dead of three from healing.
+ * Member swaps do not wait for each other, or a ring with two of three members dead could not heal. After two
+ * quick swaps, majorities of the old and new configurations may not overlap. This is safe: the lease has one
+ * holder per term, and a new generation votes only above its `admittedAtTerm`.
  */
 
 import type { ClusterSpec, RingConfiguration } from '@skep/contract';
@@ -35,31 +35,38 @@ export interface RedeploymentAsk {
   readonly generation: number;
   readonly term: number;
   readonly reason: string;
-  /** As the asker knows it; a death that the rows know of is evidence whatever it says. */
+  /**
+   * The cause according to the requester. `silence` becomes `evidence` if the machine is known to be dead.
+   */
   readonly cause: RedeploymentRow['cause'];
-  /** Of a silence that the ring heard: how long it had lasted when this was asked. */
+  /** How long the machine had been silent in the ring at the time of the request. */
   readonly silentMs?: number;
   readonly by: LeaseHolder;
-  /** It still reports, so it is told to stop and given `drainMs` before it is made to. */
+  /** Whether the machine still reports. If so, it gets `drainMs` to exit before the launcher stops it. */
   readonly heard: boolean;
-  /** Since its last report; missing if there was none, or nobody knows. */
+  /** Time since the machine's last report. Missing if this process has received none. */
   readonly heardAgoMs?: number;
-  /** Most other members of the ring that report, without the asker, still hear it. @default false */
+  /**
+   * Whether most reporting ring members, excluding the requester, consider the machine alive. @default false
+   */
   readonly isHeardByOthers?: boolean;
   readonly drainMs: number;
-  /** Highest term that a bootstrap node has reported: the replaced generation may have voted in any up to it. */
+  /**
+   * Highest term that a bootstrap node has reported. The old generation may have voted in any term up to
+   * this.
+   */
   readonly reportedTerm: number;
 }
 
 const budgetWindowMs = 60_000;
-/** Asked again within this it is the same need: a leader repeats itself every few seconds, a new one soon. */
+/** A request within this time of the previous one counts as a retry. Leaders retry every few seconds. */
 const needLastsMs = 30_000;
-/** A silence is known a probe or two after it began, and the last report may have been on its way for as long. */
+/** Margin for the start of a silence: detection takes a probe or two, and the last report may arrive late. */
 const silenceBeginsMs = 1_000;
-/** How many finished redeployments are remembered, and how many old generations of a slot. */
+/** Number of finished redeployments to keep, and of old generations per slot. */
 const rememberedRedeployments = 200;
 const rememberedGenerations = 8;
-/** Many that finished together are forgotten with the next few, for a commit has room for so much. */
+/** Max old redeployments removed per commit, to stay within the commit limit. */
 const mostForgotten = 8;
 
 export function decideRedeployment(
@@ -81,14 +88,14 @@ export function decideRedeployment(
     ],
   });
   if (about.state === 'deleting') {
-    return refused('cluster-deleting', `${about.name} is being deleted: nothing is redeployed any more`);
+    return refused('cluster-deleting', `${about.name} is being deleted, so nodes cannot be redeployed`);
   }
   if (ask.term !== lease.term || !isSameHolder(ask.by, lease.holder) || !isHeld(lease, now)) {
-    const detail = `${by} does not hold the lease of term ${ask.term}; it stands at term ${lease.term}: acquire it first`;
+    const detail = `${by} does not hold the lease of term ${ask.term} (current term: ${lease.term}). Acquire the lease first.`;
     return refused('old-term', detail, lease.term);
   }
   if (!isPresent(state, ask.by)) {
-    return refused('generation-over', `${by} is over: its slot has another machine, which leads or will`);
+    return refused('generation-over', `${by} has been replaced and can no longer lead`);
   }
   const slot = state.slots.get(ask.slot);
   if (slot === undefined) return refused('node-not-found', `${about.name} has no slot ${ask.slot}`);
@@ -101,23 +108,23 @@ export function decideRedeployment(
   if (!about.spec.heal.includes(slot.role)) {
     return refused(
       'not-healed',
-      `nodes of role ${slot.role} are not redeployed in ${about.name}: see heal in its spec`,
+      `${about.name} does not redeploy ${slot.role} nodes. See "heal" in its spec.`,
     );
   }
-  if (slot.leaving) return refuse('held', `${ask.slot} is being removed: it gets no other machine`);
+  if (slot.leaving) return refuse('held', `${ask.slot} is being removed and cannot be redeployed`);
   if (slot.held) {
-    // Nothing is told: the leader asks again and again, for as long as the operator likes.
-    const detail = `the redeployment of ${ask.slot} was cancelled: it stays empty until an operator has it redeployed`;
+    // Record no event: the leader keeps retrying while the slot is held, which would fill the journal.
+    const detail = `The redeployment of ${ask.slot} was cancelled. The slot stays empty until an operator redeploys it.`;
     return refuse('held', detail);
   }
   const machine = currentMachine(state, slot);
   if (machine.tokenSha256 === undefined) {
-    // Never heard yet, so silence proves nothing; the reconciler tries the launch again by itself.
+    // The machine has not joined yet, so silence is expected. The reconciler retries failed launches.
     const under = state.redeployments.get(machineKey(ask.slot, ask.generation));
     if (under !== undefined) return { answer: under };
     return refused(
       'not-healed',
-      `${ask.slot}@${ask.generation} is still being launched: wait for it to join`,
+      `${ask.slot}@${ask.generation} is still being launched. Wait for it to join.`,
     );
   }
   const delayed = (refusal: Refused): Refused => ({
@@ -125,7 +132,7 @@ export function decideRedeployment(
     changes: [put.machine({ ...machine, asked: { sinceMs: askedSinceMs(machine, now), lastMs: now } })],
   });
   if (isStillReporting(ask, machine, about.spec)) {
-    const detail = `${ask.slot}@${ask.generation} reported ${Math.round(ask.heardAgoMs!)} ms ago, later than the ring says it fell silent: ask again if it lasts`;
+    const detail = `${ask.slot}@${ask.generation} reported ${Math.round(ask.heardAgoMs!)} ms ago, after the ring lost contact with it. Retry if it stays silent.`;
     return delayed(refused('still-reporting', detail));
   }
   // Deliberate replacements do not count against the budget.
@@ -138,15 +145,15 @@ export function decideRedeployment(
     return delayed(
       refused(
         'budget-exhausted',
-        `in the last minute ${ask.slot} was redeployed ${ofSlot} times, and the whole cluster ${recent.length} times: ask again later`,
+        `In the last minute there were ${ofSlot} redeployments of ${ask.slot} and ${recent.length} in the cluster. Try again later.`,
       ),
     );
   }
-  // The asker must not have been fenced in between, which changes the ring.
+  // The ring guard fails if the requester has just been replaced.
   return { ...replace(state, slot, machine, ask, now), guards: ['about', 'lease', 'ring'] };
 }
 
-/** Whether a holder of the lease has not been replaced since it was given. */
+/** Whether the lease holder is the watchdog or still the current machine of its slot. */
 function isPresent({ machines, slots }: ClusterState, holder: LeaseHolder): boolean {
   if (holder.kind === 'watchdog') return true;
   const machine = machines.get(machineKey(holder.slot, holder.generation));
@@ -154,9 +161,9 @@ function isPresent({ machines, slots }: ClusterState, holder: LeaseHolder): bool
 }
 
 /**
- * Whether the control API heard the machine well after it fell silent in the ring. If only the asker says so, the fault is
- * the asker's own: something may flood its port. Otherwise this delays by one more grace, since a machine that can report
- * but not speak to the ring is of no use to it in the end.
+ * Whether to delay a replacement because the machine reported well after it fell silent in the ring. The
+ * delay is normally one more grace period, because a member that cannot reach the ring is useless to it.
+ * There is no limit while most other members reach the machine: the requester's own port may be flooded.
  */
 function isStillReporting(
   { cause, silentMs, heardAgoMs, isHeardByOthers }: RedeploymentAsk,
@@ -169,21 +176,19 @@ function isStillReporting(
   return mayWait && heardAgoMs < silentMs - silenceBeginsMs - reportIntervalMs;
 }
 
-/** Since when this replacement has been wanted. */
+/** The time of the first request in the current series of retries. */
 function askedSinceMs({ asked }: MachineRow, now: number): number {
   return asked !== undefined && now - asked.lastMs <= needLastsMs ? asked.sinceMs : now;
 }
 
-/** What follows once it is decided that a slot's machine is replaced, whoever wants it. */
+/** The parameters of an accepted replacement, from any kind of requester. */
 export type Replacement = Omit<RedeploymentAsk, 'slot' | 'generation' | 'by'> & {
   readonly by: Actor;
-  /** The next machine does not find what this one's disk held. */
+  /** The new machine starts with an empty disk. */
   readonly emptyDisk?: true;
 };
 
-/**
- * The changes of a replacement. `ring`: as it stands if others of the same commit have changed it already.
- */
+/** Builds the changes of a replacement. Pass `ring` if the same commit has already changed the ring. */
 export function replace(
   state: ClusterState,
   slot: SlotRow,
@@ -255,7 +260,7 @@ export function replace(
   };
 }
 
-/** What its predecessors voted the new generation cannot know: it votes only above every term of theirs. */
+/** A new generation does not know how its predecessors voted, so it may vote only in higher terms. */
 function swapMember(
   { version, members }: RingConfiguration,
   slot: SlotRow,
@@ -277,7 +282,7 @@ function swapMember(
   });
 }
 
-/** The redeployment that made the machine replaced now, if it never came to serve. */
+/** Cancels the redeployment that created the machine being replaced, if it is unfinished. */
 function overtaken(state: ClusterState, slot: string, generation: number, now: number): Change[] {
   const before = state.redeployments.get(machineKey(slot, generation));
   return before === undefined || isFinished(before) ? [] : [put.redeployment(cancelled(before, now))];

@@ -1,6 +1,6 @@
 /**
- * Decides what a report changes for good: the machine's state, and its events, which are put into the journal
- * once. Most reports change nothing; what they say of rates and progress lives in memory only.
+ * Persists the machine state and the events in a report. Each event enters the journal once. Most reports
+ * need no write, because rates and progress are kept only in memory.
  */
 import { eventKinds, isRingEvent, type Report } from '@skep/contract';
 import { commitLimits } from '../ports/store.ts';
@@ -9,20 +9,20 @@ import { reached } from './redeployment-course.ts';
 import { type MachineRow, machineKey } from './rows.ts';
 
 const reservedKinds: ReadonlySet<string> = new Set(eventKinds);
-/** The course that a machine's reports take. One known dead stays dead: a report may outlive its sender. */
+/** The order of reported states. `dead` is absent, so a delayed report cannot revive a dead machine. */
 const course: readonly MachineRow['state'][] = ['launching', 'joined', 'serving', 'stopping'];
 
-/** Of the events of one report, in JSON. No character has more than three bytes. */
+/** Max JSON characters of events per commit. One character takes up to three bytes. */
 const mostEventCharacters = commitLimits.bytes / 4;
 
-/** Whether the machine is fenced and no longer being let go, or of an attempt that is over. */
+/** Whether the attempt is outdated, or the machine has been replaced and is not still shutting down. */
 export function isOver(state: ClusterState, machine: MachineRow, attempt: number): boolean {
   const slot = state.slots.get(machine.slot);
   const fenced = slot === undefined || slot.generation !== machine.generation;
   return machine.attempt !== attempt || (fenced && (machine.gone || machine.state !== 'stopping'));
 }
 
-/** The state after a report: never an earlier one, since a report that was broken off may be overtaken. */
+/** The state only moves forward, because reports can arrive out of order. */
 function stateAfter(machine: MachineRow, report: Report): MachineRow['state'] {
   const at = course.indexOf(machine.state);
   return at >= 0 && course.indexOf(report.state) > at ? report.state : machine.state;
@@ -39,7 +39,7 @@ export function changesAnything(machine: MachineRow, report: Report): boolean {
 /** The journal adds machine, cluster and times to each event. */
 const entryCharacters = 150;
 
-/** How much of the journal an event takes, in JSON. */
+/** The approximate size of an event in the journal, in JSON characters. */
 export function journalCharacters(event: Report['events'][number]): number {
   return JSON.stringify(event).length + entryCharacters;
 }
@@ -54,8 +54,8 @@ function fitting(events: Report['events'], characters: number): Report['events']
 }
 
 /**
- * Answers the greatest sequence of its events that the journal has. `allowedCharacters`: how much the machine may add to
- * the journal now.
+ * Answers with the sequence number of the machine's last accepted event. `allowedCharacters` limits how much
+ * the report may add to the journal.
  */
 export function decideReport(
   state: ClusterState,
@@ -67,11 +67,7 @@ export function decideReport(
   const machine = state.machines.get(machineKey(slot, generation));
   if (machine === undefined || isOver(state, machine, report.attempt)) {
     const current = state.slots.get(slot)?.generation;
-    return refuse(
-      'generation-over',
-      `${slot}@${generation} is over: stop; another one has its place`,
-      current,
-    );
+    return refuse('generation-over', `${slot}@${generation} has been replaced and must stop`, current);
   }
   const fresh = fitting(
     report.events
@@ -83,10 +79,10 @@ export function decideReport(
   const becomes = stateAfter(machine, report);
   if (becomes === machine.state && eventsTaken === machine.eventsTaken) return { answer: { eventsTaken } };
   const isOfRing = state.slots.get(slot)?.role === 'bootstrap';
-  // A node of this role cannot have seen such an event, so it is dropped.
+  // Only bootstrap nodes may report ring events.
   const believed = fresh.filter(({ kind }) => isOfRing || !isRingEvent(kind.replace(/^agent-/, '')));
   const events: DecidedEvent[] = believed.map(({ kind, lamport, ageMs, data }) => ({
-    // No agent can speak as the control API does.
+    // Prefix reserved kinds, so that an agent cannot forge the control API's events.
     kind: reservedKinds.has(kind) ? `agent-${kind}` : kind,
     slot,
     generation,

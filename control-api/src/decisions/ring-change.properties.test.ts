@@ -1,7 +1,9 @@
 /**
- * Whatever order chance gives to votes, reports and changes of the ring's size: at most one is elected a term. The
- * voters here are the ring's without what merely makes elections rare (pre-vote, stickiness, leases); they vote once
- * a term, above their admission, for voters whose configuration is no older than theirs.
+ * Checks that each term has at most one leader under random votes, reports and ring changes.
+ *
+ * The model leaves out features that only make elections rarer: pre-vote, leader stickiness and leases. A
+ * voter votes once per term, only above `admittedAtTerm`, and never for a candidate with an older
+ * configuration.
  */
 import type { RingConfiguration } from '@skep/contract';
 import { expect, it } from 'vitest';
@@ -11,8 +13,8 @@ import { currentMachine } from './decision.ts';
 import { decideStopped } from './machine-life.ts';
 import { decideAddNode, decideRemoveNode, decideRingStep, type RingReports } from './ring-change.ts';
 
-/** What is taken away, to see that it is missed. */
-type Planted = 'adoption is not waited for' | 'old terms are voted in';
+/** A deliberate bug, to show that the search can find violations. */
+type Planted = 'steps do not wait for reports' | 'members vote in old terms';
 
 interface Voter {
   readonly name: string;
@@ -32,7 +34,7 @@ class Course {
   #seed: number;
   #ordinal = 0;
   sizes = new Set<number>();
-  /** Says which two were elected in one term. */
+  /** Describes two leaders elected in the same term, if that happened. */
   violation: string | undefined;
 
   constructor(seed: number, planted: Planted | undefined) {
@@ -69,7 +71,7 @@ class Course {
 
   readonly #asReported: RingReports = ({ slot }) => {
     const report = this.#reports.get(slot);
-    if (this.#planted !== 'adoption is not waited for') return report;
+    if (this.#planted !== 'steps do not wait for reports') return report;
     return { configurationVersion: this.#state.ring.version, term: report?.term ?? 0 };
   };
 
@@ -89,10 +91,10 @@ class Course {
     this.#state.apply({ table: 'machines', id: `${slot}@1`, value: serves });
   }
 
-  /** The ring as it is now, as a node is told it. */
+  /** The current ring configuration as a node receives it. */
   #ringAsTold(): RingConfiguration {
     const { ring } = this.#state;
-    if (this.#planted !== 'old terms are voted in') return ring;
+    if (this.#planted !== 'members vote in old terms') return ring;
     return { ...ring, members: ring.members.map((member) => ({ ...member, admittedAtTerm: 0 })) };
   }
 
@@ -141,19 +143,19 @@ function mayVote(voter: Voter, candidate: Voter, term: number): boolean {
 
 const steps = 150;
 
-it('elects at most one a term while the ring grows and shrinks', () => {
+it('elects at most one leader per term while the ring grows and shrinks', () => {
   const sizes = new Set<number>();
   for (let seed = 1; seed <= 3_000; seed++) {
     const course = new Course(seed, undefined).run(steps);
     expect(course.violation, `seed ${seed}`).toBeUndefined();
     for (const size of course.sizes) sizes.add(size);
   }
-  // A search in which nothing changes proves nothing.
+  // Make sure that the search really resized the ring.
   expect([...sizes]).toEqual(expect.arrayContaining([1, 2, 3, 4, 5, 6]));
 }, 60_000);
 
-it.each(['adoption is not waited for', 'old terms are voted in'] as const)(
-  'would not if %s',
+it.each(['steps do not wait for reports', 'members vote in old terms'] as const)(
+  'finds a violation if %s',
   (planted) => {
     const seeds = Array.from({ length: 20_000 }, (_, index) => index + 1);
     expect(seeds.find((seed) => new Course(seed, planted).run(steps).violation !== undefined)).toBeDefined();

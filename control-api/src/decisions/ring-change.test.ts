@@ -1,4 +1,3 @@
-/** Slots that come and go: each step of the ring's size at its time, and never two elected in one term. */
 import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from '../cluster-record.ts';
 import { apply, serving, t0 } from '../testing/serving-cluster.ts';
@@ -26,7 +25,7 @@ const addressesOf = (ordinal: number) => ({
 });
 const add = (state: ClusterRecord, ordinal = 9) =>
   decideAddNode(state, { role: 'bootstrap' }, addressesOf(ordinal), t0);
-/** All have reported this version, but for the slots named. */
+/** Every member except those in `silent` has reported this version. */
 const all =
   (configurationVersion: number, ...silent: string[]): RingReports =>
   ({ slot }) =>
@@ -56,7 +55,7 @@ const shapeOf = ({ ring }: ClusterRecord) =>
 const codeOf = <A>(decision: Decision<A>) => ('refusal' in decision ? decision.refusal.code : 'done');
 
 describe('a bootstrap slot that is added', () => {
-  it('is launched as a member that does not vote, one at a time', () => {
+  it('starts as a learner and blocks other ring changes', () => {
     const state = serving();
     const decision = add(state);
     expect(decision.events).toMatchObject([
@@ -72,13 +71,18 @@ describe('a bootstrap slot that is added', () => {
   });
 
   it.each([
-    ['it serves, and it and most voters have the ring as it is', 'serving', all(2), 'promoted'],
-    ['one voter is not heard', 'serving', all(2, 'bootstrap-1'), 'promoted'],
-    ['it does not serve yet', 'joined', all(2), undefined],
-    ['it has not reported the ring itself', 'serving', all(2, 'bootstrap-4'), undefined],
-    ['most voters have not reported it', 'serving', all(2, 'bootstrap-1', 'bootstrap-2'), undefined],
-    ['they have an older ring', 'serving', all(1), undefined],
-  ] as const)('where %s', (_, at, reports, change) => {
+    ['is promoted when it is serving and all members have the configuration', 'serving', all(2), 'promoted'],
+    ['is promoted although one voter is silent', 'serving', all(2, 'bootstrap-1'), 'promoted'],
+    ['stays a learner until it is serving', 'joined', all(2), undefined],
+    ['stays a learner until it has reported the configuration', 'serving', all(2, 'bootstrap-4'), undefined],
+    [
+      'stays a learner while most voters are silent',
+      'serving',
+      all(2, 'bootstrap-1', 'bootstrap-2'),
+      undefined,
+    ],
+    ['stays a learner while members report an older configuration', 'serving', all(1), undefined],
+  ] as const)('%s', (_, at, reports, change) => {
     const state = serving();
     apply(state, add(state));
     serve(state, 'bootstrap-4');
@@ -88,7 +92,7 @@ describe('a bootstrap slot that is added', () => {
     expect(events?.[0]?.data?.change).toBe(change);
   });
 
-  it('votes, as all do from then on, above every term that anybody has told of', () => {
+  it('makes all members vote only above the highest reported term', () => {
     const state = serving();
     apply(state, add(state));
     serve(state, 'bootstrap-4');
@@ -101,7 +105,7 @@ describe('a bootstrap slot that is added', () => {
     expect(isChanging(state)).toBe(false);
   });
 
-  it('has an ordinal that was never used', () => {
+  it('gets an unused ordinal', () => {
     const state = serving();
     apply(state, add(state));
     apply(state, remove(state, 'bootstrap-4'));
@@ -111,7 +115,7 @@ describe('a bootstrap slot that is added', () => {
     expect(apply(state, add(state)).slot).toBe('bootstrap-5');
   });
 
-  it('is refused in the largest ring', () => {
+  it('is rejected if the ring has its maximum size', () => {
     const state = serving();
     const [member] = state.ring.members;
     const members = Array.from({ length: 100 }, (_, index) => ({
@@ -124,7 +128,7 @@ describe('a bootstrap slot that is added', () => {
 });
 
 describe('a bootstrap slot that is removed', () => {
-  it('stops voting, goes out of the ring, finishes, and is forgotten once it is gone', () => {
+  it('loses its vote, leaves the ring, stops, and is then deleted', () => {
     const state = serving();
     const leaving = () => state.machines.get('bootstrap-2@1')!;
     const commands = () => commandsFor(state, leaving(), { controlApiHosts: [], modelsNetwork: false }, t0);
@@ -132,7 +136,7 @@ describe('a bootstrap slot that is removed', () => {
     expect(shapeOf(state)).toBe('1 2? 3');
     expect(apply(state, remove(state, 'bootstrap-2'))).toMatchObject({ leaving: true });
     expect(commands().map(({ kind }) => kind)).toContain('form-ring');
-    // Most voters have not heard of it yet.
+    // The voters have not reported the new configuration yet.
     expect(step(state, all(1))).toEqual({ answer: undefined });
     apply(state, step(state));
     expect(shapeOf(state)).toBe('1 3');
@@ -149,19 +153,24 @@ describe('a bootstrap slot that is removed', () => {
   });
 
   it.each([
-    ['would leave two voters of which one is not heard', ['bootstrap-3'], 'bootstrap-1', 'ring-changing'],
-    ['is itself the one not heard', ['bootstrap-3'], 'bootstrap-3', 'done'],
-    ['is in a ring without a majority', ['bootstrap-2', 'bootstrap-3'], 'bootstrap-3', 'ring-changing'],
-  ] as const)('if it %s', (_, silent, slot, code) => {
+    [
+      'must wait if one of the two remaining voters is silent',
+      ['bootstrap-3'],
+      'bootstrap-1',
+      'ring-changing',
+    ],
+    ['may itself be silent', ['bootstrap-3'], 'bootstrap-3', 'done'],
+    ['must wait if the ring has no majority', ['bootstrap-2', 'bootstrap-3'], 'bootstrap-3', 'ring-changing'],
+  ] as const)('%s', (_, silent, slot, code) => {
     expect(codeOf(remove(serving(), slot, all(1, ...silent)))).toBe(code);
   });
 
-  it('is not the last', () => {
+  it('cannot be the last voter', () => {
     const state = serving({ bootstrap: 1 });
     expect(codeOf(remove(state, 'bootstrap-1'))).toBe('ring-size');
   });
 
-  it('leads no more: it acquires nothing, and out of the ring renews nothing', () => {
+  it('cannot acquire the lease, or renew it after leaving the ring', () => {
     const state = serving();
     const ask = (action: 'acquire' | 'renew', term: number) =>
       decideLease(state, { action, holder: { slot: 'bootstrap-1', generation: 1 }, term }, t0);
@@ -172,7 +181,7 @@ describe('a bootstrap slot that is removed', () => {
     expect(codeOf(ask('renew', 5))).toBe('forbidden');
   });
 
-  it('gets no other machine, whoever asks', () => {
+  it('cannot be redeployed by the leader, an operator or the watchdog', () => {
     const state = serving();
     apply(state, remove(state, 'bootstrap-3'));
     const observed = { heard: false, drainMs, reportedTerm: 5 };
@@ -193,7 +202,7 @@ describe('a bootstrap slot that is removed', () => {
 });
 
 describe('a peer slot that is removed', () => {
-  it('finishes and is forgotten, the ring untouched', () => {
+  it('is stopped and deleted without a ring change', () => {
     const state = serving();
     apply(
       state,
@@ -206,7 +215,7 @@ describe('a peer slot that is removed', () => {
     expect(codeOf(remove(state, 'peer-1'))).toBe('node-not-found');
   });
 
-  it('is proven gone though it was being launched', () => {
+  it('is stopped even if its launch was still pending', () => {
     const state = serving();
     apply(state, decideAddNode(state, { role: 'peer' }, addressesOf(9), t0));
     apply(state, remove(state, 'peer-3'));

@@ -1,18 +1,16 @@
 /**
- * Decides how slots come and go, and with the bootstrap ones the size of the ring: one slot at a time, one voter
- * a step.
+ * Adds and removes slots. For bootstrap slots this resizes the ring, one voter at a time.
  *
- * Any majorities of two configurations that differ in one voter share a member; those two steps apart need not. So
- * a step is taken only when most of the present voters have reported the configuration as it is: voters refuse
- * whoever stands with an older one than theirs, so nobody is elected by the one before any more (Ongaro 2014,
- * chapter 4.1, with reports in the place of log entries). Who was elected by it before has a voter among those who
- * reported, and its term with it: from the step on all vote in terms above only.
+ * Majorities of two configurations always overlap if these differ by one voter, but not if they differ by
+ * two. So each step waits until a majority of voters has reported the current configuration. Voters reject
+ * candidates with an older one, so the previous configuration can no longer elect a leader (Ongaro 2014,
+ * section 4.1, with reports instead of log entries). If it already elected one, at least one report carries
+ * that term. After the step, members vote only in higher terms.
  *
- * A member that is no voter is on its way: in, as a learner until it serves with the ring's configuration, or out,
- * if its slot is leaving.
+ * A new member is a learner (it does not vote) until it is serving and has the current configuration.
  *
- * One that goes stops voting first, and gives up its leadership with that; then it goes out of the ring and is told
- * to finish; and its slot is forgotten once its machines are proven gone.
+ * A leaving member first loses its vote and any leadership. It is then removed from the ring and stopped. Its
+ * slot is deleted once all its machines are confirmed gone.
  */
 import {
   type ClusterSpec,
@@ -46,14 +44,14 @@ import { type AboutRow, machineKey, type SlotRow } from './rows.ts';
 
 type Member = RingConfiguration['members'][number];
 
-/** What a member has lately reported of the ring; undefined if it is not heard. */
+/** Returns a member's reported ring state, or undefined if it has not reported recently. */
 export type RingReports = (
   member: MachineId,
 ) => Pick<NonNullable<Report['ring']>, 'configurationVersion' | 'term'> | undefined;
 
 const nothing: Decided<undefined> = { answer: undefined };
 
-/** A further slot. A bootstrap one joins the ring at once, and votes once it can. */
+/** Adds a slot. A bootstrap slot joins the ring immediately, as a learner. */
 export function decideAddNode(
   state: ClusterState,
   node: NewNode,
@@ -62,15 +60,15 @@ export function decideAddNode(
 ): Decision<SlotRow> {
   const { about, ring } = state;
   if (about.state === 'deleting') {
-    return refuse('cluster-deleting', `${about.name} is being deleted: nothing can be added to it`);
+    return refuse('cluster-deleting', `${about.name} is being deleted, so nodes cannot be added`);
   }
   const unknown = node.bootstrap?.find((slot) => state.slots.get(slot)?.role !== 'bootstrap');
   if (unknown !== undefined) {
-    return refuse('node-not-found', `${unknown} is no bootstrap slot of ${about.name}: name one that is`);
+    return refuse('node-not-found', `${unknown} is not a bootstrap slot of ${about.name}`);
   }
   // Another request may have been given the same addresses before either was committed.
   if ([...state.slots.values()].some((slot) => overlap(slot.addresses, addresses))) {
-    return refuse('no-free-address', 'the address was taken in the meantime: ask again');
+    return refuse('no-free-address', 'Another request took the address. Try again.');
   }
   if (node.role !== 'bootstrap') {
     const { ordinal, next } = takeOrdinal(about, node.role);
@@ -87,7 +85,10 @@ export function decideAddNode(
   const underWay = changing(state);
   if (underWay !== undefined) return underWay;
   if (ring.members.length >= maxBootstrap) {
-    return refuse('ring-size', `${about.name} has ${ring.members.length} bootstrap slots: no ring is larger`);
+    return refuse(
+      'ring-size',
+      `${about.name} already has the maximum of ${ring.members.length} bootstrap slots`,
+    );
   }
   const { ordinal, next: numbered } = takeOrdinal(about, 'bootstrap');
   const slot = newSlot('bootstrap', ordinal, addresses);
@@ -106,10 +107,10 @@ export function decideAddNode(
   };
 }
 
-/** The ordinal of a further slot of a role, which no slot had before, and how it is remembered to be taken. */
+/** Returns the next unused ordinal of a role, and the `about` row with its counter advanced. */
 function takeOrdinal(about: AboutRow, role: Role): { readonly ordinal: number; readonly next: AboutRow } {
   const { spec } = about;
-  // Clusters that are older than the role say nothing of it.
+  // Clusters stored before the index role existed have no `index` field.
   const { index = 0 } = spec as Partial<ClusterSpec>;
   switch (role) {
     case 'bootstrap': {
@@ -125,7 +126,7 @@ function takeOrdinal(about: AboutRow, role: Role): { readonly ordinal: number; r
   }
 }
 
-/** Begins to remove a slot. `drainMs`: how long its machine is given to finish. Asking again is harmless. */
+/** Starts removing a slot. Its machine gets `drainMs` to exit. Idempotent. */
 export function decideRemoveNode(
   state: ClusterState,
   name: string,
@@ -135,7 +136,7 @@ export function decideRemoveNode(
 ): Decision<SlotRow> {
   const { about, ring } = state;
   if (about.state === 'deleting') {
-    return refuse('cluster-deleting', `${about.name} is being deleted, and every node with it`);
+    return refuse('cluster-deleting', `${about.name} is already being deleted with all its nodes`);
   }
   const slot = state.slots.get(name);
   if (slot === undefined) return refuse('node-not-found', `${about.name} has no slot ${name}`);
@@ -145,7 +146,7 @@ export function decideRemoveNode(
   if (member === undefined) {
     return { answer: leaving, changes: dismissed(state, leaving, drainMs, now), guards: ['about'] };
   }
-  // A learner that will not do can be taken back at any time: it never counted.
+  // A learner never counts towards a majority, so it can be removed at any time.
   if (!member.voter) {
     const next = without(ring, name);
     return {
@@ -159,7 +160,7 @@ export function decideRemoveNode(
   if (underWay !== undefined) return underWay;
   const next = withVoter(state, name, false, reports, now);
   if (votersOf(next).length === 0) {
-    return refuse('ring-size', `${name} is the last voter of ${about.name}: a ring needs one`);
+    return refuse('ring-size', `${name} is the last voter of ${about.name} and cannot be removed`);
   }
   const behind = notYet(ring, next, reports);
   if (behind !== undefined) return refuse('ring-changing', behind);
@@ -178,7 +179,7 @@ export function isChanging({ ring, slots }: ClusterState): boolean {
   return false;
 }
 
-/** The next step of what is on its way, if it is time. */
+/** Takes the next step of a pending addition or removal, if that is safe now. */
 export function decideRingStep(
   state: ClusterState,
   reports: RingReports,
@@ -213,12 +214,14 @@ export function decideRingStep(
   };
 }
 
-/** Why the ring cannot take its next step now, if it cannot: most voters of before and after must be there for it. */
+/**
+ * Returns a reason to wait, unless majorities of both the old and new voters have the current configuration.
+ */
 function notYet(ring: RingConfiguration, next: RingConfiguration, reports: RingReports): string | undefined {
   for (const voters of [votersOf(ring), votersOf(next)]) {
     const ready = voters.filter((member) => hasAdopted(ring, member, reports)).length;
     if (ready * 2 > voters.length) continue;
-    return `${ready} of ${voters.length} voters have lately reported version ${ring.version} of the ring, which is no majority: wait until the ring is whole, then ask again`;
+    return `Only ${ready} of ${voters.length} voters have recently reported ring version ${ring.version}, which is not a majority. Try again when the ring has recovered.`;
   }
   return undefined;
 }
@@ -229,11 +232,11 @@ function changing({ about, ring, slots }: ClusterState): Refused | undefined {
   const way = slots.get(member.slot)?.leaving ? 'leaving' : 'joining';
   return refuse(
     'ring-changing',
-    `${formatMachineId(member)} is ${way} the ring of ${about.name}, which changes one slot at a time: ask again once that is done`,
+    `${formatMachineId(member)} is ${way} the ring of ${about.name}. The ring changes one slot at a time, so try again later.`,
   );
 }
 
-/** Its machine is told to finish, and made to end; nothing more is launched in the slot. */
+/** Stops the slot's machine and cancels its pending launches and redeployment. */
 function dismissed(state: ClusterState, slot: SlotRow, drainMs: number, now: number): Change[] {
   const machine = currentMachine(state, slot);
   const { slot: name, generation, attempt } = machine;
@@ -260,7 +263,7 @@ function dismissed(state: ClusterState, slot: SlotRow, drainMs: number, now: num
   ];
 }
 
-/** Out of the ring, and every machine that it ever had is proven gone. */
+/** Whether the slot is out of the ring, has no pending effects, and all its machines are confirmed gone. */
 function isEmptied({ ring, effects, machines }: ClusterState, { slot }: SlotRow): boolean {
   if (ring.members.some((member) => member.slot === slot)) return false;
   for (const effect of effects.values()) if (effect.slot === slot) return false;
@@ -289,7 +292,7 @@ function hasAdopted({ version }: RingConfiguration, member: Member, reports: Rin
   return (reports(member)?.configurationVersion ?? 0) >= version;
 }
 
-/** The ring with one voter more or less, who all vote only above the terms that anybody knows of. */
+/** Promotes or demotes one member. Afterwards, all members vote only above the highest known term. */
 function withVoter(
   { about, ring, lease }: ClusterState,
   slot: string,

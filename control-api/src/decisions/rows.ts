@@ -1,4 +1,4 @@
-/** What the store holds of a cluster: one table each of these rows, under `cluster/<uid>/<table>/<id>`. */
+/** The stored rows of a cluster. Each row type has a table, with keys `cluster/<uid>/<table>/<id>`. */
 import type {
   ClusterSpec,
   FaultView,
@@ -42,38 +42,38 @@ export interface SlotRow {
   readonly role: Role;
   readonly ordinal: number;
   readonly addresses: SlotAddresses;
-  /** The generation that everyone accepts; older ones are fenced. */
+  /** The current generation. Older ones are fenced: they can no longer act for the slot. */
   readonly generation: number;
-  /** Bootstrap slots that it joins the DHT through; missing for all. */
+  /** The bootstrap slots through which it joins the DHT. Missing means all of them. */
   readonly bootstrap?: readonly string[];
-  /** Its redeployment was cancelled: only an operator has it filled again. */
+  /** Set when a redeployment is cancelled. The slot stays empty until an operator redeploys it. */
   readonly held?: true;
-  /** It is being removed: nothing is launched or redeployed in it any more. */
+  /** The slot is being removed, so it gets no more launches or redeployments. */
   readonly leaving?: true;
 }
 
-/** One machine's life: (slot, generation). Generations before the slot's own are fenced. */
+/** One generation of a slot. */
 export interface MachineRow {
   readonly slot: string;
   readonly generation: number;
   readonly attempt: number;
   readonly state: NodeState;
   readonly reason?: string;
-  /** The credential that the present attempt joined with; missing until then. */
+  /** Hash of the agent's token. Missing until the current attempt joins. */
   readonly tokenSha256?: string;
-  /** The runner's name of it. */
+  /** The name that the launcher assigned to the machine. */
   readonly name?: string;
-  /** When the present attempt was decided, then launched, then joined. */
+  /** When the current attempt was created, launched or joined, whichever happened last. */
   readonly sinceMs: number;
-  /** Its events up to this sequence are in the journal. */
+  /** Sequence number of the last event accepted from this machine. */
   readonly eventsTaken: number;
-  /** Proven: no process of any of its attempts lives or will. */
+  /** The launcher has confirmed that no attempt of this machine is running or can still start. */
   readonly gone: boolean;
-  /** It starts with an empty disk, not with what its slot's disk held. */
+  /** The machine starts with an empty disk instead of its predecessor's data. */
   readonly emptyDisk?: true;
-  /** Of the present attempt. */
+  /** Placement of the current attempt. */
   readonly placement?: MachinePlacement;
-  /** Since when its replacement is asked for and refused, and when last. */
+  /** Times of the first and the latest rejected request to replace this machine. */
   readonly asked?: { readonly sinceMs: number; readonly lastMs: number };
 }
 
@@ -86,15 +86,15 @@ export interface TorrentRow {
   readonly name: string;
   readonly magnet: string;
   readonly lengthBytes: number;
-  /** The .torrent in base64; missing if it lies in parts. */
+  /** The .torrent file in base64. Missing if it is split into parts. */
   readonly metainfo?: string;
-  /** In how many rows of its own the .torrent lies. */
+  /** Number of `MetainfoPartRow`s that hold the .torrent file. */
   readonly metainfoParts?: number;
   readonly seeds: readonly Seed[];
   readonly leeches: 'all' | readonly string[];
 }
 
-/** One row's worth of a .torrent, in base64. */
+/** One part of a large .torrent file. */
 export interface MetainfoPartRow {
   readonly infoHash: string;
   readonly part: number;
@@ -102,9 +102,9 @@ export interface MetainfoPartRow {
 }
 
 export interface FaultRow extends FaultView {
-  /** Of a pause: the machines that stand still. */
+  /** The machines that a pause fault pauses. */
   readonly machines?: readonly Attempt[];
-  /** Whom it, or its end, is still to strike: a commit has room for so many. */
+  /** Machines still to kill, pause, resume or restart, because they did not fit in earlier commits. */
   readonly left?: readonly Attempt[];
 }
 
@@ -118,26 +118,26 @@ export interface TestRow {
   readonly machines: readonly string[];
 }
 
-/** What one machine told of one run. */
+/** One machine's result in a self-test run. */
 export interface TestResultRow extends Omit<SelfTestResult, 'checks'> {
   /** The id of the run. */
   readonly test: string;
   readonly checks: readonly SelfTestResult['checks'][number][];
 }
 
-/** One attempt at one generation of a slot. */
+/** One attempt to launch a generation of a slot. */
 export interface Attempt {
   readonly slot: string;
   readonly generation: number;
   readonly attempt: number;
 }
 
-/** Something that the reconciler is to do to the world, and then say so. */
+/** A pending launcher action. The reconciler performs it and then removes the row. */
 export interface EffectRow extends Attempt {
   readonly kind: 'kill' | 'launch' | 'pause' | 'resume' | 'stop';
-  /** Of a kill: what was not synced yet goes too. */
+  /** Makes a kill simulate a power failure, which loses unsynced data. */
   readonly power?: true;
-  /** A launch waits for this (back-off); a stop lets the machine end by itself until then (drain). */
+  /** For a launch, the end of the back-off. For a stop, the deadline for the machine to exit on its own. */
   readonly notBeforeMs: number;
 }
 
@@ -158,14 +158,13 @@ export interface Tables {
 
 export type TableName = keyof Tables;
 
-/** Id of the only row of a table that has one. */
+/** The row id in single-row tables. */
 export const single = 'one';
 
 export function machineKey(slot: string, generation: number): string {
   return `${slot}@${generation}`;
 }
 
-/** `machine`: its key. */
 export function metainfoPartKey(infoHash: string, part: number): string {
   return `${infoHash}/${digits(part)}`;
 }
@@ -176,7 +175,7 @@ export function testResultKey(test: string, machine: string): string {
 
 const digits = (number: number): string => String(number).padStart(7, '0');
 
-/** Sorts a slot's effects in the order in which they must happen. */
+/** The keys of a slot's effects sort in execution order. */
 export function effectKey(effect: Attempt & Pick<EffectRow, 'kind'>): string {
   const { kind, slot, generation, attempt } = effect;
   return `${slot}/${digits(generation)}.${digits(attempt)}.${kind}`;

@@ -1,4 +1,3 @@
-/** A run of the self-tests: who is in it, what each is told, when it ends, and that it is forgotten in small steps. */
 import { parseMachineId, type SelfTestCheck } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from '../cluster-record.ts';
@@ -18,8 +17,8 @@ import {
 
 const idOf = (run: number) => run.toString(16).padStart(16, '0');
 const passed: SelfTestCheck = { name: 'disk', outcome: 'passed', detail: 'It works.', tookMs: 1 };
-const failed: SelfTestCheck = { ...passed, outcome: 'failed', detail: 'It does not.' };
-const skipped: SelfTestCheck = { ...passed, outcome: 'skipped', detail: 'There is none.' };
+const failed: SelfTestCheck = { ...passed, outcome: 'failed', detail: 'The write failed.' };
+const skipped: SelfTestCheck = { ...passed, outcome: 'skipped', detail: 'There is no disk.' };
 
 const begin = (state: ClusterRecord, run = 1, now = t0) =>
   apply(state, decideRunTests(state, idOf(run), now));
@@ -34,7 +33,7 @@ const commandOf = (state: ClusterRecord, slot: string) =>
   selfTestCommand(state, currentMachine(state, state.slots.get(slot)!));
 
 describe('a run', () => {
-  it('is of the nodes that serve, and each fetches from the next', () => {
+  it('includes the serving nodes and pairs each with the next', () => {
     const state = serving({ index: 1 });
     apply(state, decideExit(state, { slot: 'bootstrap-2', generation: 1, attempt: 1 }, 'exited', 0, t0));
     const { machines } = begin(state);
@@ -54,13 +53,13 @@ describe('a run', () => {
     expect(commandOf(state, 'bootstrap-2')).toBeUndefined();
   });
 
-  it('has no partner for the only one', () => {
+  it('assigns no partner to a single node', () => {
     const state = serving({ bootstrap: 1, peers: 0 });
     begin(state);
     expect(commandOf(state, 'bootstrap-1')).toEqual({ kind: 'self-test', id: idOf(1) });
   });
 
-  it('is joined by who asks for another', () => {
+  it('is returned again while it is in progress', () => {
     const state = serving();
     begin(state);
     expect(begin(state, 2, t0 + 1).id).toBe(idOf(1));
@@ -70,20 +69,20 @@ describe('a run', () => {
   it.each<[string, (state: ClusterRecord) => void, string]>([
     ['a cluster that is being deleted', (state) => apply(state, decideDelete(state, t0)), 'cluster-deleting'],
     [
-      'a cluster in which nobody serves',
+      'a cluster without serving nodes',
       (state) => {
         for (const [id, machine] of state.machines)
           state.apply({ table: 'machines', id, value: { ...machine, state: 'joined' } });
       },
       'node-not-found',
     ],
-  ])('is refused for %s', (_what, make, code) => {
+  ])('is rejected for %s', (_what, make, code) => {
     const state = serving();
     make(state);
     expect(decideRunTests(state, idOf(1), t0)).toMatchObject({ refusal: { code } });
   });
 
-  it('is done once all have told, and commands nothing any more', () => {
+  it('finishes and withdraws its command once all nodes have reported', () => {
     const state = serving({ bootstrap: 1, peers: 2 });
     begin(state);
     tell(state, 'bootstrap-1', [passed, skipped]);
@@ -102,7 +101,7 @@ describe('a run', () => {
     expect(isTesting(state)).toBe(false);
   });
 
-  it('is done when its time is over, and misses who has told nothing', () => {
+  it('times out and marks nodes without a result as missing', () => {
     const state = serving({ bootstrap: 1, peers: 1 });
     begin(state);
     tell(state, 'peer-1');
@@ -114,7 +113,7 @@ describe('a run', () => {
     expect(outcomes(state)).toMatchObject({ 'bootstrap-1': 'missing' });
   });
 
-  it('is of the machines of its beginning: the next generation neither tests nor tells', () => {
+  it('excludes generations created after its start', () => {
     const state = serving();
     begin(state);
     apply(state, decideRedeployment(state, silentFollower, t0));
@@ -127,7 +126,7 @@ describe('a run', () => {
     expect(outcomes(state)).toMatchObject({ 'bootstrap-3': 'missing' });
   });
 
-  it('takes what each tells once, and nothing of other runs', () => {
+  it('keeps the first result of each node and ignores other run ids', () => {
     const state = serving();
     begin(state);
     tell(state, 'peer-1', [failed]);
@@ -137,8 +136,8 @@ describe('a run', () => {
   });
 });
 
-describe('runs that are over', () => {
-  it('are forgotten but for the newest five, some rows at a time', () => {
+describe('finished runs', () => {
+  it('are deleted in batches, except for the newest five', () => {
     const state = serving({ peers: 120 });
     for (let run = 1; run <= 7; run++) {
       begin(state, run, t0 + run);

@@ -1,8 +1,8 @@
 /**
- * Decides a run of the self-tests: who is tested, what is remembered of what they tell, and when it is over.
+ * Decisions about self-test runs.
  *
- * A run names its machines once, as it begins, so that one that dies meanwhile is missed and not forgotten. What each
- * tells is a row of its own, for there may be ten thousand; so a run that is forgotten goes in small steps.
+ * A run fixes its list of machines at the start, so a machine that dies during the run shows as missing.
+ * There can be 10,000 results, so each has its own row and old runs are deleted in batches.
  */
 import {
   type Command,
@@ -23,26 +23,26 @@ import {
 } from './decision.ts';
 import { type MachineRow, machineKey, type TestResultRow, type TestRow, testResultKey } from './rows.ts';
 
-/** Longer than a node takes for its checks, each of which is limited. */
+/** Timeout of a run. Longer than the timeouts of a node's checks. */
 const runLimitMs = 60_000;
-/** Runs beyond these are forgotten, oldest first. */
+/** Number of recent runs to keep. */
 const rememberedRuns = 5;
-/** Rows that one step of forgetting removes: a store may take only so many at a time. */
+/** Max result rows removed per commit. */
 const forgottenAtOnce = 50;
 
 const nothing: Decided<undefined> = { answer: undefined };
 
-/** Begins a run under the `id`, which was never used; or answers the one that goes on. */
+/** Starts a run with a unique `id`, or returns the run in progress. */
 export function decideRunTests(state: ClusterState, id: string, now: number): Decision<TestRow> {
   const { about } = state;
   if (about.state === 'deleting') {
-    return refuse('cluster-deleting', `${about.name} is being deleted: there is nothing left to test`);
+    return refuse('cluster-deleting', `${about.name} is being deleted and cannot be tested`);
   }
   const underWay = runningTest(state);
   if (underWay !== undefined) return { answer: underWay };
   const machines = servingMachines(state);
   if (machines.length === 0) {
-    return refuse('node-not-found', `no node of ${about.name} serves: wait until some do`);
+    return refuse('node-not-found', `No node of ${about.name} is serving. Wait for the nodes to start.`);
   }
   const row: TestRow = {
     id,
@@ -59,7 +59,7 @@ export function decideRunTests(state: ClusterState, id: string, now: number): De
   };
 }
 
-/** Whether what a machine tells of a test is still waited for. */
+/** Whether the run is still waiting for this machine's result. */
 export function isAwaited(state: ClusterState, machine: MachineId, { id }: SelfTestReport): boolean {
   const row = state.tests.get(id);
   const name = machineKey(machine.slot, machine.generation);
@@ -68,7 +68,7 @@ export function isAwaited(state: ClusterState, machine: MachineId, { id }: SelfT
   );
 }
 
-/** What a machine tells of its test, if that is still waited for. */
+/** Stores a machine's result, if the run is still waiting for it. */
 export function decideTestReported(
   state: ClusterState,
   machine: MachineId,
@@ -89,7 +89,7 @@ export function isTesting(state: ClusterState): boolean {
   return state.tests.size > rememberedRuns || runningTest(state) !== undefined;
 }
 
-/** Ends the run whose nodes have all told, or whose time is over; and forgets a part of what is too old. */
+/** Finishes the current run when all nodes have reported or it times out. Between runs, prunes old ones. */
 export function decideTestsStep(state: ClusterState, now: number): Decided<undefined> {
   const row = runningTest(state);
   if (row === undefined) return forgotten(state);
@@ -116,7 +116,7 @@ export function decideTestsStep(state: ClusterState, now: number): Decided<undef
   };
 }
 
-/** In the order of the run's machines. Of a run that is done, who has told nothing is missing. */
+/** Results in the order of the run's machines. Once the run is done, absent results show as `missing`. */
 export function resultsOf({ testResults }: ClusterState, row: TestRow): SelfTestResult[] {
   return row.machines.flatMap((name): SelfTestResult[] => {
     const told = testResults.get(testResultKey(row.id, name));
@@ -129,7 +129,7 @@ export function resultsOf({ testResults }: ClusterState, row: TestRow): SelfTest
   });
 }
 
-/** What a machine is told of the run that goes on: each fetches from the next, and the last from the first. */
+/** The command for the current run. Each machine downloads from the next one, and the last from the first. */
 export function selfTestCommand(
   state: ClusterState,
   { slot, generation }: MachineRow,
@@ -151,7 +151,7 @@ function runningTest({ tests }: ClusterState): TestRow | undefined {
   return undefined;
 }
 
-/** All that serve, by role and ordinal. */
+/** Sorted by role and ordinal. */
 function servingMachines(state: ClusterState): MachineRow[] {
   return [...state.slots.values()]
     .filter(({ leaving }) => !leaving)
@@ -162,10 +162,10 @@ function servingMachines(state: ClusterState): MachineRow[] {
     .filter((machine) => machine.state === 'serving');
 }
 
-/** Every machine is looked up at every change of a cluster. */
+/** Caches positions, because every change to a cluster looks up every machine. */
 const places = new WeakMap<readonly string[], ReadonlyMap<string, number>>();
 
-/** Which of the run's machines it is; -1 if it is none. */
+/** The machine's index in the run, or -1. */
 function placeOf({ machines }: TestRow, name: string): number {
   let known = places.get(machines);
   if (known === undefined) {

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { apply, serving } from '../testing/serving-cluster.ts';
 import { decideAddTorrent } from './torrents.ts';
 
-it('a seed has 64 MB of .torrent files at most', () => {
+it('limits a seed to 64 MB of .torrent files', () => {
   const state = serving({});
   const metainfo = 'a'.repeat(13_000_000);
   const add = (name: string) =>

@@ -1,14 +1,16 @@
-/** Decides who holds a torrent. */
+/** Decisions that add and remove a cluster's torrents. */
 import { type ClusterState, type Decision, put, type Refused, refuse, remove } from './decision.ts';
 import { isWhole, lengthOfMetainfo, partsPut, partsRemoved } from './metainfo-parts.ts';
 import type { MetainfoPartRow, TorrentRow } from './rows.ts';
 
-/** Characters of all .torrents of one seed. It gets them in one answer, which holds up others while it is written. */
+/**
+ * Max total characters of one seed's .torrent files. Serialising them in one response blocks other requests.
+ */
 const mostOfSeed = 64_000_000;
 
 /**
- * Writes down parts of a torrent's .torrent, `mostPartsAtOnce` at most. Refuses as adding the torrent would, so that
- * those of one that is there are left alone.
+ * Stores up to `mostPartsAtOnce` parts of a .torrent file. Runs the same checks as adding the torrent, so it
+ * cannot overwrite the parts of an existing torrent.
  */
 export function decidePutMetainfo(
   state: ClusterState,
@@ -18,12 +20,12 @@ export function decidePutMetainfo(
   return refusalOf(state, torrent) ?? { answer: undefined, changes: partsPut(parts), guards: ['about'] };
 }
 
-/** All parts of its .torrent must have been put before. */
+/** All parts of the .torrent file must already be stored. */
 export function decideAddTorrent(state: ClusterState, torrent: TorrentRow): Decision<TorrentRow> {
   const refusal = refusalOf(state, torrent);
   if (refusal !== undefined) return refusal;
   if (!isWhole(state, torrent)) {
-    return refuse('not-found', `${torrent.infoHash} was removed while it was being added: add it again`);
+    return refuse('not-found', `${torrent.infoHash} was removed while it was being added. Add it again.`);
   }
   return {
     answer: torrent,
@@ -36,12 +38,12 @@ export function decideAddTorrent(state: ClusterState, torrent: TorrentRow): Deci
 function refusalOf(state: ClusterState, torrent: TorrentRow): Refused | undefined {
   const { about } = state;
   if (about.state === 'deleting') {
-    return refuse('cluster-deleting', `${about.name} is being deleted: nothing can be added to it`);
+    return refuse('cluster-deleting', `${about.name} is being deleted, so torrents cannot be added`);
   }
   if (state.torrents.has(torrent.infoHash)) {
     return refuse(
       'torrent-exists',
-      `${about.name} spreads ${torrent.infoHash} already: remove it first to change it`,
+      `${about.name} already has torrent ${torrent.infoHash}. To change it, remove it first.`,
     );
   }
   const named = [
@@ -52,7 +54,7 @@ function refusalOf(state: ClusterState, torrent: TorrentRow): Refused | undefine
   if (unfit !== undefined) {
     return refuse(
       'node-not-found',
-      `${unfit} is no peer slot of ${about.name}: name peers as seeds and leeches`,
+      `${unfit} is not a peer slot of ${about.name}. Only peers can be seeds or leeches.`,
     );
   }
   const full = torrent.seeds.find(({ slot }) => {
@@ -64,7 +66,7 @@ function refusalOf(state: ClusterState, torrent: TorrentRow): Refused | undefine
   if (full !== undefined) {
     return refuse(
       'too-large',
-      `${full.slot} would have more than ${mostOfSeed / 1e6} MB of .torrent files: name another seed, or remove a torrent`,
+      `${full.slot} would have more than ${mostOfSeed / 1e6} MB of .torrent files. Choose another seed or remove a torrent.`,
     );
   }
   return undefined;

@@ -1,16 +1,15 @@
 /**
- * Decides whether the control API heals by itself: with a majority of the voters dead nobody can be elected,
- * so it takes the same lease by the same rule, and asks for redeployments as any leader does.
+ * The watchdog heals a cluster whose ring cannot elect a leader. It takes the lease with a new term and
+ * requests redeployments like any leader.
  *
- * Where a majority is dead by evidence, to wait proves nothing more: it acts as soon as nobody leads, which is when
- * the lease has ended, or when its holder is dead by evidence too. A holder that lives goes on healing.
- * Taking a lease that runs on is safe: a dead holder acts no more, and were the evidence wrong, its term would be
- * over, so that it is refused whatever it asks for, as any leader is after a later election.
+ * If confirmed deaths (exits that the launcher saw) leave no majority of voters, it acts as soon as the lease
+ * expires or its holder is confirmed dead. Taking an unexpired lease is safe: even if the holder were alive,
+ * its term would be outdated and its requests rejected.
  *
- * Of silence it is more careful than a leader, which has others confirm it. It waits for `watchdogMs` without a
- * leader, and silent bootstrap nodes count as dead only if, with those dead by evidence, they leave no majority, since
- * otherwise the ring can still elect; or if it could and has not for twice as long, as when its members do not hear
- * each other.
+ * Otherwise it waits for `watchdogMs` without a leader. Unlike a leader, it cannot ask other members to
+ * confirm a silence. So it replaces silent bootstrap nodes in only two cases:
+ * - The silent and the dead voters together leave no majority.
+ * - There has been no leader for twice `watchdogMs`, for example because members cannot reach each other.
  */
 
 import { formatMachineId } from '@skep/contract';
@@ -27,9 +26,9 @@ export interface WatchdogOrder {
 }
 
 /**
- * `silent`: bootstrap slots unheard for longer than any pause must last. `sinceMs`: when this control API
- * began to listen, before which nobody could have renewed, or when it last saw a node lead, if that was later.
- * Answers what to ask for, if anything.
+ * Answers with the machines to replace, if any.
+ * - `silent`: bootstrap slots that have been silent for longer than a tolerated pause.
+ * - `sinceMs`: when this control API became reachable or last saw a node lead, whichever is later.
  */
 export function decideWatchdog(
   state: ClusterState,
@@ -65,7 +64,7 @@ function victimsOf(
   const lostMajority = !lostVoters(state, silent).canElect;
   const why = lostMajority
     ? 'silent, with a majority of the ring dead or silent'
-    : 'silent, with a ring that elects nobody';
+    : 'silent, and the ring has not elected a leader';
   return [...state.slots.values()]
     .filter(({ slot, role, held, leaving }) => {
       if (held || leaving || !state.about.spec.heal.includes(role)) return false;
@@ -79,7 +78,7 @@ function victimsOf(
     }));
 }
 
-/** How many voters are dead by evidence, or among the `silent`, and whether the rest can still elect. */
+/** Counts the voters that are confirmed dead or in `silent`, and checks whether the rest form a majority. */
 export function lostVoters(
   state: ClusterState,
   silent: ReadonlySet<string> = new Set(),

@@ -1,21 +1,21 @@
-/** A store whose process dies in the middle of things: at a commit of one's choice, just before or just after it is made. */
+/** Simulates a process crash just before or just after a chosen commit. */
 import { type Store, StoreError, type Write } from '../ports/store.ts';
 
 export interface Death {
-  /** Which of the commits that `counts` is true of, from 1. */
+  /** Crash at the nth commit that matches `counts`, starting from 1. */
   readonly at: number;
   readonly counts: (writes: readonly Write[]) => boolean;
-  /** Whether the commit is made all the same. */
+  /** Whether that commit reaches the store before the crash. */
   readonly made: boolean;
 }
 
-/** From now on `store` is as for a process that dies so. Returns what tells whether it has, and what ends it. */
+/** Patches `store` so that every call fails from the chosen commit on, until `revive` is called. */
 export function letDie(store: Store, { at, counts, made }: Death): { dead(): boolean; revive(): void } {
   const { get, list, commit } = store;
   let seen = 0;
   let dead = false;
   const unlessDead = () => {
-    if (dead) throw new StoreError('nobody is there to ask');
+    if (dead) throw new StoreError('the process is dead');
   };
   store.get = async (key) => {
     unlessDead();

@@ -1,4 +1,4 @@
-/** A launcher of pretended machines, which counts what it was made to do. Its machines outlive a control API. */
+/** A launcher of fake machines that records its calls. The machines survive a restart of the control API. */
 import { describePlacement } from '../decisions/placement.ts';
 import {
   LaunchError,
@@ -20,11 +20,11 @@ export class MemoryLauncher implements Launcher {
   readonly machines = new Map<string, Pretended>();
   readonly calledOff = new Set<string>();
   readonly forgotten: string[] = [];
-  /** How many launches fail before one succeeds; half of the failures happen after it was done. */
+  /** Number of upcoming launches that fail. Every second failure still creates the machine. */
   failures = 0;
-  /** Placements, in words, that have no room. */
+  /** Placements without capacity, as formatted by `describePlacement`. */
   readonly full = new Set<string>();
-  /** Most machines of one slot that were ever alive at one time. */
+  /** The highest number of machines that were alive in one slot at the same time. */
   mostAlive = 0;
   #port = 1_000;
   #failed = 0;
@@ -86,7 +86,7 @@ export class MemoryLauncher implements Launcher {
     if (known !== undefined) known.paused = false;
   }
 
-  /** Slots whose living machine stands still. */
+  /** Slots whose machine is alive and paused. */
   paused(): string[] {
     return [...this.machines.values()]
       .filter(({ alive, paused }) => alive && paused)
@@ -119,13 +119,12 @@ export class MemoryLauncher implements Launcher {
     this.forgotten.push(clusterUid);
   }
 
-  /** Ends a machine, as a failure would. */
   crash(machine: MachineRef, evidence = 'exit code 1'): void {
     this.machines.get(machine.token)!.alive = false;
     this.#tell(machine, evidence);
   }
 
-  /** The living machine of a slot. */
+  /** The launch request of the slot's running machine. */
   living(slot: string): LaunchRequest | undefined {
     return [...this.machines.values()].find(({ alive, request }) => alive && request.config.slot === slot)
       ?.request;

@@ -1,4 +1,4 @@
-/** A cluster's rows as they are once all is well: what tests of decisions begin with. */
+/** A healthy cluster's rows, as the starting point for decision tests. */
 import { ClusterSpec, type Report } from '@skep/contract';
 import { ClusterRecord } from '../cluster-record.ts';
 import { machineActor } from '../decisions/actor.ts';
@@ -10,10 +10,10 @@ import type { RedeploymentAsk } from '../decisions/redeployment.ts';
 
 export const t0 = 1_000_000;
 
-/** Of commands: a runner that shapes nothing, and a control API at no address of its own. */
+/** Input for `commandsFor`: the launcher does not model the network, and the API's address is unknown. */
 export const surroundings = { controlApiHosts: [], modelsNetwork: false };
 
-/** The leader of `serving` has a silent follower replaced. */
+/** A request by the leader of `serving()` to replace a silent follower. */
 export const silentFollower: RedeploymentAsk = {
   slot: 'bootstrap-3',
   generation: 1,
@@ -26,7 +26,7 @@ export const silentFollower: RedeploymentAsk = {
   reportedTerm: 0,
 };
 
-/** What a machine reports that has nothing to tell. */
+/** A minimal report, without events or torrents. */
 export function reportOf(
   slot: Report['machine']['slot'],
   generation: number,

@@ -1,4 +1,4 @@
-/** A Host for tests: a clock that moves when told, seeded chance, real hashing; no network and no disk. */
+/** A test Host with a manual clock, seeded randomness and real hashing. It has no network or disk. */
 import { createHash, createHmac } from 'node:crypto';
 import type { Clock, Host } from '@skep/p2p-core/host';
 
@@ -10,9 +10,9 @@ interface Due {
 
 export interface VirtualHost {
   readonly host: Host;
-  /** Moves time on, running what comes due, with all that follows from it. */
+  /** Advances the clock, running due timers and the promise callbacks that they trigger. */
   advance(durationMs: number): Promise<void>;
-  /** Moves time on in small steps until `condition` holds; fails after a virtual minute. */
+  /** Advances the clock in small steps until `condition` holds. Fails after one virtual minute. */
   until(condition: () => boolean | Promise<boolean>): Promise<void>;
 }
 
@@ -75,13 +75,13 @@ export function createVirtualHost(seed = 1): VirtualHost {
       if (await condition()) return;
       await advance(10);
     }
-    throw new Error('it did not come about within a virtual minute');
+    throw new Error('timed out after one virtual minute');
   }
 
   return { host, advance, until };
 }
 
-/** Lets everything that needs no time happen. */
+/** Runs all pending promise callbacks. */
 function settle(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

@@ -1,4 +1,4 @@
-/** A control API on memory and virtual time, with pretended agents that speak to it as real ones do. */
+/** A control API with an in-memory store, virtual time, and fake agents that use the real API client. */
 import {
   type AgentEvent,
   type ApiClient,
@@ -44,7 +44,7 @@ export async function createWorld(seed = 1, options: Partial<ControlApiOptions> 
     launcher,
     troubles,
     api: await start(),
-    /** A request as a raw Response. */
+    /** Sends a request and returns the raw Response. */
     async request(method: string, path: string, options: { token?: string; body?: string } = {}) {
       const { token, body } = options;
       const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
@@ -71,13 +71,13 @@ export async function createWorld(seed = 1, options: Partial<ControlApiOptions> 
           ),
       });
     },
-    /** Ends the control API as kill -9 would, for all that the store knows, and starts it anew. */
+    /** Restarts the control API. To the store, this looks like kill -9. */
     async restart(downMs = 0) {
       await Promise.all([world.api.stop(), virtual.advance(1_500)]);
       await virtual.advance(downMs);
       world.api = await start();
     },
-    /** The agent of the machine that lives in a slot, once there is one. */
+    /** Waits for a running machine in the slot and returns a fake agent for it. */
     async agent(slot: string): Promise<PretendedAgent> {
       await virtual.until(() => launcher.living(slot) !== undefined);
       return new PretendedAgent(world, launcher.living(slot)!);
@@ -192,7 +192,7 @@ export class PretendedAgent {
     });
   }
 
-  /** `silentMs`: of a silence, how long it has lasted; else there is evidence. */
+  /** With `silentMs` the cause is `silence`; otherwise it is `evidence`. */
   redeploy(slot: string, generation: number, term: number, silentMs?: number) {
     const { cluster } = this.launched.config;
     const why = silentMs === undefined ? {} : { cause: 'silence' as const, silentMs };
