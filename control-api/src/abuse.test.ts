@@ -4,11 +4,11 @@
  */
 import type { AgentEvent } from '@skep/contract';
 import { beforeEach, expect, it } from 'vitest';
-import { createWorld, type PretendedAgent, viewerToken, type World } from './testing/world.ts';
+import { createWorld, type FakeAgent, viewerToken, type World } from './testing/world.ts';
 
 let world: World;
-let leader: PretendedAgent;
-let peer: PretendedAgent;
+let leader: FakeAgent;
+let peer: FakeAgent;
 
 beforeEach(async () => {
   world = await createWorld();
@@ -26,10 +26,10 @@ it('limits the journal space of one machine and accepts its events again later',
   const data = Object.fromEntries(Array.from({ length: 20 }, (_, key) => [`k${key}`, 'x'.repeat(400)]));
   let taken = 0;
   for (let round = 0; round < 20; round++) {
-    const told = Array.from({ length: 100 }, (_, index): AgentEvent => {
+    const reported = Array.from({ length: 100 }, (_, index): AgentEvent => {
       return { sequence: taken + index + 1, lamport: 1, kind: 'noise', data };
     });
-    taken = (await peer.report('serving', { events: told })).eventsTaken;
+    taken = (await peer.report('serving', { events: reported })).eventsTaken;
   }
   expect(JSON.stringify(await events()).length).toBeLessThan(700_000);
   await world.advance(60_000);
@@ -40,10 +40,10 @@ it('limits the journal space of one machine and accepts its events again later',
 it('accepts a burst of only a few thousand small events', async () => {
   let taken = 0;
   for (let round = 0; round < 100; round++) {
-    const told = Array.from({ length: 100 }, (_, index): AgentEvent => {
+    const reported = Array.from({ length: 100 }, (_, index): AgentEvent => {
       return { sequence: taken + index + 1, lamport: 1, kind: 'noise', data: {} };
     });
-    taken = (await peer.report('serving', { events: told })).eventsTaken;
+    taken = (await peer.report('serving', { events: reported })).eventsTaken;
   }
   expect(taken).toBeGreaterThan(1_000);
   expect(taken).toBeLessThan(3_000);
@@ -62,9 +62,9 @@ it('does not accept ring events, terms or redeployment requests from a peer', as
     (kind, index): AgentEvent => ({ sequence: index + 1, lamport: 1, kind, data: {} }),
   );
   expect((await peer.report('serving', { events: forged, term: 7 })).eventsTaken).toBe(4);
-  const told = (await events()).filter(({ slot }) => slot === 'peer-1').map(({ kind }) => kind);
-  expect(told).toContain('downloaded');
-  for (const kind of ['elected', 'agent-lease-granted']) expect(told).not.toContain(kind);
+  const reported = (await events()).filter(({ slot }) => slot === 'peer-1').map(({ kind }) => kind);
+  expect(reported).toContain('downloaded');
+  for (const kind of ['elected', 'agent-lease-granted']) expect(reported).not.toContain(kind);
   expect(await world.node('bees', 'peer-1')).not.toHaveProperty('term');
   const before = (await events()).length;
   await expect(peer.redeploy('bootstrap-1', 1, 1)).rejects.toMatchObject({ problem: { code: 'forbidden' } });

@@ -7,7 +7,7 @@ import { Allowance } from './allowance.ts';
 import type { ClusterRecord } from './cluster-record.ts';
 import { type Clusters, gone } from './clusters.ts';
 import { commandsFor, type PublicCommand, revisionOf, type Silent } from './decisions/commands.ts';
-import type { Surroundings } from './decisions/conditions.ts';
+import type { NetworkContext } from './decisions/conditions.ts';
 import { changesAnything, decideReport, isOver, journalCharacters } from './decisions/report.ts';
 import { type MachineRow, machineKey } from './decisions/rows.ts';
 import type { Liveness } from './liveness.ts';
@@ -26,7 +26,7 @@ export interface AgentReportsComponents {
   readonly commitAllowance: Allowance;
   /** Limits how many characters each machine adds to the journal. */
   readonly journalAllowance: Allowance;
-  readonly surroundings: () => Surroundings;
+  readonly networkContext: () => NetworkContext;
   /** Returns the SHA-256 hash in hex. */
   readonly hash: (text: string) => string;
   /** Returns the hex key that `self` shares with each other ring member, by slot. */
@@ -41,7 +41,7 @@ export interface AgentReportsComponents {
 interface Revision {
   readonly name: string;
   readonly epoch: number;
-  readonly surroundings: Surroundings;
+  readonly networkContext: NetworkContext;
   readonly silent: readonly Silent[];
 }
 
@@ -50,9 +50,9 @@ const none: readonly Silent[] = [];
  * Limits the characters of commands sent to one machine. A seed's commands contain its .torrent files, which
  * can be tens of megabytes. A correct agent needs them again only after a change.
  */
-const commandAllowance = { perSecond: 4_000_000, most: 60_000_000 };
+const commandAllowance = { perSecond: 4_000_000, max: 60_000_000 };
 /** Interval between checks of a machine that has used up its command allowance. */
-const lookMs = 1_000;
+const pollMs = 1_000;
 
 export class AgentReports {
   readonly #components: AgentReportsComponents;
@@ -126,9 +126,9 @@ export class AgentReports {
           return { revision, eventsTaken, commands };
         }
         const leftMs = dueMs - clock.now();
-        const unheeded = signal.aborted || wakeups.closed || this.#newest.get(key) !== self;
-        if (leftMs <= 0 || unheeded) return { revision: report.revision, eventsTaken };
-        const waitMs = isChanged ? Math.min(leftMs, lookMs) : leftMs;
+        const isReleased = signal.aborted || wakeups.closed || this.#newest.get(key) !== self;
+        if (leftMs <= 0 || isReleased) return { revision: report.revision, eventsTaken };
+        const waitMs = isChanged ? Math.min(leftMs, pollMs) : leftMs;
         await wakeups.wait([rowsTopic(record.uid), silenceTopic(record.uid), key], waitMs, signal);
       }
     } finally {
@@ -145,21 +145,21 @@ export class AgentReports {
   }
 
   #commands(record: ClusterRecord, machine: MachineRow): readonly PublicCommand[] {
-    const { clusters, surroundings } = this.#components;
-    return commandsFor(record, machine, surroundings(), clusters.now(), this.#silent(record, machine));
+    const { clusters, networkContext } = this.#components;
+    return commandsFor(record, machine, networkContext(), clusters.now(), this.#silent(record, machine));
   }
 
   /** Returns the revision of `#commands`, from the cache if possible. */
   #revision(record: ClusterRecord, machine: MachineRow): string {
     const basis = {
       epoch: record.commandEpoch,
-      surroundings: this.#components.surroundings(),
+      networkContext: this.#components.networkContext(),
       silent: this.#silent(record, machine),
     };
     const known = this.#revisions.get(machine);
     if (
       known?.epoch === basis.epoch &&
-      known.surroundings === basis.surroundings &&
+      known.networkContext === basis.networkContext &&
       known.silent === basis.silent
     ) {
       return known.name;

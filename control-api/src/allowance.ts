@@ -9,11 +9,11 @@ import { machineKey } from './decisions/rows.ts';
 
 export interface AllowanceOptions {
   readonly perSecond: number;
-  readonly most: number;
+  readonly max: number;
 }
 
 /** A bucket can go negative, but by no more than it refills in this time. */
-const longestDebtSeconds = 30;
+const maxDebtSeconds = 30;
 
 export class Allowance {
   readonly #clock: Clock;
@@ -31,17 +31,17 @@ export class Allowance {
 
   /** Returns the machine's balance, which is negative if it has overspent. */
   left(record: ClusterRecord, { slot, generation }: MachineId): number {
-    const { perSecond, most } = this.#options;
+    const { perSecond, max } = this.#options;
     const known = this.#left.get(record)?.get(machineKey(slot, generation));
-    if (known === undefined) return most;
-    return Math.min(most, known.amount + ((this.#clock.now() - known.atMs) / 1_000) * perSecond);
+    if (known === undefined) return max;
+    return Math.min(max, known.amount + ((this.#clock.now() - known.atMs) / 1_000) * perSecond);
   }
 
   spend(record: ClusterRecord, machine: MachineId, amount: number): void {
     const machines = this.#left.get(record) ?? new Map();
     this.#left.set(record, machines);
-    const least = -longestDebtSeconds * this.#options.perSecond;
-    const left = { amount: Math.max(least, this.left(record, machine) - amount), atMs: this.#clock.now() };
+    const min = -maxDebtSeconds * this.#options.perSecond;
+    const left = { amount: Math.max(min, this.left(record, machine) - amount), atMs: this.#clock.now() };
     machines.set(machineKey(machine.slot, machine.generation), left);
   }
 }

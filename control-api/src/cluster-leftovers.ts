@@ -16,24 +16,24 @@ interface Leftovers {
 }
 
 /** If creation takes longer than this, the creating process is assumed to have died. */
-const makingPatienceMs = 600_000;
+const creationTimeoutMs = 600_000;
 
 export function leftoversKey(uid: string): string {
   return `gone/${uid}`;
 }
 
 /** Writes the marker before the first rows of a new cluster. */
-export function makingRow(uid: string, name: string, now: number): Write {
+export function markCreating(uid: string, name: string, now: number): Write {
   return { key: leftoversKey(uid), expectedVersion: 0, put: { name, makingSinceMs: now } };
 }
 
 /** Removes the marker when creation completes. Conflicts if a sweep has already claimed the rows. */
-export function madeRow(uid: string): Write {
+export function markCreated(uid: string): Write {
   return { key: leftoversKey(uid), expectedVersion: 1, remove: true };
 }
 
 /** Writes the marker of a deleted cluster. */
-export function goneRow(uid: string, name: string): Write {
+export function markDeleted(uid: string, name: string): Write {
   return { key: leftoversKey(uid), expectedVersion: 0, put: { name } };
 }
 
@@ -53,7 +53,7 @@ async function sweepCluster(
   const { name, makingSinceMs } = value as unknown as Leftovers;
   let expectedVersion = version;
   if (makingSinceMs !== undefined) {
-    if (now - makingSinceMs < makingPatienceMs) return;
+    if (now - makingSinceMs < creationTimeoutMs) return;
     // Changing the marker's version prevents a slow creation from completing.
     if (!(await store.commit([{ key, expectedVersion, put: { name } }]))) return;
     expectedVersion += 1;

@@ -36,7 +36,7 @@ const tableNames: readonly TableName[] = [
   'metainfoParts',
 ];
 
-const bearsOnNoCommand: ReadonlySet<TableName> = new Set([
+const tablesWithoutCommands: ReadonlySet<TableName> = new Set([
   'lease',
   'effects',
   'redeployments',
@@ -139,7 +139,7 @@ export class ClusterRecord implements ClusterState {
 
   /** Applies a committed change. */
   apply(change: Change): void {
-    if (this.#bearsOnCommands(change)) this.commandEpoch += 1;
+    if (this.#affectsCommands(change)) this.commandEpoch += 1;
     const { table, id, value } = change;
     const key = this.key(table, id);
     if (value !== undefined) {
@@ -153,8 +153,8 @@ export class ClusterRecord implements ClusterState {
   }
 
   /** Most commits only change the lease, effects or `eventsTaken`. These do not affect commands. */
-  #bearsOnCommands({ table, id, value }: Change): boolean {
-    if (bearsOnNoCommand.has(table)) return false;
+  #affectsCommands({ table, id, value }: Change): boolean {
+    if (tablesWithoutCommands.has(table)) return false;
     if (table !== 'machines') return true;
     const before = this.#maps.machines.get(id);
     return before?.state !== value?.state || before?.reason !== value?.reason;

@@ -6,22 +6,22 @@
  */
 import type { Clock, Host } from '@skep/p2p-core/host';
 import { maxLamportTimeAtAge } from '@skep/p2p-core/ring';
-import { goneRow, madeRow, makingRow, sweepLeftovers } from './cluster-leftovers.ts';
+import { markCreated, markCreating, markDeleted, sweepLeftovers } from './cluster-leftovers.ts';
 import { ClusterRecord } from './cluster-record.ts';
 import {
   type ClusterState,
   type Decided,
   type DecidedEvent,
   type Decision,
-  mostChanges,
+  maxChanges,
 } from './decisions/decision.ts';
 import { machineKey, single } from './decisions/rows.ts';
+import { KeyedQueue } from './keyed-queue.ts';
 import type { Journal } from './ports/journal.ts';
 import { type Json, type NewEvent, type Row, type Store, StoreError, type Write } from './ports/store.ts';
 import { ProblemError } from './problems.ts';
-import { Turns } from './turns.ts';
 
-const mostAttempts = 20;
+const maxAttempts = 20;
 /** With a shared store, rows older than this are reloaded before a request is rejected. */
 const freshMs = 1_000;
 
@@ -35,7 +35,7 @@ export class Clusters {
   readonly #store: Store;
   readonly #journal: Journal;
   readonly #records = new Map<string, ClusterRecord>();
-  readonly #turns = new Turns();
+  readonly #queue = new KeyedQueue();
   readonly #stale = new Set<ClusterRecord>();
   readonly #readAtMs = new WeakMap<ClusterRecord, number>();
   readonly #isShared: boolean;
@@ -92,7 +92,7 @@ export class Clusters {
     const record = new ClusterRecord(uid);
     let committed: boolean;
     try {
-      committed = await this.#make(record, name, decision);
+      committed = await this.#commitCreation(record, name, decision);
     } catch (error) {
       this.#stale.delete(record);
       // The commit may have succeeded although its response was lost. If so, adopt the cluster.
@@ -109,24 +109,24 @@ export class Clusters {
       });
     }
     this.#records.set(name, record);
-    this.#tell(record);
+    this.#notify(record);
     return record;
   }
 
   /** Uses one commit if the rows fit. Otherwise writes batches, with the `about` and name rows last. */
-  async #make(record: ClusterRecord, name: string, decision: Decided<undefined>): Promise<boolean> {
+  async #commitCreation(record: ClusterRecord, name: string, decision: Decided<undefined>): Promise<boolean> {
     const { uid } = record;
     const changes = decision.changes ?? [];
     const named = { key: `name/${name}`, expectedVersion: 0, put: { uid } };
-    if (changes.length <= mostChanges) return this.#commit(record, name, decision, [named]);
+    if (changes.length <= maxChanges) return this.#commit(record, name, decision, [named]);
     const last = changes.filter(({ table }) => table === 'about');
     const before = changes.filter(({ table }) => table !== 'about');
-    if (!(await this.#store.commit([makingRow(uid, name, this.now())]))) return false;
-    for (let first = 0; first < before.length; first += mostChanges) {
-      const batch = { answer: undefined, changes: before.slice(first, first + mostChanges) };
+    if (!(await this.#store.commit([markCreating(uid, name, this.now())]))) return false;
+    for (let first = 0; first < before.length; first += maxChanges) {
+      const batch = { answer: undefined, changes: before.slice(first, first + maxChanges) };
       if (!(await this.#commit(record, name, batch, []))) return false;
     }
-    return this.#commit(record, name, { ...decision, changes: last }, [named, madeRow(uid)]);
+    return this.#commit(record, name, { ...decision, changes: last }, [named, markCreated(uid)]);
   }
 
   /** Loads the named cluster from the store, if it exists. */
@@ -138,7 +138,7 @@ export class Clusters {
     await this.#reload(record);
     if (record.ended) return undefined;
     this.#records.set(name, record);
-    this.#tell(record);
+    this.#notify(record);
     return record;
   }
 
@@ -147,8 +147,8 @@ export class Clusters {
    * ProblemError if the decision is a refusal. The events of a refusal are still recorded.
    */
   transact<A>(record: ClusterRecord, decide: (state: ClusterState, now: number) => Decision<A>): Promise<A> {
-    return this.#turns.take(record.uid, async () => {
-      for (let attempt = 0; attempt < mostAttempts; attempt++) {
+    return this.#queue.run(record.uid, async () => {
+      for (let attempt = 0; attempt < maxAttempts; attempt++) {
         if (this.#stale.has(record)) await this.#reload(record);
         if (record.ended) throw gone(record);
         const decision = decide(record, this.now());
@@ -158,7 +158,7 @@ export class Clusters {
           continue;
         }
         if (await this.#commit(record, record.about.name, decision, [])) {
-          if ((decision.events?.length ?? 0) > 0 || 'changes' in decision) this.#tell(record);
+          if ((decision.events?.length ?? 0) > 0 || 'changes' in decision) this.#notify(record);
           if ('refusal' in decision) throw new ProblemError(decision.refusal);
           return decision.answer;
         }
@@ -170,7 +170,7 @@ export class Clusters {
 
   /** Reloads all clusters to pick up changes by another process. Rejects with StoreError. */
   async refresh(): Promise<void> {
-    await Promise.all(this.all().map((record) => this.#turns.take(record.uid, () => this.#reload(record))));
+    await Promise.all(this.all().map((record) => this.#queue.run(record.uid, () => this.#reload(record))));
   }
 
   #mayBeOutdated(record: ClusterRecord): boolean {
@@ -184,7 +184,7 @@ export class Clusters {
    * streams can still read the last event.
    */
   end(record: ClusterRecord): Promise<void> {
-    return this.#turns.take(record.uid, async () => {
+    return this.#queue.run(record.uid, async () => {
       // An earlier attempt may have succeeded although its response was lost.
       if (this.#stale.has(record)) await this.#reload(record);
       if (record.ended) return;
@@ -196,7 +196,7 @@ export class Clusters {
       const committed = await this.#commit(record, name, decision, [
         { key: aboutKey, expectedVersion: record.version(aboutKey), remove: true },
         { key: nameKey, expectedVersion: nameRow?.version ?? 0, remove: true },
-        goneRow(record.uid, name),
+        markDeleted(record.uid, name),
       ]);
       if (!committed) {
         this.#stale.add(record);
@@ -204,7 +204,7 @@ export class Clusters {
       }
       record.ended = true;
       this.#records.delete(name);
-      this.#tell(record);
+      this.#notify(record);
     });
   }
 
@@ -227,8 +227,8 @@ export class Clusters {
 
   /** Merges a received Lamport time. Ignores values that are impossibly high for the cluster's age. */
   mergeLamport(record: ClusterRecord, lamport: number): void {
-    const greatest = maxLamportTimeAtAge(this.now() - record.about.createdAtMs);
-    if (lamport > record.lamport && lamport <= greatest) record.lamport = lamport;
+    const max = maxLamportTimeAtAge(this.now() - record.about.createdAtMs);
+    if (lamport > record.lamport && lamport <= max) record.lamport = lamport;
   }
 
   /** Returns false and changes nothing if a row version conflicts. */
@@ -270,13 +270,13 @@ export class Clusters {
   #stamp(record: ClusterRecord, name: string, event: DecidedEvent): NewEvent {
     if (event.lamport === undefined) record.lamport += 1;
     else this.mergeLamport(record, event.lamport);
-    const { ageMs, ...told } = event;
+    const { ageMs, ...fields } = event;
     const atMs = this.now();
     return {
-      ...told,
+      ...fields,
       clusterUid: record.uid,
       cluster: name,
-      ...happening(ageMs, atMs, record),
+      ...eventTimes(ageMs, atMs, record),
       // Do not store a time that `mergeLamport` ignored: a restart restores the clock from the journal.
       lamport: Math.min(event.lamport ?? record.lamport, record.lamport),
       data: event.data ?? {},
@@ -284,7 +284,7 @@ export class Clusters {
   }
 
   async #reload(record: ClusterRecord): Promise<void> {
-    const rows = await this.#whole(record);
+    const rows = await this.#readConsistent(record);
     const { lamport } = await this.#journal.head(record.uid);
     this.#stale.delete(record);
     this.#readAtMs.set(record, this.#clock.now());
@@ -292,32 +292,32 @@ export class Clusters {
     if (!rows.some(({ key }) => key === aboutKey)) {
       record.ended = true;
       for (const [name, known] of this.#records) if (known === record) this.#records.delete(name);
-      this.#tell(record);
+      this.#notify(record);
       return;
     }
     record.load(rows);
     record.lamport = Math.max(record.lamport, lamport);
-    this.#tell(record);
+    this.#notify(record);
   }
 
   /**
    * Reads a cluster's rows, and retries until slots and machines are consistent. The store may list rows in
    * pages, and another process may replace a machine between two pages.
    */
-  async #whole({ uid }: ClusterRecord): Promise<readonly Row[]> {
-    for (let attempt = 0; attempt < mostAttempts; attempt++) {
+  async #readConsistent({ uid }: ClusterRecord): Promise<readonly Row[]> {
+    for (let attempt = 0; attempt < maxAttempts; attempt++) {
       const rows = await this.#store.list(ClusterRecord.prefix(uid));
-      if (!this.#isShared || isOfOneMoment(uid, rows)) return rows;
+      if (!this.#isShared || isConsistent(uid, rows)) return rows;
     }
     throw new StoreError('the store changes faster than it can be read');
   }
 
-  #tell(record: ClusterRecord): void {
+  #notify(record: ClusterRecord): void {
     for (const listener of [...this.#listeners]) listener(record);
   }
 }
 
-function isOfOneMoment(uid: string, rows: readonly Row[]): boolean {
+function isConsistent(uid: string, rows: readonly Row[]): boolean {
   const read = new ClusterRecord(uid);
   read.load(rows);
   return [...read.slots.values()].every(({ slot, generation }) =>
@@ -326,7 +326,7 @@ function isOfOneMoment(uid: string, rows: readonly Row[]): boolean {
 }
 
 /** The time an event is recorded and, given its age, the time it happened (at or after cluster creation). */
-function happening(
+function eventTimes(
   ageMs: number | undefined,
   atMs: number,
   { about }: ClusterState,

@@ -11,7 +11,7 @@ import { decideRedeployNode } from './decisions/operator.ts';
 import { decideReport } from './decisions/report.ts';
 import { decideAddNode, decideRemoveNode, decideRingStep } from './decisions/ring-change.ts';
 import { decideAddTorrent, decideRemoveTorrent } from './decisions/torrents.ts';
-import { apply, reportOf, serving, surroundings, t0 } from './testing/serving-cluster.ts';
+import { apply, networkContext, reportOf, serving, t0 } from './testing/serving-cluster.ts';
 
 const hash = (text: string) => createHash('sha256').update(text).digest('hex');
 const infoHash = 'ab'.repeat(20);
@@ -27,7 +27,7 @@ const torrent = {
   leeches: 'all' as const,
 };
 const report = reportOf('bootstrap-1', 1, 'serving');
-const heardOf = (slot: string) => ({ slot, heard: false, drainMs: 0, reportedTerm: 0 });
+const inputFor = (slot: string) => ({ slot, heard: false, drainMs: 0, reportedTerm: 0 });
 
 it('advances on changes that affect commands, but not on routine commits', () => {
   const state = serving({ network: {} });
@@ -37,16 +37,17 @@ it('advances on changes that affect commands, but not on routine commits', () =>
         `${machine.slot}@${machine.generation}`,
         {
           machine,
-          name: revisionOf(commandsFor(state, machine, surroundings, t0), hash),
+          name: revisionOf(commandsFor(state, machine, networkContext, t0), hash),
         },
       ]),
     );
-  const told = (slot: string) => currentMachine(state, state.slots.get(slot)!);
+  const machineOf = (slot: string) => currentMachine(state, state.slots.get(slot)!);
   const steps: readonly (readonly [string, moves: boolean, () => Decision<unknown>])[] = [
     [
       'a lease is renewed',
       false,
-      () => decideLease(state, { action: 'renew', holder: told('bootstrap-1') as never, term: 5 }, t0 + 9),
+      () =>
+        decideLease(state, { action: 'renew', holder: machineOf('bootstrap-1') as never, term: 5 }, t0 + 9),
     ],
     [
       'a fault is injected',
@@ -67,8 +68,8 @@ it('advances on changes that affect commands, but not on routine commits', () =>
     ['a bootstrap node stops', true, () => decideReport(state, { ...report, state: 'stopping' }, t0)],
     ['a torrent is added', true, () => decideAddTorrent(state, torrent)],
     ['a torrent is removed', true, () => decideRemoveTorrent(state, infoHash)],
-    ['a machine dies', true, () => decideExit(state, told('bootstrap-2'), 'exit code 1', 0, t0)],
-    ['the dead machine is replaced', true, () => decideRedeployNode(state, heardOf('bootstrap-2'), t0)],
+    ['a machine dies', true, () => decideExit(state, machineOf('bootstrap-2'), 'exit code 1', 0, t0)],
+    ['the dead machine is replaced', true, () => decideRedeployNode(state, inputFor('bootstrap-2'), t0)],
     [
       'the old machine is gone',
       true,

@@ -102,7 +102,7 @@ describe('a cluster', () => {
     expect(late).toBe('generation-over');
     await world.advance(61_000);
     await world.until(() => world.launcher.living('bootstrap-1')?.machine.attempt === 3);
-    expect(world.launcher.mostAlive).toBe(1);
+    expect(world.launcher.maxAlive).toBe(1);
     expect((await world.kinds('bees')).filter((kind) => kind.startsWith('node-launch-failed'))).toHaveLength(
       2,
     );
@@ -276,8 +276,8 @@ describe('healing', () => {
     expect(await leader.acquire(1)).toMatchObject({ granted: true, term: 1 });
     world.launcher.crash(agents['bootstrap-3']!.launched.machine, 'killed by SIGKILL');
     await world.advance(10);
-    const told = await leader.report();
-    expect(told.commands?.find(({ kind }) => kind === 'apply-deaths')).toEqual({
+    const received = await leader.report();
+    expect(received.commands?.find(({ kind }) => kind === 'apply-deaths')).toEqual({
       kind: 'apply-deaths',
       deaths: [{ machine: { slot: 'bootstrap-3', generation: 1 }, evidence: 'killed by SIGKILL' }],
     });
@@ -300,7 +300,7 @@ describe('healing', () => {
     const [redeployment] = await world.client(viewerToken).listRedeployments({ params });
     expect(redeployment).toMatchObject({ state: 'complete', attempts: 1 });
     expect(redeployment!.times.goneMs).toBeLessThanOrEqual(redeployment!.times.launchedMs!);
-    expect(world.launcher.mostAlive).toBe(1);
+    expect(world.launcher.maxAlive).toBe(1);
     const kinds = await world.kinds('bees');
     for (const kind of [
       'node-dead bootstrap-3@1',
@@ -379,7 +379,7 @@ describe('healing', () => {
     expect(world.launcher.living('peer-1')?.machine.generation).toBe(1);
     await world.advance(4_000);
     expect(world.launcher.living('peer-1')?.machine.generation).toBe(2);
-    expect(world.launcher.mostAlive).toBe(1);
+    expect(world.launcher.maxAlive).toBe(1);
   });
 
   it('does not replace a machine that is still being launched', async () => {
@@ -477,7 +477,7 @@ describe('healing', () => {
     expect(world.launcher.living('bootstrap-3')?.machine.generation).toBe(1);
     await reporting([peer], 20_000);
     expect(bootstraps.map((slot) => world.launcher.living(slot)?.machine.generation)).toEqual([2, 2, 2]);
-    expect(world.launcher.mostAlive).toBe(1);
+    expect(world.launcher.maxAlive).toBe(1);
   });
 
   it('waits for the orphan timeout when no machine reports', async () => {
@@ -509,29 +509,29 @@ describe('healing', () => {
     const agents = await createServing();
     const [leader, silent] = ['bootstrap-1', 'peer-2'].map((slot) => agents[slot]!);
     const others = ['bootstrap-2', 'bootstrap-3', 'peer-1'].map((slot) => agents[slot]!);
-    const told = async () => {
+    const received = async () => {
       leader!.revision = '';
       const { commands } = await leader!.report();
       return commands?.find((command) => command.kind === 'apply-deaths')?.silent;
     };
     await leader!.acquire(1);
     await reporting([...others, leader!], 8_000);
-    expect(await told()).toBeUndefined();
+    expect(await received()).toBeUndefined();
     await reporting([...others, leader!], 1_000);
     const machine = { slot: 'peer-2', generation: 1 };
-    expect(await told()).toEqual([{ machine, silentMs: 9_000 }]);
+    expect(await received()).toEqual([{ machine, silentMs: 9_000 }]);
     await silent!.report();
     await world.advance(500);
-    expect(await told()).toBeUndefined();
+    expect(await received()).toBeUndefined();
     await reporting(
       [...others, { report: async () => [await leader!.acquire(1), await leader!.report()] }],
       9_000,
     );
-    expect(await told()).toMatchObject([{ machine }]);
+    expect(await received()).toMatchObject([{ machine }]);
     const asked = await leader!.redeploy('peer-2', 1, 1, 9_000);
     expect(asked).toMatchObject({ cause: 'silence', fromGeneration: 1 });
     await world.advance(500);
-    expect(await told()).toBeUndefined();
+    expect(await received()).toBeUndefined();
   });
 
   it('does not count boot time as silence', async () => {
@@ -628,7 +628,7 @@ describe('a restart', () => {
     await agents['bootstrap-1']!.redeploy('peer-1', 1, 1);
     await world.restart();
     await world.until(() => world.launcher.living('peer-1')?.machine.generation === 2);
-    expect(world.launcher.mostAlive).toBe(1);
+    expect(world.launcher.maxAlive).toBe(1);
   });
 
   it('stops machines that are not in the store', async () => {

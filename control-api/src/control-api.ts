@@ -76,16 +76,16 @@ export interface ControlApi {
    * Deletes the clusters that must not outlive this process, and waits up to `timeoutMs`. Returns the names
    * of the ephemeral clusters that still exist.
    */
-  deleteEphemeralClusters(patienceMs: number): Promise<readonly string[]>;
+  deleteEphemeralClusters(timeoutMs: number): Promise<readonly string[]>;
 }
 
 /** Journal characters per machine: a burst of a few thousand events, then about 20 per second. */
-const ofJournal = { perSecond: 4_000, most: 500_000 };
+const journalLimit = { perSecond: 4_000, max: 500_000 };
 /**
  * Commits per machine, including lease renewals. Each commit blocks the others while it waits for the disk.
  */
-const ofCommits = { perSecond: 10, most: 30 };
-const shortestSecretBytes = 16;
+const commitLimit = { perSecond: 10, max: 30 };
+const minSecretBytes = 16;
 /** Retry interval for a deletion that could not be committed. */
 const deletionRetryMs = 500;
 
@@ -94,8 +94,8 @@ export async function createControlApi(
   components: ControlApiComponents,
   options: ControlApiOptions,
 ): Promise<ControlApi> {
-  if (options.masterSecret.length < shortestSecretBytes || options.adminToken.length < shortestSecretBytes) {
-    throw new Error(`masterSecret and adminToken must be at least ${shortestSecretBytes} bytes long`);
+  if (options.masterSecret.length < minSecretBytes || options.adminToken.length < minSecretBytes) {
+    throw new Error(`masterSecret and adminToken must be at least ${minSecretBytes} bytes long`);
   }
   const { host, store, journal, launcher } = components;
   const { clock, compute, random } = host;
@@ -123,8 +123,8 @@ export async function createControlApi(
     },
   );
   const hash = (text: string) => hashText(compute, text);
-  const journalAllowance = new Allowance(clock, ofJournal);
-  const commitAllowance = new Allowance(clock, ofCommits);
+  const journalAllowance = new Allowance(clock, journalLimit);
+  const commitAllowance = new Allowance(clock, commitLimit);
   const reports = new AgentReports({
     clock,
     commitAllowance,
@@ -134,7 +134,7 @@ export async function createControlApi(
     silence,
     selfTests,
     wakeups,
-    surroundings: () => faults.surroundings,
+    networkContext: () => faults.networkContext,
     hash,
     ringKeys: (ring) => ringKeys(host.compute, options.masterSecret, ring),
   });
@@ -189,10 +189,10 @@ export async function createControlApi(
       wakeups.close();
       await reconciler.stop();
     },
-    async deleteEphemeralClusters(patienceMs) {
+    async deleteEphemeralClusters(timeoutMs) {
       const ephemeral = clusters.all().filter((record) => record.about.spec.ephemeral);
       const topics = ephemeral.map((record) => viewTopic(record.uid));
-      const dueMs = clock.now() + patienceMs;
+      const dueMs = clock.now() + timeoutMs;
       for (;;) {
         let left = ephemeral.filter((record) => !record.ended);
         await Promise.all(

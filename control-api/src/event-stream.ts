@@ -40,7 +40,7 @@ export function eventStream(
   let cursor = after;
   let shown = '';
   let shownAtMs = Number.NEGATIVE_INFINITY;
-  let saidAtMs = clock.now();
+  let sentAtMs = clock.now();
 
   async function next(): Promise<string | undefined> {
     while (!closing.signal.aborted && !wakeups.closed) {
@@ -64,7 +64,7 @@ export function eventStream(
           return format('nodes', JSON.stringify(nodes));
         }
       }
-      const quietMs = clock.now() - saidAtMs;
+      const quietMs = clock.now() - sentAtMs;
       if (quietMs >= keepAliveMs) return ': still here\n\n';
       const untilNodesMs = sinceShownMs < nodesIntervalMs ? nodesIntervalMs - sinceShownMs : keepAliveMs;
       await wakeups.wait([topic], Math.min(untilNodesMs, keepAliveMs - quietMs), closing.signal);
@@ -79,7 +79,7 @@ export function eventStream(
           unsubscribe();
           throw error;
         });
-        saidAtMs = clock.now();
+        sentAtMs = clock.now();
         if (text !== undefined) {
           controller.enqueue(encoder.encode(text));
           return;

@@ -109,7 +109,7 @@ describe('a control API', () => {
   it('rejects faults that name it while its address is unknown', async () => {
     world = await createWorld(1, { baseUrl: () => 'http://nowhere.invalid' });
     await createServing();
-    expect(world.troubles.join()).toContain('faults cannot name the control API');
+    expect(world.errors.join()).toContain('faults cannot name the control API');
     await expect(inject({ ...partition, from: ['control-api'] })).rejects.toMatchObject({
       problem: { code: 'fault-not-possible' },
     });
@@ -167,7 +167,7 @@ it('accepts faults that name the control API once its host name resolves', async
   Object.assign(named.host, { net: { resolve: async () => ['10.64.16.9'] } });
   await named.advance(5_000);
   expect(await cut()).toMatchObject({ state: 'active' });
-  expect(named.troubles.filter((trouble) => trouble.includes('until its address is known'))).toHaveLength(1);
+  expect(named.errors.filter((error) => error.includes('until its address is known'))).toHaveLength(1);
   await Promise.all([named.api.stop(), named.advance(2_000)]);
 });
 
@@ -211,7 +211,7 @@ describe('machines', () => {
     };
     await world.advance(5_000);
     expect(world.launcher.paused()).toEqual(['peer-1']);
-    expect(world.troubles.join()).toContain('could not apply or expire a fault');
+    expect(world.errors.join()).toContain('could not apply or expire a fault');
     world.store.commit = commit;
     await world.advance(1_000);
     expect(world.launcher.paused()).toEqual([]);
@@ -225,7 +225,7 @@ describe('machines', () => {
     await world.until(() => world.launcher.living('peer-2')?.machine.generation === 2);
     expect(world.launcher.living('peer-1')!.emptyDisk).toBe(true);
     expect(world.launcher.living('peer-2')!.emptyDisk).toBeUndefined();
-    expect(world.launcher.mostAlive).toBe(1);
+    expect(world.launcher.maxAlive).toBe(1);
     for (const over of [peer, other]) {
       await expect(over.report()).rejects.toMatchObject({ problem: { code: 'generation-over' } });
     }

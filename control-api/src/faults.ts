@@ -6,7 +6,7 @@ import type { Fault } from '@skep/contract';
 import { addressFamily, type Host, type Timer } from '@skep/p2p-core/host';
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Clusters } from './clusters.ts';
-import type { Surroundings } from './decisions/conditions.ts';
+import type { NetworkContext } from './decisions/conditions.ts';
 import type { ClusterState } from './decisions/decision.ts';
 import { decideCancelFault, decideFaultsDue, decideInjectFault, nextFaultDueMs } from './decisions/faults.ts';
 import type { FaultRow } from './decisions/rows.ts';
@@ -38,13 +38,13 @@ export class Faults {
   #ownHosts: readonly string[] = [];
   #lookUpTimer: Timer | undefined;
   #stopped = false;
-  #surroundings: Surroundings;
+  #networkContext: NetworkContext;
   #unsubscribe: () => void = () => undefined;
 
   constructor(components: FaultsComponents, options: FaultsOptions) {
     this.#components = components;
     this.#options = options;
-    this.#surroundings = {
+    this.#networkContext = {
       controlApiHosts: [],
       modelsNetwork: components.launcher.modelsNetwork ?? false,
     };
@@ -54,13 +54,13 @@ export class Faults {
    * An input of `commandsFor`. Returns the same object while nothing changes, because caches compare
    * identity.
    */
-  get surroundings(): Surroundings {
+  get networkContext(): NetworkContext {
     const controlApiHosts = [...this.#ownHosts, ...(this.#components.launcher.apiHosts?.() ?? [])];
-    const known = this.#surroundings.controlApiHosts;
+    const known = this.#networkContext.controlApiHosts;
     const isSame =
       known.length === controlApiHosts.length && known.every((host, at) => host === controlApiHosts[at]);
-    if (!isSame) this.#surroundings = { ...this.#surroundings, controlApiHosts };
-    return this.#surroundings;
+    if (!isSame) this.#networkContext = { ...this.#networkContext, controlApiHosts };
+    return this.#networkContext;
   }
 
   async start(): Promise<void> {
@@ -82,7 +82,7 @@ export class Faults {
   inject(record: ClusterRecord, fault: Fault): Promise<FaultRow> {
     const { clusters, healing, launcher } = this.#components;
     const canPause = launcher.pause !== undefined && launcher.resume !== undefined;
-    const knowsControlApi = this.surroundings.controlApiHosts.length > 0;
+    const knowsControlApi = this.networkContext.controlApiHosts.length > 0;
     return clusters.transact(record, (state, now) => {
       const reportedTerm = healing.reportedTerm(record);
       return decideInjectFault(state, { fault, canPause, knowsControlApi, reportedTerm }, now);

@@ -21,7 +21,7 @@ import { currentMachine, type Decision } from './decisions/decision.ts';
 import { decideDelete } from './decisions/deletion.ts';
 import { decideJoin } from './decisions/join.ts';
 import { decideLease } from './decisions/lease.ts';
-import { mostPartsAtOnce, splitMetainfo } from './decisions/metainfo-parts.ts';
+import { maxPartsPerCommit, splitMetainfo } from './decisions/metainfo-parts.ts';
 import { decideCancelRedeployment } from './decisions/operator.ts';
 import { decideAddNode } from './decisions/ring-change.ts';
 import type { Attempt, MachineRow, SlotRow, TorrentRow } from './decisions/rows.ts';
@@ -231,7 +231,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
     },
 
     async report({ params, body, machine, request }) {
-      ownOnly(machine, body.machine);
+      requireOwnMachine(machine, body.machine);
       return reports.answer(find(params.cluster), body, request.signal);
     },
 
@@ -240,7 +240,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
     },
 
     async requestLease({ params, body, machine }) {
-      ownOnly(machine, body.holder);
+      requireOwnMachine(machine, body.holder);
       const record = find(params.cluster);
       return clusters.transact(record, (state, at) =>
         withinAllowance(record, machine!, decideLease(state, body, at)),
@@ -309,8 +309,8 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
         seeds: body.seeds,
         leeches: body.leeches,
       };
-      for (let first = 0; first < parts.length; first += mostPartsAtOnce) {
-        const some = parts.slice(first, first + mostPartsAtOnce);
+      for (let first = 0; first < parts.length; first += maxPartsPerCommit) {
+        const some = parts.slice(first, first + maxPartsPerCommit);
         await clusters.transact(record, (state) => decidePutMetainfo(state, row, some));
       }
       return torrentView(await clusters.transact(record, (state) => decideAddTorrent(state, row)));
@@ -382,9 +382,9 @@ function slotOf(record: ClusterRecord, name: string): SlotRow {
 }
 
 /** Torrents with more files would block the control API and the nodes for longer than a lease lasts. */
-const mostFiles = 100_000;
+const maxFiles = 100_000;
 
-function ownOnly(caller: MachineRow | undefined, named: MachineId): void {
+function requireOwnMachine(caller: MachineRow | undefined, named: MachineId): void {
   if (caller?.slot === named.slot && caller.generation === named.generation) return;
   const detail = `This token does not belong to ${formatMachineId(named)}. An agent can act only for its own machine.`;
   throw new ProblemError({ code: 'forbidden', detail });
@@ -392,7 +392,7 @@ function ownOnly(caller: MachineRow | undefined, named: MachineId): void {
 
 function readMetainfo(host: Host, base64: string): Metainfo {
   try {
-    return parseMetainfo(host.compute, fromBase64(base64), { maxFiles: mostFiles });
+    return parseMetainfo(host.compute, fromBase64(base64), { maxFiles });
   } catch (error) {
     if (!(error instanceof MetainfoError)) throw error;
     throw new ProblemError({ code: 'bad-metainfo', detail: error.message }, { cause: error });

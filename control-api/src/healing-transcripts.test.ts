@@ -24,7 +24,7 @@ import { fileURLToPath } from 'node:url';
 import { ApiError, type ReportAnswer } from '@skep/contract';
 import { afterEach, expect, it } from 'vitest';
 import type { LaunchRequest } from './ports/launcher.ts';
-import { adminToken, createWorld, PretendedAgent, viewerToken, type World } from './testing/world.ts';
+import { adminToken, createWorld, FakeAgent, viewerToken, type World } from './testing/world.ts';
 
 const directory = fileURLToPath(new URL('testdata/', import.meta.url));
 const stepMs = 50;
@@ -33,7 +33,7 @@ const graceMs = 6_000;
 const params = { cluster: 'bees' };
 
 interface Actor {
-  readonly agent: PretendedAgent;
+  readonly agent: FakeAgent;
   readonly bornMs: number;
   readonly bootedMs: number;
   joined: boolean;
@@ -57,7 +57,7 @@ class Player {
     this.#world = world;
   }
 
-  async obey(command: string, words: readonly string[]): Promise<string[]> {
+  async runCommand(command: string, words: readonly string[]): Promise<string[]> {
     const [first = '', ...rest] = words;
     const { launcher } = this.#world;
     switch (command) {
@@ -70,7 +70,7 @@ class Player {
       case 'lead':
         this.#leader = first;
         this.#term += 1;
-        await this.#inOffice();
+        await this.#actAsLeader();
         break;
       case 'crash':
         launcher.crash(launcher.living(first)!.machine, rest.join(' ') || 'killed by SIGKILL');
@@ -118,7 +118,7 @@ class Player {
       default:
         throw new Error(`no such command: ${command}`);
     }
-    return this.#news();
+    return this.#newEvents();
   }
 
   get #nowMs(): number {
@@ -134,7 +134,7 @@ class Player {
     }
     await this.#world.client(adminToken).createCluster({ body: spec as { name: string } });
     await this.#run(1_000);
-    await this.#news();
+    await this.#newEvents();
   }
 
   async #run(forMs: number): Promise<void> {
@@ -145,7 +145,7 @@ class Player {
       }
       if (this.#leader === undefined || this.#nowMs < this.#nextAskMs) continue;
       this.#nextAskMs = this.#nowMs + everyMs;
-      await this.#inOffice();
+      await this.#actAsLeader();
     }
     await this.#world.advance(0);
   }
@@ -153,7 +153,7 @@ class Player {
   async #act(launched: LaunchRequest): Promise<void> {
     const { token } = launched.machine;
     const actor = this.#actors.get(token) ?? {
-      agent: new PretendedAgent(this.#world, launched),
+      agent: new FakeAgent(this.#world, launched),
       bornMs: this.#nowMs,
       bootedMs: this.#nowMs + this.#bootMs,
       joined: false,
@@ -185,7 +185,7 @@ class Player {
   }
 
   /** Renews the lease and requests redeployments. */
-  async #inOffice(): Promise<void> {
+  async #actAsLeader(): Promise<void> {
     const launched = this.#world.launcher.living(this.#leader!);
     const leader = launched && this.#actors.get(launched.machine.token);
     if (leader === undefined) return;
@@ -218,7 +218,7 @@ class Player {
   }
 
   /** Formats the journal events since the previous call. */
-  async #news(): Promise<string[]> {
+  async #newEvents(): Promise<string[]> {
     const query = { after: this.#sequence, limit: 1_000 };
     const events = await this.#world.client(viewerToken).listEvents({ params, query });
     this.#sequence = events.at(-1)?.sequence ?? this.#sequence;
@@ -265,7 +265,7 @@ for (const name of readdirSync(directory)) {
       lines.push(line);
       if (line.startsWith('#')) continue;
       const [command, ...words] = line.slice(1).trim().split(/\s+/);
-      lines.push(...(await player.obey(command!, words)));
+      lines.push(...(await player.runCommand(command!, words)));
     }
     await expect(`${lines.join('\n')}\n`).toMatchFileSnapshot(path);
   });

@@ -10,25 +10,25 @@ import { isSameHolder, type LeaseHolder, machineActor } from './decisions/actor.
 import { currentMachine, type Decision } from './decisions/decision.ts';
 import { isHeld } from './decisions/lease.ts';
 import { decideRedeployNode } from './decisions/operator.ts';
-import { decideRedeployment, type RedeploymentAsk } from './decisions/redeployment.ts';
+import { decideRedeployment, type RedeploymentInput } from './decisions/redeployment.ts';
 import { machineKey, type RedeploymentRow } from './decisions/rows.ts';
 import { decideWatchdog, lostVoters } from './decisions/watchdog.ts';
-import { Hearing } from './hearing.ts';
 import type { Liveness } from './liveness.ts';
 import { ProblemError } from './problems.ts';
+import { Reachability } from './reachability.ts';
 import type { Silence } from './silence.ts';
 import { silenceTopic, type Wakeups } from './wakeups.ts';
 
 const tickMs = 250;
 /** A machine that reported within this many intervals counts as alive and gets time to shut down. */
-const heardIntervals = 2;
+const aliveIntervals = 2;
 
 /** The control API's own observations of the machine to be replaced. */
 type Observed = Pick<
-  RedeploymentAsk,
-  'heard' | 'heardAgoMs' | 'isHeardByOthers' | 'drainMs' | 'reportedTerm'
+  RedeploymentInput,
+  'heard' | 'heardAgoMs' | 'isAliveToOthers' | 'drainMs' | 'reportedTerm'
 >;
-type Asked = Omit<RedeploymentAsk, keyof Observed>;
+type Requested = Omit<RedeploymentInput, keyof Observed>;
 
 export interface HealingComponents {
   readonly clock: Clock;
@@ -47,7 +47,7 @@ export class Healing {
   readonly #again = new Set<ClusterRecord>();
   /** Number of voters that were confirmed dead at the last row change. */
   readonly #lost = new WeakMap<ClusterRecord, number>();
-  readonly #hearing: Hearing;
+  readonly #reachability: Reachability;
   /** When a node (not the watchdog) was last seen holding the lease. */
   readonly #ledAtMs = new WeakMap<ClusterRecord, number>();
   #timer: Timer | undefined;
@@ -58,14 +58,14 @@ export class Healing {
     options: { readonly drainMs: number; readonly onError: (message: string) => void },
   ) {
     this.#components = components;
-    this.#hearing = new Hearing(components.liveness, tickMs);
+    this.#reachability = new Reachability(components.liveness, tickMs);
     this.#drainMs = options.drainMs;
     this.#onError = options.onError;
   }
 
   start(): void {
     const { clusters } = this.#components;
-    this.#hearing.start(clusters.now());
+    this.#reachability.start(clusters.now());
     this.#unsubscribe = clusters.onChange((record) => this.#onChange(record));
     this.#tick();
   }
@@ -80,7 +80,7 @@ export class Healing {
   /** Rejects with ProblemError if `decideRedeployment` refuses. `adjust` may change the decision's events. */
   redeploy(
     record: ClusterRecord,
-    ask: Asked,
+    ask: Requested,
     adjust: (decision: Decision<RedeploymentRow>) => Decision<RedeploymentRow> = (decision) => decision,
   ): Promise<RedeploymentRow> {
     return this.#components.clusters.transact(record, (state, now) =>
@@ -101,20 +101,20 @@ export class Healing {
     machine: { slot: string; generation: number; by?: LeaseHolder },
     now: number,
   ): Observed {
-    const heardAtMs = this.#components.liveness.of(record.uid, machine)?.atMs;
-    const heardAgoMs = heardAtMs === undefined ? undefined : now - heardAtMs;
+    const reportedAtMs = this.#components.liveness.of(record.uid, machine)?.atMs;
+    const heardAgoMs = reportedAtMs === undefined ? undefined : now - reportedAtMs;
     const dead = record.machines.get(machineKey(machine.slot, machine.generation))?.state === 'dead';
-    const recentMs = heardIntervals * record.about.spec.reportIntervalMs;
+    const recentMs = aliveIntervals * record.about.spec.reportIntervalMs;
     return {
       heard: !dead && heardAgoMs !== undefined && heardAgoMs <= recentMs,
       ...(heardAgoMs === undefined ? {} : { heardAgoMs }),
-      isHeardByOthers: this.#isHeardByOthers(record, machine, now - recentMs),
+      isAliveToOthers: this.#isAliveToOthers(record, machine, now - recentMs),
       drainMs: this.#drainMs,
       reportedTerm: this.reportedTerm(record),
     };
   }
 
-  #isHeardByOthers(
+  #isAliveToOthers(
     record: ClusterRecord,
     { slot, generation, by }: { slot: string; generation: number; by?: LeaseHolder },
     sinceMs: number,
@@ -135,17 +135,17 @@ export class Healing {
 
   /** The highest term that a bootstrap node has reported. Ignores terms too high for the cluster's age. */
   reportedTerm(record: ClusterRecord): number {
-    const greatest = maxTermAtAge(this.#components.clusters.now() - record.about.createdAtMs);
+    const max = maxTermAtAge(this.#components.clusters.now() - record.about.createdAtMs);
     const terms = record.ring.members.map(
       (member) => this.#components.liveness.of(record.uid, member)?.report.ring?.term ?? 0,
     );
-    return Math.max(0, ...terms.filter((term) => term <= greatest));
+    return Math.max(0, ...terms.filter((term) => term <= max));
   }
 
   #tick(): void {
     this.#timer = this.#components.clock.setTimer(tickMs, () => this.#tick());
-    this.#hearing.tick(this.#components.clusters.now());
-    for (const record of this.#components.clusters.all()) this.#look(record);
+    this.#reachability.tick(this.#components.clusters.now());
+    for (const record of this.#components.clusters.all()) this.#check(record);
   }
 
   /**
@@ -158,10 +158,10 @@ export class Healing {
     this.#lost.set(record, lost);
     if (lost <= before || canElect) return;
     if (this.#busy.has(record)) this.#again.add(record);
-    else this.#look(record);
+    else this.#check(record);
   }
 
-  #look(record: ClusterRecord): void {
+  #check(record: ClusterRecord): void {
     if (this.#busy.has(record)) return;
     this.#busy.add(record);
     this.#watch(record)
@@ -171,17 +171,17 @@ export class Healing {
       })
       .finally(() => {
         this.#busy.delete(record);
-        if (this.#again.delete(record)) this.#look(record);
+        if (this.#again.delete(record)) this.#check(record);
       });
   }
 
   async #watch(record: ClusterRecord): Promise<void> {
     const { clusters, silence, wakeups } = this.#components;
-    const lookedAtMs = clusters.now();
-    const listening = this.#hearing.of(record, lookedAtMs);
-    if (silence.look(record, listening.silenceSinceMs, lookedAtMs)) wakeups.wake(silenceTopic(record.uid));
+    const checkedAtMs = clusters.now();
+    const reachable = this.#reachability.of(record, checkedAtMs);
+    if (silence.check(record, reachable.silenceSinceMs, checkedAtMs)) wakeups.wake(silenceTopic(record.uid));
     const order = await clusters.transact(record, (state, now) => {
-      const { sinceMs, silenceSinceMs } = this.#hearing.of(record, now);
+      const { sinceMs, silenceSinceMs } = this.#reachability.of(record, now);
       const silent = this.#silent(record, silenceSinceMs, now);
       return decideWatchdog(state, silent, Math.max(sinceMs, this.#ledMs(record, now)), now);
     });
@@ -217,8 +217,8 @@ export class Healing {
       if (slot.role !== 'bootstrap') continue;
       const machine = currentMachine(record, slot);
       if (machine.tokenSha256 === undefined) continue;
-      const heardAtMs = this.#components.liveness.of(record.uid, machine)?.atMs;
-      const sinceMs = Math.max(heardAtMs ?? machine.sinceMs, silenceSinceMs);
+      const reportedAtMs = this.#components.liveness.of(record.uid, machine)?.atMs;
+      const sinceMs = Math.max(reportedAtMs ?? machine.sinceMs, silenceSinceMs);
       if (now - sinceMs > reportIntervalMs + graceMs + watchdogMs) silent.add(slot.slot);
     }
     return silent;

@@ -29,7 +29,7 @@ export class Heartbeat {
   readonly #options: HeartbeatOptions;
   #timer: Timer | undefined;
   #stopped = false;
-  #inTrouble = false;
+  #isFailing = false;
   #beatAtMs: number | undefined;
 
   constructor(components: HeartbeatComponents, options: HeartbeatOptions) {
@@ -57,10 +57,10 @@ export class Heartbeat {
       const silentMs = clock.now() - (this.#beatAtMs ?? clock.now());
       if (silentMs > longSilenceMs) await this.#options.onReturn();
       this.#beatAtMs = clock.now();
-      this.#inTrouble = false;
+      this.#isFailing = false;
     } catch (error) {
-      if (!this.#inTrouble) this.#options.onError(`could not write the heartbeat: ${String(error)}`);
-      this.#inTrouble = true;
+      if (!this.#isFailing) this.#options.onError(`could not write the heartbeat: ${String(error)}`);
+      this.#isFailing = true;
     }
     if (!this.#stopped) this.#timer = clock.setTimer(everyMs, () => void this.#beat());
   }

@@ -1,10 +1,10 @@
 import { lamportHeader, lamportOf } from '@skep/contract';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { adminToken, createWorld, type PretendedAgent, viewerToken, type World } from './testing/world.ts';
+import { adminToken, createWorld, type FakeAgent, viewerToken, type World } from './testing/world.ts';
 
 describe('Lamport time over HTTP', () => {
   let world: World;
-  let leader: PretendedAgent;
+  let leader: FakeAgent;
 
   beforeEach(async () => {
     world = await createWorld();
@@ -98,7 +98,7 @@ describe('Lamport time over HTTP', () => {
     const event = { sequence: 1, lamport: 5, kind: 'elected', data: {}, ageMs: 1e15 };
     await leader.report('serving', { events: [event] });
     const { createdAtMs } = await world.client(viewerToken).getCluster({ params: { cluster: 'bees' } });
-    const told = (await events()).find(({ kind }) => kind === 'elected');
-    expect(told!.happenedAtMs).toBe(createdAtMs);
+    const recorded = (await events()).find(({ kind }) => kind === 'elected');
+    expect(recorded!.happenedAtMs).toBe(createdAtMs);
   });
 });

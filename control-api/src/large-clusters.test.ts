@@ -6,7 +6,7 @@ import { Clusters } from './clusters.ts';
 import { decideCreateCluster, slotCount } from './decisions/cluster-creation.ts';
 import type { Row, Write } from './ports/store.ts';
 import { MemoryStore } from './stores/memory.ts';
-import { letDie } from './testing/dying-store.ts';
+import { crashAtCommit } from './testing/dying-store.ts';
 import { createVirtualHost } from './testing/virtual-host.ts';
 import { adminToken, createWorld, type World } from './testing/world.ts';
 
@@ -15,7 +15,7 @@ const nodes = peers + 3;
 const params = { cluster: 'bees' };
 const body = { name: 'bees', peers, heal: [] };
 /** Longer than the timeout for cluster creation. */
-const givenUpMs = 700_000;
+const pastTimeoutMs = 700_000;
 
 let world: World;
 beforeEach(async () => {
@@ -36,7 +36,7 @@ const uidsIn = (rows: readonly Row[]) =>
 
 /** Crashes the control API at the given step, then restarts it. */
 async function dieAt(at: number, made: boolean, meanwhile: () => Promise<unknown>): Promise<void> {
-  const death = letDie(world.store, { at, counts: isStep, made });
+  const death = crashAtCommit(world.store, { at, counts: isStep, made });
   await meanwhile().catch(() => undefined);
   await world.until(() => death.dead());
   death.revive();
@@ -60,7 +60,7 @@ describe.each(places(7))('a control API that crashes %s step %i of creating a cl
     expect((await admin().listClusters({})).map(({ name }) => name)).toEqual(isThere ? ['bees'] : []);
     if (!isThere) await admin().createCluster({ body });
     await allLaunched();
-    await world.advance(givenUpMs);
+    await world.advance(pastTimeoutMs);
     const rows = await world.store.list('');
     expect(uidsIn(rows).size).toBe(1);
     expect(rows.filter(({ key }) => key.startsWith('gone/'))).toEqual([]);
@@ -98,7 +98,7 @@ describe.each(places(8))(
       expect(await admin().listFaults({ params })).toHaveLength(isInjected ? 1 : 0);
       const [fault] = await world.store.list(`cluster/${[...uidsIn(await world.store.list(''))][0]}/faults/`);
       expect(fault?.value ?? {}).not.toHaveProperty('left');
-      expect(world.launcher.mostAlive).toBe(1);
+      expect(world.launcher.maxAlive).toBe(1);
     });
   },
 );
@@ -119,7 +119,7 @@ it('fails a slow cluster creation after another control API has swept its rows',
   await advance(1_000);
   await other!.sweep();
   expect((await store.list('cluster/')).length).toBeGreaterThan(nodes * 3);
-  await advance(givenUpMs);
+  await advance(pastTimeoutMs);
   await other!.sweep();
   expect(await store.list('')).toEqual([]);
   held.resolve();

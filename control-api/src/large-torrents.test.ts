@@ -1,8 +1,8 @@
 /** Tests .torrent files that are too large for one row. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { commitLimits, type Write } from './ports/store.ts';
-import { letDie } from './testing/dying-store.ts';
-import { adminToken, createWorld, type PretendedAgent, type World } from './testing/world.ts';
+import { crashAtCommit } from './testing/dying-store.ts';
+import { adminToken, createWorld, type FakeAgent, type World } from './testing/world.ts';
 
 const params = { cluster: 'bees' };
 /** At 20 bytes per piece, this is about 3 MB of base64: 13 rows and two commits. */
@@ -28,7 +28,7 @@ const body = { metainfo, seeds: [{ slot: 'peer-1', contentRoot: '/content' }] };
 const add = () => world.client(adminToken).addTorrent({ params, body });
 const partRows = async () =>
   (await world.store.list('cluster/')).filter(({ key }) => key.includes('/metainfoParts/'));
-const held = async (agent: PretendedAgent) => {
+const held = async (agent: FakeAgent) => {
   agent.revision = '';
   const { commands } = await agent.report();
   return commands!.find(({ kind }) => kind === 'hold-torrent') as { metainfo?: string } | undefined;
@@ -74,7 +74,7 @@ it.each([
 ])('adds the torrent atomically despite a crash at commit %i (committed: %s)', async (at, made) => {
   const counts = (writes: readonly Write[]) =>
     writes.some(({ key }) => /\/(metainfoParts|torrents)\//.test(key));
-  const death = letDie(world.store, { at, counts, made });
+  const death = crashAtCommit(world.store, { at, counts, made });
   await add().catch(() => undefined);
   await world.until(() => death.dead());
   death.revive();

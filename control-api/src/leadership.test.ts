@@ -4,7 +4,7 @@
  */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { adminToken, createWorld, type PretendedAgent } from './testing/world.ts';
+import { adminToken, createWorld, type FakeAgent } from './testing/world.ts';
 
 const spec = {
   name: 'bees',
@@ -63,7 +63,7 @@ it('keeps the invariants of healing under any interleaving', async () => {
       const pending: Promise<unknown>[] = [];
       try {
         await world.client(adminToken).createCluster({ body: { ...spec, heal: ['bootstrap', 'peer'] } });
-        const agents = new Map<string, PretendedAgent>();
+        const agents = new Map<string, FakeAgent>();
         for (const slot of slots) agents.set(slot, await (await world.agent(slot)).serve());
         const generations = new Map(slots.map((slot) => [slot, 1]));
         const last = { who: 0, term: 0 };
@@ -100,14 +100,14 @@ it('keeps the invariants of healing under any interleaving', async () => {
           } else if (what === 'serve') {
             const living = world.launcher.living(name);
             if (living === undefined) continue;
-            const fresh = (await world.agent(name)) as PretendedAgent;
+            const fresh = (await world.agent(name)) as FakeAgent;
             generations.set(name, fresh.id.generation);
             agents.set(name, fresh);
             pending.push(fresh.serve().catch(() => undefined));
           } else if (what === 'fail') world.launcher.failures = times;
           else if (what === 'wait') await world.advance(ms);
           else await world.restart();
-          expect(world.launcher.mostAlive).toBeLessThanOrEqual(1);
+          expect(world.launcher.maxAlive).toBeLessThanOrEqual(1);
         }
         await Promise.all([...pending, world.advance(1_000)]);
         // Every slot must recover eventually. Without a leader, the watchdog heals it.
@@ -125,7 +125,7 @@ it('keeps the invariants of healing under any interleaving', async () => {
         expect((await world.nodes('bees')).map(({ state }) => state)).toEqual(slots.map(() => 'serving'));
         expect(await world.launcher.list()).toHaveLength(slots.length);
         for (const [, of] of holders) expect(of.size).toBe(1);
-        expect(world.launcher.mostAlive).toBe(1);
+        expect(world.launcher.maxAlive).toBe(1);
       } finally {
         await Promise.all([world.api.stop(), world.advance(2_000)]);
       }

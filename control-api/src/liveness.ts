@@ -5,11 +5,11 @@
 import type { Report } from '@skep/contract';
 
 interface Cluster {
-  readonly slots: Map<string, Heard>;
+  readonly slots: Map<string, LatestReport>;
   newestMs: number;
 }
 
-interface Heard {
+interface LatestReport {
   readonly atMs: number;
   readonly report: Report;
 }
@@ -20,7 +20,7 @@ export class Liveness {
   /** `atMs` must come from `Clusters.now`. */
   record(clusterUid: string, report: Report, atMs: number): void {
     const known = this.#clusters.get(clusterUid);
-    const cluster = known ?? { slots: new Map<string, Heard>(), newestMs: atMs };
+    const cluster = known ?? { slots: new Map<string, LatestReport>(), newestMs: atMs };
     if (known === undefined) this.#clusters.set(clusterUid, cluster);
     cluster.newestMs = Math.max(cluster.newestMs, atMs);
     const { slots } = cluster;
@@ -33,9 +33,9 @@ export class Liveness {
   }
 
   /** The machine's latest report, or undefined if this process has received none. */
-  of(clusterUid: string, machine: { slot: string; generation: number }): Heard | undefined {
-    const heard = this.#clusters.get(clusterUid)?.slots.get(machine.slot);
-    return heard?.report.machine.generation === machine.generation ? heard : undefined;
+  of(clusterUid: string, machine: { slot: string; generation: number }): LatestReport | undefined {
+    const latest = this.#clusters.get(clusterUid)?.slots.get(machine.slot);
+    return latest?.report.machine.generation === machine.generation ? latest : undefined;
   }
 
   /** Time of the latest report from any machine of the cluster, or 0. */

@@ -62,10 +62,10 @@ async function start(environment: Record<string, string> = {}) {
   return { child, client, url: ready.url };
 }
 
-async function until<T>(look: () => Promise<T | undefined> | T | undefined): Promise<T> {
+async function until<T>(check: () => Promise<T | undefined> | T | undefined): Promise<T> {
   const deadline = performance.now() + 40_000;
   for (;;) {
-    const found = await look();
+    const found = await check();
     if (found !== undefined) return found;
     if (performance.now() > deadline) throw new Error('timed out');
     await sleep(10);

@@ -66,11 +66,11 @@ import { createPages } from './page/pages.ts';
 const { env } = process;
 /** Exit code for a problem with this computer, such as a port in use or a full disk. */
 const machineFailed = 7;
-const endPatienceMs = 30_000;
+const shutdownTimeoutMs = 30_000;
 const loopback = '127.0.0.1';
 const defaultPort = 7700;
 
-function tell(message: string): void {
+function log(message: string): void {
   process.stderr.write(`${new Date().toISOString()} ${message}\n`);
 }
 
@@ -79,34 +79,34 @@ function readText(path: string): string {
   return readFileSync(fileURLToPath(import.meta.resolve(path)), 'utf8');
 }
 
-const host = createNodeHost({ onUncaught: (error) => tell(`uncaught: ${String(error)}`) });
+const host = createNodeHost({ onUncaught: (error) => log(`uncaught: ${String(error)}`) });
 
 async function main(): Promise<void> {
   const address = addressIn(env, 'SKEP_LISTEN', { host: loopback, port: defaultPort });
   const { version } = JSON.parse(readText('@skep/control-api/package.json')) as { version: string };
-  const home = await openHome(host, env, tell);
+  const home = await openHome(host, env, log);
   const { store, adminToken, viewerToken, masterSecret, tls } = home;
   const agentAddress = env.SKEP_AGENT_LISTEN ? addressIn(env, 'SKEP_AGENT_LISTEN', address) : undefined;
   const agentIdentity = agentAddress && (await home.identityFor?.(agentAddress.host));
   const apiCertificate = (agentIdentity ?? tls?.identity)?.certificate;
-  const begun = Promise.withResolvers<void>();
-  const onceBegun =
+  const started = Promise.withResolvers<void>();
+  const onceStarted =
     (which: 'handler' | 'closedHandler'): HttpHandler =>
     async (request, remote) => {
-      await begun.promise;
+      await started.promise;
       return api[which](request, remote);
     };
-  const atDoor = env.SKEP_PAGES_OVER_TLS === '1' ? 'handler' : 'closedHandler';
+  const tlsHandler = env.SKEP_PAGES_OVER_TLS === '1' ? 'handler' : 'closedHandler';
   const listeners = new Listeners(
     host,
-    onceBegun('handler'),
-    tls && { identity: tls.identity, handler: onceBegun(atDoor) },
+    onceStarted('handler'),
+    tls && { identity: tls.identity, handler: onceStarted(tlsHandler) },
   );
   const runner = await createRunner(host, {
     env,
     version,
     serveAt: env.SKEP_PUBLIC_URL ? undefined : (at) => listeners.listenAlsoAt(at),
-    onError: tell,
+    onError: log,
   });
   const { launcher } = runner;
   let baseUrl = env.SKEP_PUBLIC_URL ?? '';
@@ -135,7 +135,7 @@ async function main(): Promise<void> {
       alwaysShaped: env.SKEP_SHAPED === '1',
       masterSecret,
       ...(runner.joinTimeoutMs && { joinTimeoutMs: runner.joinTimeoutMs }),
-      onError: tell,
+      onError: log,
     },
   );
 
@@ -155,26 +155,26 @@ async function main(): Promise<void> {
   home.onListening('port', local.port);
   if (agentAddress && agentIdentity) {
     const port = await home.portFor('agent-port', agentAddress.port);
-    const door = { identity: agentIdentity, handler: onceBegun('closedHandler') };
-    const served = await listeners.listenAt({ ...agentAddress, port }, door);
+    const listener = { identity: agentIdentity, handler: onceStarted('closedHandler') };
+    const served = await listeners.listenAt({ ...agentAddress, port }, listener);
     home.onListening('agent-port', served.port);
     baseUrl = `https://${formatAddress(served)}`;
   }
   await runner.start();
   await api.start();
-  begun.resolve();
-  const tasks = new DeploymentTasks({ host, store, api }, { adminToken, version, onError: tell });
+  started.resolve();
+  const tasks = new DeploymentTasks({ host, store, api }, { adminToken, version, onError: log });
   if (home.isShared) tasks.start();
   const following = runner.follow?.(inProcessClient(api, adminToken));
 
-  let ending = false;
-  const end = async (why: string): Promise<void> => {
-    if (ending) return;
-    ending = true;
-    tell(`shutting down: ${why}`);
+  let isShuttingDown = false;
+  const shutDown = async (why: string): Promise<void> => {
+    if (isShuttingDown) return;
+    isShuttingDown = true;
+    log(`shutting down: ${why}`);
     tasks.stop();
     following?.stop();
-    const left = await api.deleteEphemeralClusters(endPatienceMs);
+    const left = await api.deleteEphemeralClusters(shutdownTimeoutMs);
     await api.stop();
     await listeners.close();
     launcher.close();
@@ -187,12 +187,12 @@ async function main(): Promise<void> {
     if (root && env.SKEP_EXIT_WITH_PARENT === '1') rmSync(root, { recursive: true, force: true });
     process.exit(0);
   };
-  const endOrFail = (why: string) => void end(why).catch(fail);
-  process.on('SIGTERM', () => endOrFail('SIGTERM'));
-  process.on('SIGINT', () => endOrFail('SIGINT'));
+  const shutDownOrFail = (why: string) => void shutDown(why).catch(fail);
+  process.on('SIGTERM', () => shutDownOrFail('SIGTERM'));
+  process.on('SIGINT', () => shutDownOrFail('SIGINT'));
   if (env.SKEP_EXIT_WITH_PARENT === '1') {
-    process.stdin.on('end', () => endOrFail('the parent is gone'));
-    process.stdin.on('error', () => endOrFail('the parent is gone'));
+    process.stdin.on('end', () => shutDownOrFail('the parent is gone'));
+    process.stdin.on('error', () => shutDownOrFail('the parent is gone'));
     process.stdin.resume();
   }
   // Keep running if the parent closes its end of the pipes.
@@ -202,7 +202,7 @@ async function main(): Promise<void> {
 }
 
 function fail(error: unknown): never {
-  tell(error instanceof Error ? error.message : String(error));
+  log(error instanceof Error ? error.message : String(error));
   process.exit(error instanceof HostError || error instanceof EngineError ? machineFailed : 1);
 }
 

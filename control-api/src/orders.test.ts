@@ -2,7 +2,7 @@ import { ClusterSpec, Order, type SelfTestCheck, tableKeys } from '@skep/contrac
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Orders } from './orders.ts';
 import { commitLimits, type Json } from './ports/store.ts';
-import { letDie } from './testing/dying-store.ts';
+import { crashAtCommit } from './testing/dying-store.ts';
 import { adminToken, createWorld, type World } from './testing/world.ts';
 
 const spec = ClusterSpec.parse({ name: 'bees', bootstrap: 1, peers: 1 });
@@ -11,56 +11,56 @@ const test = { kind: 'run-tests', cluster: 'bees' } as const;
 
 let world: World;
 let orders: Orders;
-let troubles: string[];
+let errors: string[];
 beforeEach(async () => {
   world = await createWorld();
-  troubles = [];
-  orders = take();
+  errors = [];
+  orders = startOrders();
 });
 afterEach(async () => {
   orders.stop();
   await Promise.all([world.api.stop(), world.advance(2_000)]);
 });
 
-function take(): Orders {
-  const taking = new Orders(
+function startOrders(): Orders {
+  const started = new Orders(
     { clock: world.host.clock, store: world.store, client: world.client(adminToken) },
-    { onError: (message) => troubles.push(message) },
+    { onError: (message) => errors.push(message) },
   );
-  taking.start();
-  return taking;
+  started.start();
+  return started;
 }
 
-async function give(id: string, ask: Order['ask'], askedAtMs = world.host.clock.wallTime()): Promise<void> {
+async function submit(id: string, ask: Order['ask'], askedAtMs = world.host.clock.wallTime()): Promise<void> {
   const put = { ask, askedAtMs, state: 'asked' } as unknown as Json;
   await world.store.commit([{ key: tableKeys.order(id), expectedVersion: 0, put }]);
 }
 
-async function look(id: string): Promise<Order | undefined> {
+async function readOrder(id: string): Promise<Order | undefined> {
   const row = await world.store.get(tableKeys.order(id));
   return row && Order.parse(row.value);
 }
 
 async function outcome(id: string): Promise<Order> {
-  await world.until(async () => ['done', 'failed'].includes((await look(id))!.state));
-  return (await look(id))!;
+  await world.until(async () => ['done', 'failed'].includes((await readOrder(id))!.state));
+  return (await readOrder(id))!;
 }
 
 const uids = async () => (await world.client(adminToken).listClusters({})).map(({ uid }) => uid);
 
 describe('an order to create a cluster', () => {
   it('creates the cluster and returns its uid', async () => {
-    await give('a', create);
+    await submit('a', create);
     expect(await outcome('a')).toMatchObject({ state: 'done', clusterUid: expect.any(String) });
-    expect(await uids()).toEqual([(await look('a'))!.clusterUid]);
+    expect(await uids()).toEqual([(await readOrder('a'))!.clusterUid]);
   });
 
   it('succeeds if an identical cluster exists, and fails if its spec differs', async () => {
-    await give('a', create);
+    await submit('a', create);
     const { clusterUid } = await outcome('a');
-    await give('b', create);
+    await submit('b', create);
     expect(await outcome('b')).toMatchObject({ state: 'done', clusterUid });
-    await give('c', { ...create, spec: { ...spec, graceMs: 9_000 } });
+    await submit('c', { ...create, spec: { ...spec, graceMs: 9_000 } });
     expect(await outcome('c')).toMatchObject({
       state: 'failed',
       message: expect.stringContaining('choose another name'),
@@ -69,7 +69,7 @@ describe('an order to create a cluster', () => {
   });
 
   it('resizes an existing cluster', async () => {
-    await give('a', create);
+    await submit('a', create);
     const { clusterUid } = await outcome('a');
     const slots = async () => {
       const nodes = await world.client(adminToken).listNodes({ params: { cluster: 'bees' } });
@@ -79,7 +79,7 @@ describe('an order to create a cluster', () => {
       ['b', 3, ['bootstrap-1', 'peer-1', 'peer-2', 'peer-3']],
       ['c', 1, ['bootstrap-1', 'peer-1']],
     ] as const) {
-      await give(id, { ...create, spec: { ...spec, peers } });
+      await submit(id, { ...create, spec: { ...spec, peers } });
       expect(await outcome(id)).toMatchObject({ state: 'done', clusterUid });
       expect(await slots()).toEqual(expected);
     }
@@ -94,21 +94,21 @@ describe('an order to create a cluster', () => {
   )('creates one cluster despite a crash at commit %i (committed: %s)', async (at, made) => {
     const counts = (writes: readonly { key: string }[]) =>
       writes.some(({ key }) => /^(order|name)\//.test(key));
-    await give('a', create);
-    const death = letDie(world.store, { at, counts, made });
+    await submit('a', create);
+    const death = crashAtCommit(world.store, { at, counts, made });
     await world.until(() => death.dead());
     orders.stop();
     death.revive();
     await world.restart();
-    orders = take();
+    orders = startOrders();
     const { state, clusterUid } = await outcome('a');
     expect(state).toBe('done');
     expect(await uids()).toEqual([clusterUid]);
   });
 
   it('creates one cluster when two control APIs poll for it', async () => {
-    const other = take();
-    await give('a', create);
+    const other = startOrders();
+    await submit('a', create);
     const { clusterUid } = await outcome('a');
     await world.advance(5_000);
     expect(await uids()).toEqual([clusterUid]);
@@ -117,8 +117,8 @@ describe('an order to create a cluster', () => {
 
   it('is retried after a store failure, and dropped if it is expired or invalid', async () => {
     const commit = world.store.commit.bind(world.store);
-    await give('a', create);
-    await give('b', create, world.host.clock.wallTime() - 3_600_000);
+    await submit('a', create);
+    await submit('b', create, world.host.clock.wallTime() - 3_600_000);
     await world.store.commit([{ key: tableKeys.order('c'), expectedVersion: 0, put: 'nonsense' }]);
     world.store.commit = async () => {
       throw new Error('full');
@@ -126,10 +126,10 @@ describe('an order to create a cluster', () => {
     await world.advance(5_000);
     world.store.commit = commit;
     expect((await outcome('a')).state).toBe('done');
-    expect(await look('b')).toBeUndefined();
+    expect(await readOrder('b')).toBeUndefined();
     expect(await world.store.get(tableKeys.order('c'))).toBeUndefined();
-    expect(troubles.join()).toContain('order/a failed, retrying');
-    expect(troubles.join()).toContain('dropping order/b');
+    expect(errors.join()).toContain('order/a failed, retrying');
+    expect(errors.join()).toContain('dropping order/b');
   });
 });
 
@@ -142,12 +142,12 @@ describe('an order to run the tests', () => {
   };
 
   it('returns the results of every node', async () => {
-    await give('a', create);
+    await submit('a', create);
     await outcome('a');
     const agents = [];
     for (const slot of ['bootstrap-1', 'peer-1']) agents.push(await (await world.agent(slot)).serve());
-    await give('b', test);
-    await world.until(async () => (await look('b'))!.state === 'working');
+    await submit('b', test);
+    await world.until(async () => (await readOrder('b'))!.state === 'working');
     await world.advance(100);
     for (const agent of agents) {
       agent.revision = '';
@@ -165,7 +165,7 @@ describe('an order to run the tests', () => {
   });
 
   it('fails if there is no such cluster', async () => {
-    await give('a', test);
+    await submit('a', test);
     expect(await outcome('a')).toMatchObject({ state: 'failed', message: expect.stringContaining('bees') });
   });
 
@@ -183,7 +183,7 @@ describe('an order to run the tests', () => {
       { onError: () => undefined },
     );
     orders.start();
-    await give('a', test);
+    await submit('a', test);
     const { results: kept, message } = await outcome('a');
     expect(kept!.filter((result) => result.outcome === 'failed')).toHaveLength(100);
     expect(JSON.stringify(kept).length).toBeLessThan(commitLimits.valueBytes / 3);

@@ -30,9 +30,9 @@ export interface OrdersOptions {
 const pollMs = 2_000;
 const testsPollMs = 500;
 /** Orders expire after this time, which is longer than any requester waits. */
-const patienceMs = 1_800_000;
+const timeoutMs = 1_800_000;
 /** Max size of the results in an order's row. Leaves room for the other fields. */
-const mostResultCharacters = commitLimits.valueBytes / 4;
+const maxResultCharacters = commitLimits.valueBytes / 4;
 
 type Outcome = Pick<Order, 'state' | 'clusterUid' | 'results' | 'message'>;
 
@@ -72,7 +72,7 @@ export class Orders {
   #take(row: Row): void {
     const { key } = row;
     if (this.#working.has(key) || this.#stopping.signal.aborted) return;
-    const done = this.#carryOut(row)
+    const done = this.#execute(row)
       .catch((error) => {
         if (!this.#stopping.signal.aborted)
           this.#options.onError(`${key} failed, retrying: ${String(error)}`);
@@ -82,10 +82,10 @@ export class Orders {
   }
 
   /** Rejects on errors that a retry may fix. */
-  async #carryOut({ key, version, value }: Row): Promise<void> {
+  async #execute({ key, version, value }: Row): Promise<void> {
     const { clock, store } = this.#components;
     const order = Order.safeParse(value).data;
-    const isStale = order === undefined || clock.wallTime() - order.askedAtMs > patienceMs;
+    const isStale = order === undefined || clock.wallTime() - order.askedAtMs > timeoutMs;
     if (order?.state === 'done' || order?.state === 'failed' || isStale) {
       if (!isStale) return;
       this.#options.onError(`dropping ${key}: the order is invalid or has expired`);
@@ -120,7 +120,7 @@ export class Orders {
     } catch (error) {
       if (!(error instanceof ApiError) || error.problem?.code !== 'cluster-exists') throw error;
       const known = await client.getCluster({ params: { cluster: spec.name } });
-      if (known.state !== 'active' || !areAlike(known.spec, spec)) throw error;
+      if (known.state !== 'active' || !equalExceptSize(known.spec, spec)) throw error;
       await this.#resize(spec);
       return { state: 'done', clusterUid: known.uid };
     }
@@ -149,14 +149,14 @@ export class Orders {
     const begun = await client.runTests({ params: { cluster } });
     for (;;) {
       const run = await client.getTests({ params: { cluster, test: begun.id } });
-      if (run.state === 'done') return { state: 'done', ...fitting(run.results) };
+      if (run.state === 'done') return { state: 'done', ...truncateResults(run.results) };
       await sleep(clock, testsPollMs, this.#stopping.signal);
     }
   }
 }
 
 /** Whether two specs are equal apart from their node counts. */
-function areAlike(one: ClusterSpec, other: ClusterSpec): boolean {
+function equalExceptSize(one: ClusterSpec, other: ClusterSpec): boolean {
   const { bootstrap, index, peers } = one;
   const resized = { ...other, bootstrap, index, peers };
   return JSON.stringify(ClusterSpec.parse(one)) === JSON.stringify(ClusterSpec.parse(resized));
@@ -177,7 +177,7 @@ function sizeStep(
 }
 
 /** Truncates the results to fit in a row. Drops passed results before failures. */
-function fitting(results: readonly SelfTestResult[]): Pick<Order, 'results' | 'message'> {
+function truncateResults(results: readonly SelfTestResult[]): Pick<Order, 'results' | 'message'> {
   const failuresFirst = [
     ...results.filter(({ outcome }) => outcome !== 'passed'),
     ...results.filter(({ outcome }) => outcome === 'passed'),
@@ -185,7 +185,7 @@ function fitting(results: readonly SelfTestResult[]): Pick<Order, 'results' | 'm
   let characters = 0;
   const kept = failuresFirst.filter((result) => {
     characters += JSON.stringify(result).length;
-    return characters <= mostResultCharacters;
+    return characters <= maxResultCharacters;
   });
   const left = results.length - kept.length;
   return {

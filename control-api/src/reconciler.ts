@@ -12,8 +12,8 @@ import { decideDone } from './decisions/faults.ts';
 import {
   decideExit,
   decideGivenUp,
+  decideLaunchError,
   decideLaunched,
-  decideLaunchTrouble,
   decideStopped,
 } from './decisions/machine-life.ts';
 import { placementCount } from './decisions/placement.ts';
@@ -47,10 +47,10 @@ export interface ReconcilerOptions {
 }
 
 /** Max concurrent launches and stops, unless the launcher sets its own limit. */
-const defaultMostAtOnce = 32;
+const defaultMaxConcurrency = 32;
 const firstBackOffMs = 100;
-const longestBackOffMs = 10_000;
-const longestAttemptBackOffMs = 30_000;
+const maxBackOffMs = 10_000;
+const maxAttemptBackOffMs = 30_000;
 const tickMs = 500;
 /** Long enough for streams to read a cluster's last event. */
 const sweepEveryTicks = 20;
@@ -60,7 +60,7 @@ export class Reconciler {
   readonly #options: ReconcilerOptions;
   readonly #working = new Map<string, Promise<void>>();
   readonly #queue: (() => void)[] = [];
-  #underWay = 0;
+  #inProgress = 0;
   #stopped = false;
   #ticks = 0;
   #timer: Timer | undefined;
@@ -105,7 +105,7 @@ export class Reconciler {
       const record = clusters.all().find(({ uid }) => uid === machine.clusterUid);
       if (record !== undefined && isWanted(record, machine)) continue;
       this.#options.onError(`stopping ${machine.slot}@${machine.generation}, which belongs to no cluster`);
-      this.#work(`unwanted/${machine.token}`, () => this.#gated(() => this.#stopMachine(machine)));
+      this.#work(`unwanted/${machine.token}`, () => this.#limited(() => this.#stopMachine(machine)));
     }
     for (const record of clusters.all()) {
       for (const slot of record.slots.values()) {
@@ -126,11 +126,11 @@ export class Reconciler {
       this.#kickTimer = undefined;
       const records = [...this.#kicked];
       this.#kicked.clear();
-      for (const kicked of records) this.#look(kicked);
+      for (const kicked of records) this.#reconcile(kicked);
     });
   }
 
-  #look(record: ClusterRecord): void {
+  #reconcile(record: ClusterRecord): void {
     if (record.ended) return;
     if (isEnded(record)) {
       this.#work(`${record.uid}/end`, () => this.#end(record));
@@ -139,25 +139,25 @@ export class Reconciler {
     if (record.about.state === 'deleting')
       this.#work(`${record.uid}/delete`, () => this.#transact(record, decideDelete));
     for (const slot of new Set([...record.effects.values()].map((effect) => effect.slot))) {
-      this.#work(`${record.uid}/${slot}`, () => this.#workOff(record, slot));
+      this.#work(`${record.uid}/${slot}`, () => this.#runEffects(record, slot));
     }
   }
 
   /** Starts the worker, unless one with the same key is already running. */
   #work(key: string, worker: () => Promise<void>): void {
     if (this.#working.has(key) || this.#stopped) return;
-    const done = this.#persist(worker).finally(() => this.#working.delete(key));
+    const done = this.#retry(worker).finally(() => this.#working.delete(key));
     this.#working.set(key, done);
   }
 
-  async #workOff(record: ClusterRecord, slot: string): Promise<void> {
+  async #runEffects(record: ClusterRecord, slot: string): Promise<void> {
     for (;;) {
       const effect = firstEffect(record, slot);
       // Another process may have deleted the cluster.
       if (effect === undefined || this.#stopped || record.ended) return;
       if (effect.kind === 'launch') await this.#launch(record, effect);
       else if (effect.kind === 'stop') await this.#stop(record, effect);
-      else await this.#disturb(record, effect);
+      else await this.#applyFault(record, effect);
     }
   }
 
@@ -167,7 +167,7 @@ export class Reconciler {
     const machine = this.#ref(record, effect);
     const { emptyDisk, placement } = record.machines.get(machineKey(effect.slot, effect.generation)) ?? {};
     try {
-      const { name } = await this.#gated(() =>
+      const { name } = await this.#limited(() =>
         launcher.launch({
           machine,
           config: this.#options.configFor(record, machine),
@@ -188,7 +188,7 @@ export class Reconciler {
         await this.#giveUp(record, effect, reason, backOffMs);
         return;
       }
-      await clusters.transact(record, (state) => decideLaunchTrouble(state, effect, reason));
+      await clusters.transact(record, (state) => decideLaunchError(state, effect, reason));
       throw error;
     }
   }
@@ -206,11 +206,11 @@ export class Reconciler {
     } finally {
       unwatch();
     }
-    await this.#gated(() => this.#stopMachine(machine));
+    await this.#limited(() => this.#stopMachine(machine));
     await this.#transact(record, (state, now) => decideStopped(state, effect, now));
   }
 
-  async #disturb(record: ClusterRecord, effect: EffectRow): Promise<void> {
+  async #applyFault(record: ClusterRecord, effect: EffectRow): Promise<void> {
     const { launcher } = this.#components;
     const machine = this.#ref(record, effect);
     if (effect.kind === 'kill') await launcher.kill(machine, { power: effect.power ?? false });
@@ -233,7 +233,7 @@ export class Reconciler {
       if (this.#stopped || record.ended || !record.effects.has(key)) return false;
       const leftMs = effect.notBeforeMs - clusters.now();
       // A wait far beyond the longest back-off means that the wall clock changed across a restart. Skip it.
-      if (leftMs <= 0 || leftMs > longestAttemptBackOffMs * 2 || early()) return true;
+      if (leftMs <= 0 || leftMs > maxAttemptBackOffMs * 2 || early()) return true;
       await wakeups.wait([rowsTopic(record.uid)], leftMs);
     }
   }
@@ -250,7 +250,7 @@ export class Reconciler {
     if (record === undefined) return;
     const { machine, evidence } = exit;
     const backOffMs = this.#attemptBackOffMs(machine.attempt);
-    await this.#persist(async () => {
+    await this.#retry(async () => {
       await clusters.transact(record, (state, now) => decideExit(state, machine, evidence, backOffMs, now));
     });
   }
@@ -298,29 +298,29 @@ export class Reconciler {
    * Retries with exponential back-off until the action succeeds, throws ProblemError, or the reconciler
    * stops.
    */
-  async #persist(action: () => Promise<void>): Promise<void> {
+  async #retry(action: () => Promise<void>): Promise<void> {
     for (let failures = 0; !this.#stopped; failures++) {
       try {
         return await action();
       } catch (error) {
         if (error instanceof ProblemError) return;
         if (failures === 0) this.#options.onError(`trying again: ${messageOf(error)}`);
-        const ceiling = Math.min(longestBackOffMs, firstBackOffMs * 2 ** Math.min(failures, 10));
+        const ceiling = Math.min(maxBackOffMs, firstBackOffMs * 2 ** Math.min(failures, 10));
         await this.#components.wakeups.wait([], this.#jittered(ceiling));
       }
     }
   }
 
   /** Runs the action within the launcher's concurrency limit. */
-  async #gated<T>(action: () => Promise<T>): Promise<T> {
+  async #limited<T>(action: () => Promise<T>): Promise<T> {
     const { maxConcurrency = defaultMaxConcurrency } = this.#components.launcher;
-    if (this.#underWay >= maxConcurrency) await new Promise<void>((go) => this.#queue.push(go));
+    if (this.#inProgress >= maxConcurrency) await new Promise<void>((go) => this.#queue.push(go));
     if (this.#stopped) throw new Error('the control API is stopping');
-    this.#underWay += 1;
+    this.#inProgress += 1;
     try {
       return await action();
     } finally {
-      this.#underWay -= 1;
+      this.#inProgress -= 1;
       this.#queue.shift()?.();
     }
   }
@@ -330,7 +330,7 @@ export class Reconciler {
   }
 
   #attemptBackOffMs(attempt: number): number {
-    return this.#jittered(Math.min(longestAttemptBackOffMs, firstBackOffMs * 2 ** Math.min(attempt, 12)));
+    return this.#jittered(Math.min(maxAttemptBackOffMs, firstBackOffMs * 2 ** Math.min(attempt, 12)));
   }
 
   #jittered(ceilingMs: number): number {

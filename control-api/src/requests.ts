@@ -15,7 +15,7 @@ export interface BodyLimits {
   /** Charges the caller for work, measured in bytes. Throws if the caller has used up its allowance. */
   readonly charge?: ((bytes: number) => void) | undefined;
   /** Max fields per object, and max objects and arrays in the body. @default no limit */
-  readonly most?: { readonly fields: number; readonly objects: number } | undefined;
+  readonly max?: { readonly fields: number; readonly objects: number } | undefined;
 }
 
 /** Listing errors takes much longer than accepting a valid body, and a correct agent sends no invalid ones. */
@@ -49,7 +49,7 @@ function parseBody(schema: z.ZodType, bytes: Uint8Array, limits: BodyLimits): un
     new ProblemError({ code: 'bad-request', detail: 'The body is invalid. See /docs for its schema.' });
   try {
     const value = parseJson(bytes, limits);
-    const isTooLongToExplain = limits.most !== undefined && bytes.length > maxExplainedBytes;
+    const isTooLongToExplain = limits.max !== undefined && bytes.length > maxExplainedBytes;
     // Unlike `safeParse`, `validate` stops at the first error.
     if (isTooLongToExplain && !z.validate(schema, value)) throw invalid();
     return checked('body', schema, value);
@@ -75,11 +75,11 @@ function checked(part: string, schema: z.ZodType, value: unknown): unknown {
   });
 }
 
-function parseJson(bytes: Uint8Array, { most }: BodyLimits): unknown {
-  if (most !== undefined && countObjects(bytes) > most.objects)
+function parseJson(bytes: Uint8Array, { max }: BodyLimits): unknown {
+  if (max !== undefined && countObjects(bytes) > max.objects)
     throw new ProblemError({
       code: 'bad-request',
-      detail: `the body has more than ${most.objects} objects and lists`,
+      detail: `the body has more than ${max.objects} objects and lists`,
     });
   const text = new TextDecoder('utf-8').decode(bytes);
   let value: unknown;
@@ -88,8 +88,8 @@ function parseJson(bytes: Uint8Array, { most }: BodyLimits): unknown {
   } catch {
     throw new ProblemError({ code: 'bad-request', detail: 'the body is not valid JSON' });
   }
-  if (most !== undefined && hasLargerObject(value, most.fields))
-    throw new ProblemError({ code: 'bad-request', detail: `an object has more than ${most.fields} fields` });
+  if (max !== undefined && hasLargerObject(value, max.fields))
+    throw new ProblemError({ code: 'bad-request', detail: `an object has more than ${max.fields} fields` });
   return value;
 }
 
@@ -104,13 +104,13 @@ function countObjects(json: Uint8Array): number {
 }
 
 /** A reviver of `JSON.parse` could do the same, but takes many times as long. */
-function hasLargerObject(value: unknown, mostFields: number): boolean {
+function hasLargerObject(value: unknown, maxFields: number): boolean {
   const left = [value];
   while (left.length > 0) {
     const each = left.pop();
     if (typeof each !== 'object' || each === null) continue;
     const values = Object.values(each);
-    if (!Array.isArray(each) && values.length > mostFields) return true;
+    if (!Array.isArray(each) && values.length > maxFields) return true;
     for (const inner of values) if (typeof inner === 'object') left.push(inner);
   }
   return false;

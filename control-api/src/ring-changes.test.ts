@@ -1,12 +1,12 @@
 /** Adds and removes slots through the API. Agent reports drive each step of a ring change. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { adminToken, createWorld, type PretendedAgent, viewerToken, type World } from './testing/world.ts';
+import { adminToken, createWorld, type FakeAgent, viewerToken, type World } from './testing/world.ts';
 
 const params = { cluster: 'bees' };
 
 describe('the ring over the API', () => {
   let world: World;
-  let agents: Map<string, PretendedAgent>;
+  let agents: Map<string, FakeAgent>;
 
   beforeEach(async () => {
     world = await createWorld();
@@ -20,7 +20,7 @@ describe('the ring over the API', () => {
   const admin = () => world.client(adminToken);
   const grow = () => admin().addNode({ params, body: { role: 'bootstrap' } });
   const remove = (slot: string) => admin().removeNode({ params: { ...params, slot: slot as 'peer-1' } });
-  const heard = async (ringVersion: number, ...slots: string[]) => {
+  const reportVersion = async (ringVersion: number, ...slots: string[]) => {
     for (const slot of slots) await agents.get(slot)!.report('serving', { term: 3, ringVersion });
     await world.advance(300);
   };
@@ -35,13 +35,13 @@ describe('the ring over the API', () => {
   it('grows once the new node and a majority of voters have reported the new configuration', async () => {
     expect(await grow()).toMatchObject({ slot: 'bootstrap-4', moving: 'joining', state: 'launching' });
     agents.set('bootstrap-4', await (await world.agent('bootstrap-4')).serve());
-    await heard(2, 'bootstrap-1', 'bootstrap-4');
+    await reportVersion(2, 'bootstrap-1', 'bootstrap-4');
     expect(await movingOf('bootstrap-4')).toBe('joining');
     // Old reports do not count.
     await world.advance(3_000);
-    await heard(2, 'bootstrap-2', 'bootstrap-4');
+    await reportVersion(2, 'bootstrap-2', 'bootstrap-4');
     expect(await movingOf('bootstrap-4')).toBe('joining');
-    await heard(2, 'bootstrap-1');
+    await reportVersion(2, 'bootstrap-1');
     expect(await movingOf('bootstrap-4')).toBeUndefined();
     expect(await changes()).toEqual(['bootstrap-4 admitted', 'bootstrap-4 promoted']);
     const { commands } = await agents.get('bootstrap-4')!.report();
@@ -52,10 +52,10 @@ describe('the ring over the API', () => {
 
   it('continues to shrink after a control API restart', async () => {
     await expect(remove('bootstrap-2')).rejects.toMatchObject({ problem: { code: 'ring-changing' } });
-    await heard(1, 'bootstrap-1', 'bootstrap-3');
+    await reportVersion(1, 'bootstrap-1', 'bootstrap-3');
     expect(await remove('bootstrap-2')).toMatchObject({ moving: 'leaving', state: 'serving' });
     await world.restart();
-    await heard(2, 'bootstrap-1', 'bootstrap-3');
+    await reportVersion(2, 'bootstrap-1', 'bootstrap-3');
     expect(await agents.get('bootstrap-2')!.report()).toMatchObject({
       commands: [{ kind: 'stop', reason: 'drained' }],
     });

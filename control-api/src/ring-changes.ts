@@ -7,9 +7,9 @@ import type { ClusterRecord } from './cluster-record.ts';
 import type { Clusters } from './clusters.ts';
 import { decideRemoveNode, decideRingStep, isChanging, type RingReports } from './decisions/ring-change.ts';
 import type { SlotRow } from './decisions/rows.ts';
-import { latenessMs } from './hearing.ts';
 import type { Liveness } from './liveness.ts';
 import { ProblemError } from './problems.ts';
+import { maxReportGapMs } from './reachability.ts';
 
 const tickMs = 250;
 
@@ -74,10 +74,10 @@ export class RingChanges {
 
   /** Ignores members that have not reported recently. */
   #reports(record: ClusterRecord, now: number): RingReports {
-    const oldestMs = now - latenessMs(record);
+    const oldestMs = now - maxReportGapMs(record);
     return (member) => {
-      const heard = this.#components.liveness.of(record.uid, member);
-      return heard === undefined || heard.atMs < oldestMs ? undefined : heard.report.ring;
+      const latest = this.#components.liveness.of(record.uid, member);
+      return latest === undefined || latest.atMs < oldestMs ? undefined : latest.report.ring;
     };
   }
 }

@@ -138,7 +138,7 @@ describe('problem documents', () => {
     const { code, detail } = await problem(failed);
     expect(code).toBe('internal');
     expect(detail).not.toContain('oops');
-    expect(world.troubles.join()).toContain('oops');
+    expect(world.errors.join()).toContain('oops');
   });
 
   it('an unknown slot', async () => {
@@ -259,8 +259,8 @@ describe('torrents', () => {
     expect((await seed.report()).commands).toContainEqual(
       expect.objectContaining({ metainfo: metainfo(), contentUrl }),
     );
-    const told = [await admin.listTorrents({ params }), await admin.listEvents({ params, query: {} })];
-    expect(JSON.stringify(told)).not.toContain('s3cret');
+    const visible = [await admin.listTorrents({ params }), await admin.listEvents({ params, query: {} })];
+    expect(JSON.stringify(visible)).not.toContain('s3cret');
     const several = { metainfo: metainfo({ files: twoFiles }), seeds: body.seeds };
     await expect(admin.addTorrent({ params, body: several })).rejects.toMatchObject({
       problem: { code: 'bad-request', detail: expect.stringContaining('several files') },

@@ -55,20 +55,20 @@ const bodyBytes: Partial<Record<EndpointName, number>> = {
  * Request limit per machine, in bytes: 50 small requests or two large reports per second, with a burst of ten
  * seconds. A correct agent sends only a few requests per second.
  */
-const requestAllowance = { perSecond: 2_000_000, most: 20_000_000 };
+const requestAllowance = { perSecond: 2_000_000, max: 20_000_000 };
 const requestCost = 40_000;
 /**
  * Limits on an agent's request body, which bound the cost of validation. A report of 1,000 torrents has about
  * 3,000 objects.
  */
-const mostOfAgents = { fields: 64, objects: 20_000 };
+const agentBodyLimits = { fields: 64, objects: 20_000 };
 /** Callers whose requests and responses carry Lamport timestamps. */
-const speaksLamport: ReadonlySet<Access> = new Set(['agent', 'joiner']);
+const usesLamport: ReadonlySet<Access> = new Set(['agent', 'joiner']);
 
 export function createRoutes(components: RouteComponents, options: RouteOptions): HttpHandler {
   const { clusters, handlers, pages } = components;
   const app = new Hono();
-  const failure = failureTeller(options.onError);
+  const failure = createErrorHandler(options.onError);
   const authorise = authoriser(components, options);
   const requests = new Allowance(components.clock, requestAllowance);
   const methods = new Map<string, string[]>();
@@ -91,14 +91,14 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
       const act = async (): Promise<Response> => {
         spend(requestCost);
         const maxBodyBytes = bodyBytes[name] ?? defaultBodyBytes;
-        const limits = { maxBodyBytes, charge: spend, most: machine && mostOfAgents };
+        const limits = { maxBodyBytes, charge: spend, max: machine && agentBodyLimits };
         const parsed = await parseRequest(endpoint, request, params, limits);
         // Check again: the cluster or the machine may have been replaced while the body arrived.
         const caller = machine && authorise(endpoint.access, request, params.cluster);
         const answer = await handler({ ...parsed, machine: caller, request } as unknown as Call);
         return respond(endpoint, answer);
       };
-      if (record === undefined || !speaksLamport.has(endpoint.access)) return act();
+      if (record === undefined || !usesLamport.has(endpoint.access)) return act();
       // A joining agent's timestamp is merged only after its join secret has been verified.
       const stamp = lamportOf(request.headers);
       if (machine !== undefined) clusters.receiveLamport(record, stamp);
@@ -164,7 +164,7 @@ function documentsOf(
 }
 
 /** Converts errors to problem documents, and reports internal and store errors to `onError`. */
-function failureTeller(onError: (message: string) => void): (error: Error) => Response {
+function createErrorHandler(onError: (message: string) => void): (error: Error) => Response {
   return (error) => {
     if (error instanceof ProblemError) return problemResponse(error.refusal, error.headers);
     if (error instanceof StoreError) {

@@ -1,6 +1,6 @@
 import type { SelfTestCheck } from '@skep/contract';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { adminToken, createWorld, type PretendedAgent, viewerToken, type World } from './testing/world.ts';
+import { adminToken, createWorld, type FakeAgent, viewerToken, type World } from './testing/world.ts';
 
 const params = { cluster: 'bees' };
 const checks: SelfTestCheck[] = [
@@ -9,7 +9,7 @@ const checks: SelfTestCheck[] = [
 
 describe('self-tests through the API', () => {
   let world: World;
-  let agents: PretendedAgent[];
+  let agents: FakeAgent[];
 
   beforeEach(async () => {
     world = await createWorld();
@@ -22,47 +22,48 @@ describe('self-tests through the API', () => {
   });
 
   const run = () => world.client(adminToken).runTests({ params });
-  const look = (test: string) => world.client(viewerToken).getTests({ params: { ...params, test } });
+  const getRun = (test: string) => world.client(viewerToken).getTests({ params: { ...params, test } });
   /** Acts like an agent: fetches the self-test command and reports the checks under its id. */
-  const obey = async (agent: PretendedAgent, told = checks) => {
+  const runCommand = async (agent: FakeAgent, reported = checks) => {
     agent.revision = '';
     const { commands } = await agent.report();
     const command = commands?.find(({ kind }) => kind === 'self-test') as { id: string } | undefined;
-    if (command !== undefined) await agent.report('serving', { selfTest: { id: command.id, checks: told } });
+    if (command !== undefined)
+      await agent.report('serving', { selfTest: { id: command.id, checks: reported } });
     return command?.id;
   };
 
   it('run on each node, show partial results and finish', async () => {
     const begun = await run();
     expect(begun).toMatchObject({ state: 'running', nodes: 2, results: [] });
-    expect(await obey(agents[1]!)).toBe(begun.id);
-    expect(await look(begun.id)).toMatchObject({
+    expect(await runCommand(agents[1]!)).toBe(begun.id);
+    expect(await getRun(begun.id)).toMatchObject({
       state: 'running',
       results: [{ slot: 'peer-1', generation: 1, outcome: 'passed', checks }],
     });
-    await obey(agents[0]!, [{ ...checks[0]!, outcome: 'failed' }]);
+    await runCommand(agents[0]!, [{ ...checks[0]!, outcome: 'failed' }]);
     await world.advance(500);
-    expect(await look(begun.id)).toMatchObject({
+    expect(await getRun(begun.id)).toMatchObject({
       state: 'done',
       results: [
         { slot: 'bootstrap-1', outcome: 'failed' },
         { slot: 'peer-1', outcome: 'passed' },
       ],
     });
-    expect(await obey(agents[0]!)).toBeUndefined();
+    expect(await runCommand(agents[0]!)).toBeUndefined();
     expect(await world.kinds('bees')).toEqual(expect.arrayContaining(['tests-started', 'tests-done']));
   });
 
   it('reject a result without checks', async () => {
     const { id } = await run();
-    await expect(obey(agents[0]!, [])).rejects.toMatchObject({ status: 400 });
-    expect(await look(id)).toMatchObject({ results: [] });
+    await expect(runCommand(agents[0]!, [])).rejects.toMatchObject({ status: 400 });
+    expect(await getRun(id)).toMatchObject({ results: [] });
   });
 
   it('start a new run only after the current one has finished', async () => {
     const [first, again] = [await run(), await run()];
     expect(again.id).toBe(first.id);
-    for (const agent of agents) await obey(agent);
+    for (const agent of agents) await runCommand(agent);
     await world.advance(500);
     expect((await run()).id).not.toBe(first.id);
   });
@@ -78,11 +79,11 @@ describe('self-tests through the API', () => {
 
   it('continue after a restart and mark nodes without a result as missing', async () => {
     const { id } = await run();
-    await obey(agents[0]!);
+    await runCommand(agents[0]!);
     await world.restart(30_000);
-    expect(await look(id)).toMatchObject({ state: 'running', results: [{ slot: 'bootstrap-1' }] });
+    expect(await getRun(id)).toMatchObject({ state: 'running', results: [{ slot: 'bootstrap-1' }] });
     await world.advance(31_000);
-    expect(await look(id)).toMatchObject({
+    expect(await getRun(id)).toMatchObject({
       state: 'done',
       results: [{ outcome: 'passed' }, { slot: 'peer-1', outcome: 'missing', checks: [] }],
     });
@@ -92,6 +93,6 @@ describe('self-tests through the API', () => {
     const code = (call: Promise<unknown>) => call.catch(({ problem }) => problem.code);
     expect(await code(world.client(viewerToken).runTests({ params }))).toBe('forbidden');
     expect(await code(world.client(adminToken).runTests({ params: { cluster: 'wasps' } }))).toBe('not-found');
-    expect(await code(look('0'.repeat(16)))).toBe('not-found');
+    expect(await code(getRun('0'.repeat(16)))).toBe('not-found');
   });
 });

@@ -4,20 +4,20 @@ import { Silence } from './silence.ts';
 import { reportOf, serving, t0 } from './testing/serving-cluster.ts';
 
 /**
- * Returns the silent slots of a cluster with three bootstrap nodes and `peers` peers. The first `heard` peers
- * and all bootstrap nodes except `hung` report at `heardAtMs`. `change` applies to the last peer's machine.
+ * Returns the silent slots of a cluster with three bootstrap nodes and `peers` peers. The first `reportingPeers` peers
+ * and all bootstrap nodes except `hung` report at `reportedAtMs`. `change` applies to the last peer's machine.
  */
 function silentOf(
   peers: number,
-  heard: number,
-  heardAtMs: number,
+  reportingPeers: number,
+  reportedAtMs: number,
   now: number,
   { change = {}, hung = '' }: { change?: object; hung?: string } = {},
 ) {
   const record = serving();
   const liveness = new Liveness();
   for (const name of ['bootstrap-1', 'bootstrap-2', 'bootstrap-3'] as const) {
-    liveness.record('u', reportOf(name, 1, 'serving'), name === hung ? t0 : heardAtMs);
+    liveness.record('u', reportOf(name, 1, 'serving'), name === hung ? t0 : reportedAtMs);
   }
   const slot = record.slots.get('peer-1')!;
   const machine = record.machines.get('peer-1@1')!;
@@ -31,11 +31,11 @@ function silentOf(
     });
     const report = reportOf(name, 1, 'serving');
     liveness.record('u', report, t0);
-    if (ordinal <= heard) liveness.record('u', report, heardAtMs);
+    if (ordinal <= reportingPeers) liveness.record('u', report, reportedAtMs);
   }
   const silence = new Silence(liveness);
-  const changed = silence.look(record, 0, now);
-  expect(silence.look(record, 0, now)).toBe(false);
+  const changed = silence.check(record, 0, now);
+  expect(silence.check(record, 0, now)).toBe(false);
   expect(changed).toBe(silence.of(record).length > 0);
   return silence.of(record).map((each) => each.slot);
 }
@@ -52,8 +52,8 @@ describe('silence detection', () => {
     ['does not list a silent majority of four peers', 4, 1, late, []],
     ['does not list a silent majority before the orphan timeout', 4, 1, t0 + 60_000, []],
     ['lists a silent majority after the orphan timeout', 4, 1, orphaned, ['peer-2', 'peer-3', 'peer-4']],
-  ] as const)('%s', (_, peers, heard, now, silent) => {
-    expect(silentOf(peers, heard, now, now)).toEqual(silent);
+  ] as const)('%s', (_, peers, reportingPeers, now, silent) => {
+    expect(silentOf(peers, reportingPeers, now, now)).toEqual(silent);
   });
 
   it.each([
@@ -71,7 +71,7 @@ describe('silence detection', () => {
   it.each([
     ['is listed like a peer', 3, 3, late, ['bootstrap-3']],
     ['does not count towards a silent majority of peers', 4, 2, late, ['bootstrap-3', 'peer-3', 'peer-4']],
-  ] as const)('a bootstrap node %s', (_, peers, heard, now, silent) => {
-    expect(silentOf(peers, heard, now, now, { hung: 'bootstrap-3' })).toEqual(silent);
+  ] as const)('a bootstrap node %s', (_, peers, reportingPeers, now, silent) => {
+    expect(silentOf(peers, reportingPeers, now, now, { hung: 'bootstrap-3' })).toEqual(silent);
   });
 });

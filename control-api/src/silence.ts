@@ -12,19 +12,19 @@
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Silent } from './decisions/commands.ts';
 import type { MachineRow } from './decisions/rows.ts';
-import { latenessMs } from './hearing.ts';
 import type { Liveness } from './liveness.ts';
+import { maxReportGapMs } from './reachability.ts';
 
 const none: readonly Silent[] = [];
 /** Includes `stopping`, because a machine can hang during shutdown. */
 const reporting: ReadonlySet<MachineRow['state']> = new Set(['joined', 'serving', 'stopping']);
 /** With fewer machines than this, a silent majority may be a coincidence. */
-const fewestForMost = 4;
+const minMachinesForOutage = 4;
 /**
  * Lower bound for the grace period. After a lost response, an agent waits 5 s beyond the long poll, and up to
  * 1 s more before it retries.
  */
-const longestUnheardMs = 6_000;
+const minGraceMs = 6_000;
 
 export class Silence {
   readonly #liveness: Liveness;
@@ -40,9 +40,9 @@ export class Silence {
   }
 
   /** Updates the list and returns whether it changed. Silence before `silenceSinceMs` does not count. */
-  look(record: ClusterRecord, silenceSinceMs: number, now: number): boolean {
+  check(record: ClusterRecord, silenceSinceMs: number, now: number): boolean {
     const { graceMs, heal, orphanMs } = record.about.spec;
-    const patienceMs = Math.max(graceMs, longestUnheardMs) + latenessMs(record);
+    const timeoutMs = Math.max(graceMs, minGraceMs) + maxReportGapMs(record);
     let silent: Silent[] = [];
     let unprobed = 0;
     let silentUnprobed = 0;
@@ -54,14 +54,14 @@ export class Silence {
       if (!heal.includes(slot.role)) continue;
       const isProbed = slot.role === 'bootstrap';
       if (!isProbed) unprobed += 1;
-      const heardAtMs = this.#liveness.of(record.uid, machine)?.atMs ?? machine.sinceMs;
-      const sinceMs = Math.max(heardAtMs, silenceSinceMs);
-      if (now - sinceMs <= patienceMs) continue;
+      const reportedAtMs = this.#liveness.of(record.uid, machine)?.atMs ?? machine.sinceMs;
+      const sinceMs = Math.max(reportedAtMs, silenceSinceMs);
+      if (now - sinceMs <= timeoutMs) continue;
       silent.push({ slot: slot.slot, generation: slot.generation, sinceMs });
       if (!isProbed) silentUnprobed += 1;
     }
-    if (unprobed >= fewestForMost && silentUnprobed * 2 > unprobed) {
-      silent = silent.filter(({ sinceMs }) => now - sinceMs > Math.max(orphanMs, patienceMs));
+    if (unprobed >= minMachinesForOutage && silentUnprobed * 2 > unprobed) {
+      silent = silent.filter(({ sinceMs }) => now - sinceMs > Math.max(orphanMs, timeoutMs));
     }
     const before = this.of(record);
     const same =

@@ -14,8 +14,8 @@ import { type ClusterState, currentMachine } from './decisions/decision.ts';
 import { isHeld } from './decisions/lease.ts';
 import type { FaultRow, LeaseRow, RedeploymentRow, SlotRow, TestRow, TorrentRow } from './decisions/rows.ts';
 import { resultsOf } from './decisions/self-tests.ts';
-import { latenessMs } from './hearing.ts';
 import type { Liveness } from './liveness.ts';
+import { maxReportGapMs } from './reachability.ts';
 
 /** Drops obsolete fields from specs that an earlier version stored. */
 const StoredSpec = ClusterSpec.strip();
@@ -34,9 +34,9 @@ export function redeploymentView(row: RedeploymentRow): RedeploymentView {
 
 export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness, now: number): NodeView {
   const machine = currentMachine(state, slot);
-  const heard = liveness.of(state.about.uid, machine);
-  const report = heard?.report;
-  const heardAgoMs = heard && Math.max(0, Math.round(now - heard.atMs));
+  const latest = liveness.of(state.about.uid, machine);
+  const report = latest?.report;
+  const heardAgoMs = latest && Math.max(0, Math.round(now - latest.atMs));
   const shouldReport = machine.state === 'joined' || machine.state === 'serving';
   return {
     slot: slot.slot,
@@ -51,7 +51,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     ...(slot.held ? { held: true as const } : {}),
     ...(machine.reason === undefined ? {} : { reason: machine.reason }),
     ...(heardAgoMs === undefined ? {} : { heardAgoMs }),
-    ...(shouldReport && heardAgoMs !== undefined && heardAgoMs > latenessMs(state)
+    ...(shouldReport && heardAgoMs !== undefined && heardAgoMs > maxReportGapMs(state)
       ? { silent: true as const }
       : {}),
     ...(report === undefined ? {} : { lamport: report.lamport, dhtNodes: report.dhtNodes }),

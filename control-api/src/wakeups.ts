@@ -1,7 +1,7 @@
 /** Lets tasks wait for changes by topic. Wakeups are batched, so a burst of changes wakes each task once. */
 import type { Clock, Timer } from '@skep/p2p-core/host';
 
-const gatherMs = 2;
+const batchMs = 2;
 
 export class Wakeups {
   readonly #clock: Clock;
@@ -38,7 +38,7 @@ export class Wakeups {
   wake(topic: string): void {
     if (!this.#waiting.has(topic)) return;
     this.#woken.add(topic);
-    this.#timer ??= this.#clock.setTimer(gatherMs, () => {
+    this.#timer ??= this.#clock.setTimer(batchMs, () => {
       this.#timer = undefined;
       const topics = [...this.#woken];
       this.#woken.clear();

@@ -58,7 +58,7 @@ it.skipIf(!hasMiniStack() && mayBeMissing)(
       const restarted = async () =>
         (await launcher.list()).filter(({ machine }) => machine.generation === 2).length === nodes;
       await until('all to be restarted', restarted, waitOptions);
-      expect(launcher.mostAlive).toBe(1);
+      expect(launcher.maxAlive).toBe(1);
       await admin.deleteCluster({ params });
       await until('the table to be empty', async () => (await store.list('')).length === 0, waitOptions);
       expect(await launcher.list()).toEqual([]);

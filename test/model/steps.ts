@@ -212,7 +212,7 @@ export class Steps {
       `the launch of ${key} has no known outcome`,
       move,
       false,
-      decisions.decideLaunchTrouble(this.#state, effect, 'no answer'),
+      decisions.decideLaunchError(this.#state, effect, 'no answer'),
     );
   }
 

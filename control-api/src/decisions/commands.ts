@@ -3,7 +3,7 @@
  * misses a response gets the same commands with its next report.
  */
 import type { Command, MachineId } from '@skep/contract';
-import { baseConditions, faultConditions, type Surroundings } from './conditions.ts';
+import { baseConditions, faultConditions, type NetworkContext } from './conditions.ts';
 import type { ClusterState } from './decision.ts';
 import { metainfoOf } from './metainfo-parts.ts';
 import { type MachineRow, machineKey, type SlotRow, type TorrentRow } from './rows.ts';
@@ -26,7 +26,7 @@ export interface Silent extends MachineId {
 export function commandsFor(
   state: ClusterState,
   machine: MachineRow,
-  surroundings: Surroundings,
+  networkContext: NetworkContext,
   now: number,
   silent: readonly Silent[] = [],
 ): readonly PublicCommand[] {
@@ -39,8 +39,8 @@ export function commandsFor(
     return [{ kind: 'stop', reason: 'drained' }];
   const commands: PublicCommand[] = [
     { kind: 'bootstrap-from', addresses: bootstrapAddresses(state, slot) },
-    ...conditionsCommand(state, slot, surroundings, now),
-    ...selfTested(state, machine),
+    ...conditionsCommand(state, slot, networkContext, now),
+    ...selfTestCommands(state, machine),
   ];
   if (slot.role === 'bootstrap') {
     const { createdAtMs, spec } = state.about;
@@ -60,7 +60,7 @@ export function commandsFor(
  * Fields left out of the revision hash. Ages change constantly. The other three can be large, and a smaller
  * field identifies each: the infohash, the fault id and the ring version.
  */
-const namedOtherwise: ReadonlySet<string> = new Set([
+const unhashedFields: ReadonlySet<string> = new Set([
   'metainfo',
   'conditions',
   'members',
@@ -69,14 +69,14 @@ const namedOtherwise: ReadonlySet<string> = new Set([
 ]);
 
 /** Max deaths, and max silent machines, in one command. The rest follow once these have been replaced. */
-const mostTold = 1_000;
+const maxListed = 1_000;
 
 /** A short hash that changes when the commands change. `hash` returns SHA-256 in hex. */
 export function revisionOf(commands: readonly PublicCommand[], hash: (text: string) => string): string {
   const texts = commands.map((command) =>
     command.kind === 'bootstrap-from'
       ? command.addresses.map(({ host, port }) => `${host} ${port}`).join()
-      : JSON.stringify(command, (key, value) => (namedOtherwise.has(key) ? true : value)),
+      : JSON.stringify(command, (key, value) => (unhashedFields.has(key) ? true : value)),
   );
   return hash(texts.join('\n')).slice(0, 16);
 }
@@ -101,23 +101,23 @@ function bootstrapAddresses(state: ClusterState, slot: SlotRow) {
 function conditionsCommand(
   { about, slots, faults }: ClusterState,
   slot: SlotRow,
-  surroundings: Surroundings,
+  networkContext: NetworkContext,
   now: number,
 ): Command[] {
   const { network } = about.spec;
   if (network === undefined) return [];
-  const base = baseConditions(network, slots, slot, surroundings);
-  const borne = [...faults.values()].flatMap(({ id, fault, state, injectedAtMs, untilMs }) => {
+  const base = baseConditions(network, slots, slot, networkContext);
+  const active = [...faults.values()].flatMap(({ id, fault, state, injectedAtMs, untilMs }) => {
     if (state !== 'active') return [];
-    const conditions = faultConditions(fault, slots, slot.slot, surroundings);
+    const conditions = faultConditions(fault, slots, slot.slot, networkContext);
     if (conditions === undefined) return [];
     return [{ id, conditions, forMs: untilMs - injectedAtMs, ageMs: Math.max(0, now - injectedAtMs) }];
   });
-  if (borne.length === 0 && Object.keys(base).length === 0) return [];
-  return [{ kind: 'set-conditions', base, faults: borne }];
+  if (active.length === 0 && Object.keys(base).length === 0) return [];
+  return [{ kind: 'set-conditions', base, faults: active }];
 }
 
-function selfTested(state: ClusterState, machine: MachineRow): Command[] {
+function selfTestCommands(state: ClusterState, machine: MachineRow): Command[] {
   const command = selfTestCommand(state, machine);
   return command === undefined ? [] : [command];
 }
@@ -125,7 +125,7 @@ function selfTested(state: ClusterState, machine: MachineRow): Command[] {
 function knownDeaths(state: ClusterState) {
   const deaths: { machine: MachineId; evidence: string }[] = [];
   for (const { slot, generation, state: at, reason } of state.machines.values()) {
-    if (at !== 'dead' || deaths.length >= mostTold) continue;
+    if (at !== 'dead' || deaths.length >= maxListed) continue;
     const row = state.slots.get(slot);
     if (row?.generation !== generation) continue;
     if (row.role !== 'bootstrap' && !state.about.spec.heal.includes(row.role)) continue;
@@ -136,11 +136,11 @@ function knownDeaths(state: ClusterState) {
 
 function silences(silent: readonly Silent[], now: number) {
   if (silent.length === 0) return {};
-  const told = silent.slice(0, mostTold).map(({ slot, generation, sinceMs }) => ({
+  const listed = silent.slice(0, maxListed).map(({ slot, generation, sinceMs }) => ({
     machine: { slot, generation },
     silentMs: Math.max(0, now - sinceMs),
   }));
-  return { silent: told };
+  return { silent: listed };
 }
 
 function holdTorrent(state: ClusterState, torrent: TorrentRow, slot: string): Command | undefined {

@@ -8,17 +8,17 @@ import {
 } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import { serving } from '../testing/serving-cluster.ts';
-import { baseConditions, faultConditions, type Surroundings } from './conditions.ts';
+import { baseConditions, faultConditions, type NetworkContext } from './conditions.ts';
 
 const api = '10.9.9.9';
-const surroundings: Surroundings = { controlApiHosts: [api], modelsNetwork: false };
+const networkContext: NetworkContext = { controlApiHosts: [api], modelsNetwork: false };
 const stranger = '203.0.113.7';
 const { slots } = serving();
 const hosts = Object.fromEntries([...slots.values()].map((row) => [row.slot, row.addresses.listen.host]));
 const everywhere = { ...hosts, api, stranger };
 
 /** The effective path conditions towards each remote, by name. Omits unaffected remotes. */
-function fates(conditions: Conditions | undefined): Record<string, Omit<PathConditions, 'with'>> {
+function pathsByRemote(conditions: Conditions | undefined): Record<string, Omit<PathConditions, 'with'>> {
   return Object.fromEntries(
     Object.entries(everywhere).flatMap(([name, host]) => {
       const decides = conditions?.paths?.find((path) => path.with === 'any' || path.with.includes(host));
@@ -30,7 +30,7 @@ function fates(conditions: Conditions | undefined): Record<string, Omit<PathCond
 }
 
 const ofFault = (fault: unknown, slot: string) =>
-  faultConditions(Fault.parse(fault), slots, slot, surroundings);
+  faultConditions(Fault.parse(fault), slots, slot, networkContext);
 const both = { cut: 'both' };
 
 describe('a partition', () => {
@@ -105,12 +105,14 @@ describe('a partition', () => {
     ],
   ] as const)('%s', (_, fault, slot, cutOff, cut) => {
     const expected = Object.fromEntries(cutOff.map((name) => [name, { cut }]));
-    expect(fates(ofFault(partition(fault), slot))).toEqual(expected);
+    expect(pathsByRemote(ofFault(partition(fault), slot))).toEqual(expected);
   });
 
   it('leaves out a control API whose address is not known', () => {
     const fault = Fault.parse(partition({ nodes: ['peer-1'], from: ['control-api'] }));
-    expect(faultConditions(fault, slots, 'peer-1', { ...surroundings, controlApiHosts: [] })).toBeUndefined();
+    expect(
+      faultConditions(fault, slots, 'peer-1', { ...networkContext, controlApiHosts: [] }),
+    ).toBeUndefined();
   });
 });
 
@@ -128,10 +130,10 @@ describe('a degradation', () => {
     const path = { delayMs: 20, lossRate: 0.5 };
     const here = ofFault(fault, 'peer-1');
     expect(here?.link).toEqual({ upBytesPerSecond: 1_000 });
-    expect(fates(here)).toEqual({ 'peer-2': path, api: { delayMs: 40, lossRate: 0.75 } });
+    expect(pathsByRemote(here)).toEqual({ 'peer-2': path, api: { delayMs: 40, lossRate: 0.75 } });
     const there = ofFault(fault, 'peer-2');
     expect(there?.link).toBeUndefined();
-    expect(fates(there)).toEqual({ 'peer-1': path });
+    expect(pathsByRemote(there)).toEqual({ 'peer-1': path });
     expect(ofFault(fault, 'bootstrap-1')).toBeUndefined();
   });
 
@@ -158,13 +160,13 @@ it('applies clock and disk faults only to the named slots', () => {
 });
 
 describe('baseConditions', () => {
-  const of = (network: object, slot = 'peer-1', around = surroundings) =>
+  const of = (network: object, slot = 'peer-1', around = networkContext) =>
     baseConditions(NetworkSpec.parse(network), slots, slots.get(slot)!, around);
 
   it('is empty if the spec is empty or the launcher models the network', () => {
     expect(of({})).toEqual({});
     const network = { latencyMs: 9, links: { default: { upBytesPerSecond: 5 } } };
-    expect(of(network, 'peer-1', { ...surroundings, modelsNetwork: true })).toEqual({});
+    expect(of(network, 'peer-1', { ...networkContext, modelsNetwork: true })).toEqual({});
   });
 
   it('applies the one-way delay to other hosts and the round-trip delay to the control API', () => {
@@ -176,7 +178,7 @@ describe('baseConditions', () => {
     });
     const path = { delayMs: 20, jitterMs: 2, lossRate: 0.5 };
     expect(conditions.link).toEqual({ upBytesPerSecond: 5 });
-    expect(fates(conditions)).toEqual({
+    expect(pathsByRemote(conditions)).toEqual({
       'bootstrap-1': path,
       'bootstrap-2': path,
       'bootstrap-3': path,
@@ -193,7 +195,7 @@ describe('baseConditions', () => {
       regionLatencyMs('us-east-1', 'us-east-1'),
       regionLatencyMs('us-east-1', 'eu-central-1'),
     ];
-    expect(fates(conditions)).toEqual({
+    expect(pathsByRemote(conditions)).toEqual({
       'bootstrap-1': { delayMs: far },
       'bootstrap-2': { delayMs: near },
       'bootstrap-3': { delayMs: far },
@@ -209,7 +211,7 @@ describe('baseConditions', () => {
       'peer-1',
     );
     const whole = combineConditions([of({ latencyMs: 20 }), partition!]);
-    expect(fates(whole)['peer-2']).toEqual({ delayMs: 20, ...both });
-    expect(fates(whole)['bootstrap-1']).toEqual({ delayMs: 20 });
+    expect(pathsByRemote(whole)['peer-2']).toEqual({ delayMs: 20, ...both });
+    expect(pathsByRemote(whole)['bootstrap-1']).toEqual({ delayMs: 20 });
   });
 });

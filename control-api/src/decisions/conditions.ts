@@ -19,7 +19,7 @@ import type { ClusterState } from './decision.ts';
 import type { SlotRow } from './rows.ts';
 
 /** Facts about the environment that are not stored in the cluster's rows. */
-export interface Surroundings {
+export interface NetworkContext {
   /** IP literals of the control API; none if unknown. */
   readonly controlApiHosts: readonly string[];
   /** True if the launcher already applies the spec's network, as the simulator does. */
@@ -33,7 +33,7 @@ type Slots = ClusterState['slots'];
 const sets = new WeakMap<readonly FaultNode[], ReadonlySet<FaultNode>>();
 const derived = new WeakMap<
   Fault,
-  { surroundings: Surroundings; named: Conditions | undefined; other: Conditions | undefined }
+  { networkContext: NetworkContext; named: Conditions | undefined; other: Conditions | undefined }
 >();
 
 /** The slot's network conditions without faults. Returns `{}` if no shaping is needed. */
@@ -41,13 +41,13 @@ export function baseConditions(
   network: NetworkSpec,
   slots: Slots,
   slot: SlotRow,
-  { controlApiHosts, modelsNetwork }: Surroundings,
+  { controlApiHosts, modelsNetwork }: NetworkContext,
 ): Conditions {
   if (modelsNetwork) return {};
   const link = linkOf(network, slot.role, slot.slot);
   const { jitterMs, lossRate } = network;
   const pathTo = (delayMs?: number): Path =>
-    withoutAbsent({ delayMs: delayMs || undefined, jitterMs, lossRate });
+    withoutUndefined({ delayMs: delayMs || undefined, jitterMs, lossRate });
   const toControlApi = bothWays(pathTo(latencyBetweenMs(network, slot.slot, controlApiNode)));
   const uniform = typeof network.latencyMs === 'number';
   const paths: PathConditions[] = [
@@ -89,14 +89,14 @@ export function faultConditions(
   fault: Fault,
   slots: Slots,
   slot: string,
-  surroundings: Surroundings,
+  networkContext: NetworkContext,
 ): Conditions | undefined {
   const side = sideOf(fault, slot);
   if (side === 'none') return undefined;
   let known = derived.get(fault);
-  if (known?.surroundings !== surroundings) {
-    const ofSide = (each: 'named' | 'other') => sideConditions(fault, each, slots, surroundings);
-    known = { surroundings, named: ofSide('named'), other: ofSide('other') };
+  if (known?.networkContext !== networkContext) {
+    const ofSide = (each: 'named' | 'other') => sideConditions(fault, each, slots, networkContext);
+    known = { networkContext, named: ofSide('named'), other: ofSide('other') };
     derived.set(fault, known);
   }
   return known[side];
@@ -113,7 +113,7 @@ function sideConditions(
   fault: Fault,
   side: 'named' | 'other',
   slots: Slots,
-  surroundings: Surroundings,
+  networkContext: NetworkContext,
 ): Conditions | undefined {
   switch (fault.kind) {
     case 'clock':
@@ -125,7 +125,7 @@ function sideConditions(
     case 'partition': {
       const { nodes, from, way } = fault;
       const cut = side === 'named' || way === 'both' ? way : way === 'in' ? 'out' : 'in';
-      return nonEmpty({ paths: pathsOf({ nodes, others: from, side }, slots, surroundings, { cut }) });
+      return nonEmpty({ paths: pathsOf({ nodes, others: from, side }, slots, networkContext, { cut }) });
     }
     case 'degrade': {
       const {
@@ -137,11 +137,11 @@ function sideConditions(
         downBytesPerSecond,
         ...rest
       } = fault;
-      const path = withoutAbsent(rest);
+      const path = withoutUndefined(rest);
       const isWorse = Object.keys(path).length > 0;
       return nonEmpty({
-        link: side === 'named' ? withoutAbsent({ upBytesPerSecond, downBytesPerSecond }) : {},
-        paths: isWorse ? pathsOf({ nodes, others, side }, slots, surroundings, path) : [],
+        link: side === 'named' ? withoutUndefined({ upBytesPerSecond, downBytesPerSecond }) : {},
+        paths: isWorse ? pathsOf({ nodes, others, side }, slots, networkContext, path) : [],
       });
     }
     default:
@@ -161,7 +161,7 @@ interface Ends {
 function pathsOf(
   { nodes, others, side }: Ends,
   slots: Slots,
-  { controlApiHosts }: Surroundings,
+  { controlApiHosts }: NetworkContext,
   path: Path,
 ): PathConditions[] {
   const named = setOf(nodes);
@@ -199,7 +199,7 @@ function bothWays(path: Path): Path {
   const twice = (amount: number | undefined) =>
     amount === undefined ? undefined : Math.min(amount * 2, maxDelayMs);
   const either = (rate: number | undefined) => (rate === undefined ? undefined : 1 - (1 - rate) ** 2);
-  return withoutAbsent({
+  return withoutUndefined({
     ...path,
     delayMs: twice(path.delayMs),
     jitterMs: twice(path.jitterMs),
@@ -215,6 +215,6 @@ function setOf(nodes: readonly FaultNode[]): ReadonlySet<string> {
   return set;
 }
 
-function withoutAbsent<T extends object>(fields: T): T {
+function withoutUndefined<T extends object>(fields: T): T {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as T;
 }

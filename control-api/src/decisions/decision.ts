@@ -62,25 +62,25 @@ export interface Refusal {
   readonly current?: number;
 }
 
-interface Said {
+interface WithEvents {
   readonly events?: readonly DecidedEvent[];
 }
 
-export interface Decided<A> extends Said {
+export interface Decided<A> extends WithEvents {
   readonly answer: A;
   readonly changes?: readonly Change[];
   /** Single-row tables that the decision read. The commit fails if one of them has changed. */
   readonly guards?: readonly ('about' | 'lease' | 'ring')[];
 }
 
-export interface Refused extends Said {
+export interface Refused extends WithEvents {
   readonly refusal: Refusal;
   /** Changes to commit despite the refusal, such as the time of the request. */
   readonly changes?: readonly Change[];
 }
 
 /** Max changes per decision. The rest of a commit is reserved for guards and rows outside the cluster. */
-export const mostChanges = commitLimits.writes - 10;
+export const maxChanges = commitLimits.writes - 10;
 
 export type Decision<A> = Decided<A> | Refused;
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from '../cluster-record.ts';
-import { apply, silentFollower as ask, serving, surroundings, t0 } from '../testing/serving-cluster.ts';
+import { apply, silentFollower as ask, networkContext, serving, t0 } from '../testing/serving-cluster.ts';
 import { machineActor } from './actor.ts';
 import { commandsFor, revisionOf } from './commands.ts';
 import { currentMachine, put } from './decision.ts';
@@ -341,7 +341,7 @@ describe('commandsFor', () => {
         .padStart(16, '0');
     const state = serving();
     const of = (slot: string) =>
-      commandsFor(state, currentMachine(state, state.slots.get(slot)!), surroundings, t0);
+      commandsFor(state, currentMachine(state, state.slots.get(slot)!), networkContext, t0);
     expect(revisionOf(of('peer-1'), hash)).toBe(revisionOf(of('peer-2'), hash));
     expect(revisionOf(of('bootstrap-1'), hash)).not.toBe(revisionOf(of('bootstrap-2'), hash));
     expect(of('bootstrap-1').map(({ kind }) => kind)).toEqual([
@@ -352,6 +352,6 @@ describe('commandsFor', () => {
     expect(of('bootstrap-1')[1]).toMatchObject({ leaseMs: state.about.spec.leaseMs });
     const over = state.machines.get('peer-1@1')!;
     apply(state, decideRedeployment(state, { ...ask, slot: 'peer-1' }, t0));
-    expect(commandsFor(state, over, surroundings, t0)).toEqual([{ kind: 'stop', reason: 'over' }]);
+    expect(commandsFor(state, over, networkContext, t0)).toEqual([{ kind: 'stop', reason: 'over' }]);
   });
 });

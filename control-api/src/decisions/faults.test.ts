@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from '../cluster-record.ts';
 import { apply, serving, t0 } from '../testing/serving-cluster.ts';
 import { commandsFor, revisionOf } from './commands.ts';
-import { currentMachine, mostChanges } from './decision.ts';
+import { currentMachine, maxChanges } from './decision.ts';
 import { decideDelete, isEnded } from './deletion.ts';
 import {
   decideCancelFault,
@@ -113,7 +113,7 @@ describe('a crash', () => {
 
 describe('a pause', () => {
   const key = (slot: string, kind: string) => `${slot}/0000001.0000001.${kind}`;
-  const carryOut = (state: ClusterRecord) => {
+  const execute = (state: ClusterRecord) => {
     for (const effect of [...state.effects.values()]) apply(state, decideDone(state, effect));
   };
 
@@ -123,7 +123,7 @@ describe('a pause', () => {
     expect(answer).toMatchObject({ state: 'active', untilMs: t0 + 1_000 });
     inject(state, pause);
     expect(effects(state)).toEqual([key('peer-1', 'pause'), key('peer-2', 'pause')]);
-    carryOut(state);
+    execute(state);
     expect(nextFaultDueMs(state)).toBe(t0 + 1_000);
     expect(decideFaultsDue(state, 0, t0 + 999)).toEqual({ answer: undefined });
     apply(state, decideFaultsDue(state, 0, t0 + 1_000));
@@ -137,7 +137,7 @@ describe('a pause', () => {
     const state = serving();
     inject(state, pause);
     inject(state, { ...pause, nodes: ['peer-1'], forMs: 5_000 });
-    carryOut(state);
+    execute(state);
     apply(state, decideFaultsDue(state, 0, t0 + 1_000));
     expect(effects(state)).toEqual([key('peer-2', 'resume')]);
     apply(state, decideCancelFault(state, '2', t0 + 2_000));
@@ -156,7 +156,7 @@ describe('a pause', () => {
   it('resumes neither a machine that is gone nor its replacement', () => {
     const state = serving();
     inject(state, pause);
-    carryOut(state);
+    execute(state);
     const { lease } = state;
     apply(
       state,
@@ -258,11 +258,11 @@ describe('a fault that needs several commits', () => {
   const ofKind = (state: ClusterRecord, kind: string) =>
     [...state.effects.values()].filter((effect) => effect.kind === kind);
   /** Applies `decideFaultsDue` until nothing is due. Returns the number of decisions. */
-  const goOn = (state: ClusterRecord, now: number) => {
+  const applyDue = (state: ClusterRecord, now: number) => {
     for (let count = 0; ; count++) {
       if ((nextFaultDueMs(state) ?? Number.POSITIVE_INFINITY) > now) return count;
       const decision = decideFaultsDue(state, 9, now);
-      expect(decision.changes!.length).toBeLessThanOrEqual(mostChanges);
+      expect(decision.changes!.length).toBeLessThanOrEqual(maxChanges);
       apply(state, decision);
     }
   };
@@ -274,10 +274,10 @@ describe('a fault that needs several commits', () => {
   ] as const)('affects each machine once: %j', (fault, kind) => {
     const state = serving({ peers });
     const first = decide(state, { ...fault, nodes });
-    expect(first.changes!.length).toBeLessThanOrEqual(mostChanges);
+    expect(first.changes!.length).toBeLessThanOrEqual(maxChanges);
     apply(state, first);
     expect(ofKind(state, kind).length).toBeLessThan(peers);
-    expect(goOn(state, t0)).toBeGreaterThan(1);
+    expect(applyDue(state, t0)).toBeGreaterThan(1);
     expect(new Set(ofKind(state, kind).map(({ slot }) => slot))).toEqual(new Set(nodes));
     expect(ofKind(state, kind)).toHaveLength(peers);
     expect(state.faults.get('1')).not.toHaveProperty('left');
@@ -287,7 +287,7 @@ describe('a fault that needs several commits', () => {
     const state = serving({ peers });
     inject(state, { kind: 'pause', nodes, forMs: 1_000 });
     inject(state, { kind: 'pause', nodes: nodes.slice(0, 80), forMs: 1_000 });
-    goOn(state, t0 + 1_000);
+    applyDue(state, t0 + 1_000);
     expect(ofKind(state, 'pause')).toEqual([]);
     expect(new Set(ofKind(state, 'resume').map(({ slot }) => slot))).toEqual(new Set(nodes));
     expect([...state.faults.values()].map(({ state: at }) => at)).toEqual(['over', 'over']);
@@ -301,7 +301,7 @@ describe('a fault that needs several commits', () => {
     const last = decideFaultsDue(state, 9, t0);
     apply(state, last);
     apply(state, decideDelete(state, t0));
-    goOn(state, t0);
+    applyDue(state, t0);
     const killed = ofKind(state, 'kill').map(({ slot }) => slot);
     expect(killed).not.toContain('peer-150');
     expect(killed.filter((slot) => slot === 'peer-140')).toHaveLength(1);
@@ -327,7 +327,7 @@ it('deletes a large cluster in batches that fit in a commit', () => {
     apply(state, { answer: undefined, changes });
     expect(isEnded(state)).toBe(false);
   }
-  expect(Math.max(...sizes)).toBeLessThanOrEqual(mostChanges);
+  expect(Math.max(...sizes)).toBeLessThanOrEqual(maxChanges);
   expect(state.effects.size).toBe(153);
 });
 

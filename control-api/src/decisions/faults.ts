@@ -16,34 +16,34 @@ import {
   refuse,
   remove,
 } from './decision.ts';
-import { attemptOf, isPresent, Strikes, strikable } from './fault-strikes.ts';
+import { attemptOf, FaultBatch, isPresent, runningMachines } from './fault-batch.ts';
 import { type Attempt, type EffectRow, effectKey, type FaultRow, machineKey } from './rows.ts';
 
-export interface FaultAsk {
+export interface FaultInput {
   readonly fault: Fault;
   /** Whether the launcher supports pause and resume. */
   readonly canPause: boolean;
   readonly knowsControlApi: boolean;
-  /** See `RedeploymentRequest.reportedTerm`. */
+  /** See `RedeploymentInput.reportedTerm`. */
   readonly reportedTerm: number;
 }
 
 /** Number of finished faults to keep, and the max removed per commit. */
 const rememberedFaults = 200;
-const mostForgotten = 8;
+const maxPruned = 8;
 /** Max nodes in a crash, pause or restart fault. Their machines must fit in one row. */
-const mostStruck = 2_000;
+const maxTargets = 2_000;
 /** Max node names in a journal event. */
 const namedNodes = 20;
 
-export function decideInjectFault(state: ClusterState, ask: FaultAsk, now: number): Decision<FaultRow> {
+export function decideInjectFault(state: ClusterState, input: FaultInput, now: number): Decision<FaultRow> {
   const { about } = state;
-  const { fault } = ask;
-  const refusal = refusalOf(state, ask);
+  const { fault } = input;
+  const refusal = refusalOf(state, input);
   if (refusal !== undefined) return refusal;
   const id = String(about.nextFault ?? 1);
   const forMs = 'forMs' in fault ? fault.forMs : 0;
-  const left = struckBy(state, fault);
+  const left = targetsOf(state, fault);
   const row: FaultRow = {
     id,
     fault,
@@ -53,26 +53,26 @@ export function decideInjectFault(state: ClusterState, ask: FaultAsk, now: numbe
     ...(fault.kind === 'pause' ? { machines: left } : {}),
     ...(left.length === 0 ? {} : { left }),
   };
-  const strikes = new Strikes(state, ask.reportedTerm, now);
-  strikes.add([put.about({ ...about, nextFault: Number(id) + 1 }), ...forgotten(state)]);
-  strikes.strike(row);
+  const batch = new FaultBatch(state, input.reportedTerm, now);
+  batch.add([put.about({ ...about, nextFault: Number(id) + 1 }), ...pruneFaults(state)]);
+  batch.applyFault(row);
   return {
     answer: row,
-    changes: strikes.changes,
+    changes: batch.changes,
     events: [
       { kind: 'fault-injected', data: { fault: id, kind: fault.kind, nodes: listed(fault.nodes), forMs } },
-      ...strikes.events,
+      ...batch.events,
     ],
   };
 }
 
 /** The machines that a fault kills, pauses or restarts when it is injected. */
-function struckBy(state: ClusterState, fault: Fault): readonly Attempt[] {
+function targetsOf(state: ClusterState, fault: Fault): readonly Attempt[] {
   const slots = [...new Set(fault.nodes)].filter((node) => state.slots.has(node));
   switch (fault.kind) {
     case 'crash':
     case 'pause':
-      return strikable(state, slots).map(attemptOf);
+      return runningMachines(state, slots).map(attemptOf);
     case 'restart':
       return slots.map((slot) => attemptOf(currentMachine(state, state.slots.get(slot)!)));
     default:
@@ -86,32 +86,32 @@ export function decideCancelFault(state: ClusterState, id: string, now: number):
   if (row === undefined) return refuse('not-found', `${state.about.name} has no fault ${id}`);
   if (row.state !== 'active') return { answer: row };
   const cancelled: FaultRow = { ...row, state: 'cancelled', untilMs: Math.min(now, row.untilMs) };
-  const strikes = new Strikes(state, state.lease.term, now);
-  const events = ended(state, strikes, cancelled);
-  return { answer: cancelled, changes: strikes.changes, events };
+  const batch = new FaultBatch(state, state.lease.term, now);
+  const events = finishFault(state, batch, cancelled);
+  return { answer: cancelled, changes: batch.changes, events };
 }
 
 /**
  * Expires faults and applies them to any remaining machines, up to the size of one commit. Call it again at
- * `nextFaultDueMs`. For `reportedTerm`, see `RedeploymentRequest`.
+ * `nextFaultDueMs`. For `reportedTerm`, see `RedeploymentInput`.
  */
 export function decideFaultsDue(state: ClusterState, reportedTerm: number, now: number): Decided<undefined> {
-  const strikes = new Strikes(state, reportedTerm, now);
+  const batch = new FaultBatch(state, reportedTerm, now);
   const events: DecidedEvent[] = [];
   for (const row of state.faults.values()) {
-    if (strikes.isFull) break;
+    if (batch.isFull) break;
     if (row.state === 'active' && row.untilMs <= now) {
-      events.push(...ended(state, strikes, { ...row, state: 'over' }));
+      events.push(...finishFault(state, batch, { ...row, state: 'over' }));
     } else if (row.left !== undefined) {
-      strikes.strike(
+      batch.applyFault(
         state.about.state === 'deleting' && row.fault.kind !== 'pause' ? { ...row, left: [] } : row,
       );
     }
   }
-  const { changes } = strikes;
+  const { changes } = batch;
   return changes.length === 0
     ? { answer: undefined }
-    : { answer: undefined, changes, events: [...events, ...strikes.events] };
+    : { answer: undefined, changes, events: [...events, ...batch.events] };
 }
 
 /** The next time to call `decideFaultsDue`, or undefined if no fault is active or pending. */
@@ -129,9 +129,9 @@ export function decideDone(state: ClusterState, effect: EffectRow): Decided<unde
   return { answer: undefined, changes: state.effects.has(key) ? [remove('effects', key)] : [] };
 }
 
-function refusalOf(state: ClusterState, ask: FaultAsk): Refused | undefined {
+function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined {
   const { about, slots } = state;
-  const { fault } = ask;
+  const { fault } = input;
   const impossible = (detail: string) => refuse('fault-not-possible', detail);
   if (about.state === 'deleting') {
     return refuse('cluster-deleting', `${about.name} is being deleted, so faults cannot be injected`);
@@ -154,12 +154,12 @@ function refusalOf(state: ClusterState, ask: FaultAsk): Refused | undefined {
       if (namesControlApi) {
         return impossible('The control API cannot crash, pause or restart itself. Name only nodes.');
       }
-      if (fault.nodes.length > mostStruck) {
+      if (fault.nodes.length > maxTargets) {
         return impossible(
-          `A ${fault.kind} can name at most ${mostStruck} nodes. Split it into several faults.`,
+          `A ${fault.kind} can name at most ${maxTargets} nodes. Split it into several faults.`,
         );
       }
-      if (fault.kind === 'pause' && !ask.canPause) {
+      if (fault.kind === 'pause' && !input.canPause) {
         return impossible('the machines of this runner cannot be paused');
       }
       return undefined;
@@ -169,7 +169,7 @@ function refusalOf(state: ClusterState, ask: FaultAsk): Refused | undefined {
           `${about.name} has no network shaping. Create the cluster with a network field; {} is enough.`,
         );
       }
-      if (namesControlApi && !ask.knowsControlApi) {
+      if (namesControlApi && !input.knowsControlApi) {
         return impossible('The address of the control API is not known. Use an IP address in its URL.');
       }
       return undefined;
@@ -177,20 +177,20 @@ function refusalOf(state: ClusterState, ask: FaultAsk): Refused | undefined {
 }
 
 /** Stores a finished fault and resumes the machines that no other fault pauses. Returns the events. */
-function ended(
+function finishFault(
   state: ClusterState,
-  strikes: Strikes,
+  batch: FaultBatch,
   { left: _, ...row }: FaultRow,
 ): readonly DecidedEvent[] {
   const stillPaused = new Set(
-    strikes.faults
+    batch.faults
       .filter(({ id, state: at }) => at === 'active' && id !== row.id)
       .flatMap(({ machines = [] }) => machines.map(keyOf)),
   );
   const left = (row.machines ?? []).filter(
     (machine) => !stillPaused.has(keyOf(machine)) && isPresent(state, machine),
   );
-  strikes.strike(left.length === 0 ? row : { ...row, left });
+  batch.applyFault(left.length === 0 ? row : { ...row, left });
   return [
     {
       kind: 'fault-ended',
@@ -199,12 +199,12 @@ function ended(
   ];
 }
 
-function forgotten(state: ClusterState): Change[] {
+function pruneFaults(state: ClusterState): Change[] {
   return [...state.faults.values()]
     .filter((row) => row.state !== 'active' && row.left === undefined)
     .sort((one, other) => Number(other.id) - Number(one.id))
     .slice(rememberedFaults - 1)
-    .slice(0, mostForgotten)
+    .slice(0, maxPruned)
     .map(({ id }) => remove('faults', id));
 }
 

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from '../cluster-record.ts';
 import { Liveness } from '../liveness.ts';
 import { Silence } from '../silence.ts';
-import { apply, serving, silentFollower, surroundings, t0 } from '../testing/serving-cluster.ts';
+import { apply, networkContext, serving, silentFollower, t0 } from '../testing/serving-cluster.ts';
 import { commandsFor } from './commands.ts';
 import { currentMachine } from './decision.ts';
 import { decideExit } from './machine-life.ts';
@@ -20,7 +20,7 @@ const addressesOf = (ordinal: number) => ({
 const add = (state: ClusterRecord, ordinal: number) =>
   apply(state, decideAddNode(state, { role: 'index' }, addressesOf(ordinal), t0)).slot;
 const commandsOf = (state: ClusterRecord, slot: string) =>
-  commandsFor(state, currentMachine(state, state.slots.get(slot)!), surroundings, t0);
+  commandsFor(state, currentMachine(state, state.slots.get(slot)!), networkContext, t0);
 const film = {
   infoHash: 'f'.repeat(40),
   name: 'film',
@@ -101,10 +101,10 @@ describe('an index slot', () => {
   it('is checked for silence by the control API', () => {
     const state = serving({ index: 1 });
     const silence = new Silence(new Liveness());
-    silence.look(state, t0, t0 + 6_000);
+    silence.check(state, t0, t0 + 6_000);
     expect(silence.of(state)).toEqual([]);
     // All other nodes are silent too, so check after the orphan timeout.
-    silence.look(state, t0, t0 + 100_000);
+    silence.check(state, t0, t0 + 100_000);
     expect(silence.of(state).map(({ slot }) => slot)).toContain('index-1');
   });
 });

@@ -4,7 +4,7 @@
  */
 import { formatMachineId, type JoinRequest } from '@skep/contract';
 import { type ClusterState, type Decision, put, refuse } from './decision.ts';
-import { reached } from './redeployment-course.ts';
+import { reached } from './redeployment-progress.ts';
 import { machineKey } from './rows.ts';
 
 /** `secretMatches`: whether the join secret is valid for this slot, generation and attempt. */

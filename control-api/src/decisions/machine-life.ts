@@ -6,7 +6,7 @@
  */
 import { type Change, type ClusterState, type Decided, pendingLaunches, put, remove } from './decision.ts';
 import { describePlacement, placementFor } from './placement.ts';
-import { reached, tryingAgain } from './redeployment-course.ts';
+import { reached, resetForRetry } from './redeployment-progress.ts';
 import { type Attempt, type EffectRow, effectKey, type MachineRow, machineKey } from './rows.ts';
 
 const nothing: Decided<undefined> = { answer: undefined };
@@ -38,7 +38,7 @@ export function decideLaunched(
 }
 
 /** Records the first error of a launch that may have succeeded. The launch is retried with the same token. */
-export function decideLaunchTrouble(
+export function decideLaunchError(
   state: ClusterState,
   effect: EffectRow,
   reason: string,
@@ -130,7 +130,7 @@ export function decideNextAttempt(
       ...pendingLaunches(state, machine).map((key) => remove('effects', key)),
       put.effect({ kind: 'stop', slot, generation, attempt, notBeforeMs: now }),
       put.effect({ kind: 'launch', slot, generation, attempt: attempt + 1, notBeforeMs: now + backOffMs }),
-      ...(redeployment === undefined ? [] : [put.redeployment(tryingAgain(redeployment))]),
+      ...(redeployment === undefined ? [] : [put.redeployment(resetForRetry(redeployment))]),
     ],
     events: [
       {

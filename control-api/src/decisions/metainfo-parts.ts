@@ -10,7 +10,7 @@ import { type MetainfoPartRow, metainfoPartKey, type TorrentRow } from './rows.t
 /** Base64 characters per row. */
 const partCharacters = 256 * 1024;
 /** Max parts per commit. */
-export const mostPartsAtOnce = Math.floor(commitLimits.bytes / partCharacters) - 2;
+export const maxPartsPerCommit = Math.floor(commitLimits.bytes / partCharacters) - 2;
 
 /** Caches the joined parts, because the commands of every seed need them. */
 const whole = new WeakMap<TorrentRow, string>();
@@ -34,7 +34,7 @@ export function splitMetainfo(
 }
 
 /** Whether all parts of the torrent are stored. */
-export function isWhole(state: ClusterState, { infoHash, metainfoParts = 0 }: TorrentRow): boolean {
+export function hasAllParts(state: ClusterState, { infoHash, metainfoParts = 0 }: TorrentRow): boolean {
   return partNumbers(metainfoParts).every((part) => state.metainfoParts.has(metainfoPartKey(infoHash, part)));
 }
 
@@ -56,12 +56,12 @@ export function metainfoOf(state: ClusterState, torrent: TorrentRow): string {
   return base64;
 }
 
-export function partsPut(parts: readonly MetainfoPartRow[]): readonly Change[] {
+export function putParts(parts: readonly MetainfoPartRow[]): readonly Change[] {
   return parts.map(put.metainfoPart);
 }
 
 /** Removes a torrent's parts, including any left by an interrupted upload. */
-export function partsRemoved(state: ClusterState, infoHash: string): readonly Change[] {
+export function removeParts(state: ClusterState, infoHash: string): readonly Change[] {
   const changes: Change[] = [];
   for (let part = 0; state.metainfoParts.has(metainfoPartKey(infoHash, part)); part++) {
     changes.push(remove('metainfoParts', metainfoPartKey(infoHash, part)));

@@ -9,8 +9,8 @@ import {
   refuse,
   remove,
 } from './decision.ts';
-import { type RedeploymentAsk, replace } from './redeployment.ts';
-import { cancelled, isFinished } from './redeployment-course.ts';
+import { type RedeploymentInput, replace } from './redeployment.ts';
+import { cancelled, isFinished } from './redeployment-progress.ts';
 import { type MachineRow, machineKey, type RedeploymentRow, type SlotRow } from './rows.ts';
 
 /**
@@ -31,7 +31,7 @@ export function decideCancelRedeployment(
     answer: over,
     changes: [
       put.redeployment(over),
-      ...(slot === undefined ? [] : emptied(state, slot, currentMachine(state, slot), now)),
+      ...(slot === undefined ? [] : holdEmpty(state, slot, currentMachine(state, slot), now)),
     ],
     guards: ['about'],
     events: [
@@ -46,7 +46,7 @@ export function decideCancelRedeployment(
 }
 
 /** Always adds a stop effect, because a launch may be in progress or have an unknown outcome. */
-function emptied(state: ClusterState, slot: SlotRow, machine: MachineRow, now: number): Change[] {
+function holdEmpty(state: ClusterState, slot: SlotRow, machine: MachineRow, now: number): Change[] {
   const { slot: name, generation, attempt } = machine;
   return [
     put.slot({ ...slot, held: true }),
@@ -56,25 +56,25 @@ function emptied(state: ClusterState, slot: SlotRow, machine: MachineRow, now: n
   ];
 }
 
-export type RedeployNodeAsk = Pick<RedeploymentAsk, 'slot' | 'heard' | 'drainMs' | 'reportedTerm'>;
+export type RedeployNodeInput = Pick<RedeploymentInput, 'slot' | 'heard' | 'drainMs' | 'reportedTerm'>;
 
 /** Replaces a slot's machine, dead or alive. This does not count against the redeployment budget. */
 export function decideRedeployNode(
   state: ClusterState,
-  ask: RedeployNodeAsk,
+  input: RedeployNodeInput,
   now: number,
 ): Decision<RedeploymentRow> {
   const { about, lease } = state;
   if (about.state === 'deleting') {
     return refuse('cluster-deleting', `${about.name} is being deleted, so nodes cannot be redeployed`);
   }
-  const slot = state.slots.get(ask.slot);
-  if (slot === undefined) return refuse('node-not-found', `${about.name} has no slot ${ask.slot}`);
-  if (slot.leaving) return refuse('held', `${ask.slot} is being removed and cannot be redeployed`);
+  const slot = state.slots.get(input.slot);
+  if (slot === undefined) return refuse('node-not-found', `${about.name} has no slot ${input.slot}`);
+  if (slot.leaving) return refuse('held', `${input.slot} is being removed and cannot be redeployed`);
   const machine = currentMachine(state, slot);
   if (machine.tokenSha256 === undefined && !slot.held) {
-    const underWay = state.redeployments.get(machineKey(slot.slot, slot.generation));
-    if (underWay !== undefined) return { answer: underWay };
+    const inProgress = state.redeployments.get(machineKey(slot.slot, slot.generation));
+    if (inProgress !== undefined) return { answer: inProgress };
     return refuse(
       'not-healed',
       `${slot.slot}@${slot.generation} is still being launched. Failed launches are retried automatically.`,
@@ -86,5 +86,5 @@ export function decideRedeployNode(
     reason: 'requested by an operator',
     term: lease.term,
   } as const;
-  return replace(state, slot, machine, { ...ask, ...by }, now);
+  return replace(state, slot, machine, { ...input, ...by }, now);
 }

@@ -3,9 +3,9 @@ import type { ClusterRecord } from '../cluster-record.ts';
 import {
   apply,
   silentFollower as ask,
+  networkContext,
   reportOf,
   serving,
-  surroundings,
   t0,
 } from '../testing/serving-cluster.ts';
 import { commandsFor } from './commands.ts';
@@ -36,12 +36,12 @@ describe('a request to replace a silent machine', () => {
     ['is accepted if the machine never reported', { silentMs: 6_000 }, false],
     [
       'waits indefinitely while the machine reports and other members reach it',
-      { silentMs: 60_000, heardAgoMs: 0, isHeardByOthers: true },
+      { silentMs: 60_000, heardAgoMs: 0, isAliveToOthers: true },
       true,
     ],
     [
       'is accepted if other members reach the machine but it stopped reporting',
-      { silentMs: 60_000, heardAgoMs: 60_000, isHeardByOthers: true },
+      { silentMs: 60_000, heardAgoMs: 60_000, isAliveToOthers: true },
       false,
     ],
     ['is accepted if the length of the silence is unknown', { heardAgoMs: 0 }, false],
@@ -50,10 +50,10 @@ describe('a request to replace a silent machine', () => {
       { cause: 'evidence', silentMs: 6_000, heardAgoMs: 0 },
       false,
     ],
-  ] as const)('%s', (_, observed, doubted) => {
+  ] as const)('%s', (_, observed, isDelayed) => {
     const decision = decideRedeployment(serving(), { ...ask, ...observed }, t0);
     expect('refusal' in decision ? decision.refusal.code : 'accepted').toBe(
-      doubted ? 'still-reporting' : 'accepted',
+      isDelayed ? 'still-reporting' : 'accepted',
     );
   });
 
@@ -70,12 +70,12 @@ describe('a request to replace a silent machine', () => {
     const holder = { slot: 'bootstrap-1', generation: 1 };
     apply(state, decideLease(state, { action: 'renew', holder, term: 5 }, t0));
     const heard = { ...ask, silentMs: 6_000, heardAgoMs: 0 };
-    const doubt = (atMs: number) => {
+    const requestAt = (atMs: number) => {
       const decision = decideRedeployment(state, heard, atMs);
       for (const change of decision.changes ?? []) state.apply(change);
     };
-    doubt(t0);
-    doubt(t0 + 30_000);
+    requestAt(t0);
+    requestAt(t0 + 30_000);
     expect(decideRedeployment(state, ask, t0 + 60_000)).toMatchObject({
       answer: { times: { askedMs: t0, acceptedMs: t0 + 60_000 } },
     });
@@ -229,7 +229,7 @@ describe('a redeployment', () => {
       apply(state, decideJoin(state, join(), true, t0 + 2));
       apply(state, decideCancelRedeployment(state, 'peer-1@2', t0 + 3));
       const machine = currentMachine(state, state.slots.get('peer-1')!);
-      expect(commandsFor(state, machine, surroundings, t0)).toEqual([{ kind: 'stop', reason: 'drained' }]);
+      expect(commandsFor(state, machine, networkContext, t0)).toEqual([{ kind: 'stop', reason: 'drained' }]);
     });
 
     it('is not restarted by the watchdog', () => {

@@ -27,10 +27,10 @@ import {
 } from './decision.ts';
 import { isHeld } from './lease.ts';
 import { placementFor } from './placement.ts';
-import { cancelled, isFinished } from './redeployment-course.ts';
+import { cancelled, isFinished } from './redeployment-progress.ts';
 import { type MachineRow, machineKey, type RedeploymentRow, type SlotRow } from './rows.ts';
 
-export interface RedeploymentAsk {
+export interface RedeploymentInput {
   readonly slot: string;
   readonly generation: number;
   readonly term: number;
@@ -49,7 +49,7 @@ export interface RedeploymentAsk {
   /**
    * Whether most reporting ring members, excluding the requester, consider the machine alive. @default false
    */
-  readonly isHeardByOthers?: boolean;
+  readonly isAliveToOthers?: boolean;
   readonly drainMs: number;
   /**
    * Highest term that a bootstrap node has reported. The old generation may have voted in any term up to
@@ -60,49 +60,49 @@ export interface RedeploymentAsk {
 
 const budgetWindowMs = 60_000;
 /** A request within this time of the previous one counts as a retry. Leaders retry every few seconds. */
-const needLastsMs = 30_000;
+const retryWindowMs = 30_000;
 /** Margin for the start of a silence: detection takes a probe or two, and the last report may arrive late. */
-const silenceBeginsMs = 1_000;
+const silenceMarginMs = 1_000;
 /** Number of finished redeployments to keep, and of old generations per slot. */
 const rememberedRedeployments = 200;
 const rememberedGenerations = 8;
 /** Max old redeployments removed per commit, to stay within the commit limit. */
-const mostForgotten = 8;
+const maxPruned = 8;
 
 export function decideRedeployment(
   state: ClusterState,
-  ask: RedeploymentAsk,
+  input: RedeploymentInput,
   now: number,
 ): Decision<RedeploymentRow> {
   const { about, lease } = state;
-  const by = formatActor(ask.by);
+  const by = formatActor(input.by);
   const refused = (...args: Parameters<typeof refuse>) => ({
     ...refuse(...args),
     events: [
       {
         kind: 'redeployment-refused',
-        slot: ask.slot,
-        generation: ask.generation,
-        data: { code: args[0], term: ask.term, by },
+        slot: input.slot,
+        generation: input.generation,
+        data: { code: args[0], term: input.term, by },
       },
     ],
   });
   if (about.state === 'deleting') {
     return refused('cluster-deleting', `${about.name} is being deleted, so nodes cannot be redeployed`);
   }
-  if (ask.term !== lease.term || !isSameHolder(ask.by, lease.holder) || !isHeld(lease, now)) {
-    const detail = `${by} does not hold the lease of term ${ask.term} (current term: ${lease.term}). Acquire the lease first.`;
+  if (input.term !== lease.term || !isSameHolder(input.by, lease.holder) || !isHeld(lease, now)) {
+    const detail = `${by} does not hold the lease of term ${input.term} (current term: ${lease.term}). Acquire the lease first.`;
     return refused('old-term', detail, lease.term);
   }
-  if (!isPresent(state, ask.by)) {
+  if (!isPresent(state, input.by)) {
     return refused('generation-over', `${by} has been replaced and can no longer lead`);
   }
-  const slot = state.slots.get(ask.slot);
-  if (slot === undefined) return refused('node-not-found', `${about.name} has no slot ${ask.slot}`);
-  const begun = state.redeployments.get(machineKey(ask.slot, ask.generation + 1));
-  if (begun !== undefined && ask.generation < slot.generation) return { answer: begun };
-  if (ask.generation !== slot.generation) {
-    const detail = `${ask.slot} is in generation ${slot.generation}, not ${ask.generation}`;
+  const slot = state.slots.get(input.slot);
+  if (slot === undefined) return refused('node-not-found', `${about.name} has no slot ${input.slot}`);
+  const begun = state.redeployments.get(machineKey(input.slot, input.generation + 1));
+  if (begun !== undefined && input.generation < slot.generation) return { answer: begun };
+  if (input.generation !== slot.generation) {
+    const detail = `${input.slot} is in generation ${slot.generation}, not ${input.generation}`;
     return refused('wrong-generation', detail, slot.generation);
   }
   if (!about.spec.heal.includes(slot.role)) {
@@ -111,28 +111,28 @@ export function decideRedeployment(
       `${about.name} does not redeploy ${slot.role} nodes. See "heal" in its spec.`,
     );
   }
-  if (slot.leaving) return refuse('held', `${ask.slot} is being removed and cannot be redeployed`);
+  if (slot.leaving) return refuse('held', `${input.slot} is being removed and cannot be redeployed`);
   if (slot.held) {
     // Record no event: the leader keeps retrying while the slot is held, which would fill the journal.
-    const detail = `The redeployment of ${ask.slot} was cancelled. The slot stays empty until an operator redeploys it.`;
+    const detail = `The redeployment of ${input.slot} was cancelled. The slot stays empty until an operator redeploys it.`;
     return refuse('held', detail);
   }
   const machine = currentMachine(state, slot);
   if (machine.tokenSha256 === undefined) {
     // The machine has not joined yet, so silence is expected. The reconciler retries failed launches.
-    const under = state.redeployments.get(machineKey(ask.slot, ask.generation));
-    if (under !== undefined) return { answer: under };
+    const pending = state.redeployments.get(machineKey(input.slot, input.generation));
+    if (pending !== undefined) return { answer: pending };
     return refused(
       'not-healed',
-      `${ask.slot}@${ask.generation} is still being launched. Wait for it to join.`,
+      `${input.slot}@${input.generation} is still being launched. Wait for it to join.`,
     );
   }
   const delayed = (refusal: Refused): Refused => ({
     ...refusal,
     changes: [put.machine({ ...machine, asked: { sinceMs: askedSinceMs(machine, now), lastMs: now } })],
   });
-  if (isStillReporting(ask, machine, about.spec)) {
-    const detail = `${ask.slot}@${ask.generation} reported ${Math.round(ask.heardAgoMs!)} ms ago, after the ring lost contact with it. Retry if it stays silent.`;
+  if (isStillReporting(input, machine, about.spec)) {
+    const detail = `${input.slot}@${input.generation} reported ${Math.round(input.heardAgoMs!)} ms ago, after the ring lost contact with it. Retry if it stays silent.`;
     return delayed(refused('still-reporting', detail));
   }
   // Deliberate replacements do not count against the budget.
@@ -140,17 +140,17 @@ export function decideRedeployment(
     ({ askedBy, times }) =>
       times.acceptedMs > now - budgetWindowMs && askedBy.kind !== 'operator' && askedBy.kind !== 'fault',
   );
-  const ofSlot = recent.filter((row) => row.slot === ask.slot).length;
+  const ofSlot = recent.filter((row) => row.slot === input.slot).length;
   if (ofSlot >= about.spec.redeploymentsPerSlot || recent.length >= about.spec.redeploymentsPerCluster) {
     return delayed(
       refused(
         'budget-exhausted',
-        `In the last minute there were ${ofSlot} redeployments of ${ask.slot} and ${recent.length} in the cluster. Try again later.`,
+        `In the last minute there were ${ofSlot} redeployments of ${input.slot} and ${recent.length} in the cluster. Try again later.`,
       ),
     );
   }
   // The ring guard fails if the requester has just been replaced.
-  return { ...replace(state, slot, machine, ask, now), guards: ['about', 'lease', 'ring'] };
+  return { ...replace(state, slot, machine, input, now), guards: ['about', 'lease', 'ring'] };
 }
 
 /** Whether the lease holder is the watchdog or still the current machine of its slot. */
@@ -166,23 +166,23 @@ function isPresent({ machines, slots }: ClusterState, holder: LeaseHolder): bool
  * There is no limit while most other members reach the machine: the requester's own port may be flooded.
  */
 function isStillReporting(
-  { cause, silentMs, heardAgoMs, isHeardByOthers }: RedeploymentAsk,
+  { cause, silentMs, heardAgoMs, isAliveToOthers }: RedeploymentInput,
   machine: MachineRow,
   { graceMs, reportIntervalMs }: ClusterSpec,
 ): boolean {
   if (cause !== 'silence' || machine.state === 'dead') return false;
   if (silentMs === undefined || heardAgoMs === undefined) return false;
-  const mayWait = silentMs < 2 * graceMs || isHeardByOthers === true;
-  return mayWait && heardAgoMs < silentMs - silenceBeginsMs - reportIntervalMs;
+  const mayWait = silentMs < 2 * graceMs || isAliveToOthers === true;
+  return mayWait && heardAgoMs < silentMs - silenceMarginMs - reportIntervalMs;
 }
 
 /** The time of the first request in the current series of retries. */
 function askedSinceMs({ asked }: MachineRow, now: number): number {
-  return asked !== undefined && now - asked.lastMs <= needLastsMs ? asked.sinceMs : now;
+  return asked !== undefined && now - asked.lastMs <= retryWindowMs ? asked.sinceMs : now;
 }
 
 /** The parameters of an accepted replacement, from any kind of requester. */
-export type Replacement = Omit<RedeploymentAsk, 'slot' | 'generation' | 'by'> & {
+export type Replacement = Omit<RedeploymentInput, 'slot' | 'generation' | 'by'> & {
   readonly by: Actor;
   /** The new machine starts with an empty disk. */
   readonly emptyDisk?: true;
@@ -193,7 +193,7 @@ export function replace(
   state: ClusterState,
   slot: SlotRow,
   machine: MachineRow,
-  ask: Replacement,
+  input: Replacement,
   now: number,
   ring = state.ring,
 ): Decided<RedeploymentRow> & {
@@ -208,17 +208,17 @@ export function replace(
     slot: name,
     fromGeneration: generation,
     toGeneration: next.generation,
-    term: ask.term,
-    askedBy: ask.by,
-    cause: dead && ask.cause === 'silence' ? 'evidence' : ask.cause,
-    reason: ask.reason,
+    term: input.term,
+    askedBy: input.by,
+    cause: dead && input.cause === 'silence' ? 'evidence' : input.cause,
+    reason: input.reason,
     state: 'stopping',
     attempts: 1,
     times: { askedMs: askedSinceMs(machine, now), acceptedMs: now },
   };
   const placement = placementFor(state.about.spec, slot, next.attempt);
   const { held: _, ...filled } = slot;
-  const drainUntilMs = !dead && ask.heard ? now + ask.drainMs : now;
+  const drainUntilMs = !dead && input.heard ? now + input.drainMs : now;
   return {
     answer: redeployment,
     changes: [
@@ -230,16 +230,16 @@ export function replace(
         sinceMs: now,
         eventsTaken: 0,
         gone: false,
-        ...(ask.emptyDisk ? { emptyDisk: true } : {}),
+        ...(input.emptyDisk ? { emptyDisk: true } : {}),
         ...(placement === undefined ? {} : { placement }),
       }),
-      ...(slot.role === 'bootstrap' ? [swapMember(ring, slot, next.generation, ask)] : []),
+      ...(slot.role === 'bootstrap' ? [swapMember(ring, slot, next.generation, input)] : []),
       put.redeployment(redeployment),
       ...pendingLaunches(state, machine).map((key) => remove('effects', key)),
       put.effect({ kind: 'stop', slot: name, generation, attempt, notBeforeMs: drainUntilMs }),
       put.effect({ kind: 'launch', ...next, notBeforeMs: now }),
-      ...overtaken(state, name, generation, now),
-      ...forgotten(state, name, next.generation, now),
+      ...cancelPrevious(state, name, generation, now),
+      ...pruneHistory(state, name, next.generation, now),
     ],
     guards: ['about', 'lease'],
     events: [
@@ -249,11 +249,11 @@ export function replace(
         generation: next.generation,
         data: {
           from: generation,
-          term: ask.term,
-          by: formatActor(ask.by),
+          term: input.term,
+          by: formatActor(input.by),
           cause: redeployment.cause,
-          reason: ask.reason,
-          heard: ask.heard,
+          reason: input.reason,
+          heard: input.heard,
         },
       },
     ],
@@ -283,18 +283,18 @@ function swapMember(
 }
 
 /** Cancels the redeployment that created the machine being replaced, if it is unfinished. */
-function overtaken(state: ClusterState, slot: string, generation: number, now: number): Change[] {
+function cancelPrevious(state: ClusterState, slot: string, generation: number, now: number): Change[] {
   const before = state.redeployments.get(machineKey(slot, generation));
   return before === undefined || isFinished(before) ? [] : [put.redeployment(cancelled(before, now))];
 }
 
-function forgotten(state: ClusterState, slot: string, generation: number, now: number): Change[] {
+function pruneHistory(state: ClusterState, slot: string, generation: number, now: number): Change[] {
   const machine = state.machines.get(machineKey(slot, generation - rememberedGenerations));
   const finished = [...state.redeployments.values()]
     .filter((row) => isFinished(row) && row.times.acceptedMs < now - budgetWindowMs)
     .sort((one, other) => other.times.acceptedMs - one.times.acceptedMs)
     .slice(rememberedRedeployments)
-    .slice(0, mostForgotten);
+    .slice(0, maxPruned);
   return [
     ...(machine?.gone ? [remove('machines', machineKey(machine.slot, machine.generation))] : []),
     ...finished.map(({ id }) => remove('redeployments', id)),

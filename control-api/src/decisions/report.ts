@@ -5,15 +5,15 @@
 import { eventKinds, isRingEvent, type Report } from '@skep/contract';
 import { commitLimits } from '../ports/store.ts';
 import { type Change, type ClusterState, type DecidedEvent, type Decision, put, refuse } from './decision.ts';
-import { reached } from './redeployment-course.ts';
+import { reached } from './redeployment-progress.ts';
 import { type MachineRow, machineKey } from './rows.ts';
 
 const reservedKinds: ReadonlySet<string> = new Set(eventKinds);
 /** The order of reported states. `dead` is absent, so a delayed report cannot revive a dead machine. */
-const course: readonly MachineRow['state'][] = ['launching', 'joined', 'serving', 'stopping'];
+const stateOrder: readonly MachineRow['state'][] = ['launching', 'joined', 'serving', 'stopping'];
 
 /** Max JSON characters of events per commit. One character takes up to three bytes. */
-const mostEventCharacters = commitLimits.bytes / 4;
+const maxEventCharacters = commitLimits.bytes / 4;
 
 /** Whether the attempt is outdated, or the machine has been replaced and is not still shutting down. */
 export function isOver(state: ClusterState, machine: MachineRow, attempt: number): boolean {
@@ -24,8 +24,8 @@ export function isOver(state: ClusterState, machine: MachineRow, attempt: number
 
 /** The state only moves forward, because reports can arrive out of order. */
 function stateAfter(machine: MachineRow, report: Report): MachineRow['state'] {
-  const at = course.indexOf(machine.state);
-  return at >= 0 && course.indexOf(report.state) > at ? report.state : machine.state;
+  const at = stateOrder.indexOf(machine.state);
+  return at >= 0 && stateOrder.indexOf(report.state) > at ? report.state : machine.state;
 }
 
 /** Whether `decideReport` would write anything, which is rare. */
@@ -73,15 +73,15 @@ export function decideReport(
     report.events
       .filter((event) => event.sequence > machine.eventsTaken)
       .sort((one, other) => one.sequence - other.sequence),
-    Math.min(mostEventCharacters, allowedCharacters),
+    Math.min(maxEventCharacters, allowedCharacters),
   );
   const eventsTaken = fresh.at(-1)?.sequence ?? machine.eventsTaken;
   const becomes = stateAfter(machine, report);
   if (becomes === machine.state && eventsTaken === machine.eventsTaken) return { answer: { eventsTaken } };
-  const isOfRing = state.slots.get(slot)?.role === 'bootstrap';
+  const isBootstrap = state.slots.get(slot)?.role === 'bootstrap';
   // Only bootstrap nodes may report ring events.
-  const believed = fresh.filter(({ kind }) => isOfRing || !isRingEvent(kind.replace(/^agent-/, '')));
-  const events: DecidedEvent[] = believed.map(({ kind, lamport, ageMs, data }) => ({
+  const accepted = fresh.filter(({ kind }) => isBootstrap || !isRingEvent(kind.replace(/^agent-/, '')));
+  const events: DecidedEvent[] = accepted.map(({ kind, lamport, ageMs, data }) => ({
     // Prefix reserved kinds, so that an agent cannot forge the control API's events.
     kind: reservedKinds.has(kind) ? `agent-${kind}` : kind,
     slot,

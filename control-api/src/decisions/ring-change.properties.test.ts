@@ -23,9 +23,9 @@ interface Voter {
   readonly votes: Map<number, string>;
 }
 
-const mostTerm = 6;
+const maxTerm = 6;
 
-class Course {
+class Trial {
   readonly #planted: Planted | undefined;
   readonly #state: ClusterRecord = serving();
   readonly #voters = new Map<string, Voter>();
@@ -49,14 +49,14 @@ class Course {
 
   #step(): void {
     const state = this.#state;
-    for (const { slot } of state.ring.members) if (!this.#voters.has(slot)) this.#appear(slot);
+    for (const { slot } of state.ring.members) if (!this.#voters.has(slot)) this.#addVoter(slot);
     const voter = this.#one([...this.#voters.values()]);
-    const chance = this.#random();
-    if (chance < 0.3) voter.ring = this.#ringAsTold();
-    else if (chance < 0.5) {
+    const roll = this.#random();
+    if (roll < 0.3) voter.ring = this.#publishedRing();
+    else if (roll < 0.5) {
       this.#reports.set(voter.name, { configurationVersion: voter.ring.version, term: voter.term });
-    } else if (chance < 0.75) this.#stand(voter);
-    else if (chance < 0.95) this.#control(() => decideRingStep(state, this.#asReported, 0, t0));
+    } else if (roll < 0.75) this.#campaign(voter);
+    else if (roll < 0.95) this.#control(() => decideRingStep(state, this.#asReported, 0, t0));
     else if (this.#random() < (state.ring.members.length > 4 ? 0.3 : 0.6)) {
       this.#ordinal += 1;
       const host = `127.88.0.${this.#ordinal}`;
@@ -83,8 +83,8 @@ class Course {
     }
   }
 
-  #appear(slot: string): void {
-    const ring = this.#ringAsTold();
+  #addVoter(slot: string): void {
+    const ring = this.#publishedRing();
     this.#voters.set(slot, { name: slot, ring, term: 0, votes: new Map() });
     const machine = currentMachine(this.#state, this.#state.slots.get(slot)!);
     const serves = { ...machine, state: 'serving' as const, tokenSha256: slot };
@@ -92,15 +92,15 @@ class Course {
   }
 
   /** The current ring configuration as a node receives it. */
-  #ringAsTold(): RingConfiguration {
+  #publishedRing(): RingConfiguration {
     const { ring } = this.#state;
     if (this.#planted !== 'members vote in old terms') return ring;
     return { ...ring, members: ring.members.map((member) => ({ ...member, admittedAtTerm: 0 })) };
   }
 
-  #stand(candidate: Voter): void {
+  #campaign(candidate: Voter): void {
     const term = candidate.term + 1;
-    if (term > mostTerm || !mayVote(candidate, candidate, term)) return;
+    if (term > maxTerm || !mayVote(candidate, candidate, term)) return;
     const voters = candidate.ring.members.filter((member) => member.voter);
     let votes = 0;
     for (const { slot } of voters) {
@@ -146,9 +146,9 @@ const steps = 150;
 it('elects at most one leader per term while the ring grows and shrinks', () => {
   const sizes = new Set<number>();
   for (let seed = 1; seed <= 3_000; seed++) {
-    const course = new Course(seed, undefined).run(steps);
-    expect(course.violation, `seed ${seed}`).toBeUndefined();
-    for (const size of course.sizes) sizes.add(size);
+    const trial = new Trial(seed, undefined).run(steps);
+    expect(trial.violation, `seed ${seed}`).toBeUndefined();
+    for (const size of trial.sizes) sizes.add(size);
   }
   // Make sure that the search really resized the ring.
   expect([...sizes]).toEqual(expect.arrayContaining([1, 2, 3, 4, 5, 6]));
@@ -158,7 +158,7 @@ it.each(['steps do not wait for reports', 'members vote in old terms'] as const)
   'finds a violation if %s',
   (planted) => {
     const seeds = Array.from({ length: 20_000 }, (_, index) => index + 1);
-    expect(seeds.find((seed) => new Course(seed, planted).run(steps).violation !== undefined)).toBeDefined();
+    expect(seeds.find((seed) => new Trial(seed, planted).run(steps).violation !== undefined)).toBeDefined();
   },
   60_000,
 );

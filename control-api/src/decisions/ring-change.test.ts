@@ -42,7 +42,7 @@ const serve = (state: ClusterRecord, slot: string) => {
   };
   state.apply({ table: 'machines', id: `${slot}@${machine.generation}`, value: machine });
 };
-const carryOut = (state: ClusterRecord) => {
+const execute = (state: ClusterRecord) => {
   for (const effect of [...state.effects.values()]) {
     apply(
       state,
@@ -109,7 +109,7 @@ describe('a bootstrap slot that is added', () => {
     const state = serving();
     apply(state, add(state));
     apply(state, remove(state, 'bootstrap-4'));
-    carryOut(state);
+    execute(state);
     apply(state, step(state));
     expect(state.slots.has('bootstrap-4')).toBe(false);
     expect(apply(state, add(state)).slot).toBe('bootstrap-5');
@@ -143,7 +143,7 @@ describe('a bootstrap slot that is removed', () => {
     expect(commands()).toEqual([{ kind: 'stop', reason: 'drained' }]);
     expect([...state.effects.values()]).toMatchObject([{ kind: 'stop', notBeforeMs: t0 + drainMs }]);
     expect(step(state)).toEqual({ answer: undefined });
-    carryOut(state);
+    execute(state);
     const last = step(state);
     expect(last.events).toMatchObject([{ kind: 'node-removed', slot: 'bootstrap-2' }]);
     apply(state, last);
@@ -209,7 +209,7 @@ describe('a peer slot that is removed', () => {
       remove(state, 'peer-1', () => undefined),
     );
     expect(state.ring.version).toBe(1);
-    carryOut(state);
+    execute(state);
     apply(state, step(state));
     expect(state.slots.has('peer-1')).toBe(false);
     expect(codeOf(remove(state, 'peer-1'))).toBe('node-not-found');
@@ -221,7 +221,7 @@ describe('a peer slot that is removed', () => {
     apply(state, remove(state, 'peer-3'));
     expect([...state.effects.values()]).toMatchObject([{ kind: 'stop', slot: 'peer-3', notBeforeMs: t0 }]);
     expect(step(state)).toEqual({ answer: undefined });
-    carryOut(state);
+    execute(state);
     apply(state, step(state));
     expect(state.slots.has('peer-3')).toBe(false);
   });

@@ -32,14 +32,14 @@ import {
   type Decided,
   type DecidedEvent,
   type Decision,
-  mostChanges,
+  maxChanges,
   pendingLaunches,
   put,
   type Refused,
   refuse,
   remove,
 } from './decision.ts';
-import { cancelled, isFinished } from './redeployment-course.ts';
+import { cancelled, isFinished } from './redeployment-progress.ts';
 import { type AboutRow, machineKey, type SlotRow } from './rows.ts';
 
 type Member = RingConfiguration['members'][number];
@@ -82,8 +82,8 @@ export function decideAddNode(
       events: [{ kind: 'node-added', slot: slot.slot, generation: 1 }],
     };
   }
-  const underWay = changing(state);
-  if (underWay !== undefined) return underWay;
+  const inProgress = changing(state);
+  if (inProgress !== undefined) return inProgress;
   if (ring.members.length >= maxBootstrap) {
     return refuse(
       'ring-size',
@@ -144,25 +144,25 @@ export function decideRemoveNode(
   const leaving: SlotRow = { ...slot, leaving: true };
   const member = ring.members.find((candidate) => candidate.slot === name);
   if (member === undefined) {
-    return { answer: leaving, changes: dismissed(state, leaving, drainMs, now), guards: ['about'] };
+    return { answer: leaving, changes: drainSlot(state, leaving, drainMs, now), guards: ['about'] };
   }
   // A learner never counts towards a majority, so it can be removed at any time.
   if (!member.voter) {
     const next = without(ring, name);
     return {
       answer: leaving,
-      changes: [put.ring(next), ...dismissed(state, leaving, drainMs, now)],
+      changes: [put.ring(next), ...drainSlot(state, leaving, drainMs, now)],
       guards: ['about'],
       events: [ringChanged(next, member, 'removed')],
     };
   }
-  const underWay = changing(state);
-  if (underWay !== undefined) return underWay;
+  const inProgress = changing(state);
+  if (inProgress !== undefined) return inProgress;
   const next = withVoter(state, name, false, reports, now);
   if (votersOf(next).length === 0) {
     return refuse('ring-size', `${name} is the last voter of ${about.name} and cannot be removed`);
   }
-  const behind = notYet(ring, next, reports);
+  const behind = reasonToWait(ring, next, reports);
   if (behind !== undefined) return refuse('ring-changing', behind);
   return {
     answer: leaving,
@@ -189,23 +189,23 @@ export function decideRingStep(
   const { about, ring, slots } = state;
   if (about.state === 'deleting') return nothing;
   const gone = [...slots.values()].find((slot) => slot.leaving && isEmptied(state, slot));
-  if (gone !== undefined) return forgotten(state, gone);
+  if (gone !== undefined) return deleteSlot(state, gone);
   const member = ring.members.find((candidate) => !candidate.voter);
   if (member === undefined) return nothing;
   const slot = slots.get(member.slot)!;
   if (slot.leaving) {
-    if (notYet(ring, ring, reports) !== undefined) return nothing;
+    if (reasonToWait(ring, ring, reports) !== undefined) return nothing;
     const next = without(ring, member.slot);
     return {
       answer: undefined,
-      changes: [put.ring(next), ...dismissed(state, slot, drainMs, now)],
+      changes: [put.ring(next), ...drainSlot(state, slot, drainMs, now)],
       guards: ['about'],
       events: [ringChanged(next, member, 'removed')],
     };
   }
   const next = withVoter(state, member.slot, true, reports, now);
   const ready = currentMachine(state, slot).state === 'serving' && hasAdopted(ring, member, reports);
-  if (!ready || notYet(ring, next, reports) !== undefined) return nothing;
+  if (!ready || reasonToWait(ring, next, reports) !== undefined) return nothing;
   return {
     answer: undefined,
     changes: [put.ring(next)],
@@ -217,7 +217,11 @@ export function decideRingStep(
 /**
  * Returns a reason to wait, unless majorities of both the old and new voters have the current configuration.
  */
-function notYet(ring: RingConfiguration, next: RingConfiguration, reports: RingReports): string | undefined {
+function reasonToWait(
+  ring: RingConfiguration,
+  next: RingConfiguration,
+  reports: RingReports,
+): string | undefined {
   for (const voters of [votersOf(ring), votersOf(next)]) {
     const ready = voters.filter((member) => hasAdopted(ring, member, reports)).length;
     if (ready * 2 > voters.length) continue;
@@ -237,7 +241,7 @@ function changing({ about, ring, slots }: ClusterState): Refused | undefined {
 }
 
 /** Stops the slot's machine and cancels its pending launches and redeployment. */
-function dismissed(state: ClusterState, slot: SlotRow, drainMs: number, now: number): Change[] {
+function drainSlot(state: ClusterState, slot: SlotRow, drainMs: number, now: number): Change[] {
   const machine = currentMachine(state, slot);
   const { slot: name, generation, attempt } = machine;
   const drains = machine.tokenSha256 !== undefined && machine.state !== 'dead';
@@ -271,10 +275,10 @@ function isEmptied({ ring, effects, machines }: ClusterState, { slot }: SlotRow)
   return true;
 }
 
-function forgotten(state: ClusterState, { slot, generation }: SlotRow): Decided<undefined> {
+function deleteSlot(state: ClusterState, { slot, generation }: SlotRow): Decided<undefined> {
   const machines = [...state.machines].filter(([, machine]) => machine.slot === slot);
-  if (machines.length >= mostChanges) {
-    const old = machines.filter(([, machine]) => machine.generation < generation).slice(0, mostChanges);
+  if (machines.length >= maxChanges) {
+    const old = machines.filter(([, machine]) => machine.generation < generation).slice(0, maxChanges);
     return { answer: undefined, changes: old.map(([key]) => remove('machines', key)) };
   }
   return {
@@ -301,8 +305,8 @@ function withVoter(
   now: number,
 ): RingConfiguration {
   const terms = ring.members.map((member) => reports(member)?.term ?? 0);
-  const greatest = maxTermAtAge(now - about.createdAtMs);
-  const known = Math.max(lease.term, ...terms.filter((term) => term <= greatest));
+  const max = maxTermAtAge(now - about.createdAtMs);
+  const known = Math.max(lease.term, ...terms.filter((term) => term <= max));
   return {
     version: ring.version + 1,
     members: ring.members.map((member) => ({

@@ -22,7 +22,7 @@ const skipped: SelfTestCheck = { ...passed, outcome: 'skipped', detail: 'There i
 
 const begin = (state: ClusterRecord, run = 1, now = t0) =>
   apply(state, decideRunTests(state, idOf(run), now));
-const tell = (state: ClusterRecord, slot: string, checks: SelfTestCheck[] = [passed], run = 1) =>
+const reportChecks = (state: ClusterRecord, slot: string, checks: SelfTestCheck[] = [passed], run = 1) =>
   apply(state, decideTestReported(state, { slot, generation: 1 }, { id: idOf(run), checks }));
 const step = (state: ClusterRecord, now = t0) => apply(state, decideTestsStep(state, now));
 const outcomes = (state: ClusterRecord, run = 1) =>
@@ -85,12 +85,12 @@ describe('a run', () => {
   it('finishes and withdraws its command once all nodes have reported', () => {
     const state = serving({ bootstrap: 1, peers: 2 });
     begin(state);
-    tell(state, 'bootstrap-1', [passed, skipped]);
-    tell(state, 'peer-1', [passed, failed]);
+    reportChecks(state, 'bootstrap-1', [passed, skipped]);
+    reportChecks(state, 'peer-1', [passed, failed]);
     step(state);
     expect(outcomes(state)).toEqual({ 'bootstrap-1': 'passed', 'peer-1': 'failed' });
     expect(commandOf(state, 'peer-1')).toBeDefined();
-    tell(state, 'peer-2');
+    reportChecks(state, 'peer-2');
     const decision = decideTestsStep(state, t0 + 5_000);
     expect(decision.events).toMatchObject([
       { kind: 'tests-done', data: { passed: 2, failed: 1, missing: 0, tookMs: 5_000 } },
@@ -104,12 +104,12 @@ describe('a run', () => {
   it('times out and marks nodes without a result as missing', () => {
     const state = serving({ bootstrap: 1, peers: 1 });
     begin(state);
-    tell(state, 'peer-1');
+    reportChecks(state, 'peer-1');
     step(state, t0 + 59_999);
     expect(state.tests.get(idOf(1))?.state).toBe('running');
     step(state, t0 + 60_000);
     expect(outcomes(state)).toEqual({ 'bootstrap-1': 'missing', 'peer-1': 'passed' });
-    tell(state, 'bootstrap-1');
+    reportChecks(state, 'bootstrap-1');
     expect(outcomes(state)).toMatchObject({ 'bootstrap-1': 'missing' });
   });
 
@@ -129,9 +129,9 @@ describe('a run', () => {
   it('keeps the first result of each node and ignores other run ids', () => {
     const state = serving();
     begin(state);
-    tell(state, 'peer-1', [failed]);
-    tell(state, 'peer-1', [passed]);
-    tell(state, 'peer-2', [passed], 2);
+    reportChecks(state, 'peer-1', [failed]);
+    reportChecks(state, 'peer-1', [passed]);
+    reportChecks(state, 'peer-2', [passed], 2);
     expect(outcomes(state)).toEqual({ 'peer-1': 'failed' });
   });
 });
@@ -142,7 +142,7 @@ describe('finished runs', () => {
     for (let run = 1; run <= 7; run++) {
       begin(state, run, t0 + run);
       for (const name of state.tests.get(idOf(run))!.machines)
-        tell(state, parseMachineId(name)!.slot, [passed], run);
+        reportChecks(state, parseMachineId(name)!.slot, [passed], run);
       step(state, t0 + run);
     }
     let steps = 0;

@@ -28,7 +28,7 @@ const runLimitMs = 60_000;
 /** Number of recent runs to keep. */
 const rememberedRuns = 5;
 /** Max result rows removed per commit. */
-const forgottenAtOnce = 50;
+const maxPruned = 50;
 
 const nothing: Decided<undefined> = { answer: undefined };
 
@@ -38,8 +38,8 @@ export function decideRunTests(state: ClusterState, id: string, now: number): De
   if (about.state === 'deleting') {
     return refuse('cluster-deleting', `${about.name} is being deleted and cannot be tested`);
   }
-  const underWay = runningTest(state);
-  if (underWay !== undefined) return { answer: underWay };
+  const inProgress = runningTest(state);
+  if (inProgress !== undefined) return { answer: inProgress };
   const machines = servingMachines(state);
   if (machines.length === 0) {
     return refuse('node-not-found', `No node of ${about.name} is serving. Wait for the nodes to start.`);
@@ -92,15 +92,15 @@ export function isTesting(state: ClusterState): boolean {
 /** Finishes the current run when all nodes have reported or it times out. Between runs, prunes old ones. */
 export function decideTestsStep(state: ClusterState, now: number): Decided<undefined> {
   const row = runningTest(state);
-  if (row === undefined) return forgotten(state);
+  if (row === undefined) return pruneRuns(state);
   const results = resultsOf(state, row);
   if (results.length < row.machines.length && now < row.untilMs) return nothing;
-  const told = { ...row, state: 'done' as const };
+  const stored = { ...row, state: 'done' as const };
   const count = (outcome: SelfTestResult['outcome']) =>
-    resultsOf(state, told).filter((result) => result.outcome === outcome).length;
+    resultsOf(state, stored).filter((result) => result.outcome === outcome).length;
   return {
     answer: undefined,
-    changes: [put.test(told)],
+    changes: [put.test(stored)],
     events: [
       {
         kind: 'tests-done',
@@ -119,9 +119,9 @@ export function decideTestsStep(state: ClusterState, now: number): Decided<undef
 /** Results in the order of the run's machines. Once the run is done, absent results show as `missing`. */
 export function resultsOf({ testResults }: ClusterState, row: TestRow): SelfTestResult[] {
   return row.machines.flatMap((name): SelfTestResult[] => {
-    const told = testResults.get(testResultKey(row.id, name));
-    if (told !== undefined) {
-      const { test: _, ...result } = told;
+    const stored = testResults.get(testResultKey(row.id, name));
+    if (stored !== undefined) {
+      const { test: _, ...result } = stored;
       return [{ ...result, checks: [...result.checks] }];
     }
     if (row.state === 'running') return [];
@@ -175,18 +175,16 @@ function placeOf({ machines }: TestRow, name: string): number {
   return known.get(name) ?? -1;
 }
 
-function forgotten(state: ClusterState): Decided<undefined> {
+function pruneRuns(state: ClusterState): Decided<undefined> {
   const [oldest] = [...state.tests.values()]
     .sort((one, other) => other.startedAtMs - one.startedAtMs)
     .slice(rememberedRuns);
   if (oldest === undefined) return nothing;
   const rows = [...state.testResults.values()].filter(({ test }) => test === oldest.id);
-  const changes: Change[] = rows
-    .slice(0, forgottenAtOnce)
-    .map((row) => remove('testResults', resultKeyOf(row)));
+  const changes: Change[] = rows.slice(0, maxPruned).map((row) => remove('testResults', resultKeyOf(row)));
   return {
     answer: undefined,
-    changes: rows.length > forgottenAtOnce ? changes : [...changes, remove('tests', oldest.id)],
+    changes: rows.length > maxPruned ? changes : [...changes, remove('tests', oldest.id)],
   };
 }
 

@@ -1,15 +1,15 @@
 /** Decisions that add and remove a cluster's torrents. */
 import { type ClusterState, type Decision, put, type Refused, refuse, remove } from './decision.ts';
-import { isWhole, lengthOfMetainfo, partsPut, partsRemoved } from './metainfo-parts.ts';
+import { hasAllParts, lengthOfMetainfo, putParts, removeParts } from './metainfo-parts.ts';
 import type { MetainfoPartRow, TorrentRow } from './rows.ts';
 
 /**
  * Max total characters of one seed's .torrent files. Serialising them in one response blocks other requests.
  */
-const mostOfSeed = 64_000_000;
+const maxCharactersPerSeed = 64_000_000;
 
 /**
- * Stores up to `mostPartsAtOnce` parts of a .torrent file. Runs the same checks as adding the torrent, so it
+ * Stores up to `maxPartsPerCommit` parts of a .torrent file. Runs the same checks as adding the torrent, so it
  * cannot overwrite the parts of an existing torrent.
  */
 export function decidePutMetainfo(
@@ -17,14 +17,14 @@ export function decidePutMetainfo(
   torrent: TorrentRow,
   parts: readonly MetainfoPartRow[],
 ): Decision<undefined> {
-  return refusalOf(state, torrent) ?? { answer: undefined, changes: partsPut(parts), guards: ['about'] };
+  return refusalOf(state, torrent) ?? { answer: undefined, changes: putParts(parts), guards: ['about'] };
 }
 
 /** All parts of the .torrent file must already be stored. */
 export function decideAddTorrent(state: ClusterState, torrent: TorrentRow): Decision<TorrentRow> {
   const refusal = refusalOf(state, torrent);
   if (refusal !== undefined) return refusal;
-  if (!isWhole(state, torrent)) {
+  if (!hasAllParts(state, torrent)) {
     return refuse('not-found', `${torrent.infoHash} was removed while it was being added. Add it again.`);
   }
   return {
@@ -61,12 +61,12 @@ function refusalOf(state: ClusterState, torrent: TorrentRow): Refused | undefine
     const others = [...state.torrents.values()].filter(({ seeds }) =>
       seeds.some((seed) => seed.slot === slot),
     );
-    return [torrent, ...others].reduce((sum, each) => sum + lengthOfMetainfo(each), 0) > mostOfSeed;
+    return [torrent, ...others].reduce((sum, each) => sum + lengthOfMetainfo(each), 0) > maxCharactersPerSeed;
   });
   if (full !== undefined) {
     return refuse(
       'too-large',
-      `${full.slot} would have more than ${mostOfSeed / 1e6} MB of .torrent files. Choose another seed or remove a torrent.`,
+      `${full.slot} would have more than ${maxCharactersPerSeed / 1e6} MB of .torrent files. Choose another seed or remove a torrent.`,
     );
   }
   return undefined;
@@ -79,7 +79,7 @@ export function decideRemoveTorrent(state: ClusterState, infoHash: string): Deci
   }
   return {
     answer: undefined,
-    changes: [remove('torrents', infoHash), ...partsRemoved(state, infoHash)],
+    changes: [remove('torrents', infoHash), ...removeParts(state, infoHash)],
     events: [{ kind: 'torrent-removed', data: { infoHash, name: torrent.name } }],
   };
 }

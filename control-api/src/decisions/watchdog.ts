@@ -59,7 +59,7 @@ export function decideWatchdog(
 function victimsOf(
   state: ClusterState,
   silent: ReadonlySet<string>,
-  electsNobody: boolean,
+  isElectionStuck: boolean,
 ): WatchdogOrder['victims'] {
   const lostMajority = !lostVoters(state, silent).canElect;
   const why = lostMajority
@@ -68,7 +68,7 @@ function victimsOf(
   return [...state.slots.values()]
     .filter(({ slot, role, held, leaving }) => {
       if (held || leaving || !state.about.spec.heal.includes(role)) return false;
-      const silenceCounts = role === 'bootstrap' && (lostMajority || electsNobody);
+      const silenceCounts = role === 'bootstrap' && (lostMajority || isElectionStuck);
       return isDead(state, slot) || (silenceCounts && silent.has(slot));
     })
     .map((row) => ({

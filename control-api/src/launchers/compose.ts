@@ -5,6 +5,7 @@
  * `no-capacity`.
  */
 import type { Host } from '@skep/p2p-core/host';
+import { KeyedQueue } from '../keyed-queue.ts';
 import {
   LaunchError,
   type LaunchedMachine,
@@ -14,7 +15,6 @@ import {
   type MachineRef,
   type SlotAddresses,
 } from '../ports/launcher.ts';
-import { Turns } from '../turns.ts';
 import { ComposeRecords, type LaunchedRecord } from './compose-records.ts';
 import { DockerAddresses } from './docker-addresses.ts';
 import { composeConfig, evidenceOf } from './docker-containers.ts';
@@ -77,7 +77,7 @@ export class ComposeLauncher implements Launcher {
   /** Containers that this launcher stopped: maps the ID to the start time of the stopped run. */
   readonly #stoppedByUs = new Map<string, string>();
   /** Serializes launches and stops, so that two launches never pick the same container. */
-  readonly #turns = new Turns();
+  readonly #queue = new KeyedQueue();
 
   constructor(components: { host: Host; engine: DockerEngine }, options: ComposeLauncherOptions) {
     const { host, engine } = components;
@@ -128,7 +128,7 @@ export class ComposeLauncher implements Launcher {
   }
 
   launch(request: LaunchRequest): Promise<LaunchedMachine> {
-    return this.#turns.take(queueKey, () => asLaunch(() => this.#launch(request)));
+    return this.#queue.run(queueKey, () => asLaunch(() => this.#launch(request)));
   }
 
   async #launch(request: LaunchRequest): Promise<LaunchedMachine> {
@@ -242,7 +242,7 @@ export class ComposeLauncher implements Launcher {
   }
 
   stop(machine: MachineRef, { graceMs }: { graceMs: number }): Promise<void> {
-    return this.#turns.take(queueKey, async () => {
+    return this.#queue.run(queueKey, async () => {
       for (;;) {
         const known = await this.#records.find(machine);
         if (known?.kind === 'called-off') return;

@@ -7,6 +7,7 @@
  * - Each cluster has a network, in which each slot has a fixed address.
  */
 import type { Host } from '@skep/p2p-core/host';
+import { KeyedQueue } from '../keyed-queue.ts';
 import {
   LaunchError,
   type LaunchedMachine,
@@ -16,7 +17,6 @@ import {
   type MachineRef,
   type SlotAddresses,
 } from '../ports/launcher.ts';
-import { Turns } from '../turns.ts';
 import { DockerAddresses, subnetOf } from './docker-addresses.ts';
 import {
   type ContainerLimits,
@@ -70,7 +70,7 @@ export class DockerLauncher implements Launcher {
   readonly #deaths: DeathWatch;
   readonly #watched = new WatchedMachines<MachineRef>();
   /** Serializes the operations on each token. */
-  readonly #turns = new Turns();
+  readonly #queue = new KeyedQueue();
   /** The control API's listener in each cluster's network, by cluster UID. Undefined without `serveAt`. */
   readonly #networks = new Map<string, Promise<ServedAt | undefined>>();
   /** The gateway addresses that the control API listens on. */
@@ -135,7 +135,7 @@ export class DockerLauncher implements Launcher {
   }
 
   launch(request: LaunchRequest): Promise<LaunchedMachine> {
-    return this.#turns.take(request.machine.token, () => asLaunch(() => this.#launch(request)));
+    return this.#queue.run(request.machine.token, () => asLaunch(() => this.#launch(request)));
   }
 
   async #launch(request: LaunchRequest): Promise<LaunchedMachine> {
@@ -186,7 +186,7 @@ export class DockerLauncher implements Launcher {
   }
 
   stop(machine: MachineRef, { graceMs }: { graceMs: number }): Promise<void> {
-    return this.#turns.take(machine.token, async () => {
+    return this.#queue.run(machine.token, async () => {
       for (;;) {
         const found = await this.#engine.find(containerName(machine));
         if (found === undefined) {

@@ -17,6 +17,7 @@ import {
   type ProcessIdentity,
   signalProcess,
 } from '@skep/p2p-core/process-identity';
+import { KeyedQueue } from '../keyed-queue.ts';
 import {
   LaunchError,
   type LaunchedMachine,
@@ -27,7 +28,6 @@ import {
   machineRef,
   type SlotAddresses,
 } from '../ports/launcher.ts';
-import { Turns } from '../turns.ts';
 import { ProcessAddresses } from './process-addresses.ts';
 import { type MachineName, ProcessDirectories } from './process-directories.ts';
 import { isStartedWith } from './process-environments.ts';
@@ -75,7 +75,7 @@ export class ProcessLauncher implements Launcher {
   /** Running child processes by token, including those that lost the claim. */
   readonly #children = new Map<string, Set<ProcessIdentity>>();
   /** Serializes the operations on each token. */
-  readonly #turns = new Turns();
+  readonly #queue = new KeyedQueue();
   #polls = 0;
   #timer: Timer | undefined;
 
@@ -102,7 +102,7 @@ export class ProcessLauncher implements Launcher {
   }
 
   launch(request: LaunchRequest): Promise<LaunchedMachine> {
-    return this.#turns.take(request.machine.token, async () => {
+    return this.#queue.run(request.machine.token, async () => {
       const { machine } = request;
       const known = this.#claim(machine);
       // If a process died while writing the claim, no other process can claim this token.
@@ -120,7 +120,7 @@ export class ProcessLauncher implements Launcher {
   }
 
   stop(machine: MachineRef, { graceMs }: { graceMs: number }): Promise<void> {
-    return this.#turns.take(machine.token, async () => {
+    return this.#queue.run(machine.token, async () => {
       const claim = await this.#claimOrCallOff(machine);
       if (claim !== 'called-off') await this.#terminate(claim, graceMs);
       // Also wait for the child processes that lost the claim to exit.

@@ -1,7 +1,7 @@
 /** Simulates a process crash just before or just after a chosen commit. */
 import { type Store, StoreError, type Write } from '../ports/store.ts';
 
-export interface Death {
+export interface CrashPoint {
   /** Crash at the nth commit that matches `counts`, starting from 1. */
   readonly at: number;
   readonly counts: (writes: readonly Write[]) => boolean;
@@ -10,7 +10,10 @@ export interface Death {
 }
 
 /** Patches `store` so that every call fails from the chosen commit on, until `revive` is called. */
-export function letDie(store: Store, { at, counts, made }: Death): { dead(): boolean; revive(): void } {
+export function crashAtCommit(
+  store: Store,
+  { at, counts, made }: CrashPoint,
+): { dead(): boolean; revive(): void } {
   const { get, list, commit } = store;
   let seen = 0;
   let dead = false;

@@ -10,14 +10,14 @@ import {
   type SlotAddresses,
 } from '../ports/launcher.ts';
 
-interface Pretended {
+interface FakeMachine {
   readonly request: LaunchRequest;
   alive: boolean;
   paused: boolean;
 }
 
 export class MemoryLauncher implements Launcher {
-  readonly machines = new Map<string, Pretended>();
+  readonly machines = new Map<string, FakeMachine>();
   readonly calledOff = new Set<string>();
   readonly forgotten: string[] = [];
   /** Number of upcoming launches that fail. Every second failure still creates the machine. */
@@ -25,7 +25,7 @@ export class MemoryLauncher implements Launcher {
   /** Placements without capacity, as formatted by `describePlacement`. */
   readonly full = new Set<string>();
   /** The highest number of machines that were alive in one slot at the same time. */
-  mostAlive = 0;
+  maxAlive = 0;
   #port = 1_000;
   #failed = 0;
   readonly #listeners = new Set<(exit: MachineExit) => void>();
@@ -59,10 +59,10 @@ export class MemoryLauncher implements Launcher {
       const alive = [...this.machines.values()].filter(
         (other) => other.alive && other.request.config.slot === machine.slot,
       );
-      this.mostAlive = Math.max(this.mostAlive, alive.length);
+      this.maxAlive = Math.max(this.maxAlive, alive.length);
     }
     if (fails) throw new LaunchError('not-launched', 'the answer was lost');
-    if (!this.machines.get(machine.token)!.alive) this.#tell(machine, 'found exited');
+    if (!this.machines.get(machine.token)!.alive) this.#notifyExit(machine, 'found exited');
     return { machine, name: `m-${machine.slot}-${machine.generation}.${machine.attempt}` };
   }
 
@@ -121,7 +121,7 @@ export class MemoryLauncher implements Launcher {
 
   crash(machine: MachineRef, evidence = 'exit code 1'): void {
     this.machines.get(machine.token)!.alive = false;
-    this.#tell(machine, evidence);
+    this.#notifyExit(machine, evidence);
   }
 
   /** The launch request of the slot's running machine. */
@@ -130,7 +130,7 @@ export class MemoryLauncher implements Launcher {
       ?.request;
   }
 
-  #tell(machine: MachineRef, evidence: string): void {
+  #notifyExit(machine: MachineRef, evidence: string): void {
     for (const listener of [...this.#listeners]) listener({ machine, evidence });
   }
 }

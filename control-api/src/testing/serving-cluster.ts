@@ -6,15 +6,15 @@ import { decideCreateCluster, slotCount } from '../decisions/cluster-creation.ts
 import type { Decision } from '../decisions/decision.ts';
 import { decideLease } from '../decisions/lease.ts';
 import { decideLaunched } from '../decisions/machine-life.ts';
-import type { RedeploymentAsk } from '../decisions/redeployment.ts';
+import type { RedeploymentInput } from '../decisions/redeployment.ts';
 
 export const t0 = 1_000_000;
 
 /** Input for `commandsFor`: the launcher does not model the network, and the API's address is unknown. */
-export const surroundings = { controlApiHosts: [], modelsNetwork: false };
+export const networkContext = { controlApiHosts: [], modelsNetwork: false };
 
 /** A request by the leader of `serving()` to replace a silent follower. */
-export const silentFollower: RedeploymentAsk = {
+export const silentFollower: RedeploymentInput = {
   slot: 'bootstrap-3',
   generation: 1,
   term: 5,

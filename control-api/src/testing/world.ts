@@ -21,7 +21,7 @@ export async function createWorld(seed = 1, options: Partial<ControlApiOptions> 
   const virtual = createVirtualHost(seed);
   const store = new MemoryStore();
   const launcher = new MemoryLauncher();
-  const troubles: string[] = [];
+  const errors: string[] = [];
   const start = async (): Promise<ControlApi> => {
     const api = await createControlApi(
       { host: virtual.host, store, journal: store, launcher },
@@ -31,7 +31,7 @@ export async function createWorld(seed = 1, options: Partial<ControlApiOptions> 
         version: '1.2.3',
         baseUrl: () => 'http://10.9.9.9',
         masterSecret: new Uint8Array(32).fill(7),
-        onError: (message) => troubles.push(message),
+        onError: (message) => errors.push(message),
         ...options,
       },
     );
@@ -42,7 +42,7 @@ export async function createWorld(seed = 1, options: Partial<ControlApiOptions> 
     ...virtual,
     store,
     launcher,
-    troubles,
+    errors,
     api: await start(),
     /** Sends a request and returns the raw Response. */
     async request(method: string, path: string, options: { token?: string; body?: string } = {}) {
@@ -78,9 +78,9 @@ export async function createWorld(seed = 1, options: Partial<ControlApiOptions> 
       world.api = await start();
     },
     /** Waits for a running machine in the slot and returns a fake agent for it. */
-    async agent(slot: string): Promise<PretendedAgent> {
+    async agent(slot: string): Promise<FakeAgent> {
       await virtual.until(() => launcher.living(slot) !== undefined);
-      return new PretendedAgent(world, launcher.living(slot)!);
+      return new FakeAgent(world, launcher.living(slot)!);
     },
     async nodes(cluster: string) {
       return world.client(viewerToken).listNodes({ params: { cluster } });
@@ -102,7 +102,7 @@ export async function createWorld(seed = 1, options: Partial<ControlApiOptions> 
 
 export type World = Awaited<ReturnType<typeof createWorld>>;
 
-export class PretendedAgent {
+export class FakeAgent {
   readonly launched: LaunchRequest;
   readonly client: ApiClient;
   readonly token: string;

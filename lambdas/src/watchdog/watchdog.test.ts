@@ -64,7 +64,7 @@ describe('the watchdog', () => {
     expect(world.launcher.living('bootstrap-2')?.config.generation).toBe(2);
     // Nodes cannot report to the watchdog, so it must not replace them for being silent.
     expect(world.launcher.living('bootstrap-1')?.config.generation).toBe(1);
-    expect(world.launcher.mostAlive).toBe(1);
+    expect(world.launcher.maxAlive).toBe(1);
   });
 
   it('replaces nothing in a healthy cluster over several runs', async () => {

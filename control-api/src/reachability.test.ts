@@ -1,32 +1,32 @@
 import type { Report } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from './cluster-record.ts';
-import { Hearing } from './hearing.ts';
 import { Liveness } from './liveness.ts';
+import { Reachability } from './reachability.ts';
 import { serving } from './testing/serving-cluster.ts';
 
 const tickMs = 250;
 
-/** Ticks from 0 to `untilMs` with reports at `reportsMs`. `absentMs` holds the start and end of a stall. */
-function listening(
+/** Ticks from 0 to `untilMs` with reports at `reportsMs`. `stallMs` holds the start and end of a stall. */
+function simulate(
   record: ClusterRecord,
   reportsMs: readonly number[],
   untilMs: number,
-  absentMs: readonly number[] = [],
+  stallMs: readonly number[] = [],
 ) {
   const liveness = new Liveness();
-  const hearing = new Hearing(liveness, tickMs);
-  hearing.start(0);
-  let last = hearing.of(record, 0);
+  const reachability = new Reachability(liveness, tickMs);
+  reachability.start(0);
+  let last = reachability.of(record, 0);
   const due = [...reportsMs];
   for (let now = tickMs; now <= untilMs; now += tickMs) {
-    if (absentMs.length > 0 && now > absentMs[0]! && now < absentMs[1]!) continue;
+    if (stallMs.length > 0 && now > stallMs[0]! && now < stallMs[1]!) continue;
     while (due[0] !== undefined && due[0] <= now) {
       const machine = { slot: 'peer-1' as const, generation: 1 };
       liveness.record('u', { machine, events: [] as Report['events'] } as Report, due.shift()!);
     }
-    hearing.tick(now);
-    last = hearing.of(record, now);
+    reachability.tick(now);
+    last = reachability.of(record, now);
   }
   return last;
 }
@@ -49,15 +49,15 @@ describe('silence counts from', () => {
       25_000,
     ],
     ['the end of a stall', everySecond(0, 30_000), 30_000, [10_000, 20_000], 20_000, 20_000],
-  ])('%s', (_, reportsMs, untilMs, absentMs, sinceMs, silenceSinceMs) => {
-    expect(listening(serving(), reportsMs, untilMs, absentMs)).toEqual({ sinceMs, silenceSinceMs });
+  ])('%s', (_, reportsMs, untilMs, stallMs, sinceMs, silenceSinceMs) => {
+    expect(simulate(serving(), reportsMs, untilMs, stallMs)).toEqual({ sinceMs, silenceSinceMs });
   });
 
   it('the end of a stall, even before the next tick', () => {
-    const hearing = new Hearing(new Liveness(), tickMs);
-    hearing.start(0);
-    hearing.tick(tickMs);
-    expect(hearing.of(serving(), 20_000).sinceMs).toBe(20_000);
+    const reachability = new Reachability(new Liveness(), tickMs);
+    reachability.start(0);
+    reachability.tick(tickMs);
+    expect(reachability.of(serving(), 20_000).sinceMs).toBe(20_000);
   });
 
   it('startup, if the only machine stops reporting', () => {
@@ -65,6 +65,6 @@ describe('silence counts from', () => {
     for (const [key, machine] of [...record.machines]) {
       if (machine.slot !== 'bootstrap-1') record.apply({ table: 'machines', id: key, value: undefined });
     }
-    expect(listening(record, everySecond(0, 10_000), 30_000).silenceSinceMs).toBe(0);
+    expect(simulate(record, everySecond(0, 10_000), 30_000).silenceSinceMs).toBe(0);
   });
 });

@@ -52,7 +52,7 @@ export function reached(
 }
 
 /** Clears the milestones of a failed launch attempt. */
-export function tryingAgain(row: RedeploymentRow): RedeploymentRow {
+export function resetForRetry(row: RedeploymentRow): RedeploymentRow {
   const { launchingMs: _, launchedMs: _1, bootedMs: _2, joinedMs: _3, ...times } = row.times;
   return withTimes({ ...row, attempts: row.attempts + 1 }, times);
 }

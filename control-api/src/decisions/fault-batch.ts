@@ -7,7 +7,7 @@ import {
   type ClusterState,
   currentMachine,
   type DecidedEvent,
-  mostChanges,
+  maxChanges,
   put,
   remove,
 } from './decision.ts';
@@ -22,14 +22,14 @@ import {
 } from './rows.ts';
 
 /** Collects the changes and events of one commit. The last change to a row wins. */
-export class Strikes {
+export class FaultBatch {
   readonly #state: ClusterState;
   readonly #reportedTerm: number;
   readonly #now: number;
   readonly #changes = new Map<string, Change>();
   readonly events: DecidedEvent[] = [];
 
-  /** For `reportedTerm`, see `RedeploymentRequest`. */
+  /** For `reportedTerm`, see `RedeploymentInput`. */
   constructor(state: ClusterState, reportedTerm: number, now: number) {
     this.#state = state;
     this.#reportedTerm = reportedTerm;
@@ -49,7 +49,7 @@ export class Strikes {
   }
 
   get isFull(): boolean {
-    return this.#changes.size >= mostChanges;
+    return this.#changes.size >= maxChanges;
   }
 
   add(changes: readonly Change[]): void {
@@ -57,32 +57,35 @@ export class Strikes {
   }
 
   /** Applies the fault to the machines in `row.left` until the batch is full, and stores the remainder. */
-  strike(row: FaultRow): void {
+  applyFault(row: FaultRow): void {
     this.add([put.fault(row)]);
-    let struck = 0;
+    let applied = 0;
     for (const machine of row.left ?? []) {
-      const { changes, events } = this.#blow(row, machine);
+      const { changes, events } = this.#changesFor(row, machine);
       const fresh = changes.filter((change) => !this.#changes.has(nameOf(change))).length;
-      if (this.#changes.size + fresh > mostChanges) break;
+      if (this.#changes.size + fresh > maxChanges) break;
       this.add(changes);
       this.events.push(...events);
-      struck += 1;
+      applied += 1;
     }
     const { left: _, ...done } = row;
-    const left = row.left?.slice(struck) ?? [];
+    const left = row.left?.slice(applied) ?? [];
     this.add([put.fault(left.length === 0 ? done : { ...done, left })]);
   }
 
-  #blow(row: FaultRow, machine: Attempt): { changes: readonly Change[]; events: readonly DecidedEvent[] } {
+  #changesFor(
+    row: FaultRow,
+    machine: Attempt,
+  ): { changes: readonly Change[]; events: readonly DecidedEvent[] } {
     const { fault } = row;
     const ends = row.state !== 'active';
     if (fault.kind === 'pause') {
-      if (ends ? !isPresent(this.#state, machine) : !canBeStruck(this.#state, machine)) return nothing;
+      if (ends ? !isPresent(this.#state, machine) : !isRunning(this.#state, machine)) return nothing;
       const [kind, instead] = ends ? (['resume', 'pause'] as const) : (['pause', 'resume'] as const);
       const changes = [this.#effect(kind, machine), ...withdrawn(this.#state, instead, machine)];
       return { changes, events: [] };
     }
-    const kills = canBeStruck(this.#state, machine);
+    const kills = isRunning(this.#state, machine);
     if (fault.kind === 'crash') {
       const power = fault.power === true ? { power: true as const } : {};
       return kills ? { changes: [this.#effect('kill', machine, power)], events: [] } : nothing;
@@ -118,14 +121,14 @@ export class Strikes {
 const nothing = { changes: [], events: [] };
 
 /** The current machines of `slots` that can be killed or paused. */
-export function strikable(state: ClusterState, slots: readonly string[]): readonly MachineRow[] {
+export function runningMachines(state: ClusterState, slots: readonly string[]): readonly MachineRow[] {
   return slots
     .map((slot) => currentMachine(state, state.slots.get(slot)!))
-    .filter((machine) => canBeStruck(state, machine));
+    .filter((machine) => isRunning(state, machine));
 }
 
 /** Whether the machine is current in its slot, has been launched, and is not known to be dead. */
-function canBeStruck(state: ClusterState, { slot, generation, attempt }: Attempt): boolean {
+function isRunning(state: ClusterState, { slot, generation, attempt }: Attempt): boolean {
   if (state.slots.get(slot)?.generation !== generation) return false;
   const machine = state.machines.get(machineKey(slot, generation));
   if (machine === undefined || machine.attempt !== attempt) return false;

@@ -9,20 +9,20 @@ import type { ClusterRecord } from './cluster-record.ts';
 import type { Liveness } from './liveness.ts';
 
 /** A tick that is delayed by more than this means that the process was stalled. */
-const absentMs = 1_000;
+const stallMs = 1_000;
 /** Max delay before an agent retries a failed report. */
-const longestRetryMs = 1_000;
+const maxRetryMs = 1_000;
 /** One interval for the long poll, and one as a margin for the next report. */
 const lateIntervals = 2;
 
-interface Heard {
+interface Contact {
   /** Time of the latest report from any machine of the cluster. */
   readonly atMs: number;
   /** Start of the current period without a long gap between reports. */
   readonly sinceMs: number;
 }
 
-export interface Listening {
+export interface ReachablePeriod {
   /** The control API has been reachable since this time. */
   readonly sinceMs: number;
   /** Silence counts from this time. It equals `now` while the control API seems to be cut off. */
@@ -30,14 +30,14 @@ export interface Listening {
 }
 
 /** The longest expected gap between two reports of a healthy machine. */
-export function latenessMs({ about }: Pick<ClusterRecord, 'about'>): number {
-  return lateIntervals * Math.max(about.spec.reportIntervalMs, longestRetryMs);
+export function maxReportGapMs({ about }: Pick<ClusterRecord, 'about'>): number {
+  return lateIntervals * Math.max(about.spec.reportIntervalMs, maxRetryMs);
 }
 
-export class Hearing {
+export class Reachability {
   readonly #liveness: Liveness;
   readonly #tickMs: number;
-  readonly #heard = new WeakMap<ClusterRecord, Heard>();
+  readonly #contact = new WeakMap<ClusterRecord, Contact>();
   #startedMs = 0;
   #tickedMs = 0;
 
@@ -53,36 +53,36 @@ export class Hearing {
   }
 
   tick(now: number): void {
-    this.#noticeStandstill(now);
+    this.#detectStall(now);
     this.#tickedMs = now;
   }
 
   /** Call this on every tick, and again after an `await`, during which the process may have stalled. */
-  of(record: ClusterRecord, now: number): Listening {
-    this.#noticeStandstill(now);
-    const { atMs, sinceMs } = this.#hear(record);
+  of(record: ClusterRecord, now: number): ReachablePeriod {
+    this.#detectStall(now);
+    const { atMs, sinceMs } = this.#updateContact(record);
     const quietMs = now - atMs;
-    const hearsNobody = quietMs > latenessMs(record) && quietMs < record.about.spec.orphanMs;
-    return { sinceMs, silenceSinceMs: hearsNobody && areSeveral(record) ? now : sinceMs };
+    const seemsCutOff = quietMs > maxReportGapMs(record) && quietMs < record.about.spec.orphanMs;
+    return { sinceMs, silenceSinceMs: seemsCutOff && hasSeveralMachines(record) ? now : sinceMs };
   }
 
-  #noticeStandstill(now: number): void {
-    if (now - this.#tickedMs > this.#tickMs + absentMs) this.#startedMs = now;
+  #detectStall(now: number): void {
+    if (now - this.#tickedMs > this.#tickMs + stallMs) this.#startedMs = now;
   }
 
-  #hear(record: ClusterRecord): Heard {
-    const known = this.#heard.get(record);
+  #updateContact(record: ClusterRecord): Contact {
+    const known = this.#contact.get(record);
     const before = known === undefined || known.atMs < this.#startedMs ? this.#startedMs : known.atMs;
     const newestMs = Math.max(before, this.#liveness.newestMs(record.uid));
-    const begins = newestMs - before > latenessMs(record) ? newestMs : this.#startedMs;
-    const heard = { atMs: newestMs, sinceMs: Math.max(begins, known?.sinceMs ?? 0) };
-    this.#heard.set(record, heard);
-    return heard;
+    const begins = newestMs - before > maxReportGapMs(record) ? newestMs : this.#startedMs;
+    const contact = { atMs: newestMs, sinceMs: Math.max(begins, known?.sinceMs ?? 0) };
+    this.#contact.set(record, contact);
+    return contact;
   }
 }
 
 /** With only one machine, silence does not show which side is cut off. */
-function areSeveral({ machines }: ClusterRecord): boolean {
+function hasSeveralMachines({ machines }: ClusterRecord): boolean {
   let joined = 0;
   for (const { tokenSha256, gone } of machines.values()) {
     if (tokenSha256 !== undefined && !gone) joined += 1;
