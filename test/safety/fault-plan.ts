@@ -1,30 +1,30 @@
-/** Faults by seed: what goes wrong with a cluster, when, and for how long. */
+/** Generates a random schedule of faults from a seed. */
 import { controlApiNode } from '@skep/contract';
 import { type ClusterFault, type ClusterWorld, leaderNode, RandomStream } from '@skep/sim';
 import type { Operator } from './operator.ts';
 
-/** One thing that goes wrong, `atMs` after the cluster first served: a fault, or what makes several of it. */
+/** A fault or script that starts `atMs` after the cluster is first ready. */
 export interface PlannedFault {
   readonly atMs: number;
-  /** Longest that it lasts; 0 for what is done at once. */
+  /** Max duration, or 0 for an instant fault. */
   readonly forMs: number;
-  readonly what: ClusterFault | Course;
+  readonly what: ClusterFault | FaultScript;
 }
 
-/** A course of events that a single fault cannot make: it watches for its moment. */
-export interface Course {
+/** A sequence of faults and operator actions that can react to the state of the cluster. */
+export interface FaultScript {
   readonly name: string;
   readonly begin: (world: ClusterWorld, operator: Operator) => void;
 }
 
 export interface FaultPlan {
-  /** In the order of time. */
+  /** Sorted by start time. */
   readonly faults: readonly PlannedFault[];
   readonly endMs: number;
 }
 
 const longestWindowMs = 40_000;
-/** How often each is drawn, relative to the others. */
+/** The fault generators, with their relative probabilities. */
 const kinds: readonly (readonly [weight: number, draw: Draw])[] = [
   [14, drawCrash],
   [7, drawCrashOfMany],
@@ -40,7 +40,7 @@ const kinds: readonly (readonly [weight: number, draw: Draw])[] = [
   [6, drawLauncherOutage],
   [10, drawReboot],
   [5, drawRestart],
-  [12, drawDeafLeader],
+  [12, drawLostResponses],
   [20, drawTwoLeaders],
   [14, drawRebootAfterVote],
   [8, drawCrashLoop],
@@ -49,7 +49,7 @@ const kinds: readonly (readonly [weight: number, draw: Draw])[] = [
   [12, drawResize],
   [6, drawRedeploy],
   [6, drawHold],
-  [9, drawAnew],
+  [9, drawRecreate],
   [6, drawSecondControl],
 ];
 const totalWeight = kinds.reduce((total, [weight]) => total + weight, 0);
@@ -57,7 +57,7 @@ const totalWeight = kinds.reduce((total, [weight]) => total + weight, 0);
 type Drawn = readonly Omit<PlannedFault, 'atMs'>[] | readonly PlannedFault[];
 type Draw = (random: RandomStream, slots: readonly string[]) => Drawn;
 
-/** The same plan for the same seed and slots. */
+/** Returns the same plan for the same seed and slots. */
 export function planFaults(seed: number | string, slots: readonly string[]): FaultPlan {
   const random = new RandomStream(seed, 'faults');
   const windowMs = random.between(5_000, longestWindowMs);
@@ -73,13 +73,13 @@ export function planFaults(seed: number | string, slots: readonly string[]): Fau
   return { faults, endMs: Math.max(...faults.map(({ atMs, forMs }) => atMs + forMs)) };
 }
 
-/** Has the world do what the plan says, from now on. */
+/** Schedules the plan's faults, relative to the current time. */
 export function schedule(world: ClusterWorld, operator: Operator, plan: FaultPlan): void {
   for (const { atMs, what } of plan.faults) {
     world.in(atMs, () => {
       if ('kind' in what) world.inject(what);
       else {
-        world.tell(`COURSE ${what.name}`);
+        world.log(`SCRIPT ${what.name}`);
         what.begin(world, operator);
       }
     });
@@ -95,21 +95,21 @@ function drawKind(random: RandomStream): Draw {
   return draw;
 }
 
-const atOnce = (fault: ClusterFault): Drawn => [{ forMs: 0, what: fault }];
-const lasting = (fault: ClusterFault & { readonly forMs: number }): Drawn => [
+const instant = (fault: ClusterFault): Drawn => [{ forMs: 0, what: fault }];
+const timed = (fault: ClusterFault & { readonly forMs: number }): Drawn => [
   { forMs: fault.forMs, what: fault },
 ];
 
 function drawCrash(random: RandomStream, slots: readonly string[]): Drawn {
-  return atOnce({ kind: 'crash', nodes: [drawSlot(random, slots)], power: random.chance(0.3) });
+  return instant({ kind: 'crash', nodes: [drawSlot(random, slots)], power: random.chance(0.3) });
 }
 
 function drawCrashOfMany(random: RandomStream, slots: readonly string[]): Drawn {
-  return atOnce({ kind: 'crash', nodes: [...someOf(random, slots, 2)], power: random.chance(0.2) });
+  return instant({ kind: 'crash', nodes: [...someOf(random, slots, 2)], power: random.chance(0.2) });
 }
 
 function drawPause(random: RandomStream, slots: readonly string[]): Drawn {
-  return lasting({
+  return timed({
     kind: 'pause',
     nodes: [drawSlot(random, slots)],
     forMs: duration(random, 1_000, 60_000),
@@ -117,10 +117,10 @@ function drawPause(random: RandomStream, slots: readonly string[]): Drawn {
 }
 
 function drawControlPause(random: RandomStream): Drawn {
-  return lasting({ kind: 'pause', nodes: [controlApiNode], forMs: duration(random, 1_000, 40_000) });
+  return timed({ kind: 'pause', nodes: [controlApiNode], forMs: duration(random, 1_000, 40_000) });
 }
 
-/** Half of the time it comes back on a machine whose wall clock is far off. */
+/** In half of the cases, the control API restarts with a wall clock that is wrong by up to an hour. */
 function drawControlCrash(random: RandomStream): Drawn {
   const crash: ClusterFault = { kind: 'crash', nodes: [controlApiNode] };
   const skewMs = random.between(-3_600_000, 3_600_000);
@@ -131,7 +131,7 @@ function drawControlCrash(random: RandomStream): Drawn {
 
 function drawPartition(random: RandomStream, slots: readonly string[]): Drawn {
   const nodes = drawGroup(random, slots);
-  return lasting({
+  return timed({
     kind: 'partition',
     nodes,
     ...(random.chance(0.5) ? {} : { from: slots.filter((slot) => !nodes.includes(slot)) }),
@@ -140,7 +140,7 @@ function drawPartition(random: RandomStream, slots: readonly string[]): Drawn {
   });
 }
 
-/** A cut that comes and goes. */
+/** A partition that repeatedly starts and heals. */
 function drawFlapping(random: RandomStream, slots: readonly string[]): Drawn {
   const nodes = drawGroup(random, slots);
   const way = drawWay(random);
@@ -154,7 +154,7 @@ function drawFlapping(random: RandomStream, slots: readonly string[]): Drawn {
   return flaps;
 }
 
-/** Slow, lossy or narrow paths and links. */
+/** Adds loss, delay, a bandwidth limit, or duplication and reordering. */
 function drawDegraded(random: RandomStream, slots: readonly string[]): Drawn {
   const worse = [
     { lossRate: random.between(0.02, 0.3) },
@@ -163,11 +163,11 @@ function drawDegraded(random: RandomStream, slots: readonly string[]): Drawn {
     { duplicateRate: 0.1, reorderRate: 0.2 },
   ][Math.floor(random.float() * 4)]!;
   const forMs = duration(random, 2_000, 40_000);
-  return lasting({ kind: 'degrade', nodes: drawGroup(random, slots), forMs, ...worse });
+  return timed({ kind: 'degrade', nodes: drawGroup(random, slots), forMs, ...worse });
 }
 
 function drawClock(random: RandomStream, slots: readonly string[]): Drawn {
-  return lasting({
+  return timed({
     kind: 'clock',
     nodes: [drawSlot(random, slots)],
     skewMs: random.between(-1, 1) * duration(random, 1_000, 86_400_000),
@@ -180,26 +180,26 @@ function drawDisk(random: RandomStream, slots: readonly string[]): Drawn {
     Math.floor(random.float() * 4)
   ]!;
   const forMs = duration(random, 1_000, 30_000);
-  return lasting({ kind: 'disk', nodes: drawGroup(random, slots), forMs, ...worse });
+  return timed({ kind: 'disk', nodes: drawGroup(random, slots), forMs, ...worse });
 }
 
 function drawStoreOutage(random: RandomStream): Drawn {
   const way = random.chance(0.5) ? 'fail' : 'hang';
-  return lasting({ kind: 'store-outage', way, forMs: duration(random, 500, 20_000) });
+  return timed({ kind: 'store-outage', way, forMs: duration(random, 500, 20_000) });
 }
 
-/** Of use only while something is launched: so something dies. */
+/** Also crashes a node, so that the launcher has work to do during the outage. */
 function drawLauncherOutage(random: RandomStream, slots: readonly string[]): Drawn {
   const way = (['fail', 'unknown', 'late'] as const)[Math.floor(random.float() * 3)]!;
   return [
-    ...lasting({ kind: 'launcher-outage', way, forMs: duration(random, 2_000, 30_000) }),
+    ...timed({ kind: 'launcher-outage', way, forMs: duration(random, 2_000, 30_000) }),
     ...drawCrash(random, slots),
   ];
 }
 
-/** A zombie that nobody can stop: it ends itself when it is told that it is over, or goes on until it is followed. */
+/** The runner reports a machine as terminated, but it keeps running. See `Fleet.stray`. */
 function drawStray(random: RandomStream, slots: readonly string[]): Drawn {
-  return lasting({ kind: 'stray', nodes: [drawSlot(random, slots)], forMs: duration(random, 1_000, 60_000) });
+  return timed({ kind: 'stray', nodes: [drawSlot(random, slots)], forMs: duration(random, 1_000, 60_000) });
 }
 
 function drawReboot(random: RandomStream, slots: readonly string[]): Drawn {
@@ -211,23 +211,25 @@ function drawReboot(random: RandomStream, slots: readonly string[]): Drawn {
 
 function drawRestart(random: RandomStream, slots: readonly string[]): Drawn {
   const disk = random.chance(0.7) ? 'lose' : 'keep';
-  return atOnce({ kind: 'restart', nodes: [drawSlot(random, slots)], disk });
+  return instant({ kind: 'restart', nodes: [drawSlot(random, slots)], disk });
 }
 
-/** A slot dies, and the leader that has it redeployed does not hear that it was: it asks again and again. */
-function drawDeafLeader(random: RandomStream, slots: readonly string[]): Drawn {
+/** A node crashes. The leader does not receive the responses to its redeployment requests, so it retries. */
+function drawLostResponses(random: RandomStream, slots: readonly string[]): Drawn {
   const victim = oneOf(random, slots);
   const forMs = duration(random, 1_000, 15_000);
   const begin = (world: ClusterWorld, operator: Operator) => {
     operator.onceReplaced(victim, () => world.inject({ kind: 'lost-answers', nodes: [leaderNode], forMs }));
     world.inject({ kind: 'crash', nodes: [victim] });
   };
-  return [{ forMs: 20_000, what: { name: `${victim} dies under a leader that will be deaf`, begin } }];
+  return [
+    { forMs: 20_000, what: { name: `${victim} crashes, then responses to the leader are lost`, begin } },
+  ];
 }
 
 /**
- * The leader loses sight of the ring and the ring of it, for long enough to elect another, while both see the
- * control API: for a moment two believe that they lead, and a slot's death gives both something to ask for.
+ * Partitions the leader from the ring until the ring elects another. Both can reach the control API, and both
+ * briefly act as leader. A node then crashes, so that both have a reason to request a redeployment.
  */
 function drawTwoLeaders(random: RandomStream, slots: readonly string[]): Drawn {
   const victim = oneOf(random, slots);
@@ -244,7 +246,7 @@ function drawTwoLeaders(random: RandomStream, slots: readonly string[]): Drawn {
   return [{ forMs: Math.max(forMs, deathMs), what: { name: `two leaders, and ${victim} dies`, begin } }];
 }
 
-/** The leader dies, and who votes for the next one goes down with the vote just written, and comes back soon. */
+/** The leader crashes. Each voter reboots right after it writes its vote for the next leader. */
 function drawRebootAfterVote(random: RandomStream, slots: readonly string[]): Drawn {
   const downMs = duration(random, 10, 300);
   const begin = (world: ClusterWorld) => {
@@ -258,7 +260,7 @@ function drawRebootAfterVote(random: RandomStream, slots: readonly string[]): Dr
   ];
 }
 
-/** A slot whose machines die again and again, as a bad disk or a bad image make them. */
+/** A slot's machines crash repeatedly, as they would with a bad disk or image. */
 function drawCrashLoop(random: RandomStream, slots: readonly string[]): Drawn {
   const nodes = [oneOf(random, slots)];
   const everyMs = random.between(3_000, 8_000);
@@ -270,7 +272,7 @@ function drawCrashLoop(random: RandomStream, slots: readonly string[]): Drawn {
   }));
 }
 
-/** Leaders go in good order one after the other, told by their hosts, or because an operator wants others. */
+/** Up to three leaders in a row stop gracefully, because of SIGTERM or an operator's redeployment. */
 function drawHandover(random: RandomStream): Drawn {
   const everyMs = duration(random, 500, 6_000);
   const times = 1 + Math.floor(random.float() * 3);
@@ -278,26 +280,23 @@ function drawHandover(random: RandomStream): Drawn {
     const what: PlannedFault['what'] = random.chance(0.6)
       ? { kind: 'terminate', nodes: [leaderNode] }
       : {
-          name: 'an operator has the leader redeployed',
+          name: 'an operator redeploys the leader',
           begin: (world, operator) => operator.redeploy(world.leader ?? world.slots[0] ?? ''),
         };
     return { atMs: index * everyMs, forMs: 0, what };
   });
 }
 
-const ringSizes: readonly [least: number, most: number] = [2, 6];
+const ringSizes: readonly [min: number, max: number] = [2, 6];
 
-/** The ring is to have another size, at times at the very moment at which one of it was replaced, and soon another. */
+/** Resizes the ring once or twice. The first resize may start just as a member is replaced. */
 function drawResize(random: RandomStream, slots: readonly string[]): Drawn {
-  const [least, most] = ringSizes;
+  const [min, max] = ringSizes;
   const ring = ringOf(slots);
   const victim = random.chance(0.6) ? oneOf(random, ring) : undefined;
   const leaves = random.chance(0.5) ? oneOf(random, ring) : undefined;
   const sizes = Array.from({ length: random.chance(0.4) ? 2 : 1 }, () =>
-    Math.min(
-      most,
-      Math.max(least, ring.length + (random.chance(0.6) ? -1 : 1) * (random.chance(0.7) ? 1 : 2)),
-    ),
+    Math.min(max, Math.max(min, ring.length + (random.chance(0.6) ? -1 : 1) * (random.chance(0.7) ? 1 : 2))),
   );
   const pauseMs = duration(random, 200, 8_000);
   const begin = (world: ClusterWorld, operator: Operator) => {
@@ -312,17 +311,17 @@ function drawResize(random: RandomStream, slots: readonly string[]): Drawn {
   };
   const after = victim === undefined ? '' : `, once ${victim} is replaced`;
   return [
-    { forMs: 15_000, what: { name: `the ring is to have ${sizes.join(', then ')} slots${after}`, begin } },
+    { forMs: 15_000, what: { name: `resize the ring to ${sizes.join(', then ')} slots${after}`, begin } },
   ];
 }
 
 function drawRedeploy(random: RandomStream, slots: readonly string[]): Drawn {
   const slot = oneOf(random, slots);
   const begin = (_: ClusterWorld, operator: Operator) => operator.redeploy(slot);
-  return [{ forMs: 0, what: { name: `an operator has ${slot} redeployed`, begin } }];
+  return [{ forMs: 0, what: { name: `an operator redeploys ${slot}`, begin } }];
 }
 
-/** A slot dies, its redeployment is given up at once or on its way, and later it is filled after all. */
+/** A node crashes. The operator cancels its redeployment, waits, and then redeploys the slot. */
 function drawHold(random: RandomStream, slots: readonly string[]): Drawn {
   const slot = oneOf(random, slots);
   const afterMs = random.chance(0.4) ? 0 : duration(random, 20, 4_000);
@@ -331,16 +330,15 @@ function drawHold(random: RandomStream, slots: readonly string[]): Drawn {
     operator.onceReplaced(slot, () => world.in(afterMs, () => operator.hold(slot, forMs)));
     world.inject({ kind: 'crash', nodes: [slot] });
   };
-  const name = `the redeployment of ${slot} is given up after ${afterMs} ms, for ${forMs} ms`;
+  const name = `cancel the redeployment of ${slot} after ${afterMs} ms, and keep the slot empty for ${forMs} ms`;
   return [{ forMs: 15_000, what: { name, begin } }];
 }
 
 /**
- * The cluster is deleted, and one of the same name made at once, of another size. Some machines of the first were out
- * of the runner's reach: they live on until they hear that they are over, where nobody has their address, and know the
- * names and addresses of all.
+ * Deletes the cluster and creates another with the same name and a random size. Some old machines keep
+ * running as strays. They use the same slot names as the new cluster and may contact its addresses.
  */
-function drawAnew(random: RandomStream, slots: readonly string[]): Drawn {
+function drawRecreate(random: RandomStream, slots: readonly string[]): Drawn {
   const strays = someOf(random, slots, 1);
   const cutMs = duration(random, 2_000, 30_000);
   const deletedMs = random.between(0, 3_000);
@@ -348,13 +346,16 @@ function drawAnew(random: RandomStream, slots: readonly string[]): Drawn {
   const peers = Math.floor(random.float() * 3);
   const begin = (world: ClusterWorld, operator: Operator) => {
     world.inject({ kind: 'stray', nodes: strays, forMs: cutMs });
-    world.in(deletedMs, () => operator.anew({ ...world.asked, bootstrap, peers }));
+    world.in(deletedMs, () => operator.recreate({ ...world.requestedSpec, bootstrap, peers }));
   };
-  const name = `a new cluster of the name, of ${bootstrap} and ${peers}, beside ${strays.join()} of the old one`;
+  const name = `recreate the cluster with ${bootstrap} bootstrap nodes and ${peers} peers, leaving strays ${strays.join()}`;
   return [{ forMs: Math.max(cutMs, 15_000), what: { name, begin } }];
 }
 
-/** Two processes of the control API on one store: something dies for both of them to see, and one is asked to grow the ring. */
+/**
+ * Two control API processes share the store while a node crashes. The second may also be asked to grow the
+ * ring.
+ */
 function drawSecondControl(random: RandomStream, slots: readonly string[]): Drawn {
   const forMs = duration(random, 3_000, 20_000);
   const deathMs = random.between(500, 3_000);
@@ -389,14 +390,14 @@ function oneOf(random: RandomStream, slots: readonly string[]): string {
   return slots[Math.floor(random.float() * slots.length)]!;
 }
 
-/** At least `least` of them, seldom all. */
-function someOf(random: RandomStream, slots: readonly string[], least: number): string[] {
+/** Picks at least `min` slots. Small groups are more likely than large ones. */
+function someOf(random: RandomStream, slots: readonly string[], min: number): string[] {
   const left = [...slots];
-  const count = least + Math.floor(random.float() ** 2 * (left.length - least));
+  const count = min + Math.floor(random.float() ** 2 * (left.length - min));
   return Array.from({ length: count }, () => left.splice(Math.floor(random.float() * left.length), 1)[0]!);
 }
 
-/** Log-uniform, in whole ms: short ones are as interesting as long ones. */
-function duration(random: RandomStream, least: number, most: number): number {
-  return Math.round(least * (most / least) ** random.float());
+/** Returns a log-uniform integer, so that each order of magnitude is tested equally often. */
+function duration(random: RandomStream, min: number, max: number): number {
+  return Math.round(min * (max / min) ** random.float());
 }

@@ -1,9 +1,9 @@
 import { fromHex, toHex } from '@skep/p2p-core/bytes';
 import type { Compute } from '@skep/p2p-core/host';
-import { headBytes, keyNameBytes, leader, tagBytes, textOf } from '../../sim/src/cluster/ring-datagrams.ts';
+import { headerBytes, keyNameBytes, leader, tagBytes, textOf } from '../../sim/src/cluster/ring-datagrams.ts';
 
 const suspicion = /l(\d+:[a-z]+-\d+)(i\d+e)(i\d+e)i1e\d+:[a-z]+-\d+i\d+ei\d+ee/g;
-/** Of `STANDINGS`. */
+/** The wire value for a dead member: an index into the ring's `STANDINGS`. */
 const provenDead = 3;
 
 /** Changes datagrams and signs them again. */
@@ -19,31 +19,31 @@ export class Forger {
   }
 
   withLease(datagram: Uint8Array, leaseMs: number): Uint8Array {
-    return this.#bent(datagram, (text) =>
+    return this.#rewritten(datagram, (text) =>
       text.replace(
         leader,
-        (shown, ...[, , , , left]) => `${shown.slice(0, -`i${left}ee`.length)}i${leaseMs}ee`,
+        (claim, ...[, , , , left]) => `${claim.slice(0, -`i${left}ee`.length)}i${leaseMs}ee`,
       ),
     );
   }
 
-  /** Whoever is said to be suspected is said to be dead. */
+  /** Turns every suspicion in the datagram into a confirmed death. */
   withDeaths(datagram: Uint8Array): Uint8Array {
-    return this.#bent(datagram, (text) => text.replace(suspicion, `l$1$2$3i${provenDead}ee`));
+    return this.#rewritten(datagram, (text) => text.replace(suspicion, `l$1$2$3i${provenDead}ee`));
   }
 
-  #bent(datagram: Uint8Array, bend: (text: string) => string): Uint8Array {
+  #rewritten(datagram: Uint8Array, rewrite: (text: string) => string): Uint8Array {
     const text = textOf(datagram);
-    const bent = bend(text);
-    if (bent === text) return datagram;
+    const rewritten = rewrite(text);
+    if (rewritten === text) return datagram;
     const name = datagram.subarray(0, keyNameBytes);
     const key = this.#keyOf(toHex(name));
     if (key === undefined) return datagram;
-    const body = new TextEncoder().encode(bent);
-    const forged = new Uint8Array(headBytes + body.length);
+    const body = new TextEncoder().encode(rewritten);
+    const forged = new Uint8Array(headerBytes + body.length);
     forged.set(name);
     forged.set(this.#compute.hmacSha256(key, body).subarray(0, tagBytes), keyNameBytes);
-    forged.set(body, headBytes);
+    forged.set(body, headerBytes);
     return forged;
   }
 

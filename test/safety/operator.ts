@@ -1,23 +1,23 @@
 /**
- * Whoever operates a cluster, from a machine of its own that no fault reaches: wants it of another size, or a node
- * anew, or holds a redeployment back for a while, or has all of it deleted and made anew under the same name. It looks
- * at what there is, asks for the next step, and asks again until it has what it wants; an answer is not relied upon.
+ * A simulated operator who resizes the ring, redeploys nodes, cancels redeployments and recreates the
+ * cluster. It compares the stored state with its goals and sends requests until they match. It ignores the
+ * responses, because faults can lose them.
  */
 import { type ApiClient, ApiError, ClusterSpec, type Role, type SlotName } from '@skep/contract';
 import { HostError } from '@skep/p2p-core/host';
 import type { ClusterWorld } from '@skep/sim';
 import { sleepOn } from '../../sim/src/cluster/watched-host.ts';
 
-interface Anew {
-  /** The cluster that is to make room. */
-  readonly instead: string | undefined;
+interface Recreation {
+  /** The uid of the cluster to delete. */
+  readonly oldUid: string | undefined;
   readonly spec: Partial<ClusterSpec>;
 }
 
 interface Step {
   readonly what: string;
-  /** Missing if it is waited for. */
-  readonly ask?: () => Promise<unknown>;
+  /** Undefined if the operator only needs to wait. */
+  readonly send?: () => Promise<unknown>;
 }
 
 const everyMs = 300;
@@ -25,16 +25,16 @@ const everyMs = 300;
 export class Operator {
   readonly #world: ClusterWorld;
   readonly #onceReplaced = new Map<string, () => void>();
-  /** Slots that the ring is to have; missing if it is not to change. */
+  /** The target ring size, if a resize was requested. */
   #ringSize: number | undefined;
-  #anew: Anew | undefined;
-  /** The slot that is to go next, if there is a choice. */
+  #recreate: Recreation | undefined;
+  /** The slot to remove first when the ring shrinks. */
   #leaving: string | undefined;
-  /** Slots to redeploy: as long as they are in this generation. */
+  /** Slots to redeploy, each with the generation to replace. */
   readonly #redeploying = new Map<string, number>();
-  /** Slots whose redeployment is to be given up, and until when they are to be empty then. */
+  /** Slots whose redeployment must be cancelled. Each stays empty until `untilMs`. */
   readonly #holding = new Map<string, { readonly generation: number; readonly untilMs: number }>();
-  #works = false;
+  #isWorking = false;
 
   constructor(world: ClusterWorld) {
     this.#world = world;
@@ -52,19 +52,19 @@ export class Operator {
     this.#onceReplaced.set(slot, action);
   }
 
-  /** What it does not have yet; undefined if there is nothing. */
-  get wants(): string | undefined {
+  /** Describes the next unfinished goal, if there is one. */
+  get pendingGoal(): string | undefined {
     return this.#next()?.what;
   }
 
-  /** Wants the ring to have so many slots; `without`: the one that goes first, if one must. */
+  /** Resizes the ring. If it must shrink, the slot `without` is removed first. */
   resize(slots: number, without?: string): void {
     this.#ringSize = slots;
     this.#leaving = without;
     this.#work();
   }
 
-  /** Wants another machine in a slot, whatever is in it now. */
+  /** Replaces the slot's current machine, even if it is healthy. */
   redeploy(slot: string): void {
     const row = this.#world.ledger.slots.get(slot);
     if (row === undefined) return;
@@ -72,7 +72,7 @@ export class Operator {
     this.#work();
   }
 
-  /** Gives up the redeployment that made the present generation of a slot, and has it filled after all later. */
+  /** Cancels the slot's current redeployment, and redeploys the slot after `forMs`. */
   hold(slot: string, forMs: number): void {
     const row = this.#world.ledger.slots.get(slot);
     if (row === undefined) return;
@@ -81,17 +81,15 @@ export class Operator {
     this.#work();
   }
 
-  /** Has the nodes test where they stand, if the control API takes that now. */
+  /** Starts a self-test run. Does not retry if the request fails. */
   test(): void {
-    void this.#asked('the nodes are to test where they stand', () =>
-      this.#client.runTests({ params: this.#params }),
-    );
+    void this.#trySend('self-tests must run', () => this.#client.runTests({ params: this.#params }));
   }
 
-  /** Has the cluster deleted, and another one made under its name. */
-  anew(spec: Partial<ClusterSpec>): void {
-    if (this.#anew !== undefined) return;
-    this.#anew = { instead: this.#world.ledger.uid, spec };
+  /** Deletes the cluster and creates another with the same name. */
+  recreate(spec: Partial<ClusterSpec>): void {
+    if (this.#recreate !== undefined) return;
+    this.#recreate = { oldUid: this.#world.ledger.uid, spec };
     this.#work();
   }
 
@@ -102,23 +100,23 @@ export class Operator {
   }
 
   #next(): Step | undefined {
-    if (this.#anew !== undefined) return this.#nextAnew(this.#anew);
+    if (this.#recreate !== undefined) return this.#nextRecreation(this.#recreate);
     return this.#nextRelease() ?? this.#nextRedeployment() ?? this.#nextSize();
   }
 
-  #nextAnew({ instead, spec }: Anew): Step {
+  #nextRecreation({ oldUid, spec }: Recreation): Step {
     const { ledger } = this.#world;
     const { cluster } = this.#params;
-    const what = `${cluster} is to be made anew`;
+    const what = `${cluster} must be recreated`;
     if (ledger.slots.size === 0)
-      return { what, ask: () => this.#client.createCluster({ body: { name: cluster, ...spec } }) };
-    if (ledger.uid === instead)
-      return { what, ask: () => this.#client.deleteCluster({ params: { cluster } }) };
-    return { what, ask: async () => this.#begun(spec) };
+      return { what, send: () => this.#client.createCluster({ body: { name: cluster, ...spec } }) };
+    if (ledger.uid === oldUid)
+      return { what, send: () => this.#client.deleteCluster({ params: { cluster } }) };
+    return { what, send: async () => this.#onRecreated(spec) };
   }
 
-  #begun(spec: Partial<ClusterSpec>): void {
-    this.#anew = undefined;
+  #onRecreated(spec: Partial<ClusterSpec>): void {
+    this.#recreate = undefined;
     this.#ringSize = undefined;
     this.#leaving = undefined;
     this.#redeploying.clear();
@@ -142,11 +140,11 @@ export class Operator {
         const { id } = redeployment!;
         return {
           what,
-          ask: () => this.#client.cancelRedeployment({ params: { ...this.#params, redeployment: id } }),
+          send: () => this.#client.cancelRedeployment({ params: { ...this.#params, redeployment: id } }),
         };
       }
       if (control.adminHost.clock.now() < untilMs) return { what };
-      return { what, ask: () => this.#client.redeployNode({ params }) };
+      return { what, send: () => this.#client.redeployNode({ params }) };
     }
     return undefined;
   }
@@ -159,7 +157,7 @@ export class Operator {
         continue;
       }
       const params = { ...this.#params, slot: slot as SlotName };
-      return { what: `${slot} is to be redeployed`, ask: () => this.#client.redeployNode({ params }) };
+      return { what: `${slot} must be redeployed`, send: () => this.#client.redeployNode({ params }) };
     }
     return undefined;
   }
@@ -169,41 +167,41 @@ export class Operator {
     const size = this.#ringSize;
     if (size === undefined || ledger.slots.size === 0) return undefined;
     const present = [...ledger.slots.values()].filter(({ role, leaving }) => isRing(role) && !leaving);
-    const what = `the ring is to have ${size} slots, not ${present.length}`;
+    const what = `the ring must have ${size} slots, but has ${present.length}`;
     if (present.length < size) {
       const client = this.#world.control.secondClient ?? this.#client;
-      return { what, ask: () => client.addNode({ params: this.#params, body: { role: 'bootstrap' } }) };
+      return { what, send: () => client.addNode({ params: this.#params, body: { role: 'bootstrap' } }) };
     }
     if (present.length > size) {
       const slot = (present.find((row) => row.slot === this.#leaving) ?? present.at(-1)!).slot as SlotName;
-      return { what, ask: () => this.#client.removeNode({ params: { ...this.#params, slot } }) };
+      return { what, send: () => this.#client.removeNode({ params: { ...this.#params, slot } }) };
     }
     const moving = ledger.ring?.members.find(({ voter }) => !voter);
-    if (moving !== undefined) return { what: `${moving.slot} is on its way into the ring or out` };
+    if (moving !== undefined) return { what: `${moving.slot} is joining or leaving the ring` };
     const leaving = [...ledger.slots.values()].find((row) => row.leaving);
     return leaving && { what: `${leaving.slot} is leaving` };
   }
 
   #work(): void {
-    if (this.#works) return;
-    this.#works = true;
+    if (this.#isWorking) return;
+    this.#isWorking = true;
     void this.#untilDone().finally(() => {
-      this.#works = false;
+      this.#isWorking = false;
     });
   }
 
   async #untilDone(): Promise<void> {
     for (let step = this.#next(); step !== undefined; step = this.#next()) {
-      if (step.ask !== undefined) await this.#asked(step.what, step.ask);
+      if (step.send !== undefined) await this.#trySend(step.what, step.send);
       await sleepOn(this.#world.control.adminHost, everyMs);
     }
   }
 
-  /** Whatever the answer: what came of it is seen by looking. */
-  async #asked(what: string, ask: () => Promise<unknown>): Promise<void> {
+  /** Ignores API and network errors. The next poll shows whether the request took effect. */
+  async #trySend(what: string, send: () => Promise<unknown>): Promise<void> {
     try {
-      await ask();
-      this.#world.tell(`OPERATOR ${what}: asked`);
+      await send();
+      this.#world.log(`OPERATOR ${what}: request accepted`);
     } catch (error) {
       if (!(error instanceof ApiError || error instanceof HostError)) throw error;
     }

@@ -1,4 +1,4 @@
-/** Planted faults in front of the control API: requests passed on as what its checks ask for, answers bent. */
+/** Planted faults that rewrite requests to bypass the control API's checks, or that falsify its responses. */
 import { type Command, lamportHeader, type ReportAnswer } from '@skep/contract';
 import type { AgentRequest, ClusterWorld, Layer } from '@skep/sim';
 
@@ -7,114 +7,116 @@ interface Forged {
   readonly body: Readonly<Record<string, unknown>>;
 }
 
-type Forge = (world: ClusterWorld, asked: AgentRequest) => Forged | undefined;
+type Forge = (world: ClusterWorld, parsed: AgentRequest) => Forged | undefined;
 
-/** Passes agents' requests on as `forge` has them. */
+/** Rewrites agents' requests with `forge`. */
 export function forging(world: ClusterWorld, forge: Forge): Layer {
   return (handler) => async (request, remote) => {
-    const asked = await world.wire.read(request, remote);
-    const forged = asked === undefined ? undefined : forge(world, asked);
-    if (asked === undefined || forged === undefined) return handler(request, remote);
+    const parsed = await world.wire.read(request, remote);
+    const forged = parsed === undefined ? undefined : forge(world, parsed);
+    if (parsed === undefined || forged === undefined) return handler(request, remote);
     const response = await handler(await rewritten(request, forged), remote);
-    return asked.kind === 'lease' ? asIfOf(response, asked.term) : response;
+    return parsed.kind === 'lease' ? withTerm(response, parsed.term) : response;
   };
 }
 
-/** An old leader's request, as if its holder and term were those of now. */
-export function underTheCurrentTerm(world: ClusterWorld, asked: AgentRequest): Forged | undefined {
+/** Rewrites an old leader's request to use the current lease holder and term. */
+export function withCurrentTerm(world: ClusterWorld, parsed: AgentRequest): Forged | undefined {
   const { lease, uid } = world.ledger;
-  if (asked.kind === 'report' || asked.kind === 'join') return undefined;
-  if (lease?.holder?.kind !== 'machine' || asked.term >= lease.term) return undefined;
+  if (parsed.kind === 'report' || parsed.kind === 'join') return undefined;
+  if (lease?.holder?.kind !== 'machine' || parsed.term >= lease.term) return undefined;
   const { slot, generation } = lease.holder;
   const authorization = world.wire.authorizationOf(uid, `${slot}@${generation}`);
   if (authorization === undefined) return undefined;
   const { term } = lease;
-  if (asked.kind === 'redeployment') return { authorization, body: { term } };
+  if (parsed.kind === 'redeployment') return { authorization, body: { term } };
   return { authorization, body: { term, action: 'renew', holder: { slot, generation } } };
 }
 
-/** As if whatever generation is named, of the caller or of whom it is about, were the slot's present one. */
-export function ofTheCurrentGeneration(world: ClusterWorld, asked: AgentRequest): Forged | undefined {
+/** Replaces an old generation with the current one, for either the sender or the redeployment target. */
+export function withCurrentGeneration(world: ClusterWorld, parsed: AgentRequest): Forged | undefined {
   const current = (slot: string) => world.ledger.slots.get(slot)?.generation;
-  const { slot, generation } = asked.machine;
+  const { slot, generation } = parsed.machine;
   const own = current(slot);
-  if (asked.kind === 'join') return undefined;
-  if (asked.kind === 'redeployment') {
-    const target = current(asked.slot);
-    return target === undefined || target === asked.generation ? undefined : { body: { generation: target } };
+  if (parsed.kind === 'join') return undefined;
+  if (parsed.kind === 'redeployment') {
+    const target = current(parsed.slot);
+    return target === undefined || target === parsed.generation
+      ? undefined
+      : { body: { generation: target } };
   }
   if (own === undefined || own === generation) return undefined;
   const authorization = world.wire.authorizationOf(world.ledger.uid, `${slot}@${own}`);
   const row = world.ledger.machine(slot, own);
   if (authorization === undefined || row === undefined) return undefined;
   const machine = { slot, generation: own };
-  return asked.kind === 'lease'
+  return parsed.kind === 'lease'
     ? { authorization, body: { holder: machine } }
     : { authorization, body: { machine, attempt: row.attempt } };
 }
 
-/** As if whoever comes from an earlier cluster of the name were the machine of the present one that is called the same. */
-export function ofTheCurrentCluster(world: ClusterWorld, asked: AgentRequest): Forged | undefined {
+/** Gives a machine of a deleted cluster the credential of the current machine with the same name. */
+export function withCurrentCluster(world: ClusterWorld, parsed: AgentRequest): Forged | undefined {
   const { uid } = world.ledger;
-  const { slot, generation } = asked.machine;
-  if (asked.kind === 'join' || uid === undefined || asked.uid === uid) return undefined;
+  const { slot, generation } = parsed.machine;
+  if (parsed.kind === 'join' || uid === undefined || parsed.uid === uid) return undefined;
   const authorization = world.wire.authorizationOf(uid, `${slot}@${generation}`);
   const row = world.ledger.machine(slot, generation);
   if (authorization === undefined || row === undefined) return undefined;
-  return { authorization, body: asked.kind === 'report' ? { attempt: row.attempt } : {} };
+  return { authorization, body: parsed.kind === 'report' ? { attempt: row.attempt } : {} };
 }
 
-/** As if whoever is in the ring had adopted it as it is. */
-export function withTheCurrentRing(world: ClusterWorld, asked: AgentRequest): Forged | undefined {
+/** Makes every ring member report the current configuration version. */
+export function withCurrentRing(world: ClusterWorld, parsed: AgentRequest): Forged | undefined {
   const { ring } = world.ledger;
-  if (asked.kind !== 'report' || asked.ring === undefined || ring === undefined) return undefined;
-  return { body: { ring: { ...asked.ring, configurationVersion: ring.version } } };
+  if (parsed.kind !== 'report' || parsed.ring === undefined || ring === undefined) return undefined;
+  return { body: { ring: { ...parsed.ring, configurationVersion: ring.version } } };
 }
 
 const leaseStretch = 6;
 
-/** Whoever is granted the lease is told that it has it for much longer than it has. */
-export const grantsLongLeases: Layer = answering('lease', (answer) =>
+/** Reports a much longer lease to the leader than the control API granted. */
+export const grantsLongLeases: Layer = rewritingResponses('lease', (answer) =>
   answer.granted === true ? { ...answer, durationMs: answer.durationMs * leaseStretch } : answer,
 );
 
-/** Each node is told of a ring in which it alone votes. */
-export const electsItself: Layer = answering('reports', (answer, request) =>
+/** Sends each node a ring configuration in which it is the only voter. */
+export const electsItself: Layer = rewritingResponses('reports', (answer, request) =>
   withMembers(answer, (member) => ({ ...member, voter: member.slot === request.machine.slot })),
 );
 
-/** Each node is told of a ring whose members were all there from the first. */
-export const hidesAdmission: Layer = answering('reports', (answer) =>
+/** Sends each node a ring configuration in which all members were admitted in term 0. */
+export const hidesAdmission: Layer = rewritingResponses('reports', (answer) =>
   withMembers(answer, (member) => ({ ...member, admittedAtTerm: 0 })),
 );
 
 const noBudget = { redeploymentsPerSlot: 100, redeploymentsPerCluster: 1_000 };
 
 export const withoutBudgets: Layer = (handler) => async (request, remote) =>
-  request.method === 'POST' && lastOf(request) === 'clusters'
+  request.method === 'POST' && lastSegment(request) === 'clusters'
     ? handler(await rewritten(request, { body: noBudget }), remote)
     : handler(request, remote);
 
-/** Calls come without their Lamport stamps; events still have theirs. */
+/** Removes the Lamport timestamps of requests. Events keep theirs. */
 export const hidesStamps: Layer = (handler) => async (request, remote) => {
-  if (request.method === 'GET' || !agentPaths.has(lastOf(request))) return handler(request, remote);
-  const body = lastOf(request) === 'reports' ? { lamport: 0 } : {};
+  if (request.method === 'GET' || !agentPaths.has(lastSegment(request))) return handler(request, remote);
+  const body = lastSegment(request) === 'reports' ? { lamport: 0 } : {};
   const unstamped = await rewritten(request, { body });
   unstamped.headers.delete(lamportHeader);
   return handler(unstamped, remote);
 };
 
-/** Whoever comes with a join secret is taken for the machine that came with it first. */
-export function admitsWhoeverAsks(): Layer {
-  /** By machine: the first one's credential, as told at its join and as shown since. */
+/** Lets a machine join again with a new credential, by substituting the credential that it first used. */
+export function acceptsAnyCredential(): Layer {
+  /** The first credential of each machine: the hash from its join request, and its Authorization header. */
   const first = new Map<string, { tokenSha256: string; authorization?: string }>();
-  /** By credential shown: the machine. */
-  const shown = new Map<string, string>();
+  /** Machine names by Authorization header. */
+  const machines = new Map<string, string>();
   return (handler) => async (request, remote) => {
-    const last = lastOf(request);
+    const last = lastSegment(request);
     if (request.method === 'GET' || (last !== 'join' && !agentPaths.has(last)))
       return handler(request, remote);
-    // biome-ignore lint/suspicious/noExplicitAny: of our own agents, who send what the contract says.
+    // biome-ignore lint/suspicious/noExplicitAny: our own agents send bodies that match the contract.
     const body: any = await request.clone().json();
     if (last === 'join') {
       const name = nameOf(body.machine, body.attempt);
@@ -127,8 +129,8 @@ export function admitsWhoeverAsks(): Layer {
       return response;
     }
     const authorization = request.headers.get('authorization') ?? '';
-    if (last === 'reports') shown.set(authorization, nameOf(body.machine, body.attempt));
-    const known = first.get(shown.get(authorization) ?? '');
+    if (last === 'reports') machines.set(authorization, nameOf(body.machine, body.attempt));
+    const known = first.get(machines.get(authorization) ?? '');
     if (known === undefined) return handler(request, remote);
     known.authorization ??= authorization;
     return handler(await rewritten(request, { authorization: known.authorization, body: {} }), remote);
@@ -141,27 +143,27 @@ function nameOf(machine: { slot: string; generation: number }, attempt: number):
   return `${machine.slot}@${machine.generation}.${attempt}`;
 }
 
-function lastOf(request: Request): string {
+function lastSegment(request: Request): string {
   return new URL(request.url).pathname.split('/').at(-1)!;
 }
 
-// biome-ignore lint/suspicious/noExplicitAny: whatever was asked and answered; read field by field.
+// biome-ignore lint/suspicious/noExplicitAny: request and response bodies depend on the endpoint.
 type Loose = any;
 
-/** Bends what is answered to requests whose path ends so. */
-function answering(path: string, bend: (answer: Loose, request: Loose) => Loose): Layer {
+/** Rewrites the successful responses to requests whose last path segment is `path`. */
+function rewritingResponses(path: string, rewrite: (answer: Loose, request: Loose) => Loose): Layer {
   return (handler) => async (request, remote) => {
-    if (request.method === 'GET' || lastOf(request) !== path) return handler(request, remote);
-    const asked = await request.clone().json();
+    if (request.method === 'GET' || lastSegment(request) !== path) return handler(request, remote);
+    const parsed = await request.clone().json();
     const response = await handler(request, remote);
     if (!response.ok) return response;
-    return withBody(response, bend(await response.json(), asked));
+    return withBody(response, rewrite(await response.json(), parsed));
   };
 }
 
-/** Shows each command that a machine is sent. */
+/** Calls `read` for each command that the control API sends to a machine. */
 export function readingCommands(read: (command: Command) => void): Layer {
-  return answering('reports', (answer: ReportAnswer) => {
+  return rewritingResponses('reports', (answer: ReportAnswer) => {
     answer.commands?.forEach(read);
     return answer;
   });
@@ -191,14 +193,14 @@ async function rewritten(request: Request, { authorization, body }: Forged): Pro
   return new Request(request.url, { method: request.method, headers, body: text, signal: request.signal });
 }
 
-/** The grant of a forged term, as the one that was asked for. */
-async function asIfOf(response: Response, term: number): Promise<Response> {
+/** Puts the originally requested term into a lease grant, so that the agent does not notice the forgery. */
+async function withTerm(response: Response, term: number): Promise<Response> {
   if (!response.ok) return response;
   const answer = (await response.json()) as { granted: boolean };
   return withBody(response, answer.granted ? { ...answer, term } : answer);
 }
 
-/** The same answer, Lamport time and all, with another body. */
+/** Replaces the body. Keeps the status and the headers, including the Lamport timestamp. */
 function withBody(response: Response, body: unknown): Response {
   const { status } = response;
   const headers = new Headers(response.headers);

@@ -1,24 +1,24 @@
-/** Planted faults below the agents' sockets: what the ring's datagrams say is bent on their way. */
+/** Planted faults that rewrite ring datagrams at the agents' sockets. */
 import type { Host, Network } from '@skep/p2p-core/host';
 import { partsOf } from '@skep/sim';
-import { shownIn } from '../../sim/src/cluster/ring-datagrams.ts';
+import { leaderClaimIn } from '../../sim/src/cluster/ring-datagrams.ts';
 import { Forger } from './forger.ts';
 
-/** What becomes of a datagram of one machine; the same one if nothing is bent. */
-interface Bending {
+/** Rewrites one machine's datagrams. Return the argument to leave a datagram unchanged. */
+interface DatagramRewrite {
   readonly sent?: (datagram: Uint8Array) => Uint8Array;
   readonly received?: (datagram: Uint8Array) => Uint8Array;
 }
 
-/** Changes the ring's datagrams of every machine. It reads the keys in the control API's answers to reports. */
-export class RingBending {
-  readonly #bend: (forger: Forger) => Bending;
+/** Rewrites the ring datagrams of every machine, and signs them with the keys passed to `learn`. */
+export class RingRewriter {
+  readonly #rewrite: (forger: Forger) => DatagramRewrite;
   /** In hexadecimal. */
   readonly #keys = new Set<string>();
 
-  /** `bend`: of one machine's life. */
-  constructor(bend: (forger: Forger) => Bending) {
-    this.#bend = bend;
+  /** `rewrite` is called once for each agent process. */
+  constructor(rewrite: (forger: Forger) => DatagramRewrite) {
+    this.#rewrite = rewrite;
   }
 
   learn(keys: Readonly<Record<string, string>>): void {
@@ -27,7 +27,7 @@ export class RingBending {
 
   host(host: Host): Host {
     const forger = new Forger(host.compute, this.#keys);
-    const { sent = (datagram) => datagram, received = (datagram) => datagram } = this.#bend(forger);
+    const { sent = (datagram) => datagram, received = (datagram) => datagram } = this.#rewrite(forger);
     const net: Network = {
       connectTcp: (remote, handler, options) => host.net.connectTcp(remote, handler, options),
       joinMulticast: (group, at, onMessage) => host.net.joinMulticast(group, at, onMessage),
@@ -46,28 +46,28 @@ export class RingBending {
   }
 }
 
-/** Whoever passes on who leads says that its lease has as much left as when it was told. */
-export function keepingLeases(forger: Forger): Bending {
-  const told = new Map<string, { grant: number; leaseMs: number }>();
+/** Nodes relay the remaining lease time that they first received, without subtracting the elapsed time. */
+export function freezingLeases(forger: Forger): DatagramRewrite {
+  const firstSeen = new Map<string, { grant: number; leaseMs: number }>();
   return {
     received: (datagram) => {
-      const shown = shownIn(datagram);
-      if (shown === undefined) return datagram;
-      const lease = `${shown.holder} in ${shown.term}`;
-      const known = told.get(lease);
-      if (known === undefined || shown.grant > known.grant) told.set(lease, shown);
+      const claim = leaderClaimIn(datagram);
+      if (claim === undefined) return datagram;
+      const lease = `${claim.holder} in ${claim.term}`;
+      const known = firstSeen.get(lease);
+      if (known === undefined || claim.grant > known.grant) firstSeen.set(lease, claim);
       return datagram;
     },
     sent: (datagram) => {
-      const shown = shownIn(datagram);
-      if (shown === undefined || shown.from === shown.holder) return datagram;
-      const known = told.get(`${shown.holder} in ${shown.term}`);
+      const claim = leaderClaimIn(datagram);
+      if (claim === undefined || claim.from === claim.holder) return datagram;
+      const known = firstSeen.get(`${claim.holder} in ${claim.term}`);
       return known === undefined ? datagram : forger.withLease(datagram, known.leaseMs);
     },
   };
 }
 
-/** A stranger's suspicion is proof enough. */
-export function believingStrangers(forger: Forger): Bending {
+/** Nodes treat any suspicion that they receive as a confirmed death. */
+export function trustingSuspicions(forger: Forger): DatagramRewrite {
   return { received: (datagram) => forger.withDeaths(datagram) };
 }

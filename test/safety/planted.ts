@@ -1,80 +1,81 @@
 /**
- * Faults planted into a simulated cluster, one safety rule switched off at a time: what the invariants must be
- * able to find. They live around the control API, its launcher and store, and the agents' hosts, never
- * inside: production code has no switch for them.
+ * Planted faults are deliberate bugs that prove that the invariants work. Each one disables one safety rule.
+ * They wrap the control API, its launcher, its store or the agents' hosts, so production code needs no test
+ * switches.
  */
 import type { Journal, Launcher, LaunchRequest, RedeploymentRow, Store, Write } from '@skep/control-api';
 import type { Host } from '@skep/p2p-core/host';
 import { type ClusterWorld, type Fleet, partsOf, type WorldHooks } from '@skep/sim';
 import {
-  admitsWhoeverAsks,
+  acceptsAnyCredential,
   electsItself,
   forging,
   grantsLongLeases,
   hidesAdmission,
   hidesStamps,
-  ofTheCurrentCluster,
-  ofTheCurrentGeneration,
   readingCommands,
-  underTheCurrentTerm,
+  withCurrentCluster,
+  withCurrentGeneration,
+  withCurrentRing,
+  withCurrentTerm,
   withoutBudgets,
-  withTheCurrentRing,
 } from './planted-requests.ts';
-import { believingStrangers, keepingLeases, RingBending } from './planted-rings.ts';
+import { freezingLeases, RingRewriter, trustingSuspicions } from './planted-rings.ts';
 
 export const plants = {
-  /** The control API hears leaders of old terms. */
-  term: (world: ClusterWorld): WorldHooks => ({ layer: forging(world, underTheCurrentTerm) }),
-  /** The control API takes any generation for the present one. */
-  generation: (world: ClusterWorld): WorldHooks => ({ layer: forging(world, ofTheCurrentGeneration) }),
-  /** A launch that is tried again makes another machine. */
+  /** The control API accepts requests from leaders of old terms. */
+  term: (world: ClusterWorld): WorldHooks => ({ layer: forging(world, withCurrentTerm) }),
+  /** The control API treats every generation as current. */
+  generation: (world: ClusterWorld): WorldHooks => ({ layer: forging(world, withCurrentGeneration) }),
+  /** Retrying a launch creates a second machine. */
   token: (world: ClusterWorld): WorldHooks => ({
     launcher: (launcher) => withoutTokens(launcher, world.fleet),
   }),
-  /** Leaders go on acting when their lease has ended. */
+  /** Leaders keep acting after their lease expires. */
   lease: (): WorldHooks => ({ layer: grantsLongLeases }),
-  /** Any one node is majority enough. */
+  /** A single vote wins an election. */
   majority: (): WorldHooks => ({ layer: electsItself }),
-  /** A new generation votes in terms in which the one before may have voted. */
+  /** A machine votes in terms in which its predecessor may have voted. */
   admission: (): WorldHooks => ({ layer: hidesAdmission }),
-  /** Votes are given before they are durable: what is said to be on disk is not there after a reboot. */
+  /** Votes are not durable, so a reboot loses them. */
   votes: (): WorldHooks => ({ host: forgettingVotes }),
   /** A machine counts as gone as soon as it was asked to stop. */
   stop: (world: ClusterWorld): WorldHooks => ({ launcher: (launcher) => stoppingTooEarly(launcher, world) }),
-  /** What was decided is kept in memory only: a control API that dies forgets what it had still to do. */
+  /** A restarted control API forgets its pending effects. */
   effects: (): WorldHooks => ({ rows: forgettingEffects }),
-  /** A control API that comes back finds none of the machines that run. */
+  /** A restarted control API does not find the running machines. */
   adoption: (): WorldHooks => ({ launcher: adoptingNothing }),
-  /** Nodes wait for a silent one only a fifth of the grace. */
+  /** Nodes use only a fifth of the grace period. */
   grace: (): WorldHooks => ({ launcher: cuttingGrace }),
-  /** A machine that does not answer for a moment is told of as one that was seen to exit. */
-  evidence: (world: ClusterWorld): WorldHooks => ({ launcher: (launcher) => takingForDead(launcher, world) }),
+  /** The launcher reports paused machines as exited. */
+  evidence: (world: ClusterWorld): WorldHooks => ({
+    launcher: (launcher) => reportingPausedAsDead(launcher, world),
+  }),
   /** A join secret admits any number of machines. */
-  credential: (): WorldHooks => ({ layer: admitsWhoeverAsks() }),
+  credential: (): WorldHooks => ({ layer: acceptsAnyCredential() }),
   /** Redeployments have no budget. */
   budget: (): WorldHooks => ({ layer: withoutBudgets }),
-  /** The control API's Lamport clock does not go by what agents' calls are stamped with. */
+  /** The control API ignores the Lamport timestamps of agents' requests. */
   lamport: (): WorldHooks => ({ layer: hidesStamps }),
-  /** The control API takes a machine of an earlier cluster for the one of now that is called the same. */
-  uid: (world: ClusterWorld): WorldHooks => ({ layer: forging(world, ofTheCurrentCluster) }),
-  /** The ring's size changes without waiting until most have the ring as it is. */
-  'size-change': (world: ClusterWorld): WorldHooks => ({ layer: forging(world, withTheCurrentRing) }),
-  /** A redeployment counts as complete when its machine is launched. */
+  /** The control API mistakes a machine of a deleted cluster for the current machine with the same name. */
+  uid: (world: ClusterWorld): WorldHooks => ({ layer: forging(world, withCurrentCluster) }),
+  /** The ring is resized before a majority has adopted the current configuration. */
+  'size-change': (world: ClusterWorld): WorldHooks => ({ layer: forging(world, withCurrentRing) }),
+  /** A redeployment is stored as complete from the start. */
   complete: (): WorldHooks => ({ rows: completingAtOnce }),
-  /** A commit is made whatever the rows have become since it was decided. */
+  /** Commits succeed even if their rows have changed since they were read. */
   'compare-and-set': (): WorldHooks => ({ rows: comparingNothing }),
-  /** Who leads is passed on as it was heard, not as long as it lasts. */
-  'relayed-lease': (): WorldHooks => bendingRings(new RingBending(keepingLeases)),
-  /** One node's suspicion is enough for all others to hold a member dead. */
-  confirmations: (): WorldHooks => bendingRings(new RingBending(believingStrangers)),
+  /** Relayed leases do not count down. */
+  'relayed-lease': (): WorldHooks => rewritingRings(new RingRewriter(freezingLeases)),
+  /** One node's suspicion makes all other nodes declare a member dead. */
+  confirmations: (): WorldHooks => rewritingRings(new RingRewriter(trustingSuspicions)),
 } as const satisfies Record<string, (world: ClusterWorld) => WorldHooks>;
 
-/** Each takes away one rule. */
 export type Planted = keyof typeof plants;
 
 export const allPlanted = Object.keys(plants) as readonly Planted[];
 
-/** A launcher with some of its methods replaced: a spread would miss those of a class. */
+/** Overrides some methods of a launcher. Spreading a class instance would lose its methods. */
 function launcherWith(launcher: Launcher, replaced: Partial<Launcher>): Launcher {
   const { pause, resume } = launcher;
   return {
@@ -118,16 +119,16 @@ function adoptingNothing(launcher: Launcher): Launcher {
 }
 
 function cuttingGrace(launcher: Launcher): Launcher {
-  const hasty = (request: LaunchRequest): LaunchRequest => ({
+  const rewrite = (request: LaunchRequest): LaunchRequest => ({
     ...request,
     config: { ...request.config, graceMs: Math.max(500, Math.round(request.config.graceMs / 5)) },
   });
-  return launcherWith(launcher, { launch: (request) => launcher.launch(hasty(request)) });
+  return launcherWith(launcher, { launch: (request) => launcher.launch(rewrite(request)) });
 }
 
 const checkEveryMs = 1_000;
 
-function takingForDead(launcher: Launcher, world: ClusterWorld): Launcher {
+function reportingPausedAsDead(launcher: Launcher, world: ClusterWorld): Launcher {
   return launcherWith(launcher, {
     watch: (onExit) => {
       let isWatching = true;
@@ -168,13 +169,13 @@ function rowsWith(rows: Store & Journal, replaced: Partial<Store & Journal>): St
 }
 
 function completingAtOnce(rows: Store & Journal): Store & Journal {
-  const hasty = (write: Write): Write => {
+  const rewrite = (write: Write): Write => {
     const row = write.put as unknown as RedeploymentRow | undefined;
     if (row === undefined || !write.key.includes('/redeployments/') || row.state === 'cancelled')
       return write;
     return { ...write, put: { ...row, state: 'complete' } } as unknown as Write;
   };
-  return rowsWith(rows, { commit: (writes, events) => rows.commit(writes.map(hasty), events) });
+  return rowsWith(rows, { commit: (writes, events) => rows.commit(writes.map(rewrite), events) });
 }
 
 function comparingNothing(rows: Store & Journal): Store & Journal {
@@ -190,16 +191,16 @@ function comparingNothing(rows: Store & Journal): Store & Journal {
   return rowsWith(rows, { commit });
 }
 
-function bendingRings(bending: RingBending): WorldHooks {
+function rewritingRings(rewriter: RingRewriter): WorldHooks {
   return {
     layer: readingCommands((command) => {
-      if (command.kind === 'form-ring') bending.learn(command.keys);
+      if (command.kind === 'form-ring') rewriter.learn(command.keys);
     }),
-    host: (host) => bending.host(host),
+    host: (host) => rewriter.host(host),
   };
 }
 
-/** The page cache has it: whoever reads it back in the same life finds it, the next life does not. */
+/** Writes votes to the wrong file, so that the agent cannot find them after a reboot. */
 function forgettingVotes(host: Host): Host {
   const { files } = host;
   const isVote = (path: string) => path.includes('/ring/vote-');
@@ -207,7 +208,7 @@ function forgettingVotes(host: Host): Host {
     ...partsOf(host),
     files: {
       read: (path, maxBytes) => files.read(path, maxBytes),
-      // As many bytes as the vote take as long to be written, under a name that nobody reads.
+      // Still write the bytes, so that the timing does not change.
       writeAtomic: (path, bytes) => files.writeAtomic(isVote(path) ? `${path}.cached` : path, bytes),
       append: (path, bytes) => files.append(path, bytes),
       createExclusive: (path, bytes) => files.createExclusive(path, bytes),

@@ -1,7 +1,6 @@
 /**
- * Safety of ring, control API and launcher together, by seed: crashes, reboots, pauses, partitions, losses,
- * outages; and that the invariants would notice if a rule were switched off. A failing seed is replayed by the
- * command it prints.
+ * Tests the ring, control API and launcher together under random faults. Also tests that the invariants
+ * detect each planted fault. A failure prints the command that replays its seed.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,47 +11,45 @@ import { runSafety, type SafetyResult } from './search.ts';
 
 const seeds = runsAll ? 50 : 4;
 const seedsPerTest = Math.min(25, seeds);
-/** Generous: a seed takes some 500 ms of one core, which others may want too. */
-const limitMs = 300_000;
-/** What longer searches (`npm run soak -- sim`) once found. */
+/** A seed needs about 500 ms of CPU. The timeout leaves room for a busy machine. */
+const timeoutMs = 300_000;
+/** Seeds that exposed bugs in longer searches (`npm run soak -- sim`). */
 const found = JSON.parse(readFileSync(join(import.meta.dirname, 'found-seeds.json'), 'utf8')) as number[];
-/** Without SKEP_TEST_ALL, every other. */
+/** Without SKEP_TEST_ALL, only half of them run. */
 const known = found.filter((_, index) => runsAll || index % 2 === 0);
 
-/** A sentence for each violation, with the command that shows how it came about; empty if all is well. */
+/** Runs the seeds. Returns one message per violation, with the command that replays it. */
 async function violationsOf(searched: readonly number[]): Promise<string[]> {
-  const sentences: string[] = [];
+  const messages: string[] = [];
   for (const seed of searched) {
     const { violations } = await runSafety(seed);
     for (const { invariant, atMs, detail } of violations) {
-      sentences.push(
-        `${invariant}, at ${Math.round(atMs)} ms: ${detail}; npm run soak -- sim --seed ${seed}`,
-      );
+      messages.push(`${invariant}, at ${Math.round(atMs)} ms: ${detail}; npm run soak -- sim --seed ${seed}`);
     }
   }
-  return sentences;
+  return messages;
 }
 
 describe('safety', () => {
   for (let first = 1; first <= seeds; first += seedsPerTest) {
     const searched = Array.from({ length: seedsPerTest }, (_, index) => first + index);
-    it(`holds for seeds ${first} to ${first + seedsPerTest - 1}`, { timeout: limitMs }, async () => {
+    it(`holds for seeds ${first} to ${first + seedsPerTest - 1}`, { timeout: timeoutMs }, async () => {
       expect(await violationsOf(searched)).toEqual([]);
     });
   }
 
   it.runIf(found.length > 0)(
-    'holds for the seeds that once found something',
-    { timeout: limitMs },
+    'holds for seeds that exposed bugs in the past',
+    { timeout: timeoutMs },
     async () => {
       expect(await violationsOf(known)).toEqual([]);
     },
   );
 
   it.runIf(runsAll)(
-    'is judged over runs in which things happen: machines die, are replaced, and are launched in vain',
+    'is tested on runs that include redeployments and elections',
     {
-      timeout: limitMs,
+      timeout: timeoutMs,
     },
     async () => {
       const results: SafetyResult[] = [];
@@ -67,43 +64,45 @@ describe('safety', () => {
   );
 });
 
-describe.runIf(runsAll)('a rule that is switched off', () => {
-  /** From which seed to search: so that it is soon found today. How it is found, by whichever seed. */
+describe.runIf(runsAll)('a planted fault', () => {
+  /**
+   * For each fault: the first seed to try (chosen to keep the search short) and the invariants that may fail.
+   */
   const planted: Readonly<Record<Planted, readonly [from: number, invariants: RegExp]>> = {
-    term: [5, /^nothing is done under an old term$/],
-    generation: [1, /^(who was only slow is not replaced|an old generation is accepted by nobody)$/],
-    token: [3, /^(at most one machine per slot and generation|the old machine is proven gone)/],
-    lease: [1, /^a leader acts only while its lease runs$/],
-    majority: [1, /^(at most one is elected a term|one lease holder per term)$/],
+    term: [5, /^old terms are rejected$/],
+    generation: [1, /^(a slow node is not replaced|old generations are rejected)$/],
+    token: [3, /^(at most one machine per slot and generation|the old machine exits)/],
+    lease: [1, /^a leader acts only while its lease is valid$/],
+    majority: [1, /^(at most one leader is elected per term|one lease holder per term)$/],
     admission: [
       24,
-      /^(a generation votes only above the term that admitted it|at most one is elected a term)$/,
+      /^(a machine votes only in terms after its admission|at most one leader is elected per term)$/,
     ],
-    votes: [7, /^(a voter votes once a term|at most one is elected a term)$/],
-    stop: [6, /^(nothing launched is forgotten|the old machine is proven gone)/],
-    effects: [5, /^(every dead slot is filled|every slot is filled|nothing launched is forgotten)/],
-    adoption: [4, /^(evidence of death is of the dead|who was only slow is not replaced)$/],
-    grace: [17, /^who was only slow is not replaced$/],
-    evidence: [1, /^(evidence of death is of the dead|who was only slow is not replaced)$/],
+    votes: [7, /^(a voter votes once per term|at most one leader is elected per term)$/],
+    stop: [6, /^(every launched machine is tracked|the old machine exits)/],
+    effects: [5, /^(every dead slot is filled|every slot is filled|every launched machine is tracked)/],
+    adoption: [4, /^(a running machine is never marked dead|a slow node is not replaced)$/],
+    grace: [17, /^a slow node is not replaced$/],
+    evidence: [1, /^(a running machine is never marked dead|a slow node is not replaced)$/],
     credential: [14, /^a machine has one credential$/],
-    budget: [5, /^redeployments keep within their budget$/],
-    lamport: [2, /^an effect is stamped after its cause$/],
-    uid: [21, /^(an earlier cluster's machine is accepted by nobody|a voter votes once a term)$/],
-    'size-change': [55, /^who may vote changes only when most voters know who votes now$/],
-    complete: [1, /^complete is what serves and has its predecessor gone$/],
+    budget: [5, /^redeployments stay within their budget$/],
+    lamport: [2, /^an effect has a later timestamp than its cause$/],
+    uid: [21, /^(machines of earlier clusters are rejected|a voter votes once per term)$/],
+    'size-change': [55, /^voters change only after a majority adopts the configuration$/],
+    complete: [1, /^a complete redeployment has replaced its machine$/],
     'compare-and-set': [
       18,
-      /^(the ring changes one slot at a time|a slot moves on one generation at a time)$/,
+      /^(the ring changes one slot at a time|a slot advances one generation at a time)$/,
     ],
-    'relayed-lease': [1, /^nobody says of a lease that it runs for longer than its holder does$/],
-    confirmations: [1, /^who was only slow is not replaced$/],
+    'relayed-lease': [1, /^relaying a lease does not extend it$/],
+    confirmations: [1, /^a slow node is not replaced$/],
   };
-  const mostSeeds = 120;
+  const maxSeeds = 120;
 
-  it.each(allPlanted)('(%s) is found', { timeout: limitMs }, async (rule) => {
+  it.each(allPlanted)('is detected: %s', { timeout: timeoutMs }, async (rule) => {
     const [from, invariants] = planted[rule];
     let finding: string | undefined;
-    for (let seed = from; seed < from + mostSeeds && finding === undefined; seed++) {
+    for (let seed = from; seed < from + maxSeeds && finding === undefined; seed++) {
       finding = (await runSafety(seed, { planted: rule })).violations[0]?.invariant;
     }
     expect(finding).toMatch(invariants);

@@ -1,49 +1,53 @@
-/**
- * One seed, one course: twice in this process, and in processes of another time zone, language, heap, and with
- * busy neighbours.
- */
+/** A seed must produce the same run regardless of time zone, locale, heap size and CPU load. */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeAll, expect, it } from 'vitest';
 import { runsAll } from '../thorough.ts';
-import { type Courses, courses } from './courses.ts';
+import { type TraceHashes, traceHashes } from './trace-hashes.ts';
 
-const limitMs = 120_000;
-const program = join(import.meta.dirname, 'courses.ts');
-const neighbours: ChildProcess[] = [];
-let expected: Courses;
+const timeoutMs = 120_000;
+const program = join(import.meta.dirname, 'trace-hashes.ts');
+const busyProcesses: ChildProcess[] = [];
+let expected: TraceHashes;
 
 beforeAll(async () => {
-  expected = await courses();
-}, limitMs);
+  expected = await traceHashes();
+}, timeoutMs);
 
 afterEach(() => {
-  for (const neighbour of neighbours.splice(0)) neighbour.kill('SIGKILL');
+  for (const child of busyProcesses.splice(0)) child.kill('SIGKILL');
 });
 
-async function coursesElsewhere(environment: Record<string, string>, flags: string[] = []): Promise<Courses> {
+async function hashesInChildProcess(
+  environment: Record<string, string>,
+  flags: string[] = [],
+): Promise<TraceHashes> {
   const { stdout } = await promisify(execFile)(process.execPath, [...flags, program], {
     env: { ...process.env, ...environment },
-    timeout: limitMs,
+    timeout: timeoutMs,
   });
   return JSON.parse(stdout);
 }
 
-it('is the same when it runs again', { timeout: limitMs }, async () => {
-  expect(await courses()).toEqual(expected);
+it('repeats the same traces in the same process', { timeout: timeoutMs }, async () => {
+  expect(await traceHashes()).toEqual(expected);
 });
 
-it.runIf(runsAll)('is the same on the date line in Turkish', { timeout: limitMs }, async () => {
-  const environment = { TZ: 'Pacific/Kiritimati', LANG: 'tr_TR.UTF-8', LC_ALL: 'tr_TR.UTF-8' };
-  expect(await coursesElsewhere(environment)).toEqual(expected);
-});
+it.runIf(runsAll)(
+  'repeats the same traces at UTC+14 with a Turkish locale',
+  { timeout: timeoutMs },
+  async () => {
+    const environment = { TZ: 'Pacific/Kiritimati', LANG: 'tr_TR.UTF-8', LC_ALL: 'tr_TR.UTF-8' };
+    expect(await hashesInChildProcess(environment)).toEqual(expected);
+  },
+);
 
-it('is the same at a half-hour offset, under load, in a small heap', { timeout: limitMs }, async () => {
+it('repeats the same traces at UTC-3:30, under load, with a small heap', { timeout: timeoutMs }, async () => {
   for (let count = 0; count < 2; count++) {
-    neighbours.push(spawn(process.execPath, ['-e', 'for (;;);'], { stdio: 'ignore' }));
+    busyProcesses.push(spawn(process.execPath, ['-e', 'for (;;);'], { stdio: 'ignore' }));
   }
   expect(
-    await coursesElsewhere({ TZ: 'America/St_Johns', LC_ALL: 'C' }, ['--max-old-space-size=128']),
+    await hashesInChildProcess({ TZ: 'America/St_Johns', LC_ALL: 'C' }, ['--max-old-space-size=128']),
   ).toEqual(expected);
 });

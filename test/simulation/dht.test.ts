@@ -1,7 +1,4 @@
-/**
- * The DHT on simulated machines, by seed: what one node announced, every node that lives finds, with every
- * fifth datagram lost and a third of the nodes dead without a word.
- */
+/** Tests DHT lookups with 20% packet loss, after a third of the nodes have crashed. */
 import { createDht, type Dht } from '@skep/p2p-core/discovery/dht';
 import { type SimHost, SimWorld } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
@@ -16,7 +13,7 @@ interface Member {
   readonly dht: Dht;
 }
 
-/** Nodes that enter one after the other by the first three, and have had a minute. */
+/** Starts the nodes one by one, bootstrapping from the first three, then runs them for a minute. */
 async function cluster(world: SimWorld): Promise<Member[]> {
   const bootstrap = [0, 1, 2].map((index) => ({ host: addressOf(index), port }));
   const members: Member[] = [];
@@ -30,7 +27,7 @@ async function cluster(world: SimWorld): Promise<Member[]> {
   return members;
 }
 
-/** The ports of the peers that one round of a search finds. */
+/** Runs one lookup and returns the ports of the peers that it finds. */
 async function search(world: SimWorld, { dht }: Member): Promise<number[]> {
   const found: number[] = [];
   const done = new Promise<void>((resolve) => {
@@ -46,7 +43,7 @@ async function search(world: SimWorld, { dht }: Member): Promise<number[]> {
 
 describe('a DHT of 60 nodes', () => {
   it.each([1, 2, 3, 4, 5])(
-    'finds what was announced, from everywhere, in spite of loss and deaths (seed %i)',
+    'finds an announced peer from every live node despite loss and crashes (seed %i)',
     async (seed) => {
       const world = new SimWorld({ seed, network: { jitterMs: 40, udpLossRate: 0.2 } });
       const members = await cluster(world);

@@ -1,12 +1,11 @@
-/** Index nodes in whole simulated clusters: they serve the DHT, are healed like peers, and hold no content. */
 import { simulate } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 
-const limitMs = 60_000;
+const timeoutMs = 60_000;
 const cluster = { bootstrap: 3, index: 2, peers: 2 };
 
-describe('an index node', { timeout: limitMs }, () => {
-  it('is in the DHT, and holds nothing of what spreads', async () => {
+describe('an index node', { timeout: timeoutMs }, () => {
+  it('joins the DHT but does not download content', async () => {
     const world = await simulate({ seed: 1, cluster });
     const film = await world.share({ sizeBytes: 1_000_000 });
     await film.spread();
@@ -21,7 +20,7 @@ describe('an index node', { timeout: limitMs }, () => {
     }
   });
 
-  it('that is cut off is replaced at the leader’s word', async () => {
+  it('is replaced when it is partitioned', async () => {
     const world = await simulate({ seed: 2, cluster });
     world.inject({ kind: 'partition', nodes: ['index-2'], way: 'both', forMs: 15_000 });
     await world.until(() => world.generationOf('index-2') === 2, { withinMs: 12_000 });

@@ -1,21 +1,21 @@
-/** The ring grows and shrinks in a world where things fail meanwhile. */
+/** Tests adding and removing ring members, with and without concurrent failures. */
 import { type ApiClient, ApiError } from '@skep/contract';
 import type { HostError } from '@skep/p2p-core/host';
 import { ClusterWorld, type ClusterWorldOptions, safetyInvariants } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 import { runsAll } from '../thorough.ts';
 
-const limitMs = 60_000;
+const timeoutMs = 60_000;
 const params = { cluster: 'bees' };
 
 async function pass(cluster: ClusterWorld, forMs: number): Promise<void> {
   await cluster.world.run({ untilMs: cluster.nowMs + forMs });
 }
 
-/** What is still to come of what was asked; undefined once all is well. */
+/** Returns the reason why the ring is still changing or healing, or undefined if it is stable. */
 function unsettled(cluster: ClusterWorld): string | undefined {
   const moving = cluster.ledger.ring?.members.find((member) => !member.voter);
-  if (moving !== undefined) return `${moving.slot} is moving`;
+  if (moving !== undefined) return `${moving.slot} is joining or leaving`;
   const leaving = [...cluster.ledger.slots.values()].find((slot) => slot.leaving);
   return leaving === undefined ? cluster.unhealed() : `${leaving.slot} is leaving`;
 }
@@ -32,11 +32,11 @@ async function serving(options: Partial<ClusterWorldOptions>): Promise<ClusterWo
   return cluster;
 }
 
-/** Asks as an operator would: again, as long as the ring is changing or somebody is not heard. */
-async function insist(cluster: ClusterWorld, ask: (client: ApiClient) => Promise<unknown>): Promise<void> {
+/** Retries a request while the ring is changing, or while the store or the control API is down. */
+async function retry(cluster: ClusterWorld, send: (client: ApiClient) => Promise<unknown>): Promise<void> {
   for (let tries = 0; tries < 120; tries++) {
     const outcome = await cluster.world.complete(
-      ask(cluster.client).then(
+      send(cluster.client).then(
         () => 'done',
         (error: unknown) => (error instanceof ApiError ? error.problem?.code : (error as HostError).code),
       ),
@@ -45,7 +45,7 @@ async function insist(cluster: ClusterWorld, ask: (client: ApiClient) => Promise
     expect(['ring-changing', 'store-unavailable', 'refused']).toContain(outcome);
     await pass(cluster, 500);
   }
-  throw new Error('it was refused for a minute');
+  throw new Error('the request still failed after a minute of retries');
 }
 
 const grow = (client: ApiClient) => client.addNode({ params, body: { role: 'bootstrap' } });
@@ -54,36 +54,36 @@ const shrink = (slot: string) => (client: ApiClient) =>
 const voters = (cluster: ClusterWorld) =>
   (cluster.ledger.ring?.members ?? []).filter(({ voter }) => voter).map(({ slot }) => slot);
 
-describe('the size of the ring', () => {
+describe('the ring', () => {
   it(
-    'goes from three to five and back, each time without the one that leads',
+    'grows from three to five members, then shrinks by removing the leader twice',
     async () => {
       const cluster = await serving({ spec: { bootstrap: 3, peers: 2 } });
-      await insist(cluster, grow);
-      await insist(cluster, grow);
+      await retry(cluster, grow);
+      await retry(cluster, grow);
       await settled(cluster);
       expect(voters(cluster)).toEqual([1, 2, 3, 4, 5].map((ordinal) => `bootstrap-${ordinal}`));
       for (const size of [4, 3]) {
         const leader = cluster.leader!;
-        await insist(cluster, shrink(leader));
+        await retry(cluster, shrink(leader));
         await settled(cluster);
         expect(voters(cluster)).toHaveLength(size);
         expect(voters(cluster)).not.toContain(leader);
         expect(cluster.fleet.living().some(({ ref }) => ref.slot === leader)).toBe(false);
       }
       expect(cluster.violations).toEqual([]);
-      // Nobody was taken for dead: those that went said so.
+      // The removed members left gracefully, so none was redeployed.
       expect(cluster.ledger.events.filter(({ kind }) => kind === 'redeployment-accepted')).toEqual([]);
     },
-    limitMs,
+    timeoutMs,
   );
 
   it.each(runsAll ? [1, 2, 3, 4, 5, 6] : [1, 2])(
-    'changes though nodes and the control API fail meanwhile (seed %i)',
+    'grows and shrinks while nodes and the control API crash (seed %i)',
     async (seed) => {
       const cluster = await serving({ seed, spec: { bootstrap: 3, peers: 1 }, network: { lossRate: 0.05 } });
-      const crash = (sinceNowMs: number, of: () => string | undefined) =>
-        cluster.in(sinceNowMs, () => {
+      const crash = (delayMs: number, of: () => string | undefined) =>
+        cluster.in(delayMs, () => {
           const slot = of();
           if (slot !== undefined) cluster.crash(slot, 'process');
         });
@@ -93,17 +93,17 @@ describe('the size of the ring', () => {
         () => [...cluster.ledger.slots.values()].findLast(({ role }) => role === 'bootstrap')?.slot,
       );
       cluster.in(600 * seed, () => cluster.control.crash());
-      await insist(cluster, grow);
-      await insist(cluster, grow);
+      await retry(cluster, grow);
+      await retry(cluster, grow);
       await settled(cluster);
       expect(voters(cluster)).toHaveLength(5);
       crash(150 * seed, () => cluster.leader);
-      await insist(cluster, shrink('bootstrap-1'));
-      await insist(cluster, shrink('bootstrap-4'));
+      await retry(cluster, shrink('bootstrap-1'));
+      await retry(cluster, shrink('bootstrap-4'));
       await settled(cluster);
       expect(voters(cluster)).toEqual(['bootstrap-2', 'bootstrap-3', 'bootstrap-5']);
       expect(cluster.violations).toEqual([]);
     },
-    limitMs,
+    timeoutMs,
   );
 });

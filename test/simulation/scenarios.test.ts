@@ -1,11 +1,11 @@
-/** Courses of events that a seed once found, or that the design names, each set up on purpose. */
+/** Hand-written failure sequences, taken from the design and from bugs that the safety search found. */
 import { controlApiNode } from '@skep/contract';
 import { ClusterWorld, type ClusterWorldOptions, safetyInvariants } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 
-const limitMs = 30_000;
+const timeoutMs = 30_000;
 
-/** A cluster whose slots all serve. */
+/** Creates a cluster and waits until it is ready. */
 async function serving(options: Partial<ClusterWorldOptions>): Promise<ClusterWorld> {
   const cluster = await ClusterWorld.create({ seed: 1, invariants: safetyInvariants(), ...options });
   await healed(cluster);
@@ -27,7 +27,7 @@ const generations = (cluster: ClusterWorld) =>
 
 describe('healing', () => {
   it(
-    'a control API that stood still blames nobody for the silence',
+    'does not replace a healthy node after the control API was paused',
     async () => {
       const cluster = await serving({ spec: { bootstrap: 3, peers: 0 } });
       cluster.crash('bootstrap-1', 'process');
@@ -39,11 +39,11 @@ describe('healing', () => {
       expect(cluster.violations).toEqual([]);
       expect(generations(cluster)).toEqual([2, 2, 1]);
     },
-    limitMs,
+    timeoutMs,
   );
 
   it(
-    'a leader cut off from the ring, and back, leaves one replacement and ends itself',
+    'replaces a partitioned leader exactly once, and the old machine exits',
     async () => {
       const cluster = await serving({ spec: { bootstrap: 3, peers: 0 } });
       const old = cluster.leader!;
@@ -56,11 +56,11 @@ describe('healing', () => {
       expect(cluster.ledger.slots.get(old)?.generation).toBe(2);
       expect(generations(cluster).reduce((sum, generation) => sum + generation)).toBe(4);
     },
-    limitMs,
+    timeoutMs,
   );
 
   it(
-    'a pause shorter than the grace replaces nobody, a longer one does',
+    'replaces a paused node only if the pause exceeds the grace period',
     async () => {
       const cluster = await serving({ spec: { bootstrap: 3, peers: 0, graceMs: 6_000 } });
       for (const slot of cluster.slots) {
@@ -75,11 +75,11 @@ describe('healing', () => {
       expect(generations(cluster)).toEqual([1, 2, 1]);
       expect(cluster.violations).toEqual([]);
     },
-    limitMs,
+    timeoutMs,
   );
 
   it(
-    'a hung bootstrap node is replaced though the others were replaced after it hung',
+    'replaces a hung bootstrap node even if all other members are replaced first',
     async () => {
       const cluster = await serving({ spec: { bootstrap: 3, peers: 0 } });
       cluster.inject({ kind: 'pause', nodes: ['bootstrap-3'], forMs: 90_000 });
@@ -91,11 +91,11 @@ describe('healing', () => {
       await healed(cluster);
       expect(cluster.violations).toEqual([]);
     },
-    limitMs,
+    timeoutMs,
   );
 
   it(
-    'all machines and the control API lost at once come back',
+    'recovers when all machines and the control API crash together',
     async () => {
       const cluster = await serving({ spec: { bootstrap: 5, peers: 2 } });
       for (const slot of cluster.slots) cluster.crash(slot, 'machine');
@@ -105,19 +105,19 @@ describe('healing', () => {
       expect(cluster.violations).toEqual([]);
       expect(generations(cluster)).toEqual([2, 2, 2, 2, 2, 2, 2]);
     },
-    limitMs,
+    timeoutMs,
   );
 });
 
 describe('creation', () => {
   it(
-    'a cluster whose commit was made but not answered is looked after all the same',
+    'starts a cluster even if the store loses responses to commits',
     async () => {
       for (let seed = 1; seed <= 8; seed++) {
         const cluster = await serving({ seed, spec: { bootstrap: 3, peers: 0 }, rows: { failureRate: 0.3 } });
         expect(cluster.violations).toEqual([]);
       }
     },
-    limitMs,
+    timeoutMs,
   );
 });

@@ -1,13 +1,13 @@
 /**
- * The self-tests of whole simulated clusters: every node of a healthy one passes, and each thing that is made wrong fails
- * the checks that it should, at the nodes that it should, and no others.
+ * Runs self-tests on simulated clusters. A healthy cluster must pass. Each fault must fail exactly the
+ * expected checks on the expected nodes.
  */
 import { hasPassed, type SelfTestRun } from '@skep/contract';
 import { type ClusterFault, type Simulation, simulate } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 import { runsAll } from '../thorough.ts';
 
-const limitMs = 60_000;
+const timeoutMs = 60_000;
 const cluster = { bootstrap: 3, index: 1, peers: 2 };
 const nodes = ['bootstrap-1', 'bootstrap-2', 'bootstrap-3', 'index-1', 'peer-1', 'peer-2'];
 
@@ -18,8 +18,8 @@ function ask<T>(
   return world.cluster.world.complete(call(world.cluster.client));
 }
 
-/** Begins a run, and lets time pass until it is done. */
-async function tested(world: Simulation): Promise<SelfTestRun> {
+/** Starts a self-test run and waits for its result. */
+async function runSelfTests(world: Simulation): Promise<SelfTestRun> {
   const params = { cluster: world.cluster.spec.name };
   const { id } = await ask(world, (client) => client.runTests({ params }));
   for (;;) {
@@ -29,8 +29,8 @@ async function tested(world: Simulation): Promise<SelfTestRun> {
   }
 }
 
-/** `peer-1 disk: why`, for each check that did not pass. */
-function complaints({ results }: SelfTestRun): string[] {
+/** Returns a line such as `peer-1 disk failed: <detail>` for each check that did not pass. */
+function problems({ results }: SelfTestRun): string[] {
   return results.flatMap(({ slot, outcome, checks }) =>
     outcome === 'missing'
       ? [`${slot} missing`]
@@ -46,13 +46,13 @@ function selfTestFiles(world: Simulation): string[] {
   );
 }
 
-describe('a healthy cluster', { timeout: limitMs }, () => {
+describe('a healthy cluster', { timeout: timeoutMs }, () => {
   it.each(runsAll ? [1, 2, 3] : [1])(
-    'passes on every node, and keeps nothing of it (seed %i)',
+    'passes on every node and leaves no files behind (seed %i)',
     async (seed) => {
       const world = await simulate({ seed, cluster });
-      const run = await tested(world);
-      expect(complaints(run)).toEqual([]);
+      const run = await runSelfTests(world);
+      expect(problems(run)).toEqual([]);
       expect(hasPassed(run)).toBe(true);
       expect(run.results.map(({ slot }) => slot)).toEqual(nodes);
       for (const { checks } of run.results)
@@ -70,31 +70,31 @@ describe('a healthy cluster', { timeout: limitMs }, () => {
     },
   );
 
-  it('passes on a bad network, while content spreads', async () => {
+  it('passes on a slow, lossy network during a download', async () => {
     const world = await simulate({
       seed: 4,
       cluster,
       network: { latencyMs: { minMs: 20, maxMs: 150 }, jitterMs: 20, udpLossRate: 0.15 },
     });
     const film = await world.share({ sizeBytes: 4_000_000 });
-    expect(complaints(await tested(world))).toEqual([]);
+    expect(problems(await runSelfTests(world))).toEqual([]);
     await film.spread();
   });
 
-  it.runIf(runsAll)('passes again, run by run', async () => {
+  it.runIf(runsAll)('passes repeated runs and discards the oldest result', async () => {
     const world = await simulate({ seed: 5, cluster });
-    for (let run = 0; run < 7; run++) expect(complaints(await tested(world))).toEqual([]);
+    for (let run = 0; run < 7; run++) expect(problems(await runSelfTests(world))).toEqual([]);
     await world.pass(2_000);
     const forgotten = world.cluster.ledger.events.find(({ kind }) => kind === 'tests-started')!;
     const params = { cluster: world.cluster.spec.name, test: String(forgotten.data.test) };
     await expect(ask(world, (client) => client.getTests({ params }))).rejects.toMatchObject({ status: 404 });
   });
 
-  it('of one node skips what takes two', async () => {
+  it('skips checks that need a second node if it has only one', async () => {
     const world = await simulate({ seed: 6, cluster: { bootstrap: 1, peers: 0 } });
-    const run = await tested(world);
+    const run = await runSelfTests(world);
     expect(hasPassed(run)).toBe(true);
-    expect(complaints(run)).toEqual([
+    expect(problems(run)).toEqual([
       'bootstrap-1 ring skipped: It is the only member of its ring.',
       'bootstrap-1 dht skipped: No other node is tested.',
       'bootstrap-1 transfer skipped: No other node is tested.',
@@ -102,7 +102,7 @@ describe('a healthy cluster', { timeout: limitMs }, () => {
   });
 });
 
-describe('what is wrong', { timeout: limitMs }, () => {
+describe('a faulty cluster', { timeout: timeoutMs }, () => {
   const forMs = 120_000;
   const heal: [] = [];
   const others = (slot: string) => nodes.filter((node) => node !== slot);
@@ -116,7 +116,7 @@ describe('what is wrong', { timeout: limitMs }, () => {
 
   const faults: [string, ClusterFault, RegExp[]][] = [
     [
-      'a peer that no other node reaches',
+      'a partitioned peer',
       cutOff('peer-1'),
       [
         /^index-1 transfer failed: Waited 20 s in vain for peer-1@1 to give all of what it seeds\.$/,
@@ -142,7 +142,7 @@ describe('what is wrong', { timeout: limitMs }, () => {
       ],
     ],
     [
-      'a ring member that the others do not hear, though it speaks to the control API',
+      'a ring member that can reach only the control API',
       cutOff('bootstrap-3'),
       [
         /^bootstrap-1 ring failed: Waited 8 s in vain for an answer of bootstrap-3@1\.$/,
@@ -157,14 +157,14 @@ describe('what is wrong', { timeout: limitMs }, () => {
       ],
     ],
     [
-      'a node that stands still',
+      'a paused node',
       { kind: 'pause', nodes: ['index-1'], forMs },
       [/^bootstrap-3 transfer failed: .* index-1@1/, /^index-1 missing$/],
     ],
   ];
-  /** Without SKEP_TEST_ALL, those that no other is like. */
+  /** Without SKEP_TEST_ALL, skip the first and last cases, which overlap with the others. */
   const first = runsAll ? 0 : 1;
-  it.each(faults.slice(first, runsAll ? undefined : -1))('is found: %s', async (_what, fault, expected) => {
+  it.each(faults.slice(first, runsAll ? undefined : -1))('reports %s', async (_what, fault, expected) => {
     const world = await simulate({
       seed: 7,
       cluster: { ...cluster, heal, orphanMs: 600_000 },
@@ -172,22 +172,22 @@ describe('what is wrong', { timeout: limitMs }, () => {
     });
     world.inject(fault);
     await world.pass(500);
-    const run = await tested(world);
-    expect(complaints(run)).toEqual(expected.map((sentence) => expect.stringMatching(sentence)));
+    const run = await runSelfTests(world);
+    expect(problems(run)).toEqual(expected.map((message) => expect.stringMatching(message)));
     expect(hasPassed(run)).toBe(false);
   });
 
-  it('and passes no more once it is over, on the same cluster', async () => {
+  it('passes again after the fault expires', async () => {
     const world = await simulate({ seed: 8, cluster: { ...cluster, heal }, invariants: [] });
     world.inject({ kind: 'disk', nodes: ['peer-2'], full: true, forMs: 40_000 });
-    expect(hasPassed(await tested(world))).toBe(false);
+    expect(hasPassed(await runSelfTests(world))).toBe(false);
     await world.pass(40_000);
-    expect(complaints(await tested(world))).toEqual([]);
+    expect(problems(await runSelfTests(world))).toEqual([]);
   });
 });
 
-describe('a run', { timeout: limitMs }, () => {
-  it('misses who dies in it, and ends all the same', async () => {
+describe('a self-test run', { timeout: timeoutMs }, () => {
+  it('finishes and marks a crashed node as missing', async () => {
     const world = await simulate({ seed: 9, cluster });
     const params = { cluster: world.cluster.spec.name };
     const { id } = await ask(world, (client) => client.runTests({ params }));
@@ -203,14 +203,14 @@ describe('a run', { timeout: limitMs }, () => {
     expect(world.violations).toEqual([]);
   });
 
-  it('goes on when the control API is killed and comes back', async () => {
+  it('continues after the control API restarts', async () => {
     const world = await simulate({ seed: 10, cluster });
     const params = { cluster: world.cluster.spec.name };
     const { id } = await ask(world, (client) => client.runTests({ params }));
     world.cluster.control.crash(1_000);
     await world.pass(20_000);
     const run = await ask(world, (client) => client.getTests({ params: { ...params, test: id } }));
-    expect(complaints(run)).toEqual([]);
+    expect(problems(run)).toEqual([]);
     expect(hasPassed(run)).toBe(true);
   });
 });

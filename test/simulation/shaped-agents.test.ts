@@ -1,11 +1,13 @@
-/** Conditions from the API to the socket: the control API tells agents what to endure, and their hosts do it. */
+/**
+ * Tests network conditions end to end: the control API sends them to agents, which apply them to their hosts.
+ */
 import type { Fault } from '@skep/contract';
 import { ClusterWorld, safetyInvariants } from '@skep/sim';
 import { expect, test } from 'vitest';
 
-const limitMs = 60_000;
+const timeoutMs = 60_000;
 
-/** A shaped cluster all of whose slots serve. */
+/** Creates a cluster with network shaping and waits until it is ready. */
 async function serving(): Promise<ClusterWorld> {
   const cluster = await ClusterWorld.create({
     seed: 7,
@@ -26,7 +28,7 @@ async function inject(cluster: ClusterWorld, fault: Fault): Promise<string> {
   return id;
 }
 
-/** How long the peer's agent has not been heard of. */
+/** Returns the time since peer-1 last reached the control API, from its metrics. */
 async function silentMs(cluster: ClusterWorld): Promise<number> {
   const { host } = cluster.machineIn('peer-1')!;
   const { healthPort } = cluster.ledger.slots.get('peer-1')!.addresses;
@@ -36,7 +38,7 @@ async function silentMs(cluster: ClusterWorld): Promise<number> {
 }
 
 test(
-  'a cut from the control API ends at its time by the machine’s own clock, and nobody is replaced',
+  'a partition from the control API expires on the isolated node, which is not replaced',
   async () => {
     const cluster = await serving();
     await inject(cluster, {
@@ -53,11 +55,11 @@ test(
     expect(cluster.ledger.slots.get('peer-1')!.generation).toBe(1);
     expect(cluster.violations).toEqual([]);
   },
-  limitMs,
+  timeoutMs,
 );
 
 test(
-  'a fault that is called off is undone before its time',
+  'cancelling a fault removes it before it expires',
   async () => {
     const cluster = await serving();
     const id = await inject(cluster, { kind: 'degrade', nodes: ['peer-1'], delayMs: 2_000, forMs: 600_000 });
@@ -67,12 +69,12 @@ test(
     await cluster.world.complete(cluster.client.cancelFault({ params: { cluster: name, fault: id } }));
     await pass(cluster, 12_000);
     const silences = [];
-    for (let look = 0; look < 10; look++) {
+    for (let poll = 0; poll < 10; poll++) {
       silences.push(await silentMs(cluster));
       await pass(cluster, 250);
     }
     expect(Math.max(...silences)).toBeLessThan(1_500);
     expect(cluster.violations).toEqual([]);
   },
-  limitMs,
+  timeoutMs,
 );

@@ -1,9 +1,9 @@
-/** Peers that fall silent are replaced at the leader's word; those that only stood still are not. */
+/** The leader replaces peers that are silent for longer than the grace period, and no others. */
 import { controlApiNode } from '@skep/contract';
 import { ClusterWorld, type ClusterWorldOptions, safetyInvariants } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 
-const limitMs = 60_000;
+const timeoutMs = 60_000;
 
 async function pass(cluster: ClusterWorld, forMs: number): Promise<void> {
   await cluster.world.run({ untilMs: cluster.nowMs + forMs });
@@ -33,7 +33,7 @@ describe('a peer', () => {
   };
 
   it(
-    'that is cut off is replaced within the grace and five seconds',
+    'is replaced within five seconds after the grace period if it is partitioned',
     async () => {
       const cluster = await serving({ spec: { bootstrap: 3, peers: 3 } });
       cluster.inject({ kind: 'partition', nodes: ['peer-2'], way: 'both', forMs: 12_000 });
@@ -46,11 +46,11 @@ describe('a peer', () => {
       ]);
       expect(cluster.violations).toEqual([]);
     },
-    limitMs,
+    timeoutMs,
   );
 
   it(
-    'that stands still for less is not',
+    'is not replaced after a pause shorter than the grace period',
     async () => {
       const cluster = await serving({ spec: { bootstrap: 3, peers: 2 } });
       for (const slot of ['peer-1', 'peer-2', 'peer-1']) {
@@ -59,11 +59,11 @@ describe('a peer', () => {
       }
       expect(cluster.violations).toEqual([]);
     },
-    limitMs,
+    timeoutMs,
   );
 
   it.each(['both', 'in', 'out'] as const)(
-    'is not blamed for a control API that was cut off from all (%s)',
+    'is not replaced when the control API is partitioned from all nodes (%s)',
     async (way) => {
       const cluster = await serving({ spec: { bootstrap: 3, peers: 4 } });
       cluster.inject({ kind: 'partition', nodes: [controlApiNode], way, forMs: 20_000 });
@@ -74,17 +74,17 @@ describe('a peer', () => {
       );
       expect(cluster.violations).toEqual([]);
     },
-    limitMs,
+    timeoutMs,
   );
 
   it.each([102, 104, 106, 112])(
-    'cut off for less than a short grace is not replaced, though what was on its way got lost (seed %i)',
+    'is not replaced after a partition just under the grace period on a lossy network (seed %i)',
     async (seed) => {
       const cluster = await serving({
         seed,
         spec: { bootstrap: 3, peers: 1, graceMs: 4_100 },
         network: { latencyMs: { minMs: 20, maxMs: 110 }, jitterMs: 15, udpLossRate: 0.1 },
-        control: { latencyMs: { kind: 'exponential', meanMs: 150, mostMs: 2_000 } },
+        control: { latencyMs: { kind: 'exponential', meanMs: 150, maxMs: 2_000 } },
       });
       await pass(cluster, 500 + (seed - 100) * 137);
       cluster.inject({ kind: 'partition', nodes: ['peer-1'], way: 'both', forMs: 3_000 });
@@ -92,6 +92,6 @@ describe('a peer', () => {
       expect(cluster.ledger.slots.get('peer-1')!.generation).toBe(1);
       expect(cluster.violations).toEqual([]);
     },
-    limitMs,
+    timeoutMs,
   );
 });

@@ -1,31 +1,31 @@
-/** A machine that is stopped by others than the control API leaves in good order, and is replaced all the same. */
+/** A machine that is stopped from outside Skep must be replaced, even if it shuts down gracefully. */
 import { ClusterWorld, safetyInvariants } from '@skep/sim';
 import { expect, it } from 'vitest';
 
 it.each([
-  ['leader', 'ends'],
-  ['follower', 'ends'],
-  ['peer', 'ends'],
+  ['leader', 'exits'],
+  ['follower', 'exits'],
+  ['peer', 'exits'],
   ['leader', 'hangs'],
   ['follower', 'hangs'],
   ['peer', 'hangs'],
-] as const)('the host tells a %s to end, and it %s', async (who, outcome) => {
+] as const)('replaces a %s that receives SIGTERM and %s', async (role, outcome) => {
   const cluster = await ClusterWorld.create({
     seed: 1,
     invariants: safetyInvariants(),
     spec: { bootstrap: 3, peers: 1 },
   });
-  const pass = async (isOver: () => boolean, stepMs = 200) => {
+  const pass = async (isDone: () => boolean, stepMs = 200) => {
     const deadlineMs = cluster.nowMs + 60_000;
-    while (!isOver() && cluster.nowMs < deadlineMs)
+    while (!isDone() && cluster.nowMs < deadlineMs)
       await cluster.world.run({ untilMs: cluster.nowMs + stepMs });
-    expect(isOver()).toBe(true);
+    expect(isDone()).toBe(true);
   };
   await pass(() => cluster.unhealed() === undefined);
   const leader = cluster.leader;
   const victim = cluster.fleet.living().find(({ ref }) => {
-    if (who === 'peer') return ref.slot === 'peer-1';
-    return ref.slot.startsWith('bootstrap') && (ref.slot === leader) === (who === 'leader');
+    if (role === 'peer') return ref.slot === 'peer-1';
+    return ref.slot.startsWith('bootstrap') && (ref.slot === leader) === (role === 'leader');
   })!;
   cluster.fleet.terminate(victim);
   if (outcome === 'hangs') {

@@ -1,22 +1,25 @@
-/** Machines out of the launcher's reach, of this cluster or of one before it, and launches that come late and twice. */
+/**
+ * Tests strays (machines that keep running after the runner reports them as terminated) and duplicate
+ * launches.
+ */
 import { type ClusterWorld, type FleetMachine, type Simulation, simulate } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 import { Operator } from '../safety/operator.ts';
 
-const limitMs = 60_000;
+const timeoutMs = 60_000;
 const served = (): Promise<Simulation> =>
   simulate({ seed: 3, cluster: { bootstrap: 3, peers: 1 }, fleet: { bootMs: [8_000, 9_000] } });
 
-describe('a machine that the runner takes for ended', () => {
-  it('runs on beside its fence, leads nobody, and is over when the next one has its address', {
-    timeout: limitMs,
+describe('a stray leader', () => {
+  it('loses leadership, and runs until its successor takes its address', {
+    timeout: timeoutMs,
   }, async () => {
     const world = await served();
     const old = world.leader!;
     const stray = world.cluster.machineIn(old)!;
     world.inject({ kind: 'stray', nodes: [old], forMs: 60_000 });
     await world.until(() => world.generationOf(old) === 2);
-    // Fenced, and cut off from whoever could tell it.
+    // The stray has been replaced, but it cannot reach the control API to find out.
     expect(stray.state).toBe('exited');
     expect(stray.host?.state).toBe('running');
     await world.healed();
@@ -26,37 +29,37 @@ describe('a machine that the runner takes for ended', () => {
   });
 });
 
-describe('a cluster of a name that was used before', () => {
-  it('accepts nobody of the old one, who hears that it is over and ends itself', {
-    timeout: limitMs,
+describe('a recreated cluster', () => {
+  it('rejects a stray from the old cluster, which then exits', {
+    timeout: timeoutMs,
   }, async () => {
-    const { cluster, zombie } = await madeAnew();
-    expect(zombie.ref.clusterUid).not.toBe(cluster.ledger.uid);
-    // Its name is that of a machine of now, and it was cut off from whoever could tell it.
-    expect(cluster.ledger.machine(zombie.ref.slot, zombie.ref.generation)?.state).toBe('serving');
-    expect(zombie.host?.state).toBe('running');
-    await cluster.world.run({ untilMs: cluster.nowMs + 60_000, until: () => zombie.host?.state === 'dead' });
-    expect(zombie.host?.state).toBe('dead');
+    const { cluster, stray } = await recreateWithStray();
+    expect(stray.ref.clusterUid).not.toBe(cluster.ledger.uid);
+    // The stray has the same slot and generation as a current machine, and is still partitioned.
+    expect(cluster.ledger.machine(stray.ref.slot, stray.ref.generation)?.state).toBe('serving');
+    expect(stray.host?.state).toBe('running');
+    await cluster.world.run({ untilMs: cluster.nowMs + 60_000, until: () => stray.host?.state === 'dead' });
+    expect(stray.host?.state).toBe('dead');
     expect(cluster.unhealed()).toBeUndefined();
     expect(cluster.violations).toEqual([]);
   });
 });
 
-/** A cluster of four and a peer, of which the peer lives on unseen, replaced by one of two and a peer. */
-async function madeAnew(): Promise<{ cluster: ClusterWorld; zombie: FleetMachine }> {
+/** Recreates a cluster with a smaller ring. The old cluster's peer keeps running as a stray. */
+async function recreateWithStray(): Promise<{ cluster: ClusterWorld; stray: FleetMachine }> {
   const simulation = await simulate({ seed: 5, cluster: { bootstrap: 4, peers: 1 } });
   const { cluster } = simulation;
-  const zombie = cluster.machineIn('peer-1')!;
+  const stray = cluster.machineIn('peer-1')!;
   simulation.inject({ kind: 'stray', nodes: ['peer-1'], forMs: 30_000 });
   const operator = new Operator(cluster);
-  operator.anew({ bootstrap: 2, peers: 1 });
-  await simulation.until(() => operator.wants === undefined);
+  operator.recreate({ bootstrap: 2, peers: 1 });
+  await simulation.until(() => operator.pendingGoal === undefined);
   await simulation.healed();
-  return { cluster, zombie };
+  return { cluster, stray };
 }
 
-describe('a launch that comes late, and twice', () => {
-  it('makes one machine', { timeout: limitMs }, async () => {
+describe('a launch request that arrives late and twice', () => {
+  it('creates only one machine', { timeout: timeoutMs }, async () => {
     const world = await served();
     world.inject({ kind: 'launcher-outage', way: 'late', forMs: 1_500 });
     world.inject({ kind: 'crash', nodes: ['peer-1'] });
@@ -65,7 +68,7 @@ describe('a launch that comes late, and twice', () => {
     await world.pass(25_000);
     const launched = world.cluster.fleet.all().filter(({ ref }) => ref.slot === 'peer-1');
     expect(launched.map(({ ref }) => ref.generation)).toEqual([1, 2]);
-    expect(world.story.some((line) => line.includes('the answer was lost'))).toBe(true);
+    expect(world.story.some((line) => line.includes('the response was lost'))).toBe(true);
     expect(world.violations).toEqual([]);
   });
 });

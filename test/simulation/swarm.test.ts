@@ -1,4 +1,4 @@
-/** Whole swarms under virtual time: nodes as users make them, on simulated machines. */
+/** Tests swarms of nodes from the public `createNode` API on simulated machines. */
 import { type AddOptions, createNode, type Node, type NodeOptions, type Torrent } from '@skep/p2p-core';
 import { createMetainfo, type Metainfo } from '@skep/p2p-core/metainfo';
 import { type SimHost, SimWorld } from '@skep/sim';
@@ -8,7 +8,7 @@ import { runsAll } from '../thorough.ts';
 const PORT = 6881;
 const addressOf = (number: number) => `10.0.0.${number}`;
 
-/** Machine 1 has the content; `nodeOf` gives machines nodes, `share` lets them join in. */
+/** A swarm of numbered machines. Machine 1 has the original content. */
 class SimSwarm {
   readonly world: SimWorld;
   readonly hosts = new Map<number, SimHost>();
@@ -24,7 +24,7 @@ class SimSwarm {
     return host;
   }
 
-  /** Runs simulated work to its end. */
+  /** Advances time until `work` settles. Throws if it is still pending at `untilMs`. */
   async run<T>(work: Promise<T>, untilMs = this.world.nowMs + 3_600_000): Promise<T> {
     let isSettled = false;
     const settled = work.finally(() => {
@@ -73,7 +73,7 @@ describe('limits', () => {
   test.each([
     ['upload', { uploadBytesPerSecond: 200_000 }, {}],
     ['download', {}, { downloadBytesPerSecond: 200_000 }],
-  ])('%s is kept within 15 %%', async (_name, seedOptions, leechOptions) => {
+  ])('the %s rate stays within 15%% of its limit', async (_name, seedOptions, leechOptions) => {
     const swarm = new SimSwarm(1);
     await swarm.makeContent(6_000_000);
     await swarm.seed(await swarm.node(1, seedOptions));
@@ -86,7 +86,7 @@ describe('limits', () => {
   });
 });
 
-test.each([1, 2, 3])('a swarm of eight leeches helps itself: seed %d', async (seed) => {
+test.each([1, 2, 3])('eight leeches download mostly from each other (seed %d)', async (seed) => {
   const swarm = new SimSwarm(seed, { latencyMs: { minMs: 5, maxMs: 40 }, jitterMs: 5 });
   await swarm.makeContent(4_000_000);
   const seeder = await swarm.seed(await swarm.node(1, { uploadBytesPerSecond: 400_000 }));
@@ -103,7 +103,7 @@ test.each([1, 2, 3])('a swarm of eight leeches helps itself: seed %d', async (se
   }
 });
 
-test('a complete download survives a loss of power, though it was forgotten', async () => {
+test('a completed download survives a power loss after its torrent is removed', async () => {
   const swarm = new SimSwarm(1);
   await swarm.makeContent(3_000_000);
   await swarm.seed(await swarm.node(1));
@@ -117,7 +117,7 @@ test('a complete download survives a loss of power, though it was forgotten', as
   expect(await contentOf(host.restart())).toEqual(await contentOf(swarm.host(1)));
 });
 
-/** Last finisher of twenty equal leeches, as a multiple of the bound that no swarm can beat. */
+/** Returns the time until twenty identical leeches finish, as a multiple of the theoretical minimum. */
 async function timesBound(options: Pick<AddOptions, 'suggest'>): Promise<number> {
   const [leeches, length, up] = [20, 32 * 2 ** 20, 1_250_000];
   const swarm = new SimSwarm(7, { latencyMs: { minMs: 10, maxMs: 50 } });
@@ -131,20 +131,20 @@ async function timesBound(options: Pick<AddOptions, 'suggest'>): Promise<number>
   const torrents: Torrent[] = [];
   for (const node of nodes) torrents.push(await swarm.leech(node, all));
   await swarm.done(torrents);
-  // max(F/us, F/dmin, N F/(us + N u)): here the seed's own upload is the bound.
+  // The seed's upload is the bottleneck here, so the minimum is the time to upload one copy.
   const boundMs = (length / up) * 1_000;
   return (swarm.world.nowMs - begunMs) / boundMs;
 }
 
 test.runIf(runsAll)(
-  'twenty leeches finish near the bound, for a seed that suggests sends little twice',
+  'twenty leeches finish near the theoretical minimum only if the seed suggests pieces',
   async () => {
     expect(await timesBound({})).toBeLessThan(1.3);
     expect(await timesBound({ suggest: false })).toBeGreaterThan(1.3);
   },
 );
 
-test('a full disk stops the torrent with a sentence, loses nothing, and it goes on when there is room', async () => {
+test('a torrent reports a full disk, keeps its pieces, and resumes when there is space', async () => {
   const swarm = new SimSwarm(5);
   await swarm.makeContent(3_000_000);
   await swarm.seed(await swarm.node(1));
@@ -164,7 +164,7 @@ test('a full disk stops the torrent with a sentence, loses nothing, and it goes 
   expect(torrent.status().downloadedBytes).toBe(3_000_000);
 });
 
-test('a seed that vanishes and comes back is found again', async () => {
+test('a leech reconnects to a seed that crashes and restarts', async () => {
   const swarm = new SimSwarm(6);
   await swarm.makeContent(4_000_000);
   await swarm.seed(await swarm.node(1, { uploadBytesPerSecond: 500_000 }));

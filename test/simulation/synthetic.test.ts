@@ -1,4 +1,4 @@
-/** Swarms that share content nobody stores: real torrent code, with hashing modelled and for real. */
+/** Runs the real torrent code on synthetic content, which is generated on demand instead of stored. */
 import { createNode, type Torrent } from '@skep/p2p-core';
 import { createMetainfo } from '@skep/p2p-core/metainfo';
 import { type Hashing, SimWorld } from '@skep/sim';
@@ -12,11 +12,11 @@ interface SwarmOptions {
   readonly length: number;
   readonly pieceLength: number;
   readonly leeches: number;
-  /** Machine 2 seeds as machine 1 does, and has this much gone bad once it has verified it. */
+  /** Number of bytes to corrupt on machine 2 after it has verified its copy. */
   readonly corruptBytes?: number;
 }
 
-/** Machines 1 and 2 seed, the others leech until they have it all. */
+/** Machines 1 and 2 seed. Resolves when all other machines have downloaded the content. */
 async function share({ hashing, length, pieceLength, leeches, corruptBytes = 0 }: SwarmOptions) {
   const world = new SimWorld({ seed: 'synthetic', hashing, network: { latencyMs: { minMs: 5, maxMs: 40 } } });
   const addresses = Array.from({ length: 2 + leeches }, (_, i) => addressOf(1 + i));
@@ -41,21 +41,21 @@ async function share({ hashing, length, pieceLength, leeches, corruptBytes = 0 }
 }
 
 describe('synthetic content', () => {
-  test('takes the same course whether hashing is modelled or real', async () => {
+  test('produces the same trace with modelled and real hashing', async () => {
     const options = { length: 3 * 2 ** 20 + 5, pieceLength: 65_536, leeches: 3, corruptBytes: 2 ** 20 };
     const modelled = await share({ ...options, hashing: 'modelled' });
     const real = await share({ ...options, hashing: 'real' });
     expect(modelled.traceHash).toBe(real.traceHash);
     const corrupt = ({ torrents }: typeof real) => torrents.map((torrent) => torrent.status().corruptBytes);
     expect(corrupt(modelled)).toEqual(corrupt(real));
-    // The corrupt seed was believed for a while, and nothing of it was kept.
+    // The leeches received corrupt data and discarded all of it.
     expect(Math.max(...corrupt(real))).toBeGreaterThan(0);
     const reading = Promise.all(real.hosts.map((host) => host.files.read(PATH, 2 ** 22)));
     const [original, , ...copies] = await real.world.complete(reading);
     for (const copy of copies) expect(Buffer.compare(copy, original!)).toBe(0);
   });
 
-  test('of 4 GiB is described and verified at once, and a bad sector found', async () => {
+  test('supports verifying a 4 GiB file and detecting one corrupt byte', async () => {
     const world = new SimWorld({ seed: 1 });
     const [author, seed, bad] = [1, 2, 3].map((number) => world.createHost({ address: addressOf(number) }));
     const length = 2 ** 32;

@@ -1,7 +1,4 @@
-/**
- * Worlds in ten lines: how a test stands up the whole product in virtual time, does things to it, and expects
- * things of it. To be read as the guide to `simulate`.
- */
+/** Examples of `simulate`: start a cluster in virtual time, inject faults and check the results. */
 import { controlApiNode } from '@skep/contract';
 import {
   forSeeds,
@@ -14,14 +11,14 @@ import {
 import { describe, expect, it } from 'vitest';
 import { plants } from '../safety/planted.ts';
 
-const limitMs = 60_000;
-/** `SKEP_SEED=17 npx vitest run test/simulation/worlds.test.ts -t NAME` runs that seed alone. */
+const timeoutMs = 60_000;
+/** `SKEP_SEED=17 npx vitest run test/simulation/worlds.test.ts -t NAME` runs only that seed. */
 const only = process.env.SKEP_SEED === undefined ? undefined : Number(process.env.SKEP_SEED);
 const replay = (name: string) => (seed: number) =>
   `SKEP_SEED=${seed} npx vitest run test/simulation/worlds.test.ts -t "${name}"`;
 
-describe('a world', () => {
-  it('spreads a file while its leader dies', { timeout: limitMs }, async () => {
+describe('a simulated cluster', () => {
+  it('distributes a file while its leader crashes', { timeout: timeoutMs }, async () => {
     const world = await simulate({
       seed: 1,
       cluster: { bootstrap: 3, peers: 4 },
@@ -36,7 +33,7 @@ describe('a world', () => {
     expect(film.holders).toHaveLength(4);
   });
 
-  it('spreads a file though a disk is full for a while', { timeout: limitMs }, async () => {
+  it('distributes a file although a disk is temporarily full', { timeout: timeoutMs }, async () => {
     const world = await simulate({ seed: 3, cluster: { bootstrap: 1, peers: 3 } });
     const [, slot] = world.slots.filter((each) => each.startsWith('peer'));
     world.inject({ kind: 'disk', nodes: [slot!], full: true, forMs: 15_000 });
@@ -47,7 +44,7 @@ describe('a world', () => {
     expect(film.holders).toContain(slot);
   });
 
-  it('is cut in two, and whole again', { timeout: limitMs }, async () => {
+  it('heals after a partition', { timeout: timeoutMs }, async () => {
     const world = await simulate({ seed: 2, cluster: { bootstrap: 5, peers: 0 } });
     const minority = ['bootstrap-1', 'bootstrap-2'];
     world.inject({ kind: 'partition', nodes: minority, way: 'both', forMs: 20_000 });
@@ -56,8 +53,8 @@ describe('a world', () => {
     expect(world.violations).toEqual([]);
   });
 
-  it('lives on a bad network and a bad day', { timeout: limitMs }, async () => {
-    await forSeeds({ count: 5, only, replay: replay('lives on a bad network') }, async (seed) => {
+  it('survives crashes on a lossy network', { timeout: timeoutMs }, async () => {
+    await forSeeds({ count: 5, only, replay: replay('survives crashes') }, async (seed) => {
       const world = await simulate({
         seed,
         cluster: { bootstrap: 3, peers: 1 },
@@ -74,7 +71,7 @@ describe('a world', () => {
     });
   });
 
-  it('stands on machines that take as long as EC2 ones', { timeout: limitMs }, async () => {
+  it('boots machines as slowly as EC2 with the aws preset', { timeout: timeoutMs }, async () => {
     const world = await simulate({ seed: 4, cluster: { bootstrap: 3, peers: 1 }, fleet: 'aws' });
     const beganMs = world.nowMs;
     world.inject({ kind: 'restart', nodes: ['peer-1'], disk: 'lose' });
@@ -83,12 +80,12 @@ describe('a world', () => {
     expect(world.nowMs - beganMs).toBeGreaterThan(15_000);
   });
 
-  it('is watched by invariants of your own', { timeout: limitMs }, async () => {
+  it('checks custom invariants', { timeout: timeoutMs }, async () => {
     const twoAreUp: Invariant = {
       id: 'two of three bootstrap nodes are up',
       assert: (world) => {
         const up = world.slots.filter((slot) => world.machineIn(slot) !== undefined);
-        return up.length >= 2 ? undefined : `only ${up.join(', ') || 'none'} is`;
+        return up.length >= 2 ? undefined : `only ${up.join(', ') || 'none'} is up`;
       },
     };
     const cluster = { bootstrap: 3, peers: 0 };
@@ -102,37 +99,42 @@ describe('a world', () => {
     );
   });
 
-  it('tells the seed, what happened last, and the command that replays it', {
-    timeout: limitMs,
+  it('reports the seed, the last log lines and a replay command on failure', {
+    timeout: timeoutMs,
   }, async () => {
     const property = async (seed: number) => {
       const world = await simulate({ seed, cluster: { bootstrap: 3, peers: 0 } });
       world.inject({ kind: 'partition', nodes: [...world.slots], way: 'both', forMs: 60_000 });
-      await world.until(() => world.leader === undefined, { withinMs: 1_000, what: 'the leader did not go' });
+      await world.until(() => world.leader === undefined, {
+        withinMs: 1_000,
+        what: 'the leader did not resign',
+      });
     };
     const failure = forSeeds({ from: 6, count: 2, replay: replay('a name') }, property);
     await expect(failure).rejects.toThrow(
-      /^seed 6: the leader did not go within 1000 ms[\s\S]*FAULT partition/,
+      /^seed 6: the leader did not resign within 1000 ms[\s\S]*FAULT partition/,
     );
     await expect(failure).rejects.toThrow('replay: SKEP_SEED=6 npx vitest run');
     await expect(failure).rejects.toMatchObject({ cause: expect.any(SimulationFailure) });
   });
 
-  it('finds a rule that is switched off from outside', { timeout: limitMs }, async () => {
+  it('detects a planted fault', { timeout: timeoutMs }, async () => {
     const invariants = safetyInvariants();
     const faulty = simulate({ seed: 7, cluster: { bootstrap: 3 }, invariants, hooks: plants.majority });
-    await expect(faulty.then((world) => world.pass(60_000))).rejects.toThrow('at most one is elected a term');
+    await expect(faulty.then((world) => world.pass(60_000))).rejects.toThrow(
+      'at most one leader is elected per term',
+    );
   });
 
-  it('takes one course for one seed', { timeout: limitMs }, async () => {
-    const course = async (seed: number) => {
+  it('repeats the same run for the same seed', { timeout: timeoutMs }, async () => {
+    const run = async (seed: number) => {
       const world = await simulate({ seed, cluster: { bootstrap: 3, peers: 1 } });
       world.inject({ kind: 'crash', nodes: [leaderNode] });
       await world.pass(10_000);
       return [world.traceHash, ...world.story];
     };
-    const one = await course(8);
-    expect(await course(8)).toEqual(one);
-    expect((await course(9))[0]).not.toBe(one[0]);
+    const one = await run(8);
+    expect(await run(8)).toEqual(one);
+    expect((await run(9))[0]).not.toBe(one[0]);
   });
 });

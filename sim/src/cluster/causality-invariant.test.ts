@@ -21,31 +21,31 @@ const vote: NewEvent = {
   data: { term: 3, candidate: 'bootstrap-1@1' },
 };
 
-/** What is found, event by event, in the order in which they are told. */
+/** Passes the events to a new invariant in order, and returns the finding for each. */
 function findings(...events: readonly NewEvent[]): (string | undefined)[] {
   const invariant = effectsAreStampedAfterTheirCauses();
   return events.map((event) => invariant.onEvent!({ control: { hadSecond: false } } as ClusterWorld, event));
 }
 
-describe('an effect is stamped after its cause', () => {
-  it('in whichever order the two are told', () => {
+describe('the causality invariant', () => {
+  it('accepts a cause and its effect in either order of arrival', () => {
     expect(findings(candidacy, vote)).toEqual([undefined, undefined]);
     expect(findings(vote, candidacy)).toEqual([undefined, undefined]);
   });
 
-  it.each([9, 10])('or is found: a vote stamped %i in a candidacy stamped 10', (lamport) => {
+  it.each([9, 10])('rejects a vote with timestamp %i in an election that started at 10', (lamport) => {
     const early = { ...vote, lamport };
-    const sentence = `vote-granted of bootstrap-2@1 (stamped ${lamport}) follows from election-started of bootstrap-1@1 (stamped 10)`;
-    expect(findings(candidacy, early)).toEqual([undefined, sentence]);
-    expect(findings(early, candidacy)).toEqual([undefined, sentence]);
+    const message = `vote-granted of bootstrap-2@1 (timestamp ${lamport}) follows from election-started of bootstrap-1@1 (timestamp 10)`;
+    expect(findings(candidacy, early)).toEqual([undefined, message]);
+    expect(findings(early, candidacy)).toEqual([undefined, message]);
   });
 
-  it('also where the cause is only what the same machine did before', () => {
+  it('treats the previous event of the same machine as a cause', () => {
     const next = { ...vote, lamport: 12, data: { term: 4, candidate: 'bootstrap-3@1' } };
     expect(findings(vote, next)[1]).toMatch(/^vote-granted .* follows from vote-granted/);
   });
 
-  it('where a name is used again, in each cluster by itself', () => {
+  it('checks clusters with the same name separately', () => {
     expect(findings(vote, { ...vote, clusterUid: 'v', lamport: 1 })).toEqual([undefined, undefined]);
   });
 });

@@ -1,38 +1,38 @@
-/** Invariant of the Lamport clocks: the merged log of all nodes shows no effect before its cause. */
+/** Checks the Lamport clocks: in the merged log of all nodes, no effect comes before its cause. */
 import { Causes, controlApiNode, originOf } from '@skep/contract';
 import type { NewEvent } from '@skep/control-api';
 import type { Invariant } from './invariants.ts';
 
-/** Of one cluster's life; a name that is used again begins anew. */
+/** The events of one cluster. A new cluster with the same name gets a new log. */
 interface Log {
   readonly causes: Causes<NewEvent>;
-  /** By who stamped it: its event told last. */
+  /** The latest event of each origin (a machine or the control API). */
   readonly newest: Map<string, NewEvent>;
 }
 
 export function effectsAreStampedAfterTheirCauses(): Invariant {
   const logs = new Map<string, Log>();
   return {
-    id: 'an effect is stamped after its cause',
+    id: 'an effect has a later timestamp than its cause',
     onEvent(world, event) {
       const log = logs.get(event.clusterUid) ?? { causes: new Causes(), newest: new Map() };
       logs.set(event.clusterUid, log);
       const origin = originOf(event);
-      // What somebody did before is among the causes of what he does.
+      // The previous event of the same origin is also a cause.
       const before = log.newest.get(origin);
       log.newest.set(origin, event);
       const pairs = log.causes.add(event);
-      // Two processes of the control API stamp as one and do not hear of each other.
-      const isOne = origin !== controlApiNode || !world.control.hadSecond;
-      if (before !== undefined && isOne) pairs.push({ cause: before, effect: event });
+      // Two control API processes share one origin, but their Lamport clocks are independent.
+      const hasOneClock = origin !== controlApiNode || !world.control.hadSecond;
+      if (before !== undefined && hasOneClock) pairs.push({ cause: before, effect: event });
       const wrong = pairs.find(({ cause, effect }) => cause.lamport >= effect.lamport);
       return wrong === undefined
         ? undefined
-        : `${described(wrong.effect)} follows from ${described(wrong.cause)}`;
+        : `${describeEvent(wrong.effect)} follows from ${describeEvent(wrong.cause)}`;
     },
   };
 }
 
-function described(event: NewEvent): string {
-  return `${event.kind} of ${originOf(event)} (stamped ${event.lamport})`;
+function describeEvent(event: NewEvent): string {
+  return `${event.kind} of ${originOf(event)} (timestamp ${event.lamport})`;
 }

@@ -1,7 +1,6 @@
 /**
- * The whole product in one simulated world: a control API in a process of its own, a fleet that it launches
- * machines in, and one cluster of agents. Everything is started as in production; what stands around it is
- * the truth that invariants are judged by.
+ * Runs all of Skep in one simulated world: a control API, a fleet of machines and one cluster of agents. They
+ * run production code. The world observes them from outside and checks invariants on what it sees.
  */
 import { type ApiClient, ApiError, ClusterSpec, controlApiNode } from '@skep/contract';
 import { formatActor } from '@skep/control-api';
@@ -27,7 +26,7 @@ export interface ClusterWorldOptions {
   readonly fleet?: FleetOptions;
   readonly rows?: DurableRowsOptions;
   readonly control?: ControlOptions;
-  /** Told of each entry of the trace. */
+  /** Called for each trace entry. */
   readonly onTrace?: (entry: TraceEntry) => void;
   readonly invariants?: readonly Invariant[];
   /** Creates the hooks. The world is still under construction: use it only inside them. */
@@ -49,20 +48,20 @@ export class ClusterWorld {
   readonly impairments = new Impairments(() => this.nowMs);
   readonly monitor: Monitor = new Monitor(this);
   readonly violations: readonly Violation[] = this.monitor.violations;
-  /** What happened, a line each, faults and the control API's troubles included. */
+  /** The log of the run: one line for each event, fault, machine change and control API error. */
   readonly story: string[] = [];
   /** The spec as requested. A hook may change it on its way to the control API. */
-  readonly asked: Partial<ClusterSpec>;
+  readonly requestedSpec: Partial<ClusterSpec>;
   /** The spec that invariants check against. Set it after you recreate the cluster. */
   spec: ClusterSpec;
   readonly #hooks: WorldHooks;
   readonly #injection = new Injection(this);
-  /** By address: the machine that booted there last. */
+  /** The machine that last booted at each address. */
   readonly #senders = new Map<string, FleetMachine>();
 
   private constructor(options: ClusterWorldOptions) {
     const { seed } = options;
-    this.asked = options.spec ?? {};
+    this.requestedSpec = options.spec ?? {};
     this.spec = ClusterSpec.parse({ name: clusterName, ...options.spec });
     this.world = new SimWorld({
       seed,
@@ -83,38 +82,36 @@ export class ClusterWorld {
         hooks: this.#hooks,
         observe: this.wire.layer((request) => this.monitor.onRequest(request)),
         shape: (host) => this.#injection.shape(host),
-        log: (line) => this.tell(line),
+        log: (line) => this.log(line),
       },
       options.control,
     );
     this.rows.onCommit((commit) => {
       const changes = this.ledger.apply(commit, this.nowMs);
       for (const { kind, slot, generation, data } of commit.events) {
-        this.tell(`${kind} ${slot === undefined ? '' : `${slot}@${generation} `}${JSON.stringify(data)}`);
+        this.log(`${kind} ${slot === undefined ? '' : `${slot}@${generation} `}${JSON.stringify(data)}`);
       }
       this.monitor.onCommit(commit.events, changes);
     });
     this.fleet.onChange((machine, change) => {
-      this.tell(
-        `${machine.name} ${machine.ref.slot}@${machine.ref.generation} ${machine.evidence ?? change}`,
-      );
+      this.log(`${machine.name} ${machine.ref.slot}@${machine.ref.generation} ${machine.evidence ?? change}`);
       this.monitor.onFleet(machine, change);
     });
   }
 
-  /** A control API that serves, and no cluster yet: one with the spec of the options may be asked of it. */
+  /** Starts the control API only. The caller then creates a cluster that matches `options.spec`. */
   static async open(options: ClusterWorldOptions): Promise<ClusterWorld> {
     const world = new ClusterWorld(options);
     await world.world.complete(world.control.start());
     return world;
   }
 
-  /** A control API that serves, and a cluster all of whose launches are decided. */
+  /** Starts the control API and creates the cluster. Does not wait for the machines to boot. */
   static async create(options: ClusterWorldOptions): Promise<ClusterWorld> {
     const world = await ClusterWorld.open(options);
     const { client } = world;
     const body = { name: clusterName, ...options.spec };
-    // Asks as a person would: again, if the store had a bad moment.
+    // Retry, because the simulated store can fail at random.
     const create = async (): Promise<ClusterSpec> => {
       for (;;) {
         try {
@@ -128,7 +125,7 @@ export class ClusterWorld {
     return world;
   }
 
-  /** An admin's, on a machine of its own that no fault reaches. */
+  /** An admin client. It runs on its own machine, which faults never affect. */
   get client(): ApiClient {
     return this.control.client;
   }
@@ -137,7 +134,7 @@ export class ClusterWorld {
     return this.world.nowMs;
   }
 
-  /** Slot names, the ring's first. */
+  /** Slot names, starting with the bootstrap slots. */
   get slots(): readonly string[] {
     return [...this.ledger.slots.keys()];
   }
@@ -149,23 +146,23 @@ export class ClusterWorld {
     return slot !== undefined && this.ledger.slots.has(slot) ? slot : undefined;
   }
 
-  /** The machine that lives in a slot. */
+  /** Returns the slot's machine, if it has booted and has not exited. */
   machineIn(slot: string): FleetMachine | undefined {
     return this.fleet.living().find(({ ref, state }) => ref.slot === slot && state === 'alive');
   }
 
-  /** The machine, switched on or not, that is at a place now. */
-  hostOf(place: string): SimHost | undefined {
-    return place === controlApiNode ? this.control.host : this.machineIn(place)?.host;
+  /** Returns the current host of a slot or of the control API. The host may be paused or dead. */
+  hostOf(node: string): SimHost | undefined {
+    return node === controlApiNode ? this.control.host : this.machineIn(node)?.host;
   }
 
-  addressOf(place: string): string {
-    return place === controlApiNode ? controlAddress : this.ledger.slots.get(place)!.addresses.listen.host;
+  addressOf(node: string): string {
+    return node === controlApiNode ? controlAddress : this.ledger.slots.get(node)!.addresses.listen.host;
   }
 
   /**
-   * Undefined once every slot has exactly one machine, which serves, nothing is left to be done, and one of
-   * the ring holds the lease; else what is missing.
+   * Returns the reason why the cluster is not healed, or undefined if it is. In a healed cluster, every slot
+   * has exactly one serving machine, no effects are pending, and a ring member holds the lease.
    */
   unhealed(): string | undefined {
     const living = this.fleet.living();
@@ -178,30 +175,29 @@ export class ClusterWorld {
       if (machine!.ref.generation !== slot.generation)
         return `${slot.slot} has a machine of another generation`;
     }
-    if (this.ledger.effectCount > 0) return `${this.ledger.effectCount} effects are not carried out`;
+    if (this.ledger.effectCount > 0) return `${this.ledger.effectCount} effects are pending`;
     const { holder } = this.ledger.lease ?? {};
     const holds = [...this.ledger.slots.values()].some(
       (slot) =>
         holder?.kind === 'machine' && slot.slot === holder.slot && slot.generation === holder.generation,
     );
-    if (!holds || this.nowMs > this.ledger.leaseGivenAtMs + this.spec.leaseMs)
-      return `nobody of the ring leads (${formatActor(holder)})`;
+    if (!holds || this.nowMs > this.ledger.leaseGrantedAtMs + this.spec.leaseMs)
+      return `no ring member holds a valid lease (last holder: ${formatActor(holder)})`;
     return undefined;
   }
 
-  /** Checks one invariant more from now on. */
+  /** Adds an invariant to check from now on. */
   watch(invariant: Invariant): void {
     this.monitor.watch(invariant);
   }
 
-  /** Begins a fault now. */
   inject(fault: ClusterFault): void {
     this.#injection.inject(fault);
   }
 
-  /** Calls `action` at a virtual time, `sinceNowMs` from now. */
-  in(sinceNowMs: number, action: () => void): void {
-    this.world.at(this.nowMs + sinceNowMs, action);
+  /** Calls `action` after `delayMs` of virtual time. */
+  in(delayMs: number, action: () => void): void {
+    this.world.at(this.nowMs + delayMs, action);
   }
 
   crash(slot: string, kind: 'process' | 'machine'): void {
@@ -209,7 +205,7 @@ export class ClusterWorld {
     if (machine !== undefined) this.fleet.crash(machine, kind);
   }
 
-  tell(line: string): void {
+  log(line: string): void {
     this.story.push(`${(this.nowMs / 1_000).toFixed(3)} ${line}`);
   }
 

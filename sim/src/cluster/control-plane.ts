@@ -61,7 +61,7 @@ export class ControlPlane {
     return this.#clientOf(controlAddress);
   }
 
-  /** A client of the second control API, while that runs. */
+  /** A client of the second control API. Undefined unless that process is running. */
   get secondClient(): ApiClient | undefined {
     return this.#second?.state === 'running' ? this.#clientOf(secondAddress) : undefined;
   }
@@ -71,7 +71,7 @@ export class ControlPlane {
     return this.#second !== undefined;
   }
 
-  /** Resolves when the control API serves. */
+  /** Resolves when the control API accepts requests. */
   start(): Promise<void> {
     return this.#supervise(this.#host);
   }
@@ -138,7 +138,7 @@ export class ControlPlane {
     await api.start();
     const handler = this.#delayed(host, hooks.layer?.(api.handler) ?? api.handler);
     await host.http.serve({ host: machine.address, port }, observe(handler));
-    log(machine === this.#second ? 'a second control API serves' : 'the control API serves');
+    log(machine === this.#second ? 'a second control API is listening' : 'the control API is listening');
   }
 
   #delayed(host: Host, handler: HttpHandler): HttpHandler {

@@ -1,43 +1,42 @@
-/** How long things take, as drawn by seed: the shapes that launches and outages of real runners have. */
+/** Random distributions for durations, such as boot times and API latencies. */
 import type { RandomStream } from '../host/index.ts';
 
-/** Milliseconds. A pair is short for uniform. */
+/** A distribution of milliseconds. A `[minMs, maxMs]` pair means a uniform distribution. */
 export type Distribution =
-  | readonly [leastMs: number, mostMs: number]
-  /** Sums of many small waits. `sigma` is that of the logarithm: 0.5 puts nine of ten within a factor of 2.3. */
+  | readonly [minMs: number, maxMs: number]
+  /**
+   * `sigma` is the standard deviation of the logarithm. At 0.5, 90% of samples are within a factor of 2.3 of
+   * the median.
+   */
   | {
       readonly kind: 'log-normal';
       readonly medianMs: number;
       readonly sigma: number;
-      readonly mostMs?: number;
+      readonly maxMs?: number;
     }
-  /** Waits for what comes at random; `leastMs` is added to each. */
+  /** The time until a random event. `minMs` is added to each sample. */
   | {
       readonly kind: 'exponential';
       readonly meanMs: number;
-      readonly leastMs?: number;
-      readonly mostMs?: number;
+      readonly minMs?: number;
+      readonly maxMs?: number;
     };
 
-/** A fresh draw, in ms. */
 export function drawMs(random: RandomStream, distribution: Distribution): number {
   if (!('kind' in distribution)) {
-    const [leastMs, mostMs] = distribution;
-    return leastMs === mostMs ? leastMs : random.between(leastMs, mostMs);
+    const [minMs, maxMs] = distribution;
+    return minMs === maxMs ? minMs : random.between(minMs, maxMs);
   }
-  const { mostMs = Number.POSITIVE_INFINITY } = distribution;
+  const { maxMs = Number.POSITIVE_INFINITY } = distribution;
   switch (distribution.kind) {
     case 'log-normal':
-      return Math.min(mostMs, distribution.medianMs * Math.exp(distribution.sigma * normal(random)));
+      return Math.min(maxMs, distribution.medianMs * Math.exp(distribution.sigma * normal(random)));
     case 'exponential':
-      return Math.min(
-        mostMs,
-        (distribution.leastMs ?? 0) - distribution.meanMs * Math.log(1 - random.float()),
-      );
+      return Math.min(maxMs, (distribution.minMs ?? 0) - distribution.meanMs * Math.log(1 - random.float()));
   }
 }
 
-/** Box and Muller 1958. */
+/** Samples the standard normal distribution with the Box-Muller transform. */
 function normal(random: RandomStream): number {
   const radius = Math.sqrt(-2 * Math.log(1 - random.float()));
   return radius * Math.cos(2 * Math.PI * random.float());

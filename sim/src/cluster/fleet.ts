@@ -1,7 +1,7 @@
 /**
- * The machines that launchers made in one simulated world, and what outlives every control API: which token
- * has which machine, how it ended, what it printed. A machine is a process on the SimHost of its slot's
- * address, and runs the agent's production entry point; nothing else of the agent is touched.
+ * The simulated cloud provider. It stores the machine for each launch token, with its exit reason and log,
+ * and survives control API crashes. Each machine runs the unmodified agent on a SimHost at its slot's
+ * address.
  */
 import type { AgentConfig, LinkConditions } from '@skep/contract';
 import type { LaunchRequest, MachineRef } from '@skep/control-api';
@@ -12,39 +12,36 @@ import { RandomStream } from '../host/index.ts';
 import { type Distribution, drawMs } from './distribution.ts';
 
 export interface FleetOptions {
-  /** From the launch to the first line of the agent. @default 50 to 1500 */
+  /** Time from the launch until the agent starts. @default 50 to 1500 */
   readonly bootMs?: Distribution;
-  /** From a machine's end to its being known. @default 20 to 2000 */
-  readonly exitKnownMs?: Distribution;
-  /** From being asked to stop a machine to doing so, as clouds take their time. @default at once */
+  /** Time from a machine's exit until the launcher reports it. @default 20 to 2000 */
+  readonly exitReportMs?: Distribution;
+  /** Delay before the launcher acts on a stop request. @default 0 */
   readonly stopMs?: Distribution;
-  /** What the runner takes to answer a call. @default 10 */
-  readonly answerMs?: Distribution;
-  /** Share of launches that fail and start nothing. */
+  /** Response time of launch and list calls. @default 10 */
+  readonly responseMs?: Distribution;
+  /** Fraction of launches that fail without starting a machine. */
   readonly launchFailureRate?: number;
-  /** Share of launches that are said to have failed although the machine boots. */
+  /** Fraction of launches that report a failure although the machine boots. */
   readonly unknownOutcomeRate?: number;
-  /** How far machines' wall clocks may be wrong, either way. @default 0 */
+  /** Max offset of a machine's wall clock, ahead or behind. @default 0 */
   readonly clockSkewMs?: number;
-  /** Rates of a slot's link. @default no limits */
+  /** Returns the bandwidth limits of a slot. @default no limits */
   readonly linkOf?: (slot: string) => LinkConditions;
-  /** Puts something between a machine and its agent: to watch, or to plant a fault. */
+  /** Wraps an agent's host, to observe it or to inject faults. */
   readonly hostFor?: (host: SimHost, machine: FleetMachine) => Host;
 }
 
-/** Fleets by name: how runners of a kind behave. Chosen to be plausible, not measured. */
+/** Options that imitate real runners. The numbers are estimates, not measurements. */
 export const fleetPresets = {
-  /** Processes of one machine. */
-  process: { bootMs: [150, 600], exitKnownMs: [1, 20] },
-  /**
-   * EC2-like: a second or two for the call, half a minute or more from pending to the agent, state changes that
-   * come late, now and then no capacity or an answer that is lost.
-   */
+  /** Local processes. */
+  process: { bootMs: [150, 600], exitReportMs: [1, 20] },
+  /** EC2: slow API calls and boots, late state changes, and occasional capacity errors or lost responses. */
   aws: {
-    answerMs: { kind: 'log-normal', medianMs: 900, sigma: 0.5, mostMs: 10_000 },
-    bootMs: { kind: 'log-normal', medianMs: 35_000, sigma: 0.35, mostMs: 180_000 },
-    exitKnownMs: { kind: 'exponential', meanMs: 4_000, leastMs: 500, mostMs: 60_000 },
-    stopMs: { kind: 'log-normal', medianMs: 15_000, sigma: 0.6, mostMs: 120_000 },
+    responseMs: { kind: 'log-normal', medianMs: 900, sigma: 0.5, maxMs: 10_000 },
+    bootMs: { kind: 'log-normal', medianMs: 35_000, sigma: 0.35, maxMs: 180_000 },
+    exitReportMs: { kind: 'exponential', meanMs: 4_000, minMs: 500, maxMs: 60_000 },
+    stopMs: { kind: 'log-normal', medianMs: 15_000, sigma: 0.6, maxMs: 120_000 },
     launchFailureRate: 0.01,
     unknownOutcomeRate: 0.005,
     clockSkewMs: 20,
@@ -53,39 +50,40 @@ export const fleetPresets = {
 
 export type MachineState = 'booting' | 'alive' | 'exited';
 
-/** One machine's life, from its launch on. */
 export interface FleetMachine {
   readonly ref: MachineRef;
   readonly name: string;
   readonly address: string;
   readonly state: MachineState;
-  /** Missing until it boots. */
+  /** Undefined until the machine boots. */
   readonly host: SimHost | undefined;
-  /** Missing while it lives. */
+  /** The exit reason. Undefined until the machine exits. */
   readonly evidence: string | undefined;
-  /** When launched, booted and ended: virtual ms. */
+  /** This time and the following ones are in virtual ms. */
   readonly launchedAtMs: number;
   readonly exitedAtMs: number | undefined;
-  /** When it last went down to come up again; missing if it never did. */
+  /** When the last reboot began, if there was one. */
   readonly rebootedAtMs: number | undefined;
 }
 
-/** What changed; told as it happens, before anything else can. */
+/** Listeners receive each change synchronously. */
 export type FleetChange = 'launched' | 'booted' | 'exited';
 export type FleetListener = (machine: FleetMachine, change: FleetChange) => void;
 
 type Entry = { -readonly [K in keyof FleetMachine]: FleetMachine[K] } & {
   readonly request: LaunchRequest;
   readonly log: string[];
-  /** Missing while it starts. */
+  /** Undefined unless the agent is running. */
   agent: Agent | undefined;
 };
 
 /**
- * Whether the runner fails what it is asked; or does it and loses the answer to launches; or loses that, and does
- * it much later, and twice.
+ * How the runner behaves during an outage:
+ * - `fail`: launch and stop calls fail and have no effect.
+ * - `unknown`: a launch succeeds, but its response is lost.
+ * - `late`: a launch appears to fail, but its request arrives later, twice.
  */
-export type OutageWay = 'fail' | 'unknown' | 'late';
+export type LauncherOutage = 'fail' | 'unknown' | 'late';
 
 const keptLogLines = 200;
 const spareNetwork = '10.200';
@@ -94,12 +92,12 @@ export class Fleet {
   readonly #world: SimWorld;
   readonly #options: FleetOptions;
   readonly random: RandomStream;
-  /** By token; `called-off` for one that never will have a machine. */
+  /** Machines by launch token. `called-off` marks a token that was cancelled before its launch. */
   readonly #byToken = new Map<string, Entry | 'called-off'>();
-  /** The last process at each address; its successor takes over disk and address. */
+  /** The latest host at each address. The next machine at that address inherits its disk. */
   readonly #hosts = new Map<string, SimHost>();
   readonly #listeners = new Set<FleetListener>();
-  readonly #outages: { way: OutageWay; untilMs: number }[] = [];
+  readonly #outages: { way: LauncherOutage; untilMs: number }[] = [];
   #count = 0;
 
   constructor(components: { world: SimWorld; seed: number | string }, options: FleetOptions = {}) {
@@ -116,7 +114,7 @@ export class Fleet {
     return this.#world.nowMs;
   }
 
-  /** Machines that live or are about to. */
+  /** Returns the machines that are booting or alive. */
   living(): readonly FleetMachine[] {
     return this.all().filter(({ state }) => state !== 'exited');
   }
@@ -134,16 +132,16 @@ export class Fleet {
     return () => this.#listeners.delete(listener);
   }
 
-  /** From now on, for a time, the runner's own API is away. */
-  goOut(way: OutageWay, forMs: number): void {
+  /** Starts an outage of the runner's API. */
+  startOutage(way: LauncherOutage, forMs: number): void {
     this.#outages.push({ way, untilMs: this.nowMs + forMs });
   }
 
-  isOut(way: OutageWay): boolean {
+  hasOutage(way: LauncherOutage): boolean {
     return this.#outages.some((outage) => outage.way === way && outage.untilMs > this.nowMs);
   }
 
-  /** The token's machine, which boots in a while unless it was there already. */
+  /** Creates a machine that boots after a delay. Idempotent for each launch token. */
   launch(request: LaunchRequest): FleetMachine | 'called-off' {
     const { machine } = request;
     const known = this.#byToken.get(machine.token);
@@ -166,11 +164,11 @@ export class Fleet {
     this.#byToken.set(machine.token, entry);
     const bootMs = drawMs(this.random, this.#options.bootMs ?? [50, 1_500]);
     this.#world.at(this.nowMs + bootMs, () => this.#boot(entry));
-    this.#tell(entry, 'launched');
+    this.#notify(entry, 'launched');
     return entry;
   }
 
-  /** The launch arrives late, and once more after that, as of a client that tried again without being asked to. */
+  /** Delivers a launch request late and twice, like an SDK that retries automatically. */
   launchLate(request: LaunchRequest): void {
     const firstMs = this.random.between(200, 10_000);
     for (const afterMs of [firstMs, firstMs + this.random.between(0, 10_000)]) {
@@ -178,15 +176,17 @@ export class Fleet {
     }
   }
 
-  /** From now on the token will have no machine, if it has none that booted. Says which it is. */
-  callOff(token: string): FleetMachine | 'called-off' {
+  /** Cancels a launch, unless its machine has booted. Returns the machine, if one was created. */
+  cancel(token: string): FleetMachine | 'called-off' {
     const known = this.#byToken.get(token);
     if (known === undefined) this.#byToken.set(token, 'called-off');
     else if (known !== 'called-off' && known.state === 'booting') this.#exited(known, 'called off');
     return this.#byToken.get(token)!;
   }
 
-  /** Asks the agent to end, as SIGTERM does: heard when the process runs, and the end of one still starting. */
+  /**
+   * Simulates SIGTERM. A paused agent handles it when it resumes. An agent that is still starting is killed.
+   */
   terminate(machine: FleetMachine): void {
     const entry = this.#entry(machine);
     entry.host?.clock.setTimer(0, () => {
@@ -195,7 +195,7 @@ export class Fleet {
     });
   }
 
-  /** Ends a machine as a failure would: its process alone, or with the power. */
+  /** Simulates SIGKILL (`process`) or a power loss (`machine`). */
   crash(machine: FleetMachine, kind: 'process' | 'machine' = 'process'): void {
     const entry = this.#entry(machine);
     if (entry.state === 'exited') return;
@@ -205,8 +205,8 @@ export class Fleet {
   }
 
   /**
-   * The machine loses power and comes up again, as the same machine: its agent is started anew as it was first,
-   * on the disk that it had or on an empty one. Whoever launched it is told nothing.
+   * Cuts the power, then restarts the agent with its original configuration after `downMs`. The machine keeps
+   * its identity, and the launcher reports no exit.
    */
   reboot(machine: FleetMachine, disk: 'keep' | 'lose', downMs: number): void {
     const entry = this.#entry(machine);
@@ -220,26 +220,26 @@ export class Fleet {
   }
 
   /**
-   * The runner loses sight of a machine: it says that it ended, and can do nothing more to it. It runs on, until it
-   * ends itself or the next machine is given its address, without which nobody hears of it any more.
+   * Makes a machine a stray: the runner reports it as terminated, but it keeps running. It stops when its
+   * agent exits or when another machine takes its address.
    */
   stray(machine: FleetMachine): void {
     const entry = this.#entry(machine);
     if (entry.state !== 'alive') return;
-    this.#exited(entry, 'terminated, says the runner');
+    this.#exited(entry, 'reported as terminated');
   }
 
-  /** Whether a process runs at an address, known to the runner or not. */
-  answersAt(address: string): boolean {
+  /** Whether a process is running at the address. Strays count too. */
+  isRunningAt(address: string): boolean {
     return this.#hosts.get(address)?.state === 'running';
   }
 
-  /** Whatever machine is at an address next finds nothing on its disk. */
+  /** Gives the next machine at this address an empty disk. */
   eraseDisk(address: string): void {
     this.#hosts.get(address)?.disk.erase();
   }
 
-  /** The machine's code stands still until it is resumed; its kernel does not. */
+  /** Freezes the agent, like SIGSTOP. The simulated kernel keeps running. */
   pause(machine: FleetMachine): void {
     machine.host?.pause();
   }
@@ -248,7 +248,7 @@ export class Fleet {
     machine.host?.resume();
   }
 
-  /** The last lines that a machine printed. */
+  /** Returns a machine's most recent log lines. */
   log(token: string): readonly string[] {
     const entry = this.#byToken.get(token);
     return entry === undefined || entry === 'called-off' ? [] : entry.log;
@@ -258,7 +258,7 @@ export class Fleet {
     return machine as Entry;
   }
 
-  /** The slot's own, unless a machine is there still: then another, as a cloud would give it. */
+  /** Returns the slot's address, or a spare one if another machine still uses it. */
   #addressFor(address: string): string {
     const taken = this.living().some((machine) => machine.address === address);
     return taken ? `${spareNetwork}.${this.#count >> 8}.${this.#count & 255}` : address;
@@ -273,7 +273,7 @@ export class Fleet {
     entry.host = host;
     entry.state = 'alive';
     const dataDirectory = `/data/${machine.slot}`;
-    const whole: AgentConfig = {
+    const agentConfig: AgentConfig = {
       ...config,
       listen: { ...config.listen, host: entry.address },
       dataDirectory,
@@ -284,27 +284,27 @@ export class Fleet {
       if (entry.log.length > keptLogLines * 2) entry.log.splice(0, keptLogLines);
     });
     const end = (evidence: string) => {
-      // What a process that a reboot ended still says is not said of the one after it.
+      // Ignore the exit of a process from before the last reboot.
       if (entry.host !== host) return;
       host.crash();
       this.#exited(entry, evidence);
     };
-    startAgent({ host: this.#options.hostFor?.(host, entry) ?? host, log }, whole).then(
+    startAgent({ host: this.#options.hostFor?.(host, entry) ?? host, log }, agentConfig).then(
       (agent) => {
         entry.agent = agent;
         agent.ended.then((how) => end(how === 'refused' ? 'exit code 1' : 'exit code 0'));
       },
       (error) => {
-        log.warn('the agent could not run', { error: String(error) });
+        log.warn('the agent could not start', { error: String(error) });
         end('exit code 1');
       },
     );
-    this.#tell(entry, 'booted');
+    this.#notify(entry, 'booted');
   }
 
   #createHost({ address, ref }: Entry): SimHost {
-    const { clockSkewMs: furthestMs = 0, linkOf } = this.#options;
-    const skewMs = furthestMs === 0 ? 0 : this.random.between(-furthestMs, furthestMs);
+    const { clockSkewMs: maxSkewMs = 0, linkOf } = this.#options;
+    const skewMs = maxSkewMs === 0 ? 0 : this.random.between(-maxSkewMs, maxSkewMs);
     return this.#world.createHost({ address, clockSkewMs: skewMs, ...linkOf?.(ref.slot) });
   }
 
@@ -314,10 +314,10 @@ export class Fleet {
     entry.evidence = evidence;
     entry.exitedAtMs = this.nowMs;
     entry.agent = undefined;
-    this.#tell(entry, 'exited');
+    this.#notify(entry, 'exited');
   }
 
-  #tell(entry: Entry, change: Parameters<FleetListener>[1]): void {
+  #notify(entry: Entry, change: Parameters<FleetListener>[1]): void {
     for (const listener of [...this.#listeners]) listener(entry, change);
   }
 }

@@ -1,25 +1,26 @@
 /**
- * Faults of a simulated cluster: those of the API, and those of its surroundings (store, launcher, power), which only
- * a simulator can cause. The simulated world crashes, pauses and partitions machines. ShapedHost applies the faults
- * `degrade`, `clock` and `disk`, with the same code as on real machines.
+ * Injects faults into a simulated cluster. It supports the control API's fault types, and environment faults
+ * (store, launcher, power) that only a simulator can cause. The simulated world crashes, pauses and
+ * partitions machines. ShapedHost applies `degrade`, `clock` and `disk`, with the same code as on real
+ * machines.
  */
 import { type Conditions, combineConditions, controlApiNode, type Fault } from '@skep/contract';
 import type { Host } from '@skep/p2p-core/host';
 import { ShapedHost } from '@skep/p2p-core/host/shaped';
 import type { SimHost } from '../host/index.ts';
 import type { ClusterWorld } from './cluster-world.ts';
-import type { OutageWay } from './fleet.ts';
+import type { LauncherOutage } from './fleet.ts';
 import type { StoreOutage } from './store.ts';
 
-/** Whoever holds the lease when the fault comes; may stand for a slot in any fault. */
+/** Use this instead of a slot name to target the node that holds the lease when the fault starts. */
 export const leaderNode = 'leader';
 
-export type SurroundingsFault =
+export type EnvironmentFault =
   /** The control API's store cannot be reached. */
   | { readonly kind: 'store-outage'; readonly way: StoreOutage; readonly forMs: number }
-  /** The runner's own API cannot be reached, or loses its answers. */
-  | { readonly kind: 'launcher-outage'; readonly way: OutageWay; readonly forMs: number }
-  /** Machines lose power and come back as the same machines, at once or after their agents' next small write. */
+  /** The runner's API is unreachable or loses responses. */
+  | { readonly kind: 'launcher-outage'; readonly way: LauncherOutage; readonly forMs: number }
+  /** Machines lose power and reboot, either now or after their agent's next `writeAtomic`. */
   | {
       readonly kind: 'reboot';
       readonly nodes: readonly string[];
@@ -28,20 +29,20 @@ export type SurroundingsFault =
       readonly when: 'now' | 'next-write';
     }
   /**
-   * The runner takes machines for ended that run on, out of its reach; so long they are cut off from the control
-   * API too, which cannot tell them that they are over, and not from the ring.
+   * The runner reports machines as terminated, but they keep running. For `forMs` they can reach the ring but
+   * not the control API, which would order them to stop.
    */
   | { readonly kind: 'stray'; readonly nodes: readonly string[]; readonly forMs: number }
-  /** For a while there are two processes of the control API; agents know one. */
+  /** A second control API process runs on the same store. Agents use only the first. */
   | { readonly kind: 'second-control'; readonly forMs: number }
-  /** Agents are told to end by their hosts, as SIGTERM does. */
+  /** Agents receive SIGTERM. */
   | { readonly kind: 'terminate'; readonly nodes: readonly string[] }
-  /** What nodes ask of the control API is done, but they are not told; of leases they are. */
+  /** The control API handles the nodes' reports and redeployment requests, but the responses are lost. */
   | { readonly kind: 'lost-answers'; readonly nodes: readonly string[]; readonly forMs: number };
 
-export type ClusterFault = Fault | SurroundingsFault;
+export type ClusterFault = Fault | EnvironmentFault;
 
-type Lasting<K extends Fault['kind']> = Extract<Fault, { kind: K }>;
+type FaultOfKind<K extends Fault['kind']> = Extract<Fault, { kind: K }>;
 
 export class Injection {
   readonly #cluster: ClusterWorld;
@@ -55,16 +56,16 @@ export class Injection {
     this.#cluster = cluster;
   }
 
-  /** Begins now; ends by itself where it lasts. */
+  /** Starts a fault now. Timed faults expire on their own. */
   inject(fault: ClusterFault): void {
     const cluster = this.#cluster;
-    cluster.tell(`FAULT ${describeFault(fault)}`);
+    cluster.log(`FAULT ${describeFault(fault)}`);
     switch (fault.kind) {
       case 'crash':
-        for (const node of this.#places(fault.nodes)) this.#crash(node, fault.power === true);
+        for (const node of this.#targets(fault.nodes)) this.#crash(node, fault.power === true);
         break;
       case 'restart':
-        for (const node of this.#places(fault.nodes)) {
+        for (const node of this.#targets(fault.nodes)) {
           this.#crash(node, false);
           if (fault.disk === 'lose' && node !== controlApiNode) {
             cluster.fleet.eraseDisk(cluster.addressOf(node));
@@ -72,7 +73,7 @@ export class Injection {
         }
         break;
       case 'pause':
-        for (const node of this.#places(fault.nodes)) this.#pause(node, fault.forMs);
+        for (const node of this.#targets(fault.nodes)) this.#pause(node, fault.forMs);
         break;
       case 'partition':
         this.#partition(fault);
@@ -81,42 +82,42 @@ export class Injection {
         this.#degrade(fault);
         break;
       case 'clock':
-        this.#worsen(this.#places(fault.nodes), fault.forMs, { clock: { skewMs: fault.skewMs } });
+        this.#addConditions(this.#targets(fault.nodes), fault.forMs, { clock: { skewMs: fault.skewMs } });
         break;
       case 'disk': {
         const { kind: _kind, nodes, forMs, ...disk } = fault;
-        this.#worsen(this.#places(nodes), forMs, { disk });
+        this.#addConditions(this.#targets(nodes), forMs, { disk });
         break;
       }
       case 'store-outage':
-        cluster.rows.goOut(fault.way, cluster.nowMs, fault.forMs);
+        cluster.rows.startOutage(fault.way, cluster.nowMs, fault.forMs);
         break;
       case 'launcher-outage':
-        cluster.fleet.goOut(fault.way, fault.forMs);
+        cluster.fleet.startOutage(fault.way, fault.forMs);
         break;
       case 'reboot':
-        for (const node of this.#places(fault.nodes)) this.#reboot(node, fault);
+        for (const node of this.#targets(fault.nodes)) this.#reboot(node, fault);
         break;
       case 'stray': {
-        const places = this.#places(fault.nodes);
+        const targets = this.#targets(fault.nodes);
         const { forMs } = fault;
-        this.#partition({ kind: 'partition', nodes: places, from: [controlApiNode], way: 'both', forMs });
-        for (const place of places) this.#stray(place);
+        this.#partition({ kind: 'partition', nodes: targets, from: [controlApiNode], way: 'both', forMs });
+        for (const target of targets) this.#stray(target);
         break;
       }
       case 'second-control':
         cluster.control.runSecond(fault.forMs);
         break;
       case 'terminate':
-        for (const node of this.#places(fault.nodes)) this.#terminate(node);
+        for (const node of this.#targets(fault.nodes)) this.#terminate(node);
         break;
       case 'lost-answers':
-        for (const node of this.#places(fault.nodes)) cluster.wire.loseAnswers(node, fault.forMs);
+        for (const node of this.#targets(fault.nodes)) cluster.wire.dropResponses(node, fault.forMs);
         break;
     }
   }
 
-  /** Told of each small file that a slot's machine wrote. */
+  /** Call this after each `writeAtomic` of a slot's agent. It triggers a pending `next-write` reboot. */
   wrote(slot: string): void {
     const due = this.#awaitingWrite.get(slot);
     this.#awaitingWrite.delete(slot);
@@ -131,20 +132,20 @@ export class Injection {
     return shaped;
   }
 
-  /** Those that are there: slots come and go, and for a moment there may be none. */
-  #places(nodes: readonly string[]): string[] {
+  /** Resolves `leaderNode` and drops slots that do not exist now. The result may be empty. */
+  #targets(nodes: readonly string[]): string[] {
     const { leader, slots } = this.#cluster;
     const named = new Set(nodes.map((node) => (node === leaderNode ? (leader ?? slots[0]) : node)));
-    return [...slots, controlApiNode].filter((place) => named.has(place));
+    return [...slots, controlApiNode].filter((target) => named.has(target));
   }
 
-  #others(places: readonly string[]): string[] {
-    return [...this.#cluster.slots, controlApiNode].filter((place) => !places.includes(place));
+  #others(targets: readonly string[]): string[] {
+    return [...this.#cluster.slots, controlApiNode].filter((target) => !targets.includes(target));
   }
 
-  #crash(place: string, power: boolean): void {
-    if (place === controlApiNode) this.#cluster.control.crash();
-    else this.#cluster.crash(place, power ? 'machine' : 'process');
+  #crash(target: string, power: boolean): void {
+    if (target === controlApiNode) this.#cluster.control.crash();
+    else this.#cluster.crash(target, power ? 'machine' : 'process');
   }
 
   #terminate(slot: string): void {
@@ -157,46 +158,46 @@ export class Injection {
     if (machine !== undefined) this.#cluster.fleet.stray(machine);
   }
 
-  #pause(place: string, forMs: number): void {
+  #pause(target: string, forMs: number): void {
     const { world, impairments } = this.#cluster;
-    const host = this.#cluster.hostOf(place);
+    const host = this.#cluster.hostOf(target);
     if (host === undefined || host.state !== 'running') return;
     host.pause();
-    impairments.begin(place);
+    impairments.begin(target);
     world.at(world.nowMs + forMs, () => {
-      impairments.end(place);
-      // A process that took over the machine meanwhile runs already.
+      impairments.end(target);
+      // This resumes only the paused process. If it was replaced, its successor is already running.
       host.resume();
     });
   }
 
-  #partition({ nodes, from, way, forMs }: Lasting<'partition'>): void {
+  #partition({ nodes, from, way, forMs }: FaultOfKind<'partition'>): void {
     const { world } = this.#cluster;
-    const inside = this.#places(nodes);
-    const outside = from === undefined ? this.#others(inside) : this.#places(from);
+    const inside = this.#targets(nodes);
+    const outside = from === undefined ? this.#others(inside) : this.#targets(from);
     const [here, there] = [this.#addressesOf(inside), this.#addressesOf(outside)];
     const heals: (() => void)[] = [];
     if (way !== 'in') heals.push(world.cutOneWay(here, there));
     if (way !== 'out') heals.push(world.cutOneWay(there, here));
-    this.#holdBack([...inside, ...outside], forMs);
+    this.#markImpaired([...inside, ...outside], forMs);
     world.at(world.nowMs + forMs, () => {
       for (const heal of heals) heal();
     });
   }
 
-  #degrade({ kind: _kind, nodes, with: others, forMs, ...worse }: Lasting<'degrade'>): void {
+  #degrade({ kind: _kind, nodes, with: others, forMs, ...worse }: FaultOfKind<'degrade'>): void {
     const { upBytesPerSecond, downBytesPerSecond, ...path } = worse;
-    const here = this.#places(nodes);
-    const there = others === undefined ? this.#others(here) : this.#places(others);
-    this.#worsen(here, forMs, {
+    const here = this.#targets(nodes);
+    const there = others === undefined ? this.#others(here) : this.#targets(others);
+    this.#addConditions(here, forMs, {
       link: { upBytesPerSecond, downBytesPerSecond },
       paths: [{ with: this.#addressesOf(there), ...path }],
     });
-    this.#worsen(there, forMs, { paths: [{ with: this.#addressesOf(here), ...path }] });
-    if (Object.keys(path).length > 0) this.#holdBack([...here, ...there], forMs);
+    this.#addConditions(there, forMs, { paths: [{ with: this.#addressesOf(here), ...path }] });
+    if (Object.keys(path).length > 0) this.#markImpaired([...here, ...there], forMs);
   }
 
-  #reboot(slot: string, { disk, downMs, when }: Extract<SurroundingsFault, { kind: 'reboot' }>): void {
+  #reboot(slot: string, { disk, downMs, when }: Extract<EnvironmentFault, { kind: 'reboot' }>): void {
     const reboot = () => {
       const machine = this.#cluster.machineIn(slot);
       if (machine !== undefined) this.#cluster.fleet.reboot(machine, disk, downMs);
@@ -205,18 +206,18 @@ export class Injection {
     else this.#awaitingWrite.set(slot, reboot);
   }
 
-  #holdBack(places: readonly string[], forMs: number): void {
+  #markImpaired(targets: readonly string[], forMs: number): void {
     const { world, impairments } = this.#cluster;
-    for (const place of places) impairments.begin(place);
+    for (const target of targets) impairments.begin(target);
     world.at(world.nowMs + forMs, () => {
-      for (const place of places) impairments.end(place);
+      for (const target of targets) impairments.end(target);
     });
   }
 
   /** Applies `conditions` to machines for a time, on top of their other faults. */
-  #worsen(places: readonly string[], forMs: number, conditions: Conditions): void {
+  #addConditions(targets: readonly string[], forMs: number, conditions: Conditions): void {
     const { world } = this.#cluster;
-    for (const address of this.#addressesOf(places)) {
+    for (const address of this.#addressesOf(targets)) {
       const faults = this.#faults.get(address) ?? new Set();
       this.#faults.set(address, faults.add(conditions));
       this.#apply(address);
@@ -231,12 +232,12 @@ export class Injection {
     this.#hosts.get(address)?.setConditions(combineConditions([...(this.#faults.get(address) ?? [])]));
   }
 
-  #addressesOf(places: readonly string[]): string[] {
-    return places.map((place) => this.#cluster.addressOf(place));
+  #addressesOf(targets: readonly string[]): string[] {
+    return targets.map((target) => this.#cluster.addressOf(target));
   }
 }
 
-/** One line, for a story. */
+/** Formats a fault as one log line. */
 export function describeFault({ kind, ...rest }: ClusterFault): string {
   return `${kind} ${JSON.stringify(rest)}`;
 }

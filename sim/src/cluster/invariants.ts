@@ -1,8 +1,7 @@
 /**
- * What must hold of every cluster at every instant, whatever fails (design, "Ring and healing"): each as a
- * small object that is shown every commit of the store with its events, every change of the fleet, every
- * agent's request with its answer and every redeployment at the moment that it is asked for, and says what is
- * wrong. What is shown is the world's own truth, not what a part says of itself.
+ * Invariants are rules that every cluster must satisfy at all times, under any fault. Each one observes store
+ * commits, fleet changes or network traffic and reports violations. The simulator collects these inputs from
+ * outside the components, so a faulty component cannot hide its behaviour.
  */
 import type { NewEvent } from '@skep/control-api';
 import { effectsAreStampedAfterTheirCauses } from './causality-invariant.ts';
@@ -10,19 +9,19 @@ import type { ClusterWorld } from './cluster-world.ts';
 import type { FleetChange, FleetMachine } from './fleet.ts';
 import {
   leadersActWithinTheirLease,
-  noLeaseIsShownForLonger,
   oldTermsAreRefused,
   oneElectedPerTerm,
   oneHolderPerTerm,
   oneVotePerTerm,
+  relayingNeverExtendsLeases,
   votesAreAboveAdmission,
 } from './leadership-invariants.ts';
 import type { RowChange } from './ledger.ts';
 import {
   budgetsAreKept,
-  completeIsProven,
+  completeMeansReplaced,
+  everyMachineIsTracked,
   generationsGoOneByOne,
-  nothingIsForgotten,
   oldClustersAreRefused,
   oldGenerationsAreRefused,
   oneCredentialPerMachine,
@@ -32,34 +31,34 @@ import {
   onlyTheDeadAreReplaced,
 } from './machine-invariants.ts';
 import type { PeerMessage } from './peer-wire.ts';
-import type { Shown } from './ring-datagrams.ts';
+import type { LeaderClaim } from './ring-datagrams.ts';
 import { theRingChangesStepByStep, votersChangeByAMajority } from './size-invariants.ts';
 import { freeUploadSlotsAreGiven } from './upload-invariant.ts';
-import type { Ask } from './watched-host.ts';
+import type { RedeploymentCall } from './watched-host.ts';
 import type { AgentRequest, Exchange } from './wire.ts';
 
-/** What is wrong, in a sentence; undefined if nothing. */
+/** A description of a violation, or undefined if there is none. */
 export type Finding = string | undefined;
 
 export interface Invariant {
   readonly id: string;
   onCommit?(world: ClusterWorld, change: RowChange): Finding;
-  /** After the rows of its commit. */
+  /** Called after the ledger has applied the event's commit. */
   onEvent?(world: ClusterWorld, event: NewEvent): Finding;
   onFleet?(world: ClusterWorld, machine: FleetMachine, change: FleetChange): Finding;
-  /** At a request's arrival; what it returns judges the answer. */
+  /** Called when an agent's request arrives. May return a function that checks the response. */
   onRequest?(world: ClusterWorld, request: AgentRequest): ((exchange: Exchange) => Finding) | undefined;
-  /** A machine asks for a redeployment, now. */
-  onAsk?(world: ClusterWorld, machine: FleetMachine, ask: Ask): Finding;
-  /** A machine tells another who leads, now. */
-  onShown?(world: ClusterWorld, machine: FleetMachine, shown: Shown): Finding;
-  /** A machine and one of its BitTorrent peers have said something. */
+  /** Called when a machine sends a redeployment request. */
+  onRedeploymentCall?(world: ClusterWorld, machine: FleetMachine, call: RedeploymentCall): Finding;
+  /** Called when a machine sends a ring datagram that names a leader. */
+  onLeaderClaim?(world: ClusterWorld, machine: FleetMachine, claim: LeaderClaim): Finding;
+  /** Called when a machine sends or receives a choke or interest message, or loses a BitTorrent peer. */
   onPeerMessage?(world: ClusterWorld, machine: FleetMachine, message: PeerMessage): Finding;
-  /** Looked at now and then: what must hold at any time. */
+  /** Called periodically. */
   assert?(world: ClusterWorld): Finding;
 }
 
-/** A new set for one run: some remember. */
+/** Creates the standard invariants. Some keep state, so each run needs its own set. */
 export function safetyInvariants(): readonly Invariant[] {
   return [
     oneElectedPerTerm(),
@@ -68,7 +67,7 @@ export function safetyInvariants(): readonly Invariant[] {
     oneHolderPerTerm(),
     oldTermsAreRefused(),
     leadersActWithinTheirLease(),
-    noLeaseIsShownForLonger(),
+    relayingNeverExtendsLeases(),
     oldGenerationsAreRefused(),
     generationsGoOneByOne(),
     oneMachinePerGeneration(),
@@ -77,12 +76,12 @@ export function safetyInvariants(): readonly Invariant[] {
     onlyTheDeadAreCalledDead(),
     onlyTheDeadAreReplaced(),
     budgetsAreKept(),
-    nothingIsForgotten(),
+    everyMachineIsTracked(),
     effectsAreStampedAfterTheirCauses(),
     oldClustersAreRefused(),
     theRingChangesStepByStep(),
     votersChangeByAMajority(),
-    completeIsProven(),
+    completeMeansReplaced(),
     freeUploadSlotsAreGiven(),
   ];
 }

@@ -1,4 +1,4 @@
-/** The simulated launcher keeps the promises of every launcher, in virtual time and with real agents. */
+/** Runs the launcher compliance suite on SimLauncher, with real agents in virtual time. */
 import { describeLauncher } from '@skep/control-api/launcher-compliance';
 import { SimWorld } from '../host/index.ts';
 import { Fleet } from './fleet.ts';
@@ -7,9 +7,9 @@ import { SimLauncher } from './launcher.ts';
 describeLauncher('SimLauncher', async () => {
   const world = new SimWorld({ seed: 'launcher' });
   const fleet = new Fleet({ world, seed: 'launcher' });
-  const stubborn = new Set<string>();
+  const ignoresStop = new Set<string>();
   fleet.onChange(({ ref, host }, change) => {
-    if (change === 'booted' && stubborn.has(ref.token)) host!.pause();
+    if (change === 'booted' && ignoresStop.has(ref.token)) host!.pause();
   });
   const owner = world.createHost({ address: '10.0.0.1' });
   const { clock, compute } = owner;
@@ -18,8 +18,8 @@ describeLauncher('SimLauncher', async () => {
     compute,
     restart: () => new SimLauncher({ fleet, host: owner }),
     behaving: (request, behaviour) => {
-      if (behaviour === 'ignores-stop') stubborn.add(request.machine.token);
-      // With nobody to report to, an orphan ends as soon as it may.
+      if (behaviour === 'ignores-stop') ignoresStop.add(request.machine.token);
+      // There is no control API in this test, so the agent exits after `orphanMs`.
       const config = { ...request.config, orphanMs: behaviour === 'exits' ? 1_000 : 86_400_000 };
       return { ...request, config };
     },

@@ -1,8 +1,7 @@
 /**
- * The launcher `sim`: one control API process's line to the fleet. It promises what every launcher does, and
- * fails as real ones do, by seed: a launch that starts nothing, one whose outcome is never known, an exit
- * that is told late, a runner that answers nobody for a while. The fleet outlives the process; the next one
- * makes a launcher of its own.
+ * The `sim` launcher, which connects one control API process to the fleet. It simulates the failures of real
+ * launchers: failed launches, lost responses, late exit notifications and outages. A restarted control API
+ * creates a new launcher for the same fleet.
  */
 import {
   LaunchError,
@@ -20,7 +19,7 @@ import type { Fleet, FleetMachine } from './fleet.ts';
 const pollMs = 10;
 const slotNetwork = '10.1';
 const addressesPerNetwork = 250;
-const carefulRate = 0.6;
+const skipStrayRate = 0.6;
 const ports = { listen: 6881, ring: 6882, health: 6883 };
 
 export class SimLauncher implements Launcher {
@@ -29,12 +28,12 @@ export class SimLauncher implements Launcher {
   readonly #host: Host;
   readonly #listeners = new Set<(exit: MachineExit) => void>();
 
-  /** `host`: of the process that launches; when it dies, so do its calls. */
+  /** `host` belongs to the control API process. If that process dies, pending calls never finish. */
   constructor(components: { fleet: Fleet; host: Host }) {
     this.#fleet = components.fleet;
     this.#host = components.host;
     this.#fleet.onChange((machine, change) => {
-      if (change === 'exited') this.#tellExit(machine);
+      if (change === 'exited') this.#reportExit(machine);
     });
   }
 
@@ -46,8 +45,8 @@ export class SimLauncher implements Launcher {
       if (network > 255) throw new LaunchError('no-free-address', 'the simulated network is full');
       const host = `${slotNetwork}.${network}.${machine}`;
       if (used.has(host)) continue;
-      // Something still answers there that nobody knows of: a careful runner would give away another.
-      if (this.#fleet.answersAt(host) && this.#fleet.random.chance(carefulRate)) continue;
+      // A stray still runs at this address. Skip it only sometimes, so that address reuse is tested too.
+      if (this.#fleet.isRunningAt(host) && this.#fleet.random.chance(skipStrayRate)) continue;
       addresses.push({
         listen: { host, port: ports.listen },
         ringPort: ports.ring,
@@ -60,32 +59,33 @@ export class SimLauncher implements Launcher {
   async launch(request: LaunchRequest): Promise<LaunchedMachine> {
     const { launchFailureRate = 0, unknownOutcomeRate = 0 } = this.#fleet.options;
     const { machine: ref } = request;
-    const fate = this.#fleet.random.float();
-    await this.#answer();
-    if (this.#fleet.isOut('fail')) throw notLaunched(ref, 'the runner does not answer');
-    if (fate < launchFailureRate) throw notLaunched(ref, 'the runner has no room just now');
-    if (this.#fleet.isOut('late')) {
+    const roll = this.#fleet.random.float();
+    await this.#responseDelay();
+    if (this.#fleet.hasOutage('fail')) throw notLaunched(ref, 'the runner is unavailable');
+    if (roll < launchFailureRate) throw notLaunched(ref, 'the runner has no capacity');
+    if (this.#fleet.hasOutage('late')) {
       this.#fleet.launchLate(request);
-      throw notLaunched(ref, 'the answer was lost');
+      throw notLaunched(ref, 'the response was lost');
     }
     const machine = this.#fleet.launch(request);
     if (machine === 'called-off') {
       throw new LaunchError('called-off', `${ref.slot}@${ref.generation} was stopped before it was launched`);
     }
-    const isLost = fate < launchFailureRate + unknownOutcomeRate || this.#fleet.isOut('unknown');
-    if (isLost) throw notLaunched(ref, 'the answer was lost');
+    const isLost = roll < launchFailureRate + unknownOutcomeRate || this.#fleet.hasOutage('unknown');
+    if (isLost) throw notLaunched(ref, 'the response was lost');
     while (machine.state === 'booting') await this.#sleep(pollMs);
-    if (machine.evidence === 'called off') throw new LaunchError('called-off', 'it was called off meanwhile');
-    if (machine.state === 'exited') this.#tellExit(machine);
+    if (machine.evidence === 'called off')
+      throw new LaunchError('called-off', 'the launch was cancelled during boot');
+    if (machine.state === 'exited') this.#reportExit(machine);
     return { machine: ref, name: machine.name };
   }
 
   async stop(ref: MachineRef, { graceMs }: { graceMs: number }): Promise<void> {
     const stopMs = drawMs(this.#fleet.random, this.#fleet.options.stopMs ?? [0, 0]);
     if (stopMs > 0) await this.#sleep(stopMs);
-    if (this.#fleet.isOut('fail'))
-      throw new LaunchError('not-launched', 'the runner does not answer; try again');
-    const machine = this.#fleet.callOff(ref.token);
+    if (this.#fleet.hasOutage('fail'))
+      throw new LaunchError('not-launched', 'the runner is unavailable; try again');
+    const machine = this.#fleet.cancel(ref.token);
     if (machine === 'called-off') return;
     if (machine.state === 'alive' && graceMs > 0) this.#fleet.terminate(machine);
     const killAtMs = this.#host.clock.now() + graceMs;
@@ -111,7 +111,7 @@ export class SimLauncher implements Launcher {
   }
 
   async list(clusterUid?: string): Promise<readonly LaunchedMachine[]> {
-    await this.#answer();
+    await this.#responseDelay();
     return this.#fleet
       .living()
       .filter(({ ref }) => clusterUid === undefined || ref.clusterUid === clusterUid)
@@ -129,7 +129,7 @@ export class SimLauncher implements Launcher {
   }
 
   async forget(_clusterUid: string): Promise<void> {
-    // Disks are the world's and end with it.
+    // Nothing to clean up: simulated disks are discarded with the world.
   }
 
   #machineOf({ token }: MachineRef): FleetMachine | undefined {
@@ -137,18 +137,18 @@ export class SimLauncher implements Launcher {
     return machine === 'called-off' ? undefined : machine;
   }
 
-  #tellExit({ ref, evidence }: FleetMachine): void {
-    const knownMs = drawMs(this.#fleet.random, this.#fleet.options.exitKnownMs ?? [20, 2_000]);
+  #reportExit({ ref, evidence }: FleetMachine): void {
+    const knownMs = drawMs(this.#fleet.random, this.#fleet.options.exitReportMs ?? [20, 2_000]);
     this.#host.clock.setTimer(knownMs, () => {
       for (const listener of [...this.#listeners]) listener({ machine: ref, evidence: evidence ?? 'gone' });
     });
   }
 
-  #answer(): Promise<void> {
-    return this.#sleep(drawMs(this.#fleet.random, this.#fleet.options.answerMs ?? [pollMs, pollMs]));
+  #responseDelay(): Promise<void> {
+    return this.#sleep(drawMs(this.#fleet.random, this.#fleet.options.responseMs ?? [pollMs, pollMs]));
   }
 
-  /** In the life of the process: what it awaits never comes once it is dead. */
+  /** Never resolves if the control API process dies first. */
   #sleep(ms: number): Promise<void> {
     return new Promise((resolve) => this.#host.clock.setTimer(ms, resolve));
   }

@@ -1,15 +1,15 @@
-/** Invariants of who leads: votes, elections, terms, the lease. */
+/** Invariants for votes, elections, terms and the lease. */
 import { formatMachineId, type MachineId } from '@skep/contract';
 import { formatActor } from '@skep/control-api';
 import type { Invariant } from './invariants.ts';
 
-/** A slot@generation is one voter, over all reboots. */
+/** A machine remains the same voter after a reboot. */
 export function oneVotePerTerm(): Invariant {
   const votes = new Map<string, string>();
   return {
-    id: 'a voter votes once a term',
+    id: 'a voter votes once per term',
     onEvent(_world, { clusterUid, kind, slot, generation, data }) {
-      // A candidate's own vote is told of as its candidacy, which it makes known once the vote is durable.
+      // A candidate votes for itself. It reports this as `election-started`, once the vote is on disk.
       const isOwn = kind === 'election-started' && data.phase === 'vote';
       if (kind !== 'vote-granted' && !isOwn) return undefined;
       const voter = `${slot}@${generation}`;
@@ -24,11 +24,14 @@ export function oneVotePerTerm(): Invariant {
   };
 }
 
-/** Changes of the ring's size raise it later; a vote that was given before may be told of after. */
+/**
+ * Uses each member's first `admittedAtTerm`. Resizing the ring raises that value, and a valid earlier vote
+ * may be reported after the resize.
+ */
 export function votesAreAboveAdmission(): Invariant {
   const admitted = new Map<string, number>();
   return {
-    id: 'a generation votes only above the term that admitted it',
+    id: 'a machine votes only in terms after its admission',
     onCommit(_world, change) {
       if (change.table !== 'ring' || change.after === undefined) return undefined;
       for (const member of change.after.members) {
@@ -41,19 +44,20 @@ export function votesAreAboveAdmission(): Invariant {
       if (kind !== 'vote-granted') return undefined;
       const admittedAtTerm = admitted.get(`${clusterUid} ${slot}@${generation}`);
       if (admittedAtTerm === undefined || Number(data.term) > admittedAtTerm) return undefined;
-      return `${slot}@${generation} voted in term ${data.term}, and was admitted at ${admittedAtTerm}`;
+      return `${slot}@${generation} voted in term ${data.term}, but was admitted in term ${admittedAtTerm}`;
     },
   };
 }
 
 /**
- * Of those that have not been replaced: the votes of a dead generation may not be known to who admits its successor,
- * which may then be elected in the same term. The lease is refused to the one that was fenced.
+ * Ignores winners that have been replaced. The control API may admit a successor without knowing its
+ * predecessor's votes, so the successor can win the same term. This is safe because a replaced machine cannot
+ * get the lease.
  */
 export function oneElectedPerTerm(): Invariant {
   const elected = new Map<string, MachineId[]>();
   return {
-    id: 'at most one is elected a term',
+    id: 'at most one leader is elected per term',
     onEvent(world, { clusterUid, kind, slot, generation, data }) {
       if (kind !== 'elected' || slot === undefined || generation === undefined) return undefined;
       const winner = { slot, generation };
@@ -73,11 +77,11 @@ function isSame(one: MachineId, other: MachineId): boolean {
   return one.slot === other.slot && one.generation === other.generation;
 }
 
-/** By the world's clock: what a leader's own clock made it believe is its own affair. */
+/** Measures the lease with the simulator's clock, because the leader's clock may be wrong. */
 export function leadersActWithinTheirLease(): Invariant {
   const endsMs = new Map<string, number>();
   return {
-    id: 'a leader acts only while its lease runs',
+    id: 'a leader acts only while its lease is valid',
     onCommit(world, change) {
       if (change.table !== 'lease' || change.after === undefined) return undefined;
       const { term } = change.after;
@@ -85,32 +89,36 @@ export function leadersActWithinTheirLease(): Invariant {
       endsMs.set(`${change.uid} ${holder} in term ${term}`, world.nowMs + world.spec.leaseMs);
       return undefined;
     },
-    onAsk(world, { ref }, { slot, generation, term }) {
+    onRedeploymentCall(world, { ref }, { slot, generation, term }) {
       const leader = `${formatMachineId(ref)} in term ${term}`;
       const endMs = endsMs.get(`${ref.clusterUid} ${leader}`);
       if (endMs !== undefined && world.nowMs < endMs) return undefined;
-      const since = endMs === undefined ? 'it never had' : `ended ${Math.round(world.nowMs - endMs)} ms ago`;
+      const since =
+        endMs === undefined ? 'it never had' : `expired ${Math.round(world.nowMs - endMs)} ms ago`;
       return `${leader} asked to replace ${slot}@${generation} under a lease that ${since}`;
     },
   };
 }
 
-/** On its way from node to node a lease seems to last longer by the time of each way. */
-const shownSlackMs = 2_000;
+/** Tolerance for relayed leases: each hop extends the apparent expiry by its latency. */
+const relaySlackMs = 2_000;
 
-/** Whoever is told of a lease waits for its end before another may lead: so it must have one, whoever passes it on. */
-export function noLeaseIsShownForLonger(): Invariant {
-  /** By what its holder said of it, and by the world's clock. */
+/**
+ * Nodes wait for a known lease to expire before they elect a leader. If relaying extended it, they could wait
+ * forever.
+ */
+export function relayingNeverExtendsLeases(): Invariant {
+  /** Expiry of each lease as announced by its holder, on the simulator's clock. */
   const endsMs = new Map<string, number>();
   return {
-    id: 'nobody says of a lease that it runs for longer than its holder does',
-    onShown(world, { ref }, { from, holder, term, leaseMs }) {
+    id: 'relaying a lease does not extend it',
+    onLeaderClaim(world, { ref }, { from, holder, term, leaseMs }) {
       const lease = `${ref.clusterUid} ${holder} in term ${term}`;
       const endMs = endsMs.get(lease) ?? 0;
       if (from === holder) endsMs.set(lease, Math.max(endMs, world.nowMs + leaseMs));
       const overMs = world.nowMs + leaseMs - endMs;
-      if (from === holder || leaseMs <= 0 || overMs <= shownSlackMs) return undefined;
-      return `${from} says that the lease of ${holder} in term ${term} runs for ${leaseMs} ms, ${Math.round(overMs)} ms too long`;
+      if (from === holder || leaseMs <= 0 || overMs <= relaySlackMs) return undefined;
+      return `${from} claims that the lease of ${holder} in term ${term} has ${leaseMs} ms left, ${Math.round(overMs)} ms too much`;
     },
   };
 }
@@ -126,7 +134,7 @@ export function oneHolderPerTerm(): Invariant {
       const before = holders.get(`${change.uid} ${term}`);
       holders.set(`${change.uid} ${term}`, holder);
       if (before !== undefined && before !== holder) {
-        return `term ${term} was given to ${before}, then to ${holder}`;
+        return `term ${term} was granted to ${before}, then to ${holder}`;
       }
       if (change.before !== undefined && change.before.term > term) {
         return `the lease went back from term ${change.before.term} to ${term}`;
@@ -138,7 +146,7 @@ export function oneHolderPerTerm(): Invariant {
 
 export function oldTermsAreRefused(): Invariant {
   return {
-    id: 'nothing is done under an old term',
+    id: 'old terms are rejected',
     onRequest(world, request) {
       if (request.kind === 'report' || request.kind === 'join') return undefined;
       const { term: current = 0 } = world.ledger.lease ?? {};
@@ -146,7 +154,7 @@ export function oldTermsAreRefused(): Invariant {
       return ({ status, answer }) => {
         const accepted = request.kind === 'lease' ? answer?.granted === true : status < 300;
         if (!accepted) return undefined;
-        return `a ${request.kind} of ${formatMachineId(request.machine)} under term ${request.term} was accepted when ${current} was the lease's`;
+        return `a ${request.kind} request from ${formatMachineId(request.machine)} with term ${request.term} was accepted in term ${current}`;
       };
     },
   };

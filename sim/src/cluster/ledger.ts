@@ -1,6 +1,6 @@
 /**
- * What the store holds of the cluster of a simulated world, followed commit by commit from outside. A cluster that was
- * deleted may have a successor of the same name, with another uid: then that one is meant, wherever no other is named.
+ * A copy of the control API's rows, built by observing commits. If a cluster is deleted and created again, it
+ * gets a new uid. Accessors refer to the newest cluster unless they take a uid.
  */
 import type { RingConfiguration } from '@skep/contract';
 import type {
@@ -23,7 +23,7 @@ interface Tables {
   readonly redeployments: RedeploymentRow;
 }
 
-/** One row's change in a commit, of the cluster of that uid; `before` missing if it is new, `after` if it went. */
+/** A change to one row of cluster `uid`. `before` is undefined for an insert, and `after` for a delete. */
 export type RowChange = {
   readonly [T in keyof Tables]: {
     readonly uid: string;
@@ -40,10 +40,10 @@ export class Ledger {
   #rows = noRows();
   #uid: string | undefined;
   readonly events: NewEvent[] = [];
-  /** When the lease was last given or renewed, in virtual ms. */
-  leaseGivenAtMs = Number.NEGATIVE_INFINITY;
+  /** When the lease was last granted or renewed, in virtual ms. */
+  leaseGrantedAtMs = Number.NEGATIVE_INFINITY;
 
-  /** Of the cluster that is there now, or was last; undefined before the first. */
+  /** The uid of the newest cluster, even if it was deleted. Undefined until a cluster is created. */
   get uid(): string | undefined {
     return this.#uid;
   }
@@ -73,12 +73,12 @@ export class Ledger {
     return this.#rows.machines.get(`${slot}@${generation}`);
   }
 
-  /** The machine that is in a slot now, as the rows say. */
+  /** Returns the machine row of the slot's current generation. */
   current(slot: SlotRow): MachineRow | undefined {
     return this.machine(slot.slot, slot.generation);
   }
 
-  /** Whether some row or pending effect of its cluster knows of a machine. */
+  /** Whether a machine row or a pending effect tracks this machine. */
   knows({ clusterUid, slot, generation, attempt }: MachineRef): boolean {
     const { machines, effects } = this.#clusters.get(clusterUid) ?? noRows();
     const row = machines.get(`${slot}@${generation}`);
@@ -89,7 +89,7 @@ export class Ledger {
     return false;
   }
 
-  /** `nowMs`: virtual time of the commit. */
+  /** Applies a commit made at virtual time `nowMs`, and returns the changed rows. */
   apply({ writes, events }: Committed, nowMs: number): readonly RowChange[] {
     this.events.push(...events);
     const changes: RowChange[] = [];
@@ -102,7 +102,7 @@ export class Ledger {
       const before = rows.get(id);
       if (put === undefined) rows.delete(id);
       else rows.set(id, put);
-      if (table === 'lease') this.leaseGivenAtMs = nowMs;
+      if (table === 'lease') this.leaseGrantedAtMs = nowMs;
       changes.push({ uid, table, before, after: put } as unknown as RowChange);
     }
     return changes;

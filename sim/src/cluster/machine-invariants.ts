@@ -1,4 +1,4 @@
-/** Invariants of machines: generations, launches, deaths, budgets. */
+/** Invariants for generations, launches, deaths and redeployment budgets. */
 import { formatMachineId } from '@skep/contract';
 import type { ClusterWorld } from './cluster-world.ts';
 import type { Finding, Invariant } from './invariants.ts';
@@ -7,12 +7,12 @@ export function oldGenerationsAreRefused(): Invariant {
   const stopRevisions = new Set<string>();
   const currentOf = (world: ClusterWorld, slot: string) => world.ledger.slots.get(slot)?.generation ?? 0;
   return {
-    id: 'an old generation is accepted by nobody',
+    id: 'old generations are rejected',
     onCommit(world, change) {
       if (change.table === 'lease' && change.after?.holder?.kind === 'machine') {
         const { slot, generation } = change.after.holder;
         if (generation === currentOf(world, slot)) return undefined;
-        return `the lease was given to ${slot}@${generation}, whose slot is in generation ${currentOf(world, slot)}`;
+        return `the lease was granted to ${slot}@${generation}, but its slot is at generation ${currentOf(world, slot)}`;
       }
       if (change.table !== 'machines' || change.after === undefined || change.before === undefined) {
         return undefined;
@@ -20,7 +20,7 @@ export function oldGenerationsAreRefused(): Invariant {
       const { slot, generation, state } = change.after;
       if (generation >= currentOf(world, slot) || (state !== 'joined' && state !== 'serving'))
         return undefined;
-      return `${slot}@${generation} became ${state} after its slot had moved on`;
+      return `${slot}@${generation} became ${state} after it was replaced`;
     },
     onRequest(world, request) {
       const { slot, generation } = request.machine;
@@ -30,25 +30,25 @@ export function oldGenerationsAreRefused(): Invariant {
         if (status >= 300) return undefined;
         switch (request.kind) {
           case 'join':
-            return fenced ? `${name} joined although its slot had moved on` : undefined;
+            return fenced ? `${name} joined after it was replaced` : undefined;
           case 'report': {
-            // A machine that is being let go may go on reporting, but is told nothing but to stop.
+            // A replaced machine may keep reporting, but it must receive only the `stop` command.
             const { commands, revision } = answer;
             const stops = commands?.length === 1 && commands[0].kind === 'stop';
             if (stops) stopRevisions.add(revision);
             if (!fenced || stops || (commands === undefined && stopRevisions.has(revision))) return undefined;
-            return `a report of ${name} was accepted in generation ${currentOf(world, slot)} of its slot`;
+            return `a report from ${name} was accepted, but its slot is at generation ${currentOf(world, slot)}`;
           }
           case 'lease':
             return fenced && answer.granted
-              ? `${name} was granted the lease although its slot had moved on`
+              ? `${name} was granted the lease after it was replaced`
               : undefined;
           case 'redeployment': {
-            if (fenced) return `${name} was let redeploy ${request.slot} although its own slot had moved on`;
+            if (fenced) return `${name} had been replaced, but was allowed to redeploy ${request.slot}`;
             if (answer.fromGeneration === request.generation) return undefined;
-            // A launch under way is the answer to an impatient leader.
+            // The target is still launching, so the control API returned the redeployment in progress.
             if (answer.toGeneration === request.generation) return undefined;
-            return `${name} asked to replace ${request.slot}@${request.generation}, and generation ${answer.fromGeneration} was replaced`;
+            return `${name} asked to replace ${request.slot}@${request.generation}, but generation ${answer.fromGeneration} was replaced`;
           }
         }
       };
@@ -56,7 +56,10 @@ export function oldGenerationsAreRefused(): Invariant {
   };
 }
 
-/** Who comes with another credential has lost what it had promised, or is another: neither may speak in its name. */
+/**
+ * A second credential means either an impostor or a machine that lost its disk, including its votes. The
+ * control API must reject both.
+ */
 export function oneCredentialPerMachine(): Invariant {
   const credentials = new Map<string, string>();
   return {
@@ -71,20 +74,20 @@ export function oneCredentialPerMachine(): Invariant {
         if (first === undefined) credentials.set(`${uid} ${name}`, authorization);
         return first === undefined || first === authorization
           ? undefined
-          : `reports as ${name} were accepted under two credentials`;
+          : `reports from ${name} were accepted with two different credentials`;
       };
     },
   };
 }
 
 const budgetWindowMs = 60_000;
-const usualBudget = { perSlot: 4, perCluster: 20 };
+const defaultBudget = { perSlot: 4, perCluster: 20 };
 
-/** By the control API's own clock: one that comes back with its wall clock set ahead forgives what was before. */
+/** Uses the control API's wall clock. If that clock jumps ahead, earlier redeployments no longer count. */
 export function budgetsAreKept(): Invariant {
   const begun: { readonly uid: string; readonly slot: string; readonly atMs: number }[] = [];
   return {
-    id: 'redeployments keep within their budget',
+    id: 'redeployments stay within their budget',
     onCommit(world, change) {
       if (change.table !== 'redeployments' || change.before !== undefined || change.after === undefined)
         return undefined;
@@ -95,8 +98,10 @@ export function budgetsAreKept(): Invariant {
       begun.push({ uid, slot, atMs: times.acceptedMs });
       const recent = begun.filter((one) => one.uid === uid && one.atMs > times.acceptedMs - budgetWindowMs);
       const ofSlot = recent.filter((one) => one.slot === slot).length;
-      const { redeploymentsPerSlot = usualBudget.perSlot, redeploymentsPerCluster = usualBudget.perCluster } =
-        world.asked;
+      const {
+        redeploymentsPerSlot = defaultBudget.perSlot,
+        redeploymentsPerCluster = defaultBudget.perCluster,
+      } = world.requestedSpec;
       if (ofSlot <= redeploymentsPerSlot && recent.length <= redeploymentsPerCluster) return undefined;
       return `within a minute ${slot} was redeployed ${ofSlot} times, and the whole cluster ${recent.length} times`;
     },
@@ -105,7 +110,7 @@ export function budgetsAreKept(): Invariant {
 
 export function generationsGoOneByOne(): Invariant {
   return {
-    id: 'a slot moves on one generation at a time',
+    id: 'a slot advances one generation at a time',
     onCommit(_world, change) {
       if (change.table !== 'slots' || change.after === undefined || change.before === undefined)
         return undefined;
@@ -135,27 +140,28 @@ export function oneMachinePerGeneration(): Invariant {
 
 export function oneMachinePerSlot(): Invariant {
   return {
-    id: 'the old machine is proven gone before the next one runs',
+    id: 'the old machine exits before the next one runs',
     onFleet(world, { ref, name }, change) {
       if (change !== 'booted') return undefined;
       const other = world.fleet
         .living()
         .find((machine) => machine.name !== name && machine.ref.slot === ref.slot);
       return (
-        other && `${ref.slot}@${ref.generation} booted while ${ref.slot}@${other.ref.generation} still lived`
+        other &&
+        `${ref.slot}@${ref.generation} booted while ${ref.slot}@${other.ref.generation} was still alive`
       );
     },
   };
 }
 
-/** How long ago a machine may have been held back for a leader still to act on it. */
-const rememberedMs = 60_000;
-/** A probe may have been lost just before, and the last answer have been on its way. */
+/** An impairment can justify a replacement for this long after it ends. */
+const impairmentWindowMs = 60_000;
+/** A machine can seem silent for longer than it was impaired, because of lost probes and latency. */
 const slackMs = 1_000;
 
 export function onlyTheDeadAreReplaced(): Invariant {
   return {
-    id: 'who was only slow is not replaced',
+    id: 'a slow node is not replaced',
     onCommit(world, change) {
       if (change.table !== 'slots' || change.after === undefined || change.before === undefined)
         return undefined;
@@ -166,19 +172,19 @@ export function onlyTheDeadAreReplaced(): Invariant {
       const machine = world.fleet
         .living()
         .find(({ ref }) => ref.slot === slot && ref.generation === generation);
-      // One that went down and came up again did die.
+      // A machine that rebooted was really down, so replacing it is correct.
       if (machine === undefined || machine.rebootedAtMs !== undefined) return undefined;
-      const heldBackMs = world.impairments.longestMs(slot, rememberedMs, machine.launchedAtMs);
-      if (heldBackMs >= world.spec.graceMs - slackMs) return undefined;
-      return `${slot}@${generation} was replaced while alive, having been held back for ${Math.round(heldBackMs)} ms at most`;
+      const impairedMs = world.impairments.longestMs(slot, impairmentWindowMs, machine.launchedAtMs);
+      if (impairedMs >= world.spec.graceMs - slackMs) return undefined;
+      return `${slot}@${generation} was replaced while alive, but was impaired for only ${Math.round(impairedMs)} ms`;
     },
   };
 }
 
-/** The rows say `dead` on positive evidence only, and that cannot be had of the living. */
+/** The `dead` state requires proof, such as an exit that the launcher observed. Silence is not enough. */
 export function onlyTheDeadAreCalledDead(): Invariant {
   return {
-    id: 'evidence of death is of the dead',
+    id: 'a running machine is never marked dead',
     onCommit(world, change) {
       if (change.table !== 'machines' || change.after?.state !== 'dead' || change.before?.state === 'dead')
         return undefined;
@@ -186,21 +192,24 @@ export function onlyTheDeadAreCalledDead(): Invariant {
       const alive = world.fleet
         .living()
         .find(({ ref }) => ref.slot === slot && ref.generation === generation && ref.attempt === attempt);
-      return alive && `${slot}@${generation} lives as ${alive.name}, and was found dead: ${reason}`;
+      return alive && `${slot}@${generation} is running as ${alive.name}, but was marked dead: ${reason}`;
     },
   };
 }
 
-/** A zombie of a cluster that is no more may know the names of all; nobody takes it for one of the cluster of now. */
+/**
+ * A leftover machine of a deleted cluster can have the same cluster name, slot and generation as a current
+ * one.
+ */
 export function oldClustersAreRefused(): Invariant {
   return {
-    id: "an earlier cluster's machine is accepted by nobody",
+    id: 'machines of earlier clusters are rejected',
     onRequest(world, { uid, machine, kind }) {
       const name = formatMachineId(machine);
       if (uid === world.ledger.uid) return undefined;
       return ({ status, answer }) => {
         const accepted = kind === 'lease' ? answer?.granted === true : status < 300;
-        return accepted ? `a ${kind} of ${name} was accepted, which is of an earlier cluster` : undefined;
+        return accepted ? `a ${kind} request from ${name} of an earlier cluster was accepted` : undefined;
       };
     },
     onFleet(world, { ref, address }, change) {
@@ -210,10 +219,10 @@ export function oldClustersAreRefused(): Invariant {
   };
 }
 
-/** As the rows say; the truth is the fleet's. */
-export function completeIsProven(): Invariant {
+/** Compares each completed redeployment with the real state of the fleet. */
+export function completeMeansReplaced(): Invariant {
   return {
-    id: 'complete is what serves and has its predecessor gone',
+    id: 'a complete redeployment has replaced its machine',
     onCommit(world, { table, before, after, uid }) {
       if (table !== 'redeployments' || after?.state !== 'complete' || before?.state === 'complete')
         return undefined;
@@ -221,22 +230,24 @@ export function completeIsProven(): Invariant {
       const machines = world.fleet.all().filter(({ ref }) => ref.clusterUid === uid && ref.slot === slot);
       const old = machines.find(({ ref, state }) => ref.generation < toGeneration && state !== 'exited');
       if (old !== undefined)
-        return `${slot}@${toGeneration} counts as complete, and ${old.name} still lives as ${slot}@${old.ref.generation}`;
+        return `the redeployment to ${slot}@${toGeneration} is complete, but ${old.name} still runs as ${slot}@${old.ref.generation}`;
       const booted = machines.some(({ ref, host }) => ref.generation === toGeneration && host !== undefined);
-      return booted ? undefined : `${slot}@${toGeneration} counts as complete, and never ran`;
+      return booted
+        ? undefined
+        : `the redeployment to ${slot}@${toGeneration} is complete, but the machine never booted`;
     },
   };
 }
 
-export function nothingIsForgotten(): Invariant {
+export function everyMachineIsTracked(): Invariant {
   const finding = (world: ClusterWorld): Finding => {
     const stray = world.fleet.living().find(({ ref }) => !world.ledger.knows(ref));
     if (stray === undefined) return undefined;
     const { slot, generation, attempt } = stray.ref;
-    return `${stray.name} lives as ${slot}@${generation}, attempt ${attempt}, and no row knows of it`;
+    return `${stray.name} runs as ${slot}@${generation}, attempt ${attempt}, but no row tracks it`;
   };
   return {
-    id: 'nothing launched is forgotten',
+    id: 'every launched machine is tracked',
     onCommit: (world, change) =>
       change.table === 'machines' || change.table === 'effects' ? finding(world) : undefined,
     onFleet: (world, _machine, change) => (change === 'launched' ? finding(world) : undefined),

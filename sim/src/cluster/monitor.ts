@@ -33,7 +33,7 @@ export class Monitor {
   record(invariant: string, detail: Finding): void {
     if (detail === undefined) return;
     this.violations.push({ invariant, atMs: this.#world.nowMs, detail });
-    this.#world.tell(`VIOLATED ${invariant}: ${detail}`);
+    this.#world.log(`VIOLATED ${invariant}: ${detail}`);
   }
 
   onCommit(events: readonly NewEvent[], changes: readonly RowChange[]): void {
@@ -59,8 +59,9 @@ export class Monitor {
   watcherOf(machine: FleetMachine): Omit<HostWatcher, 'onWritten'> {
     const world = this.#world;
     return {
-      onAsk: (ask) => this.#check((invariant) => invariant.onAsk?.(world, machine, ask)),
-      onShown: (shown) => this.#check((invariant) => invariant.onShown?.(world, machine, shown)),
+      onRedeploymentCall: (call) =>
+        this.#check((invariant) => invariant.onRedeploymentCall?.(world, machine, call)),
+      onLeaderClaim: (claim) => this.#check((invariant) => invariant.onLeaderClaim?.(world, machine, claim)),
       onPeerMessage: (message) =>
         this.#check((invariant) => invariant.onPeerMessage?.(world, machine, message)),
     };

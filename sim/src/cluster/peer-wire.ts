@@ -1,32 +1,32 @@
-/** Reads along with BitTorrent connections (BEP 3): who wants data, and who may ask for it. */
+/** Observes the choke and interest messages on BitTorrent connections (BEP 3). */
 import type { TcpConnection, TcpHandler } from '@skep/p2p-core/host';
 
-export type PeerSays = 'choke' | 'unchoke' | 'interested' | 'not-interested' | 'gone';
+export type PeerMessageKind = 'choke' | 'unchoke' | 'interested' | 'not-interested' | 'gone';
 
-/** Something that one side of a connection has just said, or that it has ended. */
+/** A message from either side of a connection. The kind `gone` means that the connection closed. */
 export interface PeerMessage {
-  /** Stands for the connection. */
+  /** Used only to identify the connection. */
   readonly connection: object;
   /** The torrent's infohash, in latin1. */
   readonly infoHash: string;
   readonly isOwn: boolean;
-  readonly says: PeerSays;
+  readonly kind: PeerMessageKind;
 }
 
 const handshakeBytes = 68;
 const protocolName = '\x13BitTorrent protocol';
-const said: readonly PeerSays[] = ['choke', 'unchoke', 'interested', 'not-interested'];
+const kindsById: readonly PeerMessageKind[] = ['choke', 'unchoke', 'interested', 'not-interested'];
 const pieceId = 7;
 const pieceHeaderBytes = 13;
 
-/** Tells `listener` of what both sides say from now on. Connections of other protocols are left alone. */
-export function readAlong(
+/** Calls `listener` for messages in both directions. Ignores connections that use another protocol. */
+export function observePeerMessages(
   connection: TcpConnection,
   handler: TcpHandler,
   listener: (message: PeerMessage) => void,
 ): void {
   const sides = { own: { infoHash: '' }, remote: { infoHash: '' } };
-  const tell = (bytes: Uint8Array, isOwn: boolean) => {
+  const parse = (bytes: Uint8Array, isOwn: boolean) => {
     const side = isOwn ? sides.own : sides.remote;
     let at = 0;
     if (side.infoHash === '') {
@@ -37,29 +37,29 @@ export function readAlong(
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     while (at + 4 < bytes.length) {
       const length = view.getUint32(at);
-      const says = length === 1 ? said[bytes[at + 4]!] : undefined;
-      if (says !== undefined) listener({ connection, infoHash: side.infoHash, isOwn, says });
-      // The bytes of a block are not among those shown.
+      const kind = length === 1 ? kindsById[bytes[at + 4]!] : undefined;
+      if (kind !== undefined) listener({ connection, infoHash: side.infoHash, isOwn, kind });
+      // Block data bypasses this stream, so only the header of a piece message appears here.
       at += length > 0 && bytes[at + 4] === pieceId ? pieceHeaderBytes : 4 + length;
     }
   };
   const send = connection.send.bind(connection);
   connection.send = (bytes) => {
-    tell(bytes, true);
+    parse(bytes, true);
     send(bytes);
   };
   const onBytes = handler.onBytes.bind(handler);
   handler.onBytes = (bytes) => {
-    // A copy, since the view is only borrowed, and a message counts once it was taken in.
+    // Copy the bytes, because the buffer is borrowed. Report only the messages that the handler consumed.
     const seen = bytes.slice();
     const consumed = onBytes(bytes);
-    tell(seen.subarray(0, consumed), false);
+    parse(seen.subarray(0, consumed), false);
     return consumed;
   };
   const onClose = handler.onClose.bind(handler);
   handler.onClose = (error) => {
     onClose(error);
-    listener({ connection, infoHash: sides.own.infoHash, isOwn: false, says: 'gone' });
+    listener({ connection, infoHash: sides.own.infoHash, isOwn: false, kind: 'gone' });
   };
 }
 

@@ -2,14 +2,14 @@
 
 export const keyNameBytes = 6;
 export const tagBytes = 16;
-export const headBytes = keyNameBytes + tagBytes;
+export const headerBytes = keyNameBytes + tagBytes;
 
-/** Who leads, as a datagram says. */
-export interface Shown {
+/** The leader and remaining lease time that a datagram announces. */
+export interface LeaderClaim {
   readonly from: string;
   readonly holder: string;
   readonly term: number;
-  /** Counts the lease's grants. */
+  /** Increases each time the lease is granted or renewed. */
   readonly grant: number;
   readonly leaseMs: number;
 }
@@ -17,19 +17,18 @@ export interface Shown {
 const sender = /^d(?:1:di\d+e)?1:fl\d+:([a-z]+-\d+)i(\d+)ee/;
 export const leader = /1:hl\d+:([a-z]+-\d+)i(\d+)ei(\d+)ei(\d+)ei(\d+)ee/;
 
-/** What a datagram shows of the leader, if anything. */
-export function shownIn(datagram: Uint8Array): Shown | undefined {
+export function leaderClaimIn(datagram: Uint8Array): LeaderClaim | undefined {
   const text = textOf(datagram);
   const [, slot, generation] = sender.exec(text) ?? [];
-  const shown = leader.exec(text);
-  if (slot === undefined || shown === null) return undefined;
-  const [term, grant, leaseMs] = shown.slice(3).map(Number) as [number, number, number];
-  return { from: `${slot}@${generation}`, holder: `${shown[1]}@${shown[2]}`, term, grant, leaseMs };
+  const claim = leader.exec(text);
+  if (slot === undefined || claim === null) return undefined;
+  const [term, grant, leaseMs] = claim.slice(3).map(Number) as [number, number, number];
+  return { from: `${slot}@${generation}`, holder: `${claim[1]}@${claim[2]}`, term, grant, leaseMs };
 }
 
 const ascii = new TextDecoder();
 
-/** After its head, a datagram is ASCII. */
+/** Returns the ASCII body that follows the binary header. */
 export function textOf(datagram: Uint8Array): string {
-  return ascii.decode(datagram.subarray(headBytes));
+  return ascii.decode(datagram.subarray(headerBytes));
 }

@@ -1,6 +1,6 @@
 /**
- * A world for a test: a cluster that serves, in virtual time, to which things are done and of which things are
- * expected. Whatever goes wrong is told with the seed, and with what happened last.
+ * The test API for simulated clusters: start a cluster, inject faults and wait for results in virtual time.
+ * Failures include the random seed and the last log lines.
  */
 import type { ClusterSpec } from '@skep/contract';
 import { describeContent, type ExperimentContent } from '@skep/experiments';
@@ -12,34 +12,36 @@ import type { Violation } from './monitor.ts';
 
 export interface SimulationOptions extends Omit<ClusterWorldOptions, 'spec' | 'fleet' | 'onTrace'> {
   readonly cluster?: Partial<ClusterSpec>;
-  /** How machines are launched: as given, or as a runner of this name does. */
+  /** Launch timings and failure rates, or the name of a preset. */
   readonly fleet?: FleetOptions | keyof typeof fleetPresets;
-  /** What goes wrong, and when, from when the cluster first served. */
+  /** Faults to inject. `atMs` counts from the moment when the cluster is first ready. */
   readonly faults?: readonly { readonly atMs: number; readonly fault: ClusterFault }[];
-  /** Whether the world goes on after an invariant was violated, for whoever expects that. @default false */
-  readonly goesOn?: boolean;
+  /** Records invariant violations and keeps running, instead of failing. @default false */
+  readonly continueOnViolation?: boolean;
 }
 
-export interface Patience {
-  /** Virtual ms. @default 300000 */
+export interface WaitOptions {
+  /** Timeout in virtual ms. @default 300000 */
   readonly withinMs?: number;
 }
 
-/** The world did not do as expected. `message` has the seed, what was wrong, and the last that happened. */
+/**
+ * A failure such as a timeout or a violated invariant. `message` includes the seed and the last log lines.
+ */
 export class SimulationFailure extends Error {
   override readonly name = 'SimulationFailure';
   readonly code = 'simulation-failed';
   readonly seed: number | string;
   constructor(seed: number | string, what: string, story: readonly string[]) {
-    const last = story.slice(-toldLines).map((line) => `  ${line}`);
-    super(`seed ${seed}: ${what}\nWhat happened last, by seconds:\n${last.join('\n')}`);
+    const last = story.slice(-failureLogLines).map((line) => `  ${line}`);
+    super(`seed ${seed}: ${what}\nLast log lines (time in seconds):\n${last.join('\n')}`);
     this.seed = seed;
   }
 }
 
-/** Resolves with a world whose cluster serves. Rejects SimulationFailure if it never did. */
+/** Starts a simulated cluster and waits until it is ready. Rejects with `SimulationFailure` if that fails. */
 export async function simulate(options: SimulationOptions): Promise<Simulation> {
-  const { cluster: spec = {}, fleet, faults = [], goesOn: _, ...rest } = options;
+  const { cluster: spec = {}, fleet, faults = [], continueOnViolation: _, ...rest } = options;
   const cluster = await ClusterWorld.create({
     invariants: safetyInvariants(),
     ...rest,
@@ -52,13 +54,13 @@ export async function simulate(options: SimulationOptions): Promise<Simulation> 
   return world;
 }
 
-const patienceMs = 300_000;
-const lookMs = 200;
-const toldLines = 25;
+const defaultTimeoutMs = 300_000;
+const pollMs = 200;
+const failureLogLines = 25;
 const contentRoot = '/content';
 
 export class Simulation {
-  /** The parts, for whoever needs more than is here. */
+  /** Low-level access to the fleet, the store and the control API. */
   readonly cluster: ClusterWorld;
   readonly #options: SimulationOptions;
   readonly #shared: SharedContent[] = [];
@@ -68,12 +70,12 @@ export class Simulation {
     this.#options = options;
   }
 
-  /** Virtual ms since the world began. */
+  /** Virtual ms since the simulation started. */
   get nowMs(): number {
     return this.cluster.nowMs;
   }
 
-  /** Slot names, the ring's first. */
+  /** Slot names, starting with the bootstrap slots. */
   get slots(): readonly string[] {
     return this.cluster.slots;
   }
@@ -82,17 +84,17 @@ export class Simulation {
     return this.cluster.leader;
   }
 
-  /** In the order in which they were found. */
+  /** Invariant violations, oldest first. */
   get violations(): readonly Violation[] {
     return this.cluster.violations;
   }
 
-  /** What happened, a line each. */
+  /** The log of the run, one line per event. */
   get story(): readonly string[] {
     return this.cluster.story;
   }
 
-  /** Equal for worlds that took the same course. */
+  /** A hash of the trace so far. Identical runs have the same hash. */
   get traceHash(): string {
     return this.cluster.world.traceHash();
   }
@@ -106,51 +108,49 @@ export class Simulation {
     this.cluster.inject(fault);
   }
 
-  /** Does something, or has a fault happen, `sinceNowMs` from now. */
-  at(sinceNowMs: number, what: ClusterFault | (() => void)): void {
-    this.cluster.in(sinceNowMs, typeof what === 'function' ? what : () => this.inject(what));
+  /** Injects a fault or calls a function after `delayMs`. */
+  at(delayMs: number, what: ClusterFault | (() => void)): void {
+    this.cluster.in(delayMs, typeof what === 'function' ? what : () => this.inject(what));
   }
 
+  /** Advances virtual time. */
   async pass(forMs: number): Promise<void> {
     const { world, violations } = this.cluster;
-    const stops = this.#options.goesOn !== true;
+    const stops = this.#options.continueOnViolation !== true;
     await world.run({ untilMs: world.nowMs + forMs, until: () => stops && violations.length > 0 });
     if (stops) this.verify();
   }
 
-  /** Lets time pass until the condition holds; asked a few times a second. Rejects if it does not within that time. */
+  /** Advances time and polls `condition` until it is true. On timeout, rejects with `what` in the message. */
   async until(
     condition: () => boolean,
-    {
-      withinMs = patienceMs,
-      what = 'what was waited for did not come about',
-    }: Patience & { what?: string } = {},
+    { withinMs = defaultTimeoutMs, what = 'the condition was not met' }: WaitOptions & { what?: string } = {},
   ): Promise<void> {
     const deadlineMs = this.nowMs + withinMs;
     while (!condition()) {
       if (this.nowMs >= deadlineMs) this.#fail(`${what} within ${withinMs} ms`);
-      await this.pass(lookMs);
+      await this.pass(pollMs);
     }
   }
 
-  /** Until every slot has its machine, which serves, nothing is left to do, and one of the ring leads. */
-  async healed(patience: Patience = {}): Promise<void> {
+  /** Waits until every slot has a serving machine, no effects are pending and the ring has a leader. */
+  async healed(options: WaitOptions = {}): Promise<void> {
     let missing: string | undefined;
     const isHealed = () => {
       missing = this.cluster.unhealed();
       return missing === undefined;
     };
-    const { withinMs = patienceMs } = patience;
+    const { withinMs = defaultTimeoutMs } = options;
     const deadlineMs = this.nowMs + withinMs;
     while (!isHealed()) {
       if (this.nowMs >= deadlineMs) this.#fail(`the cluster did not heal within ${withinMs} ms: ${missing}`);
-      await this.pass(lookMs);
+      await this.pass(pollMs);
     }
   }
 
   /**
-   * Spreads content that follows from the seed, and is stored nowhere: `seeds` have it (default: the first
-   * peer), all other peers get it.
+   * Shares synthetic content, which is generated on demand from the random seed. The slots in `seeds` start
+   * with the content (default: the first peer). All other peers download it.
    */
   async share(content: {
     readonly name?: string;
@@ -184,7 +184,7 @@ export class Simulation {
     return shared;
   }
 
-  /** Throws what was violated, if anything was. */
+  /** Throws `SimulationFailure` if an invariant was violated. */
   verify(): void {
     if (this.violations.length === 0) return;
     this.#fail(
@@ -203,7 +203,7 @@ export class Simulation {
   }
 }
 
-/** Content that a cluster spreads. */
+/** Tracks the downloads of content added with `Simulation.share`. */
 export class SharedContent {
   readonly infoHash: string;
   readonly sha256: string;
@@ -215,7 +215,7 @@ export class SharedContent {
     this.sha256 = sha256;
   }
 
-  /** Slots whose present machine has said that it holds all of it, read back from its disk, byte for byte. */
+  /** Slots whose current machine has reported a complete copy on disk, with the correct SHA-256. */
   get holders(): readonly string[] {
     const { ledger } = this.#world.cluster;
     const holders = new Set<string>();
@@ -228,20 +228,20 @@ export class SharedContent {
     return [...holders];
   }
 
-  /** Until all of these slots hold it. @default all peers */
-  async spread(patience: Patience & { readonly to?: readonly string[] } = {}): Promise<void> {
-    const { to = this.#world.slots.filter((slot) => slot.startsWith('peer-')) } = patience;
+  /** Waits until all slots in `to` have the content. The default is all peers. */
+  async spread(options: WaitOptions & { readonly to?: readonly string[] } = {}): Promise<void> {
+    const { to = this.#world.slots.filter((slot) => slot.startsWith('peer-')) } = options;
     const left = () => to.filter((slot) => !this.holders.includes(slot));
     await this.#world.until(() => left().length === 0, {
-      ...patience,
+      ...options,
       what: `${this.infoHash} did not reach ${to.join(', ')}`,
     });
   }
 }
 
 /**
- * Holds a property for seed after seed; `only` replays one. Rejects with the first seed that it does not hold
- * for, and with `replay(seed)`, the command that shows it.
+ * Runs `property` for `count` consecutive seeds, or just for the seed `only`. Rejects at the first failure.
+ * The error includes the seed and `replay(seed)`, the command that reproduces it.
  */
 export async function forSeeds(
   seeds: {
@@ -260,8 +260,8 @@ export async function forSeeds(
       await property(seed);
     } catch (error) {
       const detail = error instanceof Error ? error.message : String(error);
-      const told = detail.startsWith(`seed ${seed}:`) ? detail : `seed ${seed}: ${detail}`;
-      throw new Error(`${told}\nreplay: ${replay(seed)}`, { cause: error });
+      const message = detail.startsWith(`seed ${seed}:`) ? detail : `seed ${seed}: ${detail}`;
+      throw new Error(`${message}\nreplay: ${replay(seed)}`, { cause: error });
     }
   }
 }

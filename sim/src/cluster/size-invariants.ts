@@ -1,4 +1,4 @@
-/** Invariants of the ring's size: what may vote, and when that may change. */
+/** Invariants for adding and removing ring members. */
 import { formatMachineId, type RingConfiguration } from '@skep/contract';
 import type { Invariant } from './invariants.ts';
 
@@ -7,7 +7,7 @@ const slotsOf = (members: RingConfiguration['members']) => new Set(members.map((
 const differing = (one: ReadonlySet<string>, other: ReadonlySet<string>) =>
   [...one].filter((slot) => !other.has(slot)).length + [...other].filter((slot) => !one.has(slot)).length;
 
-/** Any majorities of two configurations that differ in one voter share one. */
+/** If two configurations differ by only one voter, their majorities always overlap. */
 export function theRingChangesStepByStep(): Invariant {
   return {
     id: 'the ring changes one slot at a time',
@@ -16,26 +16,27 @@ export function theRingChangesStepByStep(): Invariant {
       if (after.version !== before.version + 1)
         return `the ring went from version ${before.version} to ${after.version}`;
       const moving = after.members.filter(({ voter }) => !voter);
-      if (moving.length > 1) return `${moving.map(formatMachineId).join(' and ')} are moving at once`;
+      if (moving.length > 1)
+        return `${moving.map(formatMachineId).join(' and ')} are joining or leaving at the same time`;
       if (differing(slotsOf(votersOf(before)), slotsOf(votersOf(after))) > 1)
-        return `version ${after.version} has more than one voter that came or went`;
+        return `version ${after.version} adds or removes more than one voter`;
       if (differing(slotsOf(before.members), slotsOf(after.members)) > 1)
-        return `version ${after.version} has more than one member that came or went`;
-      return votersOf(after).length > 0 ? undefined : 'nobody votes any more';
+        return `version ${after.version} adds or removes more than one member`;
+      return votersOf(after).length > 0 ? undefined : 'the ring has no voters';
     },
   };
 }
 
 /**
- * Who may vote changes only once most of those who may now have adopted the ring as it is: until then the one before
- * may still elect, and its majorities need share nobody with those of the one after the next. By what machines sent,
- * not by what the control API made of it.
+ * The voters may change only after a majority has adopted the current configuration. Until then, the previous
+ * configuration can still elect a leader, and its majority may not overlap with a majority of the next one.
+ * This check reads the machines' reports directly, instead of trusting the control API.
  */
 export function votersChangeByAMajority(): Invariant {
-  /** By cluster and machine: the newest version that it ever said it has. */
+  /** The highest configuration version that each machine has reported, by cluster and machine. */
   const adopted = new Map<string, number>();
   return {
-    id: 'who may vote changes only when most voters know who votes now',
+    id: 'voters change only after a majority adopts the configuration',
     onRequest(_world, request) {
       if (request.kind !== 'report' || request.ring === undefined) return undefined;
       const name = `${request.uid} ${formatMachineId(request.machine)}`;
@@ -50,7 +51,7 @@ export function votersChangeByAMajority(): Invariant {
           (member) => (adopted.get(`${uid} ${formatMachineId(member)}`) ?? 0) >= before.version,
         );
         if (know.length * 2 > voters.length) continue;
-        return `version ${after.version} came when ${know.length} of ${voters.length} voters had version ${before.version}`;
+        return `version ${after.version} was committed when only ${know.length} of ${voters.length} voters had version ${before.version}`;
       }
       return undefined;
     },

@@ -1,7 +1,6 @@
 /**
- * Store and journal of simulated control APIs: rows that outlive every process, behind answers that take
- * time and now and then are lost, and for whole periods do not come. A process can thus die between asking,
- * the commit, and hearing of it.
+ * The store and journal of simulated control APIs, with latency, lost responses and outages. Rows survive
+ * process crashes. A process can die before its commit is applied, or between the commit and the response.
  */
 import {
   type Journal,
@@ -16,16 +15,16 @@ import type { Host } from '@skep/p2p-core/host';
 import { RandomStream } from '../host/index.ts';
 
 export interface DurableRowsOptions {
-  /** Of each way of a commit. @default 0.2 to 4 */
+  /** One-way latency of a commit, as min and max. @default 0.2 to 4 */
   readonly latencyMs?: readonly [number, number];
-  /** Share of commits whose answer is an error, half of which were made all the same. @default 0 */
+  /** Fraction of commits that return an error. About half of these are still applied. @default 0 */
   readonly failureRate?: number;
 }
 
-/** In an outage, whether calls fail at once or hang until it is over. */
+/** Whether calls during an outage fail immediately or hang until the store is back. */
 export type StoreOutage = 'fail' | 'hang';
 
-/** A commit that was made, as the rows it put and the events it brought. */
+/** A successful commit. */
 export interface Committed {
   readonly writes: readonly Write[];
   readonly events: readonly NewEvent[];
@@ -43,23 +42,22 @@ export class DurableRows {
     this.#random = new RandomStream(seed, 'store');
   }
 
-  /** Called in the order of the commits, each before the next one is made. */
+  /** Adds a listener. It receives each commit before the next one is applied. */
   onCommit(listener: (commit: Committed) => void): void {
     this.#listeners.add(listener);
   }
 
-  /** From now on, for a time, whatever is asked fails, or waits until it is over. */
-  goOut(way: StoreOutage, nowMs: number, forMs: number): void {
+  startOutage(way: StoreOutage, nowMs: number, forMs: number): void {
     this.#outages.push({ way, untilMs: nowMs + forMs });
   }
 
-  /** For one process: calls of a dead one have no effect and no answer. */
+  /** Returns a store client for one process. If the process dies, its pending commits never return. */
   forProcess(host: Host): Store & Journal {
     const { rows } = this;
     const { failureRate = 0 } = this.#options;
-    const through = async <T>(ask: () => Promise<T>): Promise<T> => {
+    const through = async <T>(call: () => Promise<T>): Promise<T> => {
       await this.#untilReached(host);
-      return ask();
+      return call();
     };
     return {
       get: (key) => through(() => rows.get(key)),
@@ -84,7 +82,7 @@ export class DurableRows {
     };
   }
 
-  /** Rejects StoreError in an outage that fails; resolves after one that holds callers. */
+  /** Rejects with `StoreError` during a `fail` outage. Waits during a `hang` outage. */
   async #untilReached(host: Host): Promise<void> {
     for (;;) {
       const outage = this.#outages.find(({ untilMs }) => untilMs > host.clock.now());
@@ -99,8 +97,8 @@ export class DurableRows {
   }
 
   #latencyMs(): number {
-    const [least, most] = this.#options.latencyMs ?? [0.2, 4];
-    return this.#random.between(least, most);
+    const [min, max] = this.#options.latencyMs ?? [0.2, 4];
+    return this.#random.between(min, max);
   }
 }
 
@@ -109,5 +107,5 @@ function sleep(host: Host, ms: number): Promise<void> {
 }
 
 function lost(): StoreError {
-  return new StoreError('the store did not answer; what became of the commit is not known');
+  return new StoreError('the store did not respond; the outcome of the commit is unknown');
 }

@@ -1,8 +1,8 @@
-/** An invariant of torrents: a peer that wants data gets a free upload slot. */
+/** Checks that a node unchokes interested peers while it has free upload slots. */
 import type { FleetMachine } from './fleet.ts';
 import type { Invariant } from './invariants.ts';
 
-/** How many peers a node serves at least at a time, the optimistic slot included, with an upload limit and without. */
+/** Min number of upload slots, with and without an upload limit. Includes the optimistic unchoke. */
 const uploadSlots = { limited: 3, unlimited: 9 };
 
 interface PeerState {
@@ -12,19 +12,19 @@ interface PeerState {
 }
 
 export function freeUploadSlotsAreGiven(): Invariant {
-  /** Of each machine, by connection. */
+  /** Peer state by machine and connection. */
   const peers = new Map<FleetMachine, Map<object, PeerState>>();
   return {
     id: 'no interested peer waits while an upload slot is free',
-    onPeerMessage(_world, machine, { connection, infoHash, isOwn, says }) {
+    onPeerMessage(_world, machine, { connection, infoHash, isOwn, kind }) {
       const ofMachine = peers.get(machine) ?? new Map<object, PeerState>();
       peers.set(machine, ofMachine);
       const peer = ofMachine.get(connection) ?? { infoHash, isInterested: false, isServed: false };
-      if (says === 'gone') ofMachine.delete(connection);
+      if (kind === 'gone') ofMachine.delete(connection);
       else ofMachine.set(connection, peer);
-      if (says === 'interested' || says === 'not-interested') {
-        if (!isOwn) peer.isInterested = says === 'interested';
-      } else if (isOwn) peer.isServed = says === 'unchoke';
+      if (kind === 'interested' || kind === 'not-interested') {
+        if (!isOwn) peer.isInterested = kind === 'interested';
+      } else if (isOwn) peer.isServed = kind === 'unchoke';
       return undefined;
     },
     assert(world) {
@@ -38,7 +38,7 @@ export function freeUploadSlotsAreGiven(): Invariant {
         for (const group of Map.groupBy(interested, ({ infoHash }) => infoHash).values()) {
           const served = group.filter(({ isServed }) => isServed).length;
           if (served < Math.min(slots, group.length))
-            return `${machine.ref.slot} serves ${served} of the ${group.length} peers that want data`;
+            return `${machine.ref.slot} has unchoked only ${served} of ${group.length} interested peers`;
         }
       }
       return undefined;

@@ -1,26 +1,25 @@
-/** A machine's host with an observer between it and its agent: what invariants and faults must know at once. */
+/** Wraps an agent's host, so that invariants and faults can react to the agent's I/O as it happens. */
 import type { Files, Host, Http, Network } from '@skep/p2p-core/host';
-import { type PeerMessage, readAlong } from './peer-wire.ts';
-import { type Shown, shownIn } from './ring-datagrams.ts';
+import { observePeerMessages, type PeerMessage } from './peer-wire.ts';
+import { type LeaderClaim, leaderClaimIn } from './ring-datagrams.ts';
 
-/** A redeployment that an agent asks for, at the moment it asks: the act that only a leader may do. */
-export interface Ask {
+/** The body of an agent's redeployment request. Only a leader may send one. */
+export interface RedeploymentCall {
   readonly slot: string;
   readonly generation: number;
   readonly term: number;
 }
 
 export interface HostWatcher {
-  /** A small file was written, and its writer is about to be told. */
+  /** Called after `writeAtomic` has written a file, before the agent continues. */
   onWritten(path: string): void;
-  onAsk(ask: Ask): void;
-  /** It tells another who leads. */
-  onShown(shown: Shown): void;
-  /** It and a BitTorrent peer have said something. */
+  onRedeploymentCall(call: RedeploymentCall): void;
+  /** Called when the agent sends a ring datagram that names a leader. */
+  onLeaderClaim(claim: LeaderClaim): void;
   onPeerMessage(message: PeerMessage): void;
 }
 
-/** `ringPort`: that its ring's datagrams are sent from; missing if it is in none. */
+/** `ringPort` is the source port of the agent's ring datagrams. Omit it for nodes outside the ring. */
 export function watchedHost(host: Host, watcher: HostWatcher, ringPort?: number): Host {
   const files: Files = {
     read: (path, maxBytes) => host.files.read(path, maxBytes),
@@ -42,7 +41,7 @@ export function watchedHost(host: Host, watcher: HostWatcher, ringPort?: number)
   const http: Http = {
     fetch: (url, init) => {
       if (init?.method === 'POST' && url.endsWith('/redeployments'))
-        watcher.onAsk(JSON.parse(String(init.body)));
+        watcher.onRedeploymentCall(JSON.parse(String(init.body)));
       return host.http.fetch(url, init);
     },
     serve: (local, handler, options) => host.http.serve(local, handler, options),
@@ -50,14 +49,14 @@ export function watchedHost(host: Host, watcher: HostWatcher, ringPort?: number)
   const net: Network = {
     connectTcp: (remote, handler, options) => {
       const connection = host.net.connectTcp(remote, handler, options);
-      readAlong(connection, handler, watcher.onPeerMessage);
+      observePeerMessages(connection, handler, watcher.onPeerMessage);
       return connection;
     },
     joinMulticast: (group, at, onMessage) => host.net.joinMulticast(group, at, onMessage),
     listenTcp: (local, accept) =>
       host.net.listenTcp(local, (connection) => {
         const handler = accept(connection);
-        readAlong(connection, handler, watcher.onPeerMessage);
+        observePeerMessages(connection, handler, watcher.onPeerMessage);
         return handler;
       }),
     resolve: (name) => host.net.resolve(name),
@@ -67,8 +66,8 @@ export function watchedHost(host: Host, watcher: HostWatcher, ringPort?: number)
       return {
         local: socket.local,
         send: (datagram, to) => {
-          const shown = shownIn(datagram);
-          if (shown !== undefined) watcher.onShown(shown);
+          const claim = leaderClaimIn(datagram);
+          if (claim !== undefined) watcher.onLeaderClaim(claim);
           socket.send(datagram, to);
         },
         close: () => socket.close(),
@@ -78,12 +77,12 @@ export function watchedHost(host: Host, watcher: HostWatcher, ringPort?: number)
   return { ...partsOf(host), net, files, http };
 }
 
-/** The parts of a host by themselves: a spread of a class instance would miss its getters. */
+/** Copies a host into a plain object. Spreading a class instance would lose its getters. */
 export function partsOf({ clock, random, net, http, files, payload, compute }: Host): Host {
   return { clock, random, net, http, files, payload, compute };
 }
 
-/** In the life of the process: never resolves once it is dead. */
+/** Sleeps on the host's clock. Never resolves if the process dies first. */
 export function sleepOn(host: Pick<Host, 'clock'>, ms: number): Promise<void> {
   return new Promise((resolve) => host.clock.setTimer(ms, resolve));
 }

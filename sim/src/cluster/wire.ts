@@ -1,13 +1,13 @@
 /**
- * What goes over the wire to the control API, seen in front of its handler: who asks, under which term and
- * generation, and whether it is accepted. The judgement of a fence needs this view from outside, since what a
- * control API says of itself is only as good as its checks. Hooks sit behind it.
+ * Observes agents' requests to the control API, and the responses. Invariants use this to verify that old
+ * terms and generations are rejected, without trusting the control API's own checks. Requests pass through
+ * here before they reach any hook.
  */
 import type { JoinRequest, MachineId, Report } from '@skep/contract';
 import type { Address, HttpHandler } from '@skep/p2p-core/host';
 
 export type AgentRequest = {
-  /** Of the cluster that the machine which asks was launched for, whatever it says. */
+  /** The uid of the cluster that the sender was launched for. It comes from the fleet, not the request. */
   readonly uid: string;
   readonly machine: MachineId;
 } & (
@@ -28,20 +28,20 @@ export type AgentRequest = {
     }
 );
 
-/** An agent's request and what it was answered. */
+/** An agent's request and its response. */
 export interface Exchange {
   readonly request: AgentRequest;
   readonly status: number;
-  // biome-ignore lint/suspicious/noExplicitAny: whatever the control API answered; read field by field.
+  // biome-ignore lint/suspicious/noExplicitAny: the response body depends on the endpoint.
   readonly answer: any;
 }
 
-/** Puts something between the wire and a handler. */
+/** HTTP middleware. */
 export type Layer = (handler: HttpHandler) => HttpHandler;
 
 export interface WireOptions {
   readonly now: () => number;
-  /** The uid of the cluster that the machine at an address was launched for; undefined for what is no machine. */
+  /** Returns the cluster uid of the machine at an address, or undefined if no machine has booted there. */
   readonly uidAt: (host: string) => string | undefined;
 }
 
@@ -50,7 +50,7 @@ export class Wire {
   readonly #machines = new Map<string, MachineId>();
   /** By cluster and machine. */
   readonly #tokens = new Map<string, string>();
-  readonly #deaf = new Map<string, number>();
+  readonly #dropUntilMs = new Map<string, number>();
   readonly #options: WireOptions;
 
   constructor(options: WireOptions) {
@@ -62,37 +62,37 @@ export class Wire {
     return this.#tokens.get(`${uid} ${machine}`);
   }
 
-  /** What a slot's machine asks is done, but for this long the answers do not reach it; leases still do. */
-  loseAnswers(slot: string, forMs: number): void {
-    this.#deaf.set(slot, this.#options.now() + forMs);
+  /** Replaces the responses to a slot's reports and redeployment requests with a 502 error for `forMs`. */
+  dropResponses(slot: string, forMs: number): void {
+    this.#dropUntilMs.set(slot, this.#options.now() + forMs);
   }
 
-  /** `onArrival` returns what is to be told of the answer, if anything. */
+  /** Calls `onArrival` for each agent request. It may return a callback that receives the response. */
   layer(onArrival: (request: AgentRequest) => ((exchange: Exchange) => void) | undefined): Layer {
     return (handler) => async (request, remote) => {
-      const asked = await this.read(request, remote);
-      if (asked === undefined) return handler(request, remote);
-      const onAnswer = onArrival(asked);
+      const parsed = await this.read(request, remote);
+      if (parsed === undefined) return handler(request, remote);
+      const onAnswer = onArrival(parsed);
       const response = await handler(request, remote);
       if (onAnswer !== undefined) {
         const answer = await response
           .clone()
           .json()
           .catch(() => undefined);
-        onAnswer({ request: asked, status: response.status, answer });
+        onAnswer({ request: parsed, status: response.status, answer });
       }
-      const isTold = asked.kind === 'lease' || asked.kind === 'join';
-      const isLost = !isTold && (this.#deaf.get(asked.machine.slot) ?? 0) > this.#options.now();
+      const isExempt = parsed.kind === 'lease' || parsed.kind === 'join';
+      const isLost = !isExempt && (this.#dropUntilMs.get(parsed.machine.slot) ?? 0) > this.#options.now();
       return isLost ? new Response('lost', { status: 502 }) : response;
     };
   }
 
-  /** What an agent asks with a request; undefined for anything else. The request stays unread. */
+  /** Parses an agent's request without consuming its body. Returns undefined for other requests. */
   async read(request: Request, remote: Address): Promise<AgentRequest | undefined> {
     const uid = this.#options.uidAt(remote.host);
     const path = new URL(request.url).pathname.split('/').at(-1) ?? '';
-    if (uid === undefined || askedBy[path] !== request.method) return undefined;
-    // biome-ignore lint/suspicious/noExplicitAny: of our own agents, who send what the contract says.
+    if (uid === undefined || agentMethods[path] !== request.method) return undefined;
+    // biome-ignore lint/suspicious/noExplicitAny: our own agents send bodies that match the contract.
     const body: any = await request
       .clone()
       .json()
@@ -115,8 +115,8 @@ export class Wire {
   }
 }
 
-/** What machines ask, by the end of its path: its method. */
-const askedBy: Readonly<Record<string, string>> = {
+/** The HTTP method of each agent endpoint, by last path segment. */
+const agentMethods: Readonly<Record<string, string>> = {
   join: 'POST',
   reports: 'POST',
   lease: 'PUT',

@@ -1,27 +1,27 @@
-/** The network of a scenario as the simulated world has it: the same figures as on any other runner. */
+/** Converts a scenario's network conditions to simulator options. */
 import { type FaultNode, latencyBetweenMs, linkOf, type NetworkSpec, type Role } from '@skep/contract';
 import type { FleetOptions } from '../cluster/index.ts';
 import type { FabricOptions } from '../host/index.ts';
 
-/** Processes of one machine talk through its loopback, and never in no time. */
-const leastLatencyMs = 0.05;
+/** Even loopback traffic has some latency. */
+const minLatencyMs = 0.05;
 
-/** `nodeAt`: who stands at an address; undefined for whoever is not part of the cluster, and near the control API. */
+/** `nodeAt` returns the node at an address, or undefined for an address outside the cluster. */
 export function networkOptions(
   spec: NetworkSpec | undefined,
   nodeAt: (address: string) => FaultNode | undefined,
 ): FabricOptions {
-  if (spec === undefined) return { latencyMs: leastLatencyMs };
+  if (spec === undefined) return { latencyMs: minLatencyMs };
   const { latencyMs, jitterMs, lossRate } = spec;
   return {
     latencyMs:
-      typeof latencyMs === 'number' ? Math.max(leastLatencyMs, latencyMs) : latencyByPair(spec, nodeAt),
+      typeof latencyMs === 'number' ? Math.max(minLatencyMs, latencyMs) : latencyByPair(spec, nodeAt),
     ...(jitterMs === undefined ? {} : { jitterMs }),
     ...(lossRate === undefined ? {} : { lossRate }),
   };
 }
 
-/** Asked for every packet, so what was worked out for a pair is kept. */
+/** Caches the latency of each pair of addresses, because every packet needs it. */
 function latencyByPair(
   spec: NetworkSpec,
   nodeAt: (address: string) => FaultNode | undefined,
@@ -31,9 +31,9 @@ function latencyByPair(
     const latencyMs = known.get(from)?.get(to);
     if (latencyMs !== undefined) return latencyMs;
     const [one, other] = [nodeAt(from), nodeAt(to)];
-    // Perhaps not part of the cluster yet.
-    if (one === undefined || other === undefined) return leastLatencyMs;
-    const ms = Math.max(leastLatencyMs, latencyBetweenMs(spec, one, other));
+    // Do not cache this result: the address may join the cluster later.
+    if (one === undefined || other === undefined) return minLatencyMs;
+    const ms = Math.max(minLatencyMs, latencyBetweenMs(spec, one, other));
     const row = known.get(from) ?? new Map<string, number>();
     known.set(from, row.set(to, ms));
     return ms;

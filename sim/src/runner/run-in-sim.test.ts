@@ -1,18 +1,16 @@
-/** Scenarios in the simulator, for what they do rather than for what is said of it: timeline, choices, verdicts. */
-
 import type { RunEvent, RunRecord, RunSample } from '@skep/contract';
 import { Scenario } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import { runInSim, type SimProgress } from './run-in-sim.ts';
 
-interface Ran {
+interface RunOutput {
   readonly record: RunRecord;
   readonly events: readonly RunEvent[];
   readonly samples: readonly RunSample[];
   readonly progress: readonly SimProgress[];
 }
 
-async function run(scenario: object, seed = '1', signal = new AbortController().signal): Promise<Ran> {
+async function run(scenario: object, seed = '1', signal = new AbortController().signal): Promise<RunOutput> {
   const plan = Scenario.parse({ name: 'test', sampleInterval: '250ms', limit: '3m', ...scenario });
   const [events, samples, progress]: [RunEvent[], RunSample[], SimProgress[]] = [[], [], []];
   const record = await runInSim(plan, {
@@ -29,14 +27,14 @@ async function run(scenario: object, seed = '1', signal = new AbortController().
 const cluster = { bootstrap: 3, peers: 3, grace: '3s', reportInterval: '250ms' };
 const content = [{ name: 'a.bin', bytes: '512 KiB' }];
 const downloads = { within: '60s' };
-const limitMs = 60_000;
+const timeoutMs = 60_000;
 
-const toldBy = (events: readonly RunEvent[]) =>
+const runnerEvents = (events: readonly RunEvent[]) =>
   events.filter(({ source }) => source === 'run').map(({ kind, atMs }) => [kind, Math.round(atMs / 1_000)]);
 
 describe('a run in the simulator', () => {
   it(
-    'does its timeline in time, whatever the order in the file, and newcomers download too',
+    'runs timeline steps in time order, and added peers download the content',
     async () => {
       const timeline = [
         { at: '6s', addPeers: 2 },
@@ -44,7 +42,7 @@ describe('a run in the simulator', () => {
       ];
       const { record, events, samples } = await run({ cluster, content, timeline, expect: { downloads } });
       expect(record).toMatchObject({ verdict: 'passed', downloads: [{ leeches: 4, complete: 4 }] });
-      expect(toldBy(events)).toEqual([
+      expect(runnerEvents(events)).toEqual([
         ['cluster-serves', 0],
         ['content-added', 2],
         ['peers-added', 6],
@@ -57,11 +55,11 @@ describe('a run in the simulator', () => {
       const times = samples.map(({ atMs }) => atMs);
       expect(times).toEqual([...times].sort((one, other) => one - other));
     },
-    limitMs,
+    timeoutMs,
   );
 
   it(
-    'a partition longer than the grace has a node replaced, and breaks no rule',
+    'replaces a node that is partitioned for longer than the grace period',
     async () => {
       const fault = { kind: 'partition', nodes: 'bootstrap-2', way: 'both', for: '10s' };
       const { record } = await run({
@@ -76,11 +74,11 @@ describe('a run in the simulator', () => {
         healing: { faults: 1, redeployments: 1 },
       });
     },
-    limitMs,
+    timeoutMs,
   );
 
   it(
-    'links have the rates that the scenario gives them',
+    'applies the bandwidth limits of the scenario',
     async () => {
       const network = { latency: '5ms', links: { byRole: { peer: { up: '2 Mbit/s', down: '8 Mbit/s' } } } };
       const expected = { downloads, lastFinisher: { timesBound: 2 } };
@@ -91,16 +89,16 @@ describe('a run in the simulator', () => {
         expect: expected,
       });
       const [{ boundMs = 0, lastMs = 0 } = {}] = record.downloads;
-      // The seed sends each of 2 MiB once, at 250 000 bytes a second.
+      // The seed must upload 2 MiB at least once, at 250,000 bytes per second.
       expect(boundMs).toBe(8_389);
       expect(lastMs).toBeGreaterThan(boundMs);
       expect(record.verdict).toBe('passed');
     },
-    limitMs,
+    timeoutMs,
   );
 
   it(
-    'the same nodes are drawn for a seed, others for another',
+    'selects random fault targets according to the seed',
     async () => {
       const timeline = [{ at: '1s', fault: { kind: 'crash', nodes: { some: 2, of: 'peer' } } }];
       const scenario = { cluster: { ...cluster, peers: 8 }, timeline, expect: { healed: { within: '60s' } } };
@@ -112,11 +110,11 @@ describe('a run in the simulator', () => {
       expect(runs[0]).toEqual(runs[1]);
       expect(new Set(runs.map(({ nodes }) => nodes)).size).toBeGreaterThan(1);
     },
-    limitMs,
+    timeoutMs,
   );
 
   it(
-    'what has not come by the limit has failed',
+    'fails an expectation that is not met within the time limit',
     async () => {
       const network = { links: { byRole: { peer: { up: '128 kbit/s' } } } };
       const { record } = await run({ cluster, network, content, limit: '5s', expect: { downloads } });
@@ -126,11 +124,11 @@ describe('a run in the simulator', () => {
       });
       expect(record.durationMs).toBeLessThan(6_000);
     },
-    limitMs,
+    timeoutMs,
   );
 
   it(
-    'ends early when it is told to',
+    'rejects when its signal is aborted',
     async () => {
       const stop = new AbortController();
       stop.abort(new Error('enough'));
@@ -138,6 +136,6 @@ describe('a run in the simulator', () => {
         'enough',
       );
     },
-    limitMs,
+    timeoutMs,
   );
 });

@@ -1,7 +1,7 @@
 /**
- * The runner `sim`: a scenario in a world of its own. The control API, the agents and the experiment's driver,
- * which stands on an operator's machine, are the production's; network, disks, time and chance are simulated
- * and come from the seed, so that the same seed gives the same run to the last byte.
+ * The `sim` runner, which runs a scenario in a new simulated world. The control API, agents and experiment
+ * driver run production code. Network, disks, time and randomness are simulated, so a seed always repeats the
+ * same run.
  */
 import {
   controlApiNode,
@@ -20,30 +20,33 @@ import { linkOptions, networkOptions } from './network.ts';
 export interface SimRunOptions {
   readonly seed: string;
   readonly version: string;
-  /** Ends the run early, and rejects it with the signal's reason. */
+  /** Aborts the run, which then rejects with the signal's reason. */
   readonly signal: AbortSignal;
-  /** Called between two stretches of the simulation, never from inside it: may touch the real world. */
+  /** All callbacks run between batches of simulated events, so they may do real I/O. */
   readonly onEvent: (event: RunEvent) => void;
   readonly onSample: (sample: RunSample) => void;
   readonly onProgress: (progress: SimProgress) => void;
-  /** Everything that crosses the network and every start and end of a process. */
+  /** Receives all network traffic, process starts and process exits. */
   readonly onTrace?: (entry: TraceEntry) => void;
 }
 
 export interface SimProgress extends Partial<ExperimentProgress> {
-  /** Since the world began. */
+  /** Time since the simulation started. */
   readonly virtualMs: number;
   readonly events: number;
 }
 
-/** So many events go by between two looks of the real world: a few tens of milliseconds. */
-const eventsPerStretch = 20_000;
+/** Number of simulated events between callbacks. A batch takes a few tens of real milliseconds. */
+const eventsPerBatch = 20_000;
 const contentRoot = '/content';
 const clusterName = 'run';
-/** A fault reaches a node some time after it was injected, and leaves it as much later. */
+/** Extra time for which a node counts as impaired, because a fault reaches it with a delay. */
 const faultSlackMs = 5_000;
 
-/** Rejects with the signal's reason, or with what the world itself failed with: an uncaught throw, a reach past the Host. */
+/**
+ * Runs a scenario. Rejects if the signal aborts, or if simulated code throws an uncaught error or bypasses
+ * the Host interface.
+ */
 export async function runInSim(plan: ScenarioPlan, options: SimRunOptions): Promise<RunRecord> {
   const outbox = new Outbox(options);
   const cluster = await openWorld(plan, options, outbox);
@@ -76,17 +79,16 @@ export async function runInSim(plan: ScenarioPlan, options: SimRunOptions): Prom
   let events = 0;
   while (!isSettled) {
     options.signal.throwIfAborted();
-    const stretch = await world.run({ maxEvents: eventsPerStretch, until: () => isSettled });
-    events += stretch.events;
+    const batch = await world.run({ maxEvents: eventsPerBatch, until: () => isSettled });
+    events += batch.events;
     outbox.deliver(world.nowMs, events);
-    if (stretch.reason === 'idle' && !isSettled) {
-      throw new Error(`The simulated world stood still at ${world.nowMs} ms, before the run was over.`);
+    if (batch.reason === 'idle' && !isSettled) {
+      throw new Error(`The simulation ran out of events at ${world.nowMs} ms, before the run finished.`);
     }
   }
   return { ...(await experiment), traceHash: world.traceHash() };
 }
 
-/** Names of machines, for whoever reads a trace. */
 function openWorld(plan: ScenarioPlan, options: SimRunOptions, outbox: Outbox): Promise<ClusterWorld> {
   const { boot, launchFailureRate = 0 } = plan.sim ?? {};
   const places = new Map<string, string>([[controlAddress, controlApiNode]]);
@@ -114,13 +116,13 @@ function openWorld(plan: ScenarioPlan, options: SimRunOptions, outbox: Outbox): 
   });
 }
 
-/** Content that follows from the seed, on the disks of all seeds. */
+/** Generates content from the random seed and puts it on the disks of the seeding nodes. */
 function contentIn(cluster: ClusterWorld, seed: string): ContentPort {
   return {
     async make({ name, bytes }, seeds) {
       const hosts = seeds.map((slot) => cluster.machineIn(slot)?.host);
       const [first] = hosts;
-      if (first === undefined) throw new Error(`There is no machine in ${seeds[0]} to put ${name} on.`);
+      if (first === undefined) throw new Error(`Cannot seed ${name}: ${seeds[0]} has no running machine.`);
       for (const host of hosts) {
         host?.disk.putSynthetic(`${contentRoot}/${name}`, { seed: `${seed}/${name}`, length: bytes });
       }
@@ -129,7 +131,7 @@ function contentIn(cluster: ClusterWorld, seed: string): ContentPort {
   };
 }
 
-/** Whom a fault may rightly make look dead, for the rule that who was only slow is not replaced. */
+/** Records the nodes that a fault can make appear dead, so that replacing them is not a violation. */
 function noteImpaired(cluster: ClusterWorld, fault: Fault): void {
   if (!('forMs' in fault)) return;
   const others = fault.kind === 'partition' ? fault.from : fault.kind === 'degrade' ? fault.with : [];
@@ -140,7 +142,7 @@ function noteImpaired(cluster: ClusterWorld, fault: Fault): void {
   });
 }
 
-/** What simulated code says is kept until the simulation pauses: only then may the real world be touched. */
+/** Queues callbacks until the simulation pauses, because simulated code must not do real I/O. */
 class Outbox {
   readonly #options: SimRunOptions;
   #entries: (() => void)[] = [];

@@ -1,6 +1,6 @@
 /**
- * Courses of three kinds of world by seed, each as a hash over all that crossed its network: the whole product
- * under faults, a swarm, a DHT. Run by itself it prints them: what must be equal wherever and whenever it runs.
+ * Computes the trace hashes of three simulations with fixed seeds: a cluster with faults, a swarm and a DHT.
+ * Prints them when run as a script. They must be the same in every environment.
  */
 import { createNode, type Node } from '@skep/p2p-core';
 import { createMetainfo } from '@skep/p2p-core/metainfo';
@@ -10,18 +10,18 @@ import { runSafety } from '../safety/search.ts';
 const port = 6881;
 const addressOf = (number: number) => `10.0.0.${number}`;
 
-export interface Courses {
+export interface TraceHashes {
   readonly product: string;
   readonly swarm: string;
   readonly dht: string;
 }
 
-export async function courses(): Promise<Courses> {
+export async function traceHashes(): Promise<TraceHashes> {
   const { hash: product } = await runSafety(3);
   return { product, swarm: await swarm(7), dht: await dht(11) };
 }
 
-/** Four leeches, losses, a crash of one of them, half a megabyte. */
+/** Four leeches download 500 kB, and one of them crashes. */
 async function swarm(seed: number): Promise<string> {
   const network = { latencyMs: { minMs: 5, maxMs: 40 }, jitterMs: 5, udpLossRate: 0.05 };
   const world = new SimWorld({ seed, network });
@@ -46,7 +46,7 @@ async function swarm(seed: number): Promise<string> {
   return world.traceHash();
 }
 
-/** Twelve nodes that find each other through the first, under loss, for twenty virtual seconds. */
+/** Twelve nodes bootstrap from the first and run for 20 virtual seconds with packet loss. */
 async function dht(seed: number): Promise<string> {
   const world = new SimWorld({ seed, network: { udpLossRate: 0.1, udpDuplicateRate: 0.02, jitterMs: 10 } });
   await nodesOn(world, hostsIn(world, 12), true);
@@ -68,4 +68,4 @@ async function nodesOn(world: SimWorld, hosts: readonly SimHost[], withDht: bool
   return nodes;
 }
 
-if (import.meta.main) process.stdout.write(JSON.stringify(await courses()));
+if (import.meta.main) process.stdout.write(JSON.stringify(await traceHashes()));
