@@ -1,14 +1,14 @@
-# One image for every role of a cluster: `agent` (the default) is one node, `control-api` the control API.
-# Built from the root of the repository: docker build -f node-agent/Dockerfile -t skep:0.1.0 .
+# One image for all roles. The command `agent` (the default) runs a node; `control-api` runs the control API.
+# Build from the repository root: docker build -f node-agent/Dockerfile -t skep:0.1.0 .
 #
-# It runs as a user without rights (10001) and writes nowhere but in /data, so it can be given --read-only and
-# --cap-drop ALL. There are neither secrets nor configuration in it, nor what only tests and builds need.
+# The image runs as an unprivileged user (10001) and writes only to /data, so it works with --read-only and
+# --cap-drop ALL. It contains no secrets, configuration or development dependencies.
 
-# A Debian with Node 24 and npm.
+# Any Debian image with Node 24 and npm.
 ARG BASE_IMAGE=node:24-slim
 
 FROM ${BASE_IMAGE} AS build
-# npm trusts whom the base image trusts: behind a proxy of one's own, a base image with its certificate is enough.
+# Use the system's CA certificates, so that a base image can supply the certificate of a proxy.
 ENV NODE_USE_SYSTEM_CA=1
 RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends tini >/dev/null
 WORKDIR /skep
@@ -17,8 +17,8 @@ COPY p2p-core/package.json p2p-core/
 COPY contract/package.json contract/
 COPY node-agent/package.json node-agent/
 COPY control-api/package.json control-api/
-# Of the packages the JavaScript is enough: their types, tests and sources in TypeScript are three quarters of them.
-# The packages named `bare-` are for another runtime, and Swagger UI comes in four forms, of which one is served.
+# Remove files that are not needed at run time: TypeScript, source maps and docs (three quarters of the size),
+# the `bare-` packages for another runtime, and the Swagger UI bundles that we do not serve.
 RUN npm ci --omit=dev --omit=optional --workspace node-agent --workspace control-api \
   && rm package-lock.json \
   && find node_modules -type f -regex '.*\.\([cm]?ts\|map\|md\)' -delete \
@@ -28,8 +28,8 @@ COPY p2p-core p2p-core
 COPY contract contract
 COPY node-agent node-agent
 COPY control-api control-api
-# Node keeps compiled code by path, content and user. Made here, it is there at every start, and need not be written.
-# The programs end at once, for want of a configuration.
+# Fill Node's compile cache now, because it is read-only at run time. The cache is per user, hence setpriv.
+# The programs exit immediately because they have no configuration.
 RUN mkdir -m 700 /data && mkdir -m 777 compiled \
   && programs="node-agent/src/main.ts node-agent/src/health-check.ts control-api/src/main.ts" \
   && chmod +x $programs \

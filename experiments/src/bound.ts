@@ -1,18 +1,20 @@
 /**
- * How fast a swarm can be at best. For peers that split one file of F bytes the last of N leeches is done no
- * sooner than max(F/us, F/dmin, N·F/(us + Σui)): the seeds send each byte at least once, the slowest leech
- * takes it in, and all uplinks together carry N copies (Kumar and Ross, Peer-Assisted File Distribution: The
- * Minimum Distribution Time, HotWeb 2006).
+ * The theoretical minimum time to distribute a file of F bytes to N leeches. It is the largest of:
+ * - F / the seeds' total upload rate, because the seeds must send each byte once.
+ * - F / the slowest leech's download rate.
+ * - N·F / the total upload rate of all peers, because N copies must be sent.
+ *
+ * Source: Kumar and Ross, Peer-Assisted File Distribution: The Minimum Distribution Time, HotWeb 2006.
  */
 import { linkOf, type NetworkSpec, type Role, type ScenarioPlan } from '@skep/contract';
 
 export interface SwarmRates {
-  /** Of all seeds together; Infinity if there is no limit. */
+  /** Total for all seeds. Infinity if unlimited. */
   readonly seedUpBytesPerSecond: number;
   readonly leeches: readonly { readonly upBytesPerSecond: number; readonly downBytesPerSecond: number }[];
 }
 
-/** Milliseconds; undefined where nothing limits the swarm. */
+/** Returns undefined if there are no leeches or no rate limits. */
 export function minimumDistributionMs(lengthBytes: number, rates: SwarmRates): number | undefined {
   const { seedUpBytesPerSecond: seedUp, leeches } = rates;
   if (leeches.length === 0) return undefined;
@@ -26,7 +28,7 @@ export function minimumDistributionMs(lengthBytes: number, rates: SwarmRates): n
   return seconds > 0 ? seconds * 1_000 : undefined;
 }
 
-/** A slot's rates: those of its link, or its node's own limits if these are lower. */
+/** A slot's effective rates: the lower of its link rates and the cluster's per-node limits. */
 export function slotRates(
   slot: string,
   {

@@ -1,4 +1,4 @@
-/** Content for experiments: what a runner must be able to make, and the torrent that comes of it. */
+/** The content of an experiment, and the interface through which runners create it. */
 import type { ContentPlan } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
@@ -9,19 +9,19 @@ export interface ExperimentContent {
   readonly lengthBytes: number;
   /** The .torrent file, in base64. */
   readonly metainfo: string;
-  /** Of the whole content, in hexadecimal digits. */
+  /** Hex digest of the whole content. */
   readonly sha256: string;
-  /** The directory that the content lies in, at every seed. */
+  /** The directory that holds the content on every seed. */
   readonly contentRoot: string;
 }
 
-/** Makes content where the seeds are; how, only a runner knows. */
+/** Each runner implements this to put content on the seeds' machines. */
 export interface ContentPort {
-  /** The content at the machines of all of these slots, the same bytes for the same seed of the run. */
+  /** Creates the file on each of the slots in `seeds`. The run's random seed determines its bytes. */
   make(plan: ContentPlan, seeds: readonly string[]): Promise<ExperimentContent>;
 }
 
-/** The torrent of a file that lies in `contentRoot` of a host. Rejects MetainfoError, HostError. */
+/** Creates a torrent for a file in `contentRoot`. Rejects with MetainfoError or HostError. */
 export async function describeContent(
   host: Host,
   { contentRoot, name }: { contentRoot: string; name: string },

@@ -1,34 +1,33 @@
-/** How one content spreads, folded from what the control API shows of the nodes. Told the time; no I/O. */
+/** Tracks the downloads of one file from the control API's node views. Does no I/O. */
 import type { ContentPlan, DownloadSummary, NodeView } from '@skep/contract';
 import type { ExperimentContent } from './content.ts';
 
-/** One leech of a content, by its slot. */
 interface Leech {
   readonly slot: string;
-  /** Of the machine that was first seen to be told of the content. */
+  /** The slot's generation when it was first observed as a leech. */
   readonly generation: number;
-  /** When the content was to be had for it: when it was added, or when the slot came later. */
+  /** When the content was added, or when the slot appeared if that was later. */
   readonly sinceMs: number;
   finished: { readonly generation: number; readonly tookMs: number } | undefined;
-  wrong: boolean;
+  isCorrupt: boolean;
 }
 
-export interface SpreadStart {
+export interface DownloadStart {
   readonly plan: ContentPlan;
   readonly content: ExperimentContent;
   readonly seeds: readonly string[];
-  /** `all`: every peer that is no seed, those that come later too. */
+  /** `all`: every peer that is not a seed, including peers added later. */
   readonly leeches: 'all' | readonly string[];
   readonly addedAtMs: number;
-  /** What links allow at best; undefined without limits. */
+  /** The theoretical minimum distribution time. Undefined if the rates are unlimited. */
   readonly boundMs: number | undefined;
 }
 
-export class Spread {
-  readonly start: SpreadStart;
+export class DownloadTracker {
+  readonly start: DownloadStart;
   readonly #leeches = new Map<string, Leech>();
 
-  constructor(start: SpreadStart) {
+  constructor(start: DownloadStart) {
     this.start = start;
   }
 
@@ -39,7 +38,13 @@ export class Spread {
       let leech = this.#leeches.get(node.slot);
       if (leech === undefined) {
         const sinceMs = isFirst ? this.start.addedAtMs : nowMs;
-        leech = { slot: node.slot, generation: node.generation, sinceMs, finished: undefined, wrong: false };
+        leech = {
+          slot: node.slot,
+          generation: node.generation,
+          sinceMs,
+          finished: undefined,
+          isCorrupt: false,
+        };
         this.#leeches.set(node.slot, leech);
       }
       this.#observeOne(leech, node, nowMs);
@@ -61,7 +66,7 @@ export class Spread {
       .sort((one, other) => one.tookMs - other.tookMs || (one.slot < other.slot ? -1 : 1));
     const times = finished.map(({ tookMs }) => tookMs);
     const some = (share: number) => (times.length === 0 ? undefined : quantile(times, share));
-    return withoutGaps({
+    return withoutUndefined({
       content: plan.name,
       infoHash: content.infoHash,
       lengthBytes: content.lengthBytes,
@@ -75,7 +80,7 @@ export class Spread {
     });
   }
 
-  /** How far all leeches are together. */
+  /** The combined progress of all leeches. */
   progress(nodes: readonly NodeView[]): {
     content: string;
     leeches: number;
@@ -116,21 +121,21 @@ export class Spread {
     const holding = this.#holdingOf(node);
     if (holding?.sha256 === undefined || holding.seconds === undefined) return;
     if (holding.sha256 !== sha256) {
-      leech.wrong = true;
+      leech.isCorrupt = true;
       return;
     }
-    // A node's own measure is exact, but a replaced one's begins with the replacement.
+    // The node's own timing is more precise, but it is only valid if the machine was there from the start.
     const own = node.generation === leech.generation && leech.sinceMs === this.start.addedAtMs;
     const tookMs = own ? holding.seconds * 1_000 : nowMs - leech.sinceMs;
     leech.finished = { generation: node.generation, tookMs: Math.round(tookMs) };
   }
 }
 
-/** The value that so large a share of the sorted values is not above (nearest rank). */
+/** The nearest-rank quantile of sorted values. `share` ranges from 0 to 1. */
 export function quantile(sorted: readonly number[], share: number): number {
   return sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)]!;
 }
 
-function withoutGaps<T extends object>(fields: T): { [K in keyof T]: Exclude<T[K], undefined> } {
+function withoutUndefined<T extends object>(fields: T): { [K in keyof T]: Exclude<T[K], undefined> } {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as never;
 }

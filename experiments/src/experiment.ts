@@ -1,7 +1,7 @@
 /**
- * Runs one scenario against a control API: stands its cluster up, spreads its content, does its timeline, looks
- * at every node at an interval, judges what is expected, and takes everything down. The same on every runner:
- * all that differs is behind the API, the clock and the ContentPort.
+ * Runs one scenario against a control API: creates the cluster, adds the content, performs the timeline,
+ * samples the nodes, evaluates the expectations and deletes the cluster. All runners share this code. They
+ * differ only in the components that they pass in.
  */
 import {
   type ApiClient,
@@ -19,12 +19,12 @@ import {
 import { type Clock, type Compute, sleep } from '@skep/p2p-core/host';
 import { minimumDistributionMs, slotRates } from './bound.ts';
 import type { ContentPort } from './content.ts';
-import { Spread } from './downloads.ts';
-import { type Expectation, expectationsOf, outcomeOf, type Seen, verdictOf } from './expectations.ts';
+import { DownloadTracker } from './downloads.ts';
+import { type Expectation, expectationsOf, type Observations, outcomeOf, verdictOf } from './expectations.ts';
 import { HealingWatch } from './healing-watch.ts';
 import { samplesOf } from './samples.ts';
 import { drawBySeed, leaderSlot, needsLeader, resolveFault } from './selectors.ts';
-import { BrokenRun, Subject, sentenceOf } from './subject.ts';
+import { BrokenRun, messageOf, Subject } from './subject.ts';
 
 export interface Violation {
   readonly invariant: string;
@@ -38,9 +38,9 @@ export interface ExperimentComponents {
   readonly compute: Pick<Compute, 'hash'>;
   readonly content: ContentPort;
   readonly listener: ExperimentListener;
-  /** Rules of the design that were broken so far, where the runner sees all of the world. */
+  /** Returns the invariant violations so far. Only the simulator provides this. */
   readonly violations?: () => readonly Violation[];
-  /** Told of each fault just before it is injected. */
+  /** Called just before each fault is injected. */
   readonly onFault?: (fault: Fault) => void;
 }
 
@@ -50,44 +50,44 @@ export interface ExperimentOptions {
   readonly version: string;
   /** Name of the cluster, which must not exist. */
   readonly cluster: string;
-  /** Machines remove their data when they end. */
+  /** If true, machines delete their data when they exit. */
   readonly ephemeral: boolean;
-  /** Ends the run early, and rejects it with the signal's reason. Nothing is taken down then. */
+  /** Aborts the run, which then rejects with the signal's reason. The cluster is not deleted. */
   readonly signal: AbortSignal;
 }
 
-/** Where the run stands: what a progress display shows. */
+/** Data for a progress display. */
 export interface ExperimentProgress {
   readonly phase: 'starting' | 'running' | 'ending';
-  /** Since the cluster served; since the beginning, as long as it does not. */
+  /** Time since the cluster became ready. During startup, time since the run began. */
   readonly atMs: number;
   readonly nodes: number;
   readonly serving: number;
-  readonly spreads: readonly {
+  readonly downloads: readonly {
     readonly content: string;
     readonly leeches: number;
     readonly complete: number;
-    /** Of all leeches together, 0 to 1. */
+    /** Combined progress of all leeches, from 0 to 1. */
     readonly fraction: number;
   }[];
 }
 
-/** Called in the order of the times; must neither throw nor take long. */
+/** Callbacks are called in time order. They must return quickly and must not throw. */
 export interface ExperimentListener {
   onEvent(event: RunEvent): void;
   onSample(sample: RunSample): void;
   onProgress(progress: ExperimentProgress): void;
 }
 
-/** How long a cluster may take until all of it serves and somebody leads. */
-const startupMs = 300_000;
-const startupLookMs = 200;
-/** How long the control API may fail to answer while the run goes on. */
-const blindMs = 60_000;
-/** How long a fault of the leader waits for there being one. */
-const leaderlessMs = 60_000;
+/** Max time until all nodes are serving and the ring has a leader. */
+const startupTimeoutMs = 300_000;
+const pollIntervalMs = 200;
+/** Max time that the control API may be unreachable during a run. */
+const maxOutageMs = 60_000;
+/** Max time that a fault which selects `leader` waits for an election. */
+const leaderTimeoutMs = 60_000;
 
-/** Rejects only with the signal's reason: whatever else goes wrong makes the run a broken one. */
+/** Rejects only if the signal aborts. Any other error produces the verdict `broken`. */
 export async function runExperiment(
   plan: ScenarioPlan,
   components: ExperimentComponents,
@@ -108,11 +108,11 @@ class Experiment {
   readonly #subject: Subject;
   readonly #expectations: readonly Expectation[];
   readonly #healing: HealingWatch;
-  readonly #spreads: Spread[] = [];
+  readonly #downloads: DownloadTracker[] = [];
   readonly #startedAtMs: number;
   #view: ClusterView | undefined;
   #seenAtMs: number;
-  /** When the cluster served: the zero of the run's times, by the clock and by the wall. */
+  /** When the cluster became ready, in monotonic and wall time. The run's times are relative to this. */
   #zeroMs: number | undefined;
   #zeroWallMs = 0;
   #endedAtMs: number | undefined;
@@ -134,21 +134,22 @@ class Experiment {
   async run(): Promise<RunRecord> {
     const { signal } = this.#options;
     let problem: string | undefined;
-    let seen: Seen | undefined;
+    let observations: Observations | undefined;
     try {
       await this.#start();
       await this.#proceed();
       this.#endedAtMs = this.#now();
-      seen = this.#seen();
+      observations = this.#observations();
       await this.#end();
     } catch (error) {
       signal.throwIfAborted();
-      problem = error instanceof BrokenRun ? error.message : `The run itself failed: ${sentenceOf(error)}`;
+      problem =
+        error instanceof BrokenRun ? error.message : `Unexpected error during the run: ${messageOf(error)}`;
     }
-    return this.#record(seen, problem);
+    return this.#record(observations, problem);
   }
 
-  // ---- the phases
+  // ---- Phases
 
   async #start(): Promise<void> {
     const { cluster, network } = this.#plan;
@@ -160,22 +161,25 @@ class Experiment {
     };
     await this.#subject.create(spec);
     for (;;) {
-      await this.#look();
-      const lacking = this.#view === undefined ? 'the control API does not answer' : notServing(this.#view);
-      this.#tellProgress('starting');
-      if (lacking === undefined) break;
-      if (clock.now() - this.#startedAtMs > startupMs) {
-        throw new BrokenRun(`The cluster did not come up: ${lacking} after ${startupMs / 1_000} s.`);
+      await this.#poll();
+      const unhealthyReason =
+        this.#view === undefined ? 'the control API does not respond' : notServing(this.#view);
+      this.#reportProgress('starting');
+      if (unhealthyReason === undefined) break;
+      if (clock.now() - this.#startedAtMs > startupTimeoutMs) {
+        throw new BrokenRun(
+          `The cluster did not come up: ${unhealthyReason} after ${startupTimeoutMs / 1_000} s.`,
+        );
       }
-      await this.#sleep(startupLookMs);
+      await this.#sleep(pollIntervalMs);
     }
     this.#zeroMs = clock.now();
     this.#zeroWallMs = clock.wallTime();
     await this.#readEvents();
-    this.#tell('cluster-serves', { nodes: this.#view!.nodes.length });
+    this.#emit('cluster-serves', { nodes: this.#view!.nodes.length });
   }
 
-  /** Until everything is done and decided, or the time is up. */
+  /** Runs until all actions are done and all expectations are decided, or until the time limit. */
   async #proceed(): Promise<void> {
     const { forMs, limitMs, sampleIntervalMs } = this.#plan;
     const actions = this.#actions();
@@ -187,28 +191,28 @@ class Experiment {
         this.#actionsLeft = actions.length;
       }
       if (this.#now() >= nextSampleMs) {
-        await this.#look();
+        await this.#poll();
         await this.#readEvents();
         this.#takeSamples();
-        this.#tellProgress('running');
-        // Looks that took long are not made up for.
+        this.#reportProgress('running');
+        // Skip the samples that were missed during a slow poll.
         nextSampleMs = Math.max(nextSampleMs + sampleIntervalMs, this.#now());
         if (this.#now() >= limitMs) return;
         if (this.#now() >= forMs && actions.length === 0 && this.#isDecided()) return;
       }
       const nextMs = Math.min(nextSampleMs, actions[0]?.atMs ?? Infinity);
-      // Whole milliseconds: what is left of a sum of fractions may be too little to move the clock.
+      // Round up, because a tiny floating-point remainder may not advance the clock.
       await this.#sleep(Math.max(1, Math.ceil(nextMs - this.#now())));
     }
   }
 
   async #end(): Promise<void> {
-    this.#tellProgress('ending');
+    this.#reportProgress('ending');
     await this.#readEvents();
     await this.#subject.remove();
   }
 
-  // ---- what is done
+  // ---- Actions
 
   #actions(): Action[] {
     const { content, timeline } = this.#plan;
@@ -219,7 +223,7 @@ class Experiment {
     for (const [index, entry] of timeline.entries()) {
       actions.push({ atMs: entry.atMs, act: () => this.#doEntry(entry, index) });
     }
-    // Sorting is stable: what is due at one time happens in the order of the file.
+    // The sort is stable, so actions with the same time keep their order in the file.
     return actions.sort((one, other) => one.atMs - other.atMs);
   }
 
@@ -228,9 +232,9 @@ class Experiment {
       await this.#addContent(this.#plan.content.find(({ name }) => name === addContent)!);
     if (addPeers !== undefined) {
       const peers = this.#view!.nodes.filter(({ role }) => role === 'peer').length;
-      this.#tell('peers-added', { count: addPeers });
+      this.#emit('peers-added', { count: addPeers });
       await this.#subject.addPeersUpTo(peers + addPeers);
-      await this.#look();
+      await this.#poll();
     }
     if (fault !== undefined) await this.#injectFault(fault, index);
   }
@@ -248,11 +252,11 @@ class Experiment {
       seedUpBytesPerSecond: seeds.reduce((sum, slot) => sum + rates(slot).upBytesPerSecond, 0),
       leeches: (leeches === 'all' ? others : leeches).map(rates),
     });
-    const spread = new Spread({ plan, content, seeds, leeches, addedAtMs, boundMs });
-    spread.observe(this.#view!.nodes, addedAtMs);
-    this.#spreads.push(spread);
+    const tracker = new DownloadTracker({ plan, content, seeds, leeches, addedAtMs, boundMs });
+    tracker.observe(this.#view!.nodes, addedAtMs);
+    this.#downloads.push(tracker);
     const { infoHash, lengthBytes } = content;
-    this.#tell(
+    this.#emit(
       'content-added',
       { content: plan.name, infoHash, lengthBytes, seeds: seeds.join(' ') },
       addedAtMs,
@@ -260,13 +264,13 @@ class Experiment {
   }
 
   async #injectFault(plan: NonNullable<TimelineEntry['fault']>, index: number): Promise<void> {
-    await this.#look();
-    const giveUpAtMs = this.#now() + leaderlessMs;
+    await this.#poll();
+    const giveUpAtMs = this.#now() + leaderTimeoutMs;
     while (needsLeader(plan) && leaderSlot(this.#view!) === undefined) {
       if (this.#now() > giveUpAtMs)
-        throw new BrokenRun('Nobody led for a minute, so no fault could be done to the leader.');
-      await this.#sleep(startupLookMs);
-      await this.#look();
+        throw new BrokenRun('Cannot inject a fault into the leader: the ring had no leader for a minute.');
+      await this.#sleep(pollIntervalMs);
+      await this.#poll();
     }
     const { compute } = this.#parts;
     const fault = resolveFault(
@@ -276,19 +280,19 @@ class Experiment {
       `timeline/${index}`,
     );
     this.#healing.injected(fault, this.#view!.nodes, this.#now());
-    this.#tell('fault', factsOf(fault));
+    this.#emit('fault', eventDataOf(fault));
     this.#parts.onFault?.(fault);
     await this.#subject.inject(fault);
   }
 
-  // ---- what is seen
+  // ---- Observations
 
-  async #look(): Promise<void> {
-    const view = await this.#subject.look();
+  async #poll(): Promise<void> {
+    const view = await this.#subject.poll();
     const nowMs = this.#parts.clock.now();
     if (view === undefined) {
-      if (nowMs - this.#seenAtMs > blindMs) {
-        throw new BrokenRun(`The control API did not answer for ${blindMs / 1_000} s.`);
+      if (nowMs - this.#seenAtMs > maxOutageMs) {
+        throw new BrokenRun(`The control API did not respond for ${maxOutageMs / 1_000} s.`);
       }
       return;
     }
@@ -296,7 +300,7 @@ class Experiment {
     this.#seenAtMs = nowMs;
     if (this.#zeroMs === undefined) return;
     const atMs = this.#now();
-    for (const spread of this.#spreads) spread.observe(view.nodes, atMs);
+    for (const tracker of this.#downloads) tracker.observe(view.nodes, atMs);
     this.#healing.observe(view, atMs);
   }
 
@@ -314,25 +318,31 @@ class Experiment {
     }
   }
 
-  #seen(): Seen {
+  #observations(): Observations {
     return {
       nowMs: this.#now(),
       timelineDone: this.#actionsLeft === 0,
-      spreads: this.#spreads,
+      downloads: this.#downloads,
       healing: this.#healing,
-      lacking: this.#view === undefined ? 'it cannot be seen' : this.#healing.lacks(this.#view),
+      unhealthyReason:
+        this.#view === undefined
+          ? 'the cluster’s state is unknown'
+          : this.#healing.unhealthyReason(this.#view),
       violations: this.#parts.violations?.() ?? [],
     };
   }
 
   #isDecided(): boolean {
-    const seen = this.#seen();
-    return this.#expectations.every((expectation) => expectation.look(seen).outcome !== 'undecided');
+    const observations = this.#observations();
+    return this.#expectations.every(
+      (expectation) => expectation.evaluate(observations).outcome !== 'undecided',
+    );
   }
 
-  #record(seen: Seen | undefined, problem: string | undefined): RunRecord {
+  #record(observations: Observations | undefined, problem: string | undefined): RunRecord {
     const { seed, runner, version } = this.#options;
-    const expectations = seen === undefined ? [] : this.#expectations.map((each) => outcomeOf(each, seen));
+    const expectations =
+      observations === undefined ? [] : this.#expectations.map((each) => outcomeOf(each, observations));
     const lastEndMs = this.#healing.lastEndMs;
     const healedAfterMs = this.#healing.healedAfterMs(this.#endedAtMs ?? 0);
     return {
@@ -346,7 +356,7 @@ class Experiment {
       expectations,
       ...(this.#zeroMs === undefined ? {} : { startupMs: Math.round(this.#zeroMs - this.#startedAtMs) }),
       ...(this.#endedAtMs === undefined ? {} : { durationMs: Math.round(this.#endedAtMs) }),
-      downloads: this.#spreads.map((spread) => spread.summary()),
+      downloads: this.#downloads.map((tracker) => tracker.summary()),
       ...(lastEndMs === undefined
         ? {}
         : {
@@ -361,24 +371,24 @@ class Experiment {
     };
   }
 
-  // ---- telling
+  // ---- Reporting
 
-  #tell(kind: string, data: RunEvent['data'], atMs = this.#now()): void {
+  #emit(kind: string, data: RunEvent['data'], atMs = this.#now()): void {
     this.#parts.listener.onEvent({ atMs: Math.round(atMs), source: 'run', kind, data });
   }
 
-  #tellProgress(phase: ExperimentProgress['phase']): void {
+  #reportProgress(phase: ExperimentProgress['phase']): void {
     const nodes = this.#view?.nodes ?? [];
     this.#parts.listener.onProgress({
       phase,
       atMs: this.#zeroMs === undefined ? this.#parts.clock.now() - this.#startedAtMs : this.#now(),
       nodes: nodes.length,
       serving: nodes.filter(({ state }) => state === 'serving').length,
-      spreads: this.#spreads.map((spread) => spread.progress(nodes)),
+      downloads: this.#downloads.map((tracker) => tracker.progress(nodes)),
     });
   }
 
-  /** Milliseconds since the cluster served. */
+  /** Milliseconds since the cluster became ready. */
   #now(): number {
     return this.#parts.clock.now() - this.#zeroMs!;
   }
@@ -396,11 +406,11 @@ function notServing(view: ClusterView): string | undefined {
       .map(({ slot, state, reason }) => `${slot} is ${state}${reason === undefined ? '' : ` (${reason})`}`);
     return `${shown.join(', ')}${waiting.length > shown.length ? ` and ${waiting.length - shown.length} more` : ''}`;
   }
-  return leaderSlot(view) === undefined ? 'nobody of the ring leads' : undefined;
+  return leaderSlot(view) === undefined ? 'the ring has no leader' : undefined;
 }
 
-/** A fault on one level, as events have it. */
-function factsOf(fault: object): RunEvent['data'] {
+/** Flattens a fault into event data. */
+function eventDataOf(fault: object): RunEvent['data'] {
   const facts = Object.entries(fault).map(([key, value]) => [
     key,
     Array.isArray(value) ? value.join(' ') : value,

@@ -1,9 +1,9 @@
-/** The pure parts of experiments, by table: bounds, choices, downloads, healing, verdicts. */
+/** Tests the parts of experiments that do no I/O. */
 import { ClusterSpec, type ClusterView, type NodeView, type ScenarioPlan } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import { minimumDistributionMs, slotRates } from './bound.ts';
-import { quantile, Spread } from './downloads.ts';
-import { expectationsOf, outcomeOf, type Seen, verdictOf } from './expectations.ts';
+import { DownloadTracker, quantile } from './downloads.ts';
+import { expectationsOf, type Observations, outcomeOf, verdictOf } from './expectations.ts';
 import { HealingWatch } from './healing-watch.ts';
 import { type Draw, needsLeader, resolveFault } from './selectors.ts';
 
@@ -58,17 +58,27 @@ function view(nodes: NodeView[], holder = 'bootstrap-1@1'): ClusterView {
 
 describe('the bound', () => {
   it.each([
-    ['the seed sends each byte once', 1_000, { up: 10, leeches: [{ up: 1e9, down: 1e9 }] }, 100_000],
-    ['the slowest takes it in', 1_000, { up: 1e9, leeches: [{ up: 1e9, down: 5 }] }, 200_000],
+    ['is limited by the seed’s upload rate', 1_000, { up: 10, leeches: [{ up: 1e9, down: 1e9 }] }, 100_000],
+    ['is limited by the slowest download rate', 1_000, { up: 1e9, leeches: [{ up: 1e9, down: 5 }] }, 200_000],
     [
-      'all uplinks carry the copies',
+      'is limited by the total upload rate',
       1_000,
       { up: 10, leeches: Array(9).fill({ up: 10, down: 1e9 }) },
       100_000,
     ],
-    ['leeches that give nothing', 1_000, { up: 10, leeches: Array(9).fill({ up: 0, down: 1e9 }) }, 900_000],
-    ['no limit, no bound', 1_000, { up: Infinity, leeches: [{ up: Infinity, down: Infinity }] }, undefined],
-    ['nobody to be served', 1_000, { up: 10, leeches: [] }, undefined],
+    [
+      'grows when leeches do not upload',
+      1_000,
+      { up: 10, leeches: Array(9).fill({ up: 0, down: 1e9 }) },
+      900_000,
+    ],
+    [
+      'is undefined without rate limits',
+      1_000,
+      { up: Infinity, leeches: [{ up: Infinity, down: Infinity }] },
+      undefined,
+    ],
+    ['is undefined without leeches', 1_000, { up: 10, leeches: [] }, undefined],
   ])('%s', (_what, bytes, { up, leeches }, boundMs) => {
     const rates = leeches.map((leech) => ({ upBytesPerSecond: leech.up, downBytesPerSecond: leech.down }));
     const bound = minimumDistributionMs(bytes, { seedUpBytesPerSecond: up, leeches: rates });
@@ -76,7 +86,7 @@ describe('the bound', () => {
     else expect(bound).toBeCloseTo(boundMs, 3);
   });
 
-  it('counts the lower of link and node limits, of the slot before the role', () => {
+  it('uses the lower of the link rate and the node limit, preferring the slot’s link', () => {
     const network = {
       latencyMs: 0,
       links: { byRole: { peer: { upBytesPerSecond: 100 } }, bySlot: { 'peer-2': { upBytesPerSecond: 900 } } },
@@ -96,7 +106,7 @@ describe('choosing nodes', () => {
     node('peer-2'),
     node('peer-3'),
   ]);
-  /** By the ordinal, last first. */
+  /** Ranks higher slot numbers first. */
   const draw: Draw = (label) => String(9 - Number(label.at(-1)));
   const chosen = (nodes: Extract<Parameters<typeof resolveFault>[0], { kind: 'crash' }>['nodes']) =>
     resolveFault({ kind: 'crash', nodes }, cluster, draw, 'x');
@@ -116,7 +126,7 @@ describe('choosing nodes', () => {
     expect(chosen(nodes)).toEqual({ kind: 'crash', nodes: slots });
   });
 
-  it('a leader is needed wherever one is named', () => {
+  it('needs a leader if any selector names it', () => {
     expect(needsLeader({ kind: 'partition', nodes: 'peer', from: ['leader'], way: 'both', forMs: 1 })).toBe(
       true,
     );
@@ -124,8 +134,8 @@ describe('choosing nodes', () => {
   });
 });
 
-function spreadOf(leeches: 'all' | string[] = 'all'): Spread {
-  return new Spread({
+function trackerOf(leeches: 'all' | string[] = 'all'): DownloadTracker {
+  return new DownloadTracker({
     plan: { name: 'a.bin', bytes: 100, seeds: 1, leeches: 'all', atMs: 0 },
     content: { infoHash, lengthBytes: 100, metainfo: '', sha256, contentRoot: '/' },
     seeds: ['peer-1'],
@@ -136,11 +146,11 @@ function spreadOf(leeches: 'all' | string[] = 'all'): Spread {
 }
 
 describe('downloads', () => {
-  it('takes a node’s own measure, and its own for one that was replaced or came later', () => {
-    const spread = spreadOf();
+  it('uses the node’s own timing unless the node was replaced or added later', () => {
+    const tracker = trackerOf();
     const peers = [node('peer-1'), node('peer-2'), node('peer-3'), node('bootstrap-1')];
-    spread.observe(peers, 1_000);
-    spread.observe(
+    tracker.observe(peers, 1_000);
+    tracker.observe(
       [
         node('peer-2', { torrents: [done(4.25)] }),
         node('peer-3', { generation: 2, torrents: [done(1)] }),
@@ -148,8 +158,8 @@ describe('downloads', () => {
       ],
       7_000,
     );
-    spread.observe([node('peer-4', { torrents: [done(2)] })], 9_500);
-    expect(spread.summary()).toMatchObject({
+    tracker.observe([node('peer-4', { torrents: [done(2)] })], 9_500);
+    expect(tracker.summary()).toMatchObject({
       leeches: 3,
       complete: 3,
       medianMs: 4_250,
@@ -161,14 +171,14 @@ describe('downloads', () => {
         { slot: 'peer-3', generation: 2, tookMs: 6_000 },
       ],
     });
-    expect(spread.isComplete).toBe(true);
+    expect(tracker.isComplete).toBe(true);
   });
 
-  it('does not count what has not been read back, nor who is no leech', () => {
-    const spread = spreadOf(['peer-2']);
-    spread.observe([node('peer-1'), node('peer-2'), node('peer-3', { torrents: [done(1)] })], 1_000);
-    spread.observe([node('peer-2', { torrents: [holding({ state: 'seeding', seconds: 1 })] })], 2_000);
-    expect(spread.summary()).toMatchObject({ leeches: 1, complete: 0, finished: [] });
+  it('ignores unverified downloads and peers that are not leeches', () => {
+    const tracker = trackerOf(['peer-2']);
+    tracker.observe([node('peer-1'), node('peer-2'), node('peer-3', { torrents: [done(1)] })], 1_000);
+    tracker.observe([node('peer-2', { torrents: [holding({ state: 'seeding', seconds: 1 })] })], 2_000);
+    expect(tracker.summary()).toMatchObject({ leeches: 1, complete: 0, finished: [] });
   });
 
   it.each([
@@ -182,13 +192,13 @@ describe('downloads', () => {
 });
 
 describe('healing', () => {
-  const whole = () => [node('bootstrap-1'), node('bootstrap-2'), node('peer-1')];
+  const healthy = () => [node('bootstrap-1'), node('bootstrap-2'), node('peer-1')];
 
-  it('is not believed while the dead are still shown as serving', () => {
+  it('is not confirmed while a crashed machine still appears to be serving', () => {
     const watch = new HealingWatch(spec);
-    watch.observe(view(whole()), 0);
-    watch.injected({ kind: 'crash', nodes: ['bootstrap-2'] }, whole(), 1_000);
-    watch.observe(view(whole()), 2_000);
+    watch.observe(view(healthy()), 0);
+    watch.injected({ kind: 'crash', nodes: ['bootstrap-2'] }, healthy(), 1_000);
+    watch.observe(view(healthy()), 2_000);
     expect(watch.healedAfterMs(60_000)).toBeUndefined();
     const replaced = view([node('bootstrap-1'), node('bootstrap-2', { generation: 2 }), node('peer-1')]);
     watch.observe(replaced, 3_000);
@@ -199,24 +209,24 @@ describe('healing', () => {
   it.each([
     ['a node that does not serve', view([node('bootstrap-1', { state: 'dead' })]), 'bootstrap-1 is dead'],
     ['a node that is silent', view([node('bootstrap-1', { heardAgoMs: 4_500 })]), 'bootstrap-1 is silent'],
-    ['nobody who leads', view([node('bootstrap-1')], ''), 'nobody of the ring leads'],
-    ['the watchdog leads', view([node('bootstrap-1')], 'watchdog'), 'nobody of the ring leads'],
-  ])('%s starts the wait anew', (_what, broken, lacking) => {
+    ['a missing leader', view([node('bootstrap-1')], ''), 'the ring has no leader'],
+    ['a lease held by the watchdog', view([node('bootstrap-1')], 'watchdog'), 'the ring has no leader'],
+  ])('%s restarts the wait', (_what, broken, unhealthyReason) => {
     const watch = new HealingWatch(spec);
     watch.observe(view([node('bootstrap-1')]), 0);
     watch.injected({ kind: 'pause', nodes: ['bootstrap-1'], forMs: 2_000 }, [node('bootstrap-1')], 0);
     watch.observe(view([node('bootstrap-1')]), 1_000);
     watch.observe(broken, 5_000);
-    expect(watch.lacks(broken)).toBe(lacking);
+    expect(watch.unhealthyReason(broken)).toBe(unhealthyReason);
     watch.observe(view([node('bootstrap-1')]), 6_000);
     expect(watch.healedAfterMs(9_000)).toBeUndefined();
     expect(watch.healedAfterMs(10_000)).toBe(4_000);
   });
 
-  it('does not wait for newcomers, nor for the dead that nobody heals', () => {
+  it('ignores new nodes and dead nodes whose role is not healed', () => {
     const watch = new HealingWatch({ ...spec, heal: ['bootstrap'] });
-    watch.observe(view(whole()), 0);
-    watch.injected({ kind: 'crash', nodes: ['peer-1'] }, whole(), 0);
+    watch.observe(view(healthy()), 0);
+    watch.injected({ kind: 'crash', nodes: ['peer-1'] }, healthy(), 0);
     const nodes = [
       node('bootstrap-1'),
       node('peer-1', { state: 'dead' }),
@@ -228,19 +238,19 @@ describe('healing', () => {
 });
 
 describe('expectations', () => {
-  const seen = (fields: Partial<Seen> = {}): Seen => ({
+  const observations = (fields: Partial<Observations> = {}): Observations => ({
     nowMs: 10_000,
     timelineDone: true,
-    spreads: [],
+    downloads: [],
     healing: new HealingWatch(spec),
-    lacking: undefined,
+    unhealthyReason: undefined,
     violations: [],
     ...fields,
   });
   const only = (expect: ScenarioPlan['expect'], runner: 'sim' | 'process' = 'process') =>
     expectationsOf(expect, runner)[0]!;
-  const spread = (...finished: (number | undefined)[]) => {
-    const made = spreadOf();
+  const tracker = (...finished: (number | undefined)[]) => {
+    const made = trackerOf();
     const slots = finished.map((_, index) => `peer-${index + 2}`);
     made.observe(
       slots.map((slot) => node(slot)),
@@ -256,25 +266,29 @@ describe('expectations', () => {
   it.each([
     ['all in time', [1, 2], 1, 'passed'],
     ['one late', [1, 9], 1, 'failed'],
-    ['one late, but most are enough', [1, 9], 0.5, 'passed'],
-    ['one still under way', [1, undefined], 1, 'undecided'],
-    ['too few can still make it', [9, 9, undefined], 0.5, 'failed'],
+    ['one late, but half is enough', [1, 9], 0.5, 'passed'],
+    ['one still in progress', [1, undefined], 1, 'undecided'],
+    ['too few can still finish in time', [9, 9, undefined], 0.5, 'failed'],
   ] as const)('downloads: %s', (_what, finished, share, outcome) => {
     const expectation = only({ downloads: { withinMs: 5_000, share } });
-    expect(expectation.look(seen({ nowMs: 3_000, spreads: [spread(...finished)] })).outcome).toBe(outcome);
+    expect(
+      expectation.evaluate(observations({ nowMs: 3_000, downloads: [tracker(...finished)] })).outcome,
+    ).toBe(outcome);
   });
 
-  it('downloads: bytes that are wrong fail, however few are needed', () => {
-    const wrong = spreadOf();
+  it('downloads: wrong content fails regardless of the required share', () => {
+    const wrong = trackerOf();
     wrong.observe([node('peer-2', { torrents: [done(1, 'd'.repeat(64))] })], 2_000);
-    const finding = only({ downloads: { withinMs: 5_000, share: 0 } }).look(seen({ spreads: [wrong] }));
+    const finding = only({ downloads: { withinMs: 5_000, share: 0 } }).evaluate(
+      observations({ downloads: [wrong] }),
+    );
     expect(finding).toMatchObject({ outcome: 'failed', detail: expect.stringContaining('SHA-256') });
   });
 
-  it('downloads: nobody who downloads is no success', () => {
+  it('downloads: fails if there are no leeches', () => {
     const expectation = only({ downloads: { withinMs: 5_000, share: 1 } });
-    expect(outcomeOf(expectation, seen()).outcome).toBe('failed');
-    expect(outcomeOf(expectation, seen({ spreads: [spreadOf()] })).outcome).toBe('failed');
+    expect(outcomeOf(expectation, observations()).outcome).toBe('failed');
+    expect(outcomeOf(expectation, observations({ downloads: [trackerOf()] })).outcome).toBe('failed');
   });
 
   it.each([
@@ -283,29 +297,31 @@ describe('expectations', () => {
     [undefined, 'undecided'],
   ] as const)('last finisher after %s s at a bound of 2 s', (seconds, outcome) => {
     const expectation = only({ lastFinisher: { timesBound: 2 } });
-    expect(expectation.look(seen({ spreads: [spread(seconds)] })).outcome).toBe(outcome);
+    expect(expectation.evaluate(observations({ downloads: [tracker(seconds)] })).outcome).toBe(outcome);
   });
 
-  it('healed: fails once it is late, and waits until the faults are over', () => {
+  it('healed: fails after the deadline, but only once the timeline has finished', () => {
     const healing = new HealingWatch(spec);
     healing.injected({ kind: 'crash', nodes: ['peer-1'] }, [node('peer-1')], 0);
     const expectation = only({ healed: { withinMs: 5_000 } });
-    expect(expectation.look(seen({ healing, nowMs: 9_000 })).outcome).toBe('undecided');
-    expect(expectation.look(seen({ healing, nowMs: 9_001 })).outcome).toBe('failed');
-    expect(expectation.look(seen({ healing, nowMs: 9_001, timelineDone: false })).outcome).toBe('undecided');
+    expect(expectation.evaluate(observations({ healing, nowMs: 9_000 })).outcome).toBe('undecided');
+    expect(expectation.evaluate(observations({ healing, nowMs: 9_001 })).outcome).toBe('failed');
+    expect(expectation.evaluate(observations({ healing, nowMs: 9_001, timelineDone: false })).outcome).toBe(
+      'undecided',
+    );
   });
 
-  it('rules of the design hold only if they did until the last fault had acted', () => {
+  it('invariants: passes only after the last fault has taken full effect', () => {
     const healing = new HealingWatch(spec);
     healing.injected({ kind: 'pause', nodes: ['peer-1'], forMs: 2_000 }, [node('peer-1')], 1_000);
-    const look = (nowMs: number) => only({}, 'sim').look(seen({ healing, nowMs })).outcome;
-    expect([look(1_001), look(6_999), look(7_000)]).toEqual(['undecided', 'undecided', 'passed']);
+    const evaluate = (nowMs: number) => only({}, 'sim').evaluate(observations({ healing, nowMs })).outcome;
+    expect([evaluate(1_001), evaluate(6_999), evaluate(7_000)]).toEqual(['undecided', 'undecided', 'passed']);
   });
 
-  it('the simulator judges the rules of the design also unasked; elsewhere nobody pretends to', () => {
+  it('invariants: always checked by the simulator, never by other runners', () => {
     const violations = [{ invariant: 'one', detail: 'two' }];
-    expect(outcomeOf(only({}, 'sim'), seen({ violations })).outcome).toBe('failed');
-    expect(outcomeOf(only({ invariants: true }), seen({ violations })).outcome).toBe('not-judged');
+    expect(outcomeOf(only({}, 'sim'), observations({ violations })).outcome).toBe('failed');
+    expect(outcomeOf(only({ invariants: true }), observations({ violations })).outcome).toBe('not-judged');
   });
 
   it.each([

@@ -1,34 +1,36 @@
 /**
- * Whether a cluster is whole again after what was done to it. A crashed machine may be shown as serving until
- * somebody notices, so a cluster counts as whole only when later generations stand where machines were ended,
- * every node was heard lately, and all of it has lasted as long as silence would take to be noticed.
+ * Detects when a cluster has healed after faults. A crashed machine appears to be serving until its death is
+ * detected. The cluster therefore counts as healed only when all of this has been true for a grace period:
+ * - Killed machines have been replaced.
+ * - Every node is serving and has reported recently.
+ * - The ring has a leader.
  */
 import type { ClusterView, Fault, NodeView, ScenarioPlan } from '@skep/contract';
-import { lastsMs, leaderSlot, slotsEnded } from './selectors.ts';
+import { faultDurationMs, leaderSlot, slotsKilled } from './selectors.ts';
 
-/** A report is due every interval; one may be on its way, one may have been lost. */
+/** Report intervals before a node counts as silent. Allows for one lost and one delayed report. */
 const reportsMissed = 3;
 
 export class HealingWatch {
   readonly #spec: ScenarioPlan['cluster'];
-  /** Slots whose machine was ended, with the least generation that can be its successor. */
+  /** The min generation of the replacement, for each slot whose machine was killed. */
   readonly #awaited = new Map<string, number>();
-  /** Who came later and has not served yet is not missed. */
+  /** Slots that have served at least once. New slots are ignored until then. */
   readonly #hasServed = new Set<string>();
   #faults = 0;
   #lastEndMs: number | undefined;
-  #wholeSinceMs: number | undefined;
+  #healthySinceMs: number | undefined;
 
   constructor(spec: ScenarioPlan['cluster']) {
     this.#spec = spec;
   }
 
-  /** A fault is done to the cluster as it was just seen. */
+  /** Records a fault. `nodes` is the state just before the injection. */
   injected(fault: Fault, nodes: readonly NodeView[], nowMs: number): void {
     this.#faults += 1;
-    this.#lastEndMs = Math.max(this.#lastEndMs ?? 0, nowMs + lastsMs(fault));
-    this.#wholeSinceMs = undefined;
-    for (const slot of slotsEnded(fault)) {
+    this.#lastEndMs = Math.max(this.#lastEndMs ?? 0, nowMs + faultDurationMs(fault));
+    this.#healthySinceMs = undefined;
+    for (const slot of slotsKilled(fault)) {
       const node = nodes.find((candidate) => candidate.slot === slot);
       const isReplaced =
         fault.kind === 'restart' || this.#spec.heal.some((role) => slot.startsWith(`${role}-`));
@@ -38,33 +40,33 @@ export class HealingWatch {
 
   observe(view: ClusterView, nowMs: number): void {
     for (const { slot, state } of view.nodes) if (state === 'serving') this.#hasServed.add(slot);
-    if (this.lacks(view) !== undefined) this.#wholeSinceMs = undefined;
-    else this.#wholeSinceMs ??= nowMs;
+    if (this.unhealthyReason(view) !== undefined) this.#healthySinceMs = undefined;
+    else this.#healthySinceMs ??= nowMs;
   }
 
   get faults(): number {
     return this.#faults;
   }
 
-  /** When the last fault is over; undefined if there was none. */
+  /** When the last fault ends. Undefined if there was no fault. */
   get lastEndMs(): number | undefined {
     return this.#lastEndMs;
   }
 
-  /** From the end of the last fault to a whole cluster; undefined as long as that is not certain. */
+  /** Time from the end of the last fault until the cluster healed. Undefined until healing is confirmed. */
   healedAfterMs(nowMs: number): number | undefined {
-    if (this.#lastEndMs === undefined || this.#wholeSinceMs === undefined) return undefined;
-    const healedAtMs = Math.max(this.#wholeSinceMs, this.#lastEndMs);
+    if (this.#lastEndMs === undefined || this.#healthySinceMs === undefined) return undefined;
+    const healedAtMs = Math.max(this.#healthySinceMs, this.#lastEndMs);
     return nowMs - healedAtMs >= this.settleMs ? healedAtMs - this.#lastEndMs : undefined;
   }
 
-  /** How long a whole cluster must stay so. */
+  /** How long the cluster must stay healthy to count as healed. */
   get settleMs(): number {
     return this.#spec.graceMs;
   }
 
-  /** What the cluster lacks, in words; undefined if nothing. */
-  lacks(view: ClusterView): string | undefined {
+  /** Returns undefined if the cluster is healthy. */
+  unhealthyReason(view: ClusterView): string | undefined {
     const silenceMs = Math.max(this.#spec.graceMs, reportsMissed * this.#spec.reportIntervalMs);
     for (const node of view.nodes) {
       const { slot, generation, state } = node;
@@ -75,6 +77,6 @@ export class HealingWatch {
       if (generation < (this.#awaited.get(slot) ?? 0)) return `${slot} is not replaced`;
       if ((node.heardAgoMs ?? Infinity) > silenceMs) return `${slot} is silent`;
     }
-    return leaderSlot(view) === undefined ? 'nobody of the ring leads' : undefined;
+    return leaderSlot(view) === undefined ? 'the ring has no leader' : undefined;
   }
 }

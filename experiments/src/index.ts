@@ -1,4 +1,4 @@
-/** Experiments: scenarios run against a control API. Runners bring the world; this brings the run. */
+/** Runs scenarios against a control API that a runner provides. */
 export { minimumDistributionMs, type SwarmRates } from './bound.ts';
 export { type ContentPort, describeContent, type ExperimentContent } from './content.ts';
 export {

@@ -1,4 +1,4 @@
-/** Samples: what the control API shows of each node at one moment, in the form that bundles keep. */
+/** Converts node views into the samples that bundles store. */
 import type { NodeView, RunSample } from '@skep/contract';
 
 export function samplesOf(nodes: readonly NodeView[], atMs: number): RunSample[] {

@@ -1,4 +1,4 @@
-/** Which nodes a fault is done to, decided at the moment that it is. Pure; chance comes from the run's seed. */
+/** Resolves a fault's node selectors at injection time. The run's seed determines random choices. */
 import {
   type ClusterView,
   choicesOf,
@@ -13,7 +13,7 @@ import {
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Compute } from '@skep/p2p-core/host';
 
-/** A number for each label, the same in every run of one seed, on every runner. */
+/** Returns a pseudo-random sort key that depends only on the label and the run's seed. */
 export type Draw = (label: string) => string;
 
 export function drawBySeed(compute: Pick<Compute, 'hash'>, seed: string): Draw {
@@ -21,24 +21,26 @@ export function drawBySeed(compute: Pick<Compute, 'hash'>, seed: string): Draw {
   return (label) => toHex(compute.hash('sha256', encoder.encode(`${seed}/${label}`)));
 }
 
-/** The slot whose machine holds the lease, if one of the ring does. */
+/** The slot of the lease holder, or undefined if no ring member holds the lease. */
 export function leaderSlot({ lease }: Pick<ClusterView, 'lease'>): string | undefined {
   return lease.held ? parseMachineId(lease.holder)?.slot : undefined;
 }
 
-/** Whether a selector can only be resolved while somebody leads. */
+/** True if any of the fault's selectors names `leader`. */
 export function needsLeader(plan: FaultPlan): boolean {
   return selectorsOf(plan).some((selector) => choicesOf(selector).includes('leader'));
 }
 
 /**
- * The fault with its nodes named. `label` tells this choice by chance from the run's others. Throws ZodError
- * if what was chosen makes no fault, for instance a clock fault of the control API.
+ * Replaces a fault's selectors with node names. `label` makes its random choices independent of other faults.
+ * Throws ZodError if the result is invalid, such as a clock fault on the control API.
  */
 export function resolveFault(plan: FaultPlan, view: ClusterView, draw: Draw, label: string): Fault {
   const named = Object.fromEntries(
     Object.entries(plan).map(([key, value]) =>
-      isSelecting(key) ? [key, resolve(value as NodeSelector, view, draw, `${label}/${key}`)] : [key, value],
+      isSelectorField(key)
+        ? [key, resolve(value as NodeSelector, view, draw, `${label}/${key}`)]
+        : [key, value],
     ),
   );
   return Fault.parse(named);
@@ -74,20 +76,22 @@ function slotsOf(view: ClusterView, role: Role): string[] {
 }
 
 function selectorsOf(plan: FaultPlan): NodeSelector[] {
-  return Object.entries(plan).flatMap(([key, value]) => (isSelecting(key) ? [value as NodeSelector] : []));
+  return Object.entries(plan).flatMap(([key, value]) =>
+    isSelectorField(key) ? [value as NodeSelector] : [],
+  );
 }
 
-function isSelecting(key: string): boolean {
+function isSelectorField(key: string): boolean {
   return key === 'nodes' || key === 'from' || key === 'with';
 }
 
-/** How long a fault lasts by itself; 0 for one that is done in a moment. */
-export function lastsMs(fault: Fault): number {
+/** The duration of a fault. 0 for a crash or restart. */
+export function faultDurationMs(fault: Fault): number {
   return 'forMs' in fault ? fault.forMs : 0;
 }
 
-/** The slots whose machine the fault ends. */
-export function slotsEnded(fault: Fault): string[] {
+/** The slots whose machines the fault kills. */
+export function slotsKilled(fault: Fault): string[] {
   if (fault.kind !== 'crash' && fault.kind !== 'restart') return [];
   return fault.nodes.filter((node) => node !== controlApiNode);
 }

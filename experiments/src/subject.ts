@@ -1,6 +1,6 @@
 /**
- * The cluster that an experiment is done on, through the control API's client: asked again where asking again
- * is harmless, and given up with one sentence where the platform does not do its part.
+ * The cluster under test, accessed through the control API. Retries requests that are safe to repeat, and
+ * throws BrokenRun if they keep failing.
  */
 import {
   type ApiClient,
@@ -13,14 +13,14 @@ import {
 import { type Clock, sleep } from '@skep/p2p-core/host';
 import type { ExperimentContent } from './content.ts';
 
-/** The platform could not do its part: nothing can be said of the subject. */
+/** The run could not be completed, so its result is inconclusive. */
 export class BrokenRun extends Error {
   override readonly name = 'BrokenRun';
 }
 
 const retryMs = 250;
-/** How long the control API may be away. */
-const patienceMs = 60_000;
+/** Max time to keep retrying a request. */
+const timeoutMs = 60_000;
 const eventPage = 1_000;
 
 export interface SubjectComponents {
@@ -40,21 +40,21 @@ export class Subject {
   }
 
   async create(spec: Omit<ClusterSpec, 'name'>): Promise<void> {
-    await this.#insist('create the cluster', async () => {
+    await this.#retry('create the cluster', async () => {
       await this.#parts.api
         .createCluster({ body: { name: this.#cluster, ...spec } })
-        .catch(unless('cluster-exists'));
+        .catch(ignoreCodes('cluster-exists'));
     });
   }
 
-  /** As it is now; undefined if the control API does not answer just now. */
-  async look(): Promise<ClusterView | undefined> {
+  /** Returns the cluster's state, or undefined if the control API is temporarily unavailable. */
+  async poll(): Promise<ClusterView | undefined> {
     const { api, signal } = this.#parts;
     try {
       return await api.getCluster({ params: this.#params });
     } catch (error) {
       signal.throwIfAborted();
-      if (isRefusal(error)) throw new BrokenRun(`The cluster cannot be looked at: ${sentenceOf(error)}`);
+      if (isPermanent(error)) throw new BrokenRun(`Cannot read the cluster’s state: ${messageOf(error)}`);
       return undefined;
     }
   }
@@ -70,15 +70,15 @@ export class Subject {
       seeds: seeds.map((slot) => ({ slot, contentRoot })),
       leeches: leeches === 'all' ? leeches : [...leeches],
     };
-    await this.#insist('add the content', async () => {
-      await this.#parts.api.addTorrent({ params: this.#params, body }).catch(unless('torrent-exists'));
+    await this.#retry('add the content', async () => {
+      await this.#parts.api.addTorrent({ params: this.#params, body }).catch(ignoreCodes('torrent-exists'));
     });
   }
 
-  /** Adds peers until there are `total`: a lost answer adds none twice. */
+  /** Adds peers until there are `total`. Each retry counts them again, so it never adds too many. */
   async addPeersUpTo(total: number): Promise<void> {
     const { api } = this.#parts;
-    await this.#insist('add peers', async () => {
+    await this.#retry('add peers', async () => {
       const nodes = await api.listNodes({ params: this.#params });
       for (let peers = nodes.filter(({ role }) => role === 'peer').length; peers < total; peers++) {
         await api.addNode({ params: this.#params, body: {} });
@@ -86,17 +86,17 @@ export class Subject {
     });
   }
 
-  /** Not asked again, since it could be done twice. */
+  /** Does not retry, because injection is not idempotent. */
   async inject(fault: Fault): Promise<void> {
     try {
       await this.#parts.api.injectFault({ params: this.#params, body: fault });
     } catch (error) {
       this.#parts.signal.throwIfAborted();
-      throw new BrokenRun(`The fault ${fault.kind} could not be injected: ${sentenceOf(error)}`);
+      throw new BrokenRun(`The fault ${fault.kind} could not be injected: ${messageOf(error)}`);
     }
   }
 
-  /** What the journal has that was not read before; with times of the control API's wall clock. */
+  /** Returns the journal's events since the last call. Their times use the control API's wall clock. */
   async newEvents(): Promise<Omit<RunEvent, 'source'>[]> {
     const events: Omit<RunEvent, 'source'>[] = [];
     for (;;) {
@@ -104,7 +104,7 @@ export class Subject {
         .listEvents({ params: this.#params, query: { after: this.#eventsRead, limit: eventPage } })
         .catch((error) => {
           this.#parts.signal.throwIfAborted();
-          if (isRefusal(error)) throw new BrokenRun(`The events cannot be read: ${sentenceOf(error)}`);
+          if (isPermanent(error)) throw new BrokenRun(`The events cannot be read: ${messageOf(error)}`);
           return [];
         });
       for (const { sequence, atMs, kind, slot, generation, data } of page) {
@@ -125,10 +125,10 @@ export class Subject {
   async remove(): Promise<void> {
     const { api, clock, signal } = this.#parts;
     const params = this.#params;
-    await this.#insist('delete the cluster', async () => {
-      await api.deleteCluster({ params }).catch(unless('not-found', 'cluster-deleting'));
+    await this.#retry('delete the cluster', async () => {
+      await api.deleteCluster({ params }).catch(ignoreCodes('not-found', 'cluster-deleting'));
     });
-    const giveUpAtMs = clock.now() + patienceMs;
+    const giveUpAtMs = clock.now() + timeoutMs;
     for (;;) {
       const isGone = await api.getCluster({ params }).then(
         () => false,
@@ -136,7 +136,7 @@ export class Subject {
       );
       if (isGone) return;
       if (clock.now() >= giveUpAtMs)
-        throw new BrokenRun('The cluster was not gone a minute after it was deleted.');
+        throw new BrokenRun('The cluster still exists one minute after the request to delete it.');
       await sleep(clock, retryMs, signal);
     }
   }
@@ -145,16 +145,16 @@ export class Subject {
     return { cluster: this.#cluster };
   }
 
-  async #insist(what: string, work: () => Promise<void>): Promise<void> {
+  async #retry(what: string, work: () => Promise<void>): Promise<void> {
     const { clock, signal } = this.#parts;
-    const giveUpAtMs = clock.now() + patienceMs;
+    const giveUpAtMs = clock.now() + timeoutMs;
     for (;;) {
       try {
         return await work();
       } catch (error) {
         signal.throwIfAborted();
-        if (isRefusal(error) || clock.now() >= giveUpAtMs) {
-          throw new BrokenRun(`The control API did not ${what}: ${sentenceOf(error)}`);
+        if (isPermanent(error) || clock.now() >= giveUpAtMs) {
+          throw new BrokenRun(`The control API did not ${what}: ${messageOf(error)}`);
         }
       }
       await sleep(clock, retryMs, signal);
@@ -162,19 +162,19 @@ export class Subject {
   }
 }
 
-/** An answer that stays the same however often it is asked for. */
-function isRefusal(error: unknown): boolean {
+/** True for errors that a retry cannot fix. */
+function isPermanent(error: unknown): boolean {
   return error instanceof ApiError && error.status < 500 && error.problem?.code !== 'no-free-address';
 }
 
-/** Swallows the refusal that says it has been done already. */
-function unless(...codes: readonly string[]): (error: unknown) => undefined {
+/** Returns a handler that ignores these problem codes, which mean that an earlier attempt succeeded. */
+function ignoreCodes(...codes: readonly string[]): (error: unknown) => undefined {
   return (error) => {
     if (error instanceof ApiError && codes.includes(error.problem?.code ?? '')) return undefined;
     throw error;
   };
 }
 
-export function sentenceOf(error: unknown): string {
+export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

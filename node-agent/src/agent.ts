@@ -15,23 +15,24 @@ import { createServices, type Services } from './services/index.ts';
 import { combinedReport, type EventData, type EventStamp } from './services/service.ts';
 
 /**
- * Why a machine ended. `stopped`: by a signal. `over`: it was replaced or removed. `orphaned`: the control API was
- * silent for too long. `refused`: the control API never admitted it.
+ * The reason why an agent exited:
+ * - `stopped`: it received a signal.
+ * - `drained`: the control API requested a graceful shutdown.
+ * - `over`: the machine was replaced or its cluster was deleted.
+ * - `orphaned`: the control API did not respond for `orphanMs`.
+ * - `refused`: the control API denied it access.
  */
 export type AgentEnd = 'stopped' | 'drained' | 'over' | 'orphaned' | 'refused';
 
 export interface Agent {
   readonly ended: Promise<AgentEnd>;
-  /** Finishes cleanly: says so to the ring and the control API, saves what was verified. */
+  /** Shuts down gracefully: notifies the ring and the control API, and saves the resume state. */
   stop(): void;
 }
 
-const farewellMs = 1_000;
+const finalReportTimeoutMs = 1_000;
 
-/**
- * Starts a machine. Rejects with HostError if its addresses can't be had; whatever happens later is told by
- * `ended`.
- */
+/** Starts an agent. Rejects with HostError if it cannot bind its ports. */
 export async function startAgent(components: { host: Host; log: Log }, config: AgentConfig): Promise<Agent> {
   const machine = new Machine(components.host, components.log, config);
   await machine.start();
@@ -77,7 +78,7 @@ class Machine implements Agent {
         reportIntervalMs: config.reportIntervalMs,
         orphanMs: config.orphanMs,
         onEnd: (end, why) => this.#end(end, why),
-        onTrouble: (what, message) => log.warn(`${what}; trying on`, { message }),
+        onError: (what, message) => log.warn(`${what}; retrying`, { message }),
       },
     );
   }
@@ -103,9 +104,9 @@ class Machine implements Agent {
       client: () => this.#link.client,
       state: () => this.#state,
       emit: (kind, data, stamp) => this.#emit(kind, data, stamp),
-      reportNow: () => this.#link.nudge(),
+      reportNow: () => this.#link.reportNow(),
       checkReady: () => this.#serveIfReady(),
-      onReplaced: () => this.#end('over', 'a newer generation has the slot'),
+      onReplaced: () => this.#end('over', 'replaced by a newer generation'),
     });
     this.#health = await serveHealth(
       this.#healthHost,
@@ -126,7 +127,7 @@ class Machine implements Agent {
   }
 
   stop(): void {
-    this.#end('stopped', 'told to stop');
+    this.#end('stopped', 'stop requested');
   }
 
   // ---- LinkSubject
@@ -140,11 +141,11 @@ class Machine implements Agent {
     };
   }
 
-  answered(eventsTaken: number, lamport: number): void {
-    const isNews = this.#outbox.taken(eventsTaken);
+  onResponse(eventsTaken: number, lamport: number): void {
+    const madeProgress = this.#outbox.acknowledge(eventsTaken);
     this.#lamport.merge(lamport);
-    // If the control API took no event, it limits this node. Asking again at once would not help.
-    if (isNews && this.#outbox.size > 0) this.#link.nudge();
+    // If no event was acknowledged, the control API is rate-limiting this node, so do not retry immediately.
+    if (madeProgress && this.#outbox.size > 0) this.#link.reportNow();
   }
 
   reachable(reachable: boolean): void {
@@ -153,7 +154,7 @@ class Machine implements Agent {
 
   async apply(commands: readonly Command[]): Promise<void> {
     const stop = commands.find((command) => command.kind === 'stop');
-    if (stop !== undefined) return this.#end(stop.reason, 'told by the control API');
+    if (stop !== undefined) return this.#end(stop.reason, 'requested by the control API');
     for (const service of this.#services.all) await service.apply(commands);
     this.#serveIfReady();
   }
@@ -163,7 +164,7 @@ class Machine implements Agent {
     if (this.#services.all.some((service) => service.isReady?.() === false)) return;
     this.#state = 'serving';
     this.#log.info('serving');
-    this.#link.nudge();
+    this.#link.reportNow();
   }
 
   #emit(kind: string, data: EventData, stamp: EventStamp | undefined): void {
@@ -172,21 +173,21 @@ class Machine implements Agent {
     this.#log.info(kind, data);
   }
 
-  // ---- the end
+  // ---- Shutdown
 
   #end(end: AgentEnd, why: string): void {
     if (this.#state === 'stopping') return;
     this.#state = 'stopping';
-    this.#log.info('ending', { reason: end, why });
+    this.#log.info('shutting down', { reason: end, why });
     this.#shutDown(end === 'stopped' || end === 'drained')
-      .catch((error) => this.#log.warn('did not end cleanly', { error: String(error) }))
+      .catch((error) => this.#log.warn('shutdown failed', { error: String(error) }))
       .then(() => this.#resolveEnded(end));
   }
 
   async #shutDown(graceful: boolean): Promise<void> {
     for (const service of this.#services.closeOrder) await service.close({ graceful });
     await this.#node.close();
-    if (graceful) await this.#link.farewell(farewellMs);
+    if (graceful) await this.#link.sendFinalReport(finalReportTimeoutMs);
     else await this.#link.close();
     await this.#health.close();
   }

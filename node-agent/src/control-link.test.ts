@@ -1,4 +1,4 @@
-/** The link against a scripted control API, in a world where minutes of silence cost nothing. */
+/** Tests ControlLink against a scripted control API in virtual time. */
 import { JoinRequest, lamportHeader, lamportOf, Report, type ReportAnswer } from '@skep/contract';
 import { LamportClock } from '@skep/p2p-core/ring';
 import { type SimHost, SimWorld } from '@skep/sim';
@@ -25,17 +25,17 @@ describe('the link to the control API', () => {
   let lamport: LamportClock;
   let joins: JoinRequest[];
   let reports: Report[];
-  let obeyed: string[];
+  let applied: string[];
   let ends: LinkEnd[];
-  let disobey: number;
-  let troubles: string[];
+  let applyFailures: number;
+  let errors: string[];
   let onRequest: (request: Request) => void;
   let onJoin: () => Response | Promise<Response>;
   let onReport: (report: Report) => Response | Promise<Response>;
 
   const answer = (part: Partial<ReportAnswer> = {}) =>
     Response.json({ revision: '', eventsTaken: 0, lamport: 0, ...part });
-  /** As the control API holds an answer back. */
+  /** Delays the response like the control API's long poll. */
   const held = (report: Report) =>
     new Promise<Response>((resolve) => api.clock.setTimer(report.waitMs, () => resolve(answer())));
 
@@ -60,10 +60,10 @@ describe('the link to the control API', () => {
         subject: {
           report: () => ({ state: 'serving', lamport: 0, dhtNodes: 0, torrents: [], events: [] }),
           apply: async (commands) => {
-            obeyed.push(...commands.map(({ kind }) => kind));
-            if (obeyed.length <= disobey) throw new Error('the disk is full');
+            applied.push(...commands.map(({ kind }) => kind));
+            if (applied.length <= applyFailures) throw new Error('the disk is full');
           },
-          answered: () => undefined,
+          onResponse: () => undefined,
           reachable: () => undefined,
         },
       },
@@ -77,7 +77,7 @@ describe('the link to the control API', () => {
         reportIntervalMs,
         orphanMs,
         onEnd: (end) => ends.push(end),
-        onTrouble: (what, message) => troubles.push(`${what}: ${message}`),
+        onError: (what, message) => errors.push(`${what}: ${message}`),
       },
     );
 
@@ -88,10 +88,10 @@ describe('the link to the control API', () => {
     lamport = new LamportClock();
     joins = [];
     reports = [];
-    obeyed = [];
+    applied = [];
     ends = [];
-    disobey = 0;
-    troubles = [];
+    applyFailures = 0;
+    errors = [];
     onRequest = () => undefined;
     onJoin = () => Response.json({ machine: { slot: 'peer-1', generation: 1 } });
     onReport = held;
@@ -107,7 +107,7 @@ describe('the link to the control API', () => {
     expect(reports.length).toBeLessThanOrEqual(11);
   });
 
-  it('stamps what it asks, and moves past the stamp of each answer', async () => {
+  it('sends Lamport timestamps and merges those in responses', async () => {
     const stamps: number[] = [];
     onRequest = (request) => stamps.push(lamportOf(request.headers)!);
     onReport = () => {
@@ -125,7 +125,7 @@ describe('the link to the control API', () => {
     expect(lamport.time).toBeGreaterThan(1_000 * (reports.length - 1));
   });
 
-  it('asks again with the same token when the answer to a join was lost', async () => {
+  it('retries a failed join with the same token', async () => {
     onJoin = () =>
       joins.length < 3
         ? new Response('lost', { status: 502 })
@@ -137,27 +137,27 @@ describe('the link to the control API', () => {
     expect(reports.length).toBeGreaterThan(0);
   });
 
-  it('obeys what rides back, once a revision', async () => {
+  it('applies each revision of the commands once', async () => {
     onReport = (report) =>
       report.revision === 'r1'
         ? held(report)
         : answer({ revision: 'r1', commands: [{ kind: 'bootstrap-from', addresses: [] }] });
     link.start();
     await world.run({ untilMs: 5_000 });
-    expect(obeyed).toEqual(['bootstrap-from']);
+    expect(applied).toEqual(['bootstrap-from']);
     expect(reports.at(-1)!.revision).toBe('r1');
   });
 
-  it('breaks off a held answer when there is news', async () => {
+  it('interrupts a long poll to send an urgent report', async () => {
     link.start();
     await world.run({ untilMs: 2_500 });
     const before = reports.length;
-    link.nudge();
+    link.reportNow();
     await world.run({ untilMs: 2_600 });
     expect(reports.slice(before).map(({ waitMs }) => waitMs)).toEqual([0, reportIntervalMs]);
   });
 
-  it('keeps trying through a control API that is away for less than the orphan time, and goes on', async () => {
+  it('recovers from an outage shorter than orphanMs', async () => {
     link.start();
     await world.run({ untilMs: 2_000 });
     const heal = world.partition([apiAddress.host], [agentAddress]);
@@ -169,7 +169,7 @@ describe('the link to the control API', () => {
     expect(reports.length).toBeGreaterThan(before + 20);
   });
 
-  it('is an orphan once nobody has answered for the orphan time', async () => {
+  it('is orphaned after orphanMs without a response', async () => {
     link.start();
     await world.run({ untilMs: 2_000 });
     api.crash();
@@ -179,7 +179,7 @@ describe('the link to the control API', () => {
     expect(ends).toEqual(['orphaned']);
   });
 
-  it('is no orphan while the control API answers that it is in trouble', async () => {
+  it('is not orphaned while the control API returns errors', async () => {
     link.start();
     await world.run({ untilMs: 2_000 });
     onReport = () => problem(503, 'store-unavailable');
@@ -191,8 +191,8 @@ describe('the link to the control API', () => {
     expect(reports.length).toBeGreaterThan(before + 4);
   });
 
-  it('is no orphan while it cannot do what it is told, and tries on', async () => {
-    disobey = 3 * (orphanMs / reportIntervalMs);
+  it('retries failing commands without being orphaned', async () => {
+    applyFailures = 3 * (orphanMs / reportIntervalMs);
     onReport = (report) =>
       report.revision === 'r1'
         ? held(report)
@@ -200,13 +200,13 @@ describe('the link to the control API', () => {
     link.start();
     await world.run({ untilMs: 2 * orphanMs });
     expect(ends).toEqual([]);
-    expect(troubles).toEqual(['the commands cannot be applied: the disk is full']);
+    expect(errors).toEqual(['the commands cannot be applied: the disk is full']);
     await world.run({ untilMs: 4 * orphanMs });
-    expect(obeyed).toHaveLength(disobey + 1);
+    expect(applied).toHaveLength(applyFailures + 1);
     expect(reports.at(-1)!.revision).toBe('r1');
   });
 
-  it('is no orphan after a pause longer than the orphan time', async () => {
+  it('is not orphaned by a pause longer than orphanMs', async () => {
     link.start();
     await world.run({ untilMs: 2_000 });
     agent.pause();
@@ -221,8 +221,8 @@ describe('the link to the control API', () => {
   it.each([
     ['its generation has been replaced', 410, 'generation-over', 'over'],
     ['its cluster is gone', 404, 'not-found', 'over'],
-    ['it is not let in', 403, 'join-refused', 'refused'],
-  ])('ends when %s', async (_, status, code, end) => {
+    ['it is denied access', 403, 'join-refused', 'refused'],
+  ])('stops when %s', async (_, status, code, end) => {
     onReport = () => problem(status, code);
     link.start();
     await world.run({ untilMs: 5_000 });
@@ -230,7 +230,7 @@ describe('the link to the control API', () => {
     expect(reports).toHaveLength(1);
   });
 
-  it('joins again, with the same token, if the control API no longer knows it', async () => {
+  it('rejoins with the same token after a 401 response', async () => {
     onReport = (report) => (reports.length === 1 ? problem(401, 'unauthorized') : held(report));
     link.start();
     await world.run({ untilMs: 5_000 });

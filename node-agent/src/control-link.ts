@@ -1,7 +1,7 @@
 /**
- * The agent's line to the control API: it joins, reports at an interval, hands over the commands that ride
- * back, and keeps trying while the API is away. It decides one thing by itself: that the machine is over,
- * because its generation has been replaced, its cluster is gone, or nobody has answered for too long.
+ * The agent's connection to the control API. It joins, sends periodic reports, passes on the commands in the
+ * responses, and retries during outages. It stops if the machine was replaced, its cluster was deleted,
+ * access is denied, or the API does not respond for `orphanMs`.
  */
 import type { Command, Fetch, MachineId, Report } from '@skep/contract';
 import { type AgentClient, agentEndpoints } from '@skep/contract/agent-endpoints';
@@ -13,16 +13,15 @@ import type { Files, Host, Random, Timer } from '@skep/p2p-core/host';
 import type { LamportClock } from '@skep/p2p-core/ring';
 import { sleep } from './sleep.ts';
 
-/** Why a link ended by itself. */
+/** The reason why a link stopped without a call to `close`. See `AgentEnd`. */
 export type LinkEnd = 'over' | 'orphaned' | 'refused';
 
-/** What the link needs of the node it speaks for. */
+/** The agent, as seen by the link. */
 export interface LinkSubject {
-  /** The report of this moment. */
   report(): Omit<Report, 'machine' | 'attempt' | 'revision' | 'waitMs'>;
-  /** Makes the standing commands so. A rejection leaves the revision as it was, and they come again. */
+  /** Applies the active commands. If this rejects, the control API sends them again. */
   apply(commands: readonly Command[]): Promise<void>;
-  answered(eventsTaken: number, lamport: number): void;
+  onResponse(eventsTaken: number, lamport: number): void;
   reachable(reachable: boolean): void;
 }
 
@@ -32,23 +31,23 @@ export interface ControlLinkOptions {
   readonly machine: MachineId;
   readonly attempt: number;
   readonly joinSecret: string;
-  /** Where the machine keeps the token that it made for itself. */
+  /** File that stores the agent's token. */
   readonly tokenPath: string;
   readonly reportIntervalMs: number;
   readonly orphanMs: number;
   readonly onEnd: (end: LinkEnd, why: string) => void;
-  /** `what` does not succeed and is tried on; `message` says why. Told once until it succeeds. */
-  readonly onTrouble: (what: string, message: string) => void;
+  /** Called for the first failure in a series of retries. `what` is a summary and `message` is the cause. */
+  readonly onError: (what: string, message: string) => void;
 }
 
 const firstRetryMs = 50;
-const longestRetryMs = 1_000;
-/** How long an answer may be late beyond the time it was allowed to be held. */
-const answerMarginMs = 5_000;
-/** A machine that was paused finds its clock far ahead: it must also have failed this often to be an orphan. */
+const maxRetryMs = 1_000;
+/** Request timeout, in addition to the wait time of a long poll. */
+const requestTimeoutMs = 5_000;
+/** Min failed requests before the agent is orphaned. Time alone is not enough: it may have been paused. */
 const orphanFailures = 4;
-/** Gathers what happens at nearly one time into one report. */
-const nudgeDelayMs = 5;
+/** Batches events that happen close together into one report. */
+const urgentReportDelayMs = 5;
 const tokenBytes = 32;
 
 export class ControlLink {
@@ -59,12 +58,12 @@ export class ControlLink {
   readonly #closing = new AbortController();
   #client: AgentClient;
   #revision = '';
-  /** Given up by a nudge, and by the end. */
-  #heldPoll: AbortController | undefined;
-  #nudgeTimer: Timer | undefined;
-  #nudged = false;
+  /** Aborted by `reportNow` and `close`. */
+  #longPoll: AbortController | undefined;
+  #urgentReportTimer: Timer | undefined;
+  #reportIsUrgent = false;
   readonly #startedAtMs: number;
-  #lastHeardMs: number;
+  #lastResponseMs: number;
   #failures = 0;
   #applyFailed = false;
   #running: Promise<void> = Promise.resolve();
@@ -79,34 +78,34 @@ export class ControlLink {
     this.#options = options;
     this.#client = this.#clientWith(undefined);
     this.#startedAtMs = components.host.clock.now();
-    this.#lastHeardMs = this.#startedAtMs;
+    this.#lastResponseMs = this.#startedAtMs;
   }
 
-  /** The client with this machine's token, for what else is asked of the control API. */
+  /** A client that authenticates with this machine's token. */
   get client(): AgentClient {
     return this.#client;
   }
 
-  /** Milliseconds since the control API last answered. */
+  /** Time since the last response from the control API. */
   get silentMs(): number {
-    return this.#host.clock.now() - this.#lastHeardMs;
+    return this.#host.clock.now() - this.#lastResponseMs;
   }
 
   start(): void {
     this.#running = this.#run();
   }
 
-  /** Something worth knowing happened: reports at once instead of waiting for the held answer. */
-  nudge(): void {
-    this.#nudged = true;
-    this.#nudgeTimer ??= this.#host.clock.setTimer(nudgeDelayMs, () => {
-      this.#nudgeTimer = undefined;
-      this.#heldPoll?.abort();
+  /** Interrupts the long poll and sends a new report. */
+  reportNow(): void {
+    this.#reportIsUrgent = true;
+    this.#urgentReportTimer ??= this.#host.clock.setTimer(urgentReportDelayMs, () => {
+      this.#urgentReportTimer = undefined;
+      this.#longPoll?.abort();
     });
   }
 
-  /** One last report, sent without waiting to be answered for longer than `timeoutMs`. */
-  async farewell(timeoutMs: number): Promise<void> {
+  /** Closes the link and sends one last report. Ignores errors. */
+  async sendFinalReport(timeoutMs: number): Promise<void> {
     await this.close();
     await this.#client
       .report({ params: { cluster: this.#options.cluster }, body: this.#body(0), timeoutMs })
@@ -115,8 +114,8 @@ export class ControlLink {
 
   async close(): Promise<void> {
     this.#closing.abort();
-    this.#nudgeTimer?.cancel();
-    this.#heldPoll?.abort();
+    this.#urgentReportTimer?.cancel();
+    this.#longPoll?.abort();
     await this.#running;
   }
 
@@ -132,13 +131,13 @@ export class ControlLink {
       } catch (error) {
         if (this.#closing.signal.aborted) return;
         if (error instanceof ApiError && error.status === 401 && joined) joined = false;
-        else if (this.#endsWith(error)) return;
+        else if (this.#stopIfFatal(error)) return;
         await this.#backOff(error);
       }
     }
   }
 
-  /** Makes and saves the token before it is offered, so that a lost answer can be asked for again. */
+  /** Saves the token before registering it, so that a retry uses the same token. */
   async #join(): Promise<void> {
     const host = this.#host;
     const token = await savedToken(host.files, host.random, this.#options.tokenPath);
@@ -151,49 +150,49 @@ export class ControlLink {
         tokenSha256: hex(host.compute.hash('sha256', new TextEncoder().encode(token))),
         runningMs: host.clock.now() - this.#startedAtMs,
       },
-      timeoutMs: answerMarginMs,
+      timeoutMs: requestTimeoutMs,
       signal: this.#closing.signal,
     });
     this.#client = this.#clientWith(token);
   }
 
-  /** Resolves without an answer if something worth reporting at once came between. */
+  /** Resolves without a response if `reportNow` interrupts the long poll. */
   async #reportOnce(): Promise<void> {
-    const waitMs = this.#nudged ? 0 : this.#options.reportIntervalMs;
-    this.#nudged = false;
+    const waitMs = this.#reportIsUrgent ? 0 : this.#options.reportIntervalMs;
+    this.#reportIsUrgent = false;
     const poll = waitMs > 0 ? new AbortController() : undefined;
-    this.#heldPoll = poll;
+    this.#longPoll = poll;
     try {
       const answer = await this.#client.report({
         params: { cluster: this.#options.cluster },
         body: this.#body(waitMs),
-        timeoutMs: waitMs + answerMarginMs,
+        timeoutMs: waitMs + requestTimeoutMs,
         signal: (poll ?? this.#closing).signal,
       });
-      this.#heldPoll = undefined;
-      this.#lastHeardMs = this.#host.clock.now();
+      this.#longPoll = undefined;
+      this.#lastResponseMs = this.#host.clock.now();
       this.#failures = 0;
       this.#subject.reachable(true);
-      this.#subject.answered(answer.eventsTaken, answer.lamport);
+      this.#subject.onResponse(answer.eventsTaken, answer.lamport);
       if (answer.commands !== undefined) await this.#apply(answer.commands, answer.revision);
     } catch (error) {
       const interrupted = poll?.signal.aborted && !(error instanceof ApiError);
       if (!interrupted) throw error;
     } finally {
-      this.#heldPoll = undefined;
+      this.#longPoll = undefined;
     }
   }
 
-  /** Commands that could not be made so come again; that is a trouble of this machine, not of the line. */
+  /** A failure here is local, so it does not count as an outage of the control API. */
   async #apply(commands: readonly Command[], revision: string): Promise<void> {
     try {
       await this.#subject.apply(commands);
       this.#revision = revision;
       this.#applyFailed = false;
     } catch (error) {
-      if (!this.#applyFailed) this.#options.onTrouble('the commands cannot be applied', messageOf(error));
+      if (!this.#applyFailed) this.#options.onError('the commands cannot be applied', messageOf(error));
       this.#applyFailed = true;
-      await sleep(this.#host.clock, longestRetryMs, this.#closing.signal);
+      await sleep(this.#host.clock, maxRetryMs, this.#closing.signal);
     }
   }
 
@@ -202,8 +201,8 @@ export class ControlLink {
     return { ...this.#subject.report(), machine, attempt, revision: this.#revision, waitMs };
   }
 
-  /** Whether an error says that this machine is over; tells the owner if so. */
-  #endsWith(error: unknown): boolean {
+  /** If the error means that the agent must exit, calls `onEnd` and returns true. */
+  #stopIfFatal(error: unknown): boolean {
     if (!(error instanceof ApiError)) return false;
     const code = error.problem?.code;
     if (code === 'generation-over' || (error.status === 404 && code === 'not-found')) {
@@ -220,21 +219,25 @@ export class ControlLink {
   async #backOff(error: unknown): Promise<void> {
     this.#failures += 1;
     this.#subject.reachable(false);
-    // One that answers with a problem, such as a full disk of its own, is in trouble but not away.
-    if (error instanceof ApiError && error.problem !== undefined) this.#lastHeardMs = this.#host.clock.now();
+    // A problem document proves that the control API is still running.
+    if (error instanceof ApiError && error.problem !== undefined)
+      this.#lastResponseMs = this.#host.clock.now();
     if (this.#failures === 1) {
-      this.#options.onTrouble('the control API does not take reports', messageOf(error));
+      this.#options.onError('cannot report to the control API', messageOf(error));
     }
     if (this.silentMs >= this.#options.orphanMs && this.#failures >= orphanFailures) {
       this.#closing.abort();
-      this.#options.onEnd('orphaned', `the control API has not answered for ${Math.round(this.silentMs)} ms`);
+      this.#options.onEnd(
+        'orphaned',
+        `the control API has not responded for ${Math.round(this.silentMs)} ms`,
+      );
       return;
     }
-    const ceiling = Math.min(longestRetryMs, firstRetryMs * 2 ** Math.min(this.#failures, 10));
+    const ceiling = Math.min(maxRetryMs, firstRetryMs * 2 ** Math.min(this.#failures, 10));
     await sleep(this.#host.clock, ceiling * (0.5 + this.#host.random.float() / 2), this.#closing.signal);
   }
 
-  /** What the control API does at a call is stamped after the call, and what this machine does next after that. */
+  /** Adds a Lamport timestamp to the request and merges the one in the response. */
   async #stampedFetch(url: string, init: Parameters<Fetch>[1]): Promise<Response> {
     const headers = { ...init.headers, [lamportHeader]: String(this.#lamport.tick()) };
     const response = await this.#host.http.fetch(url, { ...init, headers });

@@ -1,26 +1,23 @@
-/** Events on their way to the journal: kept until the control API says that it has them. */
+/** Buffers events until the control API acknowledges them. */
 import type { AgentEvent } from '@skep/contract';
 
-/** What a control API that is away for long may cost in memory. */
+/** Limits memory use during a long outage of the control API. */
 const capacity = 1_000;
 const perReport = 100;
 
 /**
- * Numbers go on where the journal stands: a machine that was rebooted is still the same generation, and events
- * counted from 1 again would be taken for those that it has. So none is sent before the first answer.
+ * A rebooted machine keeps its generation. If it numbered events from 1 again, the journal would discard them
+ * as duplicates. The outbox therefore waits for the first acknowledgement and continues from that number.
  */
 export class EventOutbox {
   readonly #waiting: { readonly event: AgentEvent; readonly atMs: number }[] = [];
   /** Events since the process started. */
   #count = 0;
-  /** Events of this generation that the journal had when the process first heard from it. */
+  /** The sequence number in the first acknowledgement. */
   #before: number | undefined;
   #dropped = 0;
 
-  /**
-   * Numbers an event that happened at `atMs` of the monotonic clock, and keeps it. When full the oldest goes, since
-   * the newest tell what is now.
-   */
+  /** Queues an event that happened at monotonic time `atMs`. Drops the oldest event if the outbox is full. */
   add(event: Omit<AgentEvent, 'sequence' | 'ageMs'>, atMs: number): void {
     this.#count += 1;
     this.#waiting.push({ event: { ...event, sequence: this.#count }, atMs });
@@ -31,8 +28,7 @@ export class EventOutbox {
   }
 
   /**
-   * The oldest events that fit a report of `nowMs`, each with how long ago it happened: a report that was lost is
-   * made anew, so they are no younger in the next. None before the first `taken`.
+   * The oldest events that fit in a report, with their age at `nowMs`. Empty before the first `acknowledge`.
    */
   next(nowMs: number): AgentEvent[] {
     const before = this.#before;
@@ -44,8 +40,10 @@ export class EventOutbox {
     }));
   }
 
-  /** The journal has all events up to and including `sequence`. Tells whether that is news. */
-  taken(sequence: number): boolean {
+  /**
+   * Removes events up to and including `sequence`. Returns true if any were removed, or on the first call.
+   */
+  acknowledge(sequence: number): boolean {
     const isFirst = this.#before === undefined;
     this.#before ??= sequence;
     const count = sequence - this.#before;
@@ -58,7 +56,7 @@ export class EventOutbox {
     return this.#waiting.length;
   }
 
-  /** Events lost because the control API was away for too long. */
+  /** Number of events dropped because the outbox was full. */
   get dropped(): number {
     return this.#dropped;
   }

@@ -1,16 +1,15 @@
 #!/usr/bin/env node
 /**
- * The image's health check: asks the program that runs in the container for its own health, and ends with 0 if it is
- * well, else with 1 and why.
+ * The image's health check. Exits with 0 if the container's program is healthy, and with 1 otherwise.
  *
- * Environment: that of the program. With SKEP_CONFIG it is an agent, asked at its health port; else it is a control
- * API, asked where it listens without TLS: SKEP_LOCAL_LISTEN, or SKEP_LISTEN, or by default 127.0.0.1:7700.
+ * If SKEP_CONFIG is set, it checks the agent's health port. Otherwise it checks the control API over plain
+ * HTTP at SKEP_LOCAL_LISTEN, SKEP_LISTEN or 127.0.0.1:7700, in that order of preference.
  */
 import { readFileSync } from 'node:fs';
 import { AgentConfig } from '@skep/contract/agent';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 
-const patienceMs = 4_000;
+const timeoutMs = 4_000;
 
 function healthUrl(): string {
   const { SKEP_CONFIG, SKEP_LOCAL_LISTEN, SKEP_LISTEN } = process.env;
@@ -27,7 +26,7 @@ function healthUrl(): string {
 
 const host = createNodeHost();
 try {
-  const response = await host.http.fetch(healthUrl(), { timeoutMs: patienceMs });
+  const response = await host.http.fetch(healthUrl(), { timeoutMs });
   console.log(await response.text());
   process.exitCode = response.ok ? 0 : 1;
 } catch (error) {

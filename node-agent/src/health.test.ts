@@ -28,7 +28,7 @@ describe('metrics', () => {
     }),
   });
 
-  it('are in the text exposition format: help and type once a metric, base units', () => {
+  it('use the Prometheus text format and base units', () => {
     expect(text).toContain('# TYPE skep_serving gauge\nskep_serving 1\n');
     expect(text).toContain('skep_control_api_silence_seconds 1.5\n');
     expect(text).toContain('skep_torrent_have_bytes{infohash="aa"} 40\n');

@@ -1,4 +1,4 @@
-/** Health and Prometheus metrics on loopback: what is true of this machine without asking the control API. */
+/** Serves health and Prometheus metrics on loopback. Works without the control API. */
 import type { Report } from '@skep/contract';
 import type { Address, Host, HttpServer } from '@skep/p2p-core/host';
 
@@ -14,7 +14,10 @@ export function serveHealth(host: Host, local: Address, source: HealthSource): P
   return host.http.serve(local, (request) => {
     const { pathname } = new URL(request.url);
     if (request.method !== 'GET' && request.method !== 'HEAD') {
-      return new Response('only GET is answered here\n', { status: 405, headers: { allow: 'GET, HEAD' } });
+      return new Response('method not allowed; use GET or HEAD\n', {
+        status: 405,
+        headers: { allow: 'GET, HEAD' },
+      });
     }
     if (pathname === '/healthz') {
       const { state } = source.report();
@@ -28,7 +31,7 @@ export function serveHealth(host: Host, local: Address, source: HealthSource): P
   });
 }
 
-/** The node's figures in the Prometheus text exposition format, base units (bytes, seconds) as it asks for. */
+/** The node's metrics in the Prometheus text format, in base units (bytes and seconds). */
 export function metricsText(source: HealthSource): string {
   const report = source.report();
   const lines: string[] = [];
@@ -41,12 +44,12 @@ export function metricsText(source: HealthSource): string {
     report.torrents.map((torrent): [string, number] => [`{infohash="${torrent.infoHash}"}`, value(torrent)]);
 
   metric('serving', 'gauge', 'Whether the node serves its role.', [['', report.state === 'serving' ? 1 : 0]]);
-  metric('generation', 'gauge', 'Generation of the slot that this machine is.', [
+  metric('generation', 'gauge', 'Generation of this machine.', [
     [`{slot="${source.slot}"}`, source.generation],
   ]);
   metric('lamport_time', 'counter', 'Lamport time of the node.', [['', report.lamport]]);
   metric('dht_nodes', 'gauge', 'Nodes in the DHT routing table.', [['', report.dhtNodes]]);
-  metric('control_api_silence_seconds', 'gauge', 'Time since the control API last answered.', [
+  metric('control_api_silence_seconds', 'gauge', 'Time since the control API last responded.', [
     ['', source.controlSilentMs() / 1_000],
   ]);
   if (report.ring !== undefined) {
@@ -82,7 +85,7 @@ export function metricsText(source: HealthSource): string {
   metric(
     'torrent_wasted_bytes_total',
     'counter',
-    'Payload received beyond need.',
+    'Duplicate or unneeded payload received.',
     perTorrent((t) => t.wastedBytes),
   );
   metric(

@@ -1,4 +1,4 @@
-/** The agent's log: one JSON object a line, so that people and programs can both read it. */
+/** The agent's log, with one JSON object per line. */
 import type { Clock } from '@skep/p2p-core/host';
 
 export type LogFields = Readonly<Record<string, string | number | boolean | undefined>>;
@@ -8,7 +8,7 @@ export interface Log {
   warn(message: string, fields?: LogFields): void;
 }
 
-/** `write` is given whole lines. Secrets are never among the fields: callers name what they log. */
+/** `write` receives complete lines. Nothing is redacted, so callers must not log secrets. */
 export function createLog(clock: Clock, write: (line: string) => void): Log {
   const line = (level: string, message: string, fields: LogFields = {}) =>
     write(

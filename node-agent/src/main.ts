@@ -1,10 +1,15 @@
 #!/usr/bin/env node
 /**
- * One machine of a cluster as a process: reads the configuration that its launcher wrote, claims its one
- * life, runs the agent, and ends when it is told to, or when its time is over.
+ * Runs an agent as a process.
  *
- * Environment: SKEP_CONFIG names the AgentConfig file; with SKEP_AWAIT_CONFIG=1 it is waited for. Exit codes: 0 ended as told, 1 could not run,
- * 17 another process already lives this (slot, generation, attempt) or it has been called off.
+ * Environment:
+ * - SKEP_CONFIG: path of the AgentConfig file that the launcher writes.
+ * - SKEP_AWAIT_CONFIG=1: wait for that file to appear.
+ *
+ * Exit codes:
+ * - 0: normal exit.
+ * - 1: the agent failed or was denied access.
+ * - 17: another process has claimed this launch, or the launch was cancelled.
  */
 import { readFileSync } from 'node:fs';
 import { flushCompileCache } from 'node:module';
@@ -17,11 +22,11 @@ import { identifyProcess } from '@skep/p2p-core/process-identity';
 import { startAgent } from './agent.ts';
 import { awaitConfig } from './await-config.ts';
 import { createLog } from './log.ts';
-import { removeRemains } from './orphan.ts';
+import { removeEphemeralData } from './orphan.ts';
 
-const alreadyLived = 17;
+const alreadyClaimedExitCode = 17;
 
-/** Tells the time to the log, also before it is known what the machine's own Host is to be. */
+/** The log needs a clock before the configuration for the agent's Host has been read. */
 const { clock } = createNodeHost();
 const log = createLog(clock, (line) => process.stdout.write(line));
 
@@ -30,7 +35,7 @@ function fail(what: string, error: unknown): never {
   process.exit(1);
 }
 
-/** Of all processes ever started for one launch token, the one that makes this file is the machine. */
+/** A retried launch can start several processes. Only the one that creates machine.json continues. */
 async function claim(files: Files, configPath: string): Promise<void> {
   const record = JSON.stringify(identifyProcess(pid));
   const path = join(dirname(configPath), 'machine.json');
@@ -38,8 +43,8 @@ async function claim(files: Files, configPath: string): Promise<void> {
     await files.createExclusive(path, new TextEncoder().encode(record));
   } catch (error) {
     if (!(error instanceof HostError) || error.code !== 'exists') throw error;
-    log.warn('this launch already has its machine, or was called off');
-    process.exit(alreadyLived);
+    log.warn('this launch was cancelled or claimed by another process');
+    process.exit(alreadyClaimedExitCode);
   }
 }
 
@@ -47,10 +52,10 @@ function readConfig(path: string): AgentConfig {
   const parsed = AgentConfig.safeParse(JSON.parse(readFileSync(path, 'utf8')));
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
-  throw new Error(`${path} is no agent configuration: ${issue?.path.join('.')}: ${issue?.message}`);
+  throw new Error(`${path} is not a valid agent configuration: ${issue?.path.join('.')}: ${issue?.message}`);
 }
 
-async function waitHere(configPath: string): Promise<void> {
+async function waitForConfig(configPath: string): Promise<void> {
   const host = createNodeHost();
   log.info('waiting for a configuration', { path: configPath });
   await awaitConfig(host, configPath);
@@ -62,10 +67,10 @@ async function main(): Promise<void> {
   if (configPath === undefined) {
     throw new Error('SKEP_CONFIG must name the agent’s configuration file; a launcher sets it');
   }
-  if (process.env.SKEP_AWAIT_CONFIG === '1') await waitHere(configPath);
+  if (process.env.SKEP_AWAIT_CONFIG === '1') await waitForConfig(configPath);
   const config = readConfig(configPath);
   const host = createNodeHost({
-    onUncaught: (error) => fail('an error reached the host uncaught', error),
+    onUncaught: (error) => fail('uncaught error in a Host callback', error),
     ...(config.apiCertificate === undefined ? {} : { trustedCertificates: [config.apiCertificate] }),
     // Network conditions apply by address, so a machine listens at and connects from the same one.
     ...(config.shaped === true ? { outgoingHost: config.listen.host } : {}),
@@ -73,11 +78,11 @@ async function main(): Promise<void> {
   await claim(host.files, configPath);
   const agent = await startAgent({ host, log }, config);
   for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => agent.stop());
-  // Written at an exit else, and who is killed makes none: the next machine would have to compile everything anew.
+  // Node normally writes the cache on exit, which a killed process never reaches. Later machines need it.
   flushCompileCache();
   const end = await agent.ended;
   log.info('ended', { reason: end });
-  if (end === 'orphaned') removeRemains(config);
+  if (end === 'orphaned') removeEphemeralData(config);
   await host.close();
   process.exit(end === 'refused' ? 1 : 0);
 }

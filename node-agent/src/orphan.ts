@@ -1,17 +1,17 @@
 /**
- * What an orphan leaves of an ephemeral cluster: nothing. Whoever would have cleaned up was killed, so each
- * orphan removes its own data, and the last one the whole.
+ * Cleans up an ephemeral cluster whose owner was killed. Each orphaned agent removes its own data, and the
+ * last one removes the cluster's directory.
  */
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { AgentConfig } from '@skep/contract';
 import { isAlive, type ProcessIdentity } from '@skep/p2p-core/process-identity';
 
-/** Files by which processes that use the cluster's directory are known, pid and start time in each. */
+/** Each of these files holds the pid and start time of a process that uses the cluster's directory. */
 const identityFiles = new Set(['machine.json', 'owner.json']);
 
-/** Does nothing unless the configuration is that of an ephemeral cluster's machine. */
-export function removeRemains(config: Pick<AgentConfig, 'ephemeralDirectory' | 'ephemeralRoot'>): void {
+/** Does nothing unless the cluster is ephemeral. */
+export function removeEphemeralData(config: Pick<AgentConfig, 'ephemeralDirectory' | 'ephemeralRoot'>): void {
   const { ephemeralDirectory: own, ephemeralRoot: root } = config;
   if (own !== undefined) rmSync(own, { recursive: true, force: true });
   if (root === undefined) return;
@@ -30,7 +30,7 @@ function identitiesBelow(root: string): ProcessIdentity[] {
   });
 }
 
-/** The identity files; a directory that another orphan is removing just now has none. */
+/** Finds identity files. Ignores errors because other agents may be removing their directories. */
 function filesBelow(directory: string): string[] {
   try {
     return readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {

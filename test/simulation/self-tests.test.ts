@@ -59,8 +59,8 @@ describe('a healthy cluster', { timeout: timeoutMs }, () => {
         expect(checks.map(({ name }) => name)).toEqual(['ring', 'dht', 'transfer', 'disk', 'clock']);
       expect(run.results[0]!.checks.map(({ detail }) => detail)).toEqual([
         '2 other members of the ring answered.',
-        '5 nodes took an announcement, and it was found again.',
-        expect.stringMatching(/^6 pieces came from bootstrap-2@1 and are right, after \d+ ms\.$/),
+        '5 nodes accepted an announcement, and a lookup found it.',
+        expect.stringMatching(/^6 pieces downloaded from bootstrap-2@1 and verified in \d+ ms\.$/),
         expect.stringMatching(/^256 KiB written, synced, read back and removed; \d+ MiB are free\.$/),
         expect.stringMatching(/^The wall clock is \d+ ms (behind|ahead of) the control API’s, ± \d+ ms\.$/),
       ]);
@@ -95,7 +95,7 @@ describe('a healthy cluster', { timeout: timeoutMs }, () => {
     const run = await runSelfTests(world);
     expect(hasPassed(run)).toBe(true);
     expect(problems(run)).toEqual([
-      'bootstrap-1 ring skipped: It is the only member of its ring.',
+      'bootstrap-1 ring skipped: The ring has no other members.',
       'bootstrap-1 dht skipped: No other node is tested.',
       'bootstrap-1 transfer skipped: No other node is tested.',
     ]);
@@ -119,18 +119,18 @@ describe('a faulty cluster', { timeout: timeoutMs }, () => {
       'a partitioned peer',
       cutOff('peer-1'),
       [
-        /^index-1 transfer failed: Waited 20 s in vain for peer-1@1 to give all of what it seeds\.$/,
-        /^peer-1 ring failed: Waited 8 s in vain for an answer of 10\.\S+, 10\.\S+, 10\.\S+\.$/,
-        /^peer-1 dht failed: Waited 15 s in vain for another node to take an announcement\.$/,
-        /^peer-1 transfer failed: Waited 20 s in vain for peer-2@1 to give all of what it seeds\.$/,
+        /^index-1 transfer failed: Timed out after 20 s waiting for peer-1@1 to upload its test torrent\.$/,
+        /^peer-1 ring failed: Timed out after 8 s waiting for a response from 10\.\S+, 10\.\S+, 10\.\S+\.$/,
+        /^peer-1 dht failed: Timed out after 15 s waiting for another node to accept an announcement\.$/,
+        /^peer-1 transfer failed: Timed out after 20 s waiting for peer-2@1 to upload its test torrent\.$/,
       ],
     ],
     [
       'a full disk',
       { kind: 'disk', nodes: ['peer-2'], full: true, forMs },
       [
-        /^peer-1 transfer failed: Waited 20 s in vain for peer-2@1 to give all of what it seeds\.$/,
-        /^peer-2 transfer skipped: Nothing can be stored here: see the disk\.$/,
+        /^peer-1 transfer failed: Timed out after 20 s waiting for peer-2@1 to upload its test torrent\.$/,
+        /^peer-2 transfer skipped: The disk check failed\.$/,
         /^peer-2 disk failed: .*: no space left on the disk/,
       ],
     ],
@@ -145,15 +145,15 @@ describe('a faulty cluster', { timeout: timeoutMs }, () => {
       'a ring member that can reach only the control API',
       cutOff('bootstrap-3'),
       [
-        /^bootstrap-1 ring failed: Waited 8 s in vain for an answer of bootstrap-3@1\.$/,
-        /^bootstrap-2 ring failed: Waited 8 s in vain for an answer of bootstrap-3@1\.$/,
+        /^bootstrap-1 ring failed: Timed out after 8 s waiting for a response from bootstrap-3@1\.$/,
+        /^bootstrap-2 ring failed: Timed out after 8 s waiting for a response from bootstrap-3@1\.$/,
         /^bootstrap-2 transfer failed: .* bootstrap-3@1/,
-        /^bootstrap-3 ring failed: Waited 8 s in vain for an answer of bootstrap-1@1, bootstrap-2@1\.$/,
+        /^bootstrap-3 ring failed: Timed out after 8 s waiting for a response from bootstrap-1@1, bootstrap-2@1\.$/,
         /^bootstrap-3 dht failed/,
         /^bootstrap-3 transfer failed: .* index-1@1/,
-        /^index-1 ring failed: Waited 8 s in vain for an answer of 10\.\S+\.$/,
-        /^peer-1 ring failed: Waited 8 s in vain for an answer of 10\.\S+\.$/,
-        /^peer-2 ring failed: Waited 8 s in vain for an answer of 10\.\S+\.$/,
+        /^index-1 ring failed: Timed out after 8 s waiting for a response from 10\.\S+\.$/,
+        /^peer-1 ring failed: Timed out after 8 s waiting for a response from 10\.\S+\.$/,
+        /^peer-2 ring failed: Timed out after 8 s waiting for a response from 10\.\S+\.$/,
       ],
     ],
     [

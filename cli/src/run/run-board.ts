@@ -31,7 +31,7 @@ export class RunBoard {
 
   /** `virtualMs`: since a simulated world began. */
   progress(progress: Partial<ExperimentProgress>, virtualMs?: number): void {
-    const { phase = 'starting', nodes = 0, serving = 0, spreads = [] } = progress;
+    const { phase = 'starting', nodes = 0, serving = 0, downloads = [] } = progress;
     const time = this.#time(progress.atMs ?? 0, virtualMs);
     const rows: BoardRow[] = [
       {
@@ -39,7 +39,7 @@ export class RunBoard {
         fraction: nodes === 0 ? 0 : serving / nodes,
         detail: `${serving} of ${nodes} serve, ${phase}, ${time}`,
       },
-      ...spreads.map(({ content, complete, leeches, fraction }) => ({
+      ...downloads.map(({ content, complete, leeches, fraction }) => ({
         label: content,
         fraction,
         detail: `${complete} of ${leeches} leeches complete`,

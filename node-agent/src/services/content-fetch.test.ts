@@ -1,4 +1,4 @@
-/** Content fetched from a web server that breaks off, refuses, or lies, in virtual time; and seeded by a real node. */
+/** Tests downloading from unreliable web servers, and seeding the result. */
 import type { TorrentHolding } from '@skep/contract';
 import { createNode } from '@skep/p2p-core';
 import { toHex } from '@skep/p2p-core/bytes';
@@ -15,20 +15,20 @@ const path = '/data/content/bees.bin';
 
 let world: SimWorld;
 let host: Host;
-let asked: (string | null)[];
+let ranges: (string | null)[];
 
 beforeEach(() => {
   world = new SimWorld({ seed: 1 });
   host = world.createHost({ address: '10.0.0.1' });
-  asked = [];
+  ranges = [];
 });
 
-/** Answers with what `answer` makes of the range that was asked for. */
+/** Starts a web server. `answer` receives the start of the requested range. */
 async function serve(answer: (from: number, request: Request) => Response): Promise<void> {
   const server = world.createHost({ address: '10.0.0.2' });
   const handler = (request: Request) => {
     const range = request.headers.get('range');
-    asked.push(range);
+    ranges.push(range);
     return answer(Number(/^bytes=(\d+)-$/.exec(range ?? '')?.[1] ?? 0), request);
   };
   await world.complete(server.http.serve({ host: '10.0.0.2', port: 80 }, handler));
@@ -47,23 +47,23 @@ async function put(on: Host, at: string, bytes: Uint8Array): Promise<void> {
 const onDisk = () => world.complete(host.files.read(path, 1_000_000));
 
 describe('fetchContent', () => {
-  it('goes on where it was broken off, for as long as bytes come', async () => {
+  it('resumes interrupted downloads as long as they make progress', async () => {
     await serve((from) => partly(from, 9_000));
     await world.complete(fetching());
     expect(await onDisk()).toEqual(content);
-    expect(asked.slice(0, 3)).toEqual([null, 'bytes=9000-', 'bytes=18000-']);
+    expect(ranges.slice(0, 3)).toEqual([null, 'bytes=9000-', 'bytes=18000-']);
   });
 
-  it('has what is on disk already, and asks for nothing if that is all', async () => {
+  it('requests only the bytes that are not on disk', async () => {
     await put(host, path, content.slice(0, 60_000));
     await serve((from) => partly(from));
     await world.complete(fetching());
     await world.complete(fetching());
     expect(await onDisk()).toEqual(content);
-    expect(asked).toEqual(['bytes=60000-']);
+    expect(ranges).toEqual(['bytes=60000-']);
   });
 
-  it('begins anew with a server that knows no ranges, and where too much is on disk', async () => {
+  it('restarts if the server ignores ranges or the local file is too long', async () => {
     await put(host, path, new Uint8Array(5));
     await serve(() => partly(0));
     await world.complete(fetching());
@@ -71,26 +71,26 @@ describe('fetchContent', () => {
     await put(host, path, new Uint8Array(5));
     await world.complete(fetching());
     expect(await onDisk()).toEqual(content);
-    expect(asked).toEqual(['bytes=5-', null]);
+    expect(ranges).toEqual(['bytes=5-', null]);
   });
 
   it.each([
     [403, 1],
     [404, 1],
     [500, 8],
-  ])('gives up on %i after asking %i times', async (status, times) => {
+  ])('gives up on status %i after %i attempts', async (status, times) => {
     await serve(() => new Response('', { status }));
-    await expect(world.complete(fetching())).rejects.toThrow(`answers ${status}`);
-    expect(asked).toHaveLength(times);
+    await expect(world.complete(fetching())).rejects.toThrow(`returned status ${status}`);
+    expect(ranges).toHaveLength(times);
   });
 
-  it('takes no more than the torrent has', async () => {
+  it('rejects a response that is longer than the torrent', async () => {
     await serve(() => new Response(new Uint8Array(content.length + 1)));
-    await expect(world.complete(fetching())).rejects.toThrow('gives more than the 100000 bytes');
+    await expect(world.complete(fetching())).rejects.toThrow('returned more than the 100000 bytes');
     expect(await world.complete(host.files.stat(path))).toBeUndefined();
   });
 
-  it('ends when it is told to', async () => {
+  it('stops when aborted', async () => {
     const end = new AbortController();
     await serve(() => {
       end.abort(new Error('enough'));
@@ -100,7 +100,7 @@ describe('fetchContent', () => {
   });
 });
 
-describe('a seed of content from the web', () => {
+describe('a seed with a content URL', () => {
   async function holder() {
     const maker = world.createHost({ address: '10.0.0.3' });
     await put(maker, '/made/bees.bin', content);
@@ -131,7 +131,7 @@ describe('a seed of content from the web', () => {
     return holdings.report().torrents;
   }
 
-  it('is told as downloading, then seeds', async () => {
+  it('reports downloading, then seeding', async () => {
     await serve((from) => partly(from, 30_000));
     const { holdings, command } = await holder();
     await world.complete(holdings.apply([command]));
@@ -145,7 +145,7 @@ describe('a seed of content from the web', () => {
     ]);
   });
 
-  it('says so if what came is not the content', async () => {
+  it('reports an error if the content does not match the torrent', async () => {
     await serve(() => new Response(content.map((byte) => byte ^ 1)));
     const { holdings, command } = await holder();
     await world.complete(holdings.apply([command]));
@@ -153,12 +153,12 @@ describe('a seed of content from the web', () => {
     expect(held).toMatchObject([{ state: 'error', message: expect.stringContaining('differ') }]);
   });
 
-  it('says so if nothing came, and lets go when it is to hold nothing', async () => {
+  it('reports a failed download until the command is withdrawn', async () => {
     await serve(() => new Response('', { status: 403 }));
     const { holdings, command } = await holder();
     await world.complete(holdings.apply([command]));
     const held = await reported(holdings, (holding) => holding?.state === 'error');
-    expect(held).toMatchObject([{ message: 'the web address of the content answers 403' }]);
+    expect(held).toMatchObject([{ message: 'the content URL returned status 403' }]);
     await world.complete(holdings.apply([]));
     expect(holdings.report().torrents).toEqual([]);
   });

@@ -1,6 +1,6 @@
 /**
- * A file fetched from the web to where a seed looks for its content. It goes on where it was broken off, by the length of
- * what is on disk. Whether it is the right content the torrent's own hashes say afterwards.
+ * Downloads a seed's content over HTTP, resuming from the length of the file on disk. The torrent's piece
+ * hashes verify the content afterwards.
  */
 import { type Host, sleep } from '@skep/p2p-core/host';
 
@@ -8,24 +8,24 @@ export interface ContentFetchOptions {
   readonly url: string;
   readonly path: string;
   readonly lengthBytes: number;
-  /** Told how much is on disk. */
+  /** Receives the number of bytes on disk. */
   readonly onProgress: (haveBytes: number) => void;
   readonly signal: AbortSignal;
 }
 
-/** In a row, without a byte between them. */
-const mostFailures = 8;
-const firstPauseMs = 500;
-const longestPauseMs = 30_000;
-/** What the server says no to is not asked again: the address is wrong, or its time is over. */
-const refusals = new Set([400, 401, 403, 404, 410]);
+/** Max consecutive failures without progress. */
+const maxFailures = 8;
+const firstRetryMs = 500;
+const maxRetryMs = 30_000;
+/** These statuses mean that the URL is wrong or has expired. */
+const permanentStatuses = new Set([400, 401, 403, 404, 410]);
 
-/** What asking again will not mend. */
-class Refused extends Error {}
+/** An error that a retry cannot fix. */
+class PermanentError extends Error {}
 
 /**
- * Resolves when the file is there at its full length. Rejects with a sentence when the server refuses, gives another
- * length, or fails too often; with the signal's reason when that is aborted.
+ * Resolves when the file is complete. Rejects if the server denies the request, sends too much data or fails
+ * too often. Rejects with the signal's reason when aborted.
  */
 export async function fetchContent(host: Host, options: ContentFetchOptions): Promise<void> {
   const { path, lengthBytes, onProgress, signal } = options;
@@ -41,10 +41,10 @@ export async function fetchContent(host: Host, options: ContentFetchOptions): Pr
       failures = 0;
     } catch (error) {
       signal.throwIfAborted();
-      if (error instanceof Refused) throw error;
+      if (error instanceof PermanentError) throw error;
       failures = (await lengthOf(host, path)) > have ? 1 : failures + 1;
-      if (failures >= mostFailures) throw error;
-      await sleep(host.clock, Math.min(longestPauseMs, firstPauseMs * 2 ** failures), signal);
+      if (failures >= maxFailures) throw error;
+      await sleep(host.clock, Math.min(maxRetryMs, firstRetryMs * 2 ** failures), signal);
     }
   }
 }
@@ -53,7 +53,7 @@ async function lengthOf(host: Host, path: string): Promise<number> {
   return (await host.files.stat(path))?.sizeBytes ?? 0;
 }
 
-/** One request, for what is missing from `from` on. */
+/** Makes one request for the bytes from offset `from` to the end. */
 async function fetchFrom(host: Host, options: ContentFetchOptions, from: number): Promise<void> {
   const { url, path, lengthBytes, onProgress, signal } = options;
   const headers: Record<string, string> = from === 0 ? {} : { range: `bytes=${from}-` };
@@ -61,23 +61,23 @@ async function fetchFrom(host: Host, options: ContentFetchOptions, from: number)
   const { status, body } = response;
   if (!response.ok || body === null) {
     await body?.cancel();
-    const said = `the web address of the content answers ${status}`;
-    throw refusals.has(status) ? new Refused(said) : new Error(said);
+    const message = `the content URL returned status ${status}`;
+    throw permanentStatuses.has(status) ? new PermanentError(message) : new Error(message);
   }
   let have = from;
   if (from > 0 && status !== 206) {
-    // A server that knows no ranges begins anew.
+    // The server ignored the range and is sending the whole file.
     await host.files.remove(path);
     have = 0;
   }
   for await (const chunk of body) {
     if (have + chunk.length > lengthBytes) {
       await host.files.remove(path);
-      throw new Refused(`the web address gives more than the ${lengthBytes} bytes of the torrent`);
+      throw new PermanentError(`the content URL returned more than the ${lengthBytes} bytes of the torrent`);
     }
     await host.files.append(path, chunk);
     have += chunk.length;
     onProgress(have);
   }
-  if (have < lengthBytes) throw new Error(`the web address broke off after ${have} of ${lengthBytes} bytes`);
+  if (have < lengthBytes) throw new Error(`the download stopped after ${have} of ${lengthBytes} bytes`);
 }

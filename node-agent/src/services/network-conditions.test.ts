@@ -1,10 +1,9 @@
-/** Faults end by the machine's own clock, whatever it is told and not told. */
 import type { SetConditions } from '@skep/contract';
 import type { Clock, Conditions } from '@skep/p2p-core/host';
 import { expect, test } from 'vitest';
 import { NetworkConditionsService } from './network-conditions.ts';
 
-/** A clock moved by hand, and what was set when. */
+/** Creates the service with a manual clock and records each change of conditions. */
 function world() {
   let nowMs = 1_000;
   let timers: { atMs: number; callback: () => void }[] = [];
@@ -53,7 +52,7 @@ const conditionsCommand = (faults: SetConditions['faults'], base: Conditions = {
   faults,
 });
 
-test('a fault ends at its time though nobody says so; the base goes on', () => {
+test('expires faults without a command and keeps the base conditions', () => {
   const { service, advanceTo, set } = world();
   service.apply([conditionsCommand([fault('1', cut, 500), fault('2', { clock: { skewMs: 5 } }, 200)], slow)]);
   advanceTo(5_000);
@@ -64,14 +63,14 @@ test('a fault ends at its time though nobody says so; the base goes on', () => {
   ]);
 });
 
-test('a fault that had lasted before the machine was there ends when it would have', () => {
+test('applies only the remaining time of a fault that started earlier', () => {
   const { service, advanceTo, set } = world();
   service.apply([conditionsCommand([fault('1', cut, 500, 400)])]);
   advanceTo(5_000);
   expect(set.at(-1)).toEqual([1_100, {}]);
 });
 
-test('told again it ends no later, and one that is over does not come back', () => {
+test('does not extend or restart a fault that is sent again', () => {
   const { service, advanceTo, set, current } = world();
   service.apply([conditionsCommand([fault('1', cut, 500)])]);
   advanceTo(1_400);
@@ -82,7 +81,7 @@ test('told again it ends no later, and one that is over does not come back', () 
   expect(current()).toEqual(slow);
 });
 
-test('what is no longer in the list is undone at once, and nothing is left running', () => {
+test('removes withdrawn faults immediately and leaves no timers', () => {
   const { service, current, timers } = world();
   service.apply([conditionsCommand([fault('1', cut, 500)], slow)]);
   service.apply([conditionsCommand([], slow)]);

@@ -1,6 +1,6 @@
 /**
- * What a shaped machine lives under: its network as it always is, and the faults of now. Each fault ends by the
- * machine's own monotonic clock, for a fault may cut off whoever would call it off.
+ * Applies the base network conditions and active faults to the machine's ShapedHost. Faults expire by the
+ * local monotonic clock, because a fault may disconnect the machine from the control API.
  */
 import type { Command, Conditions } from '@skep/contract';
 import { combineConditions } from '@skep/contract/combine-conditions';
@@ -8,7 +8,7 @@ import type { Clock, Timer } from '@skep/p2p-core/host';
 import { ShapedHost } from '@skep/p2p-core/host/shaped';
 import type { Service, ServiceContext } from './service.ts';
 
-/** What is put under conditions: a ShapedHost. */
+/** Implemented by ShapedHost. */
 export interface ConditionsTarget {
   setConditions(conditions: Conditions): void;
 }
@@ -18,7 +18,7 @@ interface Fault {
   readonly endsAtMs: number;
 }
 
-/** Only a shaped machine has this service. */
+/** Returns undefined unless the machine uses a ShapedHost. */
 export function createNetworkConditionsService({ config, host }: ServiceContext): Service | undefined {
   if (config.shaped !== true || !(host instanceof ShapedHost)) return undefined;
   return new NetworkConditionsService({ clock: host.clock, target: host });
@@ -28,7 +28,7 @@ export class NetworkConditionsService implements Service {
   readonly #clock: Clock;
   readonly #target: ConditionsTarget;
   #base: Conditions = {};
-  /** Those that stand in the list, also when over: a list that is late brings none of them back. */
+  /** The faults in the latest command. Expired ones stay, so that a delayed command cannot restart them. */
   #faults: ReadonlyMap<string, Fault> = new Map();
   #timer: Timer | undefined;
 

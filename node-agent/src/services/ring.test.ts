@@ -1,4 +1,3 @@
-/** The seat in the ring: where its addresses cannot be had at first, and what it tells of configurations. */
 import { createApiClient, type SlotName } from '@skep/contract';
 import { LamportClock } from '@skep/p2p-core/ring';
 import { SimWorld } from '@skep/sim';
@@ -9,9 +8,9 @@ const keys = Object.fromEntries(['bootstrap-2', 'bootstrap-3'].map((slot) => [sl
 const command = { kind: 'form-ring', keys, ageMs: 0, leaseMs: 5_000 } as const;
 const local = { host: '10.0.0.2', port: 7_000 };
 
-function seatOf(world: SimWorld, onEvent: (event: RingServiceEvent) => void = () => undefined) {
+function serviceOf(world: SimWorld, onEvent: (event: RingServiceEvent) => void = () => undefined) {
   const host = world.createHost({ address: local.host });
-  const seat = new RingService(host, {
+  const service = new RingService(host, {
     cluster: 'bees',
     self: { slot: 'bootstrap-1', generation: 1 },
     local,
@@ -21,7 +20,7 @@ function seatOf(world: SimWorld, onEvent: (event: RingServiceEvent) => void = ()
     client: () => createApiClient({ baseUrl: 'http://10.0.0.1:80', fetch: host.http.fetch }),
     onEvent,
   });
-  return { host, seat };
+  return { host, service };
 }
 
 function memberOf(slot: SlotName, generation: number) {
@@ -29,23 +28,23 @@ function memberOf(slot: SlotName, generation: number) {
   return { slot, generation, address, voter: true, admittedAtTerm: 0 };
 }
 
-it('takes its seat at a later try if its port was in use at the first', async () => {
+it('joins the ring on a retry if its port was in use at first', async () => {
   const world = new SimWorld({ seed: 1 });
-  const { host, seat } = seatOf(world);
+  const { host, service } = serviceOf(world);
   const members = [memberOf('bootstrap-1', 1)];
-  const form = () => seat.apply([{ ...command, configuration: { version: 1, members } }]);
+  const form = () => service.apply([{ ...command, configuration: { version: 1, members } }]);
   const other = await world.complete(host.net.bindUdp(local, () => undefined));
   await expect(world.complete(form())).rejects.toMatchObject({ code: 'address-in-use' });
   other.close();
   await world.complete(form());
-  expect(seat.isReady()).toBe(true);
-  await world.complete(seat.close({ graceful: false }));
+  expect(service.isReady()).toBe(true);
+  await world.complete(service.close({ graceful: false }));
 });
 
-it('tells of each configuration who came and who removed', async () => {
+it('reports the members that each configuration adds and removes', async () => {
   const world = new SimWorld({ seed: 2 });
   const adopted: unknown[] = [];
-  const { seat } = seatOf(world, ({ type, atMs: _, lamport: __, ...rest }) => {
+  const { service } = serviceOf(world, ({ type, atMs: _, lamport: __, ...rest }) => {
     if (type === 'configuration-adopted') adopted.push(rest);
   });
   const form = async (version: number, ...others: [SlotName, number][]) => {
@@ -53,11 +52,11 @@ it('tells of each configuration who came and who removed', async () => {
       memberOf('bootstrap-1', 1),
       ...others.map(([slot, generation]) => memberOf(slot, generation)),
     ];
-    await world.complete(seat.apply([{ ...command, configuration: { version, members } }]));
+    await world.complete(service.apply([{ ...command, configuration: { version, members } }]));
   };
   await form(1, ['bootstrap-2', 1], ['bootstrap-3', 1]);
   await form(2, ['bootstrap-2', 2], ['bootstrap-3', 1]);
-  // One that was overtaken, and again the same.
+  // Outdated and repeated configurations emit no event.
   await form(1, ['bootstrap-2', 1], ['bootstrap-3', 1]);
   await form(2, ['bootstrap-2', 2], ['bootstrap-3', 1]);
   await form(4, ['bootstrap-2', 3], ['bootstrap-3', 2]);
@@ -65,5 +64,5 @@ it('tells of each configuration who came and who removed', async () => {
     { version: 2, added: 'bootstrap-2@2', removed: 'bootstrap-2@1' },
     { version: 4, added: 'bootstrap-2@3 bootstrap-3@2', removed: 'bootstrap-2@2 bootstrap-3@1' },
   ]);
-  await world.complete(seat.close({ graceful: false }));
+  await world.complete(service.close({ graceful: false }));
 });

@@ -1,4 +1,4 @@
-/** A bootstrap node's seat in the ring: takes its configuration from commands, and asks the control API for leases and redeployments. */
+/** Runs a bootstrap node's ring member, and sends its lease and redeployment requests to the control API. */
 import type { Command, MachineId, Report, RingConfiguration } from '@skep/contract';
 import type { AgentClient } from '@skep/contract/agent-endpoints';
 import { ApiError } from '@skep/contract/api-error';
@@ -30,13 +30,13 @@ export interface RingServiceOptions {
   readonly onEvent: (event: RingServiceEvent) => void;
 }
 
-/** What the ring tells; of a configuration adopted, also which members came and removed: `bootstrap-2@3`, apart by spaces. */
+/** For `configuration-adopted`, `added` and `removed` are space-separated names such as `bootstrap-2@3`. */
 export type RingServiceEvent = RingEvent & { readonly added?: string; readonly removed?: string };
 
-/** What a call about leadership may take: longer would outlast the lease it is about. */
+/** Timeout for requests to the control API. It is shorter than the default lease. */
 const callTimeoutMs = 3_000;
 
-/** Ring facts that the control API should hear at once, not at the next report. */
+/** Events that trigger an immediate report. */
 const urgent: ReadonlySet<RingEvent['type']> = new Set([
   'member-dead',
   'elected',
@@ -70,7 +70,7 @@ export class RingService implements Service {
   readonly #options: RingServiceOptions;
   #ring: Ring | undefined;
   #configuration: RingConfiguration | undefined;
-  /** Of the configuration that is being handed to the ring. */
+  /** The membership changes in the configuration that is being applied. */
   #change: { readonly added?: string; readonly removed?: string } = {};
   #beacon: TcpListener | undefined;
 
@@ -96,8 +96,8 @@ export class RingService implements Service {
     const { configuration, ageMs, leaseMs } = command;
     const keys = new Map(Object.entries(command.keys).map(([slot, key]) => [slot, fromHex(key)!]));
     if (this.#ring !== undefined) return this.#adopt(this.#ring, configuration, keys);
-    // A listener whose refusal is evidence: while this process lives, a connection to it is accepted.
-    // It may be there from a try that failed further on.
+    // This listener lets other members treat a refused connection as evidence that the process has died. It
+    // may already exist if an earlier attempt failed in createRing.
     this.#beacon ??= await host.net.listenTcp(this.#options.local, (connection) => {
       connection.destroy();
       return { onBytes: (view) => view.length, onClose: () => undefined };
@@ -131,7 +131,10 @@ export class RingService implements Service {
     if (next.version > (this.#configuration?.version ?? 0)) this.#configuration = next;
   }
 
-  /** The ring hears of its members' deaths, and the leader of all: one that left it before it ended must be redeployed too. */
+  /**
+   * Passes bootstrap deaths to the failure detector, and all deaths to the redeployment logic. The latter
+   * includes bootstrap nodes because one that left the ring before it exited also needs a replacement.
+   */
   #applyDeaths(command: ApplyDeaths): void {
     const deaths: SlotDeath[] = [];
     for (const { machine, evidence } of command.deaths) {
@@ -139,7 +142,7 @@ export class RingService implements Service {
       deaths.push({ ...machine, reason: evidence, cause: 'evidence' });
     }
     for (const { machine, silentMs } of command.silent ?? []) {
-      deaths.push({ ...machine, reason: 'the control API hears it no more', cause: 'silence', silentMs });
+      deaths.push({ ...machine, reason: 'no reports reach the control API', cause: 'silence', silentMs });
     }
     this.#ring?.observeSlotDeaths(deaths);
   }
@@ -149,10 +152,10 @@ export class RingService implements Service {
   }
 
   /**
-   * Asks every other member at once whether it is there, and tells who has answered since a time of the monotonic clock;
-   * nobody before the ring is formed.
+   * Pings all other members and returns whether each has responded since the monotonic time `sinceMs`.
+   * Returns an empty list before the ring is formed.
    */
-  askAll(sinceMs: number): readonly { readonly member: MachineId; readonly answered: boolean }[] {
+  pingAll(sinceMs: number): readonly { readonly member: MachineId; readonly answered: boolean }[] {
     this.#ring?.pingAll();
     return (this.#ring?.status().members ?? []).map(({ member, lastAnswerMs }) => ({
       member,
@@ -173,7 +176,7 @@ export class RingService implements Service {
     };
   }
 
-  /** A graceful close tells the others that this is not a death. A leader waits briefly for a successor. */
+  /** A graceful close notifies the other members. A leader also waits briefly for a successor. */
   async close({ graceful }: { readonly graceful: boolean }): Promise<void> {
     if (graceful) await this.#ring?.leave();
     await this.#ring?.close();
@@ -214,7 +217,7 @@ export class RingService implements Service {
   }
 }
 
-/** The machines of one list that are not in the other, as a field of an event; none if there are none. */
+/** An event field that lists the `members` that are not in `others`. Omitted if the list is empty. */
 function namesOf(
   field: 'added' | 'removed',
   members: readonly MachineId[],
@@ -225,7 +228,7 @@ function namesOf(
   return names.length === 0 ? {} : { [field]: names.join(' ') };
 }
 
-/** A ring fact as an event's data: one level, so that every reader can show it. */
+/** Flattens a ring event, because event data allows only strings, numbers and booleans. */
 function flat(fact: object): EventData {
   const data: EventData = {};
   for (const [key, value] of Object.entries(fact)) {

@@ -1,6 +1,6 @@
 /**
- * What a node checks of what it stands in: who answers it, what the DHT keeps, what its disk gives back, what its clock
- * says. Each check resolves with a sentence of what was measured, and rejects with one of what did not hold.
+ * The ring, DHT, disk and clock checks of a self-test. Each resolves with a description of its measurement,
+ * or rejects with a description of the failure.
  */
 import { formatMachineId } from '@skep/contract/identity';
 import { equalBytes } from '@skep/p2p-core/bytes';
@@ -9,30 +9,29 @@ import { type Address, formatAddress, type Host, sleep } from '@skep/p2p-core/ho
 import type { RingService } from './ring.ts';
 import { type Trial, TrialFailure, TrialSkipped } from './trial.ts';
 
-/** How often what was not answered is asked again. */
-const askAgainMs = 500;
+const retryMs = 500;
 const mebibyte = 1_048_576;
 const diskTestBytes = 256 * 1_024;
-/** With less a node can hold nothing worth sharing, and its next start may fail. */
-const leastFreeBytes = 64 * mebibyte;
+/** With less free space, a node cannot store useful content and may fail to restart. */
+const minFreeBytes = 64 * mebibyte;
 const clockSamples = 3;
-/** More than clocks that are kept by NTP ever differ by, and less than anything here would suffer from. */
-const mostSkewMs = 2_000;
+/** Well above the error of NTP, but still harmless to Skep. */
+const maxSkewMs = 2_000;
 
-/** Every other member of the ring answers a ping of this node. */
+/** Checks that every other ring member responds to a ping. */
 export async function checkRing({ clock }: Host, ring: RingService, trial: Trial): Promise<string> {
   const sinceMs = clock.now();
   for (;;) {
-    const members = ring.askAll(sinceMs);
-    if (members.length === 0) throw new TrialSkipped('It is the only member of its ring.');
+    const members = ring.pingAll(sinceMs);
+    if (members.length === 0) throw new TrialSkipped('The ring has no other members.');
     const silent = members.filter(({ answered }) => !answered).map(({ member }) => formatMachineId(member));
     if (silent.length === 0) return `${counted(members.length, 'other member')} of the ring answered.`;
-    trial.awaits(`an answer of ${silent.join(', ')}`);
-    await sleep(clock, askAgainMs, trial.signal);
+    trial.awaits(`a response from ${silent.join(', ')}`);
+    await sleep(clock, retryMs, trial.signal);
   }
 }
 
-/** Every bootstrap node that is up answers a ping of this node in the DHT. */
+/** Checks that every running bootstrap node responds to a DHT ping. */
 export async function checkBootstraps(
   { clock }: Host,
   dht: Dht,
@@ -40,17 +39,17 @@ export async function checkBootstraps(
   trial: Trial,
 ): Promise<string> {
   if (addresses.length === 0)
-    throw new TrialFailure('The control API names no bootstrap node that is up: see to the ring first.');
+    throw new TrialFailure('The control API lists no running bootstrap node. Check the ring first.');
   const silent = new Set(addresses.map(formatAddress));
   const cancels: (() => void)[] = [];
   try {
     while (silent.size > 0) {
-      trial.awaits(`an answer of ${[...silent].join(', ')}`);
+      trial.awaits(`a response from ${[...silent].join(', ')}`);
       for (const address of addresses) {
         const name = formatAddress(address);
         if (silent.has(name)) cancels.push(dht.ping(address, (answered) => answered && silent.delete(name)));
       }
-      await sleep(clock, askAgainMs, trial.signal);
+      await sleep(clock, retryMs, trial.signal);
     }
   } finally {
     for (const cancel of cancels) cancel();
@@ -58,7 +57,7 @@ export async function checkBootstraps(
   return `${counted(addresses.length, 'bootstrap node')} answered in the DHT.`;
 }
 
-/** What is announced under an infohash of nobody's is kept by others, and found again at them. */
+/** Announces an unused infohash, then checks that a lookup at other nodes finds this node. */
 export async function checkDht(
   dht: Dht,
   announced: { readonly infoHash: Uint8Array; readonly listen: Address },
@@ -67,15 +66,15 @@ export async function checkDht(
   const { infoHash, listen } = announced;
   const cancels: (() => void)[] = [];
   try {
-    trial.awaits('another node to take an announcement');
-    const accepted = await trial.unlessOver(
+    trial.awaits('another node to accept an announcement');
+    const accepted = await trial.unlessAborted(
       new Promise<number>((resolve) => {
         cancels.push(dht.announce(infoHash, listen.port, (count) => count > 0 && resolve(count)));
       }),
     );
-    trial.awaits('another node to name what was announced');
+    trial.awaits('a lookup to find the announcement');
     const again = { wantedPeers: 1, firstDelayMs: 250, maxDelayMs: 1_000, fromOthersOnly: true };
-    await trial.unlessOver(
+    await trial.unlessAborted(
       new Promise<void>((resolve) => {
         const onPeers = (peers: readonly Address[]) => {
           if (peers.some(({ host, port }) => port === listen.port && host === listen.host)) resolve();
@@ -83,32 +82,35 @@ export async function checkDht(
         cancels.push(dht.findPeers(infoHash, onPeers, undefined, again));
       }),
     );
-    return `${counted(accepted, 'node')} took an announcement, and it was found again.`;
+    return `${counted(accepted, 'node')} accepted an announcement, and a lookup found it.`;
   } finally {
     for (const cancel of cancels) cancel();
   }
 }
 
-/** The disk keeps what is written and gives it back, and has room. `directory` is this check's own. */
+/** Checks that the disk stores data correctly and has free space. Writes only inside `directory`. */
 export async function checkDisk({ files, random }: Host, directory: string, trial: Trial): Promise<string> {
   const path = `${directory}/written`;
   const bytes = random.bytes(diskTestBytes);
   trial.awaits('a write to reach the disk');
-  await trial.unlessOver(files.writeAtomic(path, bytes));
-  trial.awaits('it to be read back');
-  const back = await trial.unlessOver(files.read(path, bytes.length));
-  if (!equalBytes(back, bytes)) throw new TrialFailure('What was read back is not what was written.');
-  const free = await trial.unlessOver(files.freeBytes(directory));
-  trial.awaits('it to be removed');
-  await trial.unlessOver(files.remove(path));
-  if (free < leastFreeBytes)
-    throw new TrialFailure(`Only ${Math.floor(free / mebibyte)} MiB are free on the disk: make room.`);
+  await trial.unlessAborted(files.writeAtomic(path, bytes));
+  trial.awaits('the test file to be read');
+  const back = await trial.unlessAborted(files.read(path, bytes.length));
+  if (!equalBytes(back, bytes))
+    throw new TrialFailure('The data read from disk differs from the data written.');
+  const free = await trial.unlessAborted(files.freeBytes(directory));
+  trial.awaits('the test file to be removed');
+  await trial.unlessAborted(files.remove(path));
+  if (free < minFreeBytes)
+    throw new TrialFailure(
+      `Only ${Math.floor(free / mebibyte)} MiB are free on the disk. Free up some space.`,
+    );
   return `${diskTestBytes / 1_024} KiB written, synced, read back and removed; ${Math.floor(free / mebibyte)} MiB are free.`;
 }
 
 /**
- * The wall clock agrees with the control API's, `controlTime`, as far as the round trip lets that be known: what was
- * answered may be as old as half of it, either way.
+ * Compares the wall clock with the control API's. Uses the sample with the shortest round trip and allows
+ * half of that round trip as measurement error.
  */
 export async function checkClock(
   { clock }: Host,
@@ -116,29 +118,29 @@ export async function checkClock(
   trial: Trial,
 ): Promise<string> {
   let offsetMs = 0;
-  let doubtMs = Number.POSITIVE_INFINITY;
+  let uncertaintyMs = Number.POSITIVE_INFINITY;
   trial.awaits('the control API’s time');
   for (let samples = 0; samples < clockSamples; ) {
     const sentMs = clock.now();
     const sentAt = clock.wallTime();
-    let toldMs: number;
+    let controlMs: number;
     try {
-      toldMs = await trial.unlessOver(controlTime(trial.signal));
+      controlMs = await trial.unlessAborted(controlTime(trial.signal));
     } catch (error) {
       trial.awaits(`the control API’s time (${error instanceof Error ? error.message : error})`);
-      await sleep(clock, askAgainMs, trial.signal);
+      await sleep(clock, retryMs, trial.signal);
       continue;
     }
     samples += 1;
     const halfMs = (clock.now() - sentMs) / 2;
-    if (halfMs >= doubtMs) continue;
-    doubtMs = halfMs;
-    offsetMs = sentAt + halfMs - toldMs;
+    if (halfMs >= uncertaintyMs) continue;
+    uncertaintyMs = halfMs;
+    offsetMs = sentAt + halfMs - controlMs;
   }
-  const said = `${Math.round(Math.abs(offsetMs))} ms ${offsetMs < 0 ? 'behind' : 'ahead of'} the control API’s, ± ${Math.ceil(doubtMs)} ms`;
-  if (Math.abs(offsetMs) - doubtMs > mostSkewMs)
-    throw new TrialFailure(`The wall clock is ${said}: have it kept by NTP.`);
-  return `The wall clock is ${said}.`;
+  const message = `${Math.round(Math.abs(offsetMs))} ms ${offsetMs < 0 ? 'behind' : 'ahead of'} the control API’s, ± ${Math.ceil(uncertaintyMs)} ms`;
+  if (Math.abs(offsetMs) - uncertaintyMs > maxSkewMs)
+    throw new TrialFailure(`The wall clock is ${message}: synchronise it with NTP.`);
+  return `The wall clock is ${message}.`;
 }
 
 function counted(count: number, what: string): string {

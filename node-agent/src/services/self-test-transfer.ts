@@ -1,8 +1,8 @@
 /**
- * The small real transfer of a self-test: this node seeds a torrent of its own, and fetches its partner's from it alone.
+ * The transfer check of a self-test: the node seeds a small torrent and downloads its partner's torrent.
  *
- * Both know both torrents without a word: they are made from the test's id and the machines' names. They are private
- * (BEP 27), so that nobody is found but whom a node is told of, and neither DHT nor peer exchange hear of them.
+ * Both nodes derive both torrents from the test id and the machine names, so they exchange no metadata. The
+ * torrents are private (BEP 27), which disables the DHT and peer exchange for them.
  */
 import { formatMachineId, type MachineId } from '@skep/contract/identity';
 import type { Node, Torrent } from '@skep/p2p-core';
@@ -11,15 +11,15 @@ import type { Address, Host } from '@skep/p2p-core/host';
 import { createMetainfo, type Metainfo } from '@skep/p2p-core/metainfo';
 import { type Trial, TrialFailure } from './trial.ts';
 
-/** Five pieces of the smallest usual length, and a part of one. */
+/** The content has five full pieces and one partial piece. */
 const pieceLength = 16_384;
 const contentBytes = 5 * pieceLength + 1_234;
 
 export interface TestTransferOptions {
-  /** Of the test. */
+  /** The self-test's id. */
   readonly id: string;
   readonly self: MachineId;
-  /** This transfer's own: all that it writes lies below. */
+  /** The transfer writes only inside this directory. */
   readonly directory: string;
 }
 
@@ -34,8 +34,8 @@ export class TestTransfer {
   readonly #options: TestTransferOptions;
   readonly #content: Uint8Array;
   #seed: Torrent | undefined;
-  /** What `close` waits for: it is given up when its trial is over, but not at that very moment. */
-  #underWay: Promise<unknown>[] = [];
+  /** Operations that `close` waits for. They can continue briefly after their trial is aborted. */
+  #pending: Promise<unknown>[] = [];
 
   constructor(components: { host: Host; node: Node }, options: TestTransferOptions) {
     this.#host = components.host;
@@ -44,24 +44,24 @@ export class TestTransfer {
     this.#content = contentOf(components.host, options.id);
   }
 
-  /** Seeds this node's own torrent until `close`. Rejects HostError if the disk does not take it. */
+  /** Seeds this node's torrent until `close`. Rejects with HostError if the content cannot be written. */
   seed(): Promise<void> {
-    return this.#untilClosed(this.#begin());
+    return this.#track(this.#begin());
   }
 
-  /** Fetches the partner's torrent from the partner, and compares what came. Call once `seed` is done. */
+  /** Downloads and verifies the partner's torrent. Call this after `seed` has resolved. */
   fetch(partner: Partner, trial: Trial): Promise<string> {
-    return this.#untilClosed(this.#fetch(partner, trial));
+    return this.#track(this.#fetch(partner, trial));
   }
 
-  /** Seeds no more. What was written is left to the owner of the directory. */
+  /** Stops seeding. The caller must remove the directory. */
   async close(): Promise<void> {
-    await Promise.allSettled(this.#underWay);
+    await Promise.allSettled(this.#pending);
     if (this.#seed !== undefined) await this.#node.remove(this.#seed);
   }
 
-  #untilClosed<T>(work: Promise<T>): Promise<T> {
-    this.#underWay.push(work);
+  #track<T>(work: Promise<T>): Promise<T> {
+    this.#pending.push(work);
     return work;
   }
 
@@ -82,7 +82,7 @@ export class TestTransfer {
     const name = formatMachineId(machine);
     const contentRoot = `${directory}/fetched`;
     const sinceMs = clock.now();
-    trial.awaits(`${name} to give all of what it seeds`);
+    trial.awaits(`${name} to upload its test torrent`);
     const torrent = await this.#node.add({
       metainfo: await this.#metainfoOf(machine),
       contentRoot,
@@ -92,12 +92,12 @@ export class TestTransfer {
       peers: [address],
     });
     try {
-      await trial.unlessOver(torrent.waitFor(({ state }) => state === 'seeding'));
+      await trial.unlessAborted(torrent.waitFor(({ state }) => state === 'seeding'));
       const fetched = await files.read(`${contentRoot}/${torrentName(machine)}`, contentBytes);
       if (!equalBytes(fetched, this.#content))
-        throw new TrialFailure(`What ${name} gave is not what it seeds.`);
+        throw new TrialFailure(`The data from ${name} differs from the expected content.`);
       const { pieceCount } = torrent.info!;
-      return `${pieceCount} pieces came from ${name} and are right, after ${Math.round(clock.now() - sinceMs)} ms.`;
+      return `${pieceCount} pieces downloaded from ${name} and verified in ${Math.round(clock.now() - sinceMs)} ms.`;
     } finally {
       await this.#node.remove(torrent);
     }
@@ -107,7 +107,7 @@ export class TestTransfer {
     return `${this.#options.directory}/seed/${torrentName(this.#options.self)}`;
   }
 
-  /** All share the same content under names of their own, by which they are torrents of their own. */
+  /** All machines use the same content. Different names make the infohashes differ. */
   #metainfoOf(machine: MachineId): Promise<Metainfo> {
     return createMetainfo(this.#host, this.#seedPath, {
       name: torrentName(machine),
@@ -121,7 +121,7 @@ function torrentName({ slot, generation }: MachineId): string {
   return `self-test-${slot}-${generation}`;
 }
 
-/** Bytes that follow from the test's id, no two pieces alike. */
+/** Derives pseudo-random content from the test id. */
 function contentOf({ compute }: Host, id: string): Uint8Array {
   const encoder = new TextEncoder();
   const blocks = Array.from({ length: Math.ceil(contentBytes / 32) }, (_, index) =>

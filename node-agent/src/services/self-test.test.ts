@@ -1,4 +1,3 @@
-/** The tests of one node, from command to report: once for each id, whatever else comes, and nothing is left behind. */
 import { createNode, type Node } from '@skep/p2p-core';
 import { ShapedHost } from '@skep/p2p-core/host/shaped';
 import { type SimHost, SimWorld } from '@skep/sim';
@@ -70,12 +69,12 @@ describe('a self-test', () => {
     node.torrents.size,
   ];
 
-  it('is done once for an id, and told as long as it is commanded', async () => {
-    const wellBehaved = ['ring passed', 'dht passed', 'transfer passed', 'disk passed', 'clock failed'];
+  it('runs once per id and is reported until the command is withdrawn', async () => {
+    const expected = ['ring passed', 'dht passed', 'transfer passed', 'disk passed', 'clock failed'];
     command(1);
     expect(subjects[0]!.selfTest.report().selfTest).toBeUndefined();
     await pass(10_000);
-    for (const { selfTest } of subjects) expect(namesOf(selfTest.report().selfTest)).toEqual(wellBehaved);
+    for (const { selfTest } of subjects) expect(namesOf(selfTest.report().selfTest)).toEqual(expected);
     expect(done.toSorted()).toEqual(['peer-1', 'peer-2']);
     command(1);
     await pass(10_000);
@@ -87,7 +86,7 @@ describe('a self-test', () => {
     expect(subjects.map(left)).toEqual(Array(2).fill(['nothing', 0]));
   });
 
-  it('makes room for the next one, wherever it is', async () => {
+  it('can be replaced by a new test at any stage', async () => {
     for (const [run, afterMs] of [2, 30, 600, 1_200].entries()) {
       command(run + 1);
       await pass(afterMs);
@@ -101,19 +100,16 @@ describe('a self-test', () => {
     expect(subjects.map(({ node }) => node.torrents.size)).toEqual([1, 1]);
   });
 
-  it.each([1, 20, 400, 5_000])(
-    'leaves nothing when its node ends %i ms after it was commanded',
-    async (afterMs) => {
-      command(1);
-      await pass(afterMs);
-      for (const subject of subjects) {
-        await world.complete(subject.selfTest.close());
-        expect(left(subject)).toEqual(['nothing', 0]);
-      }
-    },
-  );
+  it.each([1, 20, 400, 5_000])('cleans up when closed %i ms after it started', async (afterMs) => {
+    command(1);
+    await pass(afterMs);
+    for (const subject of subjects) {
+      await world.complete(subject.selfTest.close());
+      expect(left(subject)).toEqual(['nothing', 0]);
+    }
+  });
 
-  it('ends on a disk that fails, and the next one begins all the same', async () => {
+  it('stops despite disk errors and does not block the next test', async () => {
     command(1);
     await pass(10_000);
     for (const { host } of subjects) host.setConditions({ disk: { readErrorRate: 1, writeErrorRate: 1 } });
@@ -127,7 +123,7 @@ describe('a self-test', () => {
       expect(namesOf(selfTest.report().selfTest)).toContain('transfer passed');
   });
 
-  it('clears away what one before it could not', async () => {
+  it('removes files left by an earlier test', async () => {
     const { host } = subjects[0]!;
     await world.complete(host.files.writeAtomic('/data/self-test/old/seed/x', new Uint8Array(9)));
     command(1);
@@ -136,13 +132,13 @@ describe('a self-test', () => {
     expect(entries.map(({ name }) => name)).toEqual([idOf(1)]);
   });
 
-  it('says that a partner gives nothing if that was never told to', async () => {
+  it('fails the transfer check if the partner does not seed', async () => {
     subjects[0]!.selfTest.apply([commandTo(1, 1)]);
     await pass(40_000);
     const transfer = subjects[0]!.selfTest.report().selfTest?.checks.find(({ name }) => name === 'transfer');
     expect(transfer).toMatchObject({
       outcome: 'failed',
-      detail: 'Waited 20 s in vain for peer-2@1 to give all of what it seeds.',
+      detail: 'Timed out after 20 s waiting for peer-2@1 to upload its test torrent.',
     });
   });
 });

@@ -1,6 +1,6 @@
 /**
- * A node's tests of what it stands in, as the control API commands them: once for each id, in bounded time, beside
- * whatever else the node does, and with nothing left behind once they are commanded no more.
+ * Runs self-tests in the background, once per command id. Each check has a timeout. The service removes a
+ * test's files and torrents when its command is withdrawn.
  */
 import type { Command, MachineId, SelfTestCheck } from '@skep/contract';
 import { formatMachineId } from '@skep/contract/identity';
@@ -18,23 +18,23 @@ export type SelfTestCommand = Extract<Command, { kind: 'self-test' }>;
 export interface SelfTestComponents {
   readonly host: Host;
   readonly node: Node;
-  /** Of a bootstrap node. */
+  /** Set only on bootstrap nodes. */
   readonly ring: RingService | undefined;
 }
 
 export interface SelfTestOptions {
   readonly self: MachineId;
-  /** The node's: tests have a directory of their own in it. */
+  /** The node's data directory. Tests use its `self-test` subdirectory. */
   readonly dataDirectory: string;
-  /** Where the bootstrap nodes that are up answer in the DHT. */
+  /** DHT addresses of the running bootstrap nodes. */
   readonly bootstraps: () => readonly Address[];
-  /** The control API's wall clock, asked for now. */
+  /** Fetches the control API's wall time. */
   readonly controlTime: (signal: AbortSignal) => Promise<number>;
-  /** There is something new in `report`. */
+  /** Called when `report` has a new result. */
   readonly onDone: () => void;
 }
 
-/** Together less than the control API waits for a report. */
+/** Timeout of each check. The whole test must finish before the control API stops waiting for it. */
 const limitsMs: Readonly<Record<SelfTestCheck['name'], number>> = {
   ring: 8_000,
   dht: 15_000,
@@ -42,7 +42,7 @@ const limitsMs: Readonly<Record<SelfTestCheck['name'], number>> = {
   disk: 15_000,
   clock: 10_000,
 };
-const longestDetail = 400;
+const maxDetailLength = 400;
 
 export function createSelfTestService(
   { host, node, config, client, reportNow }: ServiceContext,
@@ -64,7 +64,7 @@ export class SelfTestService implements Service {
   readonly #components: SelfTestComponents;
   readonly #options: SelfTestOptions;
   #run: Run | undefined;
-  /** That of the last run: the next one begins after it. */
+  /** Cleanup of the previous run. The next run waits for it. */
   #cleaned: Promise<void> = Promise.resolve();
 
   constructor(components: SelfTestComponents, options: SelfTestOptions) {
@@ -72,7 +72,7 @@ export class SelfTestService implements Service {
     this.#options = options;
   }
 
-  /** Begins what is commanded, if it was not before; ends what is commanded no more. */
+  /** Stops a test whose command was withdrawn, and starts a test for a new command. */
   apply(commands: readonly Command[]): void {
     const command = commands.find((each) => each.kind === 'self-test');
     if (command?.id === this.#run?.id) return;
@@ -83,13 +83,13 @@ export class SelfTestService implements Service {
     run.start(this.#cleaned);
   }
 
-  /** What came of the test that is commanded, once it is done. */
+  /** The result of the current test, once it has finished. */
   report(): Pick<ServiceReport, 'selfTest'> {
     const { id, checks } = this.#run ?? {};
     return id === undefined || checks === undefined ? {} : { selfTest: { id, checks: [...checks] } };
   }
 
-  /** Ends what goes on, and leaves nothing of it. */
+  /** Stops the current test and waits for its cleanup. */
   async close(): Promise<void> {
     this.#end();
     await this.#cleaned;
@@ -104,13 +104,13 @@ export class SelfTestService implements Service {
 
 class Run {
   readonly id: string;
-  /** Once all are done. */
+  /** Set when all checks have finished. */
   checks: readonly SelfTestCheck[] | undefined;
   readonly #components: SelfTestComponents;
   readonly #options: SelfTestOptions;
   readonly #command: SelfTestCommand;
   readonly #transfer: TestTransfer;
-  readonly #over = new AbortController();
+  readonly #abort = new AbortController();
   #running: Promise<void> = Promise.resolve();
 
   constructor(components: SelfTestComponents, options: SelfTestOptions, command: SelfTestCommand) {
@@ -128,19 +128,19 @@ class Run {
   start(before: Promise<void>): void {
     this.#running = before
       .then(() => this.#perform())
-      // Only what is wanted no more rejects.
+      // Only a cancelled run rejects.
       .catch(() => undefined);
   }
 
   async end(): Promise<void> {
-    this.#over.abort(new TrialFailure('The test is wanted no more.'));
+    this.#abort.abort(new TrialFailure('The test was cancelled.'));
     await this.#running;
-    // A disk that does not let go of it keeps some kilobytes, until the next test.
+    // If cleanup fails, the next test removes the remaining files.
     await this.#transfer.close().catch(() => undefined);
     await this.#components.host.files.remove(this.#root).catch(() => undefined);
   }
 
-  /** Of all tests: there is one at a time. */
+  /** Shared by all tests. Only one runs at a time. */
   get #root(): string {
     return `${this.#options.dataDirectory}/self-test`;
   }
@@ -150,12 +150,12 @@ class Run {
   }
 
   async #perform(): Promise<void> {
-    // Whatever is there is of tests that did not end well.
+    // Remove any files that earlier tests failed to clean up.
     const cleared = this.#components.host.files.remove(this.#root);
     const seeding = this.#seed(cleared);
     const disk = this.#check('disk', async (trial) => {
-      trial.awaits('what an earlier test has left to be removed');
-      await trial.unlessOver(cleared);
+      trial.awaits('the files of an earlier test to be removed');
+      await trial.unlessAborted(cleared);
       return checkDisk(this.#components.host, `${this.#directory}/disk`, trial);
     });
     const checks = await Promise.all([
@@ -167,12 +167,12 @@ class Run {
       disk,
       this.#check('clock', (trial) => checkClock(this.#components.host, this.#options.controlTime, trial)),
     ]);
-    if (this.#over.signal.aborted) return;
+    if (this.#abort.signal.aborted) return;
     this.checks = checks;
     this.#options.onDone();
   }
 
-  /** Gives why it could not. */
+  /** Resolves with the error if seeding fails. */
   async #seed(cleared: Promise<void>): Promise<unknown> {
     try {
       await cleared;
@@ -199,9 +199,9 @@ class Run {
 
   async #fetch(seeding: Promise<unknown>, hasDisk: boolean, trial: Trial): Promise<string> {
     const partner = this.#requirePartner();
-    if (!hasDisk) throw new TrialSkipped('Nothing can be stored here: see the disk.');
-    trial.awaits('its own torrent to be there');
-    const failure = await trial.unlessOver(seeding);
+    if (!hasDisk) throw new TrialSkipped('The disk check failed.');
+    trial.awaits('the local test torrent to be ready');
+    const failure = await trial.unlessAborted(seeding);
     if (failure !== undefined) throw failure;
     return this.#transfer.fetch(partner, trial);
   }
@@ -215,7 +215,7 @@ class Run {
   async #check(name: SelfTestCheck['name'], work: (trial: Trial) => Promise<string>): Promise<SelfTestCheck> {
     const { clock } = this.#components.host;
     const sinceMs = clock.now();
-    const { outcome, detail } = await tryWithin(clock, limitsMs[name], this.#over.signal, work).then(
+    const { outcome, detail } = await tryWithin(clock, limitsMs[name], this.#abort.signal, work).then(
       (measured) => ({ outcome: 'passed' as const, detail: measured }),
       (error: unknown) => ({
         outcome: error instanceof TrialSkipped ? ('skipped' as const) : ('failed' as const),
@@ -225,7 +225,7 @@ class Run {
     return {
       name,
       outcome,
-      detail: detail.slice(0, longestDetail),
+      detail: detail.slice(0, maxDetailLength),
       tookMs: Math.round(clock.now() - sinceMs),
     };
   }

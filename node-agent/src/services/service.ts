@@ -8,17 +8,17 @@ import type { LamportClock } from '@skep/p2p-core/ring';
 /** One capability of a node. */
 export interface Service {
   /**
-   * Receives the whole list of standing commands and applies those of its own kinds. Must be idempotent.
-   * If it fails, the agent skips the later services and the control API sends the list again.
+   * Receives all active commands and applies the kinds that it handles. Must be idempotent. If it fails, the
+   * agent skips the later services and the control API sends the list again.
    */
   apply(commands: readonly Command[]): void | Promise<void>;
   /** This service's fields of the node's report. */
   report?(): Partial<ServiceReport>;
   /** The node starts serving when all services are ready. A service without this method is always ready. */
   isReady?(): boolean;
-  /** Called after each answer from the control API, and after each failure to get one. */
+  /** Called after each successful or failed report to the control API. */
   controlReachable?(reachable: boolean): void;
-  /** `graceful`: other nodes still count on this one, so the service should tell them that it leaves. */
+  /** If `graceful` is true, the service should notify other nodes that this node is leaving. */
   close(options: { readonly graceful: boolean }): void | Promise<void>;
 }
 
@@ -36,7 +36,7 @@ export interface ServiceContext {
   readonly reportNow: () => void;
   /** Makes the agent check again whether all services are ready. */
   readonly checkReady: () => void;
-  /** Ends the agent because a newer generation has its slot. */
+  /** Stops the agent because a newer generation has replaced it. */
   readonly onReplaced: () => void;
 }
 

@@ -1,4 +1,4 @@
-/** What is held of what was commanded, over a node that only remembers what it was given. */
+/** Tests TorrentService with a fake node. */
 import type { AddOptions, Node, Torrent } from '@skep/p2p-core';
 import { SimWorld } from '@skep/sim';
 import { expect, it } from 'vitest';
@@ -22,13 +22,13 @@ const command = (index: number) => ({
   magnet: `magnet-${index}`,
 });
 
-it('holds the others though one cannot be held, and says why', async () => {
+it('adds the other torrents if one fails, then rejects with its error', async () => {
   const held = holdings((magnet) => magnet === 'magnet-1');
   await expect(held.apply([1, 2, 3].map(command))).rejects.toThrow('no magnet-1');
   expect(held.report().torrents).toHaveLength(2);
 });
 
-it('reports no more than the control API takes', async () => {
+it('reports at most 1,000 torrents', async () => {
   const held = holdings(() => false);
   await held.apply(Array.from({ length: 1_001 }, (_, index) => command(index)));
   expect(held.report().torrents).toHaveLength(1_000);

@@ -1,4 +1,4 @@
-/** The torrents that a node was told to hold: made so from commands, told in reports, checked when complete. */
+/** Adds and removes torrents as commanded, reports their state, and hashes completed content. */
 import type { Command, TorrentHolding } from '@skep/contract';
 import type { AddOptions, Node, Torrent } from '@skep/p2p-core';
 import { fromBase64, toHex } from '@skep/p2p-core/bytes';
@@ -9,10 +9,10 @@ import type { EventData, Service, ServiceContext } from './service.ts';
 
 export type HoldTorrent = Extract<Command, { kind: 'hold-torrent' }>;
 
-const mostReported = 1_000;
-/** Until a torrent that failed is tried again. The wait doubles each time. */
+const maxReported = 1_000;
+/** Delay before the first retry of a failed torrent. It doubles with each retry. */
 const firstRetryMs = 2_000;
-const mostRetryMs = 60_000;
+const maxRetryMs = 60_000;
 
 interface Holding {
   readonly torrent: Torrent;
@@ -23,7 +23,7 @@ interface Holding {
   sha256?: string;
 }
 
-/** Content on its way from the web, before it is seeded. */
+/** Content that is being downloaded over HTTP before it is seeded. */
 interface Fetching {
   readonly metainfo: Metainfo;
   readonly end: AbortController;
@@ -61,8 +61,8 @@ export class TorrentService implements Service {
   }
 
   /**
-   * Holds exactly the commanded torrents. Content of dropped torrents stays on disk. Rejects, once all
-   * others are held, with why one cannot be: MetainfoError if the control API sent what is no torrent.
+   * Makes the node's torrents match the commands. The content of removed torrents stays on disk. If a torrent
+   * cannot be added, adds the others and then rejects with the first error, such as MetainfoError.
    */
   async apply(commands: readonly Command[]): Promise<void> {
     const wanted = commands.filter((command) => command.kind === 'hold-torrent');
@@ -75,7 +75,7 @@ export class TorrentService implements Service {
     for (const [infoHash, { end }] of [...this.#fetching]) {
       if (names.has(infoHash)) continue;
       this.#fetching.delete(infoHash);
-      end.abort(new Error('the torrent is no longer to be held'));
+      end.abort(new Error('the torrent was removed'));
     }
     const failures: unknown[] = [];
     for (const command of wanted) {
@@ -85,24 +85,24 @@ export class TorrentService implements Service {
     if (failures.length > 0) throw failures[0];
   }
 
-  /** The first thousand, which is as many as a report may tell of. */
+  /** Includes only the first 1,000 torrents, which is the limit for a report. */
   report(): { torrents: TorrentHolding[] } {
     const held = [...this.#held.values()].map((holding) => holdingOf(holding));
     const fetching = [...this.#fetching].map(([infoHash, each]) => fetchingOf(infoHash, each));
-    return { torrents: [...held, ...fetching].slice(0, mostReported) };
+    return { torrents: [...held, ...fetching].slice(0, maxReported) };
   }
 
-  /** Ends what is under way; what is held is the node's to end. */
+  /** Cancels HTTP downloads and retries. The node closes the torrents itself. */
   close(): void {
     this.#end.abort();
-    for (const { end } of this.#fetching.values()) end.abort(new Error('the node ends'));
+    for (const { end } of this.#fetching.values()) end.abort(new Error('the node is shutting down'));
     this.#fetching.clear();
   }
 
   async #hold(command: HoldTorrent): Promise<void> {
     const { infoHash, magnet, contentUrl } = command;
     if (command.metainfo === undefined) {
-      // The folder is the agent's own: an earlier generation may have left files in it.
+      // Overwriting is safe: any files in this directory come from the agent or an earlier generation.
       return this.#add(infoHash, {
         magnet,
         contentRoot: this.#contentRoot,
@@ -139,7 +139,7 @@ export class TorrentService implements Service {
     const { metainfo, end } = fetching;
     const [file, ...others] = metainfo.info.files;
     if (file === undefined || others.length > 0)
-      throw new Error('only a torrent of one file is fetched from the web');
+      throw new Error('a content URL works only for single-file torrents');
     await fetchContent(this.#host, {
       url,
       path: `${this.#contentRoot}/${file.path}`,
@@ -157,16 +157,16 @@ export class TorrentService implements Service {
     const torrent = await this.#node.add(options);
     const holding: Holding = { torrent, contentRoot, sinceMs };
     this.#held.set(infoHash, holding);
-    void this.#followOn(infoHash, holding).catch(() => undefined);
+    void this.#followWithRetries(infoHash, holding).catch(() => undefined);
   }
 
   /**
-   * If the disk fails, tries the torrent again: the disk may have been full for a while. Wrong content is not tried again,
-   * because it stays wrong and takes long to hash.
+   * Retries after disk errors, which may be temporary. Does not retry after content errors, because wrong
+   * content stays wrong and is slow to hash.
    */
-  async #followOn(infoHash: string, holding: Holding): Promise<void> {
+  async #followWithRetries(infoHash: string, holding: Holding): Promise<void> {
     const { torrent } = holding;
-    for (let waitMs = firstRetryMs; ; waitMs = Math.min(2 * waitMs, mostRetryMs)) {
+    for (let waitMs = firstRetryMs; ; waitMs = Math.min(2 * waitMs, maxRetryMs)) {
       const isDone = await this.#follow(infoHash, holding).then(
         () => true,
         () => false,
@@ -178,7 +178,7 @@ export class TorrentService implements Service {
     }
   }
 
-  /** Notes the first peer, the last piece, and what the content is once it is all there. */
+  /** Records the time to the first peer, the time to completion, and the content's SHA-256. */
   async #follow(infoHash: string, holding: Holding): Promise<void> {
     const { torrent } = holding;
     const elapsedMs = () => this.#host.clock.now() - holding.sinceMs;
@@ -190,7 +190,7 @@ export class TorrentService implements Service {
     this.#options.onEvent('content-complete', { infoHash, seconds: holding.seconds, sha256: holding.sha256 });
   }
 
-  /** Read back from disk, by none of the code that wrote it piece by piece. */
+  /** Hashes the files on disk, as a check that is independent of piece verification. */
   async #sha256({ torrent, contentRoot }: Holding): Promise<string> {
     const { files, length } = torrent.info!;
     const content = await this.#host.payload.openContent({ root: contentRoot, files, readOnly: true });

@@ -1,4 +1,3 @@
-/** Trials end in time, whatever is tried, and say what was waited for. */
 import { type SimHost, SimWorld } from '@skep/sim';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { TrialFailure, tryWithin } from './trial.ts';
@@ -22,28 +21,32 @@ describe('a trial', () => {
       ),
     );
 
-  it('gives what is tried gives', async () => {
+  it('passes on the result or error of the work', async () => {
     expect(await tried(async () => 'well')).toEqual({ value: 'well', atMs: 0 });
     const failing = await tried(async () => Promise.reject(new TrialFailure('It broke.')));
     expect(failing).toEqual({ name: 'TrialFailure', message: 'It broke.', atMs: 0 });
   });
 
-  it('is over in time though what is tried heeds nothing, and says what was missing', async () => {
+  it('times out even if the work ignores the signal, and names the pending step', async () => {
     const ended = await tried(async (trial) => {
       trial.awaits('rain');
       return new Promise<string>(() => undefined);
     });
-    expect(ended).toEqual({ name: 'TrialFailure', message: 'Waited 2 s in vain for rain.', atMs: 2_000 });
+    expect(ended).toEqual({
+      name: 'TrialFailure',
+      message: 'Timed out after 2 s waiting for rain.',
+      atMs: 2_000,
+    });
   });
 
-  it('is over when it is wanted no more', async () => {
+  it('rejects when the outer signal aborts', async () => {
     host.clock.setTimer(500, () => outer.abort(new Error('enough')));
-    const ended = await tried((trial) => trial.unlessOver(new Promise<string>(() => undefined)));
+    const ended = await tried((trial) => trial.unlessAborted(new Promise<string>(() => undefined)));
     expect(ended).toMatchObject({ message: 'enough', atMs: 500 });
-    expect(await tried((trial) => trial.unlessOver(Promise.resolve('late')))).toMatchObject({
+    expect(await tried((trial) => trial.unlessAborted(Promise.resolve('late')))).toMatchObject({
       message: 'enough',
     });
-    expect(await tried((trial) => trial.unlessOver(Promise.reject(new Error('later'))))).toMatchObject({
+    expect(await tried((trial) => trial.unlessAborted(Promise.reject(new Error('later'))))).toMatchObject({
       message: 'enough',
     });
   });

@@ -1,26 +1,26 @@
-/** One thing that is tried within a time: what it waits for is known at every moment, so that it can be told if it never comes. */
+/** A trial is a check with a timeout. It tracks its current step so that a timeout error can name it. */
 import type { Clock } from '@skep/p2p-core/host';
 
-/** It did not hold; `message` is a sentence that says what. */
+/** The check failed. `message` is shown to the user. */
 export class TrialFailure extends Error {
   override readonly name = 'TrialFailure';
 }
 
-/** There is nothing to try; `message` is a sentence that says why. */
+/** The check does not apply. `message` explains why. */
 export class TrialSkipped extends Error {
   override readonly name = 'TrialSkipped';
 }
 
 export class Trial {
-  /** Aborted when the time is over, or whoever wanted it wants it no more. */
+  /** Aborted on timeout or cancellation. */
   readonly signal: AbortSignal;
-  #awaited = 'its end';
+  #awaited = 'the check to finish';
 
   constructor(signal: AbortSignal) {
     this.signal = signal;
   }
 
-  /** What is waited for from now on: `an answer of bootstrap-2@1`. */
+  /** Names the current step for the timeout message, such as `a response from bootstrap-2@1`. */
   awaits(what: string): void {
     this.#awaited = what;
   }
@@ -29,22 +29,22 @@ export class Trial {
     return this.#awaited;
   }
 
-  /** As `promise`, but rejects as soon as the trial is over. */
-  unlessOver<T>(promise: Promise<T>): Promise<T> {
+  /** Settles like `promise`, but rejects as soon as the trial is aborted. */
+  unlessAborted<T>(promise: Promise<T>): Promise<T> {
     const { signal } = this;
     return new Promise((resolve, reject) => {
       const onAbort = () => reject(signal.reason);
       if (signal.aborted) onAbort();
       else signal.addEventListener('abort', onAbort, { once: true });
-      // Whatever becomes of it later is heard here too.
+      // Attach handlers even after an abort, to prevent an unhandled rejection.
       promise.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort));
     });
   }
 }
 
 /**
- * Tries `work` for no longer than `limitMs`, whether or not it heeds the signal. Rejects with what it rejects with; with
- * TrialFailure, which says what was waited for, when the time is over; with the reason of `outer` when that is aborted.
+ * Runs `work` and returns its result. Rejects with TrialFailure after `limitMs`, even if `work` ignores the
+ * signal. Rejects with the reason of `outer` if that signal aborts.
  */
 export async function tryWithin<T>(
   clock: Clock,
@@ -58,10 +58,10 @@ export async function tryWithin<T>(
   if (outer.aborted) onOuter();
   outer.addEventListener('abort', onOuter);
   const timer = clock.setTimer(limitMs, () =>
-    own.abort(new TrialFailure(`Waited ${limitMs / 1_000} s in vain for ${trial.awaited}.`)),
+    own.abort(new TrialFailure(`Timed out after ${limitMs / 1_000} s waiting for ${trial.awaited}.`)),
   );
   try {
-    return await trial.unlessOver(work(trial));
+    return await trial.unlessAborted(work(trial));
   } finally {
     timer.cancel();
     outer.removeEventListener('abort', onOuter);
