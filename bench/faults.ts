@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- faults --in DIR` plants faults in a copy of the sources, one at a time, and names a quick test
- * that finds each. DIR is a clone with its own `node_modules`. A stopped run continues.
+ * Mutation testing. `npm run bench -- faults --in DIR` changes one operator at a time and reports which quick
+ * test fails. DIR is a clone with its own `node_modules`. An interrupted run resumes where it stopped.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -8,7 +8,7 @@ import { appendFileSync, existsSync, readdirSync, readFileSync, writeFileSync } 
 import { dirname, join } from 'node:path';
 import { parseArgs, stripVTControlCharacters } from 'node:util';
 
-/** How many faults each package gets. */
+/** Number of faults to plant in each package. */
 const counts: Readonly<Record<string, number>> = {
   'p2p-core': 14,
   'control-api': 9,
@@ -20,7 +20,7 @@ const counts: Readonly<Record<string, number>> = {
   infra: 3,
   lambdas: 3,
 };
-/** What is written in place of what, between blanks and outside of texts and comments. */
+/** Operator replacements. They apply only between spaces, and not in strings or comments. */
 const changes: Readonly<Record<string, string>> = {
   '<': '<=',
   '<=': '<',
@@ -33,12 +33,12 @@ const changes: Readonly<Record<string, string>> = {
   '??': '&&',
   '+': '-',
 };
-/** Some faults make a test run for ever. */
-const testMs = 180_000;
+/** Some faults cause an infinite loop. */
+const testTimeoutMs = 180_000;
 
 interface Fault {
   readonly file: string;
-  /** Where the operator begins, in characters. */
+  /** Character offset of the operator. */
   readonly at: number;
   readonly from: string;
 }
@@ -49,7 +49,7 @@ const results = join(directory, '..', 'faults.ndjson');
 const random = randomOf(Number(values.seed));
 
 function usage(): never {
-  console.error('Give a clone with node_modules: --in DIR [--seed N]');
+  console.error('Usage: --in DIR [--seed N], where DIR is a clone with its own node_modules.');
   process.exit(2);
 }
 
@@ -98,7 +98,7 @@ async function firstFailure(filter: string): Promise<string | undefined> {
     stdio: ['ignore', 'ignore', 'pipe'],
   });
   const kill = () => process.kill(-child.pid!, 'SIGKILL');
-  const timer = setTimeout(kill, testMs);
+  const timer = setTimeout(kill, testTimeoutMs);
   process.once('exit', kill);
   let output = '';
   child.stderr.on('data', (chunk) => (output += chunk));
@@ -138,4 +138,6 @@ for (const fault of Object.entries(counts).flatMap(([name, count]) => faultsOf(n
   console.log(`${file}:${line} (${from} became ${changes[from]}): ${foundBy ?? 'missed'}`);
 }
 
-console.log(`The tests of their own folders missed ${missed} faults. Run the whole suite against these.`);
+console.log(
+  `${missed} faults were missed by the tests in the same folder. Run the whole suite against them.`,
+);

@@ -1,63 +1,64 @@
 /**
- * How fast a ring heals, and what it costs: bootstrap nodes as in production and nothing else, in virtual time at
- * 50 ms round trips. Each seed is one world with one fault. Beside it memberlist on the same network, and what
- * others publish.
+ * Measures how fast a ring heals and how much traffic it sends. Real bootstrap nodes run in virtual time with
+ * 50 ms round trips, and each seed is one run with one fault. Also prints memberlist's results on the same
+ * network, and figures published for other systems.
  *
- * `node bench/healing.ts [--members N] [--seeds K] [--fault kill|silence|leader|transfer] [--no-anchors] [--json]`;
- * without: 5, 20 and 100 members, 20 seeds, all faults.
- * `node bench/healing.ts --curve [--members N] [--seeds K] [--hours H] [--json]`: what each grace costs and buys, in
- * living rings of H node-hours; without: 5 members, 3 seeds, 100 hours.
+ * `node bench/healing.ts [--members N] [--seeds K] [--fault NAME] [--no-anchors] [--json]`
+ * Defaults: 5, 20 and 100 members, 20 seeds, all faults. `--no-anchors` skips memberlist.
+ *
+ * `node bench/healing.ts --curve [--members N] [--seeds K] [--hours H] [--json]`
+ * Compares grace periods. Defaults: 5 members, 3 seeds, 100 node-hours.
  */
 import { parseArgs } from 'node:util';
-import { Memberlist } from './anchors/memberlist.ts';
-import { published } from './anchors/published.ts';
-import { type CurvePoint, curvePoint, describeCurve, graces } from './healing/curve.ts';
+import { Memberlist } from './baselines/memberlist.ts';
+import { published } from './baselines/published.ts';
+import { type CurvePoint, curvePoint, describeCurve, gracePeriodsMs } from './healing/curve.ts';
 import { percentile } from './healing/percentiles.ts';
-import { type FaultName, faultNames, playRound, type Round } from './healing/round.ts';
+import { type FaultName, faultNames, type Round, runRound } from './healing/round.ts';
 import type { TrafficFigures } from './healing/traffic.ts';
 
 const latencyMs = 25;
 
-/** Milliseconds from the fault, by what happened then; missing for what did not come about. */
+/** Time of each event in ms since the fault. Absent if the event did not happen. */
 type Times = { readonly [time in Time]?: number | undefined };
 
 interface Summary {
   readonly of: 'skep' | 'memberlist';
   readonly members: number;
   readonly fault: FaultName;
-  /** Why there are no figures. */
-  readonly impossible?: string;
+  /** The error that stopped the measurement. */
+  readonly failure?: string;
   readonly rounds: readonly (Times & Pick<Round, 'atRest' | 'whileHealing'>)[];
-  /** Nodes replaced, or with memberlist called dead, that nothing was done to. */
-  readonly falsely: number;
-  /** Processor time a virtual second. */
+  /** Number of healthy nodes that were replaced (Skep) or declared dead (memberlist). */
+  readonly falsePositives: number;
+  /** CPU time per virtual second. */
   readonly cpuMsPerSecond?: number;
 }
 
 async function measure(members: number, fault: FaultName, seeds: number): Promise<Summary> {
   const rounds: Round[] = [];
-  let impossible: string | undefined;
-  for (let seed = 1; seed <= seeds && impossible === undefined; seed++) {
+  let failure: string | undefined;
+  for (let seed = 1; seed <= seeds && failure === undefined; seed++) {
     try {
-      rounds.push(await playRound(fault, { seed, members, latencyMs }));
+      rounds.push(await runRound(fault, { seed, members, latencyMs }));
     } catch (error) {
-      impossible = error instanceof Error ? error.message : String(error);
+      failure = error instanceof Error ? error.message : String(error);
     }
   }
-  const falsely = rounds.reduce((total, round) => total + round.falseReplacements, 0);
+  const falsePositives = rounds.reduce((total, round) => total + round.falseReplacements, 0);
   const cpus = rounds.map(({ cpuMsPerSecond }) => cpuMsPerSecond);
   return {
     of: 'skep',
     members,
     fault,
-    ...(impossible === undefined ? {} : { impossible }),
+    ...(failure === undefined ? {} : { failure }),
     rounds,
-    falsely,
+    falsePositives,
     ...(cpus.length === 0 ? {} : { cpuMsPerSecond: percentile(cpus, 0.5)! }),
   };
 }
 
-/** It knows no leaders. */
+/** Skips the leader faults, because memberlist has no leader. */
 function measureMemberlist(
   memberlist: Memberlist,
   members: number,
@@ -65,9 +66,9 @@ function measureMemberlist(
   seeds: number,
 ): Summary[] {
   if (fault !== 'kill' && fault !== 'silence') return [];
-  const rounds = memberlist.die(fault, { members, rounds: seeds });
-  const falsely = rounds.reduce((total, { falseDeaths }) => total + falseDeaths, 0);
-  return [{ of: 'memberlist', members, fault, rounds, falsely }];
+  const rounds = memberlist.runWithFault(fault, { members, rounds: seeds });
+  const falsePositives = rounds.reduce((total, { falseDeaths }) => total + falseDeaths, 0);
+  return [{ of: 'memberlist', members, fault, rounds, falsePositives }];
 }
 
 type Time = 'suspectedMs' | 'agreedMs' | 'electedMs' | 'leadsMs' | 'acceptedMs' | 'replacedMs';
@@ -80,38 +81,38 @@ const times: readonly (readonly [title: string, time: Time])[] = [
   ['replaced', 'replacedMs'],
 ];
 
-function describe({ of, members, fault, impossible, rounds, falsely, cpuMsPerSecond }: Summary): string {
-  const lines = [`\n## ${of}: ${members} members, ${fault}: ${rounds.length} worlds`];
-  if (impossible !== undefined) lines.push(`  not possible: ${impossible}`);
+function describe({ of, members, fault, failure, rounds, falsePositives, cpuMsPerSecond }: Summary): string {
+  const lines = [`\n## ${of}: ${members} members, ${fault}: ${rounds.length} runs`];
+  if (failure !== undefined) lines.push(`  could not run: ${failure}`);
   if (rounds.length === 0) return lines.join('\n');
   for (const [title, time] of times) {
     const values = rounds.flatMap((round) => round[time] ?? []);
     if (values.length === 0) continue;
     const [p50, p99] = [0.5, 0.99].map((share) => `${Math.round(percentile(values, share)!)} ms`);
     const missing = rounds.length - values.length;
-    const never = missing === 0 ? '' : `, never in ${missing}`;
+    const never = missing === 0 ? '' : `, did not happen in ${missing} runs`;
     lines.push(`  ${title.padEnd(12)} p50 ${p50!.padStart(9)}   p99 ${p99!.padStart(9)}${never}`);
   }
-  if (falsely > 0) lines.push(`  dead though nothing was done to them: ${falsely}`);
+  if (falsePositives > 0) lines.push(`  healthy nodes treated as dead: ${falsePositives}`);
   lines.push(`  at rest      ${describeTraffic(rounds.map(({ atRest }) => atRest))}`);
   lines.push(`  healing      ${describeTraffic(rounds.map(({ whileHealing }) => whileHealing))}`);
   if (cpuMsPerSecond !== undefined)
-    lines.push(`  processor    ${cpuMsPerSecond.toFixed(0)} ms a virtual second`);
+    lines.push(`  CPU          ${cpuMsPerSecond.toFixed(0)} ms per virtual second`);
   return lines.join('\n');
 }
 
 function describeTraffic(figures: readonly TrafficFigures[]): string {
-  const middle = (of: (figure: TrafficFigures) => number) =>
+  const median = (of: (figure: TrafficFigures) => number) =>
     Math.round(percentile(figures.map(of), 0.5)!).toLocaleString('en-US');
   const peak = Math.max(...figures.map(({ peakBytesPerSecond }) => peakBytesPerSecond));
   return (
-    `${middle((figure) => figure.bytesPerSecond)} B/s and ${middle((figure) => figure.packetsPerSecond)} packets/s a node; ` +
-    `the busiest ${middle((figure) => figure.mostBytesPerSecond)} B/s and ${middle((figure) => figure.mostPacketsPerSecond)} packets/s, ` +
-    `${Math.round(peak).toLocaleString('en-US')} B in its worst second`
+    `${median((figure) => figure.bytesPerSecond)} B/s and ${median((figure) => figure.packetsPerSecond)} packets/s per node; ` +
+    `busiest node ${median((figure) => figure.maxBytesPerSecond)} B/s and ${median((figure) => figure.maxPacketsPerSecond)} packets/s, ` +
+    `${Math.round(peak).toLocaleString('en-US')} B in the peak second`
   );
 }
 
-async function tellRounds(
+async function reportRounds(
   sizes: readonly number[],
   faults: readonly FaultName[],
   seeds: number,
@@ -134,18 +135,18 @@ async function tellRounds(
   }
   if (typeof memberlist === 'string') console.log(`\n${memberlist}`);
   console.log('\n## published');
-  for (const { name, says, source } of published) console.log(`  ${name}: ${says}\n    ${source}`);
+  for (const { name, summary, source } of published) console.log(`  ${name}: ${summary}\n    ${source}`);
 }
 
-async function tellCurve(members: number, seeds: number, nodeHours: number): Promise<void> {
+async function reportCurve(members: number, seeds: number, nodeHours: number): Promise<void> {
   const points: CurvePoint[] = [];
-  for (const graceMs of graces) {
+  for (const graceMs of gracePeriodsMs) {
     points.push(await curvePoint(graceMs, { members, nodeHours, seeds, latencyMs }));
   }
   if (values.json) console.log(JSON.stringify({ latencyMs, points }, null, 2));
   else
     console.log(
-      `\n## grace: ${members} members; how long a silent one's replacement takes, and how many of the living the ring asks to have replaced\n\n${describeCurve(points)}`,
+      `\n## grace period, ${members} members: time to replace a silent node, and requests to replace live nodes\n\n${describeCurve(points)}`,
     );
 }
 
@@ -166,9 +167,9 @@ const seeds = Number(values.seeds ?? (values.curve ? 3 : 20));
 const hours = Number(values.hours);
 if (faults.length === 0 || !(sizes ?? [1]).every((size) => size >= 1) || !(seeds >= 1 && hours > 0)) {
   console.error(
-    `--members and --seeds take numbers from 1, --hours one above 0, --fault one of ${faultNames.join(', ')}.`,
+    `--members and --seeds must be at least 1, --hours must be positive, and --fault must be one of ${faultNames.join(', ')}.`,
   );
   process.exit(2);
 }
-if (values.curve) await tellCurve(sizes?.[0] ?? 5, seeds, hours);
-else await tellRounds(sizes ?? [5, 20, 100], faults, seeds);
+if (values.curve) await reportCurve(sizes?.[0] ?? 5, seeds, hours);
+else await reportRounds(sizes ?? [5, 20, 100], faults, seeds);

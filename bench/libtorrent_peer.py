@@ -1,7 +1,7 @@
-"""Seeds or downloads one torrent with libtorrent as it is set up by default but for discovery, without looking for peers.
+"""Seeds or downloads one torrent with libtorrent, over TCP and with peer discovery disabled.
 
-Arguments: .torrent, directory, port to listen on, port of the peer to connect to (0: none). Prints `complete`
-when all is there and verified; ends then if it was given a peer.
+Arguments: .torrent file, directory, listen port, peer port (0 to seed).
+Prints `complete` when all pieces are verified. A leech then exits; a seed keeps running.
 """
 import sys
 import time
@@ -16,10 +16,10 @@ session = lt.session(
         "enable_lsd": False,
         "enable_upnp": False,
         "enable_natpmp": False,
-        # TCP, as the others: uTP gives way to any other load of the machine.
+        # Use TCP like the other clients. uTP backs off whenever the machine is busy.
         "enable_outgoing_utp": False,
         "enable_incoming_utp": False,
-        # A connection that came too early is tried again at once, not after the default minute.
+        # Retry a failed connection after 1 s instead of the default 60 s.
         "min_reconnect_time": 1,
         "allow_multiple_connections_per_ip": True,
     }

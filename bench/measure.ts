@@ -1,10 +1,10 @@
-/** What the benchmarks share: content to move, proof that it arrived, and the middle of several rounds. */
+/** Helpers shared by the benchmarks. */
 import { createHash, randomFillSync } from 'node:crypto';
 import { closeSync, openSync, readSync, writeSync } from 'node:fs';
 
 const CHUNK_BYTES = 2 ** 20;
 
-/** Writes a file of random bytes, chunk by chunk, each of which `onChunk` is shown. Gives its SHA-256 in hex. */
+/** Writes a file of random bytes and calls `onChunk` for each chunk. Returns the file's SHA-256 in hex. */
 export function writeRandomFile(
   path: string,
   lengthBytes: number,

@@ -1,11 +1,11 @@
 /**
- * How much of a world fits into one process on one core: the scale that the simulator is held to. Figures are
- * by processor time, which hardly depends on what else the machine does; caches that others use do cost.
+ * Measures the simulator's speed and memory use on one core. Speeds are based on CPU time, so background load
+ * affects them only through shared CPU caches.
  *
- * A block lives for seconds of virtual time in queues: with a young generation of V8's usual size most of a swarm's
- * objects are moved to the old one and become garbage there, which costs a third more.
+ * main.ts enlarges V8's young generation for this benchmark. With the default size, queued blocks live long
+ * enough to reach the old generation, and a swarm needs a third more CPU time.
  *
- * `node --single-threaded-gc bench/sim.ts [dht|swarm|all] [--nodes N] [--peers N] [--mib N] [--piece-mib N] [--neighbours N]`
+ * `npm run bench -- sim [dht|swarm|all] [--nodes N] [--peers N] [--mib N] [--piece-mib N] [--neighbours N]`
  */
 import { parseArgs } from 'node:util';
 import { benchmarkDht } from './sim/dht.ts';
@@ -23,7 +23,7 @@ const { values, positionals } = parseArgs({
 });
 const [part = 'all'] = positionals;
 if (!['dht', 'swarm', 'all'].includes(part)) {
-  console.error(`There is no part ${part}. Choose dht, swarm or all.`);
+  console.error(`Unknown part: ${part}. Choose dht, swarm or all.`);
   process.exit(2);
 }
 if (part !== 'swarm') {

@@ -1,6 +1,6 @@
 /**
- * How long a start takes, beside that of a bare Node in the same round. `skep get` and an agent are measured by their
- * processor time until they connect and listen. Linux only, because the figures come from /proc.
+ * Compares startup times with plain Node. Measures the CPU time until `skep get` connects and until an agent
+ * listens. Linux only, because it reads /proc.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -19,19 +19,19 @@ const skep = join(root, 'cli/bin/skep.js');
 const infoHash = 'a'.repeat(40);
 const scratch = mkdtempSync(join(tmpdir(), 'skep-bench-start-'));
 const env = { ...process.env, SKEP_OFFLINE: '1', SKEP_STATE: join(scratch, 'state') };
-/** As the control API starts it. */
+/** The control API also starts agents from this bundle. */
 const agentProgram = await bundleAgent(scratch);
 
 /** Wall time of a whole process, in milliseconds. */
 function wallMs(args: readonly string[]): number {
   const startedMs = performance.now();
   const { status } = spawnSync(process.execPath, args, { env, stdio: 'ignore' });
-  if (status !== 0) throw new Error(`${args.join(' ')} ended with ${status}`);
+  if (status !== 0) throw new Error(`${args.join(' ')} exited with ${status}`);
   return performance.now() - startedMs;
 }
 
-/** Processor time of all threads of a process so far, in milliseconds. */
-function processorMs({ pid }: ChildProcess): number {
+/** CPU time that all threads of a process have used so far, in milliseconds. */
+function cpuMs({ pid }: ChildProcess): number {
   const threads = readdirSync(`/proc/${pid}/task`);
   const nanoseconds = threads.map((thread) =>
     Number(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8').split(' ')[0]),
@@ -50,8 +50,8 @@ async function getUntilConnected(): Promise<number> {
     stdio: 'ignore',
   });
   const socket = await new Promise<{ destroy(): void }>((resolve) => server.once('connection', resolve));
-  const spentMs = processorMs(child);
-  // A process that is killed would leave no compiled code for the next.
+  const spentMs = cpuMs(child);
+  // SIGKILL would keep Node from writing its compile cache.
   child.kill('SIGINT');
   await new Promise((resolve) => child.once('exit', resolve));
   socket.destroy();
@@ -87,10 +87,10 @@ async function agentUntilListening(round: number): Promise<number> {
     stdio: 'ignore',
   });
   while (!(await accepts(port))) {
-    if (child.exitCode !== null) throw new Error(`the agent ended with ${child.exitCode}`);
+    if (child.exitCode !== null) throw new Error(`the agent exited with ${child.exitCode}`);
   }
-  const spentMs = processorMs(child);
-  // The first agent of a machine leaves compiled code for the others.
+  const spentMs = cpuMs(child);
+  // Let the first agent write the compile cache for later rounds.
   if (round === 0) await sleep(3_000);
   child.kill('SIGKILL');
   return spentMs;
@@ -110,8 +110,8 @@ const subjects: Readonly<Record<string, (round: number) => number | Promise<numb
   'bare Node, wall time': () => wallMs(['-e', '0']),
   'skep --version, wall time': () => wallMs([skep, '--version']),
   'skep torrent show, wall time': () => wallMs([skep, 'torrent', 'show', infoHash]),
-  'skep get until it connects, processor time': getUntilConnected,
-  'agent until it listens, processor time': agentUntilListening,
+  'skep get until it connects, CPU time': getUntilConnected,
+  'agent until it listens, CPU time': agentUntilListening,
 };
 
 try {
@@ -124,7 +124,7 @@ try {
     }
   for (const [name, times] of results)
     console.log(
-      `${name.padEnd(44)} median ${median(times).toFixed(0).padStart(4)} ms, least ${Math.min(...times)
+      `${name.padEnd(44)} median ${median(times).toFixed(0).padStart(4)} ms, min ${Math.min(...times)
         .toFixed(0)
         .padStart(4)} ms`,
     );

@@ -1,17 +1,17 @@
-/** The least tracker that serves one torrent on loopback: tells each peer of the others (BEP 3, 23). */
+/** A minimal HTTP tracker for one torrent (BEP 3, 23). */
 import { createServer } from 'node:http';
 
 export interface BenchTracker {
   readonly url: string;
-  /** Resolves once a peer that has everything has announced itself. */
-  readonly seedIsThere: Promise<void>;
+  /** Resolves when a seed has announced itself. */
+  readonly seedAnnounced: Promise<void>;
   stop(): Promise<void>;
 }
 
 export async function startTracker(host: string): Promise<BenchTracker> {
   const peers = new Map<string, Buffer>();
   let onSeed = () => {};
-  const seedIsThere = new Promise<void>((resolve) => {
+  const seedAnnounced = new Promise<void>((resolve) => {
     onSeed = resolve;
   });
   const server = createServer((request, response) => {
@@ -32,5 +32,5 @@ export async function startTracker(host: string): Promise<BenchTracker> {
       server.close(() => resolve());
       server.closeAllConnections();
     });
-  return { url: `http://${host}:${port}/announce`, seedIsThere, stop };
+  return { url: `http://${host}:${port}/announce`, seedAnnounced, stop };
 }

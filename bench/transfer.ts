@@ -1,9 +1,7 @@
 /**
- * How long a file takes from one process to another over loopback, by `skep seed` and `skep get`, by aria2 and
- * by libtorrent, each as it is set up by default. All read and write the same disk and check every piece.
- * skep and libtorrent are told where the peer is, aria2, which cannot be, has a tracker. The three take turns, so
- * that what else the machine does hits all; the time is from the start of the downloading process until it has
- * verified all, its own start included, and the copy is then compared with its source.
+ * Compares how fast Skep, aria2 and libtorrent transfer a file between two processes over loopback. All use
+ * the same disk and verify every piece. They take turns, so that background load affects them equally. The
+ * time covers the leech process from start to exit. The copy is then compared with the source.
  *
  * `npm run bench -- transfer [--mib 1024] [--rounds 3] [--dir DIR] [--json]`
  */
@@ -27,26 +25,25 @@ const skepProgram = fileURLToPath(new URL('../cli/bin/skep.js', import.meta.url)
 
 interface Job {
   readonly torrent: string;
-  /** Where the content is or goes. */
+  /** Directory to seed from or download to. */
   readonly directory: string;
-  /** Scratch space of its own. */
   readonly stateDirectory: string;
   readonly port: number;
 }
 
-interface Side {
+interface Variant {
   readonly name: string;
-  /** It cannot be told where a peer is. */
+  /** True if the client has no option for a peer address. */
   readonly needsTracker: boolean;
   version(): string;
   isInstalled(): boolean;
-  /** Serves what is in `job.directory`; resolves once it is verified and served. */
+  /** Seeds `job.directory`. Resolves when the content is verified and available. */
   seed(job: Job, tracker: BenchTracker): Promise<ChildProcess>;
-  /** Starts a download into `job.directory`, which ends with the process. */
+  /** Starts a download into `job.directory`. The process exits when it is complete. */
   get(job: Job, seedPort: number): ChildProcess;
 }
 
-const skep: Side = {
+const skep: Variant = {
   name: 'skep',
   needsTracker: false,
   version: () => outputOf(process.execPath, skepProgram, '--version'),
@@ -60,22 +57,22 @@ const skep: Side = {
     startSkep(job, ['get', job.torrent, '-o', job.directory, '--peer', `${HOST}:${seedPort}`]),
 };
 
-const aria2: Side = {
+const aria2: Variant = {
   name: 'aria2',
   needsTracker: true,
   version: () => outputOf('aria2c', '--version').split('\n')[0]!.replace('aria2 version ', ''),
   isInstalled: () => isRunnable('aria2c', '--version'),
   async seed(job, tracker) {
     const child = startAria2(job, ['--check-integrity=true', '--seed-ratio=0.0']);
-    await tracker.seedIsThere;
+    await tracker.seedAnnounced;
     await waitForPort(HOST, job.port);
     return child;
   },
-  // Files grow as they are written, as they do with the others.
+  // The other clients do not preallocate files either.
   get: (job) => startAria2(job, ['--file-allocation=none', '--seed-time=0']),
 };
 
-const libtorrent: Side = {
+const libtorrent: Variant = {
   name: 'libtorrent',
   needsTracker: false,
   version: () => outputOf(python, '-c', 'import libtorrent; print(libtorrent.__version__)'),
@@ -100,12 +97,12 @@ async function run(args: readonly string[]): Promise<number> {
     },
   });
   const [mib, rounds] = [Number(values.mib), Number(values.rounds)];
-  if (!(mib >= 1) || !(rounds >= 1)) throw new Error('--mib and --rounds take a number from 1');
-  const say = (line: string) => (values.json ? console.error(line) : console.log(line));
+  if (!(mib >= 1) || !(rounds >= 1)) throw new Error('--mib and --rounds must be at least 1');
+  const log = (line: string) => (values.json ? console.error(line) : console.log(line));
 
-  const sides = [skep, aria2, libtorrent].filter((side) => {
-    if (side.isInstalled()) return true;
-    say(`${side.name} is not installed: left out`);
+  const sides = [skep, aria2, libtorrent].filter((variant) => {
+    if (variant.isInstalled()) return true;
+    log(`Skipping ${variant.name}: it is not installed`);
     return false;
   });
   const lengthBytes = mib * 2 ** 20;
@@ -117,28 +114,34 @@ async function run(args: readonly string[]): Promise<number> {
     const host = createNodeHost();
     const metainfo = await createMetainfo(host, join(original, NAME), {});
     await host.close();
-    say(`${mib} MiB in ${metainfo.info.pieceCount} pieces of ${metainfo.info.pieceLength / 1024} KiB`);
+    log(`${mib} MiB in ${metainfo.info.pieceCount} pieces of ${metainfo.info.pieceLength / 1024} KiB`);
 
     const seconds = new Map<string, number[]>(sides.map(({ name }) => [name, []]));
     for (let round = 0; round < rounds; round++) {
-      // Who goes first alternates too.
+      // Rotate which client goes first.
       for (let turn = 0; turn < sides.length; turn++) {
-        const side = sides[(round + turn) % sides.length]!;
-        const took = await transfer(side, directory, metainfo, sha256);
-        seconds.get(side.name)!.push(took);
-        say(`round ${round + 1}  ${row(side.name, took, lengthBytes)}`);
+        const variant = sides[(round + turn) % sides.length]!;
+        const took = await transfer(variant, directory, metainfo, sha256);
+        seconds.get(variant.name)!.push(took);
+        log(`round ${round + 1}  ${row(variant.name, took, lengthBytes)}`);
       }
     }
     const ours = median(seconds.get(skep.name)!);
     const result = sides.map(({ name, version }) => {
-      const middle = median(seconds.get(name)!);
-      const rateMegabytes = lengthBytes / middle / 1e6;
-      return { name, version: version(), seconds: middle, rateMegabytes, skepToIt: middle / ours };
+      const medianSeconds = median(seconds.get(name)!);
+      const rateMegabytes = lengthBytes / medianSeconds / 1e6;
+      return {
+        name,
+        version: version(),
+        seconds: medianSeconds,
+        rateMegabytes,
+        skepSpeedup: medianSeconds / ours,
+      };
     });
     if (values.json) console.log(JSON.stringify({ lengthBytes, rounds, sides: result }));
-    for (const { name, version, seconds: middle, skepToIt } of result)
-      say(
-        `median   ${row(name, middle, lengthBytes)}  ${name === skep.name ? '' : `skep's rate is ${skepToIt.toFixed(2)} of it`}  (${version})`,
+    for (const { name, version, seconds: medianSeconds, skepSpeedup } of result)
+      log(
+        `median   ${row(name, medianSeconds, lengthBytes)}  ${name === skep.name ? '' : `skep is ${skepSpeedup.toFixed(2)} times as fast`}  (${version})`,
       );
     return 0;
   } finally {
@@ -146,12 +149,20 @@ async function run(args: readonly string[]): Promise<number> {
   }
 }
 
-/** One transfer by two processes; its seconds. Throws if the copy differs. */
-async function transfer(side: Side, directory: string, metainfo: Metainfo, sha256: string): Promise<number> {
-  // A tracker of its own: it knows nobody from an earlier round.
+/** Runs one transfer and returns its duration in seconds. Throws if the copy differs from the source. */
+async function transfer(
+  variant: Variant,
+  directory: string,
+  metainfo: Metainfo,
+  sha256: string,
+): Promise<number> {
+  // A new tracker has no stale peers from earlier rounds.
   const tracker = await startTracker(HOST);
   const torrent = join(directory, 'content.torrent');
-  writeFileSync(torrent, encodeMetainfo({ ...metainfo, trackers: side.needsTracker ? [[tracker.url]] : [] }));
+  writeFileSync(
+    torrent,
+    encodeMetainfo({ ...metainfo, trackers: variant.needsTracker ? [[tracker.url]] : [] }),
+  );
   const target = join(directory, 'target');
   const states = ['seed', 'get'].map((role) => join(directory, `state-${role}`));
   for (const each of [target, ...states]) mkdirSync(each);
@@ -159,21 +170,21 @@ async function transfer(side: Side, directory: string, metainfo: Metainfo, sha25
   try {
     const [seedPort, getPort] = [await freePort(HOST), await freePort(HOST)];
     running.push(
-      await side.seed(
+      await variant.seed(
         { torrent, directory: join(directory, 'original'), stateDirectory: states[0]!, port: seedPort },
         tracker,
       ),
     );
     const started = performance.now();
-    const leech = side.get(
+    const leech = variant.get(
       { torrent, directory: target, stateDirectory: states[1]!, port: getPort },
       seedPort,
     );
     running.push(leech);
     const code = await new Promise((resolve) => leech.once('exit', resolve));
     const took = (performance.now() - started) / 1000;
-    if (code !== 0) throw new Error(`${side.name}: the download ended with ${code}`);
-    if (sha256Of(join(target, NAME)) !== sha256) throw new Error(`${side.name}: the copy differs`);
+    if (code !== 0) throw new Error(`${variant.name}: the download exited with ${code}`);
+    if (sha256Of(join(target, NAME)) !== sha256) throw new Error(`${variant.name}: the copy differs`);
     return took;
   } finally {
     for (const child of running) await killAndWait(child);
@@ -191,7 +202,7 @@ function startSkep({ stateDirectory, port }: Job, args: readonly string[]): Chil
 }
 
 function startAria2({ torrent, directory, port }: Job, options: readonly string[]): ChildProcess {
-  const alone = [
+  const isolated = [
     '--no-conf',
     '--quiet',
     '--enable-dht=false',
@@ -199,7 +210,7 @@ function startAria2({ torrent, directory, port }: Job, options: readonly string[
     '--bt-enable-lpd=false',
   ];
   const place = [`--interface=${HOST}`, `--listen-port=${port}`, `--dir=${directory}`];
-  return spawn('aria2c', [...alone, ...place, ...options, torrent], {
+  return spawn('aria2c', [...isolated, ...place, ...options, torrent], {
     stdio: ['ignore', 'ignore', 'inherit'],
   });
 }
@@ -211,11 +222,11 @@ function startLibtorrent({ torrent, directory, port }: Job, peerPort: number): C
   });
 }
 
-/** Resolves with a process's first line; rejects if it ends without. */
+/** Resolves with the first line of output. Rejects if the process exits before that. */
 function firstLine(child: ChildProcess): Promise<string> {
   return new Promise((resolve, reject) => {
     createInterface({ input: child.stdout! }).once('line', resolve);
-    child.once('exit', (code) => reject(new Error(`a seed ended too early, with ${code}`)));
+    child.once('exit', (code) => reject(new Error(`the seed exited early with ${code}`)));
   });
 }
 

@@ -1,6 +1,6 @@
 /**
- * Does the simulator tell the truth? The same swarms by real processes and in the simulator, median and last
- * completion beside each other: on links that the kernel shapes, and under ShapedHost.
+ * Measures the simulator's accuracy by comparing download times in real and simulated swarms. The real
+ * swarms' traffic is shaped by the kernel (`--part kernel`) or by ShapedHost (`--part shaped`).
  */
 import { parseArgs } from 'node:util';
 import { compareWithKernel } from './truth/kernel.ts';

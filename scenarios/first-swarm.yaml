@@ -1,7 +1,7 @@
 name: first-swarm
 description: >
-  One seed, twenty leeches, a file of 64 MiB, and links as people have them at home. The seed sends each piece
-  once or twice; the leeches do the rest.
+  One seed shares a 64 MiB file with twenty leeches over typical home connections. The seed sends each piece
+  once or twice, and the leeches get the remaining copies from each other.
 
 cluster:
   bootstrap: 3

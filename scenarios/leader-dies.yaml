@@ -1,7 +1,7 @@
 name: leader-dies
 description: >
-  The leader of the ring is killed while a file spreads. The others notice, elect, and have it redeployed; the
-  downloads go on meanwhile. Then a peer is killed in the middle of its download, and its successor finishes it.
+  The ring's leader is killed during a download. The other bootstrap nodes elect a new leader, which redeploys
+  the dead node. Then a peer is killed, and its replacement finishes its download.
 
 cluster:
   bootstrap: 3

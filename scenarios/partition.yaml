@@ -1,8 +1,8 @@
 name: partition
 description: >
-  One bootstrap node is cut off from everybody for longer than the grace: it is replaced, and when the cut heals
-  it learns that its generation is over. Three peers drawn by the seed have a bad line at the same time. Peers
-  that come later find the swarm through the replaced node as through any other.
+  A bootstrap node is cut off from the network for longer than the grace period, so it is replaced.
+  At the same time, three random peers have extra latency and packet loss. Two more peers join later
+  and find the swarm through the healed ring.
 
 cluster:
   bootstrap: 3

@@ -1,7 +1,7 @@
 name: two-hundred-peers
 description: >
-  Two hundred peers in five regions of AWS fetch an image from one seed. Too many for the processes of one machine, so
-  it runs in the simulator alone.
+  Two hundred peers in five AWS regions download an image from one seed. That would be too many processes
+  for one computer, so this scenario runs only in the simulator.
 
 runners: [sim]
 

@@ -1,6 +1,6 @@
 /**
- * What users and the world do wrong, at the real command and the real control API: each is answered with one
- * clear sentence and the right status, and nothing is lost by it.
+ * Tests the real CLI and control API with invalid input and system failures. Each case must produce a clear
+ * message and the right status, and must not lose data.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
@@ -26,7 +26,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 
 const isRequired = process.env.SKEP_TEST_ALL === '1';
 const local = ['--host', '127.0.0.1', '--no-dht', '--no-lsd'];
-const nobodyHas = `magnet:?xt=urn:btih:${'c'.repeat(40)}`;
+const unseededMagnet = `magnet:?xt=urn:btih:${'c'.repeat(40)}`;
 
 let directory = '';
 const cleanups: (() => unknown)[] = [];
@@ -49,11 +49,11 @@ function skep(...args: string[]): Running {
   return running;
 }
 
-/** The command ends with that status, and says one sentence that fits; with --json, also the code to programs. */
-async function refuses(args: readonly string[], status: number, sentence: RegExp) {
+/** Expects the command to exit with `status` and print one matching error. Returns the JSON error code. */
+async function expectFailure(args: readonly string[], status: number, pattern: RegExp) {
   const { code, stdout, stderr } = await skep(...args, '--json').finished;
-  const said = stderr.split('\n').filter((line) => line.startsWith('skep: '));
-  expect({ code, said, stderr }).toMatchObject({ code: status, said: [expect.stringMatching(sentence)] });
+  const output = stderr.split('\n').filter((line) => line.startsWith('skep: '));
+  expect({ code, output, stderr }).toMatchObject({ code: status, output: [expect.stringMatching(pattern)] });
   expect(stderr).not.toMatch(/\n\s+at |node:internal|internal error|of skep's own/);
   const answer = JSON.parse(stdout) as { ok: boolean; error: { code: string } };
   expect(answer).toMatchObject({ ok: false, error: { code: expect.stringMatching(/^[a-z-]+$/) } });
@@ -67,7 +67,7 @@ function write(name: string, bytes: Uint8Array | string): string {
   return path;
 }
 
-/** A folder of files of random bytes, and a seed that serves it. */
+/** Creates a folder of random files and seeds it. */
 async function seedFolder(files: Record<string, number>, ...more: string[]) {
   for (const [path, length] of Object.entries(files)) write(`original/content/${path}`, randomBytes(length));
   const seed = skep('seed', join(directory, 'original/content'), ...local, '--json', ...more);
@@ -77,37 +77,37 @@ async function seedFolder(files: Record<string, number>, ...more: string[]) {
 const original = (path: string) => readFileSync(join(directory, 'original/content', path));
 const pieces = new Uint8Array(20);
 
-describe('a .torrent that is', () => {
+describe('a malicious .torrent file', () => {
   const torrent = (info: EncodableValue) => encodeBencode({ info });
   const info = { name: 'x', 'piece length': 16_384, length: 5, pieces };
   const hostile: Record<string, Uint8Array | string> = {
-    'cut off': torrent(info).subarray(0, 60),
-    empty: '',
-    'not bencode': '<html>no torrent here</html>',
-    'deeply nested': `d4:info${'l'.repeat(5_000_000)}`,
-    'of a string longer than the file': 'd4:info999999999999:',
-    'of an integer beyond all bounds': `d4:infod6:lengthi${'9'.repeat(400)}e4:name1:x12:piece lengthi16384e6:pieces20:${'p'.repeat(20)}ee`,
-    'of exabytes': torrent({ ...info, length: 2 ** 53 - 1 }),
-    'of a huge piece length': torrent({ ...info, 'piece length': 2 ** 45 }),
-    'of negative length': torrent({ ...info, length: -5 }),
-    'of more pieces than its length': torrent({ ...info, pieces: new Uint8Array(40) }),
-    'of the wrong types': torrent({ name: ['x'], 'piece length': 'y', length: {}, pieces: 7 }),
+    'truncated data': torrent(info).subarray(0, 60),
+    'no data': '',
+    'HTML instead of bencode': '<html>no torrent here</html>',
+    'deep nesting': `d4:info${'l'.repeat(5_000_000)}`,
+    'a string longer than the file': 'd4:info999999999999:',
+    'a 400-digit integer': `d4:infod6:lengthi${'9'.repeat(400)}e4:name1:x12:piece lengthi16384e6:pieces20:${'p'.repeat(20)}ee`,
+    'a huge content length': torrent({ ...info, length: 2 ** 53 - 1 }),
+    'a huge piece length': torrent({ ...info, 'piece length': 2 ** 45 }),
+    'a negative length': torrent({ ...info, length: -5 }),
+    'too many pieces': torrent({ ...info, pieces: new Uint8Array(40) }),
+    'wrong field types': torrent({ name: ['x'], 'piece length': 'y', length: {}, pieces: 7 }),
   };
 
-  it.each(Object.entries(hostile))('%s is refused by show, get and seed', async (_what, bytes) => {
+  it.each(Object.entries(hostile))('with %s is rejected by show, get and seed', async (_what, bytes) => {
     const file = write('hostile.torrent', bytes);
     const content = write('x', 'hello');
-    const sentence = /^skep: .{10,300}[.:\w)]$/;
+    const pattern = /^skep: .{10,300}[.:\w)]$/;
     await Promise.all([
-      refuses(['torrent', 'show', file], 6, sentence),
-      refuses(['get', file, '-o', join(directory, 'target'), ...local], 6, sentence),
-      refuses(['seed', content, '--torrent', file, ...local], 6, sentence),
+      expectFailure(['torrent', 'show', file], 6, pattern),
+      expectFailure(['get', file, '-o', join(directory, 'target'), ...local], 6, pattern),
+      expectFailure(['seed', content, '--torrent', file, ...local], 6, pattern),
     ]);
     expect(existsSync(join(directory, 'target'))).toBe(false);
     expect(readFileSync(content, 'utf8')).toBe('hello');
   });
 
-  it('full of paths that lead out stays within the target', async () => {
+  it('cannot write outside the target through path traversal', async () => {
     const files = [
       { length: 3, path: ['..', '..', 'outside'] },
       { length: 3, path: ['/etc', 'passwd'] },
@@ -140,14 +140,14 @@ describe('a .torrent that is', () => {
     expect(made.sort()).toEqual([...paths].sort());
   });
 
-  it('met by a symbolic link in the target writes nothing behind it', async () => {
+  it('cannot write through a symbolic link in the target', async () => {
     const { seed, magnet } = await seedFolder({ 'sub/a.bin': 50_000 });
     const outside = join(directory, 'outside');
     const target = join(directory, 'target');
     mkdirSync(outside);
     mkdirSync(join(target, 'content'), { recursive: true });
     symlinkSync(outside, join(target, 'content', 'sub'));
-    await refuses(['get', magnet, '-o', target, ...local, '--timeout', '20'], 1, /link/);
+    await expectFailure(['get', magnet, '-o', target, ...local, '--timeout', '20'], 1, /link/);
     expect(readdirSync(outside)).toEqual([]);
     expect(seed.child.exitCode).toBe(null);
   });
@@ -160,14 +160,14 @@ describe('a magnet link', () => {
     'magnet:',
     `magnet:?xt=urn:btih:${'a'.repeat(39)}`,
     `magnet:?xt=urn:sha1:${'a'.repeat(40)}`,
-  ])('%s is refused', async (magnet) => {
-    await refuses(['get', magnet, '-o', join(directory, 'target'), ...local], 6, /magnet/);
+  ])('%s is rejected', async (magnet) => {
+    await expectFailure(['get', magnet, '-o', join(directory, 'target'), ...local], 6, /magnet/);
     expect(existsSync(join(directory, 'target'))).toBe(false);
   });
 });
 
-describe('content', () => {
-  it('that vanishes in part: the seed says so, serves the rest, and ends with 1', async () => {
+describe('skep seed', () => {
+  it('reports partly missing content, serves the rest, and exits with 1', async () => {
     const { seed, magnet } = await seedFolder({ 'a.bin': 100_000, 'b.bin': 100_000, 'c.bin': 100_000 });
     truncateSync(join(directory, 'original/content/b.bin'), 0);
     const target = join(directory, 'target');
@@ -183,24 +183,24 @@ describe('content', () => {
     ).toHaveLength(1);
   });
 
-  it('that vanishes whole: the seed says so, and waits for its return', async () => {
+  it('reports that all content is missing, and resumes when it is restored', async () => {
     const { seed } = await seedFolder({ 'a.bin': 100_000 });
-    let said = '';
+    let output = '';
     seed.child.stderr!.on('data', (text) => {
-      said += text;
+      output += text;
     });
-    const says = (sentence: RegExp) => expect.poll(() => said, { timeout: 15_000 }).toMatch(sentence);
+    const expectOutput = (pattern: RegExp) => expect.poll(() => output, { timeout: 15_000 }).toMatch(pattern);
     const path = join(directory, 'original/content/a.bin');
     const before = readFileSync(path);
     truncateSync(path, 0);
-    await says(/Nothing is offered until the original is restored/);
+    await expectOutput(/Nothing is offered until the original is restored/);
     writeFileSync(path, before);
-    await says(/All of the content is there again/);
+    await expectOutput(/All of the content is there again/);
     seed.child.kill('SIGINT');
     expect((await seed.finished).code).toBe(0);
   });
 
-  it('that vanishes just before the end is told as well', async () => {
+  it('reports content that was removed just before shutdown', async () => {
     const { seed } = await seedFolder({ 'a.bin': 100_000, 'b.bin': 100_000 });
     rmSync(join(directory, 'original/content/b.bin'));
     seed.child.kill('SIGINT');
@@ -208,7 +208,7 @@ describe('content', () => {
     expect({ code, stderr }).toMatchObject({ code: 1, stderr: expect.stringContaining('content/b.bin') });
   });
 
-  it('that differs from its torrent is not seeded, nor touched', async () => {
+  it('rejects content that differs from the torrent, and leaves it unchanged', async () => {
     const { seed } = await seedFolder({ 'a.bin': 100_000 });
     seed.child.kill('SIGINT');
     await seed.finished;
@@ -217,12 +217,12 @@ describe('content', () => {
     await skep('torrent', 'create', path, '-o', file).finished;
     const changed = randomBytes(100_000);
     writeFileSync(join(path, 'a.bin'), changed);
-    await refuses(['seed', path, '--torrent', file, ...local], 1, /missing or differ/);
+    await expectFailure(['seed', path, '--torrent', file, ...local], 1, /missing or differ/);
     expect(readFileSync(join(path, 'a.bin')).equals(changed)).toBe(true);
   });
 });
 
-describe('the machine', () => {
+describe('system failures', () => {
   const canMount = process.getuid?.() === 0 && process.platform === 'linux' && tryMount();
 
   function tryMount(): boolean {
@@ -234,7 +234,7 @@ describe('the machine', () => {
   }
 
   it.skipIf(!canMount && !isRequired)(
-    'whose disk is full (needs root, to mount one): get says so, and goes on once there is room',
+    'get reports a full disk, and resumes when there is space (needs root)',
     async () => {
       const length = 12_000_000;
       const { magnet } = await seedFolder({ 'a.bin': length });
@@ -244,39 +244,48 @@ describe('the machine', () => {
       expect(mounted.status).toBe(0);
       cleanups.push(() => spawnSync('umount', ['-l', target]));
       const args = ['get', magnet, '-o', target, ...local, '--timeout', '15'];
-      expect(await refuses(args, 7, /^skep: The disk is full\. Free some space/)).toBe('disk-full');
+      expect(await expectFailure(args, 7, /^skep: The disk is full\. Free some space/)).toBe('disk-full');
       expect(spawnSync('mount', ['-o', 'remount,size=64m', target]).status).toBe(0);
       const { code, stdout, stderr } = await skep(...args, '--json').finished;
       expect({ code, stderr }).toMatchObject({ code: 0 });
       expect(readFileSync(join(target, 'content/a.bin')).equals(original('a.bin'))).toBe(true);
-      // Both runs together: what was verified before the disk was full did not come again.
+      // The count covers both runs. Pieces verified in the first run must not be downloaded again.
       expect(JSON.parse(stdout).downloadedBytes).toBeLessThan(length + 7_000_000);
     },
   );
 
-  /** A network where every packet is lost, the questions to name servers too. */
-  const silence = 'ip link set lo up && ip route add default dev lo && exec "$0" "$@"';
-  const canIsolate = spawnSync('unshare', ['-n', 'sh', '-c', silence, 'true']).status === 0;
+  /** Sets up a network that drops every packet, including DNS queries. */
+  const dropAllPackets = 'ip link set lo up && ip route add default dev lo && exec "$0" "$@"';
+  const canIsolate = spawnSync('unshare', ['-n', 'sh', '-c', dropAllPackets, 'true']).status === 0;
 
   it.skipIf(!canIsolate && !isRequired)(
-    'whose name server is silent does not keep a command from ending',
+    'an unresponsive DNS server does not delay the exit',
     async () => {
       const shim = fileURLToPath(new URL('../cli/bin/skep.js', import.meta.url));
       const tracker = ['--tracker', 'http://tracker.example.com/announce'];
-      const args = ['get', nobodyHas, '-o', join(directory, 'x'), ...local, ...tracker, '--timeout', '1'];
-      const child = spawn('unshare', ['-n', 'sh', '-c', silence, process.execPath, shim, ...args], {
+      const args = [
+        'get',
+        unseededMagnet,
+        '-o',
+        join(directory, 'x'),
+        ...local,
+        ...tracker,
+        '--timeout',
+        '1',
+      ];
+      const child = spawn('unshare', ['-n', 'sh', '-c', dropAllPackets, process.execPath, shim, ...args], {
         stdio: 'ignore',
         env: { ...process.env, SKEP_STATE: join(directory, 'state') },
       });
       cleanups.push(() => child.kill('SIGKILL'));
-      // Each look-up takes the resolver ten seconds.
+      // A DNS lookup takes 10 s to fail, which is longer than this test's timeout.
       const code = await new Promise((resolve) => child.once('exit', resolve));
       expect(code).toBe(8);
     },
     9_000,
   );
 
-  it('whose port is in use is told so', async () => {
+  it('seed, get and the control API report a port that is in use', async () => {
     const taken = createServer().listen(0, '127.0.0.1');
     await new Promise((resolve) => taken.once('listening', resolve));
     cleanups.push(() => new Promise((resolve) => taken.close(resolve)));
@@ -285,8 +294,8 @@ describe('the machine', () => {
     const args = [...local, '--port', String(port)];
     const target = join(directory, 'target');
     await Promise.all([
-      refuses(['seed', path, ...args], 7, /the port is in use/),
-      refuses(['get', nobodyHas, '-o', target, ...args], 7, /the port is in use/),
+      expectFailure(['seed', path, ...args], 7, /the port is in use/),
+      expectFailure(['get', unseededMagnet, '-o', target, ...args], 7, /the port is in use/),
     ]);
     const api = startControlApi(join(directory, 'api'), `127.0.0.1:${port}`);
     expect(await api.ended).toEqual({
@@ -295,14 +304,14 @@ describe('the machine', () => {
     });
   });
 
-  it('where no control API answers is told so by every command of clusters', async () => {
+  it('cluster commands report an unreachable control API', async () => {
     const closed = createServer().listen(0, '127.0.0.1');
     await new Promise((resolve) => closed.once('listening', resolve));
     const { port } = closed.address() as { port: number };
     await new Promise((resolve) => closed.close(resolve));
     const api = ['--api', `http://127.0.0.1:${port}`];
     for (const command of [['status'], ['nodes'], ['up'], ['down'], ['kill', 'peer-1'], ['logs', 'peer-1']]) {
-      await refuses(
+      await expectFailure(
         [...command, ...api],
         4,
         /^skep: The control API at .+ cannot be reached \(refused\): see/,
@@ -336,7 +345,7 @@ function startControlApi(state: string, listen: string): ControlApi {
   return { child, ready, ended };
 }
 
-describe('a request to the control API that is', () => {
+describe('a request to the control API', () => {
   let state = '';
   let api: ControlApi;
   let url = '';
@@ -365,20 +374,20 @@ describe('a request to the control API that is', () => {
     body,
   });
   const requests: [string, number, string, string, RequestInit?][] = [
-    ['no JSON', 400, 'bad-request', '/v1/clusters', post('{"name":')],
-    ['no UTF-8', 400, 'bad-request', '/v1/clusters', post(Uint8Array.of(0x22, 0xff, 0xfe, 0x22))],
-    ['of the wrong shape', 400, 'bad-request', '/v1/clusters', post('{"name":7,"bootstrap":-1}')],
-    ['JSON nested without end', 400, 'bad-request', '/v1/clusters', post('['.repeat(500_000))],
-    ['of a path that climbs', 400, 'bad-request', '/v1/clusters/..%2f..%2fetc'],
-    ['of a broken escape', 400, 'bad-request', '/v1/clusters/%zz'],
-    ['for nothing that is there', 404, 'not-found', '/v1/nowhere'],
-    ['for a cluster that is not there', 404, 'not-found', '/v1/clusters/none'],
-    ['of the wrong method', 405, 'method-not-allowed', '/v1/clusters', { method: 'PATCH' }],
-    ['too large', 413, 'too-large', '/v1/clusters', post('x'.repeat(3_000_000))],
-    ['of an unknown token', 401, 'unauthorized', '/v1/clusters', { headers: { authorization: 'Bearer no' } }],
+    ['invalid JSON', 400, 'bad-request', '/v1/clusters', post('{"name":')],
+    ['invalid UTF-8', 400, 'bad-request', '/v1/clusters', post(Uint8Array.of(0x22, 0xff, 0xfe, 0x22))],
+    ['invalid fields', 400, 'bad-request', '/v1/clusters', post('{"name":7,"bootstrap":-1}')],
+    ['deeply nested JSON', 400, 'bad-request', '/v1/clusters', post('['.repeat(500_000))],
+    ['path traversal', 400, 'bad-request', '/v1/clusters/..%2f..%2fetc'],
+    ['invalid percent-encoding', 400, 'bad-request', '/v1/clusters/%zz'],
+    ['an unknown path', 404, 'not-found', '/v1/nowhere'],
+    ['an unknown cluster', 404, 'not-found', '/v1/clusters/none'],
+    ['the wrong method', 405, 'method-not-allowed', '/v1/clusters', { method: 'PATCH' }],
+    ['an oversized body', 413, 'too-large', '/v1/clusters', post('x'.repeat(3_000_000))],
+    ['an unknown token', 401, 'unauthorized', '/v1/clusters', { headers: { authorization: 'Bearer no' } }],
   ];
 
-  it.each(requests)('%s is answered %i %s', async (_what, status, code, path, init = {}) => {
+  it.each(requests)('with %s returns %i %s', async (_what, status, code, path, init = {}) => {
     const headers = { authorization, ...(init.headers as Record<string, string>) };
     const response = await fetch(url + path, { ...init, headers });
     const problem = (await response.json()) as { detail: string };
@@ -392,12 +401,12 @@ describe('a request to the control API that is', () => {
   it.each([
     ['garbage', '\x16\x03\x01 what is this\r\n\r\n', 400],
     [
-      'a length that is no number',
+      'a non-numeric content length',
       'POST /v1/clusters HTTP/1.1\r\nhost: x\r\ncontent-length: many\r\n\r\n',
       400,
     ],
-    ['headers without end', `GET / HTTP/1.1\r\nhost: x\r\nx: ${'y'.repeat(100_000)}\r\n\r\n`, 431],
-  ])('no HTTP, but %s, is answered too', async (_what, bytes, status) => {
+    ['oversized headers', `GET / HTTP/1.1\r\nhost: x\r\nx: ${'y'.repeat(100_000)}\r\n\r\n`, 431],
+  ])('with malformed HTTP (%s) returns a problem response', async (_what, bytes, status) => {
     const socket = connect(Number(new URL(url).port), '127.0.0.1');
     let answer = '';
     socket.setEncoding('utf8').on('data', (text) => {

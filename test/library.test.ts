@@ -1,4 +1,4 @@
-/** The example of docs/library.md, run as it stands there: only the addresses and directories are given from outside. */
+/** Runs the example from the library guide, with only its imports and directories replaced. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

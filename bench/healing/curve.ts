@@ -1,50 +1,49 @@
 /**
- * What a grace costs and what it buys: how long a silent machine's replacement takes, and how often one of the living
- * is replaced, on a good network and on a bad one. Nobody dies in the rings that are judged.
+ * Measures the trade-off in choosing a grace period. A short one replaces a silent machine sooner, but also
+ * replaces more live machines by mistake.
  */
 import { falseVerdicts } from '@skep/p2p-core/ring/testing';
 import { percentile } from './percentiles.ts';
-import { playRound } from './round.ts';
+import { runRound } from './round.ts';
 
 export interface CurveOptions {
   readonly members: number;
-  /** Of each living ring. */
+  /** Length of each run that counts false replacements. */
   readonly nodeHours: number;
-  /** Of the deaths by which the time to heal is measured. */
+  /** Number of runs that measure the healing time. */
   readonly seeds: number;
   readonly latencyMs: number;
 }
 
-export interface Weather {
+export interface Conditions {
   readonly name: string;
   readonly loss: number;
-  /** One node of the ring, drawn at random, stands still for so long, every so often. */
+  /** Every `everyMs`, one random node pauses for `forMs`. */
   readonly pauses?: { readonly everyMs: number; readonly forMs: number };
 }
 
 export interface CurvePoint {
   readonly graceMs: number;
   readonly members: number;
-  /** Of a machine that falls silent: to its next generation's serving. */
+  /** Time from a machine going silent until its replacement is serving. */
   readonly healP50Ms: number | undefined;
   readonly healWorstMs: number | undefined;
-  readonly weathers: readonly {
+  readonly allConditions: readonly {
     readonly name: string;
     readonly nodeHours: number;
-    /** How often some member stood still. */
     readonly pauses: number;
-    /** Nodes that called a living member dead. */
+    /** Number of times a node declared a live member dead. */
     readonly verdicts: number;
-    /** Living members that a leader asked to have replaced. */
+    /** Number of live members that a leader asked to replace. */
     readonly replacements: number;
   }[];
 }
 
-export const graces = [1_000, 2_000, 3_000, 4_000, 5_000, 6_000, 8_000, 12_000];
+export const gracePeriodsMs = [1_000, 2_000, 3_000, 4_000, 5_000, 6_000, 8_000, 12_000];
 
 const minuteMs = 60_000;
 const hourMs = 3_600_000;
-export const weathers: readonly Weather[] = [
+export const allConditions: readonly Conditions[] = [
   { name: '10 % loss', loss: 0.1 },
   { name: '10 % loss, pauses of 2 s', loss: 0.1, pauses: { everyMs: minuteMs, forMs: 2_000 } },
   { name: '30 % loss, pauses of 5 s', loss: 0.3, pauses: { everyMs: minuteMs, forMs: 5_000 } },
@@ -55,7 +54,7 @@ export async function curvePoint(graceMs: number, options: CurveOptions): Promis
   const { members, nodeHours, seeds, latencyMs } = options;
   const healed: number[] = [];
   for (let seed = 1; seed <= seeds; seed++) {
-    const { replacedMs } = await playRound('silence', { seed, members, latencyMs, graceMs });
+    const { replacedMs } = await runRound('silence', { seed, members, latencyMs, graceMs });
     if (replacedMs !== undefined) healed.push(replacedMs);
   }
   return {
@@ -63,32 +62,39 @@ export async function curvePoint(graceMs: number, options: CurveOptions): Promis
     members,
     healP50Ms: percentile(healed, 0.5),
     healWorstMs: percentile(healed, 1),
-    weathers: weathers.map(({ name, ...weather }) => {
-      const told = falseVerdicts({ ...weather, members, nodeHours, latencyMs, seed: 1, timing: { graceMs } });
-      const { everyMs = Number.POSITIVE_INFINITY } = weather.pauses ?? {};
+    allConditions: allConditions.map(({ name, ...conditions }) => {
+      const result = falseVerdicts({
+        ...conditions,
+        members,
+        nodeHours,
+        latencyMs,
+        seed: 1,
+        timing: { graceMs },
+      });
+      const { everyMs = Number.POSITIVE_INFINITY } = conditions.pauses ?? {};
       return {
         name,
-        nodeHours: told.nodeHours,
-        pauses: Math.floor((told.nodeHours * hourMs) / members / everyMs),
-        verdicts: told.verdicts,
-        replacements: told.replacements,
+        nodeHours: result.nodeHours,
+        pauses: Math.floor((result.nodeHours * hourMs) / members / everyMs),
+        verdicts: result.verdicts,
+        replacements: result.replacements,
       };
     }),
   };
 }
 
 export function describeCurve(points: readonly CurvePoint[]): string {
-  const rows = points.map(({ graceMs, healP50Ms, healWorstMs, weathers }) => [
+  const rows = points.map(({ graceMs, healP50Ms, healWorstMs, allConditions }) => [
     `${graceMs / 1_000} s`,
     seconds(healP50Ms),
     seconds(healWorstMs),
-    ...weathers.map(({ replacements, nodeHours, pauses }) =>
+    ...allConditions.map(({ replacements, nodeHours, pauses }) =>
       pauses > 0
         ? `${count(replacements)} in ${count(pauses)} pauses`
         : `${count(replacements)} in ${count(nodeHours)} node-hours`,
     ),
   ]);
-  const heads = ['grace', 'healed p50', 'worst', ...weathers.map(({ name }) => name)];
+  const heads = ['grace', 'healed p50', 'worst', ...allConditions.map(({ name }) => name)];
   const table = [heads, heads.map(() => '---'), ...rows];
   const widths = heads.map((_, column) => Math.max(...table.map((row) => row[column]!.length)));
   return table

@@ -1,4 +1,6 @@
-/** Nearest rank: with few values a high percentile is the greatest of them. `share` is from 0 to 1. */
+/**
+ * Nearest-rank percentile, with `share` from 0 to 1. In a small sample, high percentiles equal the maximum.
+ */
 export function percentile(values: readonly number[], share: number): number | undefined {
   const sorted = [...values].sort((one, other) => one - other);
   return sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)];

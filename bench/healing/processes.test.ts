@@ -33,8 +33,8 @@ const redeployment: RedeploymentView = {
   },
 };
 
-describe('the phases of a real healing', () => {
-  it('are told from the fault, by when things happened and not when they were written', () => {
+describe('healing phases', () => {
+  it('are measured from the fault to when an event happened, not when it was recorded', () => {
     const events = [
       event(10_030, 'node-dead', { slot: 'bootstrap-2', generation: 3 }),
       event(10_900, 'member-dead', {
@@ -58,23 +58,23 @@ describe('the phases of a real healing', () => {
     });
   });
 
-  it('are not those of other deaths, other generations and old terms', () => {
-    const strays = [
+  it('ignore other slots, other generations and old terms', () => {
+    const unrelated = [
       event(10_010, 'node-dead', { slot: 'bootstrap-2', generation: 2 }),
       event(10_010, 'node-dead', { slot: 'bootstrap-1', generation: 3 }),
       event(10_010, 'member-dead', { slot: 'bootstrap-2', generation: 3, data: { member: 'bootstrap-1@1' } }),
       event(10_010, 'lease-granted', { slot: 'bootstrap-2', generation: 3, data: { term: 7 } }),
     ];
-    expect(phasesOf(fault, strays, undefined, undefined)).toEqual({});
+    expect(phasesOf(fault, unrelated, undefined, undefined)).toEqual({});
   });
 
-  it('know no election if the leader was spared', () => {
-    const { term: _, ...spared } = fault;
+  it('include no election if the victim was not the leader', () => {
+    const { term: _, ...followerFault } = fault;
     const elected = event(10_100, 'lease-granted', { slot: 'bootstrap-1', generation: 1, data: { term: 8 } });
-    expect(phasesOf(spared, [elected], undefined, undefined)).toEqual({});
+    expect(phasesOf(followerFault, [elected], undefined, undefined)).toEqual({});
   });
 
-  it('are told of many rounds by their middle and their worst', () => {
+  it('are summarised as p50, p95 and p99', () => {
     const rounds = Array.from({ length: 100 }, (_, index) => ({ detectMs: index + 1 }));
     const [head, detect, ...more] = describePhases(rounds).split('\n');
     expect(head?.split(/\s+/).slice(-3)).toEqual(['p50', 'p95', 'p99']);
@@ -82,7 +82,7 @@ describe('the phases of a real healing', () => {
     expect(more).toEqual([]);
   });
 
-  it('are a row of a table for each kind, with the columns that any of them has', () => {
+  it('form a table with one row per fault kind and no empty columns', () => {
     const table = phasesTable([
       { kind: 'follower', rounds: 2, phases: [{ detectMs: 10, bootMs: 5 }, { detectMs: 1_200.4 }] },
       { kind: 'pause5', rounds: 1, phases: [{}] },

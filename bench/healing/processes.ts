@@ -1,40 +1,37 @@
-/**
- * What came when after a fault of a real process, read from the journal and the redeployment, and how such times
- * are told of many rounds. Played by `npm run soak -- chaos`.
- */
+/** Extracts healing times from the journal and formats them for `npm run soak -- chaos`. */
 import { type ClusterEvent, formatMachineId, type RedeploymentView } from '@skep/contract';
 import { percentile } from './percentiles.ts';
 
-/** Milliseconds from the fault, each; missing for what did not come about, or was no part of it. */
+/** Time of each phase in ms since the fault. Absent if the phase did not happen. */
 export interface Phases {
-  /** Somebody of the ring suspected it. */
+  /** A ring member suspected the victim. */
   readonly suspectMs?: number;
-  /** The first to know, in the ring or by evidence the control API. */
+  /** A ring member or the control API first declared the victim dead. */
   readonly detectMs?: number;
-  /** Somebody has the lease after the leader's fault: the ring's elected, or the watchdog. */
+  /** A new leader or the watchdog got the lease. */
   readonly electMs?: number;
-  /** Its replacement is decided, and it is fenced. */
+  /** The control API accepted the redeployment and fenced the victim. */
   readonly acceptMs?: number;
-  /** It is proven gone. */
+  /** The launcher confirmed that the victim is gone. */
   readonly stopMs?: number;
   readonly launchMs?: number;
   readonly bootMs?: number;
   readonly joinMs?: number;
   readonly serveMs?: number;
-  /** The new machine, asked alone, named a peer that has what was sought. */
+  /** A DHT lookup that started at the new machine found a peer with the content. */
   readonly lookupMs?: number;
-  /** The control API, away since before the fault, answered again. */
+  /** The control API was back up, if it was down during the fault. */
   readonly apiMs?: number;
-  /** Not from the fault, but from when it went on again: it had ended itself. */
+  /** A paused and replaced machine (a zombie) exited. Measured from SIGCONT, not from the fault. */
   readonly zombieMs?: number;
 }
 
-export interface FaultOfProcess {
-  /** Wall clock, just before. */
+export interface ProcessFault {
+  /** Wall-clock time just before the fault. */
   readonly atMs: number;
   readonly slot: string;
   readonly generation: number;
-  /** Of the lease then; missing if the leader was spared. */
+  /** The victim's term, if it was the leader. */
   readonly term?: number;
 }
 
@@ -50,9 +47,9 @@ const titles: readonly (readonly [phase: keyof Phases, title: string])[] = [
   ['joinMs', 'join'],
   ['serveMs', 'serving'],
   ['lookupMs', 'first good lookup'],
-  ['zombieMs', 'zombie ended'],
+  ['zombieMs', 'zombie exited'],
 ];
-/** Of the table. */
+/** Columns of `phasesTable`. */
 const columns: readonly (keyof Phases)[] = [
   'detectMs',
   'apiMs',
@@ -65,16 +62,16 @@ const columns: readonly (keyof Phases)[] = [
 ];
 const shares = [0.5, 0.95, 0.99];
 
-/** `lookupAtMs`: wall clock of the first good lookup. */
+/** `lookupAtMs` is the wall-clock time of the first successful lookup. */
 export function phasesOf(
-  fault: FaultOfProcess,
+  fault: ProcessFault,
   events: readonly ClusterEvent[],
   redeployment: RedeploymentView | undefined,
   lookupAtMs: number | undefined,
 ): Phases {
   const name = formatMachineId(fault);
-  const first = (fits: (event: ClusterEvent) => boolean): number | undefined => {
-    const times = events.filter(fits).map(({ atMs, happenedAtMs }) => happenedAtMs ?? atMs);
+  const first = (matches: (event: ClusterEvent) => boolean): number | undefined => {
+    const times = events.filter(matches).map(({ atMs, happenedAtMs }) => happenedAtMs ?? atMs);
     return times.length === 0 ? undefined : Math.min(...times);
   };
   const { times } = redeployment ?? {};
@@ -104,13 +101,13 @@ export function phasesOf(
   return Object.fromEntries(since);
 }
 
-/** A line for each phase that came about in any round. */
+/** Formats one line of percentiles for each phase that happened in any round. */
 export function describePhases(rounds: readonly Phases[]): string {
   const lines = titles.flatMap(([phase, title]) => {
     const values = rounds.flatMap((round) => round[phase] ?? []);
     if (values.length === 0) return [];
-    const told = shares.map((share) => `${Math.round(percentile(values, share)!)} ms`.padStart(10));
-    return [`  ${title.padEnd(18)}${told.join('')}   of ${values.length}`];
+    const cells = shares.map((share) => `${Math.round(percentile(values, share)!)} ms`.padStart(10));
+    return [`  ${title.padEnd(18)}${cells.join('')}   of ${values.length}`];
   });
   return [
     `  ${'from the fault'.padEnd(18)}${['p50', 'p95', 'p99'].map((each) => each.padStart(10)).join('')}`,
@@ -118,24 +115,24 @@ export function describePhases(rounds: readonly Phases[]): string {
   ].join('\n');
 }
 
-export interface PlayedKind {
+export interface KindResult {
   readonly kind: string;
   readonly rounds: number;
-  /** Of each victim. */
+  /** One entry per victim. */
   readonly phases: readonly Phases[];
 }
 
-/** The same as a table in Markdown, a row a kind; p50, p95 and p99 in milliseconds. */
-export function phasesTable(played: readonly PlayedKind[]): string {
+/** Formats a Markdown table with one row per fault kind. Each cell has p50, p95 and p99 in ms. */
+export function phasesTable(results: readonly KindResult[]): string {
   const present = columns.filter((phase) =>
-    played.some(({ phases }) => phases.some((each) => each[phase] !== undefined)),
+    results.some(({ phases }) => phases.some((each) => each[phase] !== undefined)),
   );
   const named = new Map(titles);
   const rows = [
     ['fault (rounds)', ...present.map((phase) => named.get(phase)!)],
-    ...played.map(({ kind, rounds, phases }) => [
+    ...results.map(({ kind, rounds, phases }) => [
       `${kind} (${rounds})`,
-      ...present.map((phase) => threeOf(phases.flatMap((each) => each[phase] ?? []))),
+      ...present.map((phase) => formatPercentiles(phases.flatMap((each) => each[phase] ?? []))),
     ]),
   ];
   const widths = rows[0]!.map((_, index) => Math.max(...rows.map((row) => row[index]!.length)));
@@ -145,7 +142,7 @@ export function phasesTable(played: readonly PlayedKind[]): string {
   );
 }
 
-function threeOf(values: readonly number[]): string {
+function formatPercentiles(values: readonly number[]): string {
   if (values.length === 0) return '';
   return shares.map((share) => Math.round(percentile(values, share)!).toLocaleString('en-US')).join('; ');
 }

@@ -1,64 +1,63 @@
-/**
- * One fault in one ring, and when what followed it: read from the machines' logs and the control API's journal,
- * in the ring's own words.
- */
+/** Injects one fault into a simulated ring, and reads the healing times from the logs and the journal. */
 import { RandomStream } from '@skep/sim';
 import type { TrafficFigures } from './traffic.ts';
-import { type Logged, RingWorld, type RingWorldOptions } from './world.ts';
+import { type LogEntry, RingWorld, type RingWorldOptions } from './world.ts';
 
 /**
- * `kill`: a follower's process ends, which the launcher sees. `silence`: a follower is cut off. `leader`: as `kill`.
- * `transfer`: the leader is asked to stop, and hands over.
+ * - `kill`: a follower crashes, and the launcher sees it exit.
+ * - `silence`: a follower is cut off from the network.
+ * - `leader`: the leader crashes.
+ * - `transfer`: the leader stops gracefully and hands over its leadership.
  */
 export const faultNames = ['kill', 'silence', 'leader', 'transfer'] as const;
 export type FaultName = (typeof faultNames)[number];
 
-/** Milliseconds from the fault; missing for what did not come about. */
+/** Times are in ms since the fault, and are undefined if the event did not happen. */
 export interface Round {
-  /** The first survivor suspects the victim, or holds it dead without suspecting it first. */
+  /** The first survivor suspects the victim or declares it dead. */
   readonly suspectedMs: number | undefined;
-  /** The last survivor holds it dead, or has been told of the ring without it. */
+  /** The last survivor declares the victim dead, or adopts a ring configuration without it. */
   readonly agreedMs: number | undefined;
-  /** A survivor is elected; of a leader that died or left. */
+  /** A survivor is elected. Set only if the victim was the leader. */
   readonly electedMs: number | undefined;
-  /** It has the lease. */
+  /** The new leader gets the lease. */
   readonly leadsMs: number | undefined;
-  /** The leader's request is accepted: the slot is fenced. */
+  /** The control API accepts the redeployment and fences the victim. */
   readonly acceptedMs: number | undefined;
-  /** The next generation serves. */
+  /** The replacement is serving. */
   readonly replacedMs: number | undefined;
-  /** Machines replaced that nothing was done to. */
+  /** Number of healthy machines that were replaced. */
   readonly falseReplacements: number;
   readonly atRest: TrafficFigures;
   readonly whileHealing: TrafficFigures;
-  /** Processor time per virtual second, of the whole world. */
+  /** CPU time of the whole simulation per virtual second. */
   readonly cpuMsPerSecond: number;
 }
 
 const settleMs = 5_000;
 const restMs = 10_000;
 const limitMs = 60_000;
-const lookMs = 500;
+const pollMs = 500;
 const afterMs = 2_000;
-/** Of traffic: so that a second can be told from it. */
-const leastWindowMs = 1_000;
+/** Measure traffic for at least a second, so that per-second rates are meaningful. */
+const minWindowMs = 1_000;
 
-export async function playRound(fault: FaultName, options: RingWorldOptions): Promise<Round> {
+export async function runRound(fault: FaultName, options: RingWorldOptions): Promise<Round> {
   const ring = await RingWorld.start(options);
   const random = new RandomStream(options.seed, 'benchmark');
   const cpu = process.cpuUsage();
   const cpuFromMs = ring.nowMs;
-  await ring.pass(settleMs);
+  await ring.advance(settleMs);
   const restFromMs = ring.nowMs;
-  // No round of probes may know when the fault comes.
-  await ring.pass(restMs + random.between(0, 1_000));
+  // The random delay keeps the fault from lining up with the probe interval.
+  await ring.advance(restMs + random.between(0, 1_000));
   const faultMs = ring.nowMs;
   const atRest = ring.traffic.between(restFromMs, faultMs);
 
   const leader = await ring.leader();
   const followers = ring.machines().filter(({ ref }) => ref.slot !== leader);
-  const ofLeader = fault === 'leader' || fault === 'transfer';
-  const victim = ofLeader
+  const targetsLeader = fault === 'leader' || fault === 'transfer';
+  const victim = targetsLeader
     ? ring.machineIn(leader)
     : followers[Math.floor(random.float() * followers.length)]!;
   const { slot } = victim.ref;
@@ -67,7 +66,7 @@ export async function playRound(fault: FaultName, options: RingWorldOptions): Pr
   else if (fault === 'transfer') ring.fleet.terminate(victim);
   else ring.fleet.crash(victim, 'process');
   const replacedMs = await replacement(ring, slot, fromMs);
-  await ring.pass(afterMs);
+  await ring.advance(afterMs);
 
   const { user, system } = process.cpuUsage(cpu);
   const since = (atMs: number | undefined) => (atMs === undefined ? undefined : atMs - fromMs);
@@ -80,26 +79,26 @@ export async function playRound(fault: FaultName, options: RingWorldOptions): Pr
       (message === 'member-suspected' || message === 'member-dead') && fields.member === name,
   );
   const first = (message: string) => earliest(logged.filter((entry) => entry.message === message));
-  // Each replacement of a bootstrap node is one version of the ring.
+  // The ring's version starts at 1, and each replacement increments it.
   const versionWithout = 2 + accepted.findIndex((event) => event.slot === slot);
   return {
     suspectedMs: since(earliest(held)),
     agreedMs: since(agreement(logged, options.members - 1, name, versionWithout)),
-    electedMs: ofLeader ? since(first('elected')) : undefined,
-    leadsMs: ofLeader ? since(first('lease-granted')) : undefined,
+    electedMs: targetsLeader ? since(first('elected')) : undefined,
+    leadsMs: targetsLeader ? since(first('lease-granted')) : undefined,
     acceptedMs: since(accepted.find((event) => event.slot === slot)?.virtualMs),
     replacedMs: since(replacedMs),
     falseReplacements: accepted.filter((event) => event.slot !== slot).length,
     atRest,
-    whileHealing: ring.traffic.between(fromMs, Math.max(replacedMs ?? ring.nowMs, fromMs + leastWindowMs)),
+    whileHealing: ring.traffic.between(fromMs, Math.max(replacedMs ?? ring.nowMs, fromMs + minWindowMs)),
     cpuMsPerSecond: (user + system) / (ring.nowMs - cpuFromMs),
   };
 }
 
-/** Lets time pass until the slot's next generation serves; when that was, or missing after the longest wait. */
+/** Runs until the slot's next generation is serving. Returns that time, or undefined on timeout. */
 async function replacement(ring: RingWorld, slot: string, fromMs: number): Promise<number | undefined> {
   while (ring.nowMs < fromMs + limitMs) {
-    await ring.pass(lookMs);
+    await ring.advance(pollMs);
     const serving = (await ring.events()).find(
       (event) => event.kind === 'node-serving' && event.slot === slot && event.virtualMs >= fromMs,
     );
@@ -108,9 +107,9 @@ async function replacement(ring: RingWorld, slot: string, fromMs: number): Promi
   return undefined;
 }
 
-/** When the last of so many survivors knew; missing if one never did. */
+/** Returns when the last survivor learned that `member` was gone, or undefined if one never did. */
 function agreement(
-  logged: readonly Logged[],
+  logged: readonly LogEntry[],
   survivors: number,
   member: string,
   versionWithout: number,
@@ -125,6 +124,6 @@ function agreement(
   return knewAtMs.size === survivors ? Math.max(...knewAtMs.values()) : undefined;
 }
 
-function earliest(entries: readonly Logged[]): number | undefined {
+function earliest(entries: readonly LogEntry[]): number | undefined {
   return entries.length === 0 ? undefined : Math.min(...entries.map(({ atMs }) => atMs));
 }

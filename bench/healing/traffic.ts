@@ -1,20 +1,20 @@
-/** What the ring's own datagrams cost each node: counted at the socket, by port, so that the DHT's do not count. */
+/** Counts the datagrams that each node sends from its ring port. DHT traffic is not included. */
 import type { Host, UdpSocket } from '@skep/p2p-core/host';
 
-/** IPv4 and UDP, without options: what a datagram costs beyond its payload. */
+/** IPv4 and UDP headers, without options. */
 const HEADER_BYTES = 28;
 const BUCKET_MS = 100;
 const BUCKETS_PER_SECOND = 1_000 / BUCKET_MS;
 
-/** Of all nodes in a stretch of time, by what each sent. */
+/** Outgoing traffic during a time interval. */
 export interface TrafficFigures {
-  /** Of the average node. */
+  /** Mean of all nodes. */
   readonly bytesPerSecond: number;
   readonly packetsPerSecond: number;
-  /** Of the node that sent most. */
-  readonly mostBytesPerSecond: number;
-  readonly mostPacketsPerSecond: number;
-  /** In the busiest second of any node. */
+  /** Rate of the busiest node. */
+  readonly maxBytesPerSecond: number;
+  readonly maxPacketsPerSecond: number;
+  /** Bytes sent in the busiest second of any node. */
   readonly peakBytesPerSecond: number;
 }
 
@@ -31,16 +31,16 @@ class Counts {
 export class Traffic {
   readonly #ringPort: number;
   readonly #now: () => number;
-  /** By the sender's slot. */
+  /** Keyed by the sender's slot. */
   readonly #sent = new Map<string, Counts>();
 
-  /** `now`: virtual ms. */
+  /** `now` returns the virtual time in ms. */
   constructor(ringPort: number, now: () => number) {
     this.#ringPort = ringPort;
     this.#now = now;
   }
 
-  /** The same Host, with what its socket on the ring's port sends counted for `slot`. */
+  /** Wraps `host` to count its outgoing ring traffic under `slot`. */
   watched(host: Host, slot: string): Host {
     const { clock, random, net, http, files, payload, compute } = host;
     const bindUdp: typeof net.bindUdp = async (local, onMessage) => {
@@ -57,7 +57,6 @@ export class Traffic {
     return { clock, random, net: watchedNet, http, files, payload, compute };
   }
 
-  /** Of the stretch between two virtual times. */
   between(fromMs: number, toMs: number): TrafficFigures {
     const first = Math.floor(fromMs / BUCKET_MS);
     const last = Math.max(first, Math.floor(toMs / BUCKET_MS) - 1);
@@ -68,8 +67,8 @@ export class Traffic {
     return {
       bytesPerSecond: mean(bytes),
       packetsPerSecond: mean(packets),
-      mostBytesPerSecond: Math.max(0, ...bytes),
-      mostPacketsPerSecond: Math.max(0, ...packets),
+      maxBytesPerSecond: Math.max(0, ...bytes),
+      maxPacketsPerSecond: Math.max(0, ...packets),
       peakBytesPerSecond: Math.max(0, ...nodes.map((counts) => busiestSecond(counts.bytes, first, last))),
     };
   }
@@ -96,10 +95,10 @@ function sum(buckets: readonly number[], first: number, last: number): number {
 }
 
 function busiestSecond(buckets: readonly number[], first: number, last: number): number {
-  let most = 0;
+  let max = 0;
   for (let bucket = first; bucket <= last; bucket++)
-    most = Math.max(most, sum(buckets, bucket, Math.min(last, bucket + BUCKETS_PER_SECOND - 1)));
-  return most;
+    max = Math.max(max, sum(buckets, bucket, Math.min(last, bucket + BUCKETS_PER_SECOND - 1)));
+  return max;
 }
 
 function mean(values: readonly number[]): number {

@@ -1,7 +1,4 @@
-/**
- * A ring of bootstrap nodes and nothing else, in virtual time: a control API, a fleet, and the agents that it
- * launches, all started as in production. No peers, no content, no faults but those of the benchmark.
- */
+/** A simulated cluster with a real control API and real bootstrap nodes, but no peers or content. */
 import { type ApiClient, type ClusterEvent, createApiClient, parseMachineId } from '@skep/contract';
 import { createControlApi, MemoryStore } from '@skep/control-api';
 import { Fleet, type FleetMachine, fleetPresets, type SimHost, SimLauncher, SimWorld } from '@skep/sim';
@@ -10,14 +7,14 @@ import { Traffic } from './traffic.ts';
 export interface RingWorldOptions {
   readonly seed: number;
   readonly members: number;
-  /** One way; a round trip takes twice this. */
+  /** One-way latency. */
   readonly latencyMs: number;
-  /** @default that of a cluster */
+  /** @default the cluster spec's default */
   readonly graceMs?: number;
 }
 
-/** Something that a machine logged, at a virtual time. */
-export interface Logged {
+/** A line from a machine's log, with its virtual time. */
+export interface LogEntry {
   readonly slot: string;
   readonly atMs: number;
   readonly message: string;
@@ -27,14 +24,14 @@ export interface Logged {
 const controlAddress = '10.0.0.1';
 const operatorAddress = '10.0.0.2';
 const controlPort = 7700;
-/** The simulated launcher's. */
+/** Must match the port that SimLauncher assigns. */
 const ringPort = 6882;
 const adminToken = 'admin-token-of-the-benchmark';
 const cluster = 'ring';
 const startWallTimeMs = Date.UTC(2026, 0, 1);
-const lookMs = 250;
+const pollMs = 250;
 const startLimitMs = 180_000;
-const allEvents = 100_000;
+const maxEvents = 100_000;
 
 export class RingWorld {
   readonly world: SimWorld;
@@ -61,7 +58,7 @@ export class RingWorld {
     });
   }
 
-  /** Resolves once every node serves and one of them leads. Rejects ApiError if such a ring is not allowed. */
+  /** Resolves when all nodes are serving and have a leader. Rejects with `ApiError` for an invalid spec. */
   static async start(options: RingWorldOptions): Promise<RingWorld> {
     const ring = new RingWorld(options);
     await ring.world.complete(ring.#serve());
@@ -75,8 +72,9 @@ export class RingWorld {
     const { uid } = await ring.world.complete(ring.client.createCluster({ body }));
     ring.#uid = uid;
     while (!(await ring.#isUp())) {
-      if (ring.world.nowMs > startLimitMs) throw new Error(`no ring within ${startLimitMs} virtual ms`);
-      await ring.pass(lookMs);
+      if (ring.world.nowMs > startLimitMs)
+        throw new Error(`the ring did not start within ${startLimitMs} virtual ms`);
+      await ring.advance(pollMs);
     }
     return ring;
   }
@@ -85,7 +83,7 @@ export class RingWorld {
     return this.world.nowMs;
   }
 
-  async pass(forMs: number): Promise<void> {
+  async advance(forMs: number): Promise<void> {
     await this.world.run({ untilMs: this.nowMs + forMs });
   }
 
@@ -101,11 +99,11 @@ export class RingWorld {
 
   machineIn(slot: string): FleetMachine {
     const machine = this.machines().find(({ ref }) => ref.slot === slot);
-    if (machine === undefined) throw new Error(`nothing lives in ${slot}`);
+    if (machine === undefined) throw new Error(`no machine is running in ${slot}`);
     return machine;
   }
 
-  /** Nothing reaches a machine, and nothing of it reaches anybody, until it is proven gone. */
+  /** Cuts a machine off from the ring and the control API until it exits. */
   cutOff(machine: FleetMachine): void {
     const others = this.machines().map(({ address }) => address);
     const far = [controlAddress, ...others.filter((address) => address !== machine.address)];
@@ -115,18 +113,18 @@ export class RingWorld {
     });
   }
 
-  /** The journal, in its order. */
+  /** Returns all journal events in order. */
   async events(): Promise<readonly (ClusterEvent & { readonly virtualMs: number })[]> {
-    const events = await this.#store.read(this.#uid, 0, allEvents);
+    const events = await this.#store.read(this.#uid, 0, maxEvents);
     return events.map((event) => ({ ...event, virtualMs: event.atMs - startWallTimeMs }));
   }
 
-  /** What all machines logged since a virtual time, each by its own clock, which is right. */
-  logged(sinceMs: number): readonly Logged[] {
+  /** Returns all machines' log lines since a virtual time. Their clocks have no skew in this benchmark. */
+  logged(sinceMs: number): readonly LogEntry[] {
     return this.fleet.all().flatMap(({ ref }) =>
       this.fleet
         .log(ref.token)
-        .map((line): Logged => {
+        .map((line): LogEntry => {
           const { time, message, level: _, ...fields } = JSON.parse(line);
           return { slot: ref.slot, atMs: Date.parse(time) - startWallTimeMs, message, fields };
         })

@@ -1,7 +1,7 @@
 /**
- * Many DHT nodes in one simulated world, all on one core: they join from cold through three bootstrap nodes,
- * talk at about two messages per node and second, and at the end find what some of them announced. Messages are
- * counted where sockets take them in, so a tick of the simulator counts for nothing.
+ * Simulates a large DHT on one core. Nodes join through three bootstrap nodes, exchange about two messages
+ * per node per second, and finally look up announced keys. Throughput counts delivered messages, not
+ * simulator events.
  */
 import type { Dht } from '@skep/p2p-core/discovery/dht';
 import { createDht } from '@skep/p2p-core/discovery/dht';
@@ -18,18 +18,17 @@ export interface DhtBenchmarkOptions {
 
 const PORT = 6881;
 const BOOTSTRAP_NODES = 3;
-/** Between two starts. */
 const START_INTERVAL_MS = 2;
-/** A lookup takes some 20 queries, each of two messages; pings make up what lacks to two messages a second. */
+/** A lookup takes about 20 queries (40 messages). Pings bring the total to about two messages per second. */
 const LOOKUP_INTERVAL_MS = 40_000;
 const PING_INTERVAL_MS = 1_500;
 const STEADY_MS = 60_000;
 const PROFILED_MS = 20_000;
 const SEARCHES = 100;
-/** One node in so many is watched for what kinds of messages it gets: all would cost what is measured. */
-const WATCHED = 64;
+/** Only one node in this many classifies its messages. Doing so on all nodes would distort the timing. */
+const SAMPLE_EVERY = 64;
 
-/** What shares of the time are told by: file names of the simulator's engine and network, the DHT, the rest. */
+/** Maps source files to layers in the CPU profile. */
 const LAYERS: Readonly<Record<string, RegExp>> = {
   engine:
     /sim\/src\/host\/(event-queue|slot-heap|driver|sim-process|sim-host|sim-world|random-stream|trace)\.ts$/,
@@ -44,18 +43,18 @@ export async function benchmarkDht(options: DhtBenchmarkOptions = {}): Promise<v
   const scene = new Scene(nodes, seed);
   const join = await scene.measure(() => scene.join());
   console.log(`join      ${describe(join)}`);
-  await scene.letPass(30_000);
-  scene.startChatter();
-  await scene.letPass(10_000);
-  scene.forgetKinds();
-  const steady = await scene.measure(() => scene.letPass(STEADY_MS));
+  await scene.advance(30_000);
+  scene.startTraffic();
+  await scene.advance(10_000);
+  scene.resetKinds();
+  const steady = await scene.measure(() => scene.advance(STEADY_MS));
   const perNodeSecond = steady.delivered / nodes / (steady.virtualMs / 1_000);
-  console.log(`steady    ${describe(steady)}, ${perNodeSecond.toFixed(2)} messages per node and second`);
-  console.log(`mix       ${scene.mix()} of what nodes get, answers included`);
-  console.log(`memory    ${(scene.bytesPerNode() / 1_024).toFixed(1)} KiB a node`);
+  console.log(`steady    ${describe(steady)}, ${perNodeSecond.toFixed(2)} messages per node per second`);
+  console.log(`mix       ${scene.mix()} of received messages, including responses`);
+  console.log(`memory    ${(scene.bytesPerNode() / 1_024).toFixed(1)} KiB per node`);
   const found = await scene.search();
   console.log(`lookups   ${found} of ${SEARCHES} announced keys found`);
-  const parts = await shares(LAYERS, () => scene.letPass(PROFILED_MS));
+  const parts = await shares(LAYERS, () => scene.advance(PROFILED_MS));
   console.log(
     `time      ${parts.map(([layer, share]) => `${layer} ${(share * 100).toFixed(0)} %`).join(', ')}`,
   );
@@ -65,14 +64,14 @@ export async function benchmarkDht(options: DhtBenchmarkOptions = {}): Promise<v
 interface Measured {
   readonly delivered: number;
   readonly virtualMs: number;
-  /** Processor time of all threads, the garbage collector's included. */
+  /** CPU time of all threads, including garbage collection. */
   readonly cpuMs: number;
 }
 
 function describe({ delivered, virtualMs, cpuMs }: Measured): string {
   const rate = Math.round((delivered / cpuMs) * 1_000).toLocaleString('en-US');
   const speed = (virtualMs / cpuMs).toFixed(1);
-  return `${delivered.toLocaleString('en-US')} delivered, ${rate} a second of processor time; ${speed} times real time`;
+  return `${delivered.toLocaleString('en-US')} delivered, ${rate} per CPU second; ${speed} times real time`;
 }
 
 class Scene {
@@ -81,7 +80,7 @@ class Scene {
   readonly #heapBefore = liveBytes();
   readonly #hosts: SimHost[] = [];
   readonly #dhts: Dht[] = [];
-  /** What watched nodes got, by kind. */
+  /** Number of messages that the sampled nodes received, by kind. */
   readonly #kinds = new Map<string, number>();
 
   constructor(nodes: number, seed: number) {
@@ -89,21 +88,21 @@ class Scene {
     this.#world = new SimWorld({ seed, network: { latencyMs: { minMs: 10, maxMs: 50 } } });
   }
 
-  /** Starts one node after another. */
   async join(): Promise<void> {
     const bootstrap = Array.from({ length: BOOTSTRAP_NODES }, (_, i) => ({ host: addressOf(i), port: PORT }));
     for (let i = 0; i < this.#nodes; i++) {
       const host = this.#world.createHost({ address: addressOf(i) });
-      const seen = i % WATCHED === WATCHED - 1 ? watched(host, (message) => this.#noteKind(message)) : host;
+      const seen =
+        i % SAMPLE_EVERY === SAMPLE_EVERY - 1 ? watched(host, (message) => this.#noteKind(message)) : host;
       const created = createDht({ host: seen }, { local: { host: host.address, port: PORT }, bootstrap });
       this.#hosts.push(host);
       this.#dhts.push(await this.#world.complete(created));
-      await this.letPass(START_INTERVAL_MS);
+      await this.advance(START_INTERVAL_MS);
     }
   }
 
-  /** From now on every node looks up random keys and asks others whether they are there. */
-  startChatter(): void {
+  /** Makes every node periodically look up random keys and ping random nodes. */
+  startTraffic(): void {
     const addresses = this.#dhts.map(({ local }) => local);
     for (const [i, dht] of this.#dhts.entries()) {
       const { clock, random } = this.#hosts[i]!;
@@ -121,11 +120,11 @@ class Scene {
     }
   }
 
-  forgetKinds(): void {
+  resetKinds(): void {
     this.#kinds.clear();
   }
 
-  /** Kinds of messages that watched nodes got, with their shares. */
+  /** Formats the percentage of each message kind. */
   mix(): string {
     const total = [...this.#kinds.values()].reduce((sum, count) => sum + count, 0);
     return [...this.#kinds]
@@ -134,11 +133,11 @@ class Scene {
       .join(', ');
   }
 
-  async letPass(ms: number): Promise<void> {
+  async advance(ms: number): Promise<void> {
     await this.#world.run({ untilMs: this.#world.nowMs + ms });
   }
 
-  /** Announces keys at some nodes and looks for them from others; how many were found. */
+  /** Announces keys and looks them up from other nodes. Returns the number found. */
   async search(): Promise<number> {
     const { random } = this.#hosts[0]!;
     let found = 0;
@@ -165,7 +164,7 @@ class Scene {
     return found;
   }
 
-  /** What each node keeps alive, objects and buffers, its Host's part included. */
+  /** Retained memory per node, including its Host. */
   bytesPerNode(): number {
     return (liveBytes() - this.#heapBefore) / this.#nodes;
   }
@@ -197,7 +196,7 @@ class Scene {
   }
 }
 
-/** The same Host, with `onMessage` told of each datagram that its UDP sockets get. */
+/** Wraps `host` to call `onMessage` for each received datagram. */
 function watched(host: SimHost, onMessage: (message: Uint8Array) => void): Host {
   const { clock, random, net, http, files, payload, compute } = host;
   return {
@@ -223,7 +222,7 @@ function watched(host: SimHost, onMessage: (message: Uint8Array) => void): Host 
 
 const latin1 = new TextDecoder('latin1');
 
-/** By the query's name; answers by what only answers to that query bring. Only get_peers is answered with a token. */
+/** Classifies a query by its method, and a response by its fields. Only get_peers responses have a token. */
 function kindOf(message: Uint8Array): string {
   const text = latin1.decode(message);
   if (text.startsWith('d1:ad')) {

@@ -1,4 +1,4 @@
-/** What the simulator's benchmarks know of the process that they run in: live memory, and where its time goes. */
+/** Memory and CPU profiling for the simulator benchmarks. */
 import { Session } from 'node:inspector/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -6,14 +6,16 @@ import { runInNewContext } from 'node:vm';
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
 
-/** Bytes of objects and buffers that are reachable. */
+/** Returns the size of all reachable objects and buffers. */
 export function liveBytes(): number {
   collectGarbage();
   const { heapUsed, external } = process.memoryUsage();
   return heapUsed + external;
 }
 
-/** The share of `work`'s time in each layer (the first whose pattern fits a function's file), the rest, and in GC. */
+/**
+ * Profiles `work` and returns the fraction of time in each layer. A file belongs to the first matching layer.
+ */
 export async function shares(
   layers: Readonly<Record<string, RegExp>>,
   work: () => Promise<void>,
@@ -34,7 +36,7 @@ export async function shares(
   for (const [i, id] of profile.samples!.entries()) {
     const layer = layerOf.get(id)!;
     const microseconds = profile.timeDeltas![i]!;
-    // What comes before the first sample is the profiler's own start.
+    // The first sample includes the profiler's startup time.
     if (layer === 'idle' || i === 0) continue;
     total += microseconds;
     times.set(layer, (times.get(layer) ?? 0) + microseconds);

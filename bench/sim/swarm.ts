@@ -1,7 +1,6 @@
 /**
- * A swarm of real nodes in one simulated world, on one core: one seed, and leeches on links of one kind that all
- * begin at once and get their neighbours as a tracker would give them. Tells how much processor time that
- * takes, and how near the last to finish comes to the bound that no swarm can beat.
+ * Simulates a swarm on one core. It has one seed and many leeches, which start together with identical links
+ * and random neighbours. Reports the CPU time, and compares download times with the theoretical minimum.
  */
 import { minimumDistributionMs } from '@skep/experiments';
 import { createNode, type Node, type Torrent } from '@skep/p2p-core';
@@ -11,44 +10,44 @@ import { RandomStream, SimWorld } from '@skep/sim';
 import { liveBytes, shares } from './profile.ts';
 
 export interface SwarmOptions {
-  /** Leeches, beside the one seed. */
+  /** Number of leeches. */
   readonly peers: number;
-  /** Of the content. */
+  /** Content size. */
   readonly bytes: number;
   readonly pieceBytes?: number | undefined;
-  /** Of every link, the seed's too. @default 1.25 million: 10 Mbit/s */
+  /** Upload rate of every peer, including the seed. @default 1,250,000 (10 Mbit/s) */
   readonly upBytesPerSecond?: number;
-  /** @default four times the upload */
+  /** @default four times the upload rate */
   readonly downBytesPerSecond?: number;
-  /** Addresses that each peer is told, and the most it connects to. @default 50 */
+  /** Number of addresses that each leech starts with, and each peer's connection limit. @default 50 */
   readonly neighbours?: number;
   readonly seed?: number;
-  /** Gives up after so much virtual time. @default no limit */
+  /** Timeout in virtual time. @default no limit */
   readonly untilMs?: number;
-  /** Looks at memory and at where the time goes in the middle of the run. @default false */
+  /** Whether to profile memory and CPU use during the run. @default false */
   readonly isProfiled?: boolean;
   /** Called every ten virtual seconds. */
   readonly onProgress?: (line: string) => void;
 }
 
 export interface SwarmResult {
-  /** Leeches that finished, and when each did, in order. */
+  /** Download times of the leeches that finished, in ascending order. */
   readonly finishedMs: readonly number[];
   /** See `minimumDistributionMs`. */
   readonly boundMs: number;
   readonly virtualMs: number;
-  /** Processor time of all threads, the garbage collector's included; without what building and looking into the world took. */
+  /** CPU time of all threads, including garbage collection. Excludes setup and collecting statistics. */
   readonly cpuMs: number;
   readonly blocks: number;
   readonly events: number;
-  /** Bytes that the seed sent, as a multiple of the content. */
+  /** Bytes that the seed sent, divided by the content size. */
   readonly seedCopies: number;
-  /** Part of what was received that came twice. */
+  /** Duplicate bytes, as a fraction of the downloaded bytes. */
   readonly wastedRate: number;
   readonly peakBytes: number;
   readonly profile?: {
     readonly shares: readonly [layer: string, share: number][];
-    /** What one end of a connection keeps alive, all parts of its node and of the simulator shared out. */
+    /** Total retained memory, divided by the number of connection endpoints. */
     readonly bytesPerConnection: number;
   };
 }
@@ -68,34 +67,34 @@ const LAYERS: Readonly<Record<string, RegExp>> = {
   benchmark: /bench\/sim\//,
 };
 
-/** Runs a swarm to its end, or until `untilMs`. */
+/** Runs a swarm until all leeches finish or `untilMs` has passed. */
 export async function swarm(options: SwarmOptions): Promise<SwarmResult> {
   const scene = new Scene(options);
   await scene.build();
   return scene.run();
 }
 
-/** Runs a swarm and prints what came of it. */
+/** Runs a swarm and prints the results. */
 export async function benchmarkSwarm(options: SwarmOptions): Promise<SwarmResult> {
   const result = await swarm({ isProfiled: true, ...options });
   const { boundMs, cpuMs, virtualMs, blocks, events, finishedMs, profile } = result;
   const count = (value: number) => Math.round(value).toLocaleString('en-US');
   const toBound = (ms: number | undefined) => (ms === undefined ? '-' : (ms / boundMs).toFixed(3));
   console.log(
-    `speed     ${count(blocks)} blocks, ${count((blocks / cpuMs) * 1_000)} a second of processor time; ${(virtualMs / cpuMs).toFixed(2)} times real time`,
+    `speed     ${count(blocks)} blocks, ${count((blocks / cpuMs) * 1_000)} per CPU second; ${(virtualMs / cpuMs).toFixed(2)} times real time`,
   );
   console.log(
-    `time      ${(virtualMs / 1_000).toFixed(0)} s virtual, ${(cpuMs / 1_000).toFixed(0)} s of processor; ${(events / blocks).toFixed(1)} events a block`,
+    `time      ${(virtualMs / 1_000).toFixed(0)} s virtual, ${(cpuMs / 1_000).toFixed(0)} s CPU; ${(events / blocks).toFixed(1)} events per block`,
   );
   console.log(
-    `finished  ${finishedMs.length} of ${options.peers}; bound ${(boundMs / 1_000).toFixed(1)} s, first ${toBound(finishedMs[0])} of it, median ${toBound(finishedMs[finishedMs.length >> 1])}, last ${toBound(finishedMs.at(-1))}`,
+    `finished  ${finishedMs.length} of ${options.peers}; lower bound ${(boundMs / 1_000).toFixed(1)} s; ratio to bound: first ${toBound(finishedMs[0])}, median ${toBound(finishedMs[finishedMs.length >> 1])}, last ${toBound(finishedMs.at(-1))}`,
   );
   console.log(
-    `traffic   the seed sent the content ${result.seedCopies.toFixed(2)} times; ${(result.wastedRate * 100).toFixed(2)} % came twice`,
+    `traffic   the seed sent the content ${result.seedCopies.toFixed(2)} times; ${(result.wastedRate * 100).toFixed(2)} % duplicates`,
   );
   const perConnection =
-    profile && `, ${(profile.bytesPerConnection / 1_024).toFixed(1)} KiB an end of a connection`;
-  console.log(`memory    ${count(result.peakBytes / 2 ** 20)} MiB at most${perConnection ?? ''}`);
+    profile && `, ${(profile.bytesPerConnection / 1_024).toFixed(1)} KiB per connection endpoint`;
+  console.log(`memory    ${count(result.peakBytes / 2 ** 20)} MiB peak${perConnection ?? ''}`);
   if (profile !== undefined)
     console.log(
       `          ${profile.shares.map(([layer, share]) => `${layer} ${(share * 100).toFixed(0)} %`).join(', ')}`,
@@ -109,7 +108,7 @@ class Scene {
   > &
     SwarmOptions;
   readonly #world: SimWorld;
-  readonly #chance: RandomStream;
+  readonly #random: RandomStream;
   readonly #torrents: Torrent[] = [];
   readonly #finishedMs: number[] = [];
   #seed!: Torrent;
@@ -122,7 +121,7 @@ class Scene {
     this.#options = { upBytesPerSecond: 1_250_000, neighbours: 50, seed: 1, ...options };
     const { seed } = this.#options;
     this.#world = new SimWorld({ seed, network: { latencyMs: { minMs: 10, maxMs: 50 } } });
-    this.#chance = new RandomStream(seed, 'neighbours');
+    this.#random = new RandomStream(seed, 'neighbours');
   }
 
   get #downBytesPerSecond(): number {
@@ -174,7 +173,7 @@ class Scene {
     const { peers, neighbours } = this.#options;
     const chosen = new Set<number>();
     while (chosen.size < Math.min(neighbours, peers)) {
-      const other = Math.floor(this.#chance.float() * (peers + 1));
+      const other = Math.floor(this.#random.float() * (peers + 1));
       if (other !== i) chosen.add(other);
     }
     return chosen;
@@ -185,7 +184,7 @@ class Scene {
     const boundMs = this.#boundMs();
     let profile: SwarmResult['profile'];
     while (this.#finishedMs.length < peers && this.#world.nowMs - this.#beganMs < untilMs) {
-      await this.#pass(STEP_MS);
+      await this.#advance(STEP_MS);
       if (isProfiled && profile === undefined && this.#world.nowMs - this.#beganMs > boundMs / 3) {
         profile = await this.#profile();
       }
@@ -214,7 +213,7 @@ class Scene {
     return minimumDistributionMs(bytes, { seedUpBytesPerSecond: upBytesPerSecond, leeches })!;
   }
 
-  async #pass(ms: number): Promise<void> {
+  async #advance(ms: number): Promise<void> {
     const { peers, onProgress } = this.#options;
     const before = process.cpuUsage();
     const { events } = await this.#world.run({
@@ -227,17 +226,14 @@ class Scene {
     this.#peakBytes = Math.max(this.#peakBytes, process.memoryUsage().rss);
     if (onProgress === undefined) return;
     const pieces = this.#torrents.map((torrent) => torrent.status().pieces.have);
-    const [least, most] = pieces.reduce(
-      ([a, b], have) => [Math.min(a, have), Math.max(b, have)],
-      [Infinity, 0],
-    );
+    const [min, max] = pieces.reduce(([a, b], have) => [Math.min(a, have), Math.max(b, have)], [Infinity, 0]);
     onProgress(
-      `${((this.#world.nowMs - this.#beganMs) / 1_000).toFixed(0)} s: ${least} to ${most} pieces, ${this.#finishedMs.length} finished, ${(this.#peakBytes / 2 ** 20).toFixed(0)} MiB`,
+      `${((this.#world.nowMs - this.#beganMs) / 1_000).toFixed(0)} s: ${min} to ${max} pieces, ${this.#finishedMs.length} finished, ${(this.#peakBytes / 2 ** 20).toFixed(0)} MiB`,
     );
   }
 
   async #profile(): Promise<SwarmResult['profile']> {
-    const parts = await shares(LAYERS, () => this.#pass(PROFILED_MS));
+    const parts = await shares(LAYERS, () => this.#advance(PROFILED_MS));
     const ends = this.#torrents.reduce((sum, torrent) => sum + torrent.status().peers.connected, 0);
     return { shares: parts, bytesPerConnection: liveBytes() / ends };
   }

@@ -1,7 +1,7 @@
-"""Holds every packet that a tun device is given for a while, then gives it back: a path's delay, where the
-kernel has no netem. Order is kept, nothing is lost.
+"""Adds latency on kernels without netem: reads packets from a tun device and writes them back after a delay.
+Packets are not reordered or dropped.
 
-Arguments: name of the device to make, milliseconds. Prints `ready`; ends with its parent's end of standard input.
+Arguments: name of the device to create, delay in ms. Prints `ready`, and exits when stdin closes.
 """
 import fcntl
 import os
@@ -31,7 +31,7 @@ while True:
             os.write(tun, held.popleft()[1])
         except OSError:
             pass
-    # epoll waits in whole milliseconds, rounded up: the last one is spent turning.
+    # epoll rounds up to whole milliseconds, so busy-wait for the last one.
     wait = -1 if not held else max(0.0, held[0][0] - now - 0.001)
     for file, _ in poll.poll(wait):
         if file == 0:

@@ -1,6 +1,6 @@
 /**
- * Small swarms of real processes on links that the kernel shapes (network namespaces, tbf, a delaying relay),
- * and the same in the simulator. Takes root, iproute2, python3 and, for libtorrent, python3-libtorrent.
+ * Runs small swarms both in the simulator and as real processes on kernel-shaped links (see lab.ts). Needs
+ * root, iproute2, python3 and python3-libtorrent.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -29,7 +29,7 @@ const swarms: readonly { readonly seed: Client; readonly leech: Client; readonly
   { seed: 'libtorrent', leech: 'libtorrent', leeches: 4 },
 ];
 
-/** No swarm can finish earlier. */
+/** Theoretical minimum time for all leeches to finish. */
 function boundSeconds(leeches: number): number {
   const rates = { upBytesPerSecond, downBytesPerSecond };
   const swarm = {
@@ -39,7 +39,7 @@ function boundSeconds(leeches: number): number {
   return minimumDistributionMs(lengthBytes, swarm)! / 1_000;
 }
 
-/** Prints a line a swarm: medians over the rounds. */
+/** Prints one line per swarm, with the medians of all rounds. */
 export async function compareWithKernel(rounds: number): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), 'skep-truth-'));
   try {

@@ -1,7 +1,6 @@
 /**
- * A laboratory of network namespaces: each machine has a link of its own to a router, shaped both ways by
- * `tbf`, and all that crosses the router is delayed by a small relay (this takes root, iproute2 and python3).
- * Packets go nowhere else.
+ * An isolated test network built from network namespaces. Each machine has a link to a router, rate-limited
+ * in both directions by `tbf`. A relay on the router delays every packet. Needs root, iproute2 and python3.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,18 +10,18 @@ export interface LabOptions {
   readonly machines: number;
   readonly upBytesPerSecond: (machine: number) => number;
   readonly downBytesPerSecond: (machine: number) => number;
-  /** One way, between any two machines. */
+  /** One-way delay between any two machines. */
   readonly delayMs: number;
 }
 
 export interface Lab {
   addressOf(machine: number): string;
-  /** Put before a command line, to run it on that machine. */
+  /** Returns the prefix that runs a command in the machine's namespace. */
   enter(machine: number): readonly string[];
   close(): Promise<void>;
 }
 
-/** As a home router has: some packets, and not a second's worth. */
+/** Max queueing delay, similar to that of a home router. */
 const queueMs = 100;
 const delayed = 'delayed';
 

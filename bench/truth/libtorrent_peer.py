@@ -1,7 +1,7 @@
-"""One libtorrent peer as it is set up by default but for discovery: it is told its peers.
+"""A libtorrent peer with a fixed list of peers and discovery disabled. Exits when stdin closes.
 
-Arguments: seconds of requests to keep under way (libtorrent's own default: 3), .torrent, directory, address to listen on, addresses of the peers to connect to. Prints `ready`; begins
-when it reads a line; prints `complete SECONDS` from then to the last verified piece; ends with its standard input.
+Arguments: request_queue_time in seconds, .torrent file, directory, listen address, peer addresses.
+Prints `ready`, starts when it reads a line, and prints `complete SECONDS` when all pieces are verified.
 """
 import sys
 import threading
@@ -17,10 +17,10 @@ session = lt.session(
         "enable_lsd": False,
         "enable_upnp": False,
         "enable_natpmp": False,
-        # TCP: uTP gives way to any other load of the machine.
+        # Use TCP, because uTP backs off whenever the machine is busy.
         "enable_outgoing_utp": False,
         "enable_incoming_utp": False,
-        # Peers of one moment all meet at once, not after the default pace and pauses.
+        # Connect to all peers immediately, without the default pacing.
         "connection_speed": 100,
         "min_reconnect_time": 1,
         "request_queue_time": int(queue_seconds),
@@ -39,11 +39,11 @@ for peer in peers:
     handle.connect_peer((peer, 6881))
 
 
-def tell():
+def report_completion():
     while not handle.status().is_seeding:
         time.sleep(0.01)
     print(f"complete {time.monotonic() - begun:.3f}", flush=True)
 
 
-threading.Thread(target=tell, daemon=True).start()
+threading.Thread(target=report_completion, daemon=True).start()
 sys.stdin.read()

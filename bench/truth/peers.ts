@@ -1,4 +1,4 @@
-/** Real peers on the laboratory's machines: how a swarm of them is run, and how long each of its leeches took. */
+/** Runs a swarm of real processes in the test network from lab.ts. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
@@ -7,20 +7,20 @@ import { createInterface } from 'node:readline';
 import type { Lab } from './lab.ts';
 
 /**
- * By default libtorrent asks a seed for 3 s ahead, before it knows what others will bring; in so small a swarm
- * the seed then sends much of it twice. With 1 s it asks for about as much as Skep does.
+ * By default, libtorrent queues 3 s of requests. In a small swarm, many leeches then request the same pieces
+ * from the seed. `libtorrent-1s` queues 1 s, about as much as Skep.
  */
 export type Client = 'skep' | 'libtorrent' | 'libtorrent-1s';
 
 export interface Swarm {
   /** Machine 0 seeds, the others leech. */
   readonly clients: readonly Client[];
-  /** Below it each machine has a directory of its number; the seed's holds the content. */
+  /** Has one numbered subdirectory per machine. Subdirectory 0 holds the content. */
   readonly directory: string;
   readonly torrentPath: string;
 }
 
-// Debian's Python has the module, whatever other Python comes first.
+// The libtorrent module is installed for Debian's Python, which may not be first in PATH.
 const libtorrent = ['/usr/bin/python3', join(import.meta.dirname, 'libtorrent_peer.py')];
 
 const programs: Record<Client, readonly string[]> = {
@@ -34,18 +34,18 @@ interface Peer {
   readonly lines: AsyncIterator<string>;
 }
 
-/** Seconds from the start, at one moment for all, to the last verified piece, for each leech. */
+/** Starts all leeches together and returns their download times in seconds. */
 export async function runSwarm(lab: Lab, { clients, directory, torrentPath }: Swarm): Promise<number[]> {
   const peers: Peer[] = clients.map((client, machine) => {
-    const itsDirectory = join(directory, String(machine));
-    mkdirSync(itsDirectory, { recursive: true });
-    // Each connects to those before it: one connection a pair.
+    const peerDirectory = join(directory, String(machine));
+    mkdirSync(peerDirectory, { recursive: true });
+    // Connect only to lower-numbered machines, so that each pair has one connection.
     const others = Array.from({ length: machine }, (_, other) => lab.addressOf(other));
     const [program, ...args] = [
       ...lab.enter(machine),
       ...programs[client],
       torrentPath,
-      itsDirectory,
+      peerDirectory,
       lab.addressOf(machine),
       ...others,
     ] as [string, ...string[]];
@@ -69,6 +69,6 @@ export async function runSwarm(lab: Lab, { clients, directory, torrentPath }: Sw
 async function expectLine(lines: AsyncIterator<string>, pattern: RegExp): Promise<RegExpExecArray> {
   const { value, done } = await lines.next();
   const match = done === true ? null : pattern.exec(value);
-  if (match === null) throw new Error(`a peer said ${JSON.stringify(value)} where ${pattern} was expected`);
+  if (match === null) throw new Error(`expected ${pattern}, but a peer printed ${JSON.stringify(value)}`);
   return match;
 }

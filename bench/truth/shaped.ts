@@ -1,4 +1,4 @@
-/** A scenario that ships, on real processes whose hosts are shaped and in the simulator, seed by seed. */
+/** Runs first-swarm.yaml on the process runner and in the simulator, with the same random seeds. */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,7 +10,7 @@ import { median } from '../measure.ts';
 const skep = fileURLToPath(import.meta.resolve('../../cli/src/main.ts'));
 const scenario = fileURLToPath(import.meta.resolve('../../scenarios/first-swarm.yaml'));
 
-/** Prints a line a round, and the medians. */
+/** Prints one line per round, then the medians. */
 export function compareWithProcesses(rounds: number): void {
   console.log(
     '\nshaped: first-swarm.yaml (1 seed, 20 leeches, 64 MiB, 10 Mbit/s up, 40 down, 5-40 ms one way); seconds',
@@ -26,7 +26,7 @@ export function compareWithProcesses(rounds: number): void {
     simulated.push(simulation);
     printLine(String(seed), processes, simulation);
   }
-  if (rounds > 1) printLine('median', middle(real), middle(simulated));
+  if (rounds > 1) printLine('median', medians(real), medians(simulated));
 }
 
 interface Times {
@@ -43,7 +43,7 @@ function run(runner: 'process' | 'sim', seed: number): Times {
       encoding: 'utf8',
       stdio: ['ignore', 'pipe', 'ignore'],
     });
-    if (status !== 0) throw new Error(`${scenario} did not pass as ${runner} with seed ${seed}`);
+    if (status !== 0) throw new Error(`${scenario} failed on the ${runner} runner with seed ${seed}`);
     const [download] = (JSON.parse(stdout) as RunRecord).downloads;
     return download as DownloadSummary & Times;
   } finally {
@@ -51,7 +51,7 @@ function run(runner: 'process' | 'sim', seed: number): Times {
   }
 }
 
-function middle(times: readonly Times[]): Times {
+function medians(times: readonly Times[]): Times {
   return {
     boundMs: median(times.map(({ boundMs }) => boundMs)),
     medianMs: median(times.map(({ medianMs }) => medianMs)),

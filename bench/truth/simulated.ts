@@ -1,4 +1,4 @@
-/** The same swarm in the simulator: the same torrent code, links of the same rates, paths of the same delay. */
+/** The simulated counterpart of the swarm in peers.ts, with the same link rates and delay. */
 import { createNode } from '@skep/p2p-core';
 import type { Metainfo } from '@skep/p2p-core/metainfo';
 import { SimWorld } from '@skep/sim';
@@ -8,18 +8,18 @@ export interface SimulatedSwarm {
   readonly metainfo: Metainfo;
   readonly content: Uint8Array;
   readonly leeches: number;
-  /** Whether the seed suggests pieces, as Skep does and libtorrent does not. */
+  /** Whether the seed suggests pieces. Skep does; libtorrent does not. */
   readonly suggest: boolean;
   readonly upBytesPerSecond: number;
   readonly downBytesPerSecond: number;
-  /** One way, between any two machines. */
+  /** One-way delay between any two machines. */
   readonly delayMs: number;
 }
 
 const port = 6881;
 const addressOf = (machine: number) => `10.214.${machine}.2`;
 
-/** Seconds of virtual time that each leech took. */
+/** Returns each leech's download time in virtual seconds. */
 export async function simulateSwarm(swarm: SimulatedSwarm): Promise<number[]> {
   const { metainfo, upBytesPerSecond, downBytesPerSecond } = swarm;
   const world = new SimWorld({ seed: swarm.seed, network: { latencyMs: swarm.delayMs } });

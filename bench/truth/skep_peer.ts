@@ -1,7 +1,8 @@
 /**
- * One Skep peer that is told its peers; the same arguments and words as libtorrent_peer.py:
- * .torrent, directory, address to listen on, addresses of the peers to connect to. Prints `ready`; begins when it
- * reads a line; prints `complete SECONDS` from then to the last verified piece; ends with its standard input.
+ * A Skep peer with a fixed list of peers. Exits when stdin closes.
+ *
+ * Arguments: .torrent file, directory, listen address, peer addresses.
+ * Prints `ready`, starts when it reads a line, and prints `complete SECONDS` when all pieces are verified.
  */
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';

@@ -1,7 +1,4 @@
-/**
- * A cluster of real processes to do harm to: control API and machines each a process of its own, in a
- * directory that nothing of may be left at the end.
- */
+/** A cluster for chaos tests. The control API and each machine run as separate processes. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -35,17 +32,17 @@ const eventPage = 1_000;
 
 export type Spec = Partial<Omit<z.input<typeof ClusterSpec>, 'name'>>;
 
-/** What is left of a cluster that has ended; both must be empty. */
-export interface Remains {
+/** Processes and files that remain after shutdown. Tests expect both lists to be empty. */
+export interface Leftovers {
   readonly processes: readonly MachineProcess[];
   readonly files: readonly string[];
 }
 
 export class ChaosCluster {
-  /** Never replaced while tests run: content to share, logs. Removed by `end`. */
+  /** Temporary directory for shared content and logs. `end` removes it. */
   readonly scratch = mkdtempSync(join(tmpdir(), 'skep-chaos-'));
   readonly host: NodeHost = createNodeHost({ workers: 1 });
-  /** All that the control API and the machines write. They remove it. */
+  /** State directory of the control API and the machines. They must remove it themselves. */
   readonly directory = join(this.scratch, 'cluster');
   readonly events: ClusterEvent[] = [];
   uid = '';
@@ -60,8 +57,8 @@ export class ChaosCluster {
   }
 
   /**
-   * A cluster whose nodes all serve, and whose ring has a leader. `preload`: a module, beside this one, that the
-   * control API loads before its own.
+   * Starts a cluster and waits until all nodes are serving and the ring has a leader. The control API first
+   * imports the module `preload`, whose path is relative to this file.
    */
   static async start(spec: Spec, { preload }: { preload?: string } = {}): Promise<ChaosCluster> {
     const cluster = new ChaosCluster(preload);
@@ -79,7 +76,7 @@ export class ChaosCluster {
     return cluster;
   }
 
-  // ---------------------------------------------------------------- the control API
+  // ---------------------------------------------------------------- control API process
 
   get api(): ApiClient {
     if (this.#api === undefined) throw new Error('the control API was not started');
@@ -88,7 +85,7 @@ export class ChaosCluster {
 
   readonly params = { cluster: name };
 
-  /** On the same state, and the same port as before. */
+  /** Starts the control API. A restart uses the same state and port. */
   async startApi(): Promise<void> {
     const log = openSync(join(this.scratch, 'control-api.log'), 'a');
     const program = fileURLToPath(import.meta.resolve('@skep/control-api/main'));
@@ -121,7 +118,6 @@ export class ChaosCluster {
     this.#api = this.client(readFileSync(adminTokenFile, 'utf8').trim());
   }
 
-  /** A client of the control API with any token. */
   client(token: string): ApiClient {
     return createApiClient({
       baseUrl: `http://127.0.0.1:${this.#port}`,
@@ -130,7 +126,7 @@ export class ChaosCluster {
     });
   }
 
-  /** kill -9; resolves when it is gone. */
+  /** Sends SIGKILL and waits for the process to exit. */
   async killApi(): Promise<void> {
     this.#apiProcess?.child.kill('SIGKILL');
     await this.#apiProcess?.exited;
@@ -141,13 +137,13 @@ export class ChaosCluster {
     return readFileSync(join(this.scratch, 'control-api.log'), 'utf8');
   }
 
-  // ---------------------------------------------------------------- what the control API says
+  // ---------------------------------------------------------------- control API queries
 
   view(): Promise<ClusterView> {
     return this.api.getCluster({ params: this.params });
   }
 
-  /** Undefined while the control API is away. */
+  /** Returns undefined while the control API is down. */
   async nodes(): Promise<NodeView[] | undefined> {
     try {
       return await this.api.listNodes({ params: this.params });
@@ -166,7 +162,7 @@ export class ChaosCluster {
     return response.text();
   }
 
-  /** Adds what is new to `events`, which has all of them in order. */
+  /** Appends new events to `events` and returns the whole list. */
   async readEvents(): Promise<readonly ClusterEvent[]> {
     for (;;) {
       const after = this.events.at(-1)?.sequence ?? 0;
@@ -176,78 +172,79 @@ export class ChaosCluster {
     }
   }
 
-  /** The first event that fits, past or to come; `after` is a sequence. */
-  event(awaited: string, fits: (event: ClusterEvent) => boolean, after = 0): Promise<ClusterEvent> {
-    const look = async () => (await this.readEvents()).find((event) => event.sequence > after && fits(event));
-    return until(awaited, look, { state: () => this.describe() });
+  /** Waits for the first matching event whose sequence number is above `after`. It may already exist. */
+  event(awaited: string, matches: (event: ClusterEvent) => boolean, after = 0): Promise<ClusterEvent> {
+    const check = async () =>
+      (await this.readEvents()).find((event) => event.sequence > after && matches(event));
+    return until(awaited, check, { state: () => this.describe() });
   }
 
-  /** The sequence of the newest event. */
-  async newest(): Promise<number> {
+  /** Returns the sequence number of the newest event. */
+  async lastSequence(): Promise<number> {
     return (await this.readEvents()).at(-1)?.sequence ?? 0;
   }
 
   awaitServing(): Promise<NodeView[]> {
-    const look = async () => {
+    const check = async () => {
       const nodes = await this.nodes();
       return nodes?.every((node) => node.state === 'serving') && nodes;
     };
-    return until('every node to serve', look, { state: () => this.describe() });
+    return until('every node to serve', check, { state: () => this.describe() });
   }
 
-  /** The machine that leads, by the lease. */
+  /** Waits until a machine holds the lease with a term above `aboveTerm`. */
   awaitLeader(aboveTerm = 0): Promise<{ slot: string; generation: number; term: number }> {
-    const look = async () => {
+    const check = async () => {
       const { lease } = await this.view();
       const leader = parseMachineId(lease.holder);
       const leads = lease.held && leader !== undefined && lease.term > aboveTerm;
       return leads && { ...leader, term: lease.term };
     };
-    return until('a leader of the ring', look, { state: () => this.describe() });
+    return until('a leader of the ring', check, { state: () => this.describe() });
   }
 
-  /** What a failed wait is told with. */
+  /** Describes the cluster's state for timeout errors. */
   async describe(): Promise<string> {
     const nodes = (await this.nodes()) ?? [];
     const states = nodes.map((node) => `${node.slot}@${node.generation} ${node.state} ${node.reason ?? ''}`);
     const events = await this.readEvents().catch(() => this.events);
-    const told = events.slice(-60).map((event) => JSON.stringify(event));
-    return [...states, ...told, this.apiLog().slice(-4_000)].join('\n');
+    const recent = events.slice(-60).map((event) => JSON.stringify(event));
+    return [...states, ...recent, this.apiLog().slice(-4_000)].join('\n');
   }
 
   // ---------------------------------------------------------------- processes
 
   /**
-   * Living machines by the process list, and not by what anybody says. Those seen before count until they are
-   * gone: a process that is ending loses its environment, by which it was found, some time before that.
+   * Lists running machines from /proc, independently of the control API. Machines are found by their
+   * environment, which disappears shortly before they exit, so earlier results are remembered.
    */
   machines(slot?: string): MachineProcess[] {
     for (const machine of machinesBelow(join(this.directory, 'state/machines'))) {
       this.#seen.set(`${machine.process.pid}/${machine.process.startTime}`, machine);
     }
-    const living = [...this.#seen.values()].filter(({ process }) => isAlive(process));
-    return slot === undefined ? living : living.filter((machine) => machine.slot === slot);
+    const running = [...this.#seen.values()].filter(({ process }) => isAlive(process));
+    return slot === undefined ? running : running.filter((machine) => machine.slot === slot);
   }
 
-  /** The process in a slot, as the control API names it; undefined between two of them. */
+  /** Returns the process that the control API lists for a slot, or undefined if it is not running. */
   async processOf(slot: string): Promise<ProcessIdentity | undefined> {
     const node = (await this.nodes())?.find((candidate) => candidate.slot === slot);
     const alive = this.machines(slot).find(({ process }) => String(process.pid) === node?.machine);
     return alive?.process;
   }
 
-  /** Sends a signal to the process in a slot and gives who it was. */
+  /** Sends a signal to a slot's process and returns that process. */
   async signal(slot: string, signal: NodeJS.Signals): Promise<ProcessIdentity> {
     const [target] = await this.signalAll([slot], signal);
     return target!;
   }
 
-  /** To all of them in one instant: between two calls of `signal` the ring may have elected and healed. */
+  /** Signals several slots at once. With separate `signal` calls, the ring could heal in between. */
   async signalAll(slots: readonly string[], signal: NodeJS.Signals): Promise<ProcessIdentity[]> {
     const targets = await Promise.all(slots.map((slot) => this.processOf(slot)));
     return targets.map((target, index) => {
       if (target === undefined || !signalProcess(target, signal))
-        throw new Error(`nothing lives in ${slots[index]}`);
+        throw new Error(`no machine is running in ${slots[index]}`);
       return target;
     });
   }
@@ -256,29 +253,29 @@ export class ChaosCluster {
     return until(`process ${process.pid} to be gone`, () => !isAlive(process));
   }
 
-  /** Where a slot keeps its data, whichever machine is in it. */
+  /** Returns the data directory that all generations of a slot share. */
   dataOf(slot: string): string {
     return join(this.directory, 'state/machines', this.uid, slot, 'data');
   }
 
-  /** A client as the machine itself is one, by the token that it keeps. */
+  /** Returns a client that uses a machine's own token. */
   clientOf(slot: string, generation: number): ApiClient {
     return this.client(readFileSync(join(this.dataOf(slot), `agent/${generation}.1/token`), 'utf8'));
   }
 
-  // ---------------------------------------------------------------- the end
+  // ---------------------------------------------------------------- shutdown
 
   /**
-   * Ends the control API as a user would, if it lives, and tells what is left then; whatever that is goes
-   * too, so that one failed test does not spoil the next.
+   * Stops the control API with SIGTERM and returns any leftover processes and files. Also removes them, so
+   * that a failed test does not affect the next one.
    */
-  async end(): Promise<Remains> {
+  async end(): Promise<Leftovers> {
     this.machines();
     const api = this.#apiProcess;
     if (api !== undefined) {
-      const itself = identifyProcess(api.child.pid!);
+      const identity = identifyProcess(api.child.pid!);
       api.child.kill('SIGTERM');
-      await until('the control API to end', () => itself === undefined || !isAlive(itself)).catch(() =>
+      await until('the control API to exit', () => identity === undefined || !isAlive(identity)).catch(() =>
         api.child.kill('SIGKILL'),
       );
       await api.exited;

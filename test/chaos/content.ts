@@ -1,4 +1,4 @@
-/** Content to spread: random bytes in a file, seeded by a node of the cluster, fetched by all its other peers. */
+/** Creates a file of random bytes and shares it in a cluster. */
 import { createHash, randomBytes } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
@@ -9,7 +9,7 @@ import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
 import type { ChaosCluster } from './cluster.ts';
 
 export interface Content {
-  /** The directory that the seed's file lies in. */
+  /** Directory that contains the seed's file. */
   readonly root: string;
   readonly name: string;
   readonly infoHash: string;
@@ -43,7 +43,7 @@ export async function shareContent(cluster: ChaosCluster, options: ContentOption
   return { root, name, infoHash: toHex(metainfo.info.infoHash), sha256 };
 }
 
-/** Of a file, by none of the code that wrote it. */
+/** Hashes a file without using Skep's own code. */
 export async function sha256Of(path: string): Promise<string> {
   const hash = createHash('sha256');
   await pipeline(createReadStream(path), hash);

@@ -1,19 +1,19 @@
 /**
- * What each leech slot received over the lives of its machines, by their own reports: whether a machine fetched
- * again what it, or one before it, had verified.
+ * Tracks the download progress that each generation of a slot reports, to detect verified data that is
+ * downloaded again.
  *
- * Received bytes that are not verified are in flight: blocks of incomplete pieces, and pieces that wait for the disk.
- * A kill loses them. On a busy disk that can be most of the content, so only lives that were not killed have a limit.
+ * A kill loses all received but unverified bytes: incomplete pieces, and pieces waiting for the disk. On a
+ * busy disk that can be most of the content, so the limit on surplus bytes does not apply to killed machines.
  */
 import type { NodeView, TorrentHolding } from '@skep/contract';
 
 /**
- * In the end game the last blocks are asked of two peers, a few at a time; the first asked is told to cancel,
- * but what its socket holds by then comes all the same: about a mebibyte of each of the other four.
+ * Allowance for duplicates in endgame mode, where the last blocks are requested from two peers. Data already
+ * in a socket arrives despite the cancel message: about 1 MiB from each of the four other peers.
  */
-const mostEndGameBytes = 4 * 1024 * 1024;
+const maxEndgameBytes = 4 * 1024 * 1024;
 
-interface Life {
+interface Progress {
   readonly generation: number;
   readonly first: TorrentHolding;
   last: TorrentHolding;
@@ -21,60 +21,60 @@ interface Life {
 
 export class DownloadLedger {
   readonly #infoHash: string;
-  readonly #lives: ReadonlyMap<string, Life[]>;
+  readonly #history: ReadonlyMap<string, Progress[]>;
 
   constructor(infoHash: string, slots: readonly string[]) {
     this.#infoHash = infoHash;
-    this.#lives = new Map(slots.map((slot) => [slot, []]));
+    this.#history = new Map(slots.map((slot) => [slot, []]));
   }
 
   note(node: NodeView): void {
-    const lives = this.#lives.get(node.slot);
+    const history = this.#history.get(node.slot);
     const holding = node.torrents.find((torrent) => torrent.infoHash === this.#infoHash);
-    // Before it downloads a node does not know yet what it has.
+    // In other states, the node may not have checked its existing data yet.
     if (holding === undefined || (holding.state !== 'downloading' && holding.state !== 'seeding')) return;
-    const life = lives?.at(-1);
-    if (life?.generation === node.generation) life.last = holding;
-    else lives?.push({ generation: node.generation, first: holding, last: holding });
+    const progress = history?.at(-1);
+    if (progress?.generation === node.generation) progress.last = holding;
+    else history?.push({ generation: node.generation, first: holding, last: holding });
   }
 
-  /** Everything that must not be, in sentences. `length`: of the content, in bytes. */
-  complaints(length: number): string[] {
-    return [...this.#lives].flatMap(([slot, lives]) => {
+  /** Returns one message per violation. `length` is the content size in bytes. */
+  violations(length: number): string[] {
+    return [...this.#history].flatMap(([slot, history]) => {
       const found: string[] = [];
-      if (lives.at(-1)?.last.haveBytes !== length) found.push(`${slot} never told that it has everything`);
-      for (const [index, life] of lives.entries()) {
-        const name = `${slot}@${life.generation}`;
-        const before = lives[index - 1];
-        if (before !== undefined && life.first.haveBytes < before.last.haveBytes) {
+      if (history.at(-1)?.last.haveBytes !== length) found.push(`${slot} never reported a complete download`);
+      for (const [index, progress] of history.entries()) {
+        const name = `${slot}@${progress.generation}`;
+        const before = history[index - 1];
+        if (before !== undefined && progress.first.haveBytes < before.last.haveBytes) {
           found.push(
-            `${name} began with ${life.first.haveBytes}; before it there were ${before.last.haveBytes}`,
+            `${name} started with ${progress.first.haveBytes} bytes, but its predecessor had ${before.last.haveBytes}`,
           );
         }
-        const { wastedBytes } = life.last;
-        if (wastedBytes > mostEndGameBytes) found.push(`${name} received ${wastedBytes} bytes in vain`);
-        const wasKilled = index < lives.length - 1;
-        const surplus = surplusOf(life);
-        if (!wasKilled && surplus > mostEndGameBytes)
+        const { wastedBytes } = progress.last;
+        if (wastedBytes > maxEndgameBytes) found.push(`${name} wasted ${wastedBytes} bytes`);
+        const wasKilled = index < history.length - 1;
+        const surplus = surplusOf(progress);
+        if (!wasKilled && surplus > maxEndgameBytes)
           found.push(`${name} received ${surplus} bytes more than it verified`);
       }
       return found;
     });
   }
 
-  /** The largest surplus of a life that was killed, and of one that was not. */
+  /** Returns the largest surplus among killed machines, and among machines that finished. */
   worst(): { killed: number; finished: number } {
-    const all = [...this.#lives.values()];
-    const most = (lives: readonly Life[]) => Math.max(0, ...lives.map(surplusOf));
+    const all = [...this.#history.values()];
+    const maxSurplus = (history: readonly Progress[]) => Math.max(0, ...history.map(surplusOf));
     return {
-      killed: most(all.flatMap((lives) => lives.slice(0, -1))),
-      finished: most(all.flatMap((lives) => lives.slice(-1))),
+      killed: maxSurplus(all.flatMap((history) => history.slice(0, -1))),
+      finished: maxSurplus(all.flatMap((history) => history.slice(-1))),
     };
   }
 }
 
-/** Received and not verified, in what of a life was reported. */
-function surplusOf({ first, last }: Life): number {
+/** Bytes received but not verified between a machine's first and last report. */
+function surplusOf({ first, last }: Progress): number {
   const received = ({ downloadedBytes, wastedBytes }: TorrentHolding) => downloadedBytes + wastedBytes;
   return received(last) - received(first) - (last.haveBytes - first.haveBytes);
 }

@@ -1,10 +1,11 @@
 /**
- * kill -9 of any process at random moments while a content spreads, 10 times in one long-lived cluster:
- * every download ends verified, nothing is fetched twice but what was in flight, and every slot has exactly
- * one machine in the end.
+ * Kills random processes during downloads, for 10 rounds in one cluster. After each round:
+ * - Every download is complete and verified.
+ * - Only data that was in flight was downloaded twice.
+ * - Every slot has exactly one machine.
  *
- * SKEP_CHAOS_SEED replays a course (as far as real processes can be replayed), SKEP_CHAOS_ROUNDS makes it
- * longer or shorter.
+ * SKEP_CHAOS_SEED repeats the same kills, although process timing varies. SKEP_CHAOS_ROUNDS sets the number
+ * of rounds.
  */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -13,18 +14,18 @@ import { signalProcess } from '@skep/p2p-core/process-identity';
 import { afterEach, expect, test } from 'vitest';
 import { ChaosCluster } from './cluster.ts';
 import { type Content, sha256Of, shareContent } from './content.ts';
-import { seededDice } from './dice.ts';
 import { DownloadLedger } from './download-ledger.ts';
+import { seededRandom } from './random.ts';
 import { pause, until } from './waiting.ts';
 
 const seed = Number(process.env.SKEP_CHAOS_SEED ?? Math.floor(Math.random() * 2 ** 31));
 const rounds = Number(process.env.SKEP_CHAOS_ROUNDS ?? 10);
 const mebibyte = 1024 * 1024;
 const pieceLength = 128 * 1024;
-/** A download lasts one to two seconds, and kills fall into it. */
+/** Makes a download last one to two seconds, so that the kills happen during it. */
 const rateBytesPerSecond = 24 * mebibyte;
 const latestKillMs = 1_500;
-const longestAwayMs = 300;
+const maxOutageMs = 300;
 const sampleMs = 25;
 const seedSlot = 'peer-1';
 const slots = ['bootstrap-1', 'bootstrap-2', 'bootstrap-3', 'peer-1', 'peer-2', 'peer-3', 'peer-4', 'peer-5'];
@@ -34,8 +35,8 @@ const api = 'control-api';
 interface Kill {
   readonly victim: string;
   readonly afterMs: number;
-  /** How long the control API, if it is the one, stays away. */
-  readonly awayMs: number;
+  /** Time until the control API restarts, if it is the victim. */
+  readonly outageMs: number;
 }
 
 interface Round {
@@ -50,10 +51,10 @@ afterEach(async () => {
   expect(await cluster.end()).toEqual({ processes: [], files: [] });
 });
 
-test(`${rounds} rounds of kill -9 while contents spread, seed ${seed}`, {
+test(`downloads survive ${rounds} rounds of kill -9, seed ${seed}`, {
   timeout: 20 * 60_000,
 }, async () => {
-  const dice = seededDice(seed);
+  const random = seededRandom(seed);
   cluster = await ChaosCluster.start({
     bootstrap: 3,
     peers: 5,
@@ -67,31 +68,33 @@ test(`${rounds} rounds of kill -9 while contents spread, seed ${seed}`, {
   });
   const lost = { killed: 0, finished: 0 };
   for (let round = 1; round <= rounds; round++) {
-    const length = (16 + dice.below(33)) * mebibyte - dice.below(pieceLength);
-    const kills = dice
-      .pick([...slots, api], 1 + dice.below(2))
-      .map((victim) => ({ victim, afterMs: dice.below(latestKillMs), awayMs: dice.below(longestAwayMs) }));
+    const length = (16 + random.below(33)) * mebibyte - random.below(pieceLength);
+    const kills = random.pick([...slots, api], 1 + random.below(2)).map((victim) => ({
+      victim,
+      afterMs: random.below(latestKillMs),
+      outageMs: random.below(maxOutageMs),
+    }));
     try {
-      const { killed, finished } = await playRound({ round, length, kills });
+      const { killed, finished } = await runRound({ round, length, kills });
       lost.killed = Math.max(lost.killed, killed);
       lost.finished = Math.max(lost.finished, finished);
     } catch (cause) {
-      const told = kills.map(({ victim, afterMs }) => `${victim} after ${afterMs} ms`).join(', ');
-      const what = cause instanceof Error ? cause.message : String(cause);
-      throw new Error(`seed ${seed}, round ${round} (${length} bytes; ${told}): ${what}`, { cause });
+      const plan = kills.map(({ victim, afterMs }) => `${victim} after ${afterMs} ms`).join(', ');
+      const message = cause instanceof Error ? cause.message : String(cause);
+      throw new Error(`seed ${seed}, round ${round} (${length} bytes; ${plan}): ${message}`, { cause });
     }
   }
   console.log(
     `seed ${seed}: a kill lost at most ${lost.killed} bytes in flight; ` +
-      `who was not killed received at most ${lost.finished} bytes too many`,
+      `surviving machines received at most ${lost.finished} surplus bytes`,
   );
 });
 
-async function playRound({ round, length, kills }: Round): Promise<{ killed: number; finished: number }> {
+async function runRound({ round, length, kills }: Round): Promise<{ killed: number; finished: number }> {
   const content = await shareContent(cluster, { name: `round-${round}.bin`, length, pieceLength, seedSlot });
   const ledger = new DownloadLedger(content.infoHash, leeches);
   const sampling = sample(ledger);
-  await Promise.all(kills.map(carryOut));
+  await Promise.all(kills.map(applyKill));
   try {
     await until(
       'every download to be verified',
@@ -101,7 +104,7 @@ async function playRound({ round, length, kills }: Round): Promise<{ killed: num
   } finally {
     await sampling.stop();
   }
-  expect(ledger.complaints(length)).toEqual([]);
+  expect(ledger.violations(length)).toEqual([]);
   for (const slot of leeches) {
     expect(await sha256Of(join(cluster.dataOf(slot), 'content', content.name)), slot).toBe(content.sha256);
   }
@@ -115,19 +118,19 @@ async function playRound({ round, length, kills }: Round): Promise<{ killed: num
   return ledger.worst();
 }
 
-async function carryOut({ victim, afterMs, awayMs }: Kill): Promise<void> {
+async function applyKill({ victim, afterMs, outageMs }: Kill): Promise<void> {
   await pause(afterMs);
   if (victim === api) {
     await cluster.killApi();
-    await pause(awayMs);
+    await pause(outageMs);
     await cluster.startApi();
   } else {
-    // While the control API is away it cannot name the process, but the process list can.
+    // Use the process list, because the control API may be down.
     for (const { process } of cluster.machines(victim)) signalProcess(process, 'SIGKILL');
   }
 }
 
-/** Bootstrap nodes hold no torrent; a node between two generations has not told of it yet. */
+/** Bootstrap nodes have no torrents. A node that is being replaced may not have reported the torrent yet. */
 function isDone(node: NodeView, { infoHash, sha256 }: Content): boolean {
   if (node.role === 'bootstrap') return true;
   const holding = node.torrents.find((torrent) => torrent.infoHash === infoHash);
@@ -135,7 +138,7 @@ function isDone(node: NodeView, { infoHash, sha256 }: Content): boolean {
   return holding?.sha256 === sha256;
 }
 
-/** Keeps the ledger until stopped. */
+/** Polls the nodes and updates the ledger until stopped. */
 function sample(ledger: DownloadLedger): { stop(): Promise<void> } {
   let stopped = false;
   const running = (async () => {
@@ -153,11 +156,11 @@ function sample(ledger: DownloadLedger): { stop(): Promise<void> } {
   };
 }
 
-/** Everything that died is replaced, the replaced are proven gone, and the process list says the same. */
+/** Waits for all redeployments, then checks that the process list matches the control API's nodes. */
 async function settle(): Promise<void> {
   await cluster.awaitServing();
   await until(
-    'every redeployment to be over',
+    'every redeployment to finish',
     async () =>
       (await cluster.redeployments()).every(
         ({ state, times }) => state === 'cancelled' || (state === 'complete' && times.goneMs !== undefined),
@@ -165,9 +168,9 @@ async function settle(): Promise<void> {
     { state: () => cluster.describe() },
   );
   const nodes = await cluster.awaitServing();
-  const named = nodes.map(({ slot, generation, machine }) => `${slot}@${generation} is ${machine}`);
-  const living = cluster
+  const reported = nodes.map(({ slot, generation, machine }) => `${slot}@${generation} is ${machine}`);
+  const running = cluster
     .machines()
     .map((machine) => `${machine.slot}@${machine.generation} is ${machine.process.pid}`);
-  expect(living.sort()).toEqual(named.sort());
+  expect(running.sort()).toEqual(reported.sort());
 }

@@ -1,6 +1,6 @@
 /**
- * Faults on real processes, through the API: what a node endures by its own hand is taken by the others for
- * what it looks like, holds to its figures, and ends by itself.
+ * Injects network faults into real processes through the control API. Each agent applies its own faults. They
+ * must look real to other nodes, match their parameters, and expire on their own.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -25,9 +25,9 @@ const inject = (body: z.input<typeof Fault>) => cluster.api.injectFault({ params
 const heardAgoMs = async (slot: string): Promise<number> =>
   (await cluster.nodes())?.find((node) => node.slot === slot)?.heardAgoMs ?? 0;
 
-// Addresses of their own for processes of one machine are Linux's.
+// Each process needs its own loopback address, which only Linux provides by default.
 describe.skipIf(process.platform !== 'linux')('a partition', () => {
-  it('of the leader has another one elected, which replaces it, and heals', { timeout }, async () => {
+  it('of the leader causes an election and a redeployment', { timeout }, async () => {
     cluster = await ChaosCluster.start({
       bootstrap: 3,
       peers: 1,
@@ -37,32 +37,32 @@ describe.skipIf(process.platform !== 'linux')('a partition', () => {
       network: {},
     });
     const { slot, generation, term } = await cluster.awaitLeader();
-    const since = await cluster.newest();
+    const since = await cluster.lastSequence();
     const fault = await inject({ kind: 'partition', nodes: [slot], way: 'both', forMs: 5_000 });
     const next = await cluster.awaitLeader(term);
     expect(next.slot).not.toBe(slot);
-    const isIts = (event: { readonly slot?: string | undefined }) => event.slot === slot;
+    const isInSlot = (event: { readonly slot?: string | undefined }) => event.slot === slot;
     const replaced = await cluster.event(
       'the replacement',
-      (event) => event.kind === 'redeployment-accepted' && isIts(event),
+      (event) => event.kind === 'redeployment-accepted' && isInSlot(event),
       since,
     );
     expect(replaced.data).toMatchObject({ from: generation, heard: false });
-    // Silence was all there was to go by.
+    // The redeployment was based on silence alone: no process exit was reported.
     const deaths = (await cluster.readEvents()).filter(
-      (event) => event.kind === 'node-dead' && isIts(event) && event.sequence < replaced.sequence,
+      (event) => event.kind === 'node-dead' && isInSlot(event) && event.sequence < replaced.sequence,
     );
     expect(deaths).toEqual([]);
-    const over = await cluster.event('its end', ({ kind }) => kind === 'fault-ended', since);
+    const over = await cluster.event('the fault to expire', ({ kind }) => kind === 'fault-ended', since);
     expect(over.atMs - fault.injectedAtMs).toBeGreaterThanOrEqual(5_000);
-    // Also a replacement that was cut off in its turn serves now, or its own does.
+    // The partition may also isolate the replacement, so accept any later generation.
     await until('the slot to serve again', async () => {
       const node = (await cluster.nodes())?.find((candidate) => candidate.slot === slot);
       return node?.state === 'serving' && node.generation > generation && (node.heardAgoMs ?? 1e9) < 1_000;
     });
   });
 
-  it('from the control API is ended by the node, which nobody can tell to', { timeout }, async () => {
+  it('from the control API expires on the isolated node', { timeout }, async () => {
     cluster = await ChaosCluster.start({
       bootstrap: 1,
       peers: 2,
@@ -73,22 +73,24 @@ describe.skipIf(process.platform !== 'linux')('a partition', () => {
     const before = cluster.machines();
     const forMs = 4_000;
     await inject({ kind: 'partition', nodes: ['peer-1'], from: ['control-api'], way: 'both', forMs });
-    await until('its silence', async () => (await heardAgoMs('peer-1')) > forMs / 2);
+    await until('peer-1 to go silent', async () => (await heardAgoMs('peer-1')) > forMs / 2);
     expect(await heardAgoMs('peer-2')).toBeLessThan(forMs / 2);
-    // Whoever asks on the machine itself is at the control API's address here, and is answered all the same.
+    // Local health checks come from the same address as the control API, but must bypass the partition.
     const config = readFileSync(join(cluster.dataOf('peer-1'), '../1.1/agent.json'), 'utf8');
     const { healthPort } = JSON.parse(config) as AgentConfig;
     const health = await cluster.host.http.fetch(`http://127.0.0.1:${healthPort}/healthz`, {
       timeoutMs: 500,
     });
     expect(await health.json()).toMatchObject({ state: 'serving', slot: 'peer-1' });
-    await until('its voice', async () => (await heardAgoMs('peer-1')) < 1_000, { timeoutMs: 30_000 });
+    await until('peer-1 to report again', async () => (await heardAgoMs('peer-1')) < 1_000, {
+      timeoutMs: 30_000,
+    });
     expect(cluster.machines()).toEqual(before);
   });
 });
 
-describe.skipIf(process.platform !== 'linux')('a degradation', () => {
-  it('of a seed’s link is as slow as it says', { timeout }, async () => {
+describe.skipIf(process.platform !== 'linux')('a degrade fault', () => {
+  it('limits the upload rate of a seed', { timeout }, async () => {
     cluster = await ChaosCluster.start({ bootstrap: 1, peers: 2, reportIntervalMs: 100, network: {} });
     const length = 6 * mebibyte;
     await inject({ kind: 'degrade', nodes: ['peer-1'], forMs: 600_000, upBytesPerSecond: mebibyte });
@@ -97,7 +99,7 @@ describe.skipIf(process.platform !== 'linux')('a degradation', () => {
       const leech = (await cluster.nodes())?.find(({ slot }) => slot === 'peer-2');
       return leech?.torrents.find(({ sha256 }) => sha256 === content.sha256);
     });
-    // From below exactly, but for the burst that a limit allows; from above as the machine's load allows.
+    // 6 MiB at 1 MiB/s takes 6 s, minus the initial burst. The upper limit allows for a busy machine.
     expect(seconds).toBeGreaterThan(5);
     expect(seconds).toBeLessThan(20);
   });

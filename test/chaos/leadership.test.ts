@@ -1,7 +1,4 @@
-/**
- * Who leads and who is replaced, on real processes: two leaders that both ask, a machine that comes back, a
- * pause, a lost majority, a control API that is away. What is said is compared with the process list.
- */
+/** Tests leadership and redeployment on real processes, and checks the results against the process list. */
 import { spawn } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,11 +9,11 @@ import { isAlive } from '@skep/p2p-core/process-identity';
 import { afterEach, describe, expect, it } from 'vitest';
 import { runsAll } from '../thorough.ts';
 import { ChaosCluster, type Spec } from './cluster.ts';
-import { refusalOf } from './refusal.ts';
-import { named, settled } from './settled.ts';
+import { errorCodeOf } from './error-code.ts';
+import { formatNodes, settled } from './settled.ts';
 import { pause, until } from './waiting.ts';
 
-/** Times that are short, and still long beside what a busy machine makes processes wait. */
+/** Timeouts are short, but well above the scheduling delays on a busy machine. */
 const quick: Spec = {
   bootstrap: 3,
   peers: 0,
@@ -38,13 +35,13 @@ async function start(spec: Spec = {}): Promise<void> {
   cluster = await ChaosCluster.start({ ...quick, ...spec });
 }
 
-/** `slot@from` of each redeployment, sorted: one replacement a generation is one entry. */
+/** Returns the sorted `slot@generation` of all replaced machines, one per redeployment. */
 async function replaced(): Promise<string[]> {
   return (await cluster.redeployments()).map((each) => `${each.slot}@${each.fromGeneration}`).sort();
 }
 
 describe('leadership', () => {
-  it('makes one replacement when two leaders ask, and refuses the old one', { timeout }, async () => {
+  it('redeploys once when two leaders request it, and rejects the old leader', { timeout }, async () => {
     await start({ bootstrap: 5, graceMs: 30_000, leaseMs: 6_000 });
     const old = await cluster.awaitLeader();
     const victim = (await cluster.nodes())!.find(
@@ -52,30 +49,30 @@ describe('leadership', () => {
     )!;
     const frozen = await cluster.signal(old.slot, 'SIGSTOP');
     await cluster.signal(victim.slot, 'SIGKILL');
-    // The rest elect, and the new leader has the dead one replaced.
-    const present = await cluster.awaitLeader(old.term);
-    expect(present.slot).not.toBe(old.slot);
+    // The other nodes elect a new leader, which requests the redeployment.
+    const current = await cluster.awaitLeader(old.term);
+    expect(current.slot).not.toBe(old.slot);
     await cluster.event(
       'a redeployment',
       ({ kind, slot }) => kind === 'redeployment-accepted' && slot === victim.slot,
     );
 
-    // The old leader is back, and asks for what it knew: the process itself may, and its client here does.
+    // The resumed leader may not send its stale request, so the test sends one with its token.
     process.kill(frozen.pid, 'SIGCONT');
-    const ask = (machine: { slot: string; generation: number }, term: number) =>
-      refusalOf(
+    const request = (machine: { slot: string; generation: number }, term: number) =>
+      errorCodeOf(
         cluster.clientOf(machine.slot, machine.generation).requestRedeployment({
           params: cluster.params,
-          body: { slot: victim.slot, generation: 1, term, reason: 'asked by two' },
+          body: { slot: victim.slot, generation: 1, term, reason: 'requested by two leaders' },
         }),
       );
-    const asked = [
-      ask(old, old.term),
-      ask(present, present.term),
-      ask(old, old.term),
-      ask(present, present.term),
+    const requests = [
+      request(old, old.term),
+      request(current, current.term),
+      request(old, old.term),
+      request(current, current.term),
     ];
-    expect(await Promise.all(asked)).toEqual(['old-term', undefined, 'old-term', undefined]);
+    expect(await Promise.all(requests)).toEqual(['old-term', undefined, 'old-term', undefined]);
 
     const nodes = await settled(cluster);
     expect(await replaced()).toEqual([`${victim.slot}@1`]);
@@ -86,7 +83,7 @@ describe('leadership', () => {
   });
 
   it.runIf(runsAll)(
-    'ends a replaced leader that comes back, and refuses what it asks',
+    'stops a replaced leader that resumes, and rejects its requests',
     { timeout },
     async () => {
       await start();
@@ -102,50 +99,50 @@ describe('leadership', () => {
         slot: old.slot,
         generation: 1,
         term: old.term,
-        reason: 'asked by a machine that is over',
+        reason: 'requested by a replaced machine',
       };
-      expect(await refusalOf(client.requestRedeployment({ params: cluster.params, body }))).toBe(
+      expect(await errorCodeOf(client.requestRedeployment({ params: cluster.params, body }))).toBe(
         'generation-over',
       );
       await cluster.awaitGone(frozen);
       await settled(cluster);
       expect(await replaced()).toEqual([`${old.slot}@1`]);
-      // It ended by itself, and was not made to by SIGKILL.
+      // This log line shows a graceful exit, not a SIGKILL.
       expect(await cluster.log(old.slot, 1)).toMatch(/"message":"ended","reason":"(over|stopped)"/);
     },
   );
 
   it.runIf(runsAll)(
-    'has a machine end that comes back where no launcher reaches it',
+    'makes a replaced machine exit if it restarts outside the launcher',
     { timeout },
     async () => {
       await start();
       const nodes = (await cluster.nodes())!;
       const [first] = nodes as [NodeView];
-      const life = join(cluster.dataOf(first.slot), '../1.1');
+      const machineDirectory = join(cluster.dataOf(first.slot), '../1.1');
       await cluster.signal(first.slot, 'SIGKILL');
       await cluster.event(
         'its replacement',
         ({ kind, slot }) => kind === 'redeployment-complete' && slot === first.slot,
       );
-      // As a snapshot of the machine would come back: its configuration and its token, on other ports.
-      const ghost = join(cluster.scratch, 'ghost');
-      mkdirSync(ghost);
-      cpSync(cluster.dataOf(first.slot), join(ghost, 'data'), { recursive: true });
-      const config = JSON.parse(readFileSync(join(life, 'agent.json'), 'utf8'));
+      // Simulate a restored snapshot: the same configuration and token, on different ports.
+      const snapshot = join(cluster.scratch, 'ghost');
+      mkdirSync(snapshot);
+      cpSync(cluster.dataOf(first.slot), join(snapshot, 'data'), { recursive: true });
+      const config = JSON.parse(readFileSync(join(machineDirectory, 'agent.json'), 'utf8'));
       const ports = await findFreePorts(cluster.host.random, '127.0.0.1', 3, new Set());
       const [port, ringPort, healthPort] = ports!;
       const changed = {
         listen: { ...config.listen, port },
         ringPort,
         healthPort,
-        dataDirectory: join(ghost, 'data'),
+        dataDirectory: join(snapshot, 'data'),
       };
-      writeFileSync(join(ghost, 'agent.json'), JSON.stringify({ ...config, ...changed }));
+      writeFileSync(join(snapshot, 'agent.json'), JSON.stringify({ ...config, ...changed }));
       const program = fileURLToPath(import.meta.resolve('@skep/node-agent/main'));
       const child = spawn(process.execPath, [program], {
         stdio: ['ignore', 'pipe', 'inherit'],
-        env: { ...process.env, SKEP_CONFIG: join(ghost, 'agent.json') },
+        env: { ...process.env, SKEP_CONFIG: join(snapshot, 'agent.json') },
       });
       let log = '';
       child.stdout.setEncoding('utf8').on('data', (text) => {
@@ -158,24 +155,24 @@ describe('leadership', () => {
   );
 
   it.runIf(runsAll)(
-    'says that a replaced machine is gone only once its process is',
+    'reports a replaced machine as gone only after its process exits',
     { timeout },
     async () => {
       await start();
       const { slot } = await cluster.awaitLeader();
       const frozen = await cluster.signal(slot, 'SIGSTOP');
-      // A stopped process heeds no SIGTERM, so for as long as the grace of a stop it is there and not gone.
+      // A paused process cannot handle SIGTERM, so it stays alive until the launcher sends SIGKILL.
       let seenBefore = false;
       const redeployment = await until(
         'the machine to be gone',
         async () => {
           const [begun] = await cluster.redeployments();
-          const lives = isAlive(frozen);
+          const alive = isAlive(frozen);
           if (begun?.times.goneMs !== undefined) {
-            expect(lives, 'alive though said to be gone').toBe(false);
+            expect(alive, 'reported as gone, but still alive').toBe(false);
             return begun;
           }
-          seenBefore ||= begun !== undefined && lives;
+          seenBefore ||= begun !== undefined && alive;
           return undefined;
         },
         { state: () => cluster.describe() },
@@ -185,24 +182,27 @@ describe('leadership', () => {
         'the next generation',
         (event) => event.kind === 'node-launched' && event.slot === slot && event.generation === 2,
       );
-      const gone = await cluster.event('the proof', ({ kind }) => kind === 'generation-gone');
+      const gone = await cluster.event(
+        'the old generation to be gone',
+        ({ kind }) => kind === 'generation-gone',
+      );
       expect(gone.sequence).toBeLessThan(launched.sequence);
       expect(redeployment.times.goneMs).toBeLessThanOrEqual(launched.atMs);
       await settled(cluster);
     },
   );
 
-  it.runIf(runsAll)('replaces nobody that was only slow', { timeout }, async () => {
+  it.runIf(runsAll)('does not replace nodes that pause briefly', { timeout }, async () => {
     await start({ graceMs: 12_000, peers: 1 });
-    const before = named(await cluster.awaitServing());
+    const before = formatNodes(await cluster.awaitServing());
     const { slot: leader } = await cluster.awaitLeader();
     const slots = (await cluster.nodes())!.map(({ slot }) => slot);
     for (const slot of [leader, ...slots.filter((other) => other !== leader)]) {
       const paused = await cluster.signal(slot, 'SIGSTOP');
-      const from = await cluster.newest();
+      const from = await cluster.lastSequence();
       if (slot.startsWith('bootstrap')) {
         await cluster.event(
-          `somebody to suspect ${slot}`,
+          `a member to suspect ${slot}`,
           ({ kind, data }) => kind === 'member-suspected' && data.member === `${slot}@1`,
           from,
         );
@@ -210,17 +210,17 @@ describe('leadership', () => {
         await pause(2_000);
       }
       process.kill(paused.pid, 'SIGCONT');
-      await until(`${slot} to be heard again`, async () =>
+      await until(`${slot} to report again`, async () =>
         (await cluster.nodes())?.some((node) => node.slot === slot && (node.heardAgoMs ?? 1e9) < 500),
       );
     }
-    expect(named(await settled(cluster))).toEqual(before);
+    expect(formatNodes(await settled(cluster))).toEqual(before);
     expect(await replaced()).toEqual([]);
     expect((await cluster.readEvents()).filter(({ kind }) => kind === 'node-dead')).toEqual([]);
   });
 
   it.each(runsAll ? [2, 3] : [2])(
-    'heals by its watchdog when %i of 3 bootstrap nodes are killed',
+    'heals through the watchdog when %i of 3 bootstrap nodes are killed',
     { timeout },
     async (count) => {
       await start();
@@ -233,7 +233,7 @@ describe('leadership', () => {
         ({ kind, data }) => kind === 'lease-granted' && data.holder === 'watchdog',
       );
       expect(taken.data.term).toBe(term + 1);
-      // Afterwards the ring leads again, above the watchdog's term.
+      // The ring then takes the lease back with a higher term.
       const next = await cluster.awaitLeader(term + 1);
       expect(next.term).toBeGreaterThan(term + 1);
       await settled(cluster);
@@ -241,14 +241,14 @@ describe('leadership', () => {
     },
   );
 
-  it.runIf(runsAll)('leaves it to a leader that lives when all others are killed', { timeout }, async () => {
+  it.runIf(runsAll)('lets a surviving leader replace all other members', { timeout }, async () => {
     await start();
     const { slot, term } = await cluster.awaitLeader();
     const victims = (await cluster.nodes())!
       .map((node) => node.slot)
       .filter((other) => other !== slot)
       .sort();
-    const from = await cluster.newest();
+    const from = await cluster.lastSequence();
     await cluster.signalAll(victims, 'SIGKILL');
     for (const victim of victims) {
       const accepted = await cluster.event(

@@ -1,4 +1,4 @@
-/** What really runs: agents as the process list knows them, by the configuration that their environment names. */
+/** Finds running agents in /proc by their environment variables. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, relative, sep } from 'node:path';
 import { identifyProcess, type ProcessIdentity } from '@skep/p2p-core/process-identity';
@@ -10,17 +10,17 @@ export interface MachineProcess {
   readonly process: ProcessIdentity;
 }
 
-/** Every living agent whose SKEP_CONFIG lies below `directory`, which is a launcher's: cluster, slot, machine. */
+/** Lists agents whose SKEP_CONFIG file is in `directory/<cluster>/<slot>/<generation>.<attempt>/`. */
 export function machinesBelow(directory: string): MachineProcess[] {
   return processesWith('SKEP_CONFIG=').flatMap(({ process, value }) => {
-    const [, slot, life, ...rest] = relative(directory, dirname(value)).split(sep);
-    const [, generation, attempt] = /^(\d+)\.(\d+)$/.exec(life ?? '') ?? [];
+    const [, slot, machine, ...rest] = relative(directory, dirname(value)).split(sep);
+    const [, generation, attempt] = /^(\d+)\.(\d+)$/.exec(machine ?? '') ?? [];
     if (slot === undefined || attempt === undefined || rest.length > 0) return [];
     return [{ slot, generation: Number(generation), attempt: Number(attempt), process }];
   });
 }
 
-/** Living processes that have an entry with this prefix in their environment, and what follows it there. */
+/** Lists processes with an environment entry that starts with `prefix`. `value` is the rest of the entry. */
 export function processesWith(prefix: string): { process: ProcessIdentity; value: string }[] {
   return readdirSync('/proc').flatMap((name) => {
     if (!/^\d+$/.test(name)) return [];

@@ -1,51 +1,51 @@
 /**
- * Rounds of one fault each in one long-lived cluster of real processes, at the default settings: what became of
- * it, and what is wrong afterwards, by the process list and not by what anybody says alone.
+ * Injects one fault per round into a cluster of real processes with default timeouts. Each round measures the
+ * healing phases and checks the result against the process list.
  */
 import type { NodeView, RedeploymentView } from '@skep/contract';
 import { fromHex } from '@skep/p2p-core/bytes';
 import { isAlive, type ProcessIdentity, signalProcess } from '@skep/p2p-core/process-identity';
 import { lookUpThrough } from 'skep/demo/lookup';
-import { type FaultOfProcess, type Phases, phasesOf } from '../../bench/healing/processes.ts';
-import { ChaosCluster, type Remains, type Spec } from './cluster.ts';
+import { type Phases, type ProcessFault, phasesOf } from '../../bench/healing/processes.ts';
+import { ChaosCluster, type Leftovers, type Spec } from './cluster.ts';
 import { shareContent } from './content.ts';
-import type { Dice } from './dice.ts';
+import type { Random } from './random.ts';
 import { pause, until } from './waiting.ts';
 
 export const roundKinds = {
   follower: 'kill -9 of a follower',
   leader: 'kill -9 of the leader',
   both: 'kill -9 of the leader and a follower together',
-  majority: 'kill -9 of three of five, the leader among them',
-  'api-down': 'kill -9 of a bootstrap node while the control API is away',
-  pause5: 'SIGSTOP of any node for 5 s, after which nobody may be replaced',
-  pause60: 'SIGSTOP of a bootstrap node for 60 s, or until it is ended',
-  zombie: 'SIGSTOP of a bootstrap node for 60 s where no launcher reaches it: replaced elsewhere, it goes on',
-  cut: 'a bootstrap node cut off by the network, until it is gone',
+  majority: 'kill -9 of three of five bootstrap nodes, including the leader',
+  'api-down': 'kill -9 of a bootstrap node while the control API is down',
+  pause5: 'SIGSTOP of any node for 5 s, which must not cause a redeployment',
+  pause60: 'SIGSTOP of a bootstrap node for 60 s, or until the launcher kills it',
+  zombie:
+    'SIGSTOP for 60 s of a bootstrap node that the launcher cannot kill, so it resumes after being replaced',
+  cut: 'network partition of a bootstrap node until it is stopped',
 } as const;
 export type RoundKind = keyof typeof roundKinds;
 
-export interface PlayedRound {
-  /** Of each victim. */
+export interface RoundResult {
   readonly victims: readonly (Phases & { readonly slot: string })[];
-  /** In sentences; none is how it should be. */
-  readonly wrong: readonly string[];
+  /** One message per violation. Empty if the round passed. */
+  readonly violations: readonly string[];
 }
 
-interface Victim extends FaultOfProcess {
+interface Victim extends ProcessFault {
   readonly process: ProcessIdentity;
 }
 
 const bootstrap = 5;
 const peers = 2;
-/** Defaults but for the budgets: a slot may be replaced in every round. */
+/** Raises the redeployment budgets, because a slot may be replaced in every round. */
 const spec: Spec = { bootstrap, peers, redeploymentsPerSlot: 100, redeploymentsPerCluster: 1_000 };
 const graceMs = 6_000;
 const shortPauseMs = 5_000;
 const longPauseMs = 60_000;
-/** After a short pause: what it might still lead to has come. */
+/** Extra wait after a short pause, to catch a late redeployment. */
 const aftermathMs = 2_000;
-const longestAwayMs = 3_000;
+const maxOutageMs = 3_000;
 const quietMs = 1_000;
 const healingMs = 120_000;
 const cutMs = 120_000;
@@ -55,63 +55,65 @@ const seedSlot = 'peer-1';
 export class ChaosRounds {
   readonly #cluster: ChaosCluster;
   readonly #kind: RoundKind;
-  readonly #dice: Dice;
+  readonly #random: Random;
   readonly #infoHash: Uint8Array;
-  /** What ends a fault that lasts. */
-  #meanwhile: Promise<void> = Promise.resolve();
-  /** The nodes as the last round left them. */
-  #calmed: NodeView[] | undefined;
-  /** When the control API was back, by the wall clock, if it was away in this round. */
+  /** Background task that lifts a pause or partition. */
+  #faultLifted: Promise<void> = Promise.resolve();
+  /** The nodes at the end of the previous round. */
+  #settledNodes: NodeView[] | undefined;
+  /** Wall-clock time when the control API restarted, if it was down in this round. */
   #apiBackAtMs: number | undefined;
-  /** Of this round's zombies: the newest event when they went on, and how long until they had ended themselves. */
-  #wentOn: { readonly after: number; readonly endedMs: readonly number[] } | undefined;
+  /**
+   * For zombie rounds: the last event sequence number before SIGCONT, and how long each zombie took to exit.
+   */
+  #resumed: { readonly after: number; readonly exitedMs: readonly number[] } | undefined;
 
-  private constructor(cluster: ChaosCluster, kind: RoundKind, dice: Dice, infoHash: Uint8Array) {
+  private constructor(cluster: ChaosCluster, kind: RoundKind, random: Random, infoHash: Uint8Array) {
     this.#cluster = cluster;
     this.#kind = kind;
-    this.#dice = dice;
+    this.#random = random;
     this.#infoHash = infoHash;
   }
 
-  /** A cluster for rounds of one kind, with something in its DHT to look up. */
-  static async start(kind: RoundKind, dice: Dice): Promise<ChaosRounds> {
+  /** Starts a cluster and shares a torrent, so that DHT lookups have something to find. */
+  static async start(kind: RoundKind, random: Random): Promise<ChaosRounds> {
     const cluster = await startCluster(kind);
     try {
       const content = await shareContent(cluster, { name: 'sought.bin', length: 2 ** 20, seedSlot });
       await until(
-        'the content to be everywhere',
+        'all peers to have the content',
         async () => (await cluster.nodes())?.filter(({ torrents }) => torrents[0]?.sha256).length === peers,
       );
-      return new ChaosRounds(cluster, kind, dice, fromHex(content.infoHash)!);
+      return new ChaosRounds(cluster, kind, random, fromHex(content.infoHash)!);
     } catch (error) {
       await cluster.end();
       throw error;
     }
   }
 
-  end(): Promise<Remains> {
+  end(): Promise<Leftovers> {
     return this.#cluster.end();
   }
 
-  /** Rejects only if the cluster is beyond a next round. */
-  async play(): Promise<PlayedRound> {
+  /** Runs one round. Rejects only if the cluster cannot run another. */
+  async run(): Promise<RoundResult> {
     const kind = this.#kind;
-    const before = this.#calmed ?? (await this.#calm());
-    this.#calmed = undefined;
-    this.#wentOn = undefined;
+    const before = this.#settledNodes ?? (await this.#settle());
+    this.#settledNodes = undefined;
+    this.#resumed = undefined;
     this.#apiBackAtMs = undefined;
     const known = new Set((await this.#cluster.redeployments()).map(({ id }) => id));
-    const from = await this.#cluster.newest();
+    const from = await this.#cluster.lastSequence();
     const leader = await this.#cluster.awaitLeader();
     const slots = this.#choose(leader.slot);
     const atMs = Date.now();
-    const victims = await this.#harm(slots, (slot, process) => {
+    const victims = await this.#injectFault(slots, (slot, process) => {
       const { generation } = before.find((node) => node.slot === slot)!;
       return { slot, generation, process, atMs, ...(slot === leader.slot ? { term: leader.term } : {}) };
     });
-    const [lookups] = await Promise.all([kind === 'pause5' ? [] : this.#healed(victims), this.#meanwhile]);
-    const after = await this.#calm();
-    this.#calmed = after;
+    const [lookups] = await Promise.all([kind === 'pause5' ? [] : this.#healed(victims), this.#faultLifted]);
+    const after = await this.#settle();
+    this.#settledNodes = after;
     const redeployments = (await this.#cluster.redeployments()).filter(({ id }) => !known.has(id));
     const events = (await this.#cluster.readEvents()).filter(({ sequence }) => sequence > from);
     const expected = kind === 'pause5' ? [] : victims;
@@ -120,51 +122,51 @@ export class ChaosRounds {
         slot: victim.slot,
         ...phasesOf(victim, events, replacing(victim, redeployments), lookups[index]),
         ...(this.#apiBackAtMs === undefined ? {} : { apiMs: this.#apiBackAtMs - victim.atMs }),
-        ...(this.#wentOn === undefined ? {} : { zombieMs: this.#wentOn.endedMs[index]! }),
+        ...(this.#resumed === undefined ? {} : { zombieMs: this.#resumed.exitedMs[index]! }),
       })),
-      wrong: [
-        ...this.#wrongProcesses(after),
-        ...wrongReplacements(expected, redeployments, before, after),
+      violations: [
+        ...this.#checkProcesses(after),
+        ...checkReplacements(expected, redeployments, before, after),
         ...expected.flatMap(({ process, slot }) =>
-          isAlive(process) ? [`${slot}: the replaced process ${process.pid} lives`] : [],
+          isAlive(process) ? [`${slot}: the replaced process ${process.pid} is still running`] : [],
         ),
-        ...(await this.#wrongZombies(victims)),
+        ...(await this.#checkZombies(victims)),
       ],
     };
   }
 
-  // ---------------------------------------------------------------- harm
+  // ---------------------------------------------------------------- faults
 
   #choose(leader: string): string[] {
     const ring = Array.from({ length: bootstrap }, (_, index) => `bootstrap-${index + 1}`);
     const followers = ring.filter((slot) => slot !== leader);
     switch (this.#kind) {
       case 'follower':
-        return this.#dice.pick(followers, 1);
+        return this.#random.pick(followers, 1);
       case 'leader':
         return [leader];
       case 'both':
-        return [leader, ...this.#dice.pick(followers, 1)];
+        return [leader, ...this.#random.pick(followers, 1)];
       case 'majority':
-        return [leader, ...this.#dice.pick(followers, 2)];
+        return [leader, ...this.#random.pick(followers, 2)];
       case 'pause5':
-        return this.#dice.pick(
+        return this.#random.pick(
           [...ring, ...Array.from({ length: peers }, (_, index) => `peer-${index + 1}`)],
           1,
         );
       default:
-        return this.#dice.pick(ring, 1);
+        return this.#random.pick(ring, 1);
     }
   }
 
-  /** Does it, and gives who suffered it. */
-  async #harm(
+  /** Injects the fault and returns its victims. */
+  async #injectFault(
     slots: readonly string[],
-    named: (slot: string, process: ProcessIdentity) => Victim,
+    toVictim: (slot: string, process: ProcessIdentity) => Victim,
   ): Promise<Victim[]> {
     const cluster = this.#cluster;
     const all = (processes: readonly ProcessIdentity[]) =>
-      slots.map((slot, index) => named(slot, processes[index]!));
+      slots.map((slot, index) => toVictim(slot, processes[index]!));
     switch (this.#kind) {
       case 'pause5': {
         const victims = all(await cluster.signalAll(slots, 'SIGSTOP'));
@@ -175,12 +177,12 @@ export class ChaosRounds {
       }
       case 'pause60': {
         const victims = all(await cluster.signalAll(slots, 'SIGSTOP'));
-        this.#meanwhile = this.#resume(victims);
+        this.#faultLifted = this.#resume(victims);
         return victims;
       }
       case 'zombie': {
         const victims = all(await cluster.signalAll(slots, 'SIGSTOP'));
-        this.#meanwhile = this.#haunt(victims);
+        this.#faultLifted = this.#resumeZombies(victims);
         return victims;
       }
       case 'api-down': {
@@ -188,7 +190,7 @@ export class ChaosRounds {
         await cluster.killApi();
         const victims = all(processes.map((process) => process!));
         for (const { process } of victims) signalProcess(process, 'SIGKILL');
-        await pause(this.#dice.below(longestAwayMs));
+        await pause(this.#random.below(maxOutageMs));
         await cluster.startApi();
         this.#apiBackAtMs = Date.now();
         return victims;
@@ -200,7 +202,7 @@ export class ChaosRounds {
           params: cluster.params,
           body: { kind: 'partition', nodes: [...slots], way: 'both', forMs: cutMs },
         });
-        this.#meanwhile = this.#reconnect(id, victims);
+        this.#faultLifted = this.#reconnect(id, victims);
         return victims;
       }
       default:
@@ -208,27 +210,30 @@ export class ChaosRounds {
     }
   }
 
-  /** After the long pause whoever still stands still goes on. */
+  /** Resumes any victims that are still alive after the long pause. */
   async #resume(victims: readonly Victim[]): Promise<void> {
     const untilMs = performance.now() + longPauseMs;
     while (performance.now() < untilMs && victims.some(({ process }) => isAlive(process))) await pause(100);
     for (const { process } of victims) signalProcess(process, 'SIGCONT');
   }
 
-  /** After the long pause they go on, and must end by themselves. */
-  async #haunt(victims: readonly Victim[]): Promise<void> {
+  /** Resumes the victims after the long pause, and waits for them to exit on their own. */
+  async #resumeZombies(victims: readonly Victim[]): Promise<void> {
     await pause(longPauseMs);
-    const after = await this.#cluster.newest();
+    const after = await this.#cluster.lastSequence();
     const fromMs = performance.now();
     for (const { process } of victims) signalProcess(process, 'SIGCONT');
     const ended = victims.map(async ({ process }) => {
-      await until('the zombie to end itself', () => !isAlive(process), { timeoutMs: zombieMs });
+      await until('the zombie to exit', () => !isAlive(process), { timeoutMs: zombieMs });
       return performance.now() - fromMs;
     });
-    this.#wentOn = { after, endedMs: await Promise.all(ended) };
+    this.#resumed = { after, exitedMs: await Promise.all(ended) };
   }
 
-  /** The fault is the slot's and would befall its next machine too. */
+  /**
+   * Cancels the partition once the victims are gone. It applies to the slot, so it would isolate the
+   * replacement.
+   */
   async #reconnect(fault: string, victims: readonly Victim[]): Promise<void> {
     await until('the machine to be gone', () => victims.every(({ process }) => !isAlive(process)), {
       timeoutMs: cutMs,
@@ -238,7 +243,7 @@ export class ChaosRounds {
 
   // ---------------------------------------------------------------- healing
 
-  /** When each of them was replaced by a machine that answered a lookup well: wall clock. */
+  /** Returns the wall-clock time of the first successful lookup through each victim's replacement. */
   #healed(victims: readonly Victim[]): Promise<number[]> {
     return Promise.all(
       victims.map(async ({ slot, generation }) => {
@@ -261,69 +266,77 @@ export class ChaosRounds {
     await lookUpThrough(this.#cluster.host, { through, infoHash: this.#infoHash, expected, signal });
   }
 
-  /** Everything serves, every redeployment is over, the ring leads, and nothing has changed for a while. */
-  async #calm(): Promise<NodeView[]> {
+  /** Waits until all redeployments are complete, all nodes are serving and the ring has a leader. */
+  async #settle(): Promise<NodeView[]> {
     const cluster = this.#cluster;
     await until(
-      'every redeployment to be over',
+      'every redeployment to finish',
       async () => (await cluster.redeployments()).every(({ state }) => state === 'complete'),
       { timeoutMs: healingMs, state: () => cluster.describe() },
     );
     await cluster.awaitServing();
     await cluster.awaitLeader();
-    // No round of probes or reports may know when the next fault comes.
-    await pause(quietMs + this.#dice.below(quietMs));
+    // The random delay keeps the next fault from lining up with the probe and report intervals.
+    await pause(quietMs + this.#random.below(quietMs));
     return cluster.awaitServing();
   }
 
-  /** A zombie says itself why it ended, and neither it nor anybody who followed it is in the journal. */
-  async #wrongZombies(victims: readonly Victim[]): Promise<string[]> {
-    if (this.#wentOn === undefined) return [];
-    const { after } = this.#wentOn;
+  /**
+   * Checks that each zombie logged the right exit reason, and did not act in the journal after it resumed.
+   */
+  async #checkZombies(victims: readonly Victim[]): Promise<string[]> {
+    if (this.#resumed === undefined) return [];
+    const { after } = this.#resumed;
     const since = (await this.#cluster.readEvents()).filter(({ sequence }) => sequence > after);
-    const wrong = victims.map(async ({ slot, generation }) => {
+    const violations = victims.map(async ({ slot, generation }) => {
       const name = `${slot}@${generation}`;
       const log = await this.#cluster.log(slot, generation);
-      const heeded = since.filter(
+      const zombieEvents = since.filter(
         (event) =>
           (event.slot === slot && event.generation === generation) ||
           [event.data.leader, event.data.holder, event.data.candidate, event.data.by].includes(name),
       );
       return [
-        ...(log.includes('"message":"ended","reason":"over"') ? [] : [`${name} did not end as over`]),
-        ...heeded.map((event) => `${name} was heeded after its end: ${JSON.stringify(event)}`),
+        ...(log.includes('"message":"ended","reason":"over"')
+          ? []
+          : [`${name} did not exit with reason "over"`]),
+        ...zombieEvents.map(
+          (event) => `${name} affected the cluster after it was replaced: ${JSON.stringify(event)}`,
+        ),
       ];
     });
-    return (await Promise.all(wrong)).flat();
+    return (await Promise.all(violations)).flat();
   }
 
-  #wrongProcesses(nodes: readonly NodeView[]): string[] {
-    const told = nodes.map(({ slot, generation, machine }) => `${slot}@${generation} is ${machine}`).sort();
-    const living = this.#cluster
+  #checkProcesses(nodes: readonly NodeView[]): string[] {
+    const reported = nodes
+      .map(({ slot, generation, machine }) => `${slot}@${generation} is ${machine}`)
+      .sort();
+    const running = this.#cluster
       .machines()
       .map(({ slot, generation, process }) => `${slot}@${generation} is ${process.pid}`)
       .sort();
-    return told.join() === living.join()
+    return reported.join() === running.join()
       ? []
-      : [`the control API says ${told.join(', ')}; the process list says ${living.join(', ')}`];
+      : [`the control API lists ${reported.join(', ')}, but the process list has ${running.join(', ')}`];
   }
 }
 
 function startCluster(kind: RoundKind): Promise<ChaosCluster> {
-  // Only machines in a network of their own can be cut off.
+  // Partitions need `network`, which assigns each machine its own address.
   if (kind === 'cut') return ChaosCluster.start({ ...spec, network: {} });
-  // One that stood still for a minute is to end because it is over, and not because it was alone for so long.
+  // The zombie must exit because it was replaced, not because of the orphan timeout.
   if (kind === 'zombie')
-    return ChaosCluster.start({ ...spec, orphanMs: 300_000 }, { preload: './out-of-reach.ts' });
+    return ChaosCluster.start({ ...spec, orphanMs: 300_000 }, { preload: './remote-hosts.ts' });
   return ChaosCluster.start(spec);
 }
 
-function replacing({ slot, generation }: FaultOfProcess, redeployments: readonly RedeploymentView[]) {
+function replacing({ slot, generation }: ProcessFault, redeployments: readonly RedeploymentView[]) {
   return redeployments.find((each) => each.slot === slot && each.fromGeneration === generation);
 }
 
-/** Each victim was replaced once, proven gone, and nobody else was. */
-function wrongReplacements(
+/** Checks that only the victims were replaced, once each, and that they are confirmed gone. */
+function checkReplacements(
   victims: readonly Victim[],
   redeployments: readonly RedeploymentView[],
   before: readonly NodeView[],
@@ -331,20 +344,24 @@ function wrongReplacements(
 ): string[] {
   const expected = victims.map(({ slot, generation }) => `${slot}@${generation}`).sort();
   const replaced = redeployments.map(({ slot, fromGeneration }) => `${slot}@${fromGeneration}`).sort();
-  const wrong = redeployments
+  const violations = redeployments
     .filter(({ times }) => times.goneMs === undefined)
-    .map(({ id }) => `${id} is complete, and its predecessor not proven gone`);
+    .map(({ id }) => `${id} is complete, but the old machine is not confirmed gone`);
   if (expected.join() !== replaced.join()) {
-    wrong.push(`${replaced.join(', ') || 'nobody'} replaced, not ${expected.join(', ') || 'nobody'}`);
+    violations.push(
+      `expected replacements: ${expected.join(', ') || 'none'}; actual: ${replaced.join(', ') || 'none'}`,
+    );
   }
   const generations = (nodes: readonly NodeView[]) =>
     nodes.map(({ slot, generation }) => `${slot}@${generation}`).sort();
-  const grown = before.map(({ slot, generation }) => {
+  const expectedMachines = before.map(({ slot, generation }) => {
     const isVictim = victims.some((victim) => victim.slot === slot);
     return `${slot}@${isVictim ? generation + 1 : generation}`;
   });
-  if (grown.sort().join() !== generations(after).join()) {
-    wrong.push(`${generations(after).join(', ')} live in the end, not ${grown.join(', ')}`);
+  if (expectedMachines.sort().join() !== generations(after).join()) {
+    violations.push(
+      `expected machines: ${expectedMachines.join(', ')}; actual: ${generations(after).join(', ')}`,
+    );
   }
-  return wrong;
+  return violations;
 }

@@ -1,26 +1,26 @@
-/** A cluster that has healed, by what the control API says and by the process list alike. */
+/** Checks that a cluster has healed. */
 import type { NodeView } from '@skep/contract';
 import { expect } from 'vitest';
 import type { ChaosCluster } from './cluster.ts';
 import { until } from './waiting.ts';
 
-/** `slot@generation is pid` of everything, as the control API says. */
-export function named(nodes: readonly NodeView[]): string[] {
+/** Formats the control API's nodes as sorted `slot@generation is pid` strings. */
+export function formatNodes(nodes: readonly NodeView[]): string[] {
   return nodes.map(({ slot, generation, machine }) => `${slot}@${generation} is ${machine}`).sort();
 }
 
-/** The same by the process list. */
-function living(cluster: ChaosCluster): string[] {
+/** Formats the running processes in the same way. */
+function running(cluster: ChaosCluster): string[] {
   return cluster
     .machines()
     .map(({ slot, generation, process }) => `${slot}@${generation} is ${process.pid}`)
     .sort();
 }
 
-/** Every slot serves, everything replaced is gone, and the process list agrees. */
+/** Waits for all redeployments, then checks that the process list matches the control API's nodes. */
 export async function settled(cluster: ChaosCluster): Promise<NodeView[]> {
   await until(
-    'every redeployment to be over',
+    'every redeployment to finish',
     async () =>
       (await cluster.redeployments()).every(
         ({ state, times }) => state === 'complete' && times.goneMs !== undefined,
@@ -28,6 +28,6 @@ export async function settled(cluster: ChaosCluster): Promise<NodeView[]> {
     { state: () => cluster.describe() },
   );
   const nodes = await cluster.awaitServing();
-  expect(living(cluster)).toEqual(named(nodes));
+  expect(running(cluster)).toEqual(formatNodes(nodes));
   return nodes;
 }

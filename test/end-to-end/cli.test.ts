@@ -1,4 +1,4 @@
-/** `skep demo`, `up` and `down` as a user runs them: whole clusters of real processes on loopback. */
+/** Runs `skep demo`, `up` and `down` with clusters of real processes on loopback. */
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runsAll } from '../thorough.ts';
 
 let directory = '';
-/** Where the demonstration puts what it needs; empty again after every test. */
+/** TMPDIR of the commands under test. It must be empty after each test. */
 let scratch = '';
 let content = '';
 const running: Running[] = [];
@@ -45,7 +45,7 @@ function startDemo(...args: string[]): Running {
   return demo;
 }
 
-/** Command lines of living processes whose environment or arguments name the scratch directory. */
+/** Returns the command lines of processes whose environment contains `place`. */
 function processesOf(place: string): string[] {
   return readdirSync('/proc').flatMap((pid) => {
     if (!/^\d+$/.test(pid) || Number(pid) === process.pid) return [];
@@ -59,32 +59,32 @@ function processesOf(place: string): string[] {
 }
 
 async function expectNothingLeft(withinMs: number): Promise<void> {
-  const look = () => ({ files: readdirSync(scratch), processes: processesOf(scratch) });
+  const leftovers = () => ({ files: readdirSync(scratch), processes: processesOf(scratch) });
   for (let waitedMs = 0; waitedMs < withinMs; waitedMs += 100) {
-    const { files, processes } = look();
+    const { files, processes } = leftovers();
     if (files.length + processes.length === 0) break;
     await new Promise((resolve) => setTimeout(resolve, 100));
   }
-  expect(look()).toEqual({ files: [], processes: [] });
+  expect(leftovers()).toEqual({ files: [], processes: [] });
 }
 
-/** Resolves once the demonstration has said this. */
-function said(demo: Running, text: string): Promise<void> {
+/** Resolves when the demo has printed `text` to stderr. */
+function printed(demo: Running, text: string): Promise<void> {
   return new Promise((resolve, reject) => {
-    let heard = '';
+    let output = '';
     demo.child.stderr?.on('data', (chunk: string) => {
-      heard += chunk;
-      if (heard.includes(text)) resolve();
+      output += chunk;
+      if (output.includes(text)) resolve();
     });
-    void demo.finished.then(() => reject(new Error(`it ended before it said '${text}': ${heard}`)));
+    void demo.finished.then(() => reject(new Error(`the demo exited before printing '${text}': ${output}`)));
   });
 }
 
 const controlApiOf = (demo: Running): number =>
   Number(execFileSync('pgrep', ['-P', String(demo.child.pid)], { encoding: 'utf8' }).split('\n')[0]);
 
-describe.skipIf(process.platform !== 'linux')('the demonstration', { timeout }, () => {
-  it('heals, verifies every download, and leaves nothing', async () => {
+describe.skipIf(process.platform !== 'linux')('skep demo', { timeout }, () => {
+  it('heals, verifies every download, and cleans up', async () => {
     const { code, stdout, stderr } = await startDemo('--exit', '--json').finished;
     expect({ code, stderr }).toMatchObject({ code: 0 });
     const lines = stdout.trim().split('\n');
@@ -106,9 +106,9 @@ describe.skipIf(process.platform !== 'linux')('the demonstration', { timeout }, 
     await expectNothingLeft(1_000);
   });
 
-  it.runIf(runsAll)('stays up until Ctrl-C, which is a success', async () => {
+  it.runIf(runsAll)('runs until Ctrl-C, then exits with 0', async () => {
     const demo = startDemo('--json');
-    await said(demo, 'stays up until Ctrl-C');
+    await printed(demo, 'stays up until Ctrl-C');
     const nodes = await runCli(['nodes', '--json'], join(directory, 'state'));
     expect(JSON.parse(nodes.stdout)).toHaveLength(7);
     demo.child.kill('SIGINT');
@@ -118,9 +118,9 @@ describe.skipIf(process.platform !== 'linux')('the demonstration', { timeout }, 
     await expectNothingLeft(1_000);
   });
 
-  it.runIf(runsAll)('leaves nothing when interrupted in the middle', async () => {
+  it.runIf(runsAll)('cleans up when interrupted during startup', async () => {
     const demo = startDemo('--json');
-    await said(demo, 'each a process of its own');
+    await printed(demo, 'each a process of its own');
     demo.child.kill('SIGINT');
     const { code, stdout } = await demo.finished;
     expect(code).toBe(130);
@@ -128,17 +128,17 @@ describe.skipIf(process.platform !== 'linux')('the demonstration', { timeout }, 
     await expectNothingLeft(1_000);
   });
 
-  it('leaves nothing when it is killed', async () => {
+  it('is cleaned up when killed', async () => {
     const demo = startDemo();
-    await said(demo, 'all nodes serve');
+    await printed(demo, 'all nodes serve');
     demo.child.kill('SIGKILL');
     await demo.finished;
     await expectNothingLeft(20_000);
   });
 
-  it.runIf(runsAll)('goes on when its control API is killed', async () => {
+  it.runIf(runsAll)('continues when its control API is killed', async () => {
     const demo = startDemo('--exit', '--json');
-    await said(demo, 'all nodes serve');
+    await printed(demo, 'all nodes serve');
     process.kill(controlApiOf(demo), 'SIGKILL');
     const { code, stdout, stderr } = await demo.finished;
     expect({ code, stderr }).toMatchObject({ code: 0 });
@@ -147,7 +147,7 @@ describe.skipIf(process.platform !== 'linux')('the demonstration', { timeout }, 
     await expectNothingLeft(1_000);
   });
 
-  it('refuses content that is not there before it starts anything for long', async () => {
+  it('fails early if the content does not exist', async () => {
     const { code, stdout } = await startDemo('--exit', '--json', '--content', join(directory, 'none'))
       .finished;
     expect(code).toBe(3);
@@ -155,8 +155,8 @@ describe.skipIf(process.platform !== 'linux')('the demonstration', { timeout }, 
   });
 });
 
-describe.skipIf(process.platform !== 'linux')('a cluster of the user', { timeout }, () => {
-  it('comes up, is looked at, loses a node, heals, and goes down with its control API', async () => {
+describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', { timeout }, () => {
+  it('starts, reports its state, replaces a killed node, and stops with its control API', async () => {
     const state = join(directory, 'state');
     const spec = join(directory, 'spec.yaml');
     writeFileSync(spec, 'name: lab\nbootstrap: 3\npeers: 4\n');
@@ -201,7 +201,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster of the user', { timeout
       expect(JSON.parse(fault.stdout)).toMatchObject({ id: '1', state: 'active' });
       const paused = async () => (await run('status')).stdout.includes('4 serving, 1 silent');
       while (!(await paused()));
-      // It needs machines with addresses of their own.
+      // Rejected: a partition needs a cluster in which each machine has its own address.
       expect((await run('fault', '{kind: partition, nodes: [peer-1], way: both, forMs: 9}')).code).toBe(5);
       expect((await run('faults')).stdout).toMatch(/1 +pause of peer-1 +active, 9 min/);
       expect((await run('faults', '--end', '1')).stdout).toBe('fault 1 is cancelled\n');
@@ -214,10 +214,10 @@ describe.skipIf(process.platform !== 'linux')('a cluster of the user', { timeout
     await expectNothingLeft(2_000);
   });
 
-  it('tests itself, says of which node what is wrong, and serves whoever has its address and a token', async () => {
+  it('runs self-tests, names the failing node, and accepts clients with a URL and token', async () => {
     const state = join(directory, 'state');
     const spec = join(directory, 'spec.yaml');
-    // A wrong clock is a fault of machines that have addresses of their own.
+    // Clock faults need `network` in the spec.
     writeFileSync(spec, 'name: lab\nbootstrap: 2\nindex: 1\npeers: 1\nnetwork: {}\n');
     const slots = ['bootstrap-1', 'bootstrap-2', 'index-1', 'peer-1'];
     const run = (...args: string[]) => runCli(args, state, { TMPDIR: scratch });
@@ -228,9 +228,9 @@ describe.skipIf(process.platform !== 'linux')('a cluster of the user', { timeout
       expect({ code: healthy.code, stdout: healthy.stdout }).toMatchObject({ code: 0 });
       const { results, ...outcome } = JSON.parse(healthy.stdout);
       expect(outcome).toMatchObject({ ok: true, state: 'done' });
-      const said = (each: { slot: string; checks: { outcome: string }[] }) =>
+      const summarise = (each: { slot: string; checks: { outcome: string }[] }) =>
         [each.slot, ...each.checks.map(({ outcome }) => outcome)].join(' ');
-      expect(results.map(said)).toEqual(slots.map((slot) => `${slot}${' passed'.repeat(5)}`));
+      expect(results.map(summarise)).toEqual(slots.map((slot) => `${slot}${' passed'.repeat(5)}`));
       expect((await run('fault', '{kind: clock, nodes: [peer-1], skewMs: -60000, forMs: 600000}')).code).toBe(
         0,
       );
@@ -245,7 +245,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster of the user', { timeout
       expect(events).toMatch(/tests-done .*passed=4 failed=0 missing=0/);
       expect(events).toMatch(/tests-done .*passed=3 failed=1 missing=0/);
       expect((await run('test', '-c', 'none')).code).toBe(3);
-      // Whoever has its address and a token needs nothing else of this user's.
+      // A client needs only the URL and a token, not the user's state directory.
       const { api } = JSON.parse(up.stdout);
       const elsewhere = (token: string, ...args: string[]) => {
         const where = ['--api', api, '--token-file', join(state, token)];
@@ -277,7 +277,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster of the user', { timeout
           return true;
         }
       };
-      // They are removed as soon as the node is told that the run is done.
+      // Each node removes its self-test files when it learns that the run is done.
       while (hasLeftovers()) await new Promise((resolve) => setTimeout(resolve, 100));
     } finally {
       await run('down', 'lab');
@@ -285,7 +285,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster of the user', { timeout
     await expectNothingLeft(2_000);
   });
 
-  it('gets its control API back when that is killed, and keeps its nodes', async () => {
+  it('restarts a killed control API and keeps its nodes', async () => {
     const state = join(directory, 'state');
     const run = (...args: string[]) => runCli(args, state, { TMPDIR: scratch });
     const pidIn = (file: string): number => JSON.parse(readFileSync(join(state, file), 'utf8')).pid;
@@ -301,7 +301,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster of the user', { timeout
       process.kill(killed, 'SIGKILL');
       while (pidIn('control-api.json') === killed) await new Promise((resolve) => setTimeout(resolve, 100));
       expect(await machines()).toEqual(before);
-      // Without its supervisor, the next command starts it.
+      // If the supervisor is dead too, the next command restarts the control API.
       process.kill(pidIn('supervisor.json'), 'SIGKILL');
       process.kill(pidIn('control-api.json'), 'SIGKILL');
       expect(await machines()).toEqual(before);
@@ -311,7 +311,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster of the user', { timeout
     await expectNothingLeft(2_000);
   });
 
-  it('gives no token to a program that takes the ports of its dead control API', async () => {
+  it('sends no token to a program that takes over the ports of its dead control API', async () => {
     const state = join(directory, 'state');
     const skep = async (...args: string[]) => {
       const { code, stdout, stderr } = await runCli(args, state, { TMPDIR: scratch });
@@ -354,7 +354,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster of the user', { timeout
     await expectNothingLeft(2_000);
   });
 
-  it.runIf(runsAll)('leaves nothing if it is interrupted before it is created', async () => {
+  it.runIf(runsAll)('leaves nothing behind if interrupted before creation', async () => {
     const up = startCli(['up'], join(directory, 'state'), { TMPDIR: scratch });
     running.push(up);
     while (processesOf(scratch).length < 2) await new Promise((resolve) => setTimeout(resolve, 5));
@@ -363,7 +363,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster of the user', { timeout
     await expectNothingLeft(2_000);
   });
 
-  it('leaves no control API behind that has nothing to control', async () => {
+  it('leaves no control API running if its name is invalid', async () => {
     const state = join(directory, 'state');
     const { code } = await runCli(['up', '--name', 'Wrong Name'], state, { TMPDIR: scratch });
     expect(code).toBe(2);

@@ -1,7 +1,7 @@
-/** `npm run soak -- chaos`: rounds of one kind of fault on real processes, and how long each step of healing took. */
+/** `npm run soak -- chaos` injects faults into real processes and measures each phase of healing. */
 import { parseArgs } from 'node:util';
-import { describePhases, type Phases, type PlayedKind, phasesTable } from '../../bench/healing/processes.ts';
-import { seededDice } from '../chaos/dice.ts';
+import { describePhases, type KindResult, type Phases, phasesTable } from '../../bench/healing/processes.ts';
+import { seededRandom } from '../chaos/random.ts';
 import { ChaosRounds, type RoundKind, roundKinds } from '../chaos/rounds.ts';
 import { withOptions } from './options.ts';
 
@@ -9,28 +9,26 @@ interface Options {
   readonly rounds: number;
   readonly kinds: readonly RoundKind[];
   readonly seed: number;
-  /** Clusters at once. */
+  /** Number of clusters to run in parallel. */
   readonly jobs: number;
 }
 
-/** Exit codes: 0 all is well, 1 something is wrong, 2 the options make no sense. */
+/** Returns the exit code: 0 for success, 1 for violations, 2 for invalid options. */
 export async function soakChaos(args: readonly string[]): Promise<number> {
-  return withOptions(() => readOptions(args), playKinds);
+  return withOptions(() => readOptions(args), runKinds);
 }
 
-async function playKinds(options: Options): Promise<number> {
-  let wrong = 0;
-  const played: PlayedKind[] = [];
+async function runKinds(options: Options): Promise<number> {
+  let violations = 0;
+  const completed: KindResult[] = [];
   for (const kind of options.kinds) {
-    const { wrong: more, ...result } = await playAll(kind, options);
-    wrong += more;
-    played.push(result);
+    const { violations: more, ...result } = await runRounds(kind, options);
+    violations += more;
+    completed.push(result);
   }
-  const table = phasesTable(played);
-  console.log(
-    `\nMilliseconds from the fault (of a zombie's end: from when it went on), p50; p95; p99\n\n${table}`,
-  );
-  return wrong > 0 ? 1 : 0;
+  const table = phasesTable(completed);
+  console.log(`\np50; p95; p99 in ms since the fault ("zombie exited": since SIGCONT)\n\n${table}`);
+  return violations > 0 ? 1 : 0;
 }
 
 function readOptions(args: readonly string[]): Options {
@@ -50,7 +48,7 @@ function readOptions(args: readonly string[]): Options {
   const seed = Number(values.seed);
   const jobs = Number(values.jobs);
   if (!(isPositive(rounds) && isPositive(jobs) && Number.isInteger(seed)))
-    throw new Error('--rounds and --jobs take a number from 1, --seed one');
+    throw new Error('--rounds and --jobs must be positive integers, and --seed must be an integer');
   return { rounds, kinds, seed, jobs };
 }
 
@@ -58,45 +56,45 @@ function isPositive(count: number): boolean {
   return Number.isInteger(count) && count >= 1;
 }
 
-async function playAll(
+async function runRounds(
   kind: RoundKind,
   { rounds, seed, jobs }: Options,
-): Promise<PlayedKind & { readonly wrong: number }> {
+): Promise<KindResult & { readonly violations: number }> {
   console.log(`\n# ${kind}: ${roundKinds[kind]}; ${rounds} rounds, seed ${seed}`);
   const fromMs = performance.now();
   const phases: Phases[] = [];
-  let wrong = 0;
+  let violations = 0;
   let begun = 0;
-  let played = 0;
-  const tell = (round: number | string, what: string) => {
-    wrong += 1;
-    console.log(`  round ${round}: ${what}`);
+  let completed = 0;
+  const report = (round: number | string, description: string) => {
+    violations += 1;
+    console.log(`  round ${round}: ${description}`);
   };
-  const playSome = async (job: number): Promise<void> => {
-    const chaos = await ChaosRounds.start(kind, seededDice(seed + job));
+  const runCluster = async (job: number): Promise<void> => {
+    const chaos = await ChaosRounds.start(kind, seededRandom(seed + job));
     let round = 0;
     try {
       while (begun < rounds) {
         begun += 1;
         round = begun;
-        const { victims, wrong: found } = await chaos.play();
+        const { victims, violations: found } = await chaos.run();
         phases.push(...victims);
-        played += 1;
-        for (const what of found) tell(round, what);
+        completed += 1;
+        for (const description of found) report(round, description);
       }
     } catch (error) {
-      tell(round, error instanceof Error ? error.message : String(error));
+      report(round, error instanceof Error ? error.message : String(error));
     }
     const { processes, files } = await chaos.end();
-    if (processes.length > 0) tell('end', `${processes.map(({ slot }) => slot).join(', ')} still lived`);
-    if (files.length > 0) tell('end', `${files.join(', ')} left`);
+    if (processes.length > 0) report('end', `still running: ${processes.map(({ slot }) => slot).join(', ')}`);
+    if (files.length > 0) report('end', `not removed: ${files.join(', ')}`);
   };
   const clusters = Array.from({ length: Math.min(jobs, rounds) }, (_, job) =>
-    playSome(job).catch((error) => tell('start', error instanceof Error ? error.message : String(error))),
+    runCluster(job).catch((error) => report('start', error instanceof Error ? error.message : String(error))),
   );
   await Promise.all(clusters);
   if (phases.length > 0) console.log(describePhases(phases));
   const tookS = Math.round((performance.now() - fromMs) / 1_000);
-  console.log(`  ${played} rounds played in ${tookS} s, ${wrong === 0 ? 'nothing' : wrong} wrong`);
-  return { kind, rounds: played, phases, wrong };
+  console.log(`  ${completed} rounds in ${tookS} s, ${violations} violations`);
+  return { kind, rounds: completed, phases, violations };
 }

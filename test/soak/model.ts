@@ -1,19 +1,19 @@
-/** `npm run soak -- model`: the decisions of the control API in larger worlds than `npm test` has time for. */
+/** `npm run soak -- model` runs the model checker on worlds that are too large for `npm test`. */
 import { parseArgs } from 'node:util';
 import { explore } from '../model/explore.ts';
 import { allRules } from '../model/rules.ts';
 import { large } from '../model/worlds.ts';
 import { withOptions } from './options.ts';
 
-/** Exit codes: 0 nothing is wrong, 1 something is, or a world was left before its end; 2 bad options. */
+/** Returns the exit code: 0 for success, 1 for a violation or an incomplete search, 2 for invalid options. */
 export async function soakModel(args: readonly string[]): Promise<number> {
   return withOptions(() => readOptions(args), search);
 }
 
 interface Options {
-  /** Undefined for all of them. */
+  /** Undefined selects all worlds. */
   readonly world: string | undefined;
-  readonly mostStates: number;
+  readonly maxStates: number;
 }
 
 function readOptions(args: readonly string[]): Options {
@@ -22,23 +22,21 @@ function readOptions(args: readonly string[]): Options {
     options: { world: { type: 'string' }, most: { type: 'string', default: '3000000' } },
   });
   const { world } = values;
-  const mostStates = Number(values.most);
+  const maxStates = Number(values.most);
   if (world !== undefined && !Object.hasOwn(large, world))
     throw new Error(`--world takes one of ${Object.keys(large).join(', ')}, not ${world}`);
-  if (!(mostStates > 0)) throw new Error(`--most takes a number of states, not "${values.most}"`);
-  return { world, mostStates };
+  if (!(maxStates > 0)) throw new Error(`--most takes a number of states, not "${values.most}"`);
+  return { world, maxStates };
 }
 
-async function search({ world, mostStates }: Options): Promise<number> {
+async function search({ world, maxStates }: Options): Promise<number> {
   let allHold = true;
   for (const name of world === undefined ? Object.keys(large) : [world]) {
     const beganMs = performance.now();
-    const { states, steps, depth, complete, found } = explore(large[name]!, allRules, mostStates);
+    const { states, steps, depth, complete, found } = explore(large[name]!, allRules, maxStates);
     const seconds = Math.round((performance.now() - beganMs) / 1_000);
-    const left = complete || found !== undefined ? '' : ', left before its end';
-    console.log(
-      `${name}: ${states} states, ${steps} steps, at most ${depth} from the start, ${seconds} s${left}`,
-    );
+    const left = complete || found !== undefined ? '' : ', stopped at the state limit';
+    console.log(`${name}: ${states} states, ${steps} steps, depth ${depth}, ${seconds} s${left}`);
     if (found !== undefined) {
       console.log(`  ${found.invariant}: ${found.detail}`);
       for (const label of found.trace) console.log(`    ${label}`);

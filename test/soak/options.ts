@@ -1,6 +1,6 @@
-/** How a search is told what to do: options that make sense, or a sentence and exit code 2. */
+/** Option handling shared by the searches. */
 
-/** Runs the search with what `read` makes of its options; gives its exit code, or 2 where `read` throws. */
+/** Runs a search and returns its exit code. If `read` throws, prints the error and returns 2. */
 export async function withOptions<Options>(
   read: () => Options,
   run: (options: Options) => Promise<number>,

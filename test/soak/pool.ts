@@ -1,27 +1,28 @@
-/** Work handed to processes of one program, so that it uses as many cores as it is given. */
+/** A pool of worker processes, so that a search can use several cores. */
 import { type ChildProcess, fork } from 'node:child_process';
 
-/** In place of an answer: the process ended. */
-export class Ended extends Error {
+/** Takes the place of the response if a worker exits. */
+export class WorkerExited extends Error {
   constructor(code: number | null) {
-    super(`the process ended with code ${code}`);
+    super(`the worker exited with code ${code}`);
   }
 }
 
 /**
- * Starts `jobs` processes of `program`, a path, which answers each message with one; sends what `next` gives until
- * that is undefined, and tells `judge` of each answer. A process that ends is an answer too, and is started anew.
+ * Forks `jobs` workers from the path `program`, and sends them requests until `next` returns undefined.
+ * Workers must send one response per request. If one exits, `onResponse` receives `WorkerExited` and a new
+ * one starts.
  */
-export async function inProcesses<Ask extends object, Answer>(
+export async function runInWorkers<Request extends object, Response>(
   program: string,
   jobs: number,
-  next: () => Ask | undefined,
-  judge: (ask: Ask, answer: Answer | Ended) => void,
+  next: () => Request | undefined,
+  onResponse: (request: Request, response: Response | WorkerExited) => void,
 ): Promise<void> {
   const work = async () => {
     let child = fork(program);
-    for (let ask = next(); ask !== undefined; ask = next()) {
-      judge(ask, await answerOf<Answer>(child, ask));
+    for (let request = next(); request !== undefined; request = next()) {
+      onResponse(request, await sendRequest<Response>(child, request));
       if (!child.connected) child = fork(program);
     }
     child.disconnect();
@@ -29,18 +30,18 @@ export async function inProcesses<Ask extends object, Answer>(
   await Promise.all(Array.from({ length: jobs }, work));
 }
 
-function answerOf<Answer>(child: ChildProcess, ask: object): Promise<Answer | Ended> {
+function sendRequest<Response>(child: ChildProcess, request: object): Promise<Response | WorkerExited> {
   return new Promise((resolve) => {
-    const ended = (code: number | null) => {
-      child.off('message', answered);
-      resolve(new Ended(code));
+    const onExit = (code: number | null) => {
+      child.off('message', onMessage);
+      resolve(new WorkerExited(code));
     };
-    const answered = (answer: unknown) => {
-      child.off('exit', ended);
-      resolve(answer as Answer);
+    const onMessage = (response: unknown) => {
+      child.off('exit', onExit);
+      resolve(response as Response);
     };
-    child.once('message', answered);
-    child.once('exit', ended);
-    child.send(ask);
+    child.once('message', onMessage);
+    child.once('exit', onExit);
+    child.send(request);
   });
 }

@@ -1,16 +1,16 @@
-/** One process of `npm run soak -- sim`: runs the seeds that it is sent, one after the other, and tells the outcomes. */
+/** Worker process for `npm run soak -- sim`. Runs one seed per request and responds with its violations. */
 import type { Planted } from '../safety/planted.ts';
 import { runSafety, type SafetyResult } from '../safety/search.ts';
 
-export interface SeedAsk {
+export interface SeedRequest {
   readonly seed: number;
   readonly planted?: Planted | undefined;
 }
 
 export type SeedOutcome = Pick<SafetyResult, 'story' | 'violations' | 'hash' | 'virtualMs'>;
 
-/** A run that throws has violated something too: no part may throw past its host. */
-export async function outcomeOf({ seed, planted }: SeedAsk): Promise<SeedOutcome> {
+/** Runs one seed. An uncaught exception counts as a violation. */
+export async function outcomeOf({ seed, planted }: SeedRequest): Promise<SeedOutcome> {
   try {
     return await runSafety(seed, planted === undefined ? {} : { planted });
   } catch (error) {
@@ -25,7 +25,7 @@ export async function outcomeOf({ seed, planted }: SeedAsk): Promise<SeedOutcome
 }
 
 if (import.meta.main) {
-  process.on('message', (ask: SeedAsk) => {
-    outcomeOf(ask).then(({ violations }) => process.send?.(violations));
+  process.on('message', (request: SeedRequest) => {
+    outcomeOf(request).then(({ violations }) => process.send?.(violations));
   });
 }

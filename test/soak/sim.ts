@@ -1,11 +1,11 @@
-/** `npm run soak -- sim`: seeds of the whole product in simulation, as many as fit, or one of them told in full. */
+/** `npm run soak -- sim` runs the safety search over many seeds, or replays one seed in detail. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { allPlanted, type Planted } from '../safety/planted.ts';
 import { withOptions } from './options.ts';
-import { Ended, inProcesses } from './pool.ts';
-import { outcomeOf, type SeedAsk, type SeedOutcome } from './seeds.ts';
+import { runInWorkers, WorkerExited } from './pool.ts';
+import { outcomeOf, type SeedOutcome, type SeedRequest } from './seeds.ts';
 
 const seedsPath = join(import.meta.dirname, 'seeds.ts');
 const foundPath = join(import.meta.dirname, '../safety/found-seeds.json');
@@ -13,7 +13,7 @@ const foundPath = join(import.meta.dirname, '../safety/found-seeds.json');
 const firstUntested = 201;
 const progressMs = 60_000;
 
-/** Exit codes: 0 nothing is violated, 1 something is, 2 the options make no sense. */
+/** Returns the exit code: 0 for success, 1 for violations, 2 for invalid options. */
 export async function soakSim(args: readonly string[]): Promise<number> {
   return withOptions(
     () => readOptions(args),
@@ -23,10 +23,10 @@ export async function soakSim(args: readonly string[]): Promise<number> {
 
 interface Options {
   readonly minutes: number;
-  /** No more seeds than this. */
+  /** Max number of seeds. */
   readonly count: number;
   readonly from: number;
-  /** Processes at once. */
+  /** Number of worker processes. */
   readonly jobs: number;
   readonly seed: number | undefined;
   readonly planted: Planted | undefined;
@@ -49,9 +49,9 @@ function readOptions(args: readonly string[]): Options {
     throw new Error(`--planted takes one of ${allPlanted.join(', ')}, not ${values.planted}`);
   }
   const { minutes, count, jobs } = values;
-  const usualMinutes = count === undefined ? 10 : Number.POSITIVE_INFINITY;
+  const defaultMinutes = count === undefined ? 10 : Number.POSITIVE_INFINITY;
   return {
-    minutes: minutes === undefined ? usualMinutes : numberOf('minutes', minutes),
+    minutes: minutes === undefined ? defaultMinutes : numberOf('minutes', minutes),
     count: count === undefined ? Number.POSITIVE_INFINITY : numberOf('count', count),
     from: numberOf('from', values.from),
     jobs: Math.max(1, Math.floor(numberOf('jobs', jobs))),
@@ -68,36 +68,38 @@ function numberOf(name: string, text: string): number {
 
 type Violations = SeedOutcome['violations'];
 
-/** With a rule switched off the seeds that find it are counted, and none is kept. */
+/** Runs seeds and saves the failing ones. With a planted fault, failures are expected and are not saved. */
 async function search(options: Options): Promise<number> {
   const { minutes, count, from, jobs, planted } = options;
   const endMs = performance.now() + minutes * 60_000;
-  let toldMs = performance.now();
+  let lastProgressMs = performance.now();
   const failed: number[] = [];
   let seed = from;
   let done = 0;
-  const next = (): SeedAsk | undefined =>
+  const next = (): SeedRequest | undefined =>
     seed - from < count && performance.now() < endMs ? { seed: seed++, planted } : undefined;
-  const judge = ({ seed: judged }: SeedAsk, told: Violations | Ended) => {
+  const onResponse = ({ seed: finishedSeed }: SeedRequest, result: Violations | WorkerExited) => {
     done += 1;
-    // A seed that ends the process has violated something too.
+    // A crashed worker counts as a violation.
     const violations =
-      told instanceof Ended ? [{ invariant: 'nothing is thrown', atMs: 0, detail: told.message }] : told;
+      result instanceof WorkerExited
+        ? [{ invariant: 'nothing is thrown', atMs: 0, detail: result.message }]
+        : result;
     if (violations.length > 0) {
-      failed.push(judged);
+      failed.push(finishedSeed);
       for (const { invariant, atMs, detail } of violations) {
-        console.log(`seed ${judged}: ${invariant}, at ${Math.round(atMs)} ms: ${detail}`);
+        console.log(`seed ${finishedSeed}: ${invariant}, at ${Math.round(atMs)} ms: ${detail}`);
       }
       const off = planted === undefined ? '' : ` --planted ${planted}`;
-      console.log(`  replay: npm run soak -- sim --seed ${judged}${off}`);
+      console.log(`  replay: npm run soak -- sim --seed ${finishedSeed}${off}`);
     }
-    if (performance.now() - toldMs < progressMs) return;
-    toldMs = performance.now();
+    if (performance.now() - lastProgressMs < progressMs) return;
+    lastProgressMs = performance.now();
     console.log(`${done} seeds so far, ${failed.length} with violations`);
   };
-  await inProcesses(seedsPath, jobs, next, judge);
+  await runInWorkers(seedsPath, jobs, next, onResponse);
   console.log(`${done} seeds from ${from}, ${failed.length} with violations`);
-  if (failed.length > 0 && planted === undefined) keep(failed);
+  if (failed.length > 0 && planted === undefined) saveSeeds(failed);
   return failed.length > 0 ? 1 : 0;
 }
 
@@ -109,10 +111,10 @@ async function replay(seed: number, planted: Planted | undefined): Promise<numbe
   return violations.length > 0 ? 1 : 0;
 }
 
-/** `npm test` runs them from now on. */
-function keep(failed: readonly number[]): void {
+/** Adds the seeds to the list that `npm test` runs. */
+function saveSeeds(failed: readonly number[]): void {
   const known = JSON.parse(readFileSync(foundPath, 'utf8')) as number[];
   const all = [...new Set([...known, ...failed])].sort((one, other) => one - other);
   writeFileSync(foundPath, `[${all.join(', ')}]\n`);
-  console.log(`kept in ${foundPath}: commit it with the fix`);
+  console.log(`Saved the failing seeds in ${foundPath}. Commit it with the fix.`);
 }

@@ -1,4 +1,4 @@
-module skep/bench/anchors/memberlist
+module skep/bench/baselines/memberlist
 
 go 1.25.0
 

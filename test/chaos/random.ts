@@ -1,13 +1,13 @@
-/** Chance that can be thrown again by its seed (mulberry32). */
+/** A seeded random number generator (mulberry32). */
 
-export interface Dice {
-  /** A whole number in [0, bound). */
+export interface Random {
+  /** Returns an integer in [0, bound). */
   below(bound: number): number;
-  /** `count` different ones. */
+  /** Picks `count` distinct items. */
   pick<T>(from: readonly T[], count: number): T[];
 }
 
-export function seededDice(seed: number): Dice {
+export function seededRandom(seed: number): Random {
   let state = seed >>> 0;
   const below = (bound: number): number => {
     state = (state + 0x6d2b79f5) >>> 0;

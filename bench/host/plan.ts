@@ -1,14 +1,14 @@
-/** What both sides of the comparison agree on: the pieces, the blocks, and the protocol that moves them. */
+/** The minimal transfer protocol that both variants of the benchmark implement. */
 
 /**
- * The receiver asks for a piece by its index (4 bytes); the sender answers with the piece's blocks, each
- * behind a header of as many bytes as BitTorrent's. The receiver keeps `WINDOW_PIECES` asked for or unstored.
+ * The receiver requests a piece by its 4-byte index. The sender responds with the piece's blocks, each with a
+ * BitTorrent piece header. Up to `WINDOW_PIECES` pieces can be requested but not yet stored.
  */
 export interface Plan {
   readonly source: string;
   readonly target: string;
   readonly lengthBytes: number;
-  /** SHA-1 of each piece, 20 bytes each, in a file. */
+  /** Path of a file with the 20-byte SHA-1 of each piece. */
   readonly hashes: string;
 }
 
@@ -25,9 +25,9 @@ export function pieceLength(plan: Plan, index: number): number {
   return Math.min(PIECE_BYTES, plan.lengthBytes - index * PIECE_BYTES);
 }
 
-/** How one side sends and receives; each is called in a process of its own. */
-export interface Side {
-  /** Listens at `port` for one receiver; `done` when it has left. */
+/** One variant of the transfer. `send` and `receive` run in separate processes. */
+export interface Variant {
+  /** Listens for one receiver. `done` resolves when it disconnects. */
   send(plan: Plan): Promise<{ port: number; done: Promise<void> }>;
   receive(plan: Plan, port: number): Promise<{ seconds: number }>;
 }

@@ -1,4 +1,4 @@
-/** Hashes and writes a piece, for the side of the comparison that has no Host. */
+/** Worker thread that verifies and writes pieces for without-host.ts. */
 import { hash } from 'node:crypto';
 import { writeSync } from 'node:fs';
 import { parentPort } from 'node:worker_threads';

@@ -1,11 +1,9 @@
 /**
- * Loaded before the control API's own program (`node --import`): its machines are as hosts in a network are.
- * Around the production launcher and its decisions, three things differ from processes of one computer:
+ * Patches the control API (`node --import`) so that local processes behave like remote hosts:
  *
- * - A host that stands still is out of reach: to stop it does nothing, and is said to have proven it gone.
- * - Each generation has an address of its own, since the old one may still be in use. The ring and the nodes learn it
- *   as they learn any other.
- * - Each generation has a disk of its own.
+ * - A paused machine is unreachable. Stopping it does nothing, but the launcher reports success.
+ * - Each generation gets a new address, because the old one may still be in use.
+ * - Each generation gets its own data directory.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,14 +18,14 @@ import {
 import { findFreePorts, ProcessDirectories, ProcessLauncher } from '@skep/control-api/launchers';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 
-const mostGenerations = 200;
-/** Health is always served on 127.0.0.1, so that there it is the port that must differ. */
+const maxGenerations = 200;
+/** Health checks are always served on 127.0.0.1, so each generation needs a different port. */
 const healthPorts = [...(await freePorts())];
 
 async function freePorts(): Promise<readonly number[]> {
   const host = createNodeHost({ workers: 1 });
   try {
-    return (await findFreePorts(host.random, '127.0.0.1', mostGenerations, new Set())) ?? [];
+    return (await findFreePorts(host.random, '127.0.0.1', maxGenerations, new Set())) ?? [];
   } finally {
     await host.close();
   }
@@ -35,12 +33,12 @@ async function freePorts(): Promise<readonly number[]> {
 
 const { stop } = ProcessLauncher.prototype;
 ProcessLauncher.prototype.stop = async function (machine, options) {
-  const living = await this.list(machine.clusterUid);
-  const pid = living.find((each) => each.machine.token === machine.token)?.name;
-  if (pid === undefined || !standsStill(pid)) await stop.call(this, machine, options);
+  const running = await this.list(machine.clusterUid);
+  const pid = running.find((each) => each.machine.token === machine.token)?.name;
+  if (pid === undefined || !isPaused(pid)) await stop.call(this, machine, options);
 };
 
-function standsStill(pid: string): boolean {
+function isPaused(pid: string): boolean {
   try {
     return /\) T /.test(readFileSync(`/proc/${pid}/stat`, 'utf8'));
   } catch {
@@ -57,12 +55,12 @@ ProcessDirectories.prototype.data = function (machine: Parameters<typeof data>[0
 const { transact } = Clusters.prototype;
 Clusters.prototype.transact = function (record, decide) {
   return transact.call(this, record, (state: ClusterState, now: number) =>
-    elsewhere(state, decide(state, now)),
+    withNewAddresses(state, decide(state, now)),
   ) as never;
 };
 
-/** The decision, with a slot that moves on to its next generation moved to another address as well. */
-function elsewhere<A>(state: ClusterState, decision: Decision<A>): Decision<A> {
+/** Rewrites a decision so that each slot with a new generation also gets a new address. */
+function withNewAddresses<A>(state: ClusterState, decision: Decision<A>): Decision<A> {
   const moved = new Map<string, SlotRow>();
   const changes = decision.changes?.map((change): Change => {
     if (change.table !== 'slots' || change.value === undefined) return change;
@@ -88,6 +86,6 @@ function elsewhere<A>(state: ClusterState, decision: Decision<A>): Decision<A> {
 
 function nextAddresses({ addresses, generation }: SlotRow): SlotRow['addresses'] {
   const healthPort = healthPorts.pop();
-  if (healthPort === undefined) throw new Error(`more than ${mostGenerations} machines were replaced`);
+  if (healthPort === undefined) throw new Error(`more than ${maxGenerations} machines were replaced`);
   return { ...addresses, listen: { ...addresses.listen, host: `127.0.1.${generation}` }, healthPort };
 }

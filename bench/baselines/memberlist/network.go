@@ -1,6 +1,6 @@
-// Package anchor runs HashiCorp's memberlist, with its LAN defaults, in virtual time: beside what, how fast Skep's
-// ring notices a death, and what that costs, can be judged.
-package anchor
+// Package baseline runs HashiCorp's memberlist with its LAN defaults in virtual time. Its failure detection
+// time and traffic are the baseline for Skep's ring.
+package baseline
 
 import (
 	"errors"
@@ -13,19 +13,19 @@ import (
 )
 
 const (
-	// IPv4 and UDP without options; what is counted for a datagram beyond its payload.
+	// IPv4 and UDP headers, without options.
 	datagramHeaderBytes = 28
-	// IPv4 and TCP with time stamps; counted for a segment. Handshakes and acknowledgements are not.
+	// IPv4 and TCP headers, with timestamps. Handshakes and acknowledgements are not counted.
 	segmentHeaderBytes = 52
 	segmentBytes       = 1448
-	// Linux' least time until a lost segment is sent again, and until a lost SYN is; each doubles.
+	// Linux's minimum retransmission timeouts for a segment and for a SYN. Both double on each retry.
 	retransmitAfter = 200 * time.Millisecond
-	connectAgainIn  = time.Second
+	synRetryAfter   = time.Second
 
 	bucket = 100 * time.Millisecond
 )
 
-// Network has the same way between any two nodes.
+// Network simulates the same latency and loss between any two nodes.
 type Network struct {
 	oneWay time.Duration
 	from   time.Time
@@ -39,7 +39,7 @@ func NewNetwork(oneWay time.Duration) *Network {
 	return &Network{oneWay: oneWay, from: time.Now(), nodes: map[string]*Transport{}}
 }
 
-// SetLoss is the share of datagrams that never arrive; streams lose time by it.
+// SetLoss sets the fraction of packets that are lost. On streams, loss causes retransmission delays.
 func (n *Network) SetLoss(loss float64) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
@@ -52,8 +52,8 @@ func (n *Network) isLost() bool {
 	return rand.Float64() < n.loss
 }
 
-// How long something takes that is sent again, after twice the time each, until it is not lost.
-func (n *Network) repetitions(first time.Duration) time.Duration {
+// Returns the time spent retransmitting a packet, with exponential backoff, until it arrives.
+func (n *Network) retransmitDelay(first time.Duration) time.Duration {
 	total := time.Duration(0)
 	for again := first; n.isLost(); again *= 2 {
 		total += again
@@ -79,7 +79,7 @@ type Transport struct {
 	cut   bool
 	ended bool
 	open  []net.Conn
-	// By 100 ms of virtual time.
+	// Keyed by 100 ms bucket of virtual time.
 	sentBytes, sentPackets map[int]int
 }
 
@@ -99,7 +99,7 @@ func (n *Network) NewTransport(ip string, port int) *Transport {
 	return t
 }
 
-// Cut: nothing reaches the node any more, nor anything of it anybody.
+// Cut drops all further traffic to and from the node.
 func (t *Transport) Cut() {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()
@@ -159,10 +159,10 @@ func (t *Transport) WriteTo(payload []byte, addr string) (time.Time, error) {
 
 func (t *Transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	to := t.network.node(addr)
-	connected := 2*t.network.oneWay + t.network.repetitions(connectAgainIn)
+	connected := 2*t.network.oneWay + t.network.retransmitDelay(synRetryAfter)
 	if to == nil || t.isCut() || to.isCut() || connected > timeout {
 		time.Sleep(timeout)
-		return nil, errors.New("no answer")
+		return nil, errors.New("connection timed out")
 	}
 	time.Sleep(connected)
 	if to.hasEnded() || t.hasEnded() {
@@ -172,8 +172,8 @@ func (t *Transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	far, farEnd := net.Pipe()
 	t.keep(near)
 	to.keep(far)
-	go t.carry(to, nearEnd, farEnd)
-	go to.carry(t, farEnd, nearEnd)
+	go t.forward(to, nearEnd, farEnd)
+	go to.forward(t, farEnd, nearEnd)
 	select {
 	case to.streams <- far:
 		return near, nil
@@ -193,8 +193,8 @@ type segment struct {
 	due   time.Time
 }
 
-// Carries one direction of a stream: all that is read here is written there, in its order, when it has got there.
-func (t *Transport) carry(to *Transport, from, into net.Conn) {
+// Forwards one direction of a stream, in order and with the network's delay.
+func (t *Transport) forward(to *Transport, from, into net.Conn) {
 	line := make(chan segment, 64)
 	go func() {
 		defer close(line)
@@ -209,7 +209,7 @@ func (t *Transport) carry(to *Transport, from, into net.Conn) {
 			t.count(length+segments*segmentHeaderBytes, segments)
 			arrives := time.Now().Add(t.network.oneWay)
 			for range segments {
-				arrives = arrives.Add(t.network.repetitions(retransmitAfter))
+				arrives = arrives.Add(t.network.retransmitDelay(retransmitAfter))
 			}
 			if arrives.After(due) {
 				due = arrives
@@ -231,7 +231,7 @@ func (t *Transport) carry(to *Transport, from, into net.Conn) {
 	}
 }
 
-// Shutdown is the end of the process: its streams break, and who dials is refused.
+// Shutdown simulates a process exit: open streams close and new connections are refused.
 func (t *Transport) Shutdown() error {
 	t.mutex.Lock()
 	defer t.mutex.Unlock()

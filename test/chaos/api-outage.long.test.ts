@@ -1,6 +1,6 @@
 /**
- * The control API away: for a moment, which loses nothing; for too long, after which every machine ends itself
- * and leaves nothing. And the demonstration killed, whatever of it is.
+ * Tests control API outages. A short outage loses no state. After a long one, all machines exit and remove
+ * their files. Also tests that a killed demo is cleaned up.
  */
 import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -19,12 +19,12 @@ const mebibyte = 1024 * 1024;
 
 let cluster: ChaosCluster;
 
-describe('a cluster whose control API is away', () => {
+describe('a cluster whose control API is down', () => {
   afterEach(async () => {
     expect(await cluster.end()).toEqual({ processes: [], files: [] });
   });
 
-  it('goes on, and is taken over with nothing lost or started anew', { timeout }, async () => {
+  it('keeps its machines and state until the control API restarts', { timeout }, async () => {
     cluster = await ChaosCluster.start({
       bootstrap: 3,
       peers: 3,
@@ -32,7 +32,7 @@ describe('a cluster whose control API is away', () => {
       reportIntervalMs: 100,
       downloadBytesPerSecond: 6 * mebibyte,
     });
-    // A slot in its second generation, so that there is something to forget.
+    // Replace one machine first, so that there is a redeployment that the restart could lose.
     await cluster.signal('peer-3', 'SIGKILL');
     await cluster.event('a second generation', ({ kind }) => kind === 'redeployment-complete');
     const nodes = await cluster.awaitServing();
@@ -61,9 +61,9 @@ describe('a cluster whose control API is away', () => {
     const known = [...(await cluster.readEvents())];
 
     await cluster.killApi();
-    // The leader's lease runs out meanwhile.
-    const awayUntil = performance.now() + 2_500;
-    await until('the control API to have been away', () => performance.now() > awayUntil);
+    // Wait long enough for the leader's lease to expire.
+    const outageEndMs = performance.now() + 2_500;
+    await until('the lease to expire', () => performance.now() > outageEndMs);
     expect(cluster.machines()).toEqual(processes);
     await cluster.startApi();
 
@@ -82,12 +82,12 @@ describe('a cluster whose control API is away', () => {
     const since = everything.slice(known.length).map(({ kind }) => kind);
     expect(since).not.toContain('node-dead');
     expect(since).not.toContain('node-launched');
-    // Both told of it once, though one of them may have done so in vain at first.
+    // Each completion is recorded once, even if the peer had to retry its report.
     const complete = everything.filter(({ kind }) => kind === 'content-complete').map(({ slot }) => slot);
     expect(complete.sort()).toEqual(['peer-1', 'peer-2', 'peer-3']);
   });
 
-  it('ends itself when that lasts too long, and leaves no file', { timeout }, async () => {
+  it('shuts down and removes its files after the orphan timeout', { timeout }, async () => {
     cluster = await ChaosCluster.start({ bootstrap: 3, peers: 2, reportIntervalMs: 200, orphanMs: 3_000 });
     await shareContent(cluster, { name: 'content.bin', length: mebibyte, seedSlot: 'peer-1' });
     await until('the download', async () =>
@@ -96,21 +96,21 @@ describe('a cluster whose control API is away', () => {
       ),
     );
     await cluster.killApi();
-    await until('every machine to end itself', () => cluster.machines().length === 0);
+    await until('every machine to exit', () => cluster.machines().length === 0);
     expect(existsSync(cluster.directory)).toBe(false);
   });
 });
 
-describe('a demonstration that is killed', () => {
+describe('a killed demo', () => {
   let scratch: string;
-  const itsProcesses = () => processesWith(`TMPDIR=${scratch}/tmp`).map(({ process }) => process);
+  const demoProcesses = () => processesWith(`TMPDIR=${scratch}/tmp`).map(({ process }) => process);
 
   afterEach(() => {
-    for (const process of itsProcesses()) signalProcess(process, 'SIGKILL');
+    for (const process of demoProcesses()) signalProcess(process, 'SIGKILL');
     rmSync(scratch, { recursive: true, force: true });
   });
 
-  /** Runs until its cluster is up. */
+  /** Starts the demo and waits for its machines to start. */
   async function startDemo(): Promise<{ kill(): Promise<unknown> }> {
     scratch = mkdtempSync(join(tmpdir(), 'skep-chaos-demo-'));
     mkdirSync(join(scratch, 'tmp'));
@@ -125,9 +125,9 @@ describe('a demonstration that is killed', () => {
       },
     );
     const exited = new Promise((resolve) => child.once('exit', resolve));
-    // Three bootstrap nodes and two peers. A process that is only being forked has its parent's environment yet.
+    // Expect three bootstrap nodes and two peers. A forked process has no SKEP_CONFIG until it calls exec.
     const machines = () => processesWith(`SKEP_CONFIG=${scratch}`);
-    await until('the demonstration to be up', () => machines().length === 5);
+    await until('the demo to start', () => machines().length === 5);
     return {
       kill() {
         child.kill('SIGKILL');
@@ -136,19 +136,19 @@ describe('a demonstration that is killed', () => {
     };
   }
 
-  it('leaves nothing, as its control API sees to', { timeout }, async () => {
+  it('is cleaned up by its control API', { timeout }, async () => {
     const demo = await startDemo();
     await demo.kill();
-    await until('every process to end', () => itsProcesses().length === 0);
+    await until('every process to exit', () => demoProcesses().length === 0);
     expect(readdirSync(join(scratch, 'tmp'))).toEqual([]);
   });
 
-  it('leaves nothing if its control API is killed as well, as its machines see to', { timeout }, async () => {
+  it('is cleaned up by its machines if the control API is killed too', { timeout }, async () => {
     const demo = await startDemo();
     const apis = processesWith(`SKEP_STATE_DIRECTORY=${scratch}`);
     await Promise.all([demo.kill(), ...apis.map(({ process }) => signalProcess(process, 'SIGKILL'))]);
     expect(apis.length).toBe(1);
-    await until('every process to end', () => itsProcesses().length === 0);
+    await until('every process to exit', () => demoProcesses().length === 0);
     expect(readdirSync(join(scratch, 'tmp'))).toEqual([]);
   });
 });

@@ -1,6 +1,6 @@
-// One death a world, and what the survivors made of it; or no death for many hours, and whom they called dead all the
-// same. Each world is one line of JSON on stdout, which bench/anchors/memberlist.ts reads.
-package anchor
+// Each round either measures how fast a failed node is detected, or counts false detections while no node
+// fails. It prints one line of JSON, which ../memberlist.ts reads.
+package baseline
 
 import (
 	"encoding/json"
@@ -21,25 +21,25 @@ import (
 var (
 	members   = flag.Int("members", 5, "nodes")
 	fault     = flag.String("fault", "kill", "kill, silence or none")
-	rounds    = flag.Int("rounds", 20, "worlds")
+	rounds    = flag.Int("rounds", 20, "number of independent runs")
 	loss      = flag.Float64("loss", 0, "share of datagrams that are lost")
-	nodeHours = flag.Float64("node-hours", 1, "of fault none, in all worlds together")
+	nodeHours = flag.Float64("node-hours", 1, "total node-hours of all rounds, with -fault none")
 )
 
 const (
 	oneWay = 25 * time.Millisecond
 	port   = 7946
 	settle = 30 * time.Second
-	// Long enough for every node to have exchanged its state once, at 100 of them too.
-	rest  = 90 * time.Second
-	limit = 300 * time.Second
-	look  = 500 * time.Millisecond
-	after = 2 * time.Second
-	// Above all of memberlist's own timeouts.
-	wayOut = 2 * time.Minute
+	// Long enough for each of 100 nodes to exchange its full state once.
+	rest         = 90 * time.Second
+	limit        = 300 * time.Second
+	pollInterval = 500 * time.Millisecond
+	after        = 2 * time.Second
+	// Longer than all of memberlist's timeouts.
+	shutdownWait = 2 * time.Minute
 )
 
-// What was noticed, in virtual time: the first suspicion of each node, and who called whom dead.
+// Records when each node was first suspected, and when each observer declared it dead.
 type ledger struct {
 	mutex       sync.Mutex
 	suspectedAt map[string]time.Time
@@ -65,7 +65,7 @@ func (l *ledger) dead(name, by string) {
 	l.deadAt[name][by] = time.Now()
 }
 
-// Clears it, and gives how many suspicions it had, and how many verdicts: one for each node that gave it.
+// Resets the ledger and returns its counts. A verdict is one node declaring another dead.
 func (l *ledger) clear() (suspicions, verdicts int) {
 	l.mutex.Lock()
 	defer l.mutex.Unlock()
@@ -79,7 +79,7 @@ func (l *ledger) clear() (suspicions, verdicts int) {
 	return suspicions, verdicts
 }
 
-// Memberlist tells of deaths by its delegate, and of suspicions nowhere but in its log.
+// Memberlist reports deaths to its event delegate, but suspicions only in its log.
 type observer struct {
 	name   string
 	ledger *ledger
@@ -131,7 +131,7 @@ func start(t *testing.T) *world {
 			}
 		}
 	}
-	// News that gossip failed to bring comes by an exchange of states, as late as that is.
+	// If gossip misses a node, that node only catches up at the next full state exchange.
 	for time.Sleep(settle); !w.isComplete(); time.Sleep(settle) {
 		if time.Since(w.network.from) > limit {
 			t.Fatal("some node does not know all others")
@@ -141,7 +141,7 @@ func start(t *testing.T) *world {
 	return w
 }
 
-// Everybody knows everybody.
+// Reports whether every node knows all other nodes.
 func (w *world) isComplete() bool {
 	for _, node := range w.nodes {
 		if node.list.NumMembers() != *members {
@@ -151,22 +151,22 @@ func (w *world) isComplete() bool {
 	return true
 }
 
-// Ends all, and waits for what is still under way: time stands still once a test has returned, and what waits for it
-// then would wait for ever.
+// Shuts down all nodes and waits for their timers. Virtual time stops when the test returns, so a sleeping
+// goroutine would never wake up.
 func (w *world) end() {
 	for _, node := range w.nodes {
 		_ = node.list.Shutdown()
 	}
-	time.Sleep(wayOut)
+	time.Sleep(shutdownWait)
 }
 
-// The names and meanings are those of TrafficFigures in bench/healing/traffic.ts.
+// Mirrors TrafficFigures in bench/healing/traffic.ts.
 type traffic struct {
-	BytesPerSecond       float64 `json:"bytesPerSecond"`
-	PacketsPerSecond     float64 `json:"packetsPerSecond"`
-	MostBytesPerSecond   float64 `json:"mostBytesPerSecond"`
-	MostPacketsPerSecond float64 `json:"mostPacketsPerSecond"`
-	PeakBytesPerSecond   float64 `json:"peakBytesPerSecond"`
+	BytesPerSecond      float64 `json:"bytesPerSecond"`
+	PacketsPerSecond    float64 `json:"packetsPerSecond"`
+	MaxBytesPerSecond   float64 `json:"maxBytesPerSecond"`
+	MaxPacketsPerSecond float64 `json:"maxPacketsPerSecond"`
+	PeakBytesPerSecond  float64 `json:"peakBytesPerSecond"`
 }
 
 func (w *world) traffic(from, to time.Time) traffic {
@@ -187,8 +187,8 @@ func (w *world) traffic(from, to time.Time) traffic {
 		packets := sum(node.transport.sentPackets, first, last) / seconds
 		figures.BytesPerSecond += bytes / float64(len(w.nodes))
 		figures.PacketsPerSecond += packets / float64(len(w.nodes))
-		figures.MostBytesPerSecond = math.Max(figures.MostBytesPerSecond, bytes)
-		figures.MostPacketsPerSecond = math.Max(figures.MostPacketsPerSecond, packets)
+		figures.MaxBytesPerSecond = math.Max(figures.MaxBytesPerSecond, bytes)
+		figures.MaxPacketsPerSecond = math.Max(figures.MaxPacketsPerSecond, packets)
 		for at := first; at <= last; at++ {
 			second := sum(node.transport.sentBytes, at, min(last, at+perSecond-1))
 			figures.PeakBytesPerSecond = math.Max(figures.PeakBytesPerSecond, second)
@@ -197,7 +197,7 @@ func (w *world) traffic(from, to time.Time) traffic {
 	return figures
 }
 
-// Milliseconds from the fault; missing for what did not come about.
+// Times are in ms since the fault, and are nil if the event did not happen.
 type round struct {
 	SuspectedMs  *float64 `json:"suspectedMs,omitempty"`
 	AgreedMs     *float64 `json:"agreedMs,omitempty"`
@@ -206,9 +206,9 @@ type round struct {
 	WhileHealing traffic  `json:"whileHealing"`
 }
 
-func (w *world) play() round {
+func (w *world) runWithFault() round {
 	restFrom := time.Now()
-	// No round of probes may know when the fault comes.
+	// The random delay keeps the fault from lining up with the probe interval.
 	time.Sleep(rest + rand.N(time.Second))
 	faultAt := time.Now()
 	w.ledger.clear()
@@ -219,7 +219,7 @@ func (w *world) play() round {
 		panic(err)
 	}
 	for time.Since(faultAt) < limit && w.agreedMs(victim, faultAt) == nil {
-		time.Sleep(look)
+		time.Sleep(pollInterval)
 	}
 	time.Sleep(after)
 	outcome := round{AgreedMs: w.agreedMs(victim, faultAt), AtRest: w.traffic(restFrom, faultAt)}
@@ -241,7 +241,7 @@ func (w *world) play() round {
 	return outcome
 }
 
-// When the last of the survivors called the victim dead.
+// Returns when the last survivor declared the victim dead, or nil if one has not yet done so.
 func (w *world) agreedMs(victim *node, faultAt time.Time) *float64 {
 	w.ledger.mutex.Lock()
 	defer w.ledger.mutex.Unlock()
@@ -266,19 +266,19 @@ func since(from, at time.Time) *float64 {
 	return &ms
 }
 
-type living struct {
+type falsePositives struct {
 	NodeHours  float64 `json:"nodeHours"`
 	Verdicts   int     `json:"verdicts"`
 	Suspicions int     `json:"suspicions"`
 }
 
-// Nobody dies: every verdict is false.
-func (w *world) live(hours float64) living {
+// No node dies, so every verdict is a false positive.
+func (w *world) runWithoutFaults(hours float64) falsePositives {
 	w.ledger.clear()
 	from := time.Now()
 	time.Sleep(time.Duration(hours * float64(time.Hour)))
 	suspicions, verdicts := w.ledger.clear()
-	return living{time.Since(from).Hours() * float64(*members), verdicts, suspicions}
+	return falsePositives{time.Since(from).Hours() * float64(*members), verdicts, suspicions}
 }
 
 func TestRounds(t *testing.T) {
@@ -287,9 +287,9 @@ func TestRounds(t *testing.T) {
 			w := start(t)
 			var outcome any
 			if *fault == "none" {
-				outcome = w.live(*nodeHours / float64(*members**rounds))
+				outcome = w.runWithoutFaults(*nodeHours / float64(*members**rounds))
 			} else {
-				outcome = w.play()
+				outcome = w.runWithFault()
 			}
 			w.end()
 			line, err := json.Marshal(outcome)

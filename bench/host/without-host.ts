@@ -1,7 +1,7 @@
 /**
- * The same transfer by hand on node:net, node:fs and worker threads, for this one purpose and with nothing
- * in between: what the seam is measured against. It uses the same tricks as NodeHost (vectored reads between
- * the headers, one read buffer, pieces in shared memory), so that the difference is the indirection alone.
+ * The baseline: transfers the file directly with node:net, node:fs and worker threads. It uses NodeHost's
+ * optimisations (vectored reads, one read buffer, pieces in shared memory), so that any difference comes from
+ * the Host interface itself.
  */
 import { closeSync, constants, openSync, readFileSync, readv } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
@@ -12,27 +12,27 @@ import {
   PIECE_BYTES,
   pieceCount,
   pieceLength,
-  type Side,
+  type Variant,
   WINDOW_PIECES,
 } from './plan.ts';
 
 const LOOPBACK = '127.0.0.1';
-const BLOCKS_A_READ = 15;
+const BLOCKS_PER_READ = 15;
 const READS_AHEAD = 4;
 const WORKERS = 2;
 const READ_BYTES = 256 * 2 ** 10;
 
-export const withoutHost: Side = {
+export const withoutHost: Variant = {
   async send(plan) {
     const fd = openSync(plan.source, 'r');
     const done = Promise.withResolvers<void>();
     const server = createServer({ noDelay: true }, (socket) => {
-      /** Runs of blocks to send, and the buffers they are in once read, in order. */
+      /** Block ranges waiting to be read from disk, in sending order. */
       const runs: { piece: number; from: number; to: number }[] = [];
       const ready = new Map<number, Uint8Array>();
       const free: Uint8Array[] = Array.from(
         { length: READS_AHEAD },
-        () => new Uint8Array(BLOCKS_A_READ * (BLOCK_BYTES + HEADER_BYTES)),
+        () => new Uint8Array(BLOCKS_PER_READ * (BLOCK_BYTES + HEADER_BYTES)),
       );
       let nextRead = 0;
       let nextWrite = 0;
@@ -63,8 +63,8 @@ export const withoutHost: Side = {
         for (let at = 0; at + 4 <= chunk.length; at += 4) {
           const piece = chunk.readUInt32BE(at);
           const length = pieceLength(plan, piece);
-          for (let from = 0; from < length; from += BLOCKS_A_READ * BLOCK_BYTES)
-            runs.push({ piece, from, to: Math.min(length, from + BLOCKS_A_READ * BLOCK_BYTES) });
+          for (let from = 0; from < length; from += BLOCKS_PER_READ * BLOCK_BYTES)
+            runs.push({ piece, from, to: Math.min(length, from + BLOCKS_PER_READ * BLOCK_BYTES) });
         }
         read();
       });
@@ -100,13 +100,13 @@ export const withoutHost: Side = {
       let left = 0;
       let target = 0;
       let arriving = 0;
-      let asked = 0;
+      let requested = 0;
       let stored = 0;
-      const ask = (): void => {
+      const requestPiece = (): void => {
         const bytes = free.pop()!;
-        pieces.set(asked, { bytes, left: pieceLength(plan, asked) });
+        pieces.set(requested, { bytes, left: pieceLength(plan, requested) });
         const word = Buffer.alloc(4);
-        word.writeUInt32BE(asked++);
+        word.writeUInt32BE(requested++);
         socket.write(word);
       };
       const take = (chunk: Uint8Array): void => {
@@ -146,7 +146,7 @@ export const withoutHost: Side = {
           if (!ok) return reject(new Error('a piece is corrupt'));
           free.push(new Uint8Array(bytes.buffer));
           if (++stored === pieceCount(plan)) return resolve();
-          if (asked < pieceCount(plan)) ask();
+          if (requested < pieceCount(plan)) requestPiece();
         });
       const socket = connect(
         {
@@ -162,7 +162,7 @@ export const withoutHost: Side = {
           },
         },
         () => {
-          for (let index = 0; index < Math.min(WINDOW_PIECES, pieceCount(plan)); index++) ask();
+          for (let index = 0; index < Math.min(WINDOW_PIECES, pieceCount(plan)); index++) requestPiece();
         },
       );
       socket.on('error', reject);
@@ -174,7 +174,9 @@ export const withoutHost: Side = {
   },
 };
 
-/** Writes the headers of blocks [from, to) of a piece into `buffer` and gives the gaps for their bytes. */
+/**
+ * Writes the block headers for bytes [from, to) of a piece. Returns views of the gaps left for the payload.
+ */
 function layOut(
   buffer: Uint8Array,
   piece: number,

@@ -1,4 +1,4 @@
-/** The transfer as Skep does it: through NodeHost's data path. */
+/** Transfers the file through NodeHost, as Skep does. */
 
 import { readFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
@@ -11,13 +11,13 @@ import {
   type Plan,
   pieceCount,
   pieceLength,
-  type Side,
+  type Variant,
   WINDOW_PIECES,
 } from './plan.ts';
 
 const LOOPBACK = '127.0.0.1';
 
-export const throughHost: Side = {
+export const throughHost: Variant = {
   async send(plan) {
     const host = createNodeHost();
     const content = await host.payload.openContent({
@@ -34,11 +34,11 @@ export const throughHost: Side = {
       };
       return {
         onBytes(view) {
-          const asked = view.length - (view.length % 4);
-          const words = new DataView(view.buffer, view.byteOffset, asked);
-          for (let at = 0; at < asked; at += 4) wanted.push(words.getUint32(at));
+          const requested = view.length - (view.length % 4);
+          const words = new DataView(view.buffer, view.byteOffset, requested);
+          for (let at = 0; at < requested; at += 4) wanted.push(words.getUint32(at));
           pump();
-          return asked;
+          return requested;
         },
         onDrain: pump,
         onClose: () => done.resolve(host.close()),
@@ -58,16 +58,16 @@ export const throughHost: Side = {
     await new Promise<void>((resolve, reject) => {
       const pieces = new Map<number, { buffer: PieceBuffer; left: number }>();
       let arriving = -1;
-      let asked = 0;
+      let requested = 0;
       let stored = 0;
-      const ask = (): void => {
+      const requestPiece = (): void => {
         const word = new Uint8Array(4);
-        new DataView(word.buffer).setUint32(0, asked);
-        pieces.set(asked, {
-          buffer: host.payload.allocatePiece(pieceLength(plan, asked)),
-          left: pieceLength(plan, asked),
+        new DataView(word.buffer).setUint32(0, requested);
+        pieces.set(requested, {
+          buffer: host.payload.allocatePiece(pieceLength(plan, requested)),
+          left: pieceLength(plan, requested),
         });
-        asked++;
+        requested++;
         connection.send(word);
       };
       const store = async (index: number, buffer: PieceBuffer): Promise<void> => {
@@ -80,13 +80,13 @@ export const throughHost: Side = {
         buffer.release();
         if (result === 'corrupt') throw new Error(`piece ${index} is corrupt`);
         if (++stored === pieceCount(plan)) return resolve();
-        if (asked < pieceCount(plan)) ask();
+        if (requested < pieceCount(plan)) requestPiece();
       };
       const connection: TcpConnection = host.net.connectTcp(
         { host: LOOPBACK, port },
         {
           onOpen() {
-            for (let index = 0; index < Math.min(WINDOW_PIECES, pieceCount(plan)); index++) ask();
+            for (let index = 0; index < Math.min(WINDOW_PIECES, pieceCount(plan)); index++) requestPiece();
           },
           onBytes(view) {
             if (view.length < HEADER_BYTES) return 0;
@@ -105,7 +105,7 @@ export const throughHost: Side = {
             pieces.delete(arriving);
             store(arriving, piece.buffer).catch(reject);
           },
-          onClose: (error) => reject(error ?? new Error('the sender left')),
+          onClose: (error) => reject(error ?? new Error('the sender disconnected')),
         },
       );
     });

@@ -1,6 +1,6 @@
 /**
- * HashiCorp's memberlist with its LAN defaults in virtual time, on the same network as Skep's rings: 25 ms one way.
- * Go builds it from the module that ./memberlist/go.mod names; without Go it is skipped. Its chance has no seed.
+ * Runs HashiCorp's memberlist as a baseline for Skep's ring: LAN defaults, virtual time, 25 ms one-way
+ * latency. Needs Go. Its randomness is not seeded, so results vary between runs.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -8,19 +8,19 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TrafficFigures } from '../healing/traffic.ts';
 
-/** Milliseconds from the death; missing for what did not come about in 300 s. */
+/** Times are in ms since the fault, and are absent if the event did not happen within 300 s. */
 export interface MemberlistRound {
   readonly suspectedMs?: number;
-  /** The last survivor called it dead. */
+  /** The last survivor declared the victim dead. */
   readonly agreedMs?: number;
-  /** Living nodes called dead meanwhile, once for each node that did. */
+  /** Live nodes wrongly declared dead, counted once per declaring node. */
   readonly falseDeaths: number;
   readonly atRest: TrafficFigures;
   readonly whileHealing: TrafficFigures;
 }
 
-/** Of a ring in which nobody dies. */
-export interface MemberlistLife {
+/** Result of a run in which no node dies. */
+export interface MemberlistFalsePositives {
   readonly nodeHours: number;
   readonly verdicts: number;
   readonly suspicions: number;
@@ -28,9 +28,9 @@ export interface MemberlistLife {
 
 interface World {
   readonly members: number;
-  /** Worlds, one after another. */
+  /** Number of independent runs. */
   readonly rounds: number;
-  /** Share of datagrams lost, from 0 to 1. @default 0 */
+  /** Fraction of datagrams lost, from 0 to 1. @default 0 */
   readonly loss?: number;
 }
 
@@ -43,7 +43,7 @@ export class Memberlist {
     this.#directory = directory;
   }
 
-  /** Builds it; a sentence if that cannot be done here. */
+  /** Builds the Go program. Returns a message instead if Go is missing or the build fails. */
   static build(): Memberlist | string {
     const { error, stdout } = spawnSync('go', ['version'], { encoding: 'utf8' });
     if (error !== undefined) return 'memberlist: skipped, Go is not installed';
@@ -55,17 +55,22 @@ export class Memberlist {
     });
     if (status === 0) return built;
     built.remove();
-    return `memberlist: skipped, ${stdout.trim()} did not build it: ${stderr.trim()}`;
+    return `memberlist: skipped, the build failed with ${stdout.trim()}: ${stderr.trim()}`;
   }
 
-  /** Worlds with one death each: the process ends (`kill`), or the machine is cut off (`silence`). */
-  die(fault: 'kill' | 'silence', world: World): MemberlistRound[] {
+  /** In each round, one node exits (`kill`) or is cut off from the network (`silence`). */
+  runWithFault(fault: 'kill' | 'silence', world: World): MemberlistRound[] {
     return this.#run(world, ['-fault', fault]) as MemberlistRound[];
   }
 
-  /** Worlds without a death; so many hours in all. */
-  live(nodeHours: number, world: World): MemberlistLife[] {
-    return this.#run(world, ['-fault', 'none', '-node-hours', String(nodeHours)]) as MemberlistLife[];
+  /** Runs for a total of `nodeHours` while all nodes stay alive. */
+  runWithoutFaults(nodeHours: number, world: World): MemberlistFalsePositives[] {
+    return this.#run(world, [
+      '-fault',
+      'none',
+      '-node-hours',
+      String(nodeHours),
+    ]) as MemberlistFalsePositives[];
   }
 
   remove(): void {
@@ -79,12 +84,12 @@ export class Memberlist {
   #run({ members, rounds, loss = 0 }: World, args: readonly string[]): unknown[] {
     const { status, stdout, stderr } = spawnSync(
       this.#program,
-      // biome-ignore format: an option and its value stand together
+      // biome-ignore format: keep each option next to its value
       ['-test.v', '-test.timeout', '0', '-members', `${members}`, '-rounds', `${rounds}`, '-loss', `${loss}`, ...args],
       { encoding: 'utf8', maxBuffer: maxOutputBytes },
     );
     if (status !== 0)
-      throw new Error(`memberlist ended with ${status}: ${stderr.slice(0, 500)}\n${stdout.slice(-500)}`);
+      throw new Error(`memberlist exited with ${status}: ${stderr.slice(0, 500)}\n${stdout.slice(-500)}`);
     return stdout
       .split('\n')
       .filter((line) => line.startsWith('{'))
