@@ -23,7 +23,7 @@ test('hexadecimal text round-trips and agrees with Buffer', () => {
 });
 
 test.each(['0', 'abc', '0g', 'g0', '0x12', ' 12', '１２', '`0', '@a', '/1', ':1'])(
-  'fromHex refuses %j',
+  'fromHex rejects %j',
   (text) => {
     expect(fromHex(text)).toBeUndefined();
   },
@@ -55,12 +55,12 @@ test.each<[string, number[]]>([
   ['\udcf4\udc90\udc80\udc80', [0xf4, 0x90, 0x80, 0x80]],
   ['\udce2\udc82', [0xe2, 0x82]],
   ['💀\udcff\ufeffä', [0xf0, 0x9f, 0x92, 0x80, 0xff, 0xef, 0xbb, 0xbf, 0xc3, 0xa4]],
-])('the file name %j keeps its bytes', (name, bytes) => {
+])('the file name %j round-trips', (name, bytes) => {
   expect(decodeFileName(Uint8Array.from(bytes))).toBe(name);
   expect([...encodeFileName(name)]).toEqual(bytes);
 });
 
-test('file names of any bytes survive, and those in UTF-8 are read as such', () => {
+test('any file name round-trips, and only valid UTF-8 decodes to well-formed text', () => {
   const nearUtf8 = fc
     .array(
       fc.oneof(

@@ -1,20 +1,17 @@
-/**
- * Small operations on byte strings that every protocol needs: hexadecimal text (the form in which ids are
- * used as map keys), equality, order, concatenation and file names. Pure; works wherever Uint8Array does.
- */
+/** Byte array helpers: hex, base64, comparison, concatenation and file names. They need no Node APIs. */
 
 const HEX_OF_BYTE: readonly string[] = Array.from({ length: 256 }, (_, byte) =>
   byte.toString(16).padStart(2, '0'),
 );
 
-/** Lower-case hexadecimal text, two digits a byte. */
+/** Encodes bytes as lower-case hex. */
 export function toHex(bytes: Uint8Array): string {
   let text = '';
   for (let index = 0; index < bytes.length; index++) text += HEX_OF_BYTE[bytes[index]!];
   return text;
 }
 
-/** The bytes of hexadecimal text in either case, or undefined if it is not an even number of hex digits. */
+/** Decodes upper- or lower-case hex. Returns undefined unless the text is an even number of hex digits. */
 export function fromHex(text: string): Uint8Array | undefined {
   if (text.length % 2 !== 0) return undefined;
   const bytes = new Uint8Array(text.length / 2);
@@ -33,7 +30,7 @@ function hexDigit(charCode: number): number {
   return lowered >= 0x61 && lowered <= 0x66 ? lowered - 0x61 + 10 : -1;
 }
 
-/** Whether both hold the same bytes. Not constant-time: not for comparing secrets. */
+/** Does not run in constant time, so do not use it to compare secrets. */
 export function equalBytes(left: Uint8Array, right: Uint8Array): boolean {
   if (left.length !== right.length) return false;
   for (let index = 0; index < left.length; index++) {
@@ -42,7 +39,7 @@ export function equalBytes(left: Uint8Array, right: Uint8Array): boolean {
   return true;
 }
 
-/** Lexicographic order by unsigned byte, a prefix before what it begins: negative, zero or positive. */
+/** Compares lexicographically; a prefix sorts first. Returns a negative number, zero or a positive number. */
 export function compareBytes(left: Uint8Array, right: Uint8Array): number {
   const shorter = Math.min(left.length, right.length);
   for (let index = 0; index < shorter; index++) {
@@ -52,7 +49,7 @@ export function compareBytes(left: Uint8Array, right: Uint8Array): number {
   return left.length - right.length;
 }
 
-/** One fresh array with the bytes of all `parts` in order. */
+/** Copies all `parts` into a new array. */
 export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   let length = 0;
   for (const part of parts) length += part.length;
@@ -67,13 +64,13 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
 
 const utf8Encoder = new TextEncoder();
 const utf8Decoder = new TextDecoder('utf-8', { ignoreBOM: true });
-/** A byte that is not UTF-8 becomes the lone surrogate of this code plus the byte. */
+/** An invalid UTF-8 byte is decoded as the lone surrogate `ESCAPE + byte`. */
 const ESCAPE = 0xdc00;
 const ESCAPED_BYTES = /([\udc80-\udcff]+)/u;
 
 /**
- * The text of a file name, which on Linux may be any bytes. Bytes that are not UTF-8 become lone surrogates (PEP 383),
- * so that `encodeFileName` gives the same bytes again.
+ * Decodes a file name, which on Linux need not be UTF-8. Invalid bytes become lone surrogates (PEP 383), so
+ * that `encodeFileName` can restore them.
  */
 export function decodeFileName(bytes: Uint8Array): string {
   let text = '';
@@ -90,7 +87,7 @@ export function decodeFileName(bytes: Uint8Array): string {
   return text + utf8Decoder.decode(bytes.subarray(start));
 }
 
-/** The bytes of a name or path that `decodeFileName` gave, or of any other text in UTF-8. */
+/** The inverse of `decodeFileName`. Ordinary text is encoded as UTF-8. */
 export function encodeFileName(name: string): Uint8Array {
   if (name.isWellFormed()) return utf8Encoder.encode(name);
   const parts = name.split(ESCAPED_BYTES);
@@ -116,7 +113,7 @@ function utf8LengthAt(bytes: Uint8Array, at: number): number {
   return isOverlong || isSurrogateOrTooHigh ? 0 : length;
 }
 
-/** Decodes base64. Throws DOMException if it is none. */
+/** Decodes base64. Throws DOMException if the text is invalid. */
 export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
   const characters = atob(text);
   // `Uint8Array.from` takes a hundred times as long.

@@ -1,4 +1,4 @@
-/** The errors that a caller may want to tell apart, without the code that throws them. */
+/** The error classes, for callers that need them without loading the rest of the library. */
 export { HostError, type HostErrorCode } from './host/host.ts';
 export { MetainfoError } from './metainfo/errors.ts';
 export { TorrentError } from './torrent/status.ts';

@@ -1,4 +1,4 @@
-/** Whole nodes on real sockets and files: what the unit tests beside the parts cannot show. */
+/** Integration tests of complete nodes, with real sockets and files. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { cp, open, readdir, writeFile } from 'node:fs/promises';
@@ -30,7 +30,7 @@ test('a slow name server does not delay the start, and its answer is used', asyn
 const addressOf = (node: Node): Address => node.listen;
 
 describe('a seed and a leech', () => {
-  test('spread several files, empty ones and a short last piece included', async () => {
+  test('transfer several files, including an empty file and a short last piece', async () => {
     const metainfo = await makeContent({ 'a.bin': 300_001, 'empty/nothing': 0, 'z/b.bin': 70_123, one: 1 });
     const [seeder, leech] = [await makeNode(), await makeNode()];
     await seed(seeder, metainfo);
@@ -60,7 +60,7 @@ describe('a seed and a leech', () => {
     );
   });
 
-  test('what is on disk already is verified and not fetched again', async () => {
+  test('existing pieces are verified and not fetched again', async () => {
     const metainfo = await makeContent({ 'a.bin': 700_000 });
     const contentRoot = join(swarm.scratch, 'leech');
     await cp(join(swarm.scratch, 'seed'), contentRoot, { recursive: true });
@@ -79,7 +79,7 @@ describe('a seed and a leech', () => {
     expect((await torrent.waitFor(isDone)).downloadedBytes).toBe(metainfo.info.pieceLength);
   });
 
-  test('a stopped magnet goes on without hashing, without its peers being told, and knows its metadata', async () => {
+  test('a stopped magnet resumes with its saved pieces, peers and metadata', async () => {
     const metainfo = await makeContent({ 'a.bin': 2_000_000 });
     const magnet = formatMagnet({ infoHash: metainfo.info.infoHash, trackers: [], peers: [] });
     const contentRoot = join(swarm.scratch, 'leech');
@@ -102,7 +102,7 @@ describe('a seed and a leech', () => {
     const torrent = await second.add(options);
     const status = await torrent.waitFor(({ state }) => state === 'downloading');
     expect(status.pieces.have).toBe(had);
-    // Nothing had is fetched again; a piece or two were half there when it stopped.
+    // Only the few pieces that were incomplete at the stop are fetched again.
     const { downloadedBytes } = await torrent.waitFor(isDone);
     expect(downloadedBytes - metainfo.info.length).toBeLessThan(4 * metainfo.info.pieceLength);
   });
@@ -123,7 +123,7 @@ describe('a seed and a leech', () => {
     expect(cancel).toHaveBeenCalledOnce();
   });
 
-  test('a seed whose content has rotted is banned, and the download ends right', async () => {
+  test('a seed with corrupt content is banned, and the download completes from another seed', async () => {
     const metainfo = await makeContent({ 'a.bin': 2_000_000 });
     const [rotten, good, leech] = [await makeNode(), await makeNode(), await makeNode()];
     await cp(join(swarm.scratch, 'seed'), join(swarm.scratch, 'rotten'), { recursive: true });
@@ -141,7 +141,7 @@ describe('a seed and a leech', () => {
     );
   });
 
-  test('seeding what is not all there fails with a sentence', async () => {
+  test('seeding incomplete content fails with a clear message', async () => {
     const metainfo = await makeContent({ 'a.bin': 200_000 });
     const node = await makeNode();
     const torrent = await node.add({ metainfo, contentRoot: join(swarm.scratch, 'nowhere'), mode: 'seed' });
@@ -151,7 +151,7 @@ describe('a seed and a leech', () => {
     });
   });
 
-  test('a seed of which a file vanishes goes on with the others, and says so', async () => {
+  test('a seed reports a lost file and keeps serving the others', async () => {
     const metainfo = await makeContent({ 'a.bin': 300_000, 'b.bin': 300_000, 'c.bin': 300_000 });
     const seeder = await makeNode();
     const torrent = await seed(seeder, metainfo);
@@ -162,13 +162,13 @@ describe('a seed and a leech', () => {
     const { error } = await torrent.waitFor((status) => status.error !== undefined);
     expect(error?.code).toBe('content-incomplete');
     expect(error?.message).toMatch(/changed or removed content\/b\.bin\. 6 pieces/);
-    // Of 14 pieces those 6 that touch b.bin can no longer be had.
+    // The 6 of 14 pieces that overlap b.bin are unavailable.
     const { bytes } = await got.waitFor(({ pieces }) => pieces.have === metainfo.info.pieceCount - 6);
     expect(bytes.have).toBe(metainfo.info.length - 6 * metainfo.info.pieceLength);
     expect(torrent.status().state).toBe('seeding');
   });
 
-  test('a torrent that is removed while it begins leaves no state, and holds its place until then', async () => {
+  test('a torrent removed during startup leaves no state, and cannot be added during its removal', async () => {
     const metainfo = await makeContent({ 'a.bin': 100_000 });
     const dataDirectory = join(swarm.scratch, 'state');
     const host = swarm.makeHost();
@@ -192,7 +192,7 @@ describe('a seed and a leech', () => {
     expect(node.torrents.size).toBe(0);
   });
 
-  test('peers may come while the files of a magnet are being made', async () => {
+  test('a magnet accepts peers while it creates its files', async () => {
     const metainfo = await makeContent({ 'a.bin': 100_000 });
     const magnet = formatMagnet({ infoHash: metainfo.info.infoHash, trackers: [], peers: [] });
     const seeder = await makeNode();
@@ -218,13 +218,13 @@ describe('a seed and a leech', () => {
     const second = await makeNode();
     const contentRoot = join(swarm.scratch, 'second');
     const other = await second.add({ magnet, contentRoot, mode, peers: [addressOf(first)] });
-    // It learns the metadata from the one that has it already.
+    // The second node gets the metadata from the first.
     await other.waitFor(({ state }) => state === 'downloading');
     hold();
     await other.waitFor(isDone);
   });
 
-  test('a seed leaves a seed that would stay', async () => {
+  test('a seed disconnects from another seed', async () => {
     const metainfo = await makeContent({ 'a.bin': 100_000 });
     const node = await makeNode();
     await seed(node, metainfo);
@@ -237,7 +237,7 @@ describe('a seed and a leech', () => {
     socket.destroy();
   });
 
-  test('a client is answered that sends its peer id last', async () => {
+  test('responds to a client that waits for our handshake before it sends its peer id', async () => {
     const metainfo = await makeContent({ 'a.bin': 100_000 });
     const node = await makeNode();
     await seed(node, metainfo);
@@ -248,7 +248,7 @@ describe('a seed and a leech', () => {
     const [answer] = (await once(socket, 'data')) as [Uint8Array];
     expect(answer).toHaveLength(68);
     socket.write(new Uint8Array(20).fill(7));
-    // Its bitfield.
+    // The seed sends its bitfield.
     expect(await once(socket, 'data')).toHaveLength(1);
     socket.destroy();
   });
@@ -267,12 +267,12 @@ describe('a seed and a leech', () => {
     await once(socket.resume(), 'end');
   });
 
-  test('a port in use is told', async () => {
+  test('reports a port that is in use', async () => {
     const node = await makeNode();
     await expect(makeNode({ listen: addressOf(node) })).rejects.toMatchObject({ code: 'address-in-use' });
   });
 
-  test('a node does not talk to itself, and has each torrent once', async () => {
+  test('a node rejects connections to itself and duplicate torrents', async () => {
     const metainfo = await makeContent({ 'a.bin': 100_000 });
     const node = await makeNode();
     const torrent = await seed(node, metainfo);
@@ -284,7 +284,7 @@ describe('a seed and a leech', () => {
   });
 });
 
-/** The hosts of the trackers that `seed` asks for a torrent with these `trackers`. */
+/** Seeds a torrent until `count` trackers work, and returns the tracker hosts that were contacted. */
 async function trackersAsked(trackers: string[][], named: string[], count: number): Promise<string[]> {
   const metainfo = { ...(await swarm.makeContent({ 'a.bin': 100_000 })), trackers };
   const host = swarm.makeHost();
@@ -300,7 +300,7 @@ async function trackersAsked(trackers: string[][], named: string[], count: numbe
   return [...asked].sort();
 }
 
-test('one tracker of each tier is asked, and every one that the user names', async () => {
+test('contacts one tracker per tier, and every tracker from the user', async () => {
   const tiers = [['http://one', 'http://other'], ['http://two']];
   const asked = await trackersAsked(tiers, ['http://mine', 'http://friends'], 4);
   expect(asked.map((name) => (name === 'other' ? 'one' : name)).sort()).toEqual([
@@ -311,12 +311,12 @@ test('one tracker of each tier is asked, and every one that the user names', asy
   ]);
 });
 
-test('trackers that Skep cannot use take no place of others', async () => {
+test('unsupported trackers do not displace supported ones', async () => {
   const udp = Array.from({ length: 60 }, (_, index) => [`udp://t${index}`]);
   expect(await trackersAsked([...udp, ['http://last']], ['http://mine'], 2)).toEqual(['last', 'mine']);
 });
 
-test('asks every tracker of a long list', async () => {
+test('contacts every tracker in a long list', async () => {
   const tiers = Array.from({ length: 60 }, (_, index) => [`http://t${index}`]);
   expect(await trackersAsked(tiers, [], 60)).toHaveLength(60);
 });

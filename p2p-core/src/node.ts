@@ -1,5 +1,5 @@
 /**
- * A BitTorrent node: the facade that a user of the library reads first.
+ * A BitTorrent node, the main entry point of the library.
  *
  *     const host = createNodeHost();
  *     const node = await createNode({ host }, { listen: { host: '0.0.0.0', port: 6881 } });
@@ -7,8 +7,8 @@
  *     await torrent.waitFor((status) => status.state === 'seeding');
  *     await node.close();
  *
- * One node holds many torrents: they share the TCP port, the UDP port of the same number where the DHT
- * answers, the peer id and the limits.
+ * A node runs many torrents. They share its TCP port, peer id, rate limits and DHT. The DHT uses the UDP port
+ * with the same number.
  */
 import { concatBytes, toHex } from './bytes.ts';
 import { createDht, type Dht } from './discovery/dht/index.ts';
@@ -35,18 +35,18 @@ import { Torrent } from './torrent/torrent.ts';
 import type { HandshakeFlags } from './wire/peer-messages.ts';
 
 export interface NodeOptions {
-  /** Where peers reach us, TCP and UDP alike; port 0 asks for a free one. */
+  /** The address to listen on, for both TCP and UDP. Port 0 picks a free port. */
   readonly listen: Address;
-  /** Directory for what survives restarts: resume states of torrents, nodes of the DHT. Left out, nothing does. */
+  /** Directory for resume states and known DHT nodes. Without it, they are not saved. */
   readonly dataDirectory?: string;
-  /** `false` runs none. `bootstrap` may hold host names. @default a DHT node without bootstrap */
+  /** `false` disables the DHT. `bootstrap` may contain host names. @default a DHT without bootstrap nodes */
   readonly dht?: DhtChoice | false;
   /** Find peers in the local network by multicast (BEP 14). @default false */
   readonly localDiscovery?: boolean;
-  /** Bytes per second of payload, over all torrents. @default unlimited */
+  /** Payload rate limits for all torrents together. @default unlimited */
   readonly uploadBytesPerSecond?: number;
   readonly downloadBytesPerSecond?: number;
-  /** Connected peers per torrent. @default 80 */
+  /** Max number of connected peers per torrent. @default 80 */
   readonly maxPeers?: number;
   /** First bytes of the peer id, at most 20 ASCII characters; the rest is random (BEP 20). @default '-SK0100-' */
   readonly peerIdPrefix?: string;
@@ -58,50 +58,57 @@ export interface NodeOptions {
 
 export interface DhtChoice {
   readonly bootstrap: readonly Address[];
-  /** Ask, but do not answer (BEP 43). */
+  /** Send queries, but do not respond to any (BEP 43). */
   readonly readOnly?: boolean;
 }
 
 export interface AddOptions {
-  /** What to share: exactly one of the two. */
+  /** Set exactly one of `metainfo` and `magnet`. */
   readonly metainfo?: Metainfo;
   readonly magnet?: string;
   /** Directory that holds the content, under the torrent's name. */
   readonly contentRoot: string;
-  /** `seed`: all of it is there, and nothing is ever written. `download`: fetch what is missing, then seed. */
+  /**
+   * `seed` needs the complete content and never writes to it. `download` fetches missing pieces, then seeds.
+   */
   readonly mode: 'seed' | 'download';
   /**
-   * Lets a download write into files that exist and that it did not write itself. It keeps the pieces that match.
-   * Without it, the torrent fails with `content-exists` unless such files are complete. @default false
+   * Allows a download to write to existing files that it did not create. Matching pieces are kept. Without
+   * this option, the torrent fails with `content-exists` if such a file differs. @default false
    */
   readonly overwrite?: boolean;
-  /** Where this torrent's resume state goes. @default below the node's data directory */
+  /** Directory for this torrent's resume state. @default `torrents` in the node's data directory */
   readonly stateDirectory?: string;
-  /** Peers to connect to, beside those found; hosts may be names. */
+  /** Peers to connect to, in addition to discovered ones. Host names are allowed. */
   readonly peers?: readonly Address[];
-  /** URLs of trackers beside the torrent's own. */
+  /** Tracker URLs, in addition to the torrent's own. */
   readonly trackers?: readonly string[];
-  /** As a seed, suggest to each peer what nobody else is being sent (BEP 6): the swarm needs it less often. @default true */
+  /**
+   * While seeding, suggest different pieces to each peer (BEP 6) to avoid duplicate uploads. @default true
+   */
   readonly suggest?: boolean;
   readonly uploadBytesPerSecond?: number;
   readonly downloadBytesPerSecond?: number;
 }
 
 export interface Node {
-  /** The address listened on, with the real port. */
+  /** The listen address, with the port that was actually bound. */
   readonly listen: Address;
   /** 20 bytes. */
   readonly peerId: Uint8Array;
-  /** Undefined if it was switched off. */
+  /** Undefined if the DHT is disabled. */
   readonly dht: Dht | undefined;
   /** Set if `localDiscovery` was requested and could not start. The node works without it. */
   readonly localDiscoveryError: Error | undefined;
   readonly torrents: ReadonlyMap<string, Torrent>;
-  /** Begins to share a torrent. Rejects with MetainfoError, or TorrentError if it is here already. */
+  /**
+   * Adds and starts a torrent. Rejects with MetainfoError for an invalid magnet, and with TorrentError for
+   * invalid options, a duplicate torrent or a closed node.
+   */
   add(options: AddOptions): Promise<Torrent>;
-  /** Stops a torrent and forgets its resume state; content stays on disk. */
+  /** Stops a torrent and deletes its resume state. The content stays on disk. */
   remove(torrent: Torrent): Promise<void>;
-  /** Stops all torrents, saves what survives, closes all sockets. */
+  /** Stops all torrents, saves their state and closes all sockets. */
   close(): Promise<void>;
 }
 
@@ -109,14 +116,16 @@ const CLIENT_NAME = 'Skep 0.1.0';
 const PEER_ID_PREFIX = '-SK0100-';
 const PEER_ID_LENGTH = 20;
 const DEFAULT_MAX_PEERS = 80;
-/** Connections that have not told yet which torrent they want, or were refused and have not ended. */
-const MAX_STRANGERS = 200;
-/** Tries to find a number that is free for TCP and UDP both. */
+/**
+ * Max number of incoming connections that are still in the handshake, or were rejected and are still open.
+ */
+const MAX_PENDING_CONNECTIONS = 200;
+/** Max attempts to find a port that is free for both TCP and UDP. */
 const PORT_TRIES = 20;
 const LOOK_UP_RETRY_MS = 10_000;
 const MAX_DHT_STATE_BYTES = 1 << 20;
 
-/** Starts a node. Rejects with HostError address-in-use, with what to do about it. */
+/** Starts a node. Rejects with HostError `address-in-use` if the port is taken. */
 export async function createNode({ host }: { host: Host }, options: NodeOptions): Promise<Node> {
   const node = new TorrentNode(host, options);
   await node.open();
@@ -134,7 +143,7 @@ class TorrentNode implements Node {
   readonly #supports: HandshakeFlags;
   readonly #uploadLimit: TokenBucket;
   readonly #downloadLimit: TokenBucket;
-  readonly #strangers = new Set<PeerConnection>();
+  readonly #pendingConnections = new Set<PeerConnection>();
   #listener!: TcpListener;
   #dht: Dht | undefined;
   readonly #localDiscovery: LocalDiscovery | undefined;
@@ -186,7 +195,7 @@ class TorrentNode implements Node {
         if (!isTaken || this.#options.listen.port !== 0 || tries === PORT_TRIES) throw error;
       }
     }
-    this.#find(
+    this.#resolveNames(
       given.filter((address) => !isLiteral(address)),
       (address) => this.#dht?.addNodes([address]),
     );
@@ -194,14 +203,18 @@ class TorrentNode implements Node {
   }
 
   /**
-   * Looks up the names among `addresses`, beside the start, which must not wait for name servers. Repeats it for names that
-   * are not found, because the network may come later.
+   * Resolves host names in the background, so that slow DNS does not delay startup. Retries failed lookups,
+   * because the network may come up later.
    */
-  #find(addresses: readonly Address[], onFound: (address: Address) => void, isOver = () => false): void {
+  #resolveNames(
+    addresses: readonly Address[],
+    onFound: (address: Address) => void,
+    isCancelled = () => false,
+  ): void {
     for (const { host: name, port } of addresses) {
       const lookUp = async (): Promise<void> => {
         const [host] = await this.#host.net.resolve(name).catch(() => []);
-        if (this.#closing !== undefined || isOver()) return;
+        if (this.#closing !== undefined || isCancelled()) return;
         if (host !== undefined) return onFound({ host, port });
         const timer = this.#host.clock.setTimer(LOOK_UP_RETRY_MS, () => {
           this.#lookUpTimers.delete(timer);
@@ -218,18 +231,18 @@ class TorrentNode implements Node {
     const magnet = options.magnet === undefined ? undefined : parseMagnet(options.magnet);
     const infoHash = metainfo?.info.infoHash ?? magnet?.infoHash;
     if (infoHash === undefined || (metainfo !== undefined && magnet !== undefined)) {
-      throw new TorrentError('bad-options', 'Give either a metainfo or a magnet.');
+      throw new TorrentError('bad-options', 'Set exactly one of metainfo and magnet.');
     }
     if (options.mode === 'seed' && metainfo === undefined) {
       throw new TorrentError(
         'bad-options',
-        'Seeding needs the metainfo, a magnet does not say what to check.',
+        'A magnet has no piece hashes to check the files against. Pass the metainfo to seed.',
       );
     }
     const peers = [...(magnet?.peers ?? []), ...(options.peers ?? [])];
     const key = toHex(infoHash);
     if (this.#closing !== undefined) throw new TorrentError('closed', 'The node is closed.');
-    if (this.torrents.has(key)) throw new TorrentError('exists', `The node has torrent ${key} already.`);
+    if (this.torrents.has(key)) throw new TorrentError('exists', `The node already has torrent ${key}.`);
 
     const dht = this.#dht;
     const tiers = trackerTiers(options.trackers ?? [], metainfo?.trackers ?? [], magnet?.trackers ?? []);
@@ -270,17 +283,17 @@ class TorrentNode implements Node {
     );
     this.torrents.set(key, torrent);
     torrent.start();
-    const isOver = () => this.torrents.get(key) !== torrent;
+    const isCancelled = () => this.torrents.get(key) !== torrent;
     const namedPeers = peers.filter((peer) => !isLiteral(peer));
-    this.#find(namedPeers, (address) => torrent.addPeers([address]), isOver);
-    this.#find(metainfo?.nodes ?? [], (address) => dht?.addNodes([address]), isOver);
+    this.#resolveNames(namedPeers, (address) => torrent.addPeers([address]), isCancelled);
+    this.#resolveNames(metainfo?.nodes ?? [], (address) => dht?.addNodes([address]), isCancelled);
     return torrent;
   }
 
   async remove(torrent: Torrent): Promise<void> {
     const key = toHex(torrent.infoHash);
     try {
-      // Until its state is gone nobody else may use the place of it.
+      // Keep the entry until the state is deleted, so that the torrent cannot be added again too early.
       await torrent.remove();
     } finally {
       if (this.torrents.get(key) === torrent) this.torrents.delete(key);
@@ -294,14 +307,14 @@ class TorrentNode implements Node {
 
   async #close(): Promise<void> {
     for (const timer of this.#lookUpTimers) timer.cancel();
-    for (const stranger of this.#strangers) stranger.close('The node is closed.');
+    for (const connection of this.#pendingConnections) connection.close('The node is closed.');
     await Promise.all([
       this.#listener.close(),
       ...[...this.torrents.values()].map((torrent) => torrent.stop()),
     ]);
     const path = this.#dhtStatePath();
     if (this.#dht !== undefined && path !== undefined) {
-      // Only a convenience for the next start: a disk that refuses it must not keep the node from closing.
+      // The DHT state only speeds up the next start, so a failed write must not prevent closing.
       await this.#host.files.writeAtomic(path, this.#dht.snapshot()).catch(() => {});
     }
     this.#dht?.close();
@@ -317,21 +330,20 @@ class TorrentNode implements Node {
       welcome: (ready, handshake) => {
         const torrent = this.torrents.get(toHex(handshake.infoHash));
         const session = torrent?.welcome(ready, handshake) ?? 'The torrent was removed during the handshake.';
-        if (typeof session !== 'string') this.#strangers.delete(ready);
+        if (typeof session !== 'string') this.#pendingConnections.delete(ready);
         return session;
       },
-      onEnd: (ended) => this.#strangers.delete(ended),
+      onEnd: (ended) => this.#pendingConnections.delete(ended),
     });
     connection.attach(tcp);
-    this.#strangers.add(connection);
-    if (this.#strangers.size > MAX_STRANGERS || this.#closing !== undefined) {
-      const [oldest] = this.#strangers;
-      oldest!.close('Too many connections have no torrent.');
+    this.#pendingConnections.add(connection);
+    if (this.#pendingConnections.size > MAX_PENDING_CONNECTIONS || this.#closing !== undefined) {
+      const [oldest] = this.#pendingConnections;
+      oldest!.close('Too many connections are waiting for a handshake.');
     }
     return connection;
   }
 
-  /** Names become addresses; those that cannot be resolved are left out. */
   #dhtStatePath(): string | undefined {
     return this.#options.dataDirectory && `${this.#options.dataDirectory}/dht`;
   }
@@ -344,8 +356,8 @@ class TorrentNode implements Node {
 }
 
 /**
- * The trackers to ask, one of each tier. Friends may use different trackers, so every tier is asked, and not only the first
- * that works (BEP 12). `named` are those that the user names. They come first, and those that Skep cannot use come last.
+ * Builds the tracker tiers. Unlike in BEP 12, the node uses every tier, because peers may announce to
+ * different trackers. The user's trackers (`named`) come first, and unsupported ones come last.
  */
 function trackerTiers(
   named: readonly string[],

@@ -1,4 +1,4 @@
-/** Whole nodes on loopback and files below one temporary folder, for tests. All of it is gone after each test. */
+/** Test fixture that runs real nodes on loopback, with their files in a temporary folder. */
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -15,7 +15,7 @@ export class LocalSwarm {
   readonly #hosts: NodeHost[] = [];
   readonly #nodes: Node[] = [];
 
-  /** Registers its own set-up and clean-up with the test file. */
+  /** Registers hooks that create the folder before each test and clean everything up after it. */
   constructor() {
     beforeEach(async () => {
       this.scratch = await mkdtemp(join(tmpdir(), 'skep-node-'));
@@ -40,7 +40,7 @@ export class LocalSwarm {
     return node;
   }
 
-  /** Writes files of random bytes below `scratch/seed` and makes a torrent of them. */
+  /** Writes files of random bytes under `scratch/seed` and creates a torrent from them. */
   async makeContent(
     files: Record<string, number>,
     name = 'content',
@@ -54,7 +54,7 @@ export class LocalSwarm {
     return createMetainfo(this.makeHost(), join(this.scratch, 'seed', name), { pieceLength });
   }
 
-  /** Seeds what `makeContent` made; resolves when the node serves it. */
+  /** Seeds content from `makeContent`. Resolves when the node is seeding. */
   async seed(node: Node, metainfo: Metainfo, more: Partial<AddOptions> = {}) {
     const contentRoot = join(this.scratch, 'seed');
     const torrent = await node.add({ metainfo, contentRoot, mode: 'seed', ...more });

@@ -1,4 +1,4 @@
-/** A set of piece indices as BitTorrent writes it: one bit a piece, the first in the highest bit (BEP 3). */
+/** A set of piece indices in wire format (BEP 3): one bit per piece, starting at the highest bit. */
 export class Bitfield {
   readonly size: number;
   readonly #bytes: Uint8Array;
@@ -9,7 +9,10 @@ export class Bitfield {
     this.#bytes = new Uint8Array((size + 7) >>> 3);
   }
 
-  /** Copies `bytes`; undefined if their number is not what `size` bits take. Some clients set the spare bits at the end. */
+  /**
+   * Copies `bytes`, or returns undefined if their length does not match `size` bits. Clears the spare bits at
+   * the end, which some clients set.
+   */
   static from(bytes: Uint8Array, size: number): Bitfield | undefined {
     if (bytes.length !== (size + 7) >>> 3) return undefined;
     const spare = bytes.length * 8 - size;
@@ -26,7 +29,7 @@ export class Bitfield {
     return field;
   }
 
-  /** How many bits are set. */
+  /** Number of set bits. */
   get count(): number {
     return this.#count;
   }
@@ -35,7 +38,7 @@ export class Bitfield {
     return this.#count === this.size;
   }
 
-  /** An index out of range is not in the set. */
+  /** Returns false for an index that is out of range. */
   has(index: number): boolean {
     return (this.#bytes[index >>> 3]! & (0x80 >>> (index & 7))) !== 0;
   }
@@ -63,7 +66,7 @@ export class Bitfield {
     this.#count = this.size;
   }
 
-  /** A copy in wire form. */
+  /** Returns a copy in wire format. */
   toBytes(): Uint8Array {
     return this.#bytes.slice();
   }

@@ -1,18 +1,18 @@
-/** How a torrent's content falls into blocks, and the number by which each is known: its key. */
+/** Divides a torrent's content into blocks. A block's key is a number that is unique within the torrent. */
 import type { Block } from '../wire/peer-messages.ts';
 import { BLOCK_LENGTH } from './picks.ts';
 
 export interface ContentSize {
   readonly pieceCount: number;
-  /** Of every piece but the last, bytes. */
+  /** Piece length in bytes. The last piece may be shorter. */
   readonly pieceLength: number;
-  /** Of the whole content, bytes. */
+  /** Total content length in bytes. */
   readonly length: number;
 }
 
 export class BlockLayout {
   readonly #size: ContentSize;
-  /** Of every piece but the last. */
+  /** The last piece may have fewer blocks. */
   readonly #blocksPerPiece: number;
 
   constructor(size: ContentSize) {
@@ -25,7 +25,7 @@ export class BlockLayout {
     return index === pieceCount - 1 ? length - index * pieceLength : pieceLength;
   }
 
-  /** `block` is its place in the piece. */
+  /** `index` is the piece index, and `block` is the block's position within that piece. */
   key(index: number, block: number): number {
     return index * this.#blocksPerPiece + block;
   }
@@ -44,7 +44,7 @@ export class BlockLayout {
     return { index, begin, length: Math.min(BLOCK_LENGTH, this.pieceLength(index) - begin) };
   }
 
-  /** The key of what a peer names; undefined if no block begins there. */
+  /** Returns the key for a block in a peer's message, or undefined if no block starts at that offset. */
   keyOf({ index, begin }: Block): number | undefined {
     const block = begin / BLOCK_LENGTH;
     if (index >= this.#size.pieceCount || begin % BLOCK_LENGTH !== 0 || block >= this.#blocksPerPiece)

@@ -1,7 +1,8 @@
 /**
- * What of the pieces being fetched is asked of whom, and has come. Which of them to ask for is the picker's.
+ * Tracks the blocks of partial pieces: which are requested from which peer, and which have arrived. The
+ * picker decides which blocks to request.
  *
- * The life of a block: free → asked → arriving → done.
+ * Block states: free → asked → arriving → done.
  */
 import type { PieceBuffer } from '../host/host.ts';
 import type { Block } from '../wire/peer-messages.ts';
@@ -20,26 +21,25 @@ import {
 } from './picks.ts';
 import type { RarityOrder } from './rarity-order.ts';
 
-/** Blocks a peer may still deliver after we gave up on them, that are remembered. */
+/** Max size of `PickerPeer.late`. */
 const MAX_LATE = 4096;
 
 const NO_PROGRESS = {};
 
 export interface BlockLedgerComponents<Owner> {
   readonly layout: BlockLayout;
-  /** Loses the pieces that are begun, and gets back those that are given up. */
+  /** The ledger removes a piece from this order when it starts the piece, and puts abandoned pieces back. */
   readonly order: RarityOrder;
   readonly peers: ReadonlySet<PickerPeer<Owner>>;
   readonly allocate: (length: number) => PieceBuffer;
 }
 
 export class BlockLedger<Owner> {
-  /** Grows when a block or a piece becomes free to be asked for, or room for a piece does. */
+  /** Incremented when a block, a piece or buffer space becomes free, so that the picker searches again. */
   freed = 0;
   readonly #parts: BlockLedgerComponents<Owner>;
   readonly #layout: BlockLayout;
   readonly #partials = new Map<number, PartialPiece<Owner>>();
-  /** Those of #partials that have a free block. */
   readonly #open = new Set<PartialPiece<Owner>>();
 
   constructor(components: BlockLedgerComponents<Owner>) {
@@ -47,17 +47,17 @@ export class BlockLedger<Owner> {
     this.#layout = components.layout;
   }
 
-  /** Pieces begun and not complete, by index, in the order in which they were begun. */
+  /** Started but incomplete pieces, by index, oldest first. */
   get partials(): ReadonlyMap<number, PartialPiece<Owner>> {
     return this.#partials;
   }
 
-  /** Those of them that have a free block. */
+  /** Partial pieces that have a free block. */
   get open(): ReadonlySet<PartialPiece<Owner>> {
     return this.#open;
   }
 
-  /** Begins a piece; where `solo` is given that peer alone may contribute. */
+  /** Starts a piece. If `solo` is set, the piece is reserved for that peer. */
   begin(index: number, solo: PickerPeer<Owner> | undefined): PartialPiece<Owner> {
     this.#parts.order.delete(index);
     const length = this.#layout.pieceLength(index);
@@ -67,7 +67,7 @@ export class BlockLedger<Owner> {
       length,
       buffer: this.#parts.allocate(length),
       states: new Uint8Array(blocks),
-      askers: new Uint8Array(blocks),
+      requestCounts: new Uint8Array(blocks),
       freeCount: blocks,
       doneCount: 0,
       contributors: new Set(),
@@ -78,7 +78,10 @@ export class BlockLedger<Owner> {
     return piece;
   }
 
-  /** Gives up the least complete piece that nobody is asked for: those who had its rest are gone. False if there is none. */
+  /**
+   * Frees memory by abandoning the least complete piece that has no pending requests. Returns false if there
+   * is no such piece.
+   */
   evictIdle(): boolean {
     let idlest: PartialPiece<Owner> | undefined;
     for (const piece of this.#open) {
@@ -90,14 +93,14 @@ export class BlockLedger<Owner> {
     return true;
   }
 
-  /** The peer is being asked for a block that is free, or asked of others. */
+  /** Records a request to `peer`. The block may already be requested from other peers. */
   ask(peer: PickerPeer<Owner>, piece: PartialPiece<Owner>, block: number): Block {
     if (piece.states[block] === FREE) {
       piece.states[block] = ASKED;
       if (--piece.freeCount === 0) this.#open.delete(piece);
     }
     const key = this.#layout.key(piece.index, block);
-    piece.askers[block]!++;
+    piece.requestCounts[block]!++;
     peer.asked.add(key);
     peer.late?.delete(key);
     return blockOf(piece, block);
@@ -107,9 +110,9 @@ export class BlockLedger<Owner> {
     return peer.asked.has(this.#layout.key(piece.index, block));
   }
 
-  // -------------------------------------------------------------- answers
+  // -------------------------------------------------------------- responses
 
-  /** A block's header has come. If it is accepted, `arrived` or `abortArrival` must follow. */
+  /** Handles a block's header. Unless the block is discarded, call `arrived` or `abortArrival` next. */
   arriving(peer: PickerPeer<Owner>, header: Block): Arrival<Owner> {
     const { index, begin, length } = header;
     const key = this.#layout.keyOf(header);
@@ -123,7 +126,7 @@ export class BlockLedger<Owner> {
     const piece = this.#partials.get(index);
     if (piece === undefined) return { discard: 'duplicate' };
     const block = begin / BLOCK_LENGTH;
-    if (wasAsked) piece.askers[block]!--;
+    if (wasAsked) piece.requestCounts[block]!--;
     if (piece.states[block]! > ASKED || !mayContribute(peer, piece)) return { discard: 'duplicate' };
     if (piece.states[block] === FREE && --piece.freeCount === 0) this.#open.delete(piece);
     piece.states[block] = ARRIVING;
@@ -133,8 +136,8 @@ export class BlockLedger<Owner> {
   }
 
   /**
-   * The block that was arriving from `peer` is in its buffer. Gives the piece if that completed it, which is
-   * not the ledger's any more, and the peers that are to be told to cancel the block.
+   * Marks the block from `peer` as received. Returns the other peers whose requests for it must be cancelled.
+   * If the piece is now complete, also returns it, and the caller then owns it.
    */
   arrived(peer: PickerPeer<Owner>): Progress<Owner> {
     if (peer.arriving === undefined) return NO_PROGRESS;
@@ -145,7 +148,7 @@ export class BlockLedger<Owner> {
     piece.doneCount++;
     piece.contributors.add(peer);
     const cancel =
-      piece.askers[block]! > 0
+      piece.requestCounts[block]! > 0
         ? { block: blockOf(piece, block), peers: this.#cancel(piece, block) }
         : undefined;
     if (piece.doneCount < piece.states.length) return cancel === undefined ? NO_PROGRESS : { cancel };
@@ -153,7 +156,7 @@ export class BlockLedger<Owner> {
     return { complete: piece, cancel };
   }
 
-  /** The connection broke off, or was told to discard, while a block was arriving. */
+  /** Releases a block whose transfer was interrupted. */
   abortArrival(peer: PickerPeer<Owner>): void {
     if (peer.arriving === undefined) return;
     const { piece, block } = peer.arriving;
@@ -163,7 +166,7 @@ export class BlockLedger<Owner> {
     this.#freeIfUnasked(piece, block);
   }
 
-  /** The peer will not serve this block. True if it had been asked to. */
+  /** Handles a reject message. Returns true if the block was requested from this peer. */
   rejected(peer: PickerPeer<Owner>, block: Block): boolean {
     const key = this.#layout.keyOf(block);
     if (key === undefined) return false;
@@ -173,7 +176,7 @@ export class BlockLedger<Owner> {
     return true;
   }
 
-  /** Waits no longer for anything asked of `peer`: others may be asked. What comes late is still taken. */
+  /** Releases all pending requests to `peer` for other peers to take. Late blocks are still accepted. */
   releaseAll(peer: PickerPeer<Owner>): void {
     for (const key of peer.asked) {
       this.#release(peer, key);
@@ -183,7 +186,7 @@ export class BlockLedger<Owner> {
     for (const piece of this.#partials.values()) if (piece.solo === peer) this.#declined(peer, piece);
   }
 
-  /** Drops what is in memory: the torrent ends. */
+  /** Releases the buffers of all partial pieces. */
   close(): void {
     for (const piece of this.#partials.values()) piece.buffer.release();
     this.#partials.clear();
@@ -192,14 +195,14 @@ export class BlockLedger<Owner> {
 
   #cancel(piece: PartialPiece<Owner>, block: number): Owner[] {
     const key = this.#layout.key(piece.index, block);
-    const told: Owner[] = [];
+    const cancelled: Owner[] = [];
     for (const peer of this.#parts.peers) {
       if (!peer.asked.delete(key)) continue;
       addLate(peer, key);
-      told.push(peer.owner);
+      cancelled.push(peer.owner);
     }
-    piece.askers[block] = 0;
-    return told;
+    piece.requestCounts[block] = 0;
+    return cancelled;
   }
 
   #release(peer: PickerPeer<Owner>, key: number): void {
@@ -210,12 +213,12 @@ export class BlockLedger<Owner> {
       return;
     }
     const block = this.#layout.placeOf(key);
-    if (piece.askers[block]! > 0) piece.askers[block]!--;
+    if (piece.requestCounts[block]! > 0) piece.requestCounts[block]!--;
     this.#freeIfUnasked(piece, block);
   }
 
   #freeIfUnasked(piece: PartialPiece<Owner>, block: number): void {
-    if (piece.states[block] !== ASKED || piece.askers[block]! > 0) return;
+    if (piece.states[block] !== ASKED || piece.requestCounts[block]! > 0) return;
     piece.states[block] = FREE;
     piece.freeCount++;
     this.#open.add(piece);
@@ -228,7 +231,7 @@ export class BlockLedger<Owner> {
     this.#abandon(piece);
   }
 
-  /** Back to the start with a piece. Requests under way are forgotten; their blocks will be discarded. */
+  /** Discards a partial piece and its pending requests, so that it can be started again. */
   #abandon(piece: PartialPiece<Owner>): void {
     this.#partials.delete(piece.index);
     this.#open.delete(piece);
@@ -255,7 +258,7 @@ function blockOf<Owner>(piece: PartialPiece<Owner>, block: number): Block {
   return { index: piece.index, begin, length: blockLength(piece, begin) };
 }
 
-/** Of the block that begins there: the last of the last piece may be short. */
+/** The last block of a piece may be shorter than `BLOCK_LENGTH`. */
 function blockLength(piece: { readonly length: number }, begin: number): number {
   return Math.min(BLOCK_LENGTH, piece.length - begin);
 }

@@ -1,9 +1,9 @@
-/** When to save a torrent's resume state: soon after it changed, but never so often that saving is what the disk does. */
+/** Schedules saves of the resume state: soon after a change, but rarely enough not to overload the disk. */
 import type { Clock } from '../host/host.ts';
 
 const INTERVAL_MS = 2_000;
-/** Saving takes at most this part of the time: where it is slow, it comes seldom. */
-const SHARE = 10;
+/** The pause after a save is at least this many times as long as the save took. */
+const PAUSE_FACTOR = 10;
 
 export class Checkpoints {
   readonly #clock: Clock;
@@ -27,19 +27,19 @@ export class Checkpoints {
     this.#isDirty = true;
   }
 
-  /** To be called every second or so. */
+  /** Call this about once per second. */
   tick(nowMs: number): void {
     if (this.#isDirty && nowMs >= this.#nextMs) this.#running ??= this.#run(false);
   }
 
-  /** Saves for the last time, after the save under way. Errors go to `onError`. */
+  /** Waits for any running save, then does the final one. Errors go to `onError`. */
   async saveLast(): Promise<void> {
     await this.#running;
     this.#running = this.#run(true);
     await this.#running;
   }
 
-  /** Resolves when nothing is being saved. */
+  /** Resolves when the running save, if any, has finished. */
   async settled(): Promise<void> {
     await this.#running;
   }
@@ -54,7 +54,7 @@ export class Checkpoints {
       this.#onError(error);
     }
     const nowMs = this.#clock.now();
-    this.#nextMs = nowMs + Math.max(INTERVAL_MS, (nowMs - startedMs) * SHARE);
+    this.#nextMs = nowMs + Math.max(INTERVAL_MS, (nowMs - startedMs) * PAUSE_FACTOR);
     this.#running = undefined;
   }
 }

@@ -4,7 +4,7 @@ import { Choker, type ChokerPeer, slotsFor } from './choker.ts';
 
 interface TestPeer extends ChokerPeer {
   readonly name: string;
-  takes: boolean;
+  isReading: boolean;
   isInterested: boolean;
   isSnubbed: boolean;
   connectedMs: number;
@@ -22,9 +22,9 @@ function peer(name: string, more: Partial<TestPeer> = {}): TestPeer {
     connectedMs: -1_000_000,
     down: 0,
     up: 0,
-    takes: true,
-    takesNothing() {
-      return !this.takes;
+    isReading: true,
+    isUploadIdle() {
+      return !this.isReading;
     },
     downloadRate() {
       return this.down;
@@ -36,7 +36,7 @@ function peer(name: string, more: Partial<TestPeer> = {}): TestPeer {
   };
 }
 
-/** Two slots and the optimistic one. */
+/** Creates a choker with two regular slots and the optimistic slot. */
 function makeChoker(draw = 0, policy = defaultChokePolicy) {
   const random = { float: () => draw, bytes: (length: number) => new Uint8Array(length) };
   return new Choker<TestPeer>({ random, policy }, { uploadBytesPerSecond: 1_000 });
@@ -51,20 +51,20 @@ test.each([
   [100 * 1024, 7],
   [1e9, 50],
   [Infinity, 8],
-])('an upload of %d bytes per second is shared by %d', (rate, slots) => {
+])('an upload limit of %d bytes per second allows %d slots', (rate, slots) => {
   expect(slotsFor(rate)).toBe(slots);
 });
 
 describe('as a leech', () => {
   const five = () => [1, 2, 3, 4, 5].map((down) => peer(`p${down}`, { down }));
 
-  test('those that give most are served, and one by chance', () => {
+  test('unchokes the fastest senders and one random peer', () => {
     const choker = makeChoker();
     expect(choker.tick(five(), false, 0)).toBe(true);
     expect(names(choker)).toEqual(['p1', 'p4', 'p5']);
   });
 
-  test('decides every 10 s', () => {
+  test('reassigns the slots every 10 s', () => {
     const choker = makeChoker();
     const peers = five();
     choker.tick(peers, false, 0);
@@ -74,7 +74,7 @@ describe('as a leech', () => {
     expect(names(choker)).toEqual(['p1', 'p2', 'p5']);
   });
 
-  test('the chance passes to another after 30 s', () => {
+  test('rotates the optimistic slot after 30 s', () => {
     let draw = 0;
     const random = { float: () => draw, bytes: () => new Uint8Array(0) };
     const choker = new Choker<TestPeer>(
@@ -91,7 +91,7 @@ describe('as a leech', () => {
     expect(names(choker)).toEqual(['p3', 'p4', 'p5']);
   });
 
-  test('a newcomer is three times as likely to get the chance', () => {
+  test('a new peer is three times as likely to get the optimistic slot', () => {
     const peers = [
       peer('new', { connectedMs: 0 }),
       peer('old'),
@@ -106,11 +106,11 @@ describe('as a leech', () => {
     expect(names(above)).toContain('old');
   });
 
-  test('who snubs us is served by chance only, who wants nothing not at all', () => {
+  test('a snubbed peer gets only the optimistic slot, and an uninterested peer gets none', () => {
     const choker = makeChoker();
     const peers = [
       peer('snub', { down: 9, isSnubbed: true }),
-      peer('sated', { down: 9, isInterested: false }),
+      peer('uninterested', { down: 9, isInterested: false }),
       peer('a'),
       peer('b'),
     ];
@@ -122,20 +122,20 @@ describe('as a leech', () => {
 describe('free slots', () => {
   const four = () => [peer('a'), peer('b'), peer('c'), peer('d')];
 
-  test('are given away at once, while there are any', () => {
+  test('are assigned immediately', () => {
     const choker = makeChoker();
     expect(choker.fill(four(), 0).map(({ name }) => name)).toEqual(['a', 'b', 'c']);
   });
 
-  test('of a peer that leaves go to the one that has waited longest', () => {
+  test('go to the peer that has waited longest when another peer leaves', () => {
     const choker = makeChoker();
     const peers = [...four(), peer('e')];
     choker.fill(peers, 0);
-    choker.gone(peers[0]!);
+    choker.removePeer(peers[0]!);
     expect(choker.fill(peers.slice(1), 1).map(({ name }) => name)).toEqual(['d']);
   });
 
-  test('are there while unchoked peers want nothing, and they are not choked for it', () => {
+  test('include those of uninterested peers, which stay unchoked until the next round', () => {
     const choker = makeChoker();
     const peers = four();
     choker.fill(peers.slice(0, 3), 0);
@@ -150,7 +150,7 @@ describe('free slots', () => {
 });
 
 describe('as a seed', () => {
-  test('everyone has a turn, however slow', () => {
+  test('every peer gets a turn, even a slow one', () => {
     const choker = makeChoker(0.5);
     const peers = [1, 2, 3, 4, 5, 6].map((up) => peer(`p${up}`, { up }));
     const served = new Set<string>();
@@ -162,7 +162,7 @@ describe('as a seed', () => {
     expect(served.size).toBe(6);
   });
 
-  test('the optimistic slot is no turn: its peer makes way when the chance passes to another', () => {
+  test('chokes the optimistic peer when the optimistic slot rotates', () => {
     let draw = 0;
     const random = { float: () => draw, bytes: () => new Uint8Array(0) };
     const choker = new Choker<TestPeer>(
@@ -178,20 +178,20 @@ describe('as a seed', () => {
   });
 });
 
-test('peers that take nothing need no slot until they do', () => {
+test('idle peers do not occupy a slot until they download again', () => {
   const choker = makeChoker();
   const suspended = [1, 2, 3].map((number) => peer(`suspended${number}`));
   expect(choker.fill(suspended, 0)).toHaveLength(3);
   const newcomer = peer('newcomer');
   const all = [...suspended, newcomer];
   expect(choker.fill(all, 1_000)).toEqual([]);
-  for (const each of suspended) each.takes = false;
+  for (const each of suspended) each.isReading = false;
   const others = [1, 2, 3].map((number) => peer(`other${number}`));
   choker.fill([...all, ...others], 2_000);
   expect(names(choker)).toEqual(['newcomer', 'other1', 'other2', 'suspended1', 'suspended2', 'suspended3']);
   choker.tick(all, true, 20_000);
   expect(names(choker)).toContain('newcomer');
-  for (const each of suspended) each.takes = true;
+  for (const each of suspended) each.isReading = true;
   choker.tick(all, true, 30_000);
   expect(choker.unchoked.size).toBe(3);
 });

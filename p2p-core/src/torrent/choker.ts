@@ -1,10 +1,11 @@
 /**
- * Who gets our upload. A few peers are unchoked at a time, so that each gets a rate worth having:
- * - the regular slots go to the peers that the `ChokePolicy` ranks highest;
- * - besides, one optimistic slot goes to a peer that has not shown yet what it gives, newcomers three
- *   times as likely as others (BEP 3, "Choking and Optimistic Unchoking").
- * This is decided every 10 s. A slot that becomes free in between goes to a waiting peer at once. An unchoked peer that takes
- * nothing needs no slot: it stays unchoked, and is counted again once it takes something.
+ * Chooses the peers to upload to. Only a few are unchoked at a time, so that each gets a useful rate:
+ * - The regular slots go to the peers that the `ChokePolicy` ranks highest.
+ * - One optimistic slot goes to a random other peer. New peers are three times as likely to get it (BEP 3,
+ *   "Choking and Optimistic Unchoking").
+ *
+ * The choker reassigns the slots every 10 s, and fills a free slot immediately. An idle peer stays unchoked,
+ * but does not occupy a slot until it downloads again.
  */
 import type { Random } from '../host/host.ts';
 import type { ChokePolicy, RankedPeer, Turn } from './choke-policy.ts';
@@ -14,19 +15,18 @@ const OPTIMISTIC_MS = 30_000;
 const NEWCOMER_MS = 60_000;
 const SEED_TURN_MS = 60_000;
 
-/** What the choker must know of a peer. */
 export interface ChokerPeer extends RankedPeer {
   readonly isInterested: boolean;
-  /** We would send it data, and for some time it asked for none or took none. */
-  takesNothing(nowMs: number): boolean;
+  /** Whether the peer has stopped requesting or reading our data. */
+  isUploadIdle(nowMs: number): boolean;
 }
 
 export interface ChokerOptions {
-  /** Upload limit that the slots are derived from; Infinity is none. */
+  /** The upload limit, which determines the number of slots. Infinity means unlimited. */
   readonly uploadBytesPerSecond: number;
 }
 
-/** Slots beside the optimistic one. The steps are those of the original client; unlimited gets a generous few. */
+/** Number of regular slots. The thresholds come from the original BitTorrent client. */
 export function slotsFor(uploadBytesPerSecond: number): number {
   if (uploadBytesPerSecond === Infinity) return 8;
   const kib = uploadBytesPerSecond / 1024;
@@ -40,9 +40,9 @@ export class Choker<P extends ChokerPeer> {
   readonly #random: Random;
   readonly #policy: ChokePolicy;
   readonly #slots: number;
-  /** Unchoked peers, with when each was. */
+  /** Maps each unchoked peer to the time at which its turn started. */
   readonly #unchoked = new Map<P, number>();
-  /** When peers that are choked now were last served. */
+  /** The time at which each peer was last choked. */
   readonly #servedMs = new WeakMap<P, number>();
   #optimistic: P | undefined;
   #nextRechokeMs = 0;
@@ -54,30 +54,30 @@ export class Choker<P extends ChokerPeer> {
     this.#slots = slotsFor(options.uploadBytesPerSecond);
   }
 
-  /** Peers that are to be unchoked; all others are to be choked. */
+  /** The caller must unchoke these peers and choke all others. */
   get unchoked(): ReadonlyMap<P, number> {
     return this.#unchoked;
   }
 
-  /** Whether a peer that becomes interested is unchoked at once. */
+  /** Whether a slot is free. */
   hasRoom(nowMs: number): boolean {
     let taken = 0;
-    for (const peer of this.#unchoked.keys()) if (wants(peer, nowMs)) taken++;
+    for (const peer of this.#unchoked.keys()) if (needsSlot(peer, nowMs)) taken++;
     return taken <= this.#slots;
   }
 
-  /** Gives free slots to interested peers, first to those that have waited longest. Returns the peers that got one. */
+  /** Assigns free slots to interested peers, longest wait first. Returns the peers that got one. */
   fill(peers: Iterable<P>, nowMs: number): P[] {
     if (!this.hasRoom(nowMs)) return [];
-    const lucky: P[] = [];
-    const waiting = [...peers].filter((peer) => wants(peer, nowMs) && !this.#unchoked.has(peer));
+    const assigned: P[] = [];
+    const waiting = [...peers].filter((peer) => needsSlot(peer, nowMs) && !this.#unchoked.has(peer));
     waiting.sort((a, b) => this.#waitingSince(a) - this.#waitingSince(b));
     for (const peer of waiting) {
       if (!this.hasRoom(nowMs)) break;
       this.#unchoked.set(peer, nowMs);
-      lucky.push(peer);
+      assigned.push(peer);
     }
-    return lucky;
+    return assigned;
   }
 
   #waitingSince(peer: P): number {
@@ -90,7 +90,7 @@ export class Choker<P extends ChokerPeer> {
     if (this.#optimistic === peer) this.#optimistic = undefined;
   }
 
-  gone(peer: P): void {
+  removePeer(peer: P): void {
     this.#unchoked.delete(peer);
     if (this.#optimistic === peer) {
       this.#optimistic = undefined;
@@ -98,11 +98,11 @@ export class Choker<P extends ChokerPeer> {
     }
   }
 
-  /** Decides anew if the time has come. True if it did: `unchoked` may have changed. */
+  /** Reassigns the slots if a round is due. Returns true if it was, so `unchoked` may have changed. */
   tick(peers: Iterable<P>, isSeeding: boolean, nowMs: number): boolean {
     if (nowMs < this.#nextRechokeMs) return false;
     this.#nextRechokeMs = nowMs + RECHOKE_MS;
-    const interested = [...peers].filter((peer) => wants(peer, nowMs));
+    const interested = [...peers].filter((peer) => needsSlot(peer, nowMs));
     const ranked = this.#policy.rank(interested, {
       nowMs,
       isSeeding,
@@ -116,7 +116,7 @@ export class Choker<P extends ChokerPeer> {
 
     const stillThere = this.#optimistic !== undefined && ranked.includes(this.#optimistic);
     if (nowMs >= this.#nextOptimisticMs || !stillThere || chosen.has(this.#optimistic!)) {
-      // A snubbed peer may still win here: it is how it gets a second chance.
+      // Snubbed peers are included, so that they have a way to recover.
       const rest = interested.filter((peer) => !chosen.has(peer));
       this.#optimistic = this.#draw(rest, nowMs);
       this.#nextOptimisticMs = nowMs + OPTIMISTIC_MS;
@@ -124,7 +124,7 @@ export class Choker<P extends ChokerPeer> {
     if (this.#optimistic !== undefined) chosen.add(this.#optimistic);
 
     for (const peer of this.#unchoked.keys()) {
-      if (!chosen.has(peer) && !(peer.isInterested && peer.takesNothing(nowMs))) this.#choke(peer, nowMs);
+      if (!chosen.has(peer) && !(peer.isInterested && peer.isUploadIdle(nowMs))) this.#choke(peer, nowMs);
     }
     for (const peer of chosen) if (!this.#unchoked.has(peer)) this.#unchoked.set(peer, nowMs);
     return true;
@@ -148,4 +148,5 @@ export class Choker<P extends ChokerPeer> {
   }
 }
 
-const wants = (peer: ChokerPeer, nowMs: number): boolean => peer.isInterested && !peer.takesNothing(nowMs);
+const needsSlot = (peer: ChokerPeer, nowMs: number): boolean =>
+  peer.isInterested && !peer.isUploadIdle(nowMs);

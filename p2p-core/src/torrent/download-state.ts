@@ -1,15 +1,15 @@
 /**
- * The state that `Downloads` keeps for one peer. The peer carries it, because it begins before the transfer does
- * and because a block should not cost a lookup. All other code sees only `DownloadView`.
+ * The state that `Downloads` keeps for one peer. It is stored on the peer because it is needed before the
+ * transfer starts, and to avoid a lookup for each block. All other code sees only `DownloadView`.
  */
 import { WireError } from '../wire/peer-messages.ts';
 import type { PickerPeer } from './picks.ts';
 import { RateMeter, type RateReading } from './rate.ts';
 import { RequestPipeline } from './request-pipeline.ts';
 
-/** Dropped bytes that are forgiven beyond as many as were of use. */
+/** A peer is disconnected when its discarded bytes exceed its useful bytes by this much. */
 const MAX_DROPPED_BYTES = 64 * 1024 * 1024;
-/** BEP 6 proposes ten. */
+/** Max number of allowed-fast pieces kept per peer. BEP 6 suggests sending ten. */
 export const MAX_ALLOWED_FAST = 128;
 
 /** Read-only, except for two events that can come before the transfer begins. */
@@ -31,11 +31,11 @@ export class DownloadState<P> implements DownloadView<P> {
   amInterested = false;
   isSnubbed = false;
   /** The peer announced pieces that we have not considered yet. */
-  hasNews = false;
+  hasNewPieces = false;
   lastPayloadMs: number;
   /** Start of the wait for the next block. */
   waitingSinceMs: number;
-  /** Arrival of the current block's header. */
+  /** The time at which the current block's header arrived. */
   blockBegunMs: number;
   #droppedBytes = 0;
 
@@ -62,7 +62,7 @@ export class DownloadState<P> implements DownloadView<P> {
   blockDropped(bytes: number): void {
     this.#droppedBytes += bytes;
     if (this.#droppedBytes > this.meter.total + MAX_DROPPED_BYTES)
-      throw new WireError('bad-field', 'The peer sends blocks that nobody asked for.');
+      throw new WireError('bad-field', 'The peer sent too many unrequested blocks.');
   }
 
   snub(nowMs: number): void {

@@ -11,8 +11,8 @@ import { RateLimit } from './rate.ts';
 
 const block = { index: 0, begin: 0, length: BLOCK_LENGTH };
 
-/** Downloads of pieces of one block. */
-function makeScene(pieceCount = 1) {
+/** Creates `Downloads` for a torrent with one block per piece. */
+function setUp(pieceCount = 1) {
   const time = { nowMs: 0 };
   const clock = { now: () => time.nowMs } as Clock;
   const allocate = (length: number): PieceBuffer => ({ length, release: () => {} });
@@ -28,7 +28,7 @@ function makeScene(pieceCount = 1) {
   const events = { onVerified: () => {}, onCorrupt: () => {}, onStoreError };
   const store = { store: () => Promise.reject(new HostError('not-found', 'gone')) } as unknown as PieceStore;
   const downloads = new Downloads({ clock, picker, store, limit: new RateLimit(), events });
-  /** Why connections were closed. */
+  /** The reasons passed to `connection.close`. */
   const reasons: string[] = [];
   const connection = {
     isClosed: false,
@@ -47,15 +47,15 @@ function makeScene(pieceCount = 1) {
 
 test.each([
   ['30 s', 1, 30_000],
-  ['5 s if another has nothing to do', 2, 5_000],
-])('a peer that stops in the middle of a block is left after %s', (_, peers, patienceMs) => {
-  const { time, downloads, connect, reasons } = makeScene();
+  ['5 s if another peer is idle', 2, 5_000],
+])('disconnects a peer that stalls in the middle of a block after %s', (_, peers, timeoutMs) => {
+  const { time, downloads, connect, reasons } = setUp();
   const peer = connect();
   downloads.fill(peer);
   time.nowMs = 15_000;
   expect(downloads.arriving(peer, block).discard).toBeUndefined();
   for (let others = 1; others < peers; others++) connect();
-  time.nowMs += patienceMs - 1;
+  time.nowMs += timeoutMs - 1;
   downloads.tick(time.nowMs);
   expect(reasons).toEqual([]);
   time.nowMs++;
@@ -63,16 +63,16 @@ test.each([
   expect(reasons).toEqual(['The peer stopped in the middle of a block.']);
 });
 
-test('a block that a peer sends although it has choked us is taken', () => {
-  const { downloads, connect } = makeScene();
+test('accepts a block that a peer sends after choking us', () => {
+  const { downloads, connect } = setUp();
   const peer = connect();
   downloads.fill(peer);
   downloads.onChoking(peer, true);
   expect(downloads.arriving(peer, block).discard).toBeUndefined();
 });
 
-test('of many pieces that cannot be stored, only the first calls for a repair', async () => {
-  const { downloads, connect, storeErrors } = makeScene(3);
+test('reports only the first error when several pieces cannot be stored', async () => {
+  const { downloads, connect, storeErrors } = setUp(3);
   const peer = connect();
   downloads.fill(peer);
   for (let index = 0; index < 3; index++) {

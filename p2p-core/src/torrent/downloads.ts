@@ -1,6 +1,6 @@
 /**
- * What a torrent asks of its peers: keeps each peer's pipeline of requests full within the limits, leads
- * arriving blocks to their buffers, has complete pieces stored, and finds out who sent wrong ones.
+ * The download side of a torrent. It keeps each peer's request pipeline full within the rate limit, routes
+ * blocks to their buffers, stores complete pieces, and identifies peers that sent corrupt ones.
  */
 import type { Clock, HostError, Timer } from '../host/host.ts';
 import { type Block, encodeBlocks, WireError } from '../wire/peer-messages.ts';
@@ -14,21 +14,21 @@ import type { PieceStore } from './piece-store.ts';
 import { type RateLimit, RateMeter } from './rate.ts';
 import type { TorrentError } from './status.ts';
 
-/** Silence after which the blocks asked of a peer are asked of others. */
+/** If a peer sends no block for this long, it is marked as snubbed and its requests go to other peers. */
 const SNUB_MS = 20_000;
-/** A peer that takes longer for one block holds it, and its piece, hostage: 16 KiB at 550 bytes per second. */
+/** Timeout for one block (16 KiB at 550 bytes per second). A slower peer would hold up the whole piece. */
 const STUCK_MS = 30_000;
-/** Both are this short while a peer that could send it has nothing to do: that is so at the end of a download. */
+/** Replaces both timeouts while an idle peer could send the data, as is common at the end of a download. */
 const REPLACEABLE_MS = 5_000;
-/** Requests are sent when at least this part of the pipeline is empty, so that they go in batches. */
-const REFILL_PART = 4;
+/** Requests go out in batches, once a quarter of the pipeline or `MAX_REFILL_BLOCKS` is free. */
+const REFILL_DIVISOR = 4;
 const MAX_REFILL_BLOCKS = 64;
 
 export interface DownloadEvents {
   onVerified(index: number): void;
-  /** `culprits` have nobody else to share the blame with. */
+  /** `culprits` holds the sender if one peer sent the whole piece, and is empty otherwise. */
   onCorrupt(index: number, culprits: readonly Peer[]): void;
-  /** A piece could not be stored; it is kept for `resume`. Not called for further pieces while the downloads are paused. */
+  /** A piece could not be stored, and `resume` will retry it. Not called while downloads are paused. */
   onStoreError(error: HostError | TorrentError): void;
 }
 
@@ -46,7 +46,7 @@ const picksOf = (peer: Peer) => stateOf(peer).picks!;
 
 export class Downloads {
   readonly meter: RateMeter;
-  /** Bytes that came twice, or that nobody asked for. */
+  /** Bytes of duplicate or unrequested blocks. */
   wastedBytes = 0;
   corruptBytes = 0;
   readonly #parts: DownloadComponents;
@@ -56,9 +56,9 @@ export class Downloads {
   #limitTimer: Timer | undefined;
   #isPaused = false;
   #isClosed = false;
-  /** Blocks that were asked of a peer can be asked of others. */
+  /** A choke or reject has released blocks that other peers could send. */
   #hasFreedBlocks = false;
-  /** Peers that have just rejected a request. They are not asked for the same at once. */
+  /** Peers that have just rejected a request. `turnEnded` skips them to avoid repeating that request. */
   readonly #refusing = new Set<Peer>();
   #whenIdle: (() => void)[] = [];
 
@@ -97,15 +97,15 @@ export class Downloads {
     if (index >= picks.has.size)
       throw new WireError('bad-field', 'The peer has a piece that does not exist.');
     this.#parts.picker.peerHas(picks, index);
-    // Haves come in runs, so the requests wait for the end of the turn.
-    stateOf(peer).hasNews = true;
+    // Haves arrive in batches, so wait for `turnEnded` before sending requests.
+    stateOf(peer).hasNewPieces = true;
   }
 
   onAllowedFast(peer: Peer, index: number): void {
     const { has, allowedFast } = picksOf(peer);
     if (index >= has.size || allowedFast?.has(index) || (allowedFast?.size ?? 0) >= MAX_ALLOWED_FAST) return;
     this.#parts.picker.allow(picksOf(peer), index);
-    stateOf(peer).hasNews = true;
+    stateOf(peer).hasNewPieces = true;
   }
 
   onSuggest(peer: Peer, index: number): void {
@@ -113,13 +113,13 @@ export class Downloads {
   }
 
   onNewPieces(peer: Peer): void {
-    stateOf(peer).hasNews = false;
+    stateOf(peer).hasNewPieces = false;
     if (picksOf(peer).interesting === 0) return;
     this.updateInterest(peer);
     this.fill(peer);
   }
 
-  /** Tells the peer whether it has anything that we want, if that has changed. */
+  /** Sends `interested` or `not-interested` if our interest in the peer has changed. */
   updateInterest(peer: Peer): void {
     const state = stateOf(peer);
     const isInteresting = (state.picks?.interesting ?? 0) > 0;
@@ -130,14 +130,14 @@ export class Downloads {
 
   // -------------------------------------------------------------- requests
 
-  /** Asks `peer` for as much as its pipeline holds. */
+  /** Sends requests until the peer's pipeline is full. */
   fill(peer: Peer): void {
     const state = stateOf(peer);
     const picks = state.picks!;
     const mayAsk = state.amInterested && (!picks.isChoking || picks.allowedFast !== undefined);
     if (!mayAsk || this.#isPaused || this.#isClosed || peer.connection.isClosed) return;
     const room = state.pipeline.depth - picks.asked.size;
-    if (room < Math.min(MAX_REFILL_BLOCKS, Math.ceil(state.pipeline.depth / REFILL_PART))) return;
+    if (room < Math.min(MAX_REFILL_BLOCKS, Math.ceil(state.pipeline.depth / REFILL_DIVISOR))) return;
     const blocks: Block[] = [];
     if (picks.asked.size === 0) state.waitingSinceMs = this.#parts.clock.now();
     if (this.#parts.limit.isUnlimited) this.#parts.picker.pick(picks, room, blocks);
@@ -163,7 +163,7 @@ export class Downloads {
   #limitLifted(): void {
     this.#limitTimer = undefined;
     this.fillAll();
-    // Whoever was first this time is last the next.
+    // Rotate the peers, so that they share the limited bandwidth.
     const [first] = this.#peers;
     if (first !== undefined) {
       this.#peers.delete(first);
@@ -181,7 +181,7 @@ export class Downloads {
     else this.fill(peer);
   }
 
-  /** The peer choked us, so what was asked of it is asked of others. Some peers send it all the same. */
+  /** Releases our requests to a peer that choked us. Some peers still send those blocks. */
   #choked(peer: Peer): void {
     // With the fast extension each request is still answered, by a block or a reject (BEP 6).
     if (peer.connection.isFast) return;
@@ -197,11 +197,11 @@ export class Downloads {
   }
 
   /**
-   * Call this after all messages that a peer has sent at once. Only then are others asked for what it no longer gives,
-   * because it may have sent thousands.
+   * Call this after each batch of messages from a peer. Released blocks are reassigned here, and not after
+   * each message, because one batch may contain thousands of rejects.
    */
   turnEnded(sender: Peer): void {
-    if (stateOf(sender).hasNews) this.onNewPieces(sender);
+    if (stateOf(sender).hasNewPieces) this.onNewPieces(sender);
     if (!this.#hasFreedBlocks) return;
     this.#hasFreedBlocks = false;
     for (const peer of this.#peers) if (!this.#refusing.has(peer)) this.fill(peer);
@@ -218,7 +218,7 @@ export class Downloads {
       this.wastedBytes += block.length;
       stateOf(peer).blockDropped(block.length);
       if (arrival.discard === 'wrong-length')
-        throw new WireError('bad-field', 'The peer sent a block of another length than it was asked for.');
+        throw new WireError('bad-field', 'The peer sent a block of the wrong length.');
     } else {
       stateOf(peer).blockBegunMs = this.#parts.clock.now();
     }
@@ -239,7 +239,7 @@ export class Downloads {
     this.fill(peer);
   }
 
-  /** Pieces that have come whole, and are not on disk yet. */
+  /** Number of complete pieces that are being written to disk. */
   get storing(): number {
     return this.#storing;
   }
@@ -273,19 +273,19 @@ export class Downloads {
     }
   }
 
-  /** Asks nothing more, until `resume`. */
+  /** Stops sending requests until `resume`. */
   pause(): void {
     this.#isPaused = true;
   }
 
-  /** Goes on, first with the pieces that could not be stored. */
+  /** Retries the pieces that could not be stored, and sends requests again. */
   resume(): void {
     this.#isPaused = false;
     for (const piece of this.#unstored.splice(0)) void this.#store(piece);
     this.fillAll();
   }
 
-  /** To be called every few seconds: gives up waiting for peers that do not deliver, and has no peer idle that need not be. */
+  /** Times out stalled peers and sends requests to idle ones. Call this every few seconds. */
   tick(nowMs: number): void {
     for (const peer of this.#peers) {
       const state = stateOf(peer);
@@ -295,12 +295,12 @@ export class Downloads {
         arriving !== undefined &&
         nowMs - state.blockBegunMs >= (isReplaceable ? REPLACEABLE_MS : STUCK_MS)
       ) {
-        // Only an end of the connection frees the block: the rest of it would be written over another's.
+        // Disconnect, or the rest of this block could later overwrite data from another peer.
         peer.connection.close('The peer stopped in the middle of a block.');
         continue;
       }
       if (asked.size === 0 || nowMs - state.waitingSinceMs < (isReplaceable ? REPLACEABLE_MS : SNUB_MS)) {
-        // It may have been left with nothing to do by a block that was dropped, or by a rejected request.
+        // A discarded block or a rejected request may have left the peer idle.
         this.fill(peer);
         continue;
       }
@@ -308,13 +308,13 @@ export class Downloads {
       peer.connection.sendBytes(encodeBlocks('cancel', blocks));
       this.#parts.picker.releaseAll(picksOf(peer));
       state.snub(nowMs);
-      // The others first, so that what was given up goes to them.
+      // Fill the other peers first, so that they get the released blocks.
       for (const other of this.#peers) if (other !== peer) this.fill(other);
       this.fill(peer);
     }
   }
 
-  /** Ends; resolves when nothing is being written any more. */
+  /** Stops downloading. Resolves when all pending writes have finished. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#limitTimer?.cancel();

@@ -1,7 +1,9 @@
-/** What a peer says of its pieces before it is known how many there are: kept as it was said, within limits. */
+/**
+ * Records the pieces that a peer announces before the transfer starts, when the piece count may be unknown.
+ */
 import { Bitfield } from './bitfield.ts';
 
-/** Pieces that may be claimed or allowed before it is known how many there are. */
+/** Piece indices from this value up are ignored, to limit memory use. */
 const MAX_EARLY_PIECES = 1 << 20;
 
 export class EarlyClaims {
@@ -10,12 +12,12 @@ export class EarlyClaims {
   #haves: Bitfield | undefined;
   readonly allowedFast = new Set<number>();
 
-  /** The peer is a seed, as far as it has said. */
+  /** Whether the peer sent `have-all`. */
   get isSeed(): boolean {
     return this.#claim === true;
   }
 
-  /** All of a torrent, nothing, or a bitfield, which is copied. */
+  /** Records `have-all` (true), `have-none` (false) or a copy of a bitfield. */
   claim(claim: boolean | Uint8Array): void {
     this.#claim = typeof claim === 'boolean' ? claim : claim.slice();
   }
@@ -26,12 +28,12 @@ export class EarlyClaims {
     this.#haves.set(index);
   }
 
-  /** At most `most` of them are kept. */
-  allow(index: number, most: number): void {
-    if (index < MAX_EARLY_PIECES && this.allowedFast.size < most) this.allowedFast.add(index);
+  /** Records an allowed-fast piece, unless `max` are already recorded. */
+  allow(index: number, max: number): void {
+    if (index < MAX_EARLY_PIECES && this.allowedFast.size < max) this.allowedFast.add(index);
   }
 
-  /** What it amounts to in a torrent of so many pieces; undefined if that is not the bitfield's size. */
+  /** Returns all announced pieces, or undefined if the peer's bitfield does not match `pieceCount`. */
   resolve(pieceCount: number): Bitfield | undefined {
     const has = claimed(this.#claim, pieceCount);
     for (const index of has === undefined ? [] : (this.#haves ?? [])) {
@@ -42,7 +44,7 @@ export class EarlyClaims {
   }
 }
 
-/** The pieces that a claim (all, none, or a bitfield's bytes) stands for; undefined if the bitfield is not of this size. */
+/** Converts a claim to a bitfield. Returns undefined if its size does not match `pieceCount`. */
 export function claimed(claim: boolean | Uint8Array, pieceCount: number): Bitfield | undefined {
   if (claim === true) return Bitfield.full(pieceCount);
   if (claim === false) return new Bitfield(pieceCount);

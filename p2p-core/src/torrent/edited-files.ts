@@ -1,27 +1,30 @@
-/** Finds what other programs wrote into an unfinished download between two runs. */
+/** Detects edits that other programs made to an unfinished download between two runs. */
 import type { FilePlace } from './file-places.ts';
-import type { FilesNow, ForeignFile } from './known-pieces.ts';
+import type { FileStats, ForeignFile } from './known-pieces.ts';
 import type { PieceHasher } from './piece-hasher.ts';
 
-/** No file system loses less at a time. */
+/** The smallest unit of data that a file system can lose. */
 const SECTOR_BYTES = 512;
 
 interface Pieces {
   readonly have: { has(piece: number): boolean };
   readonly pieceLength: number;
-  /** The last run ended in order. */
+  /** The previous run shut down cleanly. */
   readonly isClosed: boolean;
 }
 
 /**
- * Those of the `changed` files that hold other data than the torrent's. `places` are those of all files. A wrong piece is what
- * Skep left if one of its files lacks its part: a run that ends in order leaves zeros there, or a shorter file. After a kill or a
- * loss of power, a part may be there up to some sector.
+ * Returns the `changed` files that contain data from another program. `places` lists all of the torrent's
+ * files.
+ *
+ * A piece with a wrong hash is either edited or just unfinished. It counts as unfinished if its range in one
+ * of its files was never written. After a clean shutdown, such a range is all zeros or extends past the end
+ * of the file. After a crash or power loss, it may be partly written, so one sector of zeros is enough.
  */
 export async function editedFiles(
   hasher: PieceHasher,
   { places, changed }: { readonly places: readonly FilePlace[]; readonly changed: readonly FilePlace[] },
-  files: FilesNow,
+  files: FileStats,
   { have, pieceLength, isClosed }: Pieces,
 ): Promise<ForeignFile[]> {
   const hasOtherData = async (piece: number, from: number): Promise<boolean> => {
@@ -41,7 +44,7 @@ export async function editedFiles(
   const judged = new Map<number, boolean>();
   const edited: ForeignFile[] = [];
   const isChanged = new Set(changed);
-  /** The first file that lies in the piece at hand. */
+  /** Index in `places` of the first file that overlaps the current piece. */
   let from = 0;
   for (const place of places) {
     if (!isChanged.has(place)) continue;
@@ -62,7 +65,7 @@ export async function editedFiles(
   return edited;
 }
 
-/** Looks from the end on, because a kill cuts a piece there. `start` is where the file begins. */
+/** Searches backwards, because an interrupted write loses its end. `start` is the offset of the file. */
 async function hasZeroSector(
   hasher: PieceHasher,
   start: number,

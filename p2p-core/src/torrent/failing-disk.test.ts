@@ -1,4 +1,4 @@
-/** Disks that fail late: the system accepts the data, and says only when it is flushed that the disk did not take it. */
+/** Tests delayed disk failures: the operating system accepts a write, but the data never reaches the disk. */
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { cp, lstat, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
@@ -20,7 +20,7 @@ const brokenDisk = new HostError('io', 'the disk is broken');
 let torrent: Torrent | undefined;
 const hasAll = () => torrent?.status().progress === 1;
 
-/** A Host whose contents `change` has changed. */
+/** Creates a Host that applies `change` to each `Content` that it opens. */
 function hostWith(change: (content: Content) => void): NodeHost {
   const host = swarm.makeHost();
   const openContent: typeof host.payload.openContent = async (layout) => {
@@ -31,7 +31,7 @@ function hostWith(change: (content: Content) => void): NodeHost {
   return { ...host, payload: { ...host.payload, openContent } };
 }
 
-/** A Host whose contents are flushed by `sync`. */
+/** Creates a Host that calls `sync` instead of `Content.sync`. */
 function hostWithSync(
   sync: (content: Content, files: readonly number[] | undefined) => Promise<void>,
 ): NodeHost {
@@ -41,7 +41,7 @@ function hostWithSync(
   });
 }
 
-/** A Host whose disk lacks the first file, although the system still has it in memory. A copy reaches the disk. */
+/** Creates a Host whose first file exists only in the page cache until it is rewritten. */
 function hostWithLostFile(): NodeHost {
   return hostWith((content) => {
     let isLost = true;
@@ -73,7 +73,7 @@ async function run(
   }
 }
 
-/** A complete download whose flush fails. As with Linux, only the first flush after the loss does. */
+/** Runs a download whose final flush fails. As on Linux, the error is reported only once. */
 async function runOnFailingDisk() {
   const metainfo = await swarm.makeContent({ 'a.bin': 600_000, 'sub/b.bin': 100_000 });
   const seeder = await swarm.makeNode();
@@ -93,7 +93,7 @@ async function expectWhole(metainfo: Metainfo): Promise<void> {
   expect(await digests(metainfo, copy())).toEqual(await digests(metainfo, join(swarm.scratch, 'seed')));
 }
 
-test('a file that the disk did not take whole is written again, although it can still be read', async () => {
+test('rewrites a file that is readable from the cache but incomplete on disk', async () => {
   const { metainfo, again } = await runOnFailingDisk();
   const inode = async () => (await stat(join(copy(), 'content/a.bin'))).ino;
   const before = await inode();
@@ -102,7 +102,7 @@ test('a file that the disk did not take whole is written again, although it can 
   await expectWhole(metainfo);
 });
 
-test('files are copied after a failed flush, even if the disk seems to have them', async () => {
+test('rewrites files after a failed flush, even if they look intact', async () => {
   const { metainfo, again } = await runOnFailingDisk();
   const inode = async () => (await stat(join(copy(), 'content/a.bin'))).ino;
   const before = await inode();
@@ -116,7 +116,7 @@ test.each([
     'holds zeros where the disk lost data',
     (path: string) => writeFile(path, new Uint8Array(300_000), { flag: 'r+' }),
   ],
-  ['is gone with its folder', (path: string) => rm(dirname(path), { recursive: true })],
+  ['was removed with its folder', (path: string) => rm(dirname(path), { recursive: true })],
 ])('the next run completes a file that %s', async (_, change) => {
   const { metainfo, again } = await runOnFailingDisk();
   await change(join(copy(), 'content/a.bin'));
@@ -127,7 +127,7 @@ test.each([
 test.each([
   ['a link', (path: string) => symlink('/etc/hostname', path)],
   ['a pipe', async (path: string) => void execFileSync('mkfifo', [path])],
-])('the next run leaves %s alone that has the place of a file', async (_, make) => {
+])('the next run does not touch %s that replaced a file', async (_, make) => {
   const { again } = await runOnFailingDisk();
   const path = join(copy(), 'content/a.bin');
   await rm(path);
@@ -137,7 +137,7 @@ test.each([
   expect((await lstat(path)).ino).toBe(ino);
 });
 
-test('the next run continues after a piece was written in part', async () => {
+test('the next run resumes after a partly written piece', async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 600_000, 'b.bin': 100_000 });
   const seeder = await swarm.makeNode();
   await swarm.seed(seeder, metainfo);
@@ -161,7 +161,7 @@ test('the next run continues after a piece was written in part', async () => {
   await expect(run(host, state(), metainfo, more)).rejects.toMatchObject({ code: 'disk-full' });
   const next = swarm.makeHost();
   const stat = next.files.stat.bind(next.files);
-  // As in memory, where times do not prove that a file is as it was.
+  // Imitate an in-memory file system, where timestamps do not reveal every write.
   next.files.stat = async (path) => {
     const found = await stat(path);
     return found && { ...found, hidesWrites: true };
@@ -170,7 +170,7 @@ test('the next run continues after a piece was written in part', async () => {
   await expectWhole(metainfo);
 });
 
-/** A complete download, and `killed`, the state as it is if the process is killed just before the last flush. */
+/** Runs a download. `killed` is a copy of the state that a kill just before the last flush would leave. */
 async function runUntilKilled() {
   const metainfo = await swarm.makeContent({ 'a.bin': 600_000, 'b.bin': 100_000 });
   const seeder = await swarm.makeNode();
@@ -184,7 +184,7 @@ async function runUntilKilled() {
   return { metainfo, killed, peers: [seeder.listen] };
 }
 
-test('what a killed run wrote is flushed before it counts as complete', async () => {
+test('flushes the files of a killed run before reporting them as complete', async () => {
   const { metainfo, killed } = await runUntilKilled();
   const flushed: (readonly number[] | undefined)[] = [];
   const broken = hostWithSync(async (_, files) => {
@@ -195,7 +195,7 @@ test('what a killed run wrote is flushed before it counts as complete', async ()
   expect(flushed[0]).toEqual([0, 1]);
 });
 
-test('a short text that a user wrote into a file after a kill is left as it is', async () => {
+test('keeps a short text that a user wrote to a file after a kill', async () => {
   const { metainfo, killed, peers } = await runUntilKilled();
   const path = join(copy(), 'content/a.bin');
   await writeFile(path, 'my own note');
@@ -205,7 +205,7 @@ test('a short text that a user wrote into a file after a kill is left as it is',
   expect(await readFile(path, 'utf8')).toBe('my own note');
 });
 
-test('a file that a user copied there counts only if the disk has it', async () => {
+test('accepts a file that a user copied in only if its data reached the disk', async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 600_000, 'b.bin': 100_000 });
   await cp(join(swarm.scratch, 'seed'), copy(), { recursive: true });
   await expect(run(hostWithLostFile(), state(), metainfo)).rejects.toMatchObject({ code: 'content-exists' });
@@ -213,7 +213,7 @@ test('a file that a user copied there counts only if the disk has it', async () 
   await expectWhole(metainfo);
 });
 
-test('files that were there before are flushed', async () => {
+test('flushes existing files', async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 600_000, 'b.bin': 100_000 });
   await cp(join(swarm.scratch, 'seed'), copy(), { recursive: true });
   const flushed: (readonly number[] | undefined)[] = [];
@@ -225,7 +225,7 @@ test('files that were there before are flushed', async () => {
   expect(flushed[0]).toEqual([0, 1]);
 });
 
-test('a disk that loses data without a word is noticed at the end of the download', async () => {
+test('detects silent data loss at the end of the download', async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 600_000, 'b.bin': 100_000 });
   const seeder = await swarm.makeNode();
   await swarm.seed(seeder, metainfo);

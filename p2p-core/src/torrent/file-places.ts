@@ -1,19 +1,19 @@
-/** Which pieces each file of a torrent lies in. */
+/** Maps each file of a torrent to the pieces that it overlaps. */
 import type { TorrentInfo } from '../metainfo/index.ts';
 
 export interface FilePlace {
-  /** Place in `info.files`. */
+  /** Index in `info.files`. */
   readonly index: number;
   readonly path: string;
   readonly length: number;
   /** Where the file starts in the content, in bytes. */
   readonly start: number;
-  /** The file lies in the pieces from `firstPiece` up to, but not including, `endPiece`. An empty file lies in none. */
+  /** The file's piece range. `endPiece` is exclusive, and an empty file has an empty range. */
   readonly firstPiece: number;
   readonly endPiece: number;
 }
 
-/** The files that are on disk, in order: padding is left out (BEP 47). */
+/** Lists the files in order, except for padding files (BEP 47), which are not stored. */
 export function placeFiles({ files, pieceLength }: Pick<TorrentInfo, 'files' | 'pieceLength'>): FilePlace[] {
   const places: FilePlace[] = [];
   let start = 0;

@@ -1,4 +1,4 @@
-/** Other programs use the same folder: their files stay, and their changes to a torrent's files are noticed. */
+/** Tests that Skep keeps the files of other programs, and detects their changes to a torrent's files. */
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import {
@@ -50,12 +50,12 @@ async function partialPeer(metainfo: Metainfo, pieceCount: number): Promise<Addr
   return node.listen;
 }
 
-describe('files that were there before', () => {
+describe('existing files', () => {
   test('a file that differs is not touched unless the caller allows it', async () => {
     const metainfo = await swarm.makeContent({ 'a.bin': 200_000 });
     const seeder = await swarm.makeNode();
     await swarm.seed(seeder, metainfo);
-    // The first piece is the torrent's, and the end is longer.
+    // The first piece matches the torrent. The rest differs and is too long.
     const mine = Buffer.concat([
       (await readFile(original('content/a.bin'))).subarray(0, 65_536),
       randomBytes(500_000),
@@ -78,7 +78,7 @@ describe('files that were there before', () => {
     await expectCopy(metainfo);
   });
 
-  test('a complete copy is welcome, and needs no peer', async () => {
+  test('a complete copy is accepted without any peer', async () => {
     const metainfo = await swarm.makeContent({ 'a.bin': 200_000 });
     await mkdir(copy('content'), { recursive: true });
     await copyFile(original('content/a.bin'), copy('content/a.bin'));
@@ -87,7 +87,9 @@ describe('files that were there before', () => {
   });
 });
 
-/** A Host that awaits `onHashed` each time that the content's last piece was hashed, and `onCreated` after `createFiles`. */
+/**
+ * Creates a Host that awaits `onHashed` after hashing the last piece, and `onCreated` after `createFiles`.
+ */
 function hostWithHooks(
   { info }: Metainfo,
   hooks: { onHashed?: () => Promise<unknown>; onCreated?: () => Promise<unknown> },
@@ -138,7 +140,7 @@ describe.each(['onHashed', 'onCreated'])('a complete copy that another program c
     ['edited', (path) => writeFile(path, 'mine', { flag: 'r+' })],
     ['made longer', (path) => appendFile(path, 'mine')],
     ['replaced', (path) => writeFile(`${path}.new`, 'mine').then(() => rename(`${path}.new`, path))],
-  ])('a file that is %s is kept, and not called complete', async (_, change) => {
+  ])('a file that is %s is kept, and the download fails', async (_, change) => {
     const { torrent } = await start(change);
     await expect(torrent.waitFor(isDone)).rejects.toMatchObject({ code: 'content-exists' });
     expect(await readFile(copy('content/a.bin'), 'latin1')).toContain('mine');
@@ -163,7 +165,7 @@ test('a file that is edited after its last check is checked again', async () => 
   await expectCopy(metainfo);
 });
 
-test('a download goes on beside small files that the user had', async () => {
+test('a download resumes next to small files that the user already had', async () => {
   const metainfo = await swarm.makeContent({ 'a.txt': 100, 'b.bin': 600_000, 'c.txt': 100 });
   const seeder = await swarm.makeNode();
   await swarm.seed(seeder, metainfo);
@@ -178,7 +180,7 @@ test('a download goes on beside small files that the user had', async () => {
   await expectCopy(metainfo);
 });
 
-test('two folders that are one stop the download', async () => {
+test('the download fails if a link makes two of its folders the same', async () => {
   const metainfo = await swarm.makeContent({ 'a/x.bin': 200_000, 'b/x.bin': 200_000 });
   const seeder = await swarm.makeNode();
   await swarm.seed(seeder, metainfo);
@@ -190,7 +192,7 @@ test('two folders that are one stop the download', async () => {
   );
 });
 
-test('a complete copy keeps its modes', async () => {
+test('an existing complete file keeps its permissions', async () => {
   await swarm.makeContent({ 'a.sh': 200_000, 'b.sh': 100 });
   for (const name of ['a.sh', 'b.sh']) await chmod(original(`content/${name}`), 0o755);
   const metainfo = await createMetainfo(swarm.makeHost(), original('content'));
@@ -220,7 +222,7 @@ test('a complete copy may be read-only', async () => {
   expect((await stat(copy('content/a.bin'))).mtimeMs).toBe(before.mtimeMs);
 });
 
-test('a file that cannot be read is not called different', async () => {
+test('an unreadable file is reported as unreadable, not as different', async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 200_000 });
   await mkdir(copy('content'), { recursive: true });
   await symlink(original('content/a.bin'), copy('content/a.bin'));
@@ -228,7 +230,7 @@ test('a file that cannot be read is not called different', async () => {
   await expect(torrent.waitFor(isDone)).rejects.toMatchObject({ code: 'unsafe-path' });
 });
 
-test('a file in the place of a link is kept unless the caller allows it', async () => {
+test('a file at the path of a link is kept unless overwrite is set', async () => {
   await swarm.makeContent({ 'a.bin': 100_000 });
   await symlink('a.bin', original('content/link'));
   const metainfo = await createMetainfo(swarm.makeHost(), original('content'));
@@ -247,7 +249,7 @@ test('a file in the place of a link is kept unless the caller allows it', async 
 });
 
 test.each<[string, (path: string) => Promise<unknown>, string]>([
-  ['removed', async () => {}, 'made again'],
+  ['removed', async () => {}, 'recreated'],
   ['replaced by a file', (path) => writeFile(path, 'mine'), 'kept'],
   ['changed', (path) => symlink('mine', path), 'kept'],
 ])('a link that is %s during the download is %s', async (_, change, outcome) => {
@@ -272,7 +274,7 @@ test.each<[string, (path: string) => Promise<unknown>, string]>([
   }
 });
 
-test('a folder that has some of the files gets the others', async () => {
+test('missing files are added to a folder that has the other files', async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 200_000, 'b.bin': 200_000, 'tiny.txt': 10 });
   const seeder = await swarm.makeNode();
   await swarm.seed(seeder, metainfo);
@@ -284,7 +286,7 @@ test('a folder that has some of the files gets the others', async () => {
   await expectCopy(metainfo);
 });
 
-test('a file whose difference shows only with its last piece is kept', async () => {
+test('a file that differs only in a piece shared with a missing file is kept', async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 200_000, 'b.bin': 200_000 });
   const seeder = await swarm.makeNode();
   await swarm.seed(seeder, metainfo);
@@ -315,7 +317,7 @@ test('an edit of a finished file between two runs is kept', async () => {
   expect((await readFile(copy('content/a.bin'), 'utf8')).slice(0, 6)).toBe('edited');
 });
 
-test('other names of a hard-linked file keep their bytes', async () => {
+test('overwriting a file does not change its other hard links', async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 200_000 });
   const seeder = await swarm.makeNode();
   await swarm.seed(seeder, metainfo);
@@ -331,7 +333,7 @@ test('other names of a hard-linked file keep their bytes', async () => {
 });
 
 describe('two downloads into one folder', () => {
-  test('of one torrent: the second says who is in the way', async () => {
+  test('the second download of the same torrent fails with a lock error', async () => {
     const metainfo = await swarm.makeContent({ 'a.bin': 200_000 });
     const dataDirectory = join(swarm.scratch, 'state');
     const first = await download(await swarm.makeNode({ dataDirectory }), metainfo);
@@ -343,7 +345,7 @@ describe('two downloads into one folder', () => {
     await second.waitFor(({ state }) => state === 'downloading');
   });
 
-  test('of two torrents: both complete', async () => {
+  test('downloads of different torrents both complete', async () => {
     const seeder = await swarm.makeNode();
     const both = [
       await swarm.makeContent({ 'a.bin': 200_000 }, 'one'),
@@ -362,8 +364,8 @@ describe('changes during a download', () => {
   test.each<[string, (path: string) => Promise<unknown>]>([
     ['removed', (path) => rm(path)],
     ['edited', (path) => writeFile(path, 'edited', { flag: 'r+' })],
-    ['cut', (path) => writeFile(path, '')],
-  ])('a finished file that is %s is right in the end', async (_, change) => {
+    ['truncated', (path) => writeFile(path, '')],
+  ])('a finished file that is %s is repaired', async (_, change) => {
     const metainfo = await swarm.makeContent({ 'a.bin': 300_000, 'b.bin': 300_000, 'c.bin': 300_000 });
     // The first peer has only two of the files, so the download waits while the test changes one.
     const partialRoot = join(swarm.scratch, 'partial');
@@ -390,7 +392,7 @@ test.each([
   ['before the first piece', 600_000],
   ['after some pieces', 4],
   ['after some pieces', 600_000],
-])('a user’s file that takes the place of a file %s is kept (%i bytes)', async (moment, length) => {
+])('a user’s file that replaces a torrent file %s is kept (%i bytes)', async (moment, length) => {
   const mine = randomBytes(length);
   const metainfo = await swarm.makeContent({ 'a.bin': 600_000, 'b.bin': 600_000 });
   const seeder = await swarm.makeNode();
@@ -415,7 +417,7 @@ test.each([
   await expectCopy(metainfo);
 });
 
-test('a download that could not start claims no files', async () => {
+test('a download that failed to start does not treat later files as its own', async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 200_000, 'b.bin': 200_000 });
   const seeder = await swarm.makeNode();
   await swarm.seed(seeder, metainfo);
@@ -436,7 +438,7 @@ test('a download that could not start claims no files', async () => {
 });
 
 test.each(['zeros', 'other data', 'a note and zeros'])(
-  'a stopped download whose file holds only %s now',
+  'a stopped download resumes over zeros but not over user data (file holds %s)',
   async (what) => {
     const metainfo = await swarm.makeContent({ 'a.bin': 600_000 });
     const seeder = await swarm.makeNode();
@@ -447,7 +449,7 @@ test.each(['zeros', 'other data', 'a note and zeros'])(
       await torrent.waitFor(until).finally(() => node.close());
     };
     await run(({ pieces }) => pieces.have >= 5, await partialPeer(metainfo, 5));
-    // As a loss of power may leave it, or as a user that copies a file over it.
+    // A power loss can leave zeros. Any other data comes from a user.
     const now = what === 'other data' ? randomBytes(600_000) : Buffer.alloc(600_000);
     if (what === 'a note and zeros') now.write('my own note', 300_000);
     await writeFile(copy('content/a.bin'), now, { flag: 'r+' });
@@ -461,7 +463,7 @@ test.each(['zeros', 'other data', 'a note and zeros'])(
   },
 );
 
-test('another file in the place of a killed download is refused before its zeros are filled', async () => {
+test('a killed download rejects a user’s file without overwriting the zeros in it', async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 600_000 });
   const seeder = await swarm.makeNode();
   await swarm.seed(seeder, metainfo);
@@ -530,7 +532,7 @@ test.each([
   expect(await digests(metainfo, contentRoot)).toEqual(await digests(metainfo, join(swarm.scratch, 'seed')));
 });
 
-test.each([0, 5])('what a user writes into a stopped download with %i pieces is kept', async (pieces) => {
+test.each([0, 5])('a user’s edit to a stopped download with %i pieces is kept', async (pieces) => {
   const metainfo = await swarm.makeContent({ 'a.bin': 600_000 });
   const seeder = await swarm.makeNode();
   await swarm.seed(seeder, metainfo);
@@ -553,7 +555,7 @@ test.each([0, 5])('what a user writes into a stopped download with %i pieces is 
 });
 
 test.each(['together', 'one after the other'])(
-  'of two downloads of one file that start %s, one gives way',
+  'exactly one download succeeds when two that share a path start %s',
   async (start) => {
     const folder = await swarm.makeContent({ 'a.bin': 600_000 });
     const other = join(swarm.scratch, 'other/a.bin');
@@ -595,7 +597,7 @@ async function nodeWithHook(metainfo: Metainfo, onLast: () => Promise<void>): Pr
 }
 
 test.each([0, 100])(
-  'a user’s file that comes with the last piece is kept (file of %i bytes)',
+  'a user’s file that appears just after the last piece is kept (torrent file of %i bytes)',
   async (length) => {
     const mine = randomBytes(5_000);
     const metainfo = await swarm.makeContent({ 'a.bin': 600_000, 'b.bin': length });
@@ -657,7 +659,7 @@ test.each(['content', 'content/b.bin'])(
   },
 );
 
-test('a file that is edited while it arrives is right in the end', async () => {
+test('a file that is edited during its download is repaired', async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 600_000 });
   const seeder = await swarm.makeNode();
   await swarm.seed(seeder, metainfo);
@@ -671,11 +673,11 @@ test('a file that is edited while it arrives is right in the end', async () => {
   await expectCopy(metainfo);
 });
 
-test('an edit of what was there before the download is right in the end', async () => {
+test('an edit to pieces that existed before the download is repaired', async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 600_000 });
   const seeder = await swarm.makeNode();
   await swarm.seed(seeder, metainfo);
-  // The file has its full length, and its first half is right.
+  // The file has its full length, and its first half matches the torrent.
   const half = await readFile(original('content/a.bin'));
   half.fill(7, 300_000);
   await mkdir(copy('content'), { recursive: true });
@@ -688,7 +690,7 @@ test('an edit of what was there before the download is right in the end', async 
   await expectCopy(metainfo);
 });
 
-test('what a user appends to a file during the download is kept', async () => {
+test('data that a user appends during the download is kept', async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 600_000 });
   const seeder = await swarm.makeNode();
   await swarm.seed(seeder, metainfo);
@@ -709,7 +711,7 @@ test('an edit shortly before a stop is found when the download is complete', asy
   const peers = [seeder.listen];
   const first = await swarm.makeNode({ dataDirectory });
   const torrent = await download(first, metainfo, { peers, downloadBytesPerSecond: 400_000 });
-  // Random pieces come first, so wait until one of the first file is there.
+  // Pieces arrive in random order, so wait for the one that the test edits.
   const start = (await readFile(original('content/a.bin'))).subarray(0, 16_384);
   await torrent.waitFor(
     ({ pieces }) => pieces.have > 0 && readFileSync(copy('content/a.bin')).subarray(0, 16_384).equals(start),
@@ -721,8 +723,8 @@ test('an edit shortly before a stop is found when the download is complete', asy
   await expectCopy(metainfo);
 });
 
-describe('changes under a seed', () => {
-  test('the seed says so, offers the rest, and offers all again once the file is restored', async () => {
+describe('changes while seeding', () => {
+  test('the seed reports the change and withholds the affected piece until the file is restored', async () => {
     const metainfo = await swarm.makeContent({ 'a.bin': 300_000, 'b.bin': 300_000 });
     const torrent = await swarm.seed(await swarm.makeNode(), metainfo);
     const before = await readFile(original('content/b.bin'));
@@ -736,7 +738,7 @@ describe('changes under a seed', () => {
     await torrent.waitFor((status) => status.error === undefined && status.pieces.have === pieces.total);
   });
 
-  test('a folder that vanishes and returns is noticed, though its files were open', async () => {
+  test('the seed detects that its folder was moved away and back, even with open files', async () => {
     const metainfo = await swarm.makeContent({ 'a.bin': 300_000, 'b.bin': 300_000 });
     const torrent = await swarm.seed(await swarm.makeNode(), metainfo);
     await rename(original('content'), original('away'));
@@ -747,7 +749,7 @@ describe('changes under a seed', () => {
     await torrent.waitFor((status) => status.error === undefined && status.progress === 1);
   });
 
-  test('a download that is complete is not repaired: the change may be wanted', async () => {
+  test('a completed download is not repaired, because the change may be intentional', async () => {
     const metainfo = await swarm.makeContent({ 'a.bin': 300_000, 'b.bin': 300_000 });
     const seeder = await swarm.makeNode();
     await swarm.seed(seeder, metainfo);
@@ -767,7 +769,7 @@ test('a seed continues while another program writes the same bytes to its file a
   const torrent = await swarm.seed(node, metainfo);
   const bytes = await readFile(original('content/a.bin'));
   await writeFile(original('content/a.bin'), '');
-  // It is whole again before anybody looks.
+  // Restore the file just before the seed checks it.
   const { stat } = host.files;
   host.files.stat = async (path) => {
     await writeFile(original('content/a.bin'), bytes);
@@ -779,7 +781,7 @@ test('a seed continues while another program writes the same bytes to its file a
   await expectCopy(metainfo);
 });
 
-test('a copied link that goes up from a linked folder leads to the same file', async () => {
+test('a link with .. after a linked folder resolves to the same file after download', async () => {
   await swarm.makeContent({ a: 10, 'd/a': 20, 'd/e/f': 1 });
   await symlink('d/e', original('content/folder'));
   await symlink('folder/../a', original('content/up'));

@@ -1,4 +1,4 @@
-/** The first words to a peer: what we have, which extensions we speak, where our DHT node is. */
+/** The first messages to a peer: our pieces, our extensions and our DHT port. */
 import { encodeExtensionHandshake } from '../wire/extension-messages.ts';
 import type { HandshakeFlags } from '../wire/peer-messages.ts';
 import type { Bitfield } from './bitfield.ts';
@@ -14,7 +14,7 @@ export interface Greeting {
   readonly extensions: ExtensionRouter;
 }
 
-/** To be the first that is sent after the handshake. `have` is undefined until it is known. */
+/** Call this directly after the handshake. `have` is undefined until the files have been checked. */
 export function greet(peer: Peer, greeting: Greeting, have: Bitfield | undefined): void {
   const { connection } = peer;
   if (connection.isFast && (have === undefined || have.count === 0)) connection.send({ type: 'have-none' });
@@ -26,7 +26,7 @@ export function greet(peer: Peer, greeting: Greeting, have: Bitfield | undefined
   }
 }
 
-/** The extension handshake (BEP 10); may be sent again when it says more than before. */
+/** Sends the extension handshake (BEP 10). It may be sent again when its fields change. */
 export function sendExtensions(peer: Peer, { clientName, listenPort, extensions }: Greeting): void {
   if (!peer.connection.remoteSupports.extensions) return;
   const payload = encodeExtensionHandshake({

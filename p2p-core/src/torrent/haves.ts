@@ -1,37 +1,36 @@
 /**
- * When to tell which peer that a piece has come. A peer that can ask us for it is told soon, and so is one
- * that wants nothing of us yet while we have a place for it: at once, unless it has just been told of another. To
- * the others (choked, seeds, those that have it too) it makes no difference for a while: they are told of many
- * pieces in one message, since telling each of fifty peers of each piece costs a swarm more messages than its
- * payload does.
+ * Batches `have` messages. Sending each one to every peer separately would take more sends than the payload.
+ *
+ * A peer is notified promptly if it lacks the piece and could request it. That means it is unchoked, or it is
+ * not yet interested and an upload slot is free. All other peers receive a batch every `BATCH_MS`.
  */
 import type { Clock, Timer } from '../host/host.ts';
 import { encodeHaves } from '../wire/peer-messages.ts';
 import type { Peer } from './peer.ts';
 
 const BATCH_MS = 4_000;
-/** Those that are told soon are told of so many pieces at the latest, or after so long. */
+/** A prompt notification waits for at most this many pieces, or for `SOON_MS`. */
 const SOON_PIECES = 8;
 const SOON_MS = 250;
 
 export interface HavesComponents {
   readonly clock: Clock;
-  /** Those connected. */
+  /** The connected peers. */
   readonly peers: Iterable<Peer>;
-  /** Whether who becomes interested would be unchoked at once. */
+  /** Whether an upload slot is free. */
   readonly hasRoom: () => boolean;
 }
 
 export class Haves {
   readonly #parts: HavesComponents;
-  /** Pieces that came while we were connected, in order. */
+  /** Pieces stored during this transfer, in order. */
   readonly #log: number[] = [];
   /** The number of log entries that each peer knows. */
   readonly #known = new WeakMap<Peer, number>();
   #nextBatchMs: number;
-  #toldMs = Number.NEGATIVE_INFINITY;
-  /** How much of the log there was then. */
-  #told = 0;
+  #notifiedMs = Number.NEGATIVE_INFINITY;
+  /** Length of the log at the last prompt notification. */
+  #notifiedCount = 0;
   #timer: Timer | undefined;
   #isClosed = false;
 
@@ -40,59 +39,59 @@ export class Haves {
     this.#nextBatchMs = components.clock.now() + BATCH_MS;
   }
 
-  /** The peer has just been told all that we have. */
+  /** Records that the peer has just been sent our full set of pieces. */
   introduced(peer: Peer): void {
     this.#known.set(peer, this.#log.length);
   }
 
-  /** A piece was stored. */
+  /** Announces a newly stored piece. */
   add(index: number): void {
     if (this.#isClosed) return;
     this.#log.push(index);
-    const waitMs = this.#toldMs + SOON_MS - this.#parts.clock.now();
-    if (waitMs <= 0 || this.#log.length - this.#told >= SOON_PIECES) this.#tellWhoWaits();
-    else this.#timer ??= this.#parts.clock.setTimer(waitMs, () => this.#tellWhoWaits());
+    const waitMs = this.#notifiedMs + SOON_MS - this.#parts.clock.now();
+    if (waitMs <= 0 || this.#log.length - this.#notifiedCount >= SOON_PIECES) this.#notifyWaitingPeers();
+    else this.#timer ??= this.#parts.clock.setTimer(waitMs, () => this.#notifyWaitingPeers());
   }
 
-  /** To be called every second. */
+  /** Call this every second. */
   tick(nowMs: number): void {
     if (nowMs < this.#nextBatchMs) return;
     this.#nextBatchMs = nowMs + BATCH_MS;
-    this.tell(this.#parts.peers);
+    this.flush(this.#parts.peers);
   }
 
-  /** Tells all that is not told yet. */
-  tell(peers: Iterable<Peer>): void {
-    this.#tell(peers, () => true);
+  /** Sends all pending haves to these peers. */
+  flush(peers: Iterable<Peer>): void {
+    this.#flush(peers, () => true);
   }
 
-  /** What is still stored afterwards is nobody's concern. */
+  /** Pieces that are stored after this call are not announced. */
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
   }
 
-  #tellWhoWaits(): void {
-    const news = this.#log.slice(this.#told);
+  #notifyWaitingPeers(): void {
+    const newPieces = this.#log.slice(this.#notifiedCount);
     this.#timer?.cancel();
     this.#timer = undefined;
-    this.#toldMs = this.#parts.clock.now();
-    this.#told = this.#log.length;
+    this.#notifiedMs = this.#parts.clock.now();
+    this.#notifiedCount = this.#log.length;
     const hasRoom = this.#parts.hasRoom();
-    this.#tell(this.#parts.peers, (peer) => {
+    this.#flush(this.#parts.peers, (peer) => {
       const mayAsk = !peer.upload.amChoking || (hasRoom && !peer.isInterested);
-      return mayAsk && news.some((index) => !peer.hasPiece(index));
+      return mayAsk && newPieces.some((index) => !peer.hasPiece(index));
     });
   }
 
-  #tell(peers: Iterable<Peer>, isTold: (peer: Peer) => boolean): void {
+  #flush(peers: Iterable<Peer>, shouldNotify: (peer: Peer) => boolean): void {
     let bytes: Uint8Array | undefined;
     let from = -1;
     for (const peer of peers) {
-      if (!isTold(peer)) continue;
+      if (!shouldNotify(peer)) continue;
       const known = this.#known.get(peer) ?? 0;
       if (known === this.#log.length) continue;
-      // Most are told the same: it is encoded once.
+      // Most peers need the same batch, so reuse its encoding.
       if (bytes === undefined || from !== known) {
         from = known;
         bytes = encodeHaves(this.#log, from);

@@ -1,4 +1,4 @@
-/** The torrent: what is fetched from whom and served to whom, and how it is remembered. */
+/** The torrent engine: downloads, uploads and resume state. */
 export type { PeerSource, PeerSourceKind, SourceFeed, SourceTotals } from './peer-source.ts';
 export { TokenBucket } from './rate.ts';
 export { TorrentError, type TorrentState, type TorrentStatus, type TrackerStatus } from './status.ts';

@@ -1,28 +1,28 @@
 /**
- * Which pieces are known to be on disk when a torrent starts, and which must be hashed. Pure.
+ * Pure functions that decide which pieces on disk can be trusted at startup, and which must be hashed.
  *
- * A file is unchanged if its identity is the one that was recorded after Skep wrote and synced it. Pieces that lie in
- * unchanged files only are as recorded. All others are hashed if the files are long enough to hold them.
+ * A file is unchanged if its `FileStat.identity` equals the one that Skep recorded after syncing it. The
+ * resume state is trusted for pieces that overlap only unchanged files. Other pieces are hashed if their
+ * files are long enough to contain them.
  */
 import type { FileStat } from '../host/host.ts';
 import { Bitfield } from './bitfield.ts';
 import type { FilePlace } from './file-places.ts';
 import type { ResumeSnapshot } from './resume.ts';
 
-/** Skep gives each file its whole length first. A loss of power can cut it, but only between blocks of the disk. */
+/** Skep creates files at their full length. A power loss can truncate them, but only at a block boundary. */
 const BLOCK_BYTES = 4_096;
 
-/** What the resume state says. */
+/** The part of `ResumeSnapshot` that describes the files. */
 export interface RecordedFiles {
   readonly have: Bitfield;
   /** One for each file of the torrent, in order. */
   readonly identities: readonly (string | undefined)[];
-  /** This and the next are as in the resume state. */
   readonly isClosed?: boolean;
   readonly hasDiskFailed?: boolean | undefined;
 }
 
-/** Recorded in place of the identity of another program's file. */
+/** Recorded as the identity of a file that belongs to another program. */
 export const FOREIGN = '';
 
 export function recordedFiles(
@@ -38,15 +38,15 @@ export function recordedFiles(
   };
 }
 
-/** Files as they are now, by their place in the torrent; undefined if there is none. */
-export type FilesNow = readonly (FileStat | undefined)[];
+/** Current file stats, by index in `info.files`. A missing file is undefined. */
+export type FileStats = readonly (FileStat | undefined)[];
 
 export function knownPieces(
   places: readonly FilePlace[],
-  files: FilesNow,
+  files: FileStats,
   { pieceCount, pieceLength }: { readonly pieceCount: number; readonly pieceLength: number },
   recorded: RecordedFiles | undefined,
-): { known: number[]; unproven: number[] } {
+): { known: number[]; unverified: number[] } {
   const changed = new Bitfield(pieceCount);
   const missing = new Bitfield(pieceCount);
   const inFiles = new Bitfield(pieceCount);
@@ -62,21 +62,21 @@ export function knownPieces(
     }
   }
   const known: number[] = [];
-  const unproven: number[] = [];
+  const unverified: number[] = [];
   for (let piece = 0; piece < pieceCount; piece++) {
     if (changed.has(piece)) {
-      if (!missing.has(piece)) unproven.push(piece);
+      if (!missing.has(piece)) unverified.push(piece);
     } else if (recorded?.have.has(piece)) known.push(piece);
-    // Padding is there without a file.
-    else if (!inFiles.has(piece)) unproven.push(piece);
+    // A piece that contains only padding needs no file.
+    else if (!inFiles.has(piece)) unverified.push(piece);
   }
-  return { known, unproven };
+  return { known, unverified };
 }
 
-/** The recorded identities, without those of files that were complete and changed later: their user changed them. */
+/** Returns the recorded identities, except for files that changed after completion: those are user edits. */
 export function identitiesBeforeEdits(
   places: readonly FilePlace[],
-  files: FilesNow,
+  files: FileStats,
   { have, identities }: RecordedFiles,
 ): (string | undefined)[] {
   const kept = [...identities];
@@ -93,28 +93,29 @@ export interface ForeignFile {
   readonly path: string;
   readonly length: number;
   readonly sizeBytes: number;
-  /** Bytes that lie in right pieces. */
+  /** Bytes of the file that are in valid pieces. */
   readonly matchingBytes: number;
 }
 
 /**
- * Sorts the existing files that are neither complete nor Skep's own, after the pieces in `hashed` were hashed.
+ * Classifies existing files after the pieces in `hashed` were checked. Skips complete and unchanged files.
+ * - `foreign`: the file differs from the torrent and does not belong to Skep.
+ * - `unverified`: the file matches so far, but shares its remaining pieces with incomplete files.
+ * - `changed`: the file belongs to Skep, but its identity has changed. Either Skep stopped while writing to
+ *   it, or another program wrote to it later.
  *
- * A file is Skep's own if the resume state lists it, and if it is still the same file or a part of it is right. `foreign`
- * files differ from the torrent. `unproven` ones may be right: their other pieces are, and they share the rest with files that
- * are not complete. `changed` ones are Skep's own and differ from what the resume state recorded. Either Skep was writing to
- * them when it stopped, or another program has written to them since.
+ * A file belongs to Skep if the resume state lists it, and it has the same inode or some valid pieces.
  */
-export function sortFiles(
+export function classifyFiles(
   places: readonly FilePlace[],
-  files: FilesNow,
+  files: FileStats,
   pieces: { readonly have: Bitfield; readonly hashed: ReadonlySet<number>; readonly pieceLength: number },
   recorded: RecordedFiles | undefined,
-): { foreign: ForeignFile[]; unproven: FilePlace[]; changed: FilePlace[] } {
+): { foreign: ForeignFile[]; unverified: FilePlace[]; changed: FilePlace[] } {
   const differing: { place: FilePlace; wrong: readonly number[]; matchingBytes: number }[] = [];
-  const unproven: FilePlace[] = [];
+  const unverified: FilePlace[] = [];
   const changed: FilePlace[] = [];
-  /** Missing, or begun by Skep and as it left them. */
+  /** Files that are missing, or incomplete and unchanged since Skep wrote them. */
   const unfinished: FilePlace[] = [];
   for (const place of places) {
     const { index, start, length, firstPiece, endPiece } = place;
@@ -135,16 +136,16 @@ export function sortFiles(
       unfinished.push(place);
       continue;
     }
-    // A stop in the middle of the first piece, or a loss of power, leaves nothing that is right.
+    // After a power loss or a stop during the first piece, only the inode identifies our file.
     const isSameFile = inodeOf(now.identity) === inodeOf(identity ?? '');
     // Skep never makes a file longer than the torrent says.
     const mayBeCut = now.sizeBytes === length || now.sizeBytes % BLOCK_BYTES === 0;
     const isOwn = identity !== undefined && now.sizeBytes <= length && (mayBeCut || matchingBytes > 0);
     if (isOwn && (isSameFile || matchingBytes > 0)) changed.push(place);
     else if (isWrong) differing.push({ place, wrong, matchingBytes });
-    else unproven.push(place);
+    else unverified.push(place);
   }
-  // A wrong piece says nothing of a file if it also lies in one that is not complete, or in one of the wrong size.
+  // Do not blame a file for a bad piece that it shares with an incomplete or wrongly sized file.
   const explained = new Set(
     [...unfinished, ...changed].flatMap((file) => [file.firstPiece, file.endPiece - 1]),
   );
@@ -156,12 +157,12 @@ export function sortFiles(
     const { sizeBytes } = files[index]!;
     if (sizeBytes !== length || wrong.some((piece) => !explained.has(piece)))
       foreign.push({ path, length, sizeBytes, matchingBytes });
-    else unproven.push(place);
+    else unverified.push(place);
   }
-  return { foreign, unproven, changed };
+  return { foreign, unverified, changed };
 }
 
-/** Identities that name no file are too imprecise to prove anything. */
+/** An identity without an inode is too imprecise to trust. */
 function isUnchanged(recorded: string | undefined, now: FileStat): boolean {
   return now.identity === recorded && inodeOf(now.identity) !== '' && now.hidesWrites !== true;
 }
@@ -170,7 +171,7 @@ export function inodeOf(identity: string): string {
   return identity.slice(0, identity.indexOf(':'));
 }
 
-/** Whether another file has the name now. */
+/** Whether the file at this path was created, removed or replaced. */
 export function isReplaced(before: FileStat | undefined, now: FileStat | undefined): boolean {
   return (
     (before === undefined) !== (now === undefined) ||
@@ -179,8 +180,8 @@ export function isReplaced(before: FileStat | undefined, now: FileStat | undefin
 }
 
 /**
- * Pieces that were on disk before Skep wrote others to the same files. Each write changes the identity of a file, so the
- * identity does not show whether another program edited these pieces.
+ * Returns the older pieces of files that Skep has written to. Skep's own writes change a file's identity, so
+ * the identity cannot show whether another program edited these pieces.
  */
 export function piecesBesideWritten(
   places: readonly FilePlace[],

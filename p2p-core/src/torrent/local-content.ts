@@ -1,7 +1,4 @@
-/**
- * What of a torrent is on this machine: what the content is, once that is known, its pieces on disk, and what
- * earlier sessions left for this one.
- */
+/** A torrent's local data: its metadata, its pieces on disk, and the resume state of earlier runs. */
 
 import { toHex } from '../bytes.ts';
 import { type Address, type FileLock, type Host, HostError } from '../host/host.ts';
@@ -14,9 +11,9 @@ import { contentExists, contentIncomplete, TorrentError } from './status.ts';
 import type { TorrentOptions } from './torrent-options.ts';
 
 export interface OpenHooks {
-  /** Peers of an earlier session. */
+  /** Receives the peers from the resume state. */
   onPeers(peers: readonly Address[]): void;
-  /** One more piece was checked. */
+  /** Called after each checked piece. */
   onProgress(): void;
   isCancelled(): boolean;
   /** Totals and peers for the resume state. */
@@ -41,23 +38,23 @@ export class LocalContent {
     this.#resume = directory === undefined ? undefined : new ResumeFiles(host, { directory, infoHash });
   }
 
-  /** Undefined of a magnet whose metadata has not come. */
+  /** Undefined until a magnet's metadata arrives. */
   get info(): TorrentInfo | undefined {
     return this.#info;
   }
 
-  /** Undefined until the files were opened. */
+  /** Undefined until `open` has opened the files. */
   get store(): PieceStore | undefined {
     return this.#store;
   }
 
-  /** Payload of the sessions before this one. */
+  /** Payload totals of earlier runs. */
   get earlier(): { readonly uploadedBytes: number; readonly downloadedBytes: number } {
     return this.#earlier;
   }
 
-  /** How far `open` has come, in [0, 1]. */
-  get checkedPart(): number {
+  /** Progress of the hash check in `open`, in [0, 1]. */
+  get checkProgress(): number {
     return this.#checked.done / Math.max(1, this.#checked.total);
   }
 
@@ -70,20 +67,21 @@ export class LocalContent {
     return have.count * info.pieceLength - shortfall;
   }
 
-  /** Takes a proven info dictionary. Throws if it describes no content that can be stored. */
-  learn(infoBytes: Uint8Array): TorrentInfo {
+  /** Parses an info dictionary whose hash is already verified. Throws if it is invalid. */
+  setInfo(infoBytes: Uint8Array): TorrentInfo {
     this.#info = parseInfo(this.#host.compute, infoBytes);
     return this.#info;
   }
 
   /**
-   * Locks a name in the content's folder against other downloads: that of the torrent, and once it is known, that of its
-   * files. A seed needs no lock, since it writes nothing. Rejects with TorrentError locked.
+   * Locks a name in the content folder against other downloads. A download locks its infohash first, and its
+   * content name once that is known. Seeds write nothing and need no lock. Rejects with TorrentError
+   * `locked`.
    */
   async lock(name = toHex(this.#options.infoHash)): Promise<void> {
     const { contentRoot, mode } = this.#options;
     if (mode === 'seed' || this.#locks.has(name)) return;
-    // The lock names the folder by what is on the disk.
+    // The lock identifies the folder on disk, so the folder must exist.
     await this.#host.files.makeDirectory(contentRoot);
     try {
       this.#locks.set(name, await this.#host.files.lock(`${contentRoot}/${name}`));
@@ -96,27 +94,28 @@ export class LocalContent {
     }
   }
 
-  /** Loads the info dictionary that an earlier session fetched, if it was saved. */
-  async recallInfo(): Promise<void> {
+  /** Loads the info dictionary from an earlier run, if one was saved. */
+  async loadInfo(): Promise<void> {
     const infoBytes = await this.#resume?.loadInfo();
-    if (infoBytes !== undefined) this.learn(infoBytes);
+    if (infoBytes !== undefined) this.setInfo(infoBytes);
   }
 
-  async recallPeers(): Promise<readonly Address[]> {
+  async loadPeers(): Promise<readonly Address[]> {
     const loaded = await this.#resume?.load();
     return loaded?.peers ?? [];
   }
 
   /**
-   * Opens the files and checks what the resume state does not vouch for. Resolves with undefined if that was
-   * cancelled. Rejects with TorrentError where a seed lacks something, with HostError where the disk fails.
+   * Opens the files and hashes the pieces that the resume state does not cover. Resolves with undefined if
+   * cancelled. Rejects with TorrentError if a seed is incomplete or foreign files exist, and with HostError
+   * if the disk fails.
    */
   async open(found: TorrentInfo, hooks: OpenHooks): Promise<PieceStore | undefined> {
     const { contentRoot, mode, overwrite } = this.#options;
     const info = await fitToDisk(this.#host, contentRoot, found);
     this.#info = info;
     await this.lock(info.name);
-    const { store, unproven, snapshot } = await openPieceStore(
+    const { store, unverified, snapshot } = await openPieceStore(
       { host: this.#host, resume: this.#resume },
       { info, contentRoot, readOnly: mode === 'seed', overwrite },
     );
@@ -124,15 +123,15 @@ export class LocalContent {
       await store.close();
       return undefined;
     }
-    // After an error that came before the transfer there is one from the last try.
+    // A failed earlier attempt may have left its store open.
     await this.#store?.close();
     this.#store = store;
     if (snapshot !== undefined) {
       this.#earlier = { uploadedBytes: snapshot.uploadedBytes, downloadedBytes: snapshot.downloadedBytes };
       hooks.onPeers(snapshot.peers);
     }
-    this.#checked = { done: 0, total: unproven.length };
-    await store.verify(unproven, {
+    this.#checked = { done: 0, total: unverified.length };
+    await store.verify(unverified, {
       onProgress: (done) => {
         this.#checked.done = done;
         hooks.onProgress();
@@ -144,11 +143,12 @@ export class LocalContent {
     return store;
   }
 
-  /** Repeats itself if another program changes a file meanwhile: a file counts only as it was when it was read. */
+  /** Prepares the files for the transfer. Starts over if another program changes one in the meantime. */
   async #prepare(info: TorrentInfo, store: PieceStore, extras: () => SnapshotExtras): Promise<void> {
     const { contentRoot, mode } = this.#options;
-    // Where nothing is right yet, nothing can have become wrong.
-    const hasChanged = async () => store.have.count > 0 && (await store.look({ seeks: true })) !== undefined;
+    // Without valid pieces, a change cannot invalidate anything.
+    const hasChanged = async () =>
+      store.have.count > 0 && (await store.scan({ checkMissing: true })) !== undefined;
     do {
       while (await hasChanged());
       if (mode === 'seed') {
@@ -158,16 +158,16 @@ export class LocalContent {
       const foreign = await store.foreignFiles();
       if (foreign.length > 0) throw contentExists(foreign);
       await this.#host.files.makeDirectory(contentRoot);
-      await store.flushFound();
+      await store.flushExisting();
       await store.createFiles(extras);
     } while (await hasChanged());
     await this.#resume?.saveInfo(info.infoBytes);
   }
 
-  /** Saves what the next session continues from. Resolves with what other programs changed. */
+  /** Saves the resume state. Resolves with any changes that other programs made to the files. */
   async checkpoint(
     extras: () => SnapshotExtras,
-    options: { readonly seeks: boolean; readonly isLast: boolean },
+    options: { readonly checkMissing: boolean; readonly isLast: boolean },
   ): Promise<ContentChange | undefined> {
     return this.#store?.checkpoint(extras, options);
   }
@@ -178,7 +178,7 @@ export class LocalContent {
     this.#locks.clear();
   }
 
-  /** Nothing is remembered any more; content stays. */
+  /** Deletes the resume state and keeps the content. */
   async forget(): Promise<void> {
     await this.#resume?.remove();
   }

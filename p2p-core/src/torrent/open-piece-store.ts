@@ -1,7 +1,7 @@
-/** Opens the piece store of a torrent with what an earlier session left. */
+/** Opens a torrent's piece store from its resume state. */
 import type { Host } from '../host/host.ts';
 import { Bitfield } from './bitfield.ts';
-import { statFiles } from './disk-look.ts';
+import { statFiles } from './disk-scan.ts';
 import { placeFiles } from './file-places.ts';
 import { inodeOf, knownPieces, recordedFiles } from './known-pieces.ts';
 import { PieceStore } from './piece-store.ts';
@@ -9,13 +9,13 @@ import type { PieceStoreOptions } from './piece-store-types.ts';
 import type { ResumeFiles, ResumeSnapshot } from './resume.ts';
 
 /**
- * The store has the pieces that the resume state proves. `unproven` pieces may be on disk too and should go through
- * `verify`.
+ * The store starts with the pieces that can be trusted without hashing. The `unverified` pieces may also be
+ * on disk; pass them to `verify`.
  */
 export async function openPieceStore(
   components: { host: Host; resume: ResumeFiles | undefined },
   options: PieceStoreOptions,
-): Promise<{ store: PieceStore; unproven: number[]; snapshot: ResumeSnapshot | undefined }> {
+): Promise<{ store: PieceStore; unverified: number[]; snapshot: ResumeSnapshot | undefined }> {
   const { host, resume } = components;
   const { info, contentRoot, readOnly } = options;
   const snapshot = await resume?.load();
@@ -27,21 +27,21 @@ export async function openPieceStore(
   const recorded = isUsable ? recordedFiles(have, snapshot) : undefined;
   const files = await statFiles(host, contentRoot, places);
   const found = knownPieces(places, files, info, recorded);
-  // Killed between the last piece and the last check.
-  const isUnchecked = found.known.length === info.pieceCount && snapshot?.isProven === false;
+  // The previous run was killed after the last piece but before the final check.
+  const isUnchecked = found.known.length === info.pieceCount && snapshot?.isVerified === false;
   const isDoubtful = isUnchecked || snapshot?.hasDiskFailed === true;
-  const { known, unproven } = isDoubtful
-    ? { known: [], unproven: [...found.known, ...found.unproven].sort((a, b) => a - b) }
+  const { known, unverified } = isDoubtful
+    ? { known: [], unverified: [...found.known, ...found.unverified].sort((a, b) => a - b) }
     : found;
   const root = await host.files.stat(contentRoot);
   const store = new PieceStore({ host, content, resume }, options, {
     places,
     files,
     recorded,
-    hashed: new Set([...known, ...unproven]),
+    hashed: new Set([...known, ...unverified]),
     trusted: new Set(known),
     rootInode: root && inodeOf(root.identity),
   });
   for (const index of known) store.have.set(index);
-  return { store, unproven, snapshot };
+  return { store, unverified, snapshot };
 }

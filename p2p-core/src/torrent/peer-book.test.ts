@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { PeerBook } from './peer-book.ts';
 
-test('counts addresses by the reason why their last connection failed', () => {
+test('counts addresses by their last failure', () => {
   const book = new PeerBook();
   const at = (port: number) => ({ host: '127.0.0.1', port });
   const end = (port: number, failure?: 'refused' | 'timeout') =>
@@ -17,7 +17,7 @@ test('counts addresses by the reason why their last connection failed', () => {
   expect(book.countFailed()).toEqual({ timeout: 1 });
 });
 
-test('a peer that sent corrupt data is tried again, each time later', () => {
+test('retries a banned peer after a growing delay', () => {
   const book = new PeerBook();
   const address = { host: '10.0.0.1', port: 1 };
   book.add(address);
@@ -27,10 +27,10 @@ test('a peer that sent corrupt data is tried again, each time later', () => {
     book.ended(address, { failure: undefined, isSeed: true }, nowMs, 0);
   };
   ban(0);
-  // Of the same connection.
+  // A second corrupt piece on the same connection does not extend the ban.
   ban(1);
   expect(book.isBanned({ host: '10.0.0.1', port: 2 }, 1_999, 'id')).toBe(true);
-  // Honest peers, one behind the same address and one whose peer id was taken.
+  // The ban does not affect peers that share only the host or only the peer id.
   expect(book.isBanned({ host: '10.0.0.1', port: 2 }, 1_999, 'other')).toBe(false);
   expect(book.isBanned({ host: '10.0.0.2', port: 1 }, 1_999, 'id')).toBe(false);
   expect(book.countBanned(1_999)).toBe(1);
@@ -39,7 +39,7 @@ test('a peer that sent corrupt data is tried again, each time later', () => {
   ban(2_000);
   expect(taken(9_999)).toBe(false);
   expect(taken(10_000)).toBe(true);
-  // It is the only peer.
+  // Bans last at most 15 s while few peers are known.
   for (let nowMs = 10_000; nowMs <= 55_000; nowMs += 15_000) ban(nowMs);
   expect(taken(69_999)).toBe(false);
   expect(taken(70_000)).toBe(true);

@@ -1,9 +1,10 @@
 /**
- * The peers a torrent knows of: where they are, and when to try them again. Pure.
+ * A torrent's known peer addresses, with their retry times and bans. It does no I/O.
  *
- * A failed connection doubles the wait before the next try. A peer that sent corrupt data is banned for a time, which
- * grows each time: its disk may be repaired, and it may be the only peer. The ban holds for the remote address of the
- * connection, not for its host, which honest peers may share, nor for a peer id alone, which anyone can claim.
+ * Each failed connection doubles the retry delay. A peer that sends corrupt data is banned, for longer each
+ * time. Bans expire because the peer may be repaired, and it may be the only source. A ban covers a host and
+ * port. It never covers a whole host, which honest peers may share, or a peer id alone, which anyone can
+ * claim.
  */
 import { formatAddress } from '../host/address.ts';
 import type { Address } from '../host/host.ts';
@@ -11,9 +12,12 @@ import type { PeerFailure } from './status.ts';
 
 const FIRST_RETRY_MS = 1_000;
 const MAX_RETRY_MS = 5 * 60_000;
-/** Until so many peers are known, each is tried more often: it may be the only one. It may not run yet, or have bad memory. */
-const FEW = 8;
-const MAX_RETRY_OF_FEW_MS = 15_000;
+/**
+ * With this many known peers or fewer, retry delays and bans stay short, because each peer may be the only
+ * source. Its failure may be temporary, such as a late start or a memory error.
+ */
+const SMALL_SWARM_SIZE = 8;
+const SMALL_SWARM_MAX_RETRY_MS = 15_000;
 const MAX_KNOWN = 2_000;
 const MAX_BANS = 10_000;
 const FIRST_BAN_MS = 2_000;
@@ -23,18 +27,18 @@ const MAX_BAN_MS = 3_600_000;
 interface Entry {
   readonly address: Address;
   failures: number;
-  /** Why the last connection failed; undefined if it did not. */
+  /** Why the last connection failed, if it did. */
   failure: PeerFailure | undefined;
   nextTryMs: number;
   isBusy: boolean;
-  /** It was a seed when last seen: of no use to a seed. */
+  /** The peer was a seed when last seen, so we skip it while seeding. */
   isSeed: boolean;
   wasConnected: boolean;
 }
 
 export class PeerBook {
   readonly #entries = new Map<string, Entry>();
-  /** By address, and by host and peer id. */
+  /** Keyed by address, and also by host plus peer id. */
   readonly #bans = new Map<string, { readonly untilMs: number; readonly lengthMs: number }>();
   /** Our own addresses. */
   readonly #own = new Set<string>();
@@ -43,7 +47,7 @@ export class PeerBook {
     return this.#entries.size;
   }
 
-  /** Adds an address, if it is one that can be connected to. True if it is new. */
+  /** Adds an address unless it is known, invalid or our own. Returns true if it was added. */
   add(address: Address): boolean {
     const key = formatAddress(address);
     if (address.port < 1 || address.port > 65535 || this.#own.has(key) || this.#entries.has(key))
@@ -70,7 +74,7 @@ export class PeerBook {
     entry.nextTryMs = Math.min(entry.nextTryMs, nowMs + FIRST_RETRY_MS);
   }
 
-  /** Up to `count` addresses to try now, those that failed least first; each is busy until told otherwise. */
+  /** Returns up to `count` addresses to connect to, fewest failures first. They stay busy until `ended`. */
   take(count: number, isSeeding: boolean, nowMs: number): Address[] {
     if (count <= 0) return [];
     const ready = [...this.#entries.values()].filter(
@@ -85,7 +89,7 @@ export class PeerBook {
     return chosen.map((entry) => entry.address);
   }
 
-  /** A connection with the peer that listens there is up. */
+  /** Records a connection to the peer that listens at `address`. */
   connected(address: Address): void {
     this.add(address);
     const entry = this.#entries.get(formatAddress(address));
@@ -95,12 +99,15 @@ export class PeerBook {
     entry.failure = undefined;
   }
 
-  /** The connection, or the try, has ended. `chance` in [0, 1) spreads retries, so that two peers do not stay in step. */
+  /**
+   * Schedules a retry after a connection closed or failed. `jitter` is a random number in [0, 1) that keeps
+   * two peers from retrying at the same time.
+   */
   ended(
     address: Address,
     outcome: { failure: PeerFailure | undefined; isSeed: boolean },
     nowMs: number,
-    chance: number,
+    jitter: number,
   ): void {
     const entry = this.#entries.get(formatAddress(address));
     if (entry === undefined) return;
@@ -108,19 +115,19 @@ export class PeerBook {
     entry.isSeed = outcome.isSeed;
     entry.failure = outcome.failure;
     entry.failures = outcome.failure === undefined ? 0 : entry.failures + 1;
-    const mostMs = this.#entries.size <= FEW ? MAX_RETRY_OF_FEW_MS : MAX_RETRY_MS;
-    const waitMs = Math.min(mostMs, FIRST_RETRY_MS * 2 ** entry.failures);
-    entry.nextTryMs = nowMs + waitMs * (0.5 + chance);
+    const maxMs = this.#entries.size <= SMALL_SWARM_SIZE ? SMALL_SWARM_MAX_RETRY_MS : MAX_RETRY_MS;
+    const waitMs = Math.min(maxMs, FIRST_RETRY_MS * 2 ** entry.failures);
+    entry.nextTryMs = nowMs + waitMs * (0.5 + jitter);
   }
 
-  /** `address`: the remote end of the connection. With `peerIdHex`, also bans who connects from that host by this peer id. */
+  /** Bans a remote address. With `peerIdHex`, also bans incoming connections from that host with that id. */
   ban(address: Address, peerIdHex: string | undefined, nowMs: number): void {
     const key = formatAddress(address);
     const last = this.#bans.get(key);
-    // One connection can have several corrupt pieces under way.
+    // Several corrupt pieces from one connection count as one ban.
     if (last !== undefined && last.untilMs > nowMs) return;
-    const mostMs = this.#entries.size <= FEW ? MAX_RETRY_OF_FEW_MS : MAX_BAN_MS;
-    const lengthMs = Math.min(mostMs, last === undefined ? FIRST_BAN_MS : last.lengthMs * BAN_GROWTH);
+    const maxMs = this.#entries.size <= SMALL_SWARM_SIZE ? SMALL_SWARM_MAX_RETRY_MS : MAX_BAN_MS;
+    const lengthMs = Math.min(maxMs, last === undefined ? FIRST_BAN_MS : last.lengthMs * BAN_GROWTH);
     for (const each of peerIdHex === undefined ? [key] : [key, nameOf(address, peerIdHex)]) {
       this.#bans.delete(each);
       this.#bans.set(each, { untilMs: nowMs + lengthMs, lengthMs });
@@ -131,13 +138,13 @@ export class PeerBook {
     }
   }
 
-  /** The address is our own. */
+  /** Marks the address as our own, so that it is never tried. */
   avoid(address: Address): void {
     this.#own.add(formatAddress(address));
     this.#entries.delete(formatAddress(address));
   }
 
-  /** `peerIdHex`: of a peer that has connected to us, from a port that tells nothing. */
+  /** Pass `peerIdHex` for incoming connections, because their source port does not identify the peer. */
   isBanned(address: Address, nowMs: number, peerIdHex = ''): boolean {
     if (this.#bans.size === 0) return false;
     const keys = [formatAddress(address), nameOf(address, peerIdHex)];
@@ -157,8 +164,8 @@ export class PeerBook {
     return counts;
   }
 
-  /** Addresses worth going back to after a restart, those that were connected first. */
-  worthKeeping(count: number): Address[] {
+  /** Returns addresses for the resume state, starting with peers that we have connected to. */
+  addressesToSave(count: number): Address[] {
     return [...this.#entries.values()]
       .filter((entry) => entry.wasConnected || entry.failures < 3)
       .sort((a, b) => Number(b.wasConnected) - Number(a.wasConnected))

@@ -5,7 +5,7 @@ import { MAX_STATE_MESSAGES, MAX_UNREAD_BYTES, PeerConnection, type PeerSession 
 
 const supports = { extensions: true, fast: true, dht: false };
 
-test('a peer that asks and asks, but does not read the answers, is left', () => {
+test('disconnects a peer that does not read our responses', () => {
   const clock = { now: () => 0, wallTime: () => 0, setTimer: () => ({ cancel: () => {} }) } satisfies Clock;
   let sent = 0;
   let isDestroyed = false;
@@ -40,7 +40,7 @@ test('a peer that asks and asks, but does not read the answers, is left', () => 
   expect(sent).toBe(before);
 });
 
-test('a refused peer that does not hang up is cut off', () => {
+test('destroys the connection if a rejected peer does not close it', () => {
   const timers = new Set<() => void>();
   const setTimer = (_delayMs: number, callback: () => void) => {
     timers.add(callback);
@@ -55,7 +55,7 @@ test('a refused peer that does not hang up is cut off', () => {
   const clock = { now: () => 0, wallTime: () => 0, setTimer } satisfies Clock;
   const connection = new PeerConnection(
     { clock },
-    { peerId: new Uint8Array(20), supports, welcome: () => 'The peer is connected already.' },
+    { peerId: new Uint8Array(20), supports, welcome: () => 'The peer is already connected.' },
   );
   connection.attach(tcp);
   const handshake = encodeHandshake({ infoHash: new Uint8Array(20), peerId: new Uint8Array(20), supports });
@@ -65,13 +65,13 @@ test('a refused peer that does not hang up is cut off', () => {
   expect(calls).toEqual(['close', 'destroy']);
 });
 
-test('a peer that is interested and not interested without end is left', () => {
+test('disconnects a peer that floods us with interest messages', () => {
   const clock = { now: () => 0, wallTime: () => 0, setTimer: () => ({ cancel: () => {} }) } satisfies Clock;
   const calls: string[] = [];
   const tcp = { send: () => {}, destroy: () => void calls.push('destroy') } as unknown as TcpConnection;
-  const heard: string[] = [];
+  const received: string[] = [];
   const session = {
-    onMessage: ({ type }: { type: string }) => void heard.push(type),
+    onMessage: ({ type }: { type: string }) => void received.push(type),
     onTurnEnd: () => {},
   } as unknown as PeerSession;
   const connection = new PeerConnection(
@@ -92,5 +92,5 @@ test('a peer that is interested and not interested without end is left', () => {
   expect(calls).toEqual([]);
   connection.onBytes(many(2 * MAX_STATE_MESSAGES));
   expect(calls).toEqual(['destroy']);
-  expect(heard).toHaveLength(4 * MAX_STATE_MESSAGES);
+  expect(received).toHaveLength(4 * MAX_STATE_MESSAGES);
 });

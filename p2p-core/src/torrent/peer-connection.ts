@@ -1,7 +1,7 @@
 /**
- * One connection of the peer wire: handshake, framing, keep-alive, and where a block's payload goes.
- * What messages mean is the session's business (`peer.ts`); this is only how they travel. A remote that
- * breaks the protocol is disconnected with a reason, and nothing thrown leaves the socket's callbacks.
+ * One peer wire connection: handshake, framing, keep-alives and routing of block payloads. The session
+ * (`peer.ts`) interprets the messages. A `WireError` closes the connection and never escapes from the
+ * socket's callbacks.
  */
 import { equalBytes, toHex } from '../bytes.ts';
 import type {
@@ -31,7 +31,7 @@ import {
 import type { PeerFailure } from './status.ts';
 
 export const HANDSHAKE_TIMEOUT_MS = 10_000;
-/** How many `STATE_MESSAGES` a peer may send between two calls of `tick`. An honest one sends a few. */
+/** Max number of `STATE_MESSAGES` between two calls of `tick`. Honest peers send only a few. */
 export const MAX_STATE_MESSAGES = 1_000;
 const STATE_MESSAGES: ReadonlySet<string> = new Set([
   'keep-alive',
@@ -44,45 +44,45 @@ const STATE_MESSAGES: ReadonlySet<string> = new Set([
   'have-none',
   'allowed-fast',
   'port',
-  // Metadata has at most some 600 pieces.
+  // Metadata has at most about 600 pieces, so it fits within the limit.
   'extended',
 ]);
 const KEEP_ALIVE_MS = 100_000;
 const SILENCE_MS = 180_000;
 /**
- * Bytes that may be sent to a peer that does not read: its queue is full of blocks already, and every one of its
- * messages may call for an answer.
+ * Max bytes to add to a send queue that is already full. Without this limit, a peer could exhaust our memory
+ * by sending requests and never reading the responses.
  */
 export const MAX_UNREAD_BYTES = 2 ** 20;
 
-/** Messages that carry no payload to be skipped or stored. */
+/** The messages that the connection passes to `PeerSession.onMessage`. */
 export type SessionMessage = Exclude<PeerMessage, { type: 'piece' | 'unknown' | 'keep-alive' }>;
 
-/** Who a connection is for, once the handshake has told. May throw WireError from its message callbacks. */
+/** Handles a connection after the handshake. The message callbacks may throw `WireError`. */
 export interface PeerSession {
   onMessage(message: SessionMessage): void;
-  /** A block comes: where to put it, or undefined to drop it. `onBlockArrived` follows only if it is put. */
+  /** Returns the destination of an incoming block, or undefined to discard it and skip `onBlockArrived`. */
   onBlock(block: Block): { buffer: PieceBuffer; offset: number } | undefined;
   onBlockArrived(): void;
-  /** All that had come at once has been told; the time to answer in one go. */
+  /** Called after each batch of received messages, so that responses can be batched too. */
   onTurnEnd(): void;
   onDrain(): void;
-  /** Once. `error` is set if content of ours could not be read. */
+  /** Called once. `error` is set if our own content could not be read. */
   onClose(reason: string, error?: HostError): void;
 }
 
 export interface PeerConnectionOptions {
-  /** Infohash to ask for: of an outgoing connection. An incoming one leaves it out, and answers what it is asked. */
+  /** Set only for outgoing connections. On an incoming connection, the peer chooses the torrent. */
   readonly infoHash?: Uint8Array;
-  /** Whether an incoming connection may be for this torrent at all. */
+  /** Whether to accept incoming connections for this torrent. */
   readonly isServed?: (infoHash: Uint8Array) => boolean;
   readonly peerId: Uint8Array;
   readonly supports: HandshakeFlags;
-  /** The remote's handshake has come: gives the session, or the reason to disconnect. */
+  /** Handles the peer's handshake. Returns a session, or a reason to disconnect. */
   readonly welcome: (connection: PeerConnection, handshake: Handshake) => PeerSession | string;
   /**
-   * Once, when the connection ended, whether it ever had a session or not; after the session's own `onClose`.
-   * `code` is `closed` if one side hung up.
+   * Called once when the connection closes, after the session's `onClose` if there is a session. `code` is
+   * `closed` if either side closed it without an error.
    */
   readonly onEnd?: (connection: PeerConnection, code: PeerFailure) => void;
 }
@@ -102,7 +102,7 @@ export class PeerConnection implements TcpHandler {
   #hasAnswered = false;
   #isBlockComing = false;
   #stateMessages = 0;
-  /** Sent since the queue was last below its high-water mark. */
+  /** Bytes queued since the queue was last below its high-water mark. */
   #unreadBytes = 0;
   #receivedMs: number;
   #sentMs: number;
@@ -117,7 +117,7 @@ export class PeerConnection implements TcpHandler {
     );
   }
 
-  /** Must be called at once with the connection that this is the handler of. */
+  /** Sets the TCP connection. Call this immediately after construction. */
   attach(tcp: TcpConnection): void {
     this.#tcp = tcp;
   }
@@ -138,17 +138,17 @@ export class PeerConnection implements TcpHandler {
     return this.#closeReason !== undefined;
   }
 
-  /** What the remote said that it speaks. Only from `welcome` on. */
+  /** The features in the peer's handshake. Available once `welcome` is called. */
   get remoteSupports(): HandshakeFlags {
     return this.#remoteSupports!;
   }
 
-  /** Only from `welcome` on. */
+  /** Available once `welcome` is called. */
   get peerIdHex(): string {
     return this.#peerIdHex!;
   }
 
-  /** Both sides speak the fast extension. */
+  /** Whether both sides support the fast extension (BEP 6). */
   get isFast(): boolean {
     return this.#options.supports.fast && this.remoteSupports.fast;
   }
@@ -163,18 +163,18 @@ export class PeerConnection implements TcpHandler {
     if (this.#tcp.queuedBytes < this.#tcp.highWaterBytes) this.#unreadBytes = 0;
     else this.#unreadBytes += bytes.length;
     if (this.#unreadBytes > MAX_UNREAD_BYTES) {
-      this.close('The peer does not read what it is sent.');
+      this.close('The peer is not reading our messages.');
       return;
     }
     this.#tcp.send(bytes);
   }
 
-  /** Why we closed it; undefined if we did not. */
+  /** Set only if we closed the connection. */
   get closeCode(): PeerFailure | undefined {
     return this.#closeCode;
   }
 
-  /** Drops the connection. The session hears of it later, by `onClose`. */
+  /** Drops the connection. The session's `onClose` is called asynchronously. */
   close(reason: string, code: PeerFailure = 'closed'): void {
     if (!this.isClosed) {
       this.#closeReason = reason;
@@ -183,7 +183,7 @@ export class PeerConnection implements TcpHandler {
     this.#tcp.destroy();
   }
 
-  /** To be called every few seconds: keeps the connection alive, or ends it if the remote has gone silent. */
+  /** Sends keep-alives and disconnects a silent peer. Call this every few seconds. */
   tick(nowMs: number): void {
     this.#stateMessages = 0;
     if (nowMs - this.#receivedMs > SILENCE_MS) this.close('The peer was silent for three minutes.');
@@ -238,7 +238,7 @@ export class PeerConnection implements TcpHandler {
 
   // -------------------------------------------------------------- reading
 
-  /** True once there is a session to go on with. */
+  /** Returns true once the handshake is complete and accepted. */
   #readHandshake(view: Uint8Array): boolean {
     const handshake = decodeHandshake(view);
     const asked = this.#options.infoHash;
@@ -247,15 +247,15 @@ export class PeerConnection implements TcpHandler {
       this.#answer(view.slice(INFO_HASH_END - 20, INFO_HASH_END));
     if (handshake === undefined) return false;
     if (asked !== undefined && !equalBytes(asked, handshake.infoHash)) {
-      throw new WireError('bad-handshake', 'The peer answered for another torrent.');
+      throw new WireError('bad-handshake', 'The peer responded with a different infohash.');
     }
     this.#cursor.offset = HANDSHAKE_LENGTH;
     this.#remoteSupports = handshake.supports;
     this.#peerIdHex = toHex(handshake.peerId);
     const session = this.#options.welcome(this, handshake);
     if (typeof session === 'string') {
-      // What was sent still arrives, so that the peer learns who refused it: itself, perhaps. If it does not hang up, the
-      // timer ends the connection.
+      // Close gracefully so that our handshake arrives. A node needs it to detect a connection to itself. The
+      // handshake timer drops the connection if the peer keeps it open.
       this.#closeReason = session;
       this.#tcp.close();
       return false;
@@ -267,7 +267,7 @@ export class PeerConnection implements TcpHandler {
 
   #answer(infoHash: Uint8Array): void {
     if (this.#options.isServed?.(infoHash) === false) {
-      throw new WireError('bad-handshake', 'The peer wants a torrent that is not here.');
+      throw new WireError('bad-handshake', 'The peer requested an unknown torrent.');
     }
     this.#hasAnswered = true;
     this.#sendHandshake(infoHash);
@@ -283,7 +283,7 @@ export class PeerConnection implements TcpHandler {
       const message = decodeMessage(view, this.#cursor);
       if (message === undefined) return;
       if (STATE_MESSAGES.has(message.type) && ++this.#stateMessages > MAX_STATE_MESSAGES) {
-        this.close('The peer sends the same messages over and over.');
+        this.close('The peer sent too many state messages.');
         return;
       }
       if (message.type === 'piece') {

@@ -1,20 +1,20 @@
-/** Where a torrent learns of peers: trackers and the DHT, behind one small shape. */
+/** The common interface of peer sources: trackers, the DHT and local discovery. */
 import type { Address } from '../host/host.ts';
 import type { TrackerStatus } from './status.ts';
 
-/** What a source tells and asks of the torrent that it serves. */
+/** The torrent, as a peer source sees it. */
 export interface SourceFeed {
   /** 20 bytes. */
   readonly infoHash: Uint8Array;
   /** 20 bytes. */
   readonly peerId: Uint8Array;
   readonly listenPort: number;
-  /** `isFirstHand`: the peers have just announced themselves, so earlier attempts to reach them say nothing. */
+  /** `isFirstHand` means that the peers have just announced themselves, so their retry delays are reset. */
   onPeers(peers: readonly Address[], options?: { readonly isFirstHand: boolean }): void;
   totals(): SourceTotals;
 }
 
-/** Bytes of this session, and what is left to fetch (undefined while the size is unknown). */
+/** Payload totals of this run. `leftBytes` is undefined while the size is unknown. */
 export interface SourceTotals {
   readonly uploadedBytes: number;
   readonly downloadedBytes: number;
@@ -24,14 +24,14 @@ export interface SourceTotals {
 export interface PeerSource {
   /** State of each tracker, if the source has trackers. */
   readonly trackers?: () => readonly TrackerStatus[];
-  /** The download has just become complete. */
+  /** Called when the download completes. */
   completed(): void;
-  /** Says goodbye, as far as that is possible in a moment. */
+  /** Stops the source. It may make a brief attempt to announce that we are leaving. */
   stop(): Promise<void>;
 }
 
 export interface PeerSourceKind {
-  /** Anyone may ask and answer there: not for private torrents. */
+  /** Public sources are open to anyone, so private torrents must not use them. */
   readonly isPublic: boolean;
   readonly start: (feed: SourceFeed) => PeerSource;
 }

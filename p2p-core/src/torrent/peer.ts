@@ -14,11 +14,11 @@ import type { PeerConnection, PeerSession, SessionMessage } from './peer-connect
 import type { Transfer } from './transfer.ts';
 import { UploadState, type UploadView } from './upload-state.ts';
 
-/** What a peer needs of its torrent. */
+/** The torrent, as a peer sees it. */
 export interface PeerSwarm {
   readonly transfer: Transfer | undefined;
   readonly extensions: ExtensionRouter;
-  /** A peer has become interested, or no longer is. */
+  /** Called when a peer sends `interested` or `not-interested`. */
   onInterest(): void;
   /** `peer.listenAddress` may have become known. */
   onListening(peer: Peer): void;
@@ -36,9 +36,9 @@ export class Peer implements PeerSession, ChokerPeer, ExtensionPeer {
   readonly #swarm: PeerSwarm;
   #listenAddress: Address | undefined;
   #isInterested = false;
-  /** Until `join`. */
+  /** Undefined after `join`. */
   #early: EarlyClaims | undefined = new EarlyClaims();
-  #hasToldDhtPort = false;
+  #hasSentDhtPort = false;
 
   constructor(swarm: PeerSwarm, connection: PeerConnection, nowMs: number) {
     this.#swarm = swarm;
@@ -99,8 +99,8 @@ export class Peer implements PeerSession, ChokerPeer, ExtensionPeer {
     return this.upload.meter.bytesPerSecond(nowMs);
   }
 
-  takesNothing(nowMs: number): boolean {
-    return this.upload.takesNothing(this.connection.tcp.queuedBytes > 0, nowMs);
+  isUploadIdle(nowMs: number): boolean {
+    return this.upload.isUploadIdle(this.connection.tcp.queuedBytes > 0, nowMs);
   }
 
   /** Keeps the first address that becomes known. */
@@ -125,7 +125,7 @@ export class Peer implements PeerSession, ChokerPeer, ExtensionPeer {
     downloads.onNewPieces(this);
   }
 
-  /** Says that `blocks` will not be served, if the peer understands that. */
+  /** Rejects requests. Does nothing without the fast extension, which defines the reject message. */
   reject(blocks: readonly Block[]): void {
     if (blocks.length > 0 && this.connection.isFast)
       this.connection.sendBytes(encodeBlocks('reject', blocks));
@@ -204,8 +204,8 @@ export class Peer implements PeerSession, ChokerPeer, ExtensionPeer {
         if (early === undefined) transfer!.downloads.onSuggest(this, message.index);
         return;
       case 'port':
-        if (message.port === 0 || this.#hasToldDhtPort) return;
-        this.#hasToldDhtPort = true;
+        if (message.port === 0 || this.#hasSentDhtPort) return;
+        this.#hasSentDhtPort = true;
         this.#swarm.onDhtNode({ host: this.connection.remoteAddress.host, port: message.port });
         return;
       case 'extended':

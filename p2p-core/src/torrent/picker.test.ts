@@ -8,8 +8,8 @@ import { BLOCK_LENGTH, type PickerPeer } from './picks.ts';
 
 type P = PickerPeer<string>;
 
-/** A repeatable Random: a linear congruential generator is chance enough here. */
-function chance(seed: number) {
+/** A seeded linear congruential generator, which is random enough for these tests. */
+function seededRandom(seed: number) {
   let state = seed >>> 0;
   const float = () => {
     state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
@@ -22,7 +22,7 @@ class World {
   readonly have: Bitfield;
   readonly picker: Picker<string>;
   buffers = 0;
-  mostBuffers = 0;
+  maxBuffers = 0;
 
   constructor(options: {
     pieces: number;
@@ -34,11 +34,11 @@ class World {
     const pieceLength = (options.blocks ?? 4) * BLOCK_LENGTH;
     this.have = new Bitfield(options.pieces);
     const allocate = (length: number): PieceBuffer => {
-      this.mostBuffers = Math.max(this.mostBuffers, ++this.buffers);
+      this.maxBuffers = Math.max(this.maxBuffers, ++this.buffers);
       return { length, release: () => this.buffers-- };
     };
     this.picker = new Picker<string>(
-      { random: chance(options.seed ?? 1), allocate, have: this.have },
+      { random: seededRandom(options.seed ?? 1), allocate, have: this.have },
       {
         pieceCount: options.pieces,
         pieceLength,
@@ -62,7 +62,7 @@ class World {
     return blocks;
   }
 
-  /** The peer delivers; a complete piece is stored at once. */
+  /** Delivers a block from the peer. If that completes the piece, reports `outcome` to the picker. */
   deliver(peer: P, block: Block, outcome: 'stored' | 'corrupt' = 'stored') {
     const arrival = this.picker.arriving(peer, block);
     if (arrival.discard !== undefined) return { discard: arrival.discard };
@@ -80,8 +80,8 @@ class World {
 const keys = (blocks: readonly Block[]) =>
   blocks.map(({ index, begin }) => `${index}/${begin / BLOCK_LENGTH}`);
 
-describe('choosing', () => {
-  test('takes the rarest piece first, once there is something to trade', () => {
+describe('piece selection', () => {
+  test('picks the rarest piece after the first few random ones', () => {
     const world = new World({ pieces: 8, blocks: 1 });
     const seed = world.peer('seed', 'all');
     for (let i = 0; i < 4; i++) world.deliver(seed, world.ask(seed, 1)[0]!);
@@ -93,14 +93,14 @@ describe('choosing', () => {
     expect(world.ask(seed, 3).at(-1)!.index).toBe(common[0]);
   });
 
-  test('finishes pieces begun before it begins others', () => {
+  test('finishes partial pieces before it starts new ones', () => {
     const world = new World({ pieces: 4, blocks: 4 });
     const [a, b] = [world.peer('a', 'all'), world.peer('b', 'all')];
     const [first] = world.ask(a, 1);
     expect(world.ask(b, 3).every(({ index }) => index === first!.index)).toBe(true);
   });
 
-  test('but asks a peer that has something much rarer for that', () => {
+  test('prefers a much rarer piece to a partial one', () => {
     const world = new World({ pieces: 8, blocks: 4 });
     const seed = world.peer('seed', 'all');
     for (let i = 0; i < 16; i++) world.deliver(seed, world.ask(seed, 1)[0]!);
@@ -112,7 +112,7 @@ describe('choosing', () => {
     expect(world.ask(seed, 3).every(({ index }) => index === begun!.index)).toBe(true);
   });
 
-  test('heeds what a peer suggests before all else', () => {
+  test('picks suggested pieces first', () => {
     const world = new World({ pieces: 8, blocks: 2 });
     const seed = world.peer('seed', 'all');
     const [begun] = world.ask(seed, 1);
@@ -121,7 +121,7 @@ describe('choosing', () => {
     expect(world.ask(seed, 3).map(({ index }) => index)).toEqual([suggested, suggested, begun!.index]);
   });
 
-  test('asks a peer that had nothing more once something has become free', () => {
+  test('picks for an exhausted peer again when a block becomes free', () => {
     const world = new World({ pieces: 1, blocks: 2 });
     const [a, b] = [world.peer('a', 'all'), world.peer('b', 'all')];
     world.ask(a, 2);
@@ -130,7 +130,7 @@ describe('choosing', () => {
     expect(keys(world.ask(b, 2))).toEqual(['0/0']);
   });
 
-  test('asks of a choking peer only what it allows', () => {
+  test('picks only allowed-fast pieces from a choking peer', () => {
     const world = new World({ pieces: 4, blocks: 2 });
     const peer = world.peer('a', 'all');
     peer.isChoking = true;
@@ -139,19 +139,19 @@ describe('choosing', () => {
     expect(keys(world.ask(peer, 10))).toEqual(['2/0', '2/1']);
   });
 
-  test('knows the last block and the last piece to be shorter', () => {
+  test('handles a short last piece and a short last block', () => {
     const world = new World({ pieces: 2, blocks: 2, tail: BLOCK_LENGTH + 5 });
     const blocks = world.ask(world.peer('a', [1]), 10);
     expect(blocks).toEqual([{ index: 1, begin: 0, length: BLOCK_LENGTH - 5 }]);
   });
 
-  test('holds no more pieces in memory than it may', () => {
+  test('keeps at most maxPieces in memory', () => {
     const world = new World({ pieces: 10, blocks: 2, maxPieces: 3 });
     expect(world.ask(world.peer('a', 'all'), 100)).toHaveLength(6);
-    expect(world.mostBuffers).toBe(3);
+    expect(world.maxBuffers).toBe(3);
   });
 
-  test('gives up an idle piece when it needs the room for one that can be had', () => {
+  test('evicts an idle piece to make room for an available one', () => {
     const world = new World({ pieces: 2, blocks: 2, maxPieces: 1 });
     const a = world.peer('a', [0]);
     const [block] = world.ask(a, 1);
@@ -163,7 +163,7 @@ describe('choosing', () => {
 });
 
 describe('end game', () => {
-  test('asks a second peer when all is asked for, and cancels at whoever is slower', () => {
+  test('requests blocks from a second peer, and cancels the slower request', () => {
     const world = new World({ pieces: 1, blocks: 2 });
     const [a, b, c] = [world.peer('a', 'all'), world.peer('b', 'all'), world.peer('c', 'all')];
     const asked = world.ask(a, 10);
@@ -173,7 +173,7 @@ describe('end game', () => {
     expect(world.deliver(a, asked[0]!)).toEqual({ discard: 'duplicate' });
   });
 
-  test('asks for a few blocks at a time, those last that come first, and only who has answered everything', () => {
+  test('requests a few blocks at a time, in reverse order, and only from idle peers', () => {
     const world = new World({ pieces: 2, blocks: 6 });
     const [slow, fast] = [world.peer('slow', 'all'), world.peer('fast', 'all')];
     const asked = keys(world.ask(slow, 12));
@@ -191,7 +191,7 @@ describe('end game', () => {
     expect(world.ask(world.peer('b', [0]), 10)).toEqual([]);
   });
 
-  test('a block that is arriving from one peer is not taken from another', () => {
+  test('discards a block that is already arriving from another peer', () => {
     const world = new World({ pieces: 1, blocks: 1 });
     const [a, b] = [world.peer('a', 'all'), world.peer('b', 'all')];
     const [block] = world.ask(a, 1);
@@ -203,8 +203,8 @@ describe('end game', () => {
   });
 });
 
-describe('what goes wrong', () => {
-  test('nobody asked: discarded', () => {
+describe('failures', () => {
+  test('discards unrequested blocks', () => {
     const world = new World({ pieces: 2 });
     const peer = world.peer('a', 'all');
     for (const block of [
@@ -216,7 +216,7 @@ describe('what goes wrong', () => {
     }
   });
 
-  test('a block of the wrong length is discarded and asked for again', () => {
+  test('discards a block of the wrong length and requests it again', () => {
     const world = new World({ pieces: 1, blocks: 1 });
     const peer = world.peer('a', 'all');
     const [block] = world.ask(peer, 1);
@@ -224,7 +224,7 @@ describe('what goes wrong', () => {
     expect(world.ask(peer, 1)).toEqual([block]);
   });
 
-  test('a reject lets another peer be asked', () => {
+  test('requests a rejected block from another peer', () => {
     const world = new World({ pieces: 1, blocks: 1 });
     const [a, b] = [world.peer('a', 'all'), world.peer('b', 'all')];
     const [block] = world.ask(a, 1);
@@ -233,7 +233,7 @@ describe('what goes wrong', () => {
     expect(world.ask(b, 1)).toEqual([block]);
   });
 
-  test('what was given up is taken all the same if it comes late', () => {
+  test('accepts a late block after its request was released', () => {
     const world = new World({ pieces: 1, blocks: 1 });
     const peer = world.peer('a', 'all');
     const [block] = world.ask(peer, 1);
@@ -242,7 +242,7 @@ describe('what goes wrong', () => {
     expect(world.have.isFull).toBe(true);
   });
 
-  test('one contributor is to blame; after several, one peer alone gets the piece', () => {
+  test('refetches a corrupt piece from a single peer to find the culprit', () => {
     const world = new World({ pieces: 1, blocks: 2 });
     const [a, b] = [world.peer('a', 'all'), world.peer('b', 'all')];
     const [first] = world.ask(a, 1);
@@ -259,7 +259,10 @@ describe('what goes wrong', () => {
   test.each([
     ['rejects', (world: World, peer: P, block: Block) => world.picker.rejected(peer, block)],
     ['does not deliver', (world: World, peer: P) => world.picker.releaseAll(peer)],
-    ['cuts', (world: World, peer: P, block: Block) => world.picker.arriving(peer, { ...block, length: 5 })],
+    [
+      'truncates',
+      (world: World, peer: P, block: Block) => world.picker.arriving(peer, { ...block, length: 5 }),
+    ],
   ])('a piece reserved for a peer that %s it goes to another, if there is one', (_, fail) => {
     const world = new World({ pieces: 1, blocks: 2 });
     const [a, b] = [world.peer('a', 'all'), world.peer('b', 'all')];
@@ -268,7 +271,7 @@ describe('what goes wrong', () => {
     fail(world, a, world.ask(a, 2)[0]!);
     expect(world.ask(a, 2)).toEqual([]);
     fail(world, b, world.ask(b, 2)[0]!);
-    // Now nobody is left who did not fail.
+    // Both peers have failed, so the first gets another try.
     expect(world.ask(a, 2)).toHaveLength(2);
     expect(world.picker.isReplaceable(a)).toBe(true);
   });
@@ -284,15 +287,15 @@ describe('what goes wrong', () => {
   });
 });
 
-test('under any churn, blocks are wanted, asked once before the end game, and all is had in the end', () => {
+test('under churn, requests only missing blocks, repeats them only in the end game, and completes', () => {
   const step = fc.record({
-    what: fc.integer({ min: 0, max: 9 }),
-    who: fc.nat(),
+    action: fc.integer({ min: 0, max: 9 }),
+    target: fc.nat(),
     count: fc.integer({ min: 1, max: 9 }),
   });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 150 }), fc.integer(), (steps, seed) => {
-      const random = chance(seed);
+      const random = seededRandom(seed);
       const world = new World({ pieces: 12, blocks: 3, tail: 20_000, maxPieces: 4, seed });
       const peers: P[] = [];
       const some = () => [...Array(12).keys()].filter(() => random.float() < 0.5);
@@ -306,7 +309,7 @@ test('under any churn, blocks are wanted, asked once before the end game, and al
           expect(peer.has.has(index)).toBe(true);
           expect(world.have.has(index)).toBe(false);
         }
-        // Twice only if nothing is free anywhere: then a newcomer with everything gets nothing new either.
+        // Duplicates are allowed only if no block is free, so a new seed must also get only duplicates.
         if (fresh.some((key) => others.has(key))) {
           const probe = world.peer('probe', 'all');
           const extra = world.ask(probe, 1);
@@ -323,15 +326,15 @@ test('under any churn, blocks are wanted, asked once before the end game, and al
         const [key] = peer.asked;
         if (key !== undefined) world.deliver(peer, world.picker.blockAt(key), outcome);
       };
-      for (const { what, who, count } of steps) {
-        const peer = peers[who % Math.max(1, peers.length)];
-        if (what === 0 || peer === undefined)
+      for (const { action, target, count } of steps) {
+        const peer = peers[target % Math.max(1, peers.length)];
+        if (action === 0 || peer === undefined)
           peers.push(world.peer('p', random.float() < 0.3 ? 'all' : some()));
-        else if (what === 1) world.picker.removePeer(peers.splice(peers.indexOf(peer), 1)[0]!);
-        else if (what === 2) world.picker.releaseAll(peer);
-        else if (what === 3) world.picker.peerHas(peer, who % 12);
-        else if (what === 4) answer(peer, 'corrupt');
-        else if (what < 7) ask(peer, count);
+        else if (action === 1) world.picker.removePeer(peers.splice(peers.indexOf(peer), 1)[0]!);
+        else if (action === 2) world.picker.releaseAll(peer);
+        else if (action === 3) world.picker.peerHas(peer, target % 12);
+        else if (action === 4) answer(peer, 'corrupt');
+        else if (action < 7) ask(peer, count);
         else for (let i = 0; i < count; i++) answer(peer, 'stored');
         expect(world.buffers).toBeLessThanOrEqual(4);
       }

@@ -1,18 +1,15 @@
 /**
- * Decides which block to ask of which peer. Pure: knows pieces, peers and what is under way between them (the
- * ledger's part), nothing of sockets or time.
+ * Decides which blocks to request from which peer. It uses no sockets and no clock.
  *
- * - Rarest first among pieces not begun; the first few pieces by chance instead, to have something to trade.
- * - What a peer suggests comes first: it knows that nobody else is about to have it.
- * - Of pieces about as rare those begun come first, so that few are in memory and each is soon complete and
- *   shareable; but a peer that has something rarer is asked for that, and not for what others have too.
- * - A block is asked of one peer only, until no block is left that nobody was asked for: then (end game)
- *   peers that have answered everything are asked too, for a few at a time, beginning with those that the
- *   first asked would send last; and whoever comes later is told to cancel.
- * - A piece that was corrupt though several peers had contributed is next fetched whole from one peer, so
- *   that the next failure names the culprit.
+ * - Pieces that a peer suggests come first, because no other peer is likely to have them soon.
+ * - The first few pieces are random, to get something to trade quickly. After that, the rarest come first.
+ * - Among pieces of similar rarity, partial ones come first. This saves memory and completes them sooner.
+ * - Each block is requested from one peer until all blocks are requested. Then the end game starts: idle
+ *   peers get a few duplicate requests, last block first, and the slower request is cancelled.
+ * - A corrupt piece from several peers is fetched again from one peer, so that another failure identifies the
+ *   culprit.
  *
- * The life of a piece: wanted → partial → storing → had.
+ * Piece states: wanted → partial → storing → stored.
  */
 import type { PieceBuffer, Random } from '../host/host.ts';
 import type { Block } from '../wire/peer-messages.ts';
@@ -30,16 +27,16 @@ import {
 } from './picks.ts';
 import { RarityOrder } from './rarity-order.ts';
 
-/** Pieces that are chosen by chance before rarest first takes over. */
+/** Pieces are picked at random until we have this many. */
 const RANDOM_FIRST_PIECES = 4;
-/** How many peers may be asked for one block in the end game. */
-const END_GAME_ASKERS = 2;
-/** How many such blocks a peer is asked for at once: each may come twice, so not a whole pipeline of them. */
+/** Max number of peers with a request for the same block in the end game. */
+const END_GAME_PEERS = 2;
+/** Max number of end game requests per peer. It is small because each block may arrive twice. */
 const END_GAME_BLOCKS = 4;
 const MAX_SUGGESTED = 64;
 
 export interface PickerOptions extends ContentSize {
-  /** Most pieces in memory at once, being fetched or stored. At least 1. */
+  /** Max number of pieces in memory, including those being stored. At least 1. */
   readonly maxPieces: number;
 }
 
@@ -51,11 +48,11 @@ export class Picker<Owner> {
   readonly #peers = new Set<PickerPeer<Owner>>();
   readonly #ledger: BlockLedger<Owner>;
   readonly #storing = new Set<number>();
-  readonly #wholeFromOne = new Set<number>();
-  /** A piece was not begun for want of memory. */
-  #isCrowded = false;
+  readonly #singleSourcePieces = new Set<number>();
+  /** `maxPieces` has prevented a piece from starting. */
+  #isAtMemoryLimit = false;
 
-  /** `have` is shared: the picker sets the bits of the pieces that `stored` tells it of. */
+  /** `have` is shared with the caller, and `stored` updates it. */
   constructor(
     components: { random: Random; allocate: (length: number) => PieceBuffer; have: Bitfield },
     options: PickerOptions,
@@ -82,7 +79,7 @@ export class Picker<Owner> {
 
   // -------------------------------------------------------------- peers
 
-  /** `has` belongs to the picker from here on. */
+  /** The picker takes ownership of `has`. */
   addPeer(owner: Owner, has: Bitfield): PickerPeer<Owner> {
     const peer: PickerPeer<Owner> = {
       owner,
@@ -93,7 +90,7 @@ export class Picker<Owner> {
       asked: new Set(),
       late: undefined,
       declined: undefined,
-      dryAt: -1,
+      exhaustedAt: -1,
       interesting: 0,
       arriving: undefined,
     };
@@ -102,7 +99,7 @@ export class Picker<Owner> {
       if (this.#have.has(index) || !has.has(index)) continue;
       peer.interesting++;
     }
-    // Peers that have everything make no piece rarer than another: they are left out of the counting.
+    // Seeds do not affect relative rarity, so they are not counted.
     if (!has.isFull) for (const index of has) this.#order.increment(index);
     return peer;
   }
@@ -111,7 +108,7 @@ export class Picker<Owner> {
     if (!peer.has.set(index)) return;
     if (!this.#have.has(index)) {
       peer.interesting++;
-      peer.dryAt = -1;
+      peer.exhaustedAt = -1;
     }
     if (peer.has.isFull) {
       for (let i = 0; i < peer.has.size; i++) if (i !== index) this.#order.decrement(i);
@@ -120,7 +117,7 @@ export class Picker<Owner> {
     }
   }
 
-  /** The peer has these too. */
+  /** Adds `pieces` to the peer's pieces. */
   peerHasAll(peer: PickerPeer<Owner>, pieces: Bitfield): void {
     if (!pieces.isFull) {
       for (const index of pieces) this.peerHas(peer, index);
@@ -128,20 +125,20 @@ export class Picker<Owner> {
       for (const index of peer.has) this.#order.decrement(index);
       peer.has.setAll();
       peer.interesting = this.#have.size - this.#have.count;
-      peer.dryAt = -1;
+      peer.exhaustedAt = -1;
     }
   }
 
   setChoking(peer: PickerPeer<Owner>, isChoking: boolean): void {
     peer.isChoking = isChoking;
-    peer.dryAt = -1;
+    peer.exhaustedAt = -1;
   }
 
-  /** The peer serves this piece even while it chokes. */
+  /** Records that the peer serves this piece even while it chokes us. */
   allow(peer: PickerPeer<Owner>, index: number): void {
     peer.allowedFast ??= new Set();
     peer.allowedFast.add(index);
-    peer.dryAt = -1;
+    peer.exhaustedAt = -1;
   }
 
   removePeer(peer: PickerPeer<Owner>): void {
@@ -152,14 +149,14 @@ export class Picker<Owner> {
     if (!peer.has.isFull) for (const index of peer.has) this.#order.decrement(index);
   }
 
-  // -------------------------------------------------------------- asking
+  // -------------------------------------------------------------- requests
 
-  /** Adds to `out` up to `count` blocks to ask `peer` for, and counts them as asked. */
+  /** Appends up to `count` blocks to `out`, and marks them as requested from `peer`. */
   pick(peer: PickerPeer<Owner>, count: number, out: Block[]): void {
     const until = out.length + count;
-    while (out.length < until && peer.dryAt !== this.#ledger.freed) {
+    while (out.length < until && peer.exhaustedAt !== this.#ledger.freed) {
       const piece = this.#suggestion(peer) ?? this.#rarest(peer);
-      if (piece === undefined) peer.dryAt = this.#ledger.freed;
+      if (piece === undefined) peer.exhaustedAt = this.#ledger.freed;
       else this.#takeFree(peer, piece, until, out);
     }
     const isEndGame = this.#order.size === 0 && this.#ledger.open.size === 0;
@@ -167,10 +164,7 @@ export class Picker<Owner> {
       this.#endGame(peer, Math.min(until, out.length + END_GAME_BLOCKS), out);
   }
 
-  /**
-   * Whether another peer, which has nothing else to do, could send what is arriving from `peer`, or a piece that is reserved
-   * for it.
-   */
+  /** Whether an idle peer could take over a piece that is arriving from `peer` or reserved for it. */
   isReplaceable(peer: PickerPeer<Owner>): boolean {
     const held = [...this.#ledger.partials.values()].filter(({ solo }) => solo === peer);
     if (peer.arriving !== undefined) held.push(peer.arriving.piece);
@@ -182,12 +176,12 @@ export class Picker<Owner> {
     return false;
   }
 
-  /** How many of the connected peers that are not seeds have the piece. */
+  /** Number of connected leeches that have the piece. */
   availability(index: number): number {
     return this.#order.availability(index);
   }
 
-  /** The peer would have us fetch this piece from it. */
+  /** Records a `suggest` message (BEP 6). */
   suggested(peer: PickerPeer<Owner>, index: number): void {
     if (!peer.has.has(index) || this.#have.has(index)) return;
     peer.suggested ??= new Set();
@@ -198,7 +192,7 @@ export class Picker<Owner> {
     return peer.has.has(index) && (!peer.isChoking || peer.allowedFast?.has(index) === true);
   }
 
-  /** A peer that did not deliver a piece when it was reserved for it gets it again only if nobody else is left. */
+  /** A peer that failed to deliver a reserved piece gets it again only if no other peer can serve it. */
   #mayBegin(peer: PickerPeer<Owner>, index: number): boolean {
     if (!this.#mayServe(peer, index)) return false;
     if (peer.declined?.has(index) !== true) return true;
@@ -207,7 +201,7 @@ export class Picker<Owner> {
     return true;
   }
 
-  /** A piece with a free block that the peer suggested; forgets the suggestions that are of no use any more. */
+  /** Returns a suggested piece that has a free block, and drops obsolete suggestions. */
   #suggestion(peer: PickerPeer<Owner>): PartialPiece<Owner> | undefined {
     if (peer.suggested === undefined) return undefined;
     for (const index of peer.suggested) {
@@ -223,7 +217,7 @@ export class Picker<Owner> {
     return undefined;
   }
 
-  /** The rarest piece that the peer can serve; of those about as rare one that is begun. */
+  /** Returns the rarest piece that the peer can serve. Prefers a partial piece of similar rarity. */
   #rarest(peer: PickerPeer<Owner>): PartialPiece<Owner> | undefined {
     let begun: PartialPiece<Owner> | undefined;
     let begunRarity = Infinity;
@@ -242,10 +236,10 @@ export class Picker<Owner> {
 
   #begin(peer: PickerPeer<Owner>, index: number): PartialPiece<Owner> | undefined {
     if (this.#ledger.partials.size + this.#storing.size >= this.#maxPieces && !this.#ledger.evictIdle()) {
-      this.#isCrowded = true;
+      this.#isAtMemoryLimit = true;
       return undefined;
     }
-    return this.#ledger.begin(index, this.#wholeFromOne.has(index) ? peer : undefined);
+    return this.#ledger.begin(index, this.#singleSourcePieces.has(index) ? peer : undefined);
   }
 
   #takeFree(peer: PickerPeer<Owner>, piece: PartialPiece<Owner>, until: number, out: Block[]): void {
@@ -260,29 +254,28 @@ export class Picker<Owner> {
     for (const piece of [...this.#ledger.partials.values()].reverse()) {
       if (piece.solo !== undefined || !this.#mayServe(peer, piece.index)) continue;
       for (let block = piece.states.length - 1; block >= 0 && out.length < until; block--) {
-        const mayAsk = piece.states[block] === ASKED && piece.askers[block]! < END_GAME_ASKERS;
+        const mayAsk = piece.states[block] === ASKED && piece.requestCounts[block]! < END_GAME_PEERS;
         if (mayAsk && !this.#ledger.isAsked(peer, piece, block))
           out.push(this.#ledger.ask(peer, piece, block));
       }
     }
   }
 
-  /** The block that a key of `PickerPeer.asked` stands for. */
+  /** Converts a key from `PickerPeer.asked` to its block. */
   blockAt(key: number): Block {
     return this.#layout.blockAt(key);
   }
 
-  // -------------------------------------------------------------- answers
+  // -------------------------------------------------------------- responses
 
-  /** A block's header has come. If it is accepted, `arrived` or `abortArrival` must follow. */
+  /** Handles a block's header. Unless the block is discarded, call `arrived` or `abortArrival` next. */
   arriving(peer: PickerPeer<Owner>, header: Block): Arrival<Owner> {
     return this.#ledger.arriving(peer, header);
   }
 
   /**
-   * The block that was arriving from `peer` is in its buffer. Gives the piece if that completed it (it is
-   * then the caller's to store and to report by `stored`, `corrupt` or `lost`), and the peers that are
-   * to be told to cancel the block.
+   * Marks the block from `peer` as received. If the result has a complete piece, the caller must store it and
+   * then call `stored`, `corrupt` or `lost`.
    */
   arrived(peer: PickerPeer<Owner>): Progress<Owner> {
     const progress = this.#ledger.arrived(peer);
@@ -290,49 +283,49 @@ export class Picker<Owner> {
     return progress;
   }
 
-  /** The connection broke off, or was told to discard, while a block was arriving. */
+  /** Releases a block whose transfer was interrupted. */
   abortArrival(peer: PickerPeer<Owner>): void {
     this.#ledger.abortArrival(peer);
   }
 
-  /** The peer will not serve this block. True if it had been asked to. */
+  /** Handles a reject message. Returns true if the block was requested from this peer. */
   rejected(peer: PickerPeer<Owner>, block: Block): boolean {
     return this.#ledger.rejected(peer, block);
   }
 
-  /** Waits no longer for anything asked of `peer`: others may be asked. What comes late is still taken. */
+  /** Releases all pending requests to `peer` for other peers to take. Late blocks are still accepted. */
   releaseAll(peer: PickerPeer<Owner>): void {
     this.#ledger.releaseAll(peer);
   }
 
   // -------------------------------------------------------------- pieces
 
-  /** The piece is on disk and verified. True if others may be begun now that could not before. */
+  /** Marks a piece as verified and stored. Returns true if other pieces were waiting for its memory. */
   stored(piece: PartialPiece<Owner>): boolean {
-    const isRoomier = this.#isCrowded;
+    const wasAtMemoryLimit = this.#isAtMemoryLimit;
     this.#finished(piece);
-    this.#wholeFromOne.delete(piece.index);
+    this.#singleSourcePieces.delete(piece.index);
     if (this.#have.set(piece.index)) {
       for (const peer of this.#peers) if (peer.has.has(piece.index)) peer.interesting--;
     }
-    return isRoomier;
+    return wasAtMemoryLimit;
   }
 
-  /** The piece's hash is wrong. Gives who contributed; if it was only one, that peer is to blame. */
+  /** Handles a piece with a wrong hash. Returns the peers that sent its blocks. */
   corrupt(piece: PartialPiece<Owner>): PickerPeer<Owner>[] {
     this.lost(piece);
-    if (piece.contributors.size > 1) this.#wholeFromOne.add(piece.index);
+    if (piece.contributors.size > 1) this.#singleSourcePieces.add(piece.index);
     return [...piece.contributors];
   }
 
-  /** The piece could not be stored; it is wanted again. */
+  /** Marks a piece that could not be stored as wanted again. */
   lost(piece: PartialPiece<Owner>): void {
     this.#finished(piece);
     this.#order.insert(piece.index);
     this.#ledger.freed++;
   }
 
-  /** A piece that was had is gone: it is wanted again. Its bit in `have` is clear already. */
+  /** Marks a piece that disappeared from disk as wanted again. Its bit in `have` must already be clear. */
   vanished(index: number): void {
     this.#order.insert(index);
     for (const peer of this.#peers) if (peer.has.has(index)) peer.interesting++;
@@ -341,17 +334,17 @@ export class Picker<Owner> {
 
   #finished(piece: PartialPiece<Owner>): void {
     this.#storing.delete(piece.index);
-    if (this.#isCrowded) this.#ledger.freed++;
-    this.#isCrowded = false;
+    if (this.#isAtMemoryLimit) this.#ledger.freed++;
+    this.#isAtMemoryLimit = false;
   }
 
-  /** Drops what is in memory: the torrent ends. */
+  /** Releases the buffers of all partial pieces. */
   close(): void {
     this.#ledger.close();
   }
 }
 
-/** Pieces of one class are about as rare: had by none, one, two or three, four to seven peers, and so on. */
+/** Groups pieces of similar availability: 0 peers, 1, 2 to 3, 4 to 7, and so on. */
 function rarityClass(availability: number): number {
   return 32 - Math.clz32(availability);
 }

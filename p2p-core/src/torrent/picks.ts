@@ -1,45 +1,45 @@
-/**
- * What the picker remembers: of each peer what it has and was asked for, of each piece that is being fetched
- * how far each block is.
- */
+/** The picker's state for each peer and each partial piece. */
 import type { PieceBuffer } from '../host/host.ts';
 import type { Block } from '../wire/peer-messages.ts';
 import type { Bitfield } from './bitfield.ts';
 
 export const BLOCK_LENGTH = 16 * 1024;
 
-/** The life of a block. */
+/** Block states, in order. */
 export const FREE = 0;
 export const ASKED = 1;
 export const ARRIVING = 2;
 export const DONE = 3;
 
-/** What the picker keeps for a peer. `owner` is the caller's. */
+/** The picker's state for one peer. `owner` is the caller's object for that peer. */
 export interface PickerPeer<Owner> {
   readonly owner: Owner;
   readonly has: Bitfield;
-  /** It serves requests. While it does not, only the pieces in `allowedFast` are asked for. */
+  /** While the peer chokes us, only the pieces in `allowedFast` can be requested. */
   isChoking: boolean;
   allowedFast: Set<number> | undefined;
-  /** Pieces that it would have us fetch from it, and we want. */
+  /** Missing pieces that the peer has suggested. */
   suggested: Set<number> | undefined;
-  /** Blocks asked for and not answered, oldest first, by key. */
+  /** Keys of blocks with a pending request, oldest first. */
   readonly asked: Set<number>;
-  /** Blocks we gave up waiting for, which are still welcome should they come. */
+  /** Keys of blocks whose requests we released or cancelled. They are accepted if we still need them. */
   late: Set<number> | undefined;
-  /** Pieces that were reserved for it and that it did not deliver. */
+  /** Reserved pieces that the peer failed to deliver. */
   declined: Set<number> | undefined;
-  /** The ledger's `freed` when nothing was left to ask it for; -1 once that is worth asking again. */
-  dryAt: number;
-  /** How many pieces it has that we have not. */
+  /**
+   * The value of `BlockLedger.freed` when the picker last found nothing to request from this peer. The picker
+   * skips the search until that value changes. -1 forces a new search.
+   */
+  exhaustedAt: number;
+  /** Number of pieces that the peer has and we lack. */
   interesting: number;
   arriving: ArrivingBlock<Owner> | undefined;
 }
 
-/** A block whose header has come, and where its bytes go. */
+/** A block whose header has arrived, and the destination of its payload. */
 export interface ArrivingBlock<Owner> {
   readonly piece: PartialPiece<Owner>;
-  /** Its place in the piece, in blocks. */
+  /** Position within the piece, in blocks. */
   readonly block: number;
   readonly length: number;
   readonly buffer: PieceBuffer;
@@ -52,8 +52,8 @@ export interface PartialPiece<Owner> {
   readonly length: number;
   readonly buffer: PieceBuffer;
   readonly states: Uint8Array;
-  /** How many peers are asked for each block. */
-  readonly askers: Uint8Array;
+  /** Number of pending requests for each block. */
+  readonly requestCounts: Uint8Array;
   freeCount: number;
   doneCount: number;
   readonly contributors: Set<PickerPeer<Owner>>;
@@ -65,12 +65,12 @@ export function mayContribute<Owner>(peer: PickerPeer<Owner>, piece: PartialPiec
   return piece.solo === undefined || piece.solo === peer;
 }
 
-/** An arriving block; `discard` says why it goes nowhere. `wrong-length`: it is not what the peer was asked for. */
+/** An accepted block, or the reason to discard it. */
 export type Arrival<Owner> =
   | ArrivingBlock<Owner>
   | { readonly discard: 'duplicate' | 'unsolicited' | 'wrong-length' };
 
-/** What comes of a block that is there: a complete piece, others to be told that they need not send it. */
+/** The result of a received block: the piece if it is now complete, and any duplicate requests to cancel. */
 export interface Progress<Owner> {
   readonly complete?: PartialPiece<Owner>;
   readonly cancel?: { readonly block: Block; readonly peers: readonly Owner[] };

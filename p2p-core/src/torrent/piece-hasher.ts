@@ -1,4 +1,4 @@
-/** Hashes a torrent's pieces as they are on disk. */
+/** Verifies a torrent's pieces on disk. */
 import { equalBytes } from '../bytes.ts';
 import { type Content, type Host, HostError } from '../host/host.ts';
 import { pieceLengthAt, type TorrentInfo } from '../metainfo/index.ts';
@@ -8,40 +8,40 @@ const HASH_LENGTH = 20;
 export class PieceHasher {
   readonly #parts: { readonly host: Host; readonly content: Content };
   readonly #info: TorrentInfo;
-  readonly #isThere: (piece: number) => boolean;
-  /** The SHA-1 of so many zeros. */
+  readonly #isPresent: (piece: number) => boolean;
+  /** Cached SHA-1 of `length` zero bytes. */
   #zeros: { readonly length: number; readonly digest: Uint8Array } | undefined;
-  /** Why a file that exists could not be hashed. */
+  /** The first error from reading an existing file. */
   readError: HostError | undefined;
 
-  /** `isThere` says whether the files of a piece have their full length. */
+  /** `isPresent` returns whether all files of a piece have their full length. */
   constructor(
     parts: { readonly host: Host; readonly content: Content },
     info: TorrentInfo,
-    isThere: (piece: number) => boolean,
+    isPresent: (piece: number) => boolean,
   ) {
     this.#parts = parts;
     this.#info = info;
-    this.#isThere = isThere;
+    this.#isPresent = isPresent;
   }
 
-  /** The SHA-1 that the torrent gives for the piece. */
+  /** Returns the expected SHA-1 of the piece. */
   hashOf(index: number): Uint8Array {
     return this.#info.pieceHashes.subarray(index * HASH_LENGTH, (index + 1) * HASH_LENGTH);
   }
 
-  /** Calls `tell` for each piece, in any order. For `source` see Content.hashRange. */
+  /** Calls `onHashed` for each piece, in any order. For `source`, see `Content.hashRange`. */
   async hashEach(
     indices: readonly number[],
     isCancelled: () => boolean,
-    tell: (index: number, isRight: boolean) => void,
+    onHashed: (index: number, isValid: boolean) => void,
     source: 'memory' | 'disk' = 'memory',
   ): Promise<void> {
     let next = 0;
     const work = async () => {
       while (next < indices.length && !isCancelled()) {
         const index = indices[next++]!;
-        tell(index, await this.#isRight(index, source));
+        onHashed(index, await this.#isValid(index, source));
       }
     };
     await Promise.all(Array.from({ length: Math.max(1, this.#parts.host.compute.parallelism) }, work));
@@ -56,20 +56,20 @@ export class PieceHasher {
     return equalBytes(digest, this.#zeros.digest);
   }
 
-  /** Those of the pieces that are right. */
-  async rightOnes(
+  /** Returns the pieces whose hashes match. */
+  async validPieces(
     indices: readonly number[],
     isCancelled: () => boolean,
     source: 'memory' | 'disk' = 'memory',
   ): Promise<number[]> {
-    const right: number[] = [];
-    const tell = (index: number, isRight: boolean): void => void (isRight && right.push(index));
-    await this.hashEach(indices, isCancelled, tell, source);
-    return right;
+    const valid: number[] = [];
+    const onHashed = (index: number, isValid: boolean): void => void (isValid && valid.push(index));
+    await this.hashEach(indices, isCancelled, onHashed, source);
+    return valid;
   }
 
-  /** A piece that cannot be read is not right. */
-  async #isRight(index: number, source: 'memory' | 'disk'): Promise<boolean> {
+  /** An unreadable piece counts as invalid. */
+  async #isValid(index: number, source: 'memory' | 'disk'): Promise<boolean> {
     try {
       const length = pieceLengthAt(this.#info, index);
       const offset = index * this.#info.pieceLength;
@@ -77,8 +77,11 @@ export class PieceHasher {
       return equalBytes(digest, this.hashOf(index));
     } catch (error) {
       if (!(error instanceof HostError)) throw error;
-      // A file that is too short is no fault of the disk.
-      if (['permission', 'unsafe-path'].includes(error.code) || (error.code === 'io' && this.#isThere(index)))
+      // A read past the end of a short file is not a disk failure.
+      if (
+        ['permission', 'unsafe-path'].includes(error.code) ||
+        (error.code === 'io' && this.#isPresent(index))
+      )
         this.readError ??= error;
       return false;
     }

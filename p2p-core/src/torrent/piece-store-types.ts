@@ -1,4 +1,4 @@
-/** What `PieceStore` is given, and what it finds. */
+/** Options and results of `PieceStore`. */
 import type { Address, HostError } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import type { ForeignFile } from './known-pieces.ts';
@@ -8,7 +8,6 @@ export interface PieceStoreOptions {
   readonly info: TorrentInfo;
   /** Directory that the torrent's paths are relative to. */
   readonly contentRoot: string;
-  /** The content is only read. */
   readonly readOnly: boolean;
   /** Files of other programs may be replaced. */
   readonly overwrite: boolean;
@@ -19,22 +18,25 @@ export type SnapshotExtras = Pick<ResumeSnapshot, 'uploadedBytes' | 'downloadedB
   readonly peers: readonly Address[];
 };
 
-export interface LookOptions {
-  readonly seeks?: boolean;
-  readonly rereads?: boolean;
-  readonly proves?: boolean;
+export interface ScanOptions {
+  /** Also hash the missing pieces of changed files, which may have been restored. */
+  readonly checkMissing?: boolean;
+  /** Also hash all pieces that this run wrote. */
+  readonly checkWritten?: boolean;
+  /** Also hash older pieces that may have been edited unnoticed, and bypass the page cache. */
+  readonly checkExisting?: boolean;
 }
 
-/** Another program changed files. */
+/** Changes that another program made to the files. */
 export interface ContentChange {
   /** Paths of the changed files. */
   readonly files: readonly string[];
-  /** Pieces that are no longer right. */
+  /** Pieces that are no longer valid. */
   readonly lost: readonly number[];
-  /** Pieces that were lost before and are right again. */
+  /** Missing pieces that are valid again. */
   readonly restored: readonly number[];
-  /** Files that took the place of the torrent's files and must not be written to. */
+  /** Files that replaced the torrent's files and must not be written to. */
   readonly foreign: readonly ForeignFile[];
-  /** Why changed files cannot be read, if they cannot. */
+  /** Set if a changed file could not be read. */
   readonly readError: HostError | undefined;
 }

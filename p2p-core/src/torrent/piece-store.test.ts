@@ -1,4 +1,4 @@
-/** The piece store over real files, which the test changes as another program would. */
+/** Tests the piece store on real files, and edits them as another program would. */
 import { appendFile, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { ResumeFiles } from './resume.ts';
 
 const PIECE = 16_384;
 const extras = () => ({ uploadedBytes: 0, downloadedBytes: 0, peers: [] });
-const whenLast = { seeks: false, isLast: true };
+const whenLast = { checkMissing: false, isLast: true };
 
 let root: string;
 let host: NodeHost;
@@ -36,26 +36,26 @@ async function open(readOnly = false) {
     { host, resume },
     { info, contentRoot: root, readOnly, overwrite: false },
   );
-  await opened.store.verify(opened.unproven, { isCancelled: () => false });
+  await opened.store.verify(opened.unverified, { isCancelled: () => false });
   return opened;
 }
 
 const edit = (path: string) => writeFile(`${root}/set/${path}`, 'edited', { flag: 'r+' });
 
-test('a changed file is hashed again, and only that', async () => {
+test('rehashes only changed files', async () => {
   const { store } = await open();
-  expect(await store.look({})).toBeUndefined();
+  expect(await store.scan({})).toBeUndefined();
   await edit('b');
-  expect(await store.look({})).toEqual({
+  expect(await store.scan({})).toEqual({
     files: ['set/b'],
     lost: [3],
     restored: [],
     foreign: [],
   });
   expect([...store.have]).toEqual([0, 1, 2, 4]);
-  expect(await store.look({})).toBeUndefined();
+  expect(await store.scan({})).toBeUndefined();
   await writeFile(`${root}/set/b`, Buffer.alloc(2 * PIECE, 'b'));
-  expect(await store.look({ seeks: true })).toEqual({
+  expect(await store.scan({ checkMissing: true })).toEqual({
     files: ['set/b'],
     lost: [],
     restored: [3],
@@ -63,21 +63,21 @@ test('a changed file is hashed again, and only that', async () => {
   });
 });
 
-test('a change that other programs made before the last checkpoint is not recorded as right', async () => {
+test('the last checkpoint does not record an edited piece as valid', async () => {
   const first = await open();
   await first.store.checkpoint(extras, whenLast);
   await edit('a');
-  // As when a seed is stopped right after somebody edited its file.
+  // This happens when a seed stops just after a user edits its file.
   expect(await first.store.checkpoint(extras, whenLast)).toMatchObject({ lost: [0] });
   await first.store.close();
   const second = await open();
-  expect(second.unproven).toEqual([]);
+  expect(second.unverified).toEqual([]);
   expect([...second.store.have]).toEqual([1, 2, 3, 4]);
   await second.store.close();
 });
 
-test('a file that became longer is somebody else’s', async () => {
+test('treats a file that has grown as foreign', async () => {
   const { store } = await open();
   await appendFile(`${root}/set/a`, 'more');
-  expect(await store.look({})).toMatchObject({ lost: [], foreign: [{ path: 'set/a' }] });
+  expect(await store.scan({})).toMatchObject({ lost: [], foreign: [{ path: 'set/a' }] });
 });

@@ -1,13 +1,12 @@
-/**
- * A torrent's pieces on disk: which are there, adding new ones, and noticing when another program changes the files.
- */
+/** Tracks and writes a torrent's pieces on disk, and detects when another program changes the files. */
 import { type Content, type Host, HostError, type PieceBuffer, type Protection } from '../host/host.ts';
 import { Bitfield } from './bitfield.ts';
-import { lookAtLinks, statFiles } from './disk-look.ts';
+import { checkLinks, statFiles } from './disk-scan.ts';
 import { editedFiles } from './edited-files.ts';
 import type { FilePlace } from './file-places.ts';
 import {
-  type FilesNow,
+  classifyFiles,
+  type FileStats,
   FOREIGN,
   type ForeignFile,
   identitiesBeforeEdits,
@@ -16,63 +15,61 @@ import {
   piecesBesideWritten,
   type RecordedFiles,
   recordedFiles,
-  sortFiles,
 } from './known-pieces.ts';
 import { PieceHasher } from './piece-hasher.ts';
-import type { ContentChange, LookOptions, PieceStoreOptions, SnapshotExtras } from './piece-store-types.ts';
+import type { ContentChange, PieceStoreOptions, ScanOptions, SnapshotExtras } from './piece-store-types.ts';
 import type { ResumeFiles } from './resume.ts';
 import { contentDiffers, contentExists, diskError, lacksData, stateError, unreadable } from './status.ts';
 
-/** A careful estimate of one processor's rate. */
+/** A conservative estimate of the hash rate of one CPU core. */
 const HASH_BYTES_PER_MS = 1e6;
 const NONE: ReadonlySet<number> = new Set();
-/** Recorded in place of the identity of a file that is not there. */
+/** Recorded as the identity of a missing file. */
 const MISSING = 'missing';
 
 export class PieceStore {
   readonly content: Content;
   readonly #hasher: PieceHasher;
-  /** Pieces on disk and verified. `verify` and `look` change it; after `store` the caller sets the bit. */
+  /** Verified pieces on disk. `verify` and `scan` update it; after `store`, the caller sets the bit. */
   readonly have: Bitfield;
   readonly #host: Host;
   readonly #options: PieceStoreOptions;
   readonly #resume: ResumeFiles | undefined;
   readonly #places: readonly FilePlace[];
-  /** What the resume state says. */
   #recorded: RecordedFiles | undefined;
-  /** Files as they were at the last look, which is before their pieces were hashed. */
-  #files: FilesNow;
-  /** Pieces that Skep wrote since the last look. */
+  /** File stats from the last scan, taken before it hashed any pieces. */
+  #files: FileStats;
+  /** Pieces that Skep wrote since the last scan. */
   #written = new Set<number>();
-  /** Pieces of changed files that are being hashed again. They are not served meanwhile. */
-  #doubtful = NONE;
-  /** The last look, or creation of files: they come one after the other. */
+  /** Pieces that are being hashed again. They are not served in the meantime. */
+  #rehashing = NONE;
+  /** Tail of the queue that runs `scan` and `createFiles` one at a time. */
   #last: Promise<unknown> = Promise.resolve();
-  /** Pieces that were hashed when the store was opened. */
+  /** Pieces whose validity is known, from hashing or from the resume state. */
   readonly #hashed: Set<number>;
   /**
-   * Pieces that only the resume state proves. If another program changed a file while Skep wrote to it, the recorded
-   * identity does not show it, so they are read once more when the download is complete.
+   * Pieces that are assumed to be valid. A file's identity does not reveal edits that were made while Skep
+   * was writing to it, so these pieces are hashed when the download completes.
    */
   readonly #trusted: Set<number>;
-  /** All pieces were there, and were checked after that. */
+  /** The final check of the completed download has run. */
   #isChecked = false;
   /** Pieces that this run wrote. */
   readonly #stored = new Set<number>();
-  /** Files that are somebody else's, by their place in the torrent. */
+  /** Indices of files that belong to another program. */
   readonly #foreign = new Set<number>();
-  /** Files in which `store` may not change everything. */
+  /** Indices of files that are protected with `Content.protect`. */
   readonly #protected = new Set<number>();
   /**
-   * Files that changed since the last run, with their recorded identities. If a user wrote to them, that data is kept:
-   * `store` replaces only zeros in them. They remain recorded as changed until they are complete.
+   * Files that changed since the last run, with their recorded identities. They may contain user data, so
+   * `store` overwrites only zeros in them. The resume state keeps the old identity until they are complete.
    */
   readonly #changedBefore = new Map<FilePlace, string>();
-  /** Names the folder `contentRoot`, as long as it is the same. */
+  /** Inode of `contentRoot` at startup, to detect a replaced folder. */
   readonly #rootInode: string | undefined;
   #isSaved = false;
   #isClosed = false;
-  /** After `write`, a piece may be there in part. After `flush`, the disk may lack what the system has in memory. */
+  /** A failed write may leave a partial piece. A failed flush may leave data only in the page cache. */
   #failed: 'write' | 'flush' | undefined;
 
   /** See `openPieceStore`. */
@@ -81,7 +78,7 @@ export class PieceStore {
     options: PieceStoreOptions,
     found: {
       places: readonly FilePlace[];
-      files: FilesNow;
+      files: FileStats;
       recorded: RecordedFiles | undefined;
       hashed: Set<number>;
       trusted: Set<number>;
@@ -105,10 +102,10 @@ export class PieceStore {
   }
 
   /**
-   * Hashes pieces on disk and keeps those that are right. `onProgress` receives how many are done.
+   * Hashes pieces and adds the valid ones to `have`. `onProgress` receives the number hashed so far.
    *
-   * After a failure of the disk, the system can still read data from memory that the disk never took. It is gone after the
-   * next start of the machine. So a download counts only what the disk has, and copies its own files if they lack data.
+   * After a disk failure, the page cache can hold data that never reached the disk and that a reboot would
+   * lose. A download therefore bypasses the cache, and rewrites its own files if the disk lacks data.
    */
   async verify(
     indices: readonly number[],
@@ -117,32 +114,32 @@ export class PieceStore {
     let done = 0;
     const rest: number[] = [];
     const mayLack = !this.#options.readOnly;
-    const onHashed = (index: number, isRight: boolean): void => {
-      if (isRight) this.have.set(index);
+    const onHashed = (index: number, isValid: boolean): void => {
+      if (isValid) this.have.set(index);
       else if (mayLack) rest.push(index);
       hooks.onProgress?.(++done);
     };
     await this.#hasher.hashEach(indices, hooks.isCancelled, onHashed, mayLack ? 'disk' : 'memory');
     if (rest.length > 0) this.#hasher.readError = undefined;
-    const onlyInMemory = await this.#hasher.rightOnes(rest, hooks.isCancelled);
-    // Some file systems cannot read from the disk itself.
+    const onlyInMemory = await this.#hasher.validPieces(rest, hooks.isCancelled);
+    // Some file systems cannot bypass the cache, so always rewrite after a known failure.
     const mayLackAll = mayLack && this.#recorded?.hasDiskFailed === true;
     if ((onlyInMemory.length === 0 && !mayLackAll) || hooks.isCancelled()) return;
     const isOwn = ({ index }: FilePlace) =>
       this.#options.overwrite || ![undefined, MISSING].includes(this.#recorded?.identities[index]);
-    // All that changed: the disk may also lack what leads to the data.
+    // Rewrite all changed files, because the disk may also have lost file system metadata.
     const files = this.#filesOf(indices).filter(isOwn);
     if (files.length === 0) return;
     await this.content.rewrite(files.map(({ index }) => index));
-    const copied = await this.#hasher.rightOnes(onlyInMemory, hooks.isCancelled, 'disk');
+    const copied = await this.#hasher.validPieces(onlyInMemory, hooks.isCancelled, 'disk');
     for (const index of copied) this.have.set(index);
     await this.#accept(files);
   }
 
   /**
-   * Existing files that differ from the torrent and are not Skep's own. Files that may be right are protected from now
-   * on: `store` rejects with TorrentError content-exists if they turn out to differ. Call it after `verify`. Rejects
-   * with TorrentError if a part of a file cannot be read.
+   * Returns existing files that differ from the torrent and do not belong to Skep. Call it after `verify`.
+   * Also protects files that cannot be verified yet: if they turn out to differ, `store` rejects with
+   * TorrentError `content-exists`. Rejects with TorrentError if a file cannot be read.
    */
   async foreignFiles(): Promise<ForeignFile[]> {
     if (this.#options.overwrite) return [];
@@ -150,7 +147,7 @@ export class PieceStore {
       ...this.#recorded,
       identities: identitiesBeforeEdits(this.#places, this.#files, this.#recorded),
     };
-    const { foreign, changed } = this.#sortFiles(this.#places, this.#hashed, recorded);
+    const { foreign, changed } = this.#classifyFiles(this.#places, this.#hashed, recorded);
     const isClosed = recorded?.isClosed === true;
     foreign.push(
       ...(await editedFiles(this.#hasher, { places: this.#places, changed }, this.#files, {
@@ -164,24 +161,24 @@ export class PieceStore {
     }
     this.#protect(changed, 'data');
     if (foreign.length > 0 && this.#hasher.readError !== undefined) throw unreadable(this.#hasher.readError);
-    foreign.push(...(await this.#lookAtLinks()).obstacles);
+    foreign.push(...(await this.#checkLinks()).obstacles);
     return foreign;
   }
 
-  #sortFiles(
+  #classifyFiles(
     places: readonly FilePlace[],
     hashed: ReadonlySet<number>,
     recorded: RecordedFiles | undefined,
   ): { foreign: ForeignFile[]; changed: FilePlace[] } {
     if (this.#options.overwrite) return { foreign: [], changed: [] };
     const pieces = { ...this.#pieces, hashed };
-    const { foreign, unproven, changed } = sortFiles(places, this.#files, pieces, recorded);
-    const paths = new Set([...foreign, ...unproven].map(({ path }) => path));
+    const { foreign, unverified, changed } = classifyFiles(places, this.#files, pieces, recorded);
+    const paths = new Set([...foreign, ...unverified].map(({ path }) => path));
     for (const { index, path } of places) {
       if (paths.has(path)) this.#foreign.add(index);
       else this.#foreign.delete(index);
     }
-    this.#protect(unproven, 'all');
+    this.#protect(unverified, 'all');
     return { foreign, changed };
   }
 
@@ -198,22 +195,22 @@ export class PieceStore {
   }
 
   /**
-   * Creates missing files and gives every file its length. The resume state lists the files before anything is written
-   * to them. Rejects with TorrentError content-exists if another program's file has come into the way since the last look.
+   * Creates missing files and sets all file lengths. Records the files in the resume state before writing to
+   * them. Rejects with TorrentError `content-exists` if a foreign file has appeared since the last scan.
    */
   createFiles(extras: () => SnapshotExtras): Promise<void> {
     return this.#inOrder(() => this.#createFiles(extras));
   }
 
   async #createFiles(extras: () => SnapshotExtras): Promise<void> {
-    const { obstacles } = await this.#lookAtLinks();
+    const { obstacles } = await this.#checkLinks();
     if (obstacles.length > 0 && !this.#options.overwrite) throw contentExists(obstacles);
     for (const { path } of obstacles) await this.#host.files.remove(`${this.#options.contentRoot}/${path}`);
     const before = this.#files;
     const hasLength = ({ index, length }: FilePlace) => before[index]?.sizeBytes === length;
     const except = new Set(this.#foreign);
     for (const file of this.#places) if (hasLength(file) && this.#isComplete(file)) except.add(file.index);
-    // A stop in the middle leaves files that the next run must know as its own.
+    // Save first, so that the next run recognizes the new files if this one is interrupted.
     if (this.#recorded === undefined) await this.#save(extras());
     const onCreated = async (created: ReadonlySet<number>): Promise<void> => {
       const files = await this.#statFiles();
@@ -231,7 +228,10 @@ export class PieceStore {
     await this.#accept(this.#places.filter((file) => !hasLength(file)));
   }
 
-  /** Skep changed `files` as a whole. That hides changes by other programs, so their pieces are read once more. */
+  /**
+   * Updates the stats of files that Skep resized or rewrote. That may hide edits by other programs, so the
+   * final check hashes their pieces again.
+   */
   async #accept(files: readonly FilePlace[]): Promise<void> {
     const now = await this.#statFiles();
     const accepted = [...this.#files];
@@ -250,15 +250,15 @@ export class PieceStore {
       hasDiskFailed: this.#failed === 'flush',
     };
     this.#recorded = recordedFiles(have, found);
-    const isProven = this.have.isFull && (this.#isChecked || this.#stored.size === 0);
+    const isVerified = this.have.isFull && (this.#isChecked || this.#stored.size === 0);
     try {
-      await this.#resume?.save({ ...extras, ...found, have: have.toBytes(), isProven });
+      await this.#resume?.save({ ...extras, ...found, have: have.toBytes(), isVerified });
     } catch (error) {
       throw stateError(error as HostError);
     }
   }
 
-  /** What the resume state records of each file. */
+  /** The file identities to save in the resume state. */
   get #identities(): string[] {
     const identities = this.#options.info.files.map((_, index) =>
       this.#foreign.has(index) ? FOREIGN : (this.#files[index]?.identity ?? MISSING),
@@ -278,12 +278,14 @@ export class PieceStore {
     return this.#places.filter((file) => !this.#isComplete(file)).map(({ path }) => path);
   }
 
-  /** Whether peers may be given the piece. */
+  /** Whether the piece may be uploaded. */
   serves(index: number): boolean {
-    return this.have.has(index) && !this.#doubtful.has(index);
+    return this.have.has(index) && !this.#rehashing.has(index);
   }
 
-  /** Writes a piece if its hash is right. Rejects with HostError (disk-full and the like). The caller keeps the buffer. */
+  /**
+   * Writes a piece if its hash matches. Rejects with HostError on disk errors. The caller owns the buffer.
+   */
   async store(index: number, buffer: PieceBuffer): Promise<'stored' | 'corrupt'> {
     const offset = index * this.#options.info.pieceLength;
     this.#written.add(index);
@@ -299,7 +301,7 @@ export class PieceStore {
       for (const file of others) this.#foreign.add(file.index);
       throw contentDiffers(others);
     } finally {
-      // Again, because a look may have come in between.
+      // A scan may have reset the set during the write.
       this.#written.add(index);
       this.#isSaved = false;
     }
@@ -311,21 +313,21 @@ export class PieceStore {
     );
   }
 
-  /** How long it takes to read back what this run wrote, in milliseconds. */
+  /** Estimated time to hash all pieces that this run wrote. */
   get rereadMs(): number {
     return (this.#stored.size * this.#options.info.pieceLength) / HASH_BYTES_PER_MS;
   }
 
   /**
-   * Finds files that another program changed, hashes their pieces again, and updates `have`. `seeks` also tries missing
-   * pieces: the file may have been restored. Resolves with undefined if nothing had to be read. Otherwise a file may have
-   * changed after it was read, which the next look finds.
+   * Finds files that another program changed, hashes their pieces again, and updates `have`. Resolves with
+   * undefined if there was nothing to check. A file can change again during hashing; the next scan detects
+   * that.
    *
-   * A change does not show in the identity of a file that Skep still wrote to. So `rereads` also hashes all that this run
-   * wrote, and `proves` also what was there before.
+   * Skep's own writes hide other edits to the same file. Use `checkWritten` and `checkExisting` to find
+   * those.
    */
-  look(options: LookOptions): Promise<ContentChange | undefined> {
-    return this.#inOrder(() => this.#look(options));
+  scan(options: ScanOptions): Promise<ContentChange | undefined> {
+    return this.#inOrder(() => this.#scan(options));
   }
 
   #inOrder<T>(work: () => Promise<T>): Promise<T> {
@@ -334,7 +336,11 @@ export class PieceStore {
     return result;
   }
 
-  async #look({ seeks, rereads, proves }: LookOptions): Promise<ContentChange | undefined> {
+  async #scan({
+    checkMissing,
+    checkWritten,
+    checkExisting,
+  }: ScanOptions): Promise<ContentChange | undefined> {
     const written = this.#written;
     this.#written = new Set();
     const before = this.#files;
@@ -351,23 +357,25 @@ export class PieceStore {
         if (written.has(piece) || this.#written.has(piece)) return false;
       return true;
     });
-    const suspects = new Set(rereads ? this.#stored : NONE);
-    const old = proves ? [this.#trusted, piecesBesideWritten(this.#places, this.have, this.#stored)] : [];
+    const suspects = new Set(checkWritten ? this.#stored : NONE);
+    const old = checkExisting
+      ? [this.#trusted, piecesBesideWritten(this.#places, this.have, this.#stored)]
+      : [];
     for (const pieces of old) for (const piece of pieces) suspects.add(piece);
     if (changed.length + suspects.size === 0) {
-      this.#isChecked ||= proves === true;
+      this.#isChecked ||= checkExisting === true;
       return undefined;
     }
     this.#isSaved = false;
     for (const { firstPiece, endPiece } of changed)
       for (let piece = firstPiece; piece < endPiece; piece++)
-        if (seeks || this.have.has(piece)) suspects.add(piece);
+        if (checkMissing || this.have.has(piece)) suspects.add(piece);
     const had = Bitfield.from(this.have.toBytes(), this.have.size)!;
     this.#hasher.readError = undefined;
-    const { lost, restored } = await this.#hashAgain(suspects, proves ? 'disk' : 'memory');
-    this.#isChecked ||= proves === true;
+    const { lost, restored } = await this.#hashAgain(suspects, checkExisting ? 'disk' : 'memory');
+    this.#isChecked ||= checkExisting === true;
     const recorded = { have: had, identities: before.map((file) => file?.identity) };
-    const { foreign } = this.#sortFiles(changed, suspects, recorded);
+    const { foreign } = this.#classifyFiles(changed, suspects, recorded);
     const touched = changed.length > 0 ? changed : this.#filesOf(lost);
     return {
       files: touched.map(({ path }) => path),
@@ -378,7 +386,9 @@ export class PieceStore {
     };
   }
 
-  /** Rejects with TorrentError if the folder of an unfinished download was replaced: its disk may have been removed. */
+  /**
+   * Rejects with TorrentError if an unfinished download's folder is gone or replaced, as after an unmount.
+   */
   async #requireRoot(): Promise<void> {
     if (this.#options.readOnly || this.have.isFull) return;
     const root = await this.#host.files.stat(this.#options.contentRoot);
@@ -386,22 +396,22 @@ export class PieceStore {
       throw diskError(new HostError('not-found', 'the folder is gone'));
   }
 
-  /** Rejects with TorrentError if `source` is disk, and the disk lacks what the system still has in memory. */
+  /** Rejects with TorrentError if `source` is `disk` and a piece is valid only in the page cache. */
   async #hashAgain(
     suspects: ReadonlySet<number>,
     source: 'memory' | 'disk',
   ): Promise<Pick<ContentChange, 'lost' | 'restored'>> {
-    this.#doubtful = suspects;
+    this.#rehashing = suspects;
     const lost: number[] = [];
     const restored: number[] = [];
     const isCancelled = () => this.#isClosed;
-    const onHashed = (index: number, isRight: boolean): void => {
-      if (isRight !== this.have.has(index)) (isRight ? restored : lost).push(index);
+    const onHashed = (index: number, isValid: boolean): void => {
+      if (isValid !== this.have.has(index)) (isValid ? restored : lost).push(index);
     };
     await this.#hasher.hashEach([...suspects], isCancelled, onHashed, source);
-    const [inMemory] = source === 'disk' ? await this.#hasher.rightOnes(lost, isCancelled) : [];
+    const [inMemory] = source === 'disk' ? await this.#hasher.validPieces(lost, isCancelled) : [];
     if (inMemory !== undefined) throw lacksData(this.#filesOf([inMemory])[0]!.path);
-    this.#doubtful = NONE;
+    this.#rehashing = NONE;
     for (const index of lost) this.have.clear(index);
     for (const index of restored) this.have.set(index);
     for (const index of suspects) {
@@ -411,20 +421,20 @@ export class PieceStore {
     return { lost, restored };
   }
 
-  /** Whether another program removed or replaced a link, or made a file longer or shorter than the torrent says. */
-  async lacksSomething(): Promise<boolean> {
+  /** Whether a link is missing or replaced, or a file has the wrong length. */
+  async needsRepair(): Promise<boolean> {
     if (this.#places.some(({ index, length }) => this.#files[index]?.sizeBytes !== length)) return true;
-    const { missing, obstacles } = await this.#lookAtLinks();
+    const { missing, obstacles } = await this.#checkLinks();
     return missing.length + obstacles.length > 0;
   }
 
   /**
-   * Looks, and saves what the next start continues from. One call at a time. `isLast` saves even if only totals
-   * changed.
+   * Flushes and scans the files, then saves the resume state. Calls must not overlap. `isLast` forces a save
+   * even if no piece has changed.
    */
   async checkpoint(
     extras: () => SnapshotExtras,
-    { seeks, isLast }: { readonly seeks: boolean; readonly isLast: boolean },
+    { checkMissing, isLast }: { readonly checkMissing: boolean; readonly isLast: boolean },
   ): Promise<ContentChange | undefined> {
     const isChanged = !this.#isSaved;
     // Pieces stored from here on belong to the next call.
@@ -432,7 +442,7 @@ export class PieceStore {
     try {
       const have = Bitfield.from(this.have.toBytes(), this.have.size)!;
       const isSynced = !isChanged || this.#options.readOnly || (await this.#sync());
-      const change = await this.look({ seeks });
+      const change = await this.scan({ checkMissing });
       if (!isSynced) {
         this.#isSaved = false;
         return change;
@@ -448,10 +458,10 @@ export class PieceStore {
   }
 
   /**
-   * Makes what was there, and perhaps was never flushed, survive a loss of power. Call it before `createFiles`.
-   * Rejects with HostError if the disk fails.
+   * Flushes existing files that the resume state does not cover, so that they survive a power loss. Call it
+   * before `createFiles`. Rejects with TorrentError if the disk fails.
    */
-  async flushFound(): Promise<void> {
+  async flushExisting(): Promise<void> {
     const identities = this.#recorded?.identities;
     const changed = this.#places.filter(
       ({ index }) => this.#files[index] !== undefined && identities?.[index] !== this.#files[index].identity,
@@ -460,7 +470,7 @@ export class PieceStore {
     if (files.length > 0) await this.#sync(files);
   }
 
-  /** False if a file is gone. Rejects with TorrentError if the disk fails: the store must then be opened again. */
+  /** Returns false if a file is gone. Rejects with TorrentError if the disk fails; reopen the store then. */
   async #sync(files: readonly number[] = []): Promise<boolean> {
     try {
       await this.content.sync(files);
@@ -468,7 +478,7 @@ export class PieceStore {
     } catch (error) {
       if (error instanceof HostError && error.code === 'not-found') return false;
       this.#failed = 'flush';
-      // The next run will say so if the state cannot be written either.
+      // If the resume state cannot be written either, the next run reports that.
       await this.#resume?.recordFailure().catch(() => undefined);
       throw diskError(error as HostError);
     }
@@ -479,11 +489,11 @@ export class PieceStore {
     return this.content.close();
   }
 
-  #lookAtLinks() {
-    return lookAtLinks(this.#host, this.#options.contentRoot, this.#options.info.links);
+  #checkLinks() {
+    return checkLinks(this.#host, this.#options.contentRoot, this.#options.info.links);
   }
 
-  #statFiles(): Promise<FilesNow> {
+  #statFiles(): Promise<FileStats> {
     return statFiles(this.#host, this.#options.contentRoot, this.#places);
   }
 }

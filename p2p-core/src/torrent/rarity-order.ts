@@ -1,19 +1,19 @@
 /**
- * Pieces in order of how few peers have them, kept sorted while peers come and go.
+ * Keeps pieces sorted by availability, which is the number of peers that have them.
  *
- * One array holds the pieces grouped in buckets by availability; a piece changes bucket by swapping with
- * its bucket's border, so a `have` costs O(1) and taking a piece out O(buckets). Within a bucket the order
- * is random, so that peers of one swarm do not all fetch the same piece.
+ * One array holds the pieces, grouped in buckets by availability. A piece changes bucket by swapping with the
+ * piece at the bucket's edge. So a `have` costs O(1), and a removal costs O(buckets). The order within a
+ * bucket is random, so that the peers of a swarm do not all fetch the same piece.
  */
 import type { Random } from '../host/host.ts';
 
 export class RarityOrder {
   readonly #random: Random;
   readonly #pieces: Uint32Array;
-  /** Place of each piece in #pieces, -1 for those taken out. */
+  /** Position of each piece in `#pieces`, or -1 if it is absent. */
   readonly #place: Int32Array;
   readonly #availability: Uint32Array;
-  /** #ends[a] is where the bucket of availability `a` ends in #pieces. The last is the number of pieces held. */
+  /** `#ends[a]` is the end of the bucket for availability `a`. The last entry equals the number of pieces. */
   readonly #ends: number[] = [0];
 
   /** Starts empty; `insert` the pieces that are wanted. */
@@ -60,7 +60,7 @@ export class RarityOrder {
     this.#place[piece] = -1;
   }
 
-  /** One more peer has the piece. */
+  /** Records that one more peer has the piece. */
   increment(piece: number): void {
     const bucket = this.#availability[piece]!++;
     const place = this.#place[piece]!;
@@ -69,7 +69,7 @@ export class RarityOrder {
     this.#swap(place, --this.#ends[bucket]!);
   }
 
-  /** One peer fewer has it. */
+  /** Records that one less peer has the piece. */
   decrement(piece: number): void {
     const bucket = this.#availability[piece]!--;
     const place = this.#place[piece]!;
@@ -77,9 +77,9 @@ export class RarityOrder {
     this.#swap(place, this.#ends[bucket - 1]!++);
   }
 
-  /** The rarest piece that `accepts` takes, leaving out those below `leastAvailability`; undefined if none is. */
-  rarest(accepts: (piece: number) => boolean, leastAvailability = 0): number | undefined {
-    const from = leastAvailability === 0 ? 0 : (this.#ends[leastAvailability - 1] ?? this.size);
+  /** Returns the rarest piece that passes `accepts` and has at least `minAvailability`, if any. */
+  rarest(accepts: (piece: number) => boolean, minAvailability = 0): number | undefined {
+    const from = minAvailability === 0 ? 0 : (this.#ends[minAvailability - 1] ?? this.size);
     for (let place = from; place < this.size; place++) {
       const piece = this.#pieces[place]!;
       if (accepts(piece)) return piece;
@@ -87,7 +87,7 @@ export class RarityOrder {
     return undefined;
   }
 
-  /** Any piece that `accepts` takes, chosen by chance. */
+  /** Returns a random piece that passes `accepts`, if any. */
   random(accepts: (piece: number) => boolean): number | undefined {
     const size = this.size;
     const start = Math.floor(this.#random.float() * size);
@@ -103,7 +103,7 @@ export class RarityOrder {
     this.#place[piece] = place;
   }
 
-  /** Exchanges what stands at two places; returns the second. */
+  /** Swaps the pieces at two positions and returns `to`. */
   #swap(from: number, to: number): number {
     const moved = this.#pieces[from]!;
     this.#put(this.#pieces[to]!, from);

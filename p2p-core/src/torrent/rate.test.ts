@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { RateLimit, RateMeter, TokenBucket } from './rate.ts';
 
 describe('RateMeter', () => {
-  test('tells a steady rate, soon after it began and ever after', () => {
+  test('measures a steady rate accurately from 600 ms on', () => {
     const meter = new RateMeter(0);
     for (let nowMs = 0; nowMs < 60_000; nowMs += 10) {
       meter.add(1_000, nowMs);
@@ -12,7 +12,7 @@ describe('RateMeter', () => {
     expect(meter.total).toBe(6_000_000);
   });
 
-  test('falls to nothing when nothing comes', () => {
+  test('decays to zero without traffic', () => {
     const meter = new RateMeter(0);
     for (let nowMs = 0; nowMs < 5_000; nowMs += 10) meter.add(1_000, nowMs);
     expect(meter.bytesPerSecond(15_000)).toBeLessThan(20_000);
@@ -21,7 +21,7 @@ describe('RateMeter', () => {
 });
 
 describe('TokenBucket', () => {
-  test('keeps to its rate in the long run, whatever is spent at once', () => {
+  test('keeps its long-term rate for any block size', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 1_000, max: 10_000_000 }),
@@ -35,7 +35,7 @@ describe('TokenBucket', () => {
             bucket.spend(size);
             spent += size;
           }
-          // The burst at the start and the overdraft of the last are all that exceeds it.
+          // Only the initial burst and the last block may exceed the rate.
           expect(spent).toBeLessThanOrEqual((rate * nowMs) / 1_000 + rate / 10 + size + 1);
           expect(spent).toBeGreaterThanOrEqual((rate * nowMs) / 1_000 - rate / 500 - 301);
         },
@@ -43,13 +43,13 @@ describe('TokenBucket', () => {
     );
   });
 
-  test('infinite never waits', () => {
+  test('never waits at an infinite rate', () => {
     const bucket = new TokenBucket(Infinity, 0);
     bucket.spend(1e15);
     expect(bucket.waitMs(0)).toBe(0);
   });
 
-  test('follows a change of its rate', () => {
+  test('applies a new rate', () => {
     const bucket = new TokenBucket(1_000, 0);
     bucket.setRate(10, 0);
     bucket.spend(11);
@@ -59,7 +59,7 @@ describe('TokenBucket', () => {
   });
 });
 
-test('of limits that hold at once the slowest tells the wait, and all are spent', () => {
+test('RateLimit spends from all buckets and waits for the slowest', () => {
   const [node, torrent] = [new TokenBucket(1_000, 0), new TokenBucket(100, 0)];
   const limit = new RateLimit(node, torrent);
   limit.spend(1_000);

@@ -1,11 +1,11 @@
-/** How fast bytes pass, and how fast they may: an averaging meter and a token bucket. Both are told the time. */
+/** Rate measurement and rate limits. Callers pass in the current time. */
 
 const FOLD_MS = 250;
 const TIME_CONSTANT_MS = 5_000;
 
 /**
- * Exponentially weighted rate. Bytes are gathered and folded in a few times a second, so that `add` costs
- * an addition; while the meter is young it averages over its own age, and so is right from the first fold.
+ * An exponentially weighted average rate. It is updated at most every `FOLD_MS`, which keeps `add` cheap. A
+ * new meter averages over its own age, so it is accurate from the first update.
  */
 export class RateMeter {
   #rate = 0;
@@ -19,7 +19,7 @@ export class RateMeter {
     this.#startedMs = nowMs;
   }
 
-  /** Bytes ever added. */
+  /** Total bytes added. */
   get total(): number {
     return this.#total;
   }
@@ -51,8 +51,8 @@ export type RateReading = Omit<RateMeter, 'add'>;
 const BURST_MS = 100;
 
 /**
- * A limit in bytes per second; Infinity is none. Spending is allowed while anything is left and may
- * overdraw, which the next refill pays back: the long-run rate is exact whatever the size of a block.
+ * A limit in bytes per second; Infinity means unlimited. While the balance is positive, a caller may spend
+ * any amount, and later refills repay the debt. This keeps the long-term rate exact for any block size.
  */
 export class TokenBucket {
   #rate: number;
@@ -79,7 +79,7 @@ export class TokenBucket {
     this.#tokens -= bytes;
   }
 
-  /** Milliseconds until spending is allowed; 0 if it is now, Infinity if it never will be. */
+  /** Time until spending is allowed: 0 for now, Infinity for never. */
   waitMs(nowMs: number): number {
     if (this.#rate === Infinity) return 0;
     this.#fill(nowMs);
@@ -98,7 +98,7 @@ export class TokenBucket {
   }
 }
 
-/** Several limits that hold at once: of the node and of the torrent. */
+/** Applies several limits together, such as the node's and the torrent's. */
 export class RateLimit {
   readonly #buckets: readonly TokenBucket[];
 
@@ -116,7 +116,7 @@ export class RateLimit {
     for (const bucket of this.#buckets) bucket.spend(bytes);
   }
 
-  /** The lowest of them; Infinity is none. */
+  /** The lowest limit. Infinity means unlimited. */
   get rateBytesPerSecond(): number {
     let rate = Infinity;
     for (const bucket of this.#buckets) rate = Math.min(rate, bucket.rateBytesPerSecond);

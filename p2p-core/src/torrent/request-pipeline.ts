@@ -1,20 +1,21 @@
 /**
- * How many blocks to have asked of a peer at once. Too few and the line idles between answers, too many
- * and a block that could come from elsewhere waits in a slow peer's queue. Depth doubles each round trip
- * (one more for each block that comes) until the rate no longer grows with it; from then on it is what
- * the peer delivers in `HORIZON_MS`.
+ * Chooses the number of pending requests for a peer. With too few, the connection idles between responses.
+ * With too many, blocks wait in a slow peer's queue although other peers could send them.
+ *
+ * The depth grows by one per received block, so it doubles each round trip. Once the rate stops keeping up,
+ * the depth follows the number of blocks that the peer delivers in `HORIZON_MS`.
  */
 
 const HORIZON_MS = 1_500;
 const ADAPT_EVERY_MS = 500;
 export const MIN_DEPTH = 8;
 export const MAX_DEPTH = 1024;
-/** What a peer that does not say how many requests it keeps can be trusted with. */
-const UNTOLD_QUEUE = 250;
+/** Assumed queue size of a peer that does not send `reqq`. */
+const DEFAULT_QUEUE_SIZE = 250;
 
 export class RequestPipeline {
   #depth = MIN_DEPTH;
-  #limit = UNTOLD_QUEUE;
+  #limit = DEFAULT_QUEUE_SIZE;
   #isGrowing = true;
   #adaptedMs: number;
   #blocks = 0;
@@ -27,7 +28,7 @@ export class RequestPipeline {
     return this.#depth;
   }
 
-  /** The peer told how many requests it keeps. */
+  /** Sets the queue size that the peer announced as `reqq`. */
   setLimit(requests: number): void {
     this.#limit = Math.max(1, Math.min(MAX_DEPTH, requests));
     this.#depth = Math.min(this.#depth, this.#limit);
@@ -41,7 +42,7 @@ export class RequestPipeline {
     const wanted = Math.ceil((this.#blocks * HORIZON_MS) / elapsedMs);
     if (wanted < this.#depth) this.#isGrowing = false;
     if (!this.#isGrowing) {
-      // Halfway towards the goal, so that one stutter does not empty the line.
+      // Move only halfway to the goal, so that one short delay does not drain the pipeline.
       const goal = Math.max(MIN_DEPTH, wanted);
       this.#depth = Math.min(this.#limit, Math.ceil((this.#depth + goal) / 2));
     }
@@ -49,7 +50,7 @@ export class RequestPipeline {
     this.#adaptedMs = nowMs;
   }
 
-  /** The peer stopped delivering: one block at a time until it is back. */
+  /** Requests one block at a time until the peer delivers again. */
   stalled(): void {
     this.#depth = 1;
     this.#isGrowing = true;

@@ -1,4 +1,4 @@
-/** The blocks that one peer waits for, in the order of its requests. */
+/** One peer's pending requests, oldest first. */
 import type { Block } from '../wire/peer-messages.ts';
 
 export class RequestQueue {
@@ -8,12 +8,12 @@ export class RequestQueue {
     return this.#blocks.size;
   }
 
-  /** A block that is there already keeps its place. */
+  /** A repeated request keeps its original position. */
   add(block: Block): void {
     this.#blocks.set(keyOf(block), block);
   }
 
-  /** Removes the first `count`. */
+  /** Removes and returns up to `count` of the oldest requests. */
   take(count = Infinity): Block[] {
     const blocks: Block[] = [];
     for (const [key, block] of this.#blocks) {
@@ -24,11 +24,11 @@ export class RequestQueue {
     return blocks;
   }
 
-  /** Removes the block. False if it is not there. */
+  /** Removes a request. Returns false if it was not queued. */
   cancel(block: Block): boolean {
     return this.#blocks.delete(keyOf(block));
   }
 }
 
-/** The fields have 32 bits each, but there are fewer than 2^21 pieces. */
+/** The key is a safe integer, because `begin` has 32 bits and there are fewer than 2^21 pieces. */
 const keyOf = ({ index, begin }: Block): number => index * 2 ** 32 + begin;

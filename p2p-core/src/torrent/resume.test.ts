@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { type Compute, type Files, HostError } from '../host/host.ts';
 import { ResumeFiles, type ResumeSnapshot } from './resume.ts';
 
-/** A disk in memory, whose files a test may cut or spoil. */
+/** In-memory files that a test can truncate or corrupt. */
 class MemoryFiles {
   readonly files = new Map<string, Uint8Array>();
   read = async (path: string) => {
@@ -33,33 +33,33 @@ const snapshot: ResumeSnapshot = {
     { host: '2001:db8::1', port: 7 },
   ],
   identities: ['12:15:1700000000000000125:9', ''],
-  isProven: true,
+  isVerified: true,
   isClosed: true,
   hasDiskFailed: false,
 };
 
-test('a saved snapshot is loaded', async () => {
+test('loads a saved snapshot', async () => {
   const disk = new MemoryFiles();
   expect(await open(disk).load()).toBeUndefined();
   await open(disk).save(snapshot);
   expect(await open(disk).load()).toEqual(snapshot);
 });
 
-test('a snapshot with any bit wrong, or cut anywhere, is none', async () => {
+test('ignores a corrupt or truncated snapshot', async () => {
   const disk = new MemoryFiles();
   await open(disk).save(snapshot);
   const [path, whole] = [...disk.files][0]!;
   for (let at = 0; at < whole.length; at++) {
     disk.files.set(path, whole.subarray(0, at));
     expect(await open(disk).load()).toBeUndefined();
-    const spoiled = whole.slice();
-    spoiled[at]! ^= 1;
-    disk.files.set(path, spoiled);
+    const corrupted = whole.slice();
+    corrupted[at]! ^= 1;
+    disk.files.set(path, corrupted);
     expect(await open(disk).load()).toBeUndefined();
   }
 });
 
-test('metadata is loaded if its hash is right', async () => {
+test('loads metadata only if its hash matches', async () => {
   const disk = new MemoryFiles();
   await open(disk).saveInfo(infoBytes);
   expect(await open(disk).loadInfo()).toEqual(infoBytes);
@@ -67,7 +67,7 @@ test('metadata is loaded if its hash is right', async () => {
   expect(await open(disk).loadInfo()).toBeUndefined();
 });
 
-test('a removed torrent leaves nothing', async () => {
+test('remove deletes all state files', async () => {
   const disk = new MemoryFiles();
   const state = open(disk);
   await state.saveInfo(infoBytes);

@@ -1,11 +1,12 @@
 /**
- * What a torrent remembers on disk, so that it can continue after a stop at any moment.
+ * The resume state, which lets a torrent continue after it stops at any point.
  *
- * Two files, named by infohash:
- * - `.info`: the info dictionary, so that a magnet is fetched once. Its hash proves it.
- * - `.resume`: the pieces on disk, totals, peers, and the identities of the files. It is replaced atomically, and only
- *   after the content was synced.
- * If a file's identity differs from the recorded one, its pieces are hashed again (see known-pieces.ts).
+ * It consists of two files, named after the infohash:
+ * - `.info`: the info dictionary, so that a magnet fetches it only once. It is checked against the infohash.
+ * - `.resume`: the stored pieces, totals, peers and file identities. It is replaced atomically, and only
+ *   after the content is synced.
+ *
+ * If a file's identity differs from the recorded one, its pieces are hashed again (see `known-pieces.ts`).
  */
 import { equalBytes, toHex } from '../bytes.ts';
 import { decodeCompactAddresses, encodeCompactAddress } from '../host/address.ts';
@@ -25,11 +26,11 @@ export interface ResumeSnapshot {
   readonly peers: readonly Address[];
   /** The identity of each file of the torrent, in order. */
   readonly identities: readonly string[];
-  /** The content was complete, and was checked after that. */
-  readonly isProven: boolean;
-  /** The run ended in order: Skep wrote nothing after this. */
+  /** The content was complete and passed the final check. */
+  readonly isVerified: boolean;
+  /** The run shut down cleanly, so Skep wrote nothing after this snapshot. */
   readonly isClosed: boolean;
-  /** The disk failed after this, and may lack what was written since. @default false */
+  /** The disk failed after this snapshot, so later writes may be lost. @default false */
   readonly hasDiskFailed?: boolean;
 }
 
@@ -53,8 +54,8 @@ export class ResumeFiles {
 
   async loadInfo(): Promise<Uint8Array | undefined> {
     const bytes = await this.#read(this.#path('info'), MAX_INFO_BYTES);
-    const isRight = bytes && equalBytes(this.#compute.hash('sha1', bytes), this.#infoHash);
-    return isRight ? bytes : undefined;
+    const isValid = bytes && equalBytes(this.#compute.hash('sha1', bytes), this.#infoHash);
+    return isValid ? bytes : undefined;
   }
 
   async saveInfo(infoBytes: Uint8Array): Promise<void> {
@@ -75,7 +76,7 @@ export class ResumeFiles {
       downloaded: snapshot.downloadedBytes,
       peers: snapshot.peers.map(encodeCompactAddress),
       identities: snapshot.identities,
-      proven: snapshot.isProven ? 1 : 0,
+      proven: snapshot.isVerified ? 1 : 0,
       closed: snapshot.isClosed ? 1 : 0,
       failed: snapshot.hasDiskFailed ? 1 : 0,
     });
@@ -85,13 +86,12 @@ export class ResumeFiles {
     await this.#files.writeAtomic(this.#path('resume'), bytes);
   }
 
-  /** Records in the last snapshot that the disk has failed since. */
+  /** Sets `hasDiskFailed` in the saved snapshot. */
   async recordFailure(): Promise<void> {
     const snapshot = await this.load();
     if (snapshot !== undefined) await this.save({ ...snapshot, hasDiskFailed: true });
   }
 
-  /** Forgets the torrent. */
   async remove(): Promise<void> {
     await this.#files.remove(this.#path('resume'));
     await this.#files.remove(this.#path('info'));
@@ -118,8 +118,8 @@ export class ResumeFiles {
     const dict = dictOf(decodeBencode(body, { maxBytes: MAX_STATE_BYTES }).value);
     const have = bytesOf(dict?.get('have'));
     const identities = listOf(dict?.get('identities'))?.map(textOf);
-    const isRight = dict !== undefined && integerOf(dict.get('version')) === VERSION;
-    if (!isRight || have === undefined || identities === undefined) return undefined;
+    const isValid = dict !== undefined && integerOf(dict.get('version')) === VERSION;
+    if (!isValid || have === undefined || identities === undefined) return undefined;
     return {
       have,
       uploadedBytes: integerOf(dict.get('uploaded')) ?? 0,
@@ -129,7 +129,7 @@ export class ResumeFiles {
         return compact === undefined ? [] : decodeCompactAddresses(compact, compact.length === 6 ? 4 : 6);
       }),
       identities: identities.map((identity) => identity ?? ''),
-      isProven: integerOf(dict.get('proven')) === 1,
+      isVerified: integerOf(dict.get('proven')) === 1,
       isClosed: integerOf(dict.get('closed')) === 1,
       hasDiskFailed: integerOf(dict.get('failed')) === 1,
     };

@@ -1,46 +1,50 @@
-/** What a torrent tells of itself. */
+/** A torrent's status and errors. */
 import { HostError, type HostErrorCode } from '../host/host.ts';
 import type { ForeignFile } from './known-pieces.ts';
 
 export type TorrentState = 'checking' | 'metadata' | 'downloading' | 'seeding' | 'stopped' | 'error';
 
-/** Why a peer cannot be used. `protocol`: it does not speak BitTorrent, or does not have this torrent. */
+/** Why a connection failed. `protocol` means that the peer broke the protocol or has a different torrent. */
 export type PeerFailure = HostErrorCode | 'protocol';
 
 export interface TrackerStatus {
   /** Scheme, host and port. The rest of a tracker's URL may hold a password. */
   readonly url: string;
   /**
-   * `waiting`: not asked yet. `refused`: the tracker answered with a refusal. `failed`: it gave no usable answer.
-   * `unsupported`: Skep cannot ask trackers of this kind.
+   * - `waiting`: not contacted yet.
+   * - `refused`: the tracker rejected the request.
+   * - `failed`: there was no usable response.
+   * - `unsupported`: Skep does not support this kind of tracker.
    */
   readonly state: 'waiting' | 'working' | 'refused' | 'failed' | 'unsupported';
-  /** How many peers its last answer named, perhaps this one among them. */
+  /** Number of peers in the last response, possibly including this node. */
   readonly peers?: number;
-  /** The tracker's refusal or warning, or the reason of the failure. */
+  /** The tracker's error or warning, or the reason for the failure. */
   readonly message?: string;
 }
 
 export interface TorrentStatus {
   /** Lower-case hex. */
   readonly infoHash: string;
-  /** Undefined until the metadata is known, of a magnet without a display name. */
+  /** For a magnet without a display name, this is undefined until the metadata arrives. */
   readonly name: string | undefined;
   readonly state: TorrentState;
-  /** What went wrong and what to do about it. In state `seeding` it tells of content that is no longer served. */
+  /** The problem and how to fix it. In state `seeding`, it describes content that is no longer served. */
   readonly error: { readonly code: string; readonly message: string } | undefined;
-  /** Part of the content that is on disk and verified, in [0, 1]. While `checking`, the part checked. */
+  /**
+   * Fraction of the content that is stored and verified, in [0, 1]. While `checking`, the fraction checked.
+   */
   readonly progress: number;
-  /** `storing` have come whole, and are not on disk yet. */
+  /** `storing` counts complete pieces that are being written to disk. */
   readonly pieces: { readonly have: number; readonly total: number; readonly storing: number };
   readonly bytes: { readonly have: number; readonly total: number };
-  /** Payload of this session and those before it, as far as the resume state remembers. */
+  /** Payload of this run, plus earlier runs that the resume state recorded. */
   readonly downloadedBytes: number;
   readonly downloadedBytesThisRun: number;
   readonly uploadedBytes: number;
-  /** Blocks that came twice or unasked. */
+  /** Bytes of duplicate or unrequested blocks. */
   readonly wastedBytes: number;
-  /** Pieces whose hash was wrong. */
+  /** Bytes of pieces that failed the hash check. */
   readonly corruptBytes: number;
   readonly downloadBytesPerSecond: number;
   readonly uploadBytesPerSecond: number;
@@ -49,13 +53,13 @@ export interface TorrentStatus {
     readonly seeds: number;
     /** Connected peers that have a piece we lack. */
     readonly useful: number;
-    /** We serve them. */
+    /** Peers that may download from us. */
     readonly unchoked: number;
     /** Addresses known, connected or not. */
     readonly known: number;
-    /** Known addresses whose last connection failed, by reason; `closed` and `reset` mean that they hung up. */
+    /** Known addresses whose last connection failed, counted by reason. */
     readonly failed: Partial<Record<PeerFailure, number>>;
-    /** Known addresses that sent corrupt data. They are tried again after a time. */
+    /** Known addresses that are temporarily banned for sending corrupt data. */
     readonly banned: number;
   };
   /** Empty until the torrent looks for peers. */
@@ -77,32 +81,32 @@ const ADVICE: Partial<Record<HostErrorCode, string>> = {
   'not-found': 'The folder of the content is gone. Restore it and start the download again.',
 };
 
-/** A failure of the disk, told as what to do about it. */
+/** Converts a disk failure to an error that includes advice. */
 export function diskError(error: HostError): TorrentError {
   const remedy = error.code === 'io' ? 'Check the disk' : 'Correct that';
   const message = `Storing failed: ${error.message.replace(/\.$/, '')}. ${remedy} and start the download again; it continues where it stopped.`;
   return new TorrentError(error.code, ADVICE[error.code] ?? message);
 }
 
-/** The system has a part of the file in memory that the disk did not take. */
+/** Part of the file is in the page cache but did not reach the disk. */
 export function lacksData(path: string): TorrentError {
   return diskError(new HostError('io', `the disk lacks a part of ${path}`));
 }
 
 /** The state folder cannot be written. */
 export function stateError(error: HostError): TorrentError {
-  const message = `Skep cannot save the state of the download: ${error.message}. Start the download again once it can; it continues where it stopped.`;
+  const message = `Skep cannot save the state of the download: ${error.message}. Correct that and start the download again; it continues where it stopped.`;
   return new TorrentError(error.code, message);
 }
 
-/** A failure to read what was there. */
+/** Stored content has become unreadable. */
 export function readFailure(error: HostError): TorrentError {
   return new TorrentError(error.code, `The content can no longer be read: ${error.message}`);
 }
 
-/** A part of a complete file cannot be read. */
+/** Part of an existing file cannot be read. */
 export function unreadable(error: HostError): TorrentError {
-  // Skep never writes outside the folder.
+  // --overwrite would not help with an unsafe path, because Skep never writes outside the folder.
   const choice =
     error.code === 'unsafe-path'
       ? ' and start the download again'
@@ -111,7 +115,7 @@ export function unreadable(error: HostError): TorrentError {
   return new TorrentError(error.code, message);
 }
 
-/** A seed lacks pieces at its start. */
+/** A seed lacks pieces at startup. */
 export function contentIncomplete(
   files: readonly string[],
   have: { readonly count: number; readonly size: number },
@@ -143,7 +147,7 @@ export function contentChanged(files: readonly string[], pieces: number): Torren
   );
 }
 
-/** Files that Skep did not write have the names of the torrent's files. */
+/** Files that Skep did not write occupy the torrent's paths. */
 export function contentExists(files: readonly ForeignFile[]): TorrentError {
   const [first] = files;
   const matching = files.reduce((sum, file) => sum + file.matchingBytes, 0);
@@ -161,7 +165,7 @@ export function contentExists(files: readonly ForeignFile[]): TorrentError {
   return new TorrentError('content-exists', `${names} already ${differsOf(files)} from the torrent${share}`);
 }
 
-/** The same, of files that could not be checked before their last piece came. */
+/** Like `contentExists`, for conflicts found after the initial check, when the matching share is unknown. */
 export function contentDiffers(files: readonly { readonly path: string }[]): TorrentError {
   const names = nameFiles(files.map(({ path }) => path));
   return new TorrentError('content-exists', `${names} already ${differsOf(files)} from the torrent.`);

@@ -2,14 +2,18 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Suggestions } from './suggestions.ts';
 
-function seedOf(pieceCount: number, chance = 0) {
+function seedOf(pieceCount: number, startFraction = 0) {
   const had = new Array<number>(pieceCount).fill(0);
-  const suggestions = new Suggestions<string>({ pieceCount, availability: (index) => had[index]!, chance });
+  const suggestions = new Suggestions<string>({
+    pieceCount,
+    availability: (index) => had[index]!,
+    startFraction,
+  });
   return { had, suggestions };
 }
 
-describe('a seed suggests', () => {
-  test('each piece to one peer, as far ahead as it is asked to', () => {
+describe('Suggestions', () => {
+  test('suggests each piece to one peer, up to the requested number', () => {
     const { suggestions } = seedOf(6);
     expect(suggestions.advise('a', 2)).toEqual([0, 1]);
     expect(suggestions.advise('b', 2)).toEqual([2, 3]);
@@ -18,7 +22,7 @@ describe('a seed suggests', () => {
     expect(suggestions.advise('a', 2)).toEqual([4]);
   });
 
-  test('nothing that somebody has, and nothing once all is had', () => {
+  test('skips pieces that a leech already has', () => {
     const { had, suggestions } = seedOf(3, 0.5);
     had[1] = 1;
     expect(suggestions.advise('a', 5)).toEqual([2, 0]);
@@ -26,7 +30,7 @@ describe('a seed suggests', () => {
     expect(suggestions.advise('b', 5)).toEqual([]);
   });
 
-  test('to others what a peer that is gone was to fetch', () => {
+  test('reassigns the pieces of a dropped peer', () => {
     const { suggestions } = seedOf(2);
     expect(suggestions.advise('a', 5)).toEqual([0, 1]);
     expect(suggestions.advise('b', 1)).toEqual([]);
@@ -34,7 +38,7 @@ describe('a seed suggests', () => {
     expect(suggestions.advise('b', 1)).toEqual([0]);
   });
 
-  test('again what has become rare, after a while', () => {
+  test('suggests a piece that has become unavailable after renew', () => {
     const { had, suggestions } = seedOf(2);
     had.fill(1);
     expect(suggestions.advise('a', 1)).toEqual([]);
@@ -45,7 +49,7 @@ describe('a seed suggests', () => {
   });
 });
 
-test('whatever peers do, no piece is promised to two of them', () => {
+test('never suggests a piece to two peers at the same time', () => {
   const peer = fc.constantFrom('a', 'b', 'c');
   const step = fc.oneof(
     fc.record({ do: fc.constant('advise' as const), peer, ahead: fc.nat(4) }),
@@ -57,8 +61,8 @@ test('whatever peers do, no piece is promised to two of them', () => {
     fc.property(
       fc.array(step, { maxLength: 60 }),
       fc.double({ min: 0, max: 0.99, noNaN: true }),
-      (steps, chance) => {
-        const { had, suggestions } = seedOf(10, chance);
+      (steps, startFraction) => {
+        const { had, suggestions } = seedOf(10, startFraction);
         const owner = new Map<number, string>();
         for (const each of steps) {
           if (each.do === 'has') had[each.index] = 1;

@@ -1,23 +1,23 @@
 /**
- * Which piece a seed would have each peer fetch from it: one that nobody near has, each told to one peer only.
+ * Chooses the pieces that a seed suggests (BEP 6, "Suggest Piece"). It picks pieces that no connected leech
+ * has, and suggests each to only one peer.
  *
- * Left to themselves, several peers fetch the same rare piece from the seed at once, and while a seed is the
- * only source of something, every byte that it sends twice delays the whole swarm. It suggests
- * (BEP 6, "Suggest Piece") as far ahead as a peer asks; where that is not heeded, nothing is lost.
+ * Without suggestions, several peers fetch the same rare piece from the seed at once. While the seed is the
+ * only source, every byte that it sends twice delays the whole swarm. Peers may safely ignore suggestions.
  */
 
-/** Suggestions to one peer that it has not begun to ask for. */
+/** Max number of suggested pieces that a peer has not yet requested. */
 const MAX_AHEAD = 32;
 
 export interface SuggestionOptions {
   readonly pieceCount: number;
-  /** How many of the connected peers that are no seeds have the piece. */
+  /** Number of connected leeches that have the piece. */
   readonly availability: (index: number) => number;
-  /** In [0, 1): where to begin, so that two seeds do not suggest the same. */
-  readonly chance: number;
+  /** Random starting point in [0, 1), so that two seeds suggest different pieces. */
+  readonly startFraction: number;
 }
 
-/** The pieces suggested to a peer: those that it has not begun to ask for, and those that it has. */
+/** The pieces suggested to one peer. A piece moves from `ahead` to `asked` at its first request. */
 interface Advised {
   readonly ahead: Set<number>;
   readonly asked: Set<number>;
@@ -26,18 +26,18 @@ interface Advised {
 export class Suggestions<P> {
   readonly #options: SuggestionOptions;
   readonly #peers = new Map<P, Advised>();
-  /** Suggested to some peer, and not known to be anywhere but here. */
+  /** Suggested pieces that no leech is known to have yet. */
   readonly #promised = new Set<number>();
   #next: number;
-  /** Everything is had or promised; not looked through again before `renew`. */
+  /** No piece is left to suggest. The search is skipped until `renew` or `drop`. */
   #isExhausted = false;
 
   constructor(options: SuggestionOptions) {
     this.#options = options;
-    this.#next = Math.floor(options.chance * options.pieceCount);
+    this.#next = Math.floor(options.startFraction * options.pieceCount);
   }
 
-  /** Pieces to suggest to `peer` now, so that it has `ahead` of them to go on with. */
+  /** Returns new suggestions, so that the peer has up to `ahead` pieces left to request. */
   advise(peer: P, ahead: number): number[] {
     if (this.#isExhausted) return [];
     let advised = this.#peers.get(peer);
@@ -57,13 +57,13 @@ export class Suggestions<P> {
     return advice;
   }
 
-  /** The peer has asked for some of the piece. */
+  /** Records that the peer requested a block of the piece. */
   asked(peer: P, index: number): void {
     const advised = this.#peers.get(peer);
     if (advised?.ahead.delete(index)) advised.asked.add(index);
   }
 
-  /** The peer cannot ask any more: what it was suggested and has not got is free for others. */
+  /** Releases the suggestions of a choked or disconnected peer. */
   drop(peer: P): void {
     const advised = this.#peers.get(peer);
     if (advised === undefined) return;
@@ -73,13 +73,13 @@ export class Suggestions<P> {
     this.#isExhausted = false;
   }
 
-  /** To be called now and then: peers may have left with pieces that nobody else has. */
+  /** Call this periodically, because the only leech with a piece may have left. */
   renew(): void {
     this.#isExhausted = false;
     for (const { asked } of this.#peers.values()) this.#prune(asked);
   }
 
-  /** Forgets what somebody has by now. */
+  /** Removes pieces that a leech now has. */
   #prune(pieces: Set<number>): void {
     for (const index of pieces) {
       if (this.#options.availability(index) === 0) continue;

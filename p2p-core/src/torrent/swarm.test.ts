@@ -1,4 +1,4 @@
-/** A torrent has as many connections as it may have, and another peer comes. */
+/** Tests the connection limit and bans. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
@@ -20,7 +20,7 @@ afterEach(() => {
   for (const socket of sockets.splice(0)) socket.destroy();
 });
 
-/** Connects from 127.0.0.1 and then says nothing more. */
+/** Connects from 127.0.0.1, sends a handshake, and stays idle. */
 async function occupy(
   node: Node,
   infoHash: Uint8Array,
@@ -34,7 +34,7 @@ async function occupy(
   return socket;
 }
 
-/** Answers `node`'s question for metadata with nonsense, as a peer that listens at `listenPort`. Resolves when it is cut off. */
+/** Claims to listen at `listenPort` and serves corrupt metadata. Resolves when the node disconnects. */
 async function sendBadMetadata(socket: Socket, listenPort: number): Promise<void> {
   const id = BUILT_IN_EXTENSIONS.indexOf(utMetadata) + 1;
   const send = (id: number, payload: Uint8Array) =>
@@ -57,7 +57,7 @@ async function sendBadMetadata(socket: Socket, listenPort: number): Promise<void
   await once(socket, 'close');
 }
 
-test('connections of one address do not lock out others', async () => {
+test('connections from one host cannot lock out other hosts', async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 300_000 });
   const node = await swarm.makeNode({ maxPeers: 5 });
   const torrent = await swarm.seed(node, metainfo);
@@ -76,7 +76,7 @@ test('connections of one address do not lock out others', async () => {
   }
 });
 
-test('a newcomer takes the place of a peer of its own address only if that was idle for a minute', async () => {
+test('a new peer replaces a peer from the same host only if that peer was idle for a minute', async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 300_000 });
   const real = swarm.makeHost();
   let laterMs = 0;
@@ -97,21 +97,21 @@ test('a newcomer takes the place of a peer of its own address only if that was i
   expect(torrent.status().peers.connected).toBe(2);
 });
 
-test('a stranger cannot have a seed banned by taking its name', async () => {
+test('an attacker cannot get a seed banned by using its peer id and port', async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 300_000 });
   const { infoHash } = metainfo.info;
   const [node, leech] = [await swarm.makeNode(), await swarm.makeNode()];
   await swarm.seed(node, metainfo);
   const magnet = formatMagnet({ infoHash, trackers: [], peers: [] });
   const torrent = await leech.add({ magnet, contentRoot: join(swarm.scratch, 'leech'), mode: 'download' });
-  // Before that, it takes no peers.
+  // The torrent accepts no peers before this state.
   await torrent.waitFor(({ state }) => state === 'metadata');
-  const stranger = await occupy(leech, infoHash, { peerId: node.peerId, extensions: true });
-  const localPort = stranger.localPort!;
-  await sendBadMetadata(stranger, node.listen.port);
-  // The stranger itself is banned.
+  const attacker = await occupy(leech, infoHash, { peerId: node.peerId, extensions: true });
+  const localPort = attacker.localPort!;
+  await sendBadMetadata(attacker, node.listen.port);
+  // The attacker's own address is banned.
   const again = await occupy(leech, infoHash, { localPort });
-  // It may be closed already, in good order or by a reset.
+  // The socket may already be closed or reset.
   again.on('error', () => undefined).resume();
   while (!again.closed) await new Promise((resolve) => setTimeout(resolve, 10));
   torrent.addPeers([node.listen]);

@@ -1,7 +1,4 @@
-/**
- * A torrent's connections: to whom to open one, whose to accept, which of two with the same peer to keep.
- * What is then said on them is the torrent's business.
- */
+/** Opens, accepts and deduplicates a torrent's connections. The torrent handles their messages. */
 import { equalBytes, toHex } from '../bytes.ts';
 import type { Address, Host } from '../host/host.ts';
 import type { Handshake, HandshakeFlags } from '../wire/peer-messages.ts';
@@ -12,10 +9,10 @@ import type { PeerFailure } from './status.ts';
 
 const MAX_CONNECTING = 20;
 const CONNECT_TIMEOUT_MS = 10_000;
-/** Connections that cross within this time are one meeting: both sides keep the same one. */
+/** If two peers connect to each other within this time, both keep the connection from the higher peer id. */
 const CROSSING_MS = 5_000;
 const SHORT_LIFE_MS = 10_000;
-/** A peer without payload for this long may lose its place to a newcomer. */
+/** A new peer may replace one that has transferred no payload for this long. */
 const IDLE_MS = 60_000;
 
 export interface SwarmOptions {
@@ -27,24 +24,24 @@ export interface SwarmOptions {
   readonly maxPeers: number;
 }
 
-/** What the torrent decides. */
+/** Callbacks into the torrent. */
 export interface SwarmEvents {
-  /** Peers may come. */
+  /** Whether to accept peers. */
   isOpen(): boolean;
-  /** We look for peers ourselves. */
+  /** Whether to open outgoing connections. */
   isConnecting(): boolean;
   isSeeding(): boolean;
   makePeer(connection: PeerConnection): Peer;
-  /** The peer was accepted: the first words are ours to say. */
+  /** The peer was accepted. The torrent must now send its greeting. */
   onJoined(peer: Peer): void;
-  /** The peer no longer counts; its connection is closed or closing. */
+  /** The peer was removed. Its connection is closed or closing. */
   onLeft(peer: Peer): void;
 }
 
 export class Swarm {
   readonly book = new PeerBook();
   readonly peers = new Set<Peer>();
-  /** The same, by peer id in hex. */
+  /** Connected peers by hex peer id. */
   readonly #byId = new Map<string, Peer>();
   readonly #host: Host;
   readonly #events: SwarmEvents;
@@ -57,7 +54,7 @@ export class Swarm {
     this.#options = options;
   }
 
-  /** Opens connections to known addresses, as far as there is room. */
+  /** Connects to known addresses, up to the connection limits. */
   connect(): void {
     if (!this.#events.isConnecting()) return;
     const { infoHash, peerId, supports, maxPeers } = this.#options;
@@ -79,18 +76,19 @@ export class Swarm {
     }
   }
 
-  /** A connection has shaken hands for this torrent: gives its peer, or the reason why it is not taken. */
+  /** Handles a completed handshake. Returns the new peer, or the reason to reject it. */
   welcome(connection: PeerConnection, handshake: Handshake): Peer | string {
     const address = connection.remoteAddress;
     if (equalBytes(handshake.peerId, this.#options.peerId)) {
       if (connection.isOutgoing) this.book.avoid(address);
-      return 'That is ourselves.';
+      return 'The node connected to itself.';
     }
     if (!this.#events.isOpen()) return 'The torrent is not ready for peers.';
     const claimedId = connection.isOutgoing ? undefined : connection.peerIdHex;
     if (this.book.isBanned(address, this.#host.clock.now(), claimedId)) return 'The peer is banned.';
-    const double = this.#byId.get(connection.peerIdHex);
-    if (double !== undefined && !this.#replaces(double, connection)) return 'The peer is connected already.';
+    const duplicate = this.#byId.get(connection.peerIdHex);
+    if (duplicate !== undefined && !this.#replaces(duplicate, connection))
+      return 'The peer is already connected.';
     if (!this.#makeRoom(address.host)) return 'There is no room for more peers.';
     this.#connecting.delete(connection);
     const peer = this.#events.makePeer(connection);
@@ -101,14 +99,14 @@ export class Swarm {
     return peer;
   }
 
-  /** Of two connections with one peer, keeps the one that both sides will choose. True if it is the new one. */
+  /** Chooses between two connections to one peer, the same way on both sides. True if the new one wins. */
   #replaces(old: Peer, connection: PeerConnection): boolean {
     const isOursHigher = toHex(this.#options.peerId) > connection.peerIdHex;
     const isCrossing =
       this.#host.clock.now() - old.connectedMs < CROSSING_MS &&
       old.connection.isOutgoing !== connection.isOutgoing;
     if (!isCrossing || connection.isOutgoing !== isOursHigher) {
-      // Known now under this address too: no reason to try it again and again.
+      // Record the address of the existing peer, to avoid repeated attempts to connect to it.
       if (connection.isOutgoing) old.learnListenAddress(connection.remoteAddress);
       return false;
     }
@@ -118,32 +116,33 @@ export class Swarm {
   }
 
   /**
-   * Whether a newcomer from `host` may stay. If all places are taken, it can replace a peer of the address that has the
-   * most connections: the one that was idle for longest. That peer must be idle, or its address must still have as many
-   * connections as the newcomer's afterwards. So one address cannot lock out all others, yet many peers may share it.
+   * Returns whether a new peer from `host` fits. At the limit, the candidate for eviction is the longest-idle
+   * peer of the host with the most connections. It is evicted if it has been idle for `IDLE_MS`, or if its
+   * host has at least two more connections than `host`. So many peers can share a host, but cannot lock out
+   * other hosts.
    */
   #makeRoom(host: string): boolean {
     if (this.peers.size < this.#options.maxPeers) return true;
     const byHost = Map.groupBy(this.peers, ({ connection }) => connection.remoteAddress.host);
-    const most = Math.max(...[...byHost.values()].map(({ length }) => length));
-    const candidates = [...byHost.values()].filter(({ length }) => length === most).flat();
+    const max = Math.max(...[...byHost.values()].map(({ length }) => length));
+    const candidates = [...byHost.values()].filter(({ length }) => length === max).flat();
     const leastUseful = candidates.reduce((a, b) => (b.lastPayloadMs < a.lastPayloadMs ? b : a));
     const isIdle = this.#host.clock.now() - leastUseful.lastPayloadMs >= IDLE_MS;
     const hostConnections = byHost.get(host)?.length ?? 0;
-    if (!isIdle && hostConnections + 1 >= most) return false;
-    leastUseful.connection.close('The place was needed for another peer.');
+    if (!isIdle && hostConnections + 1 >= max) return false;
+    leastUseful.connection.close('The peer was disconnected to make room for a new one.');
     this.#forget(leastUseful);
     return true;
   }
 
-  /** It is known where the peer listens: it need not be connected to, and is worth remembering. */
+  /** Marks the peer's listen address, if known, as connected in the peer book. */
   noteListening(peer: Peer): void {
     if (peer.listenAddress !== undefined) this.book.connected(peer.listenAddress);
   }
 
   /**
-   * A peer that connected to us only claims its peer id and listening port, which may be those of an honest one: neither
-   * is banned. If it listens there, it is banned once it sends bad data over a connection that we opened.
+   * Bans and disconnects a peer. An incoming peer may claim the id and listen port of an honest one, so only
+   * its remote address is banned. The id and listen port are banned only on connections that we opened.
    */
   ban({ connection }: Peer, reason: string): void {
     const { remoteAddress, isOutgoing, peerIdHex } = connection;
@@ -151,11 +150,11 @@ export class Swarm {
     connection.close(reason);
   }
 
-  /** To be called when a peer's connection has ended. */
+  /** Call this when a peer's connection has closed. */
   closed(peer: Peer): void {
     const { isSeed } = peer;
     const livedMs = this.#host.clock.now() - peer.connectedMs;
-    // One that hangs up at once, and gave and took nothing, is as good as not there.
+    // A short connection without any payload counts as a failed attempt.
     const isUseless = livedMs < SHORT_LIFE_MS && peer.transferredBytes === 0;
     const isWrong = peer.connection.closeCode === 'protocol';
     const failure = isWrong ? 'protocol' : isUseless ? 'closed' : undefined;

@@ -1,4 +1,4 @@
-/** What a torrent is made with. */
+/** Constructor arguments of `Torrent`. */
 import type { Address, Host } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import type { HandshakeFlags } from '../wire/peer-messages.ts';
@@ -7,7 +7,7 @@ import type { Extension } from './extensions/extension.ts';
 import type { PeerSourceKind } from './peer-source.ts';
 import type { TokenBucket } from './rate.ts';
 
-/** What a torrent shares with the others of its node. */
+/** Dependencies that the node provides. */
 export interface TorrentComponents {
   readonly host: Host;
   /** 20 bytes. */
@@ -27,21 +27,21 @@ export interface TorrentComponents {
 export interface TorrentOptions {
   /** 20 bytes. */
   readonly infoHash: Uint8Array;
-  /** Left out for a magnet. */
+  /** Undefined for a magnet. */
   readonly info?: TorrentInfo;
   readonly displayName?: string;
   readonly contentRoot: string;
-  /** Left out, nothing is remembered: what is on disk is hashed at every start. */
+  /** Directory for the resume state. Without it, existing files are hashed at every start. */
   readonly stateDirectory?: string;
   /** `seed` never writes content; `download` fetches what is missing. */
   readonly mode: 'seed' | 'download';
-  /** Write into files that exist and that Skep did not write; their right pieces are kept. */
+  /** Allows writes to existing files that Skep did not create. Their valid pieces are kept. */
   readonly overwrite: boolean;
   readonly peers: readonly Address[];
   readonly maxPeers: number;
-  /** A seed suggests pieces (BEP 6). */
+  /** Whether to suggest pieces while seeding (BEP 6). */
   readonly suggests: boolean;
-  /** Of this torrent alone; Infinity is none. */
+  /** Rate limits for this torrent only. Infinity means unlimited. */
   readonly uploadBytesPerSecond: number;
   readonly downloadBytesPerSecond: number;
 }

@@ -1,16 +1,15 @@
 /**
- * One torrent of a node: finds peers, learns what the content is, fetches it, serves it.
+ * One torrent of a node. `Swarm` holds its peers, `ExtensionRouter` runs its wire extensions, `LocalContent`
+ * manages its files, and `Transfer` downloads and uploads.
  *
- * `Swarm` holds its peers, `ExtensionRouter` runs its wire extensions, `LocalContent` knows what is on disk, and `Transfer`
- * fetches and serves. States: checking → (metadata → checking →) downloading → seeding; `error` when the disk fails, which
- * `resume` leaves again; `stopped` at the end.
+ * States: checking → (metadata → checking →) downloading → seeding → stopped. A failure leads to `error`, and
+ * `resume` recovers from it.
  */
 import type { Address, HostError, Timer } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import { encodeHaves, type Handshake } from '../wire/peer-messages.ts';
 import { Checkpoints } from './checkpoints.ts';
 import { ExtensionRouter } from './extensions/router.ts';
-import { Figures } from './figures.ts';
 import { type Greeting, greet, sendExtensions } from './greeting.ts';
 import { LocalContent } from './local-content.ts';
 import { Peer, type PeerSwarm } from './peer.ts';
@@ -19,6 +18,7 @@ import type { PeerSource, PeerSourceKind } from './peer-source.ts';
 import type { PieceStore } from './piece-store.ts';
 import type { ContentChange } from './piece-store-types.ts';
 import { RateLimit, TokenBucket } from './rate.ts';
+import { TorrentStats } from './stats.ts';
 import {
   contentChanged,
   contentExists,
@@ -35,8 +35,8 @@ import { Transfer } from './transfer.ts';
 import { Waiters } from './waiters.ts';
 
 const TICK_MS = 1_000;
-/** How often it looks for connections that it does not need, or that are silent. */
-const LOOK_MS = 5_000;
+/** Interval between checks for silent or unneeded connections, and for changes to a seed's files. */
+const CHECK_INTERVAL_MS = 5_000;
 
 export class Torrent implements PeerSwarm {
   readonly infoHash: Uint8Array;
@@ -45,7 +45,7 @@ export class Torrent implements PeerSwarm {
   readonly #options: TorrentOptions;
   readonly #content: LocalContent;
   readonly #swarm: Swarm;
-  readonly #figures: Figures;
+  readonly #stats: TorrentStats;
   readonly #checkpoints: Checkpoints;
   readonly #uploadLimit: RateLimit;
   readonly #downloadLimit: RateLimit;
@@ -56,11 +56,11 @@ export class Torrent implements PeerSwarm {
   #transferSinceMs = 0;
   readonly #sources = new Map<PeerSourceKind, PeerSource>();
   #tickTimer: Timer | undefined;
-  #nextLookMs = 0;
-  /** Whether it takes peers: from the first need of them on. */
-  #hasMetPeers = false;
+  #nextCheckMs = 0;
+  /** Set once the torrent starts to fetch metadata or transfer pieces. */
+  #acceptsPeers = false;
   /** Never rejects. */
-  #beginning: Promise<void> | undefined;
+  #starting: Promise<void> | undefined;
   #stopping: Promise<void> | undefined;
 
   constructor(components: TorrentComponents, options: TorrentOptions) {
@@ -74,7 +74,7 @@ export class Torrent implements PeerSwarm {
       clock: host.clock,
       save: (isLast) => this.#checkpoint(isLast),
       onError: (error) => {
-        if (error instanceof TorrentError) this.#giveUp(error);
+        if (error instanceof TorrentError) this.#abortTransfer(error);
         else if (this.#stopping === undefined) this.#onDiskError(error as HostError);
       },
     });
@@ -101,7 +101,7 @@ export class Torrent implements PeerSwarm {
     const { peerId, supports } = components;
     const { infoHash, maxPeers } = options;
     this.#swarm = new Swarm({ host, events }, { infoHash, peerId, supports, maxPeers });
-    this.#figures = new Figures(
+    this.#stats = new TorrentStats(
       {
         clock: host.clock,
         content: this.#content,
@@ -111,7 +111,7 @@ export class Torrent implements PeerSwarm {
       },
       options,
     );
-    this.#remember(options.peers);
+    this.#addToBook(options.peers);
   }
 
   get info(): TorrentInfo | undefined {
@@ -119,41 +119,41 @@ export class Torrent implements PeerSwarm {
   }
 
   status(): TorrentStatus {
-    return this.#figures.status(this.#state, this.#error);
+    return this.#stats.status(this.#state, this.#error);
   }
 
   /**
-   * Resolves with the first status that fulfils `condition`, which is tried at every change of state, every
-   * piece, and every second. Rejects with a TorrentError if the torrent fails or stops first.
+   * Resolves with the first status that meets `condition`. Checks after each state change, after each piece,
+   * and every second. Rejects with a TorrentError if the torrent fails or stops first.
    */
   waitFor(condition: (status: TorrentStatus) => boolean): Promise<TorrentStatus> {
     return this.#waiters.add(condition);
   }
 
-  /** Tells of peers at these addresses; they are connected to as there is room. */
+  /** Adds peer addresses and connects to them, up to the connection limit. */
   addPeers(addresses: readonly Address[]): void {
-    this.#remember(addresses);
+    this.#addToBook(addresses);
     this.#swarm.connect();
   }
 
-  /** A connection has shaken hands for this torrent: gives its peer, or the reason why it is not taken. */
+  /** Handles a completed handshake. Returns the new peer, or the reason to reject it. */
   welcome(connection: PeerConnection, handshake: Handshake): Peer | string {
     return this.#swarm.welcome(connection, handshake);
   }
 
-  /** Begins; to be called once. Failures show in the status. */
+  /** Starts the torrent. Call it once. Failures appear in the status. */
   start(): void {
     this.#tickTimer = this.#parts.host.clock.setTimer(TICK_MS, () => this.#tick());
-    this.#beginning = this.#guard(() => this.#begin());
+    this.#starting = this.#guard(() => this.#begin());
   }
 
-  /** Goes on after an error, once its cause is removed. Without an error it does nothing. */
+  /** Continues after you have fixed the cause of an error. Does nothing outside the `error` state. */
   resume(): void {
     if (this.#state !== 'error' || this.#stopping !== undefined) return;
     this.#error = undefined;
     if (this.#transfer === undefined) {
       this.#setState('checking');
-      this.#beginning = this.#guard(() => this.#begin());
+      this.#starting = this.#guard(() => this.#begin());
       return;
     }
     this.#setState(this.#transfer.picker.isComplete ? 'seeding' : 'downloading');
@@ -161,13 +161,13 @@ export class Torrent implements PeerSwarm {
     this.#swarm.connect();
   }
 
-  /** Says goodbye, saves what a restart needs, closes. Resolves when nothing is left. */
+  /** Notifies trackers, disconnects peers, saves the resume state and closes the files. */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop();
     return this.#stopping;
   }
 
-  /** Stops, and forgets the resume state; content stays. */
+  /** Stops the torrent and deletes its resume state. The content stays on disk. */
   async remove(): Promise<void> {
     await this.stop();
     await this.#content.forget();
@@ -175,14 +175,14 @@ export class Torrent implements PeerSwarm {
 
   async #begin(): Promise<void> {
     await this.#content.lock();
-    if (this.#content.info === undefined) await this.#content.recallInfo();
+    if (this.#content.info === undefined) await this.#content.loadInfo();
     if (this.#stopping !== undefined) return;
     if (this.#content.info !== undefined) return this.#open(this.#content.info);
-    const peers = await this.#content.recallPeers();
+    const peers = await this.#content.loadPeers();
     if (this.#stopping !== undefined) return;
-    this.#remember(peers);
+    this.#addToBook(peers);
     this.#setState('metadata');
-    this.#hasMetPeers = true;
+    this.#acceptsPeers = true;
     this.#startSources();
     this.#swarm.connect();
   }
@@ -190,10 +190,10 @@ export class Torrent implements PeerSwarm {
   async #open(info: TorrentInfo): Promise<void> {
     this.#setState('checking');
     const store = await this.#content.open(info, {
-      onPeers: (peers) => this.#remember(peers),
-      onProgress: () => this.#waiters.tell(),
+      onPeers: (peers) => this.#addToBook(peers),
+      onProgress: () => this.#waiters.notify(),
       isCancelled: () => this.#stopping !== undefined,
-      extras: () => this.#figures.toRemember(),
+      extras: () => this.#stats.snapshotExtras(),
     });
     if (store === undefined || this.#stopping !== undefined) return;
     this.#checkpoints.changed();
@@ -215,7 +215,7 @@ export class Torrent implements PeerSwarm {
       events: {
         onPiece: () => {
           this.#checkpoints.changed();
-          this.#waiters.tell();
+          this.#waiters.notify();
         },
         onComplete: () => void this.#guard(() => this.#onComplete()),
         onCulprit: (peer) => this.#swarm.ban(peer, 'The peer sent a corrupt piece.'),
@@ -224,35 +224,35 @@ export class Torrent implements PeerSwarm {
     });
     this.#setState(this.#transfer.picker.isComplete ? 'seeding' : 'downloading');
     for (const peer of this.#swarm.peers) {
-      // Told when they connected that we have nothing, and know nothing.
+      // These peers connected before we knew our pieces and metadata, so update them.
       peer.connection.sendBytes(encodeHaves([...store.have]));
       sendExtensions(peer, this.#greeting());
       this.#transfer.join(peer);
     }
-    this.#hasMetPeers = true;
+    this.#acceptsPeers = true;
     this.#startSources();
     this.#swarm.connect();
-    // At once: until then the new files have no recorded identity.
+    // Save now, to record the identities of the new files.
     this.#checkpoints.tick(host.clock.now());
   }
 
   async #stop(): Promise<void> {
     this.#tickTimer?.cancel();
-    const goodbyes = [...this.#sources.values()].map((source) => source.stop().catch(() => undefined));
+    const sourceStops = [...this.#sources.values()].map((source) => source.stop().catch(() => undefined));
     this.#swarm.closeAll('The torrent was stopped.');
     this.#transfer?.close();
-    await this.#beginning;
+    await this.#starting;
     await this.#transfer?.downloads.close();
-    // Also before it is forgotten, so that the content survives a loss of power.
+    // `remove` needs this too, because it flushes the content to disk.
     if (this.#transfer !== undefined) await this.#checkpoints.saveLast();
     await this.#content.close();
     await this.#checkpoints.settled();
-    await Promise.all(goodbyes);
+    await Promise.all(sourceStops);
     if (this.#state !== 'error') this.#setState('stopped');
-    this.#waiters.tell();
+    this.#waiters.notify();
   }
 
-  /** Runs what may fail on the world; a failure becomes the torrent's error. */
+  /** Runs `work`, and enters the `error` state if it fails. */
   async #guard(work: () => Promise<void>): Promise<void> {
     try {
       await work();
@@ -268,10 +268,10 @@ export class Torrent implements PeerSwarm {
 
   #setState(state: TorrentState): void {
     this.#state = state;
-    this.#waiters.tell();
+    this.#waiters.notify();
   }
 
-  /** Starts the sources that the torrent may use. The peers of a private torrent come from its trackers only (BEP 27). */
+  /** Starts the allowed peer sources. A private torrent uses only its trackers (BEP 27). */
   #startSources(): void {
     const { peerId, listenPort, sources } = this.#parts;
     const feed = {
@@ -283,13 +283,13 @@ export class Torrent implements PeerSwarm {
           for (const peer of peers) this.#swarm.book.retrySoon(peer, this.#parts.host.clock.now());
         this.addPeers(peers);
       },
-      totals: () => this.#figures.totals(),
+      totals: () => this.#stats.totals(),
     };
     for (const kind of sources) {
       const started = this.#sources.get(kind);
       const isAllowed = !kind.isPublic || this.#content.info?.private !== true;
       if (isAllowed && started === undefined) this.#sources.set(kind, kind.start(feed));
-      // A magnet does not tell that its torrent is private.
+      // A magnet can turn out to be private when its metadata arrives.
       if (!isAllowed && started !== undefined) {
         this.#sources.delete(kind);
         void started.stop();
@@ -301,12 +301,12 @@ export class Torrent implements PeerSwarm {
     const { clock } = this.#parts.host;
     const nowMs = clock.now();
     this.#tickTimer = clock.setTimer(TICK_MS, () => this.#tick());
-    if (nowMs >= this.#nextLookMs) {
-      this.#nextLookMs = nowMs + LOOK_MS;
+    if (nowMs >= this.#nextCheckMs) {
+      this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS;
       for (const peer of this.#swarm.peers) peer.connection.tick(nowMs);
       if (this.#state === 'seeding') {
-        this.#leaveSeeds();
-        // Notices files that changed.
+        this.#disconnectSeeds();
+        // A checkpoint also scans for changed files.
         this.#checkpoints.changed();
       }
     }
@@ -314,15 +314,15 @@ export class Torrent implements PeerSwarm {
     this.extensions.tick(nowMs);
     this.#swarm.connect();
     this.#checkpoints.tick(nowMs);
-    this.#waiters.tell();
+    this.#waiters.notify();
   }
 
-  #remember(addresses: readonly Address[]): void {
+  #addToBook(addresses: readonly Address[]): void {
     for (const address of addresses) this.#swarm.book.add(address);
   }
 
   #isOpenToPeers(): boolean {
-    return this.#stopping === undefined && this.#hasMetPeers;
+    return this.#stopping === undefined && this.#acceptsPeers;
   }
 
   #introduce(peer: Peer): void {
@@ -369,34 +369,34 @@ export class Torrent implements PeerSwarm {
   #onInfo(infoBytes: Uint8Array): void {
     let info: TorrentInfo;
     try {
-      info = this.#content.learn(infoBytes);
+      info = this.#content.setInfo(infoBytes);
     } catch (error) {
       this.#fail(error as Error);
       return;
     }
-    this.#beginning = this.#guard(() => this.#open(info));
+    this.#starting = this.#guard(() => this.#open(info));
   }
 
-  /** All pieces were stored. The files are checked once more, since another program may have changed them. */
+  /** Runs the final check after the last piece, because another program may have changed the files. */
   async #onComplete(): Promise<void> {
-    // A disk tells of some errors only then.
+    // Flush first, because some disk errors appear only during a flush.
     await this.#checkpoints.saveLast();
     if (!this.#isDownloaded) return;
     const { store } = this.#transfer!;
-    // Reading everything back is worth a tenth of the time that the download took.
+    // Read the written pieces back only if that adds less than 10 % to the download time.
     const tookMs = this.#parts.host.clock.now() - this.#transferSinceMs;
-    let change = await store.look({ rereads: store.rereadMs < tookMs / 10, proves: true });
-    while (change !== undefined || (await store.lacksSomething())) {
+    let change = await store.scan({ checkWritten: store.rereadMs < tookMs / 10, checkExisting: true });
+    while (change !== undefined || (await store.needsRepair())) {
       this.#onChange(change);
       if (!this.#isDownloaded) return;
-      if (await store.lacksSomething()) await this.#createFiles();
+      if (await store.needsRepair()) await this.#createFiles();
       if (!this.#isDownloaded) return;
-      change = await store.look({});
+      change = await store.scan({});
     }
     if (!this.#isDownloaded) return;
     this.#error = undefined;
     for (const source of this.#sources.values()) source.completed();
-    this.#leaveSeeds();
+    this.#disconnectSeeds();
     this.#setState('seeding');
   }
 
@@ -404,19 +404,20 @@ export class Torrent implements PeerSwarm {
     return this.#state === 'downloading' && this.#transfer?.picker.isComplete === true;
   }
 
-  /** They would only take the places of peers that want something. */
-  #leaveSeeds(): void {
-    for (const peer of this.#swarm.peers)
-      if (peer.isSeed) peer.connection.close('Both sides have everything.');
+  /** Two seeds have nothing to exchange, so free their connections for leeches. */
+  #disconnectSeeds(): void {
+    for (const peer of this.#swarm.peers) if (peer.isSeed) peer.connection.close('Both peers are seeds.');
   }
 
   async #checkpoint(isLast: boolean): Promise<void> {
     if (this.#transfer === undefined) return;
-    const seeks = this.#state === 'seeding';
-    this.#onChange(await this.#content.checkpoint(() => this.#figures.toRemember(), { seeks, isLast }));
+    const checkMissing = this.#state === 'seeding';
+    this.#onChange(
+      await this.#content.checkpoint(() => this.#stats.snapshotExtras(), { checkMissing, isLast }),
+    );
   }
 
-  /** Another program changed files. A download fetches the lost pieces again; a seed continues with the others. */
+  /** Handles edits by other programs. A download fetches lost pieces again; a seed serves the rest. */
   #onChange(change: ContentChange | undefined): void {
     if (change === undefined || this.#state === 'error') return;
     const { files, lost, restored, foreign, readError } = change;
@@ -424,9 +425,9 @@ export class Torrent implements PeerSwarm {
     if (this.#state !== 'seeding') {
       if (this.#stopping !== undefined) return;
       if (foreign.length > 0) {
-        this.#giveUp(contentExists(foreign));
+        this.#abortTransfer(contentExists(foreign));
       } else if (readError !== undefined) {
-        this.#giveUp(readFailure(readError));
+        this.#abortTransfer(readFailure(readError));
       } else if (lost.length > 0) {
         this.#error = contentChanged(files, lost.length);
         this.#transfer!.refetch(lost);
@@ -434,14 +435,14 @@ export class Torrent implements PeerSwarm {
     } else {
       const { have } = this.#transfer!.store;
       this.#error = have.isFull ? undefined : contentLost(files, have);
-      // Connected peers believe that we have what we had. They learn the truth when they connect again.
+      // The protocol cannot withdraw a `have`. Peers get the new bitfield when they reconnect.
       for (const peer of this.#swarm.peers) peer.connection.close('Some of the content changed.');
     }
-    this.#waiters.tell();
+    this.#waiters.notify();
   }
 
-  /** Stops writing: the files are another program's, or the disk failed. `resume` checks all files again. */
-  #giveUp(error: TorrentError): void {
+  /** Aborts the transfer after a file conflict or a disk failure. `resume` checks the files again. */
+  #abortTransfer(error: TorrentError): void {
     const transfer = this.#transfer!;
     this.#transfer = undefined;
     transfer.close();
@@ -450,26 +451,26 @@ export class Torrent implements PeerSwarm {
     this.#swarm.closeAll('The content cannot be written.');
   }
 
-  /** A block could not be read: the disk fails, or it was not there, perhaps for a moment only. */
+  /** Handles a failed read for an upload. Either the disk failed, or the data is missing, perhaps briefly. */
   async #onReadError(error: HostError): Promise<void> {
-    this.#onChange(await this.#transfer!.store.look({}));
-    // After a loss this may be a late answer to an earlier request.
+    this.#onChange(await this.#transfer!.store.scan({}));
+    // If a loss is already reported, this error may come from a request made before it.
     if (this.#error === undefined && this.#stopping === undefined && error.code !== 'not-found')
       throw readFailure(error);
   }
 
-  /** Nothing is stored until this is settled. A file that was removed is created again if its folder is there. */
+  /** Pauses downloads after a failed write. Recreates removed files if the content folder still exists. */
   async #onStoreError(error: HostError | TorrentError): Promise<void> {
     if (this.#transfer === undefined) return;
     const { downloads, store } = this.#transfer;
     downloads.pause();
-    if (error instanceof TorrentError) return this.#giveUp(error);
+    if (error instanceof TorrentError) return this.#abortTransfer(error);
     if (
       error.code !== 'not-found' ||
       (await this.#parts.host.files.stat(this.#options.contentRoot)) === undefined
     )
       return this.#onDiskError(error);
-    this.#onChange(await store.look({}));
+    this.#onChange(await store.scan({}));
     if (this.#state !== 'downloading') return;
     await this.#createFiles();
   }
@@ -479,11 +480,11 @@ export class Torrent implements PeerSwarm {
     const { downloads, store } = this.#transfer!;
     downloads.pause();
     try {
-      await store.createFiles(() => this.#figures.toRemember());
+      await store.createFiles(() => this.#stats.snapshotExtras());
       if (this.#state === 'downloading') downloads.resume();
     } catch (error) {
       if (!(error instanceof TorrentError)) throw error;
-      this.#giveUp(error);
+      this.#abortTransfer(error);
     }
   }
 

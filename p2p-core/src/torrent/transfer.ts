@@ -1,6 +1,6 @@
 /**
- * What moves pieces between a torrent and its peers, there once the metadata is known and the files were
- * checked: brings together what is fetched, what is served, and who is served.
+ * Coordinates a torrent's downloads, uploads and choking. It is created once the metadata is known and the
+ * files have been checked.
  */
 import type { Host, HostError } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
@@ -15,20 +15,20 @@ import type { RateLimit } from './rate.ts';
 import type { TorrentError } from './status.ts';
 import { Uploads } from './uploads.ts';
 
-/** Payload held in memory while pieces are fetched and stored. */
+/** Memory limit for pieces that are being fetched or stored. */
 const MAX_BUFFERED_BYTES = 256 * 1024 * 1024;
 const MAX_BUFFERED_PIECES = 512;
-/** How often it is looked after peers that do not deliver. */
-const LOOK_MS = 2_000;
+/** Interval between checks for stalled peers. */
+const CHECK_INTERVAL_MS = 2_000;
 
 export interface TransferEvents {
   /** A piece was stored. */
   onPiece(): void;
-  /** The last piece was. */
+  /** The last piece was stored. */
   onComplete(): void;
-  /** The peer alone is to blame for a corrupt piece. */
+  /** The peer sent every block of a corrupt piece. */
   onCulprit(peer: Peer): void;
-  /** Nothing more can be stored until `downloads.resume`. */
+  /** A piece could not be stored. `downloads.resume` retries it. */
   onStoreError(error: HostError | TorrentError): void;
 }
 
@@ -37,11 +37,11 @@ export interface TransferComponents {
   readonly info: TorrentInfo;
   readonly store: PieceStore;
   readonly chokePolicy: ChokePolicy;
-  /** A seed suggests pieces. */
+  /** Whether to suggest pieces while seeding. */
   readonly suggests: boolean;
   readonly uploadLimit: RateLimit;
   readonly downloadLimit: RateLimit;
-  /** Those connected, joined or about to be. */
+  /** All connected peers, including those that have not joined yet. */
   readonly peers: ReadonlySet<Peer>;
   readonly events: TransferEvents;
 }
@@ -55,7 +55,7 @@ export class Transfer {
   readonly #parts: TransferComponents;
   readonly #choker: Choker<Peer>;
   readonly #haves: Haves;
-  #nextLookMs = 0;
+  #nextCheckMs = 0;
 
   constructor(components: TransferComponents) {
     const { host, info, store, suggests, uploadLimit, downloadLimit, events } = components;
@@ -99,44 +99,43 @@ export class Transfer {
     });
   }
 
-  /** The peer was told what we have; what it said so far counts from here on. */
+  /** Adds a peer and applies its early claims. Send it our pieces before this call. */
   join(peer: Peer): void {
     this.#haves.introduced(peer);
     peer.join(this);
     this.fillSlots();
   }
 
-  /** The peer's connection has ended. */
   leave(peer: Peer): void {
-    this.#choker.gone(peer);
+    this.#choker.removePeer(peer);
     this.uploads.drop(peer);
     this.downloads.removePeer(peer);
     this.fillSlots();
   }
 
-  /** To be called when a peer has become interested, or no longer is. */
+  /** Assigns free upload slots. Call this when a peer's interest changes. */
   fillSlots(): void {
     const { host, peers } = this.#parts;
     for (const peer of this.#choker.fill(peers, host.clock.now())) this.#unchoke(peer);
   }
 
-  /** Pieces that were stored are gone: fetches them again. */
+  /** Downloads pieces again that were lost from disk. */
   refetch(pieces: readonly number[]): void {
     for (const index of pieces) this.picker.vanished(index);
     for (const peer of this.#parts.peers) this.downloads.updateInterest(peer);
     this.downloads.fillAll();
   }
 
-  /** To be called every second. */
+  /** Call this every second. */
   tick(nowMs: number): void {
     const { peers } = this.#parts;
-    if (nowMs >= this.#nextLookMs) {
-      this.#nextLookMs = nowMs + LOOK_MS;
+    if (nowMs >= this.#nextCheckMs) {
+      this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS;
       this.downloads.tick(nowMs);
-      // Not at once when nothing is left to want of a peer: most have something again a moment later.
+      // `not-interested` is delayed until here, because most peers soon have a new piece.
       for (const peer of this.#parts.peers) {
         this.downloads.updateInterest(peer);
-        this.uploads.noteTaken(peer, nowMs);
+        this.uploads.trackReads(peer, nowMs);
       }
     }
     this.#haves.tick(nowMs);
@@ -145,7 +144,7 @@ export class Transfer {
     this.fillSlots();
   }
 
-  /** Nothing more is sent; what is being stored is `downloads` to end. */
+  /** Stops uploads and haves. Call `downloads.close` separately to wait for pending writes. */
   close(): void {
     this.uploads.close();
     this.#haves.close();
@@ -161,8 +160,8 @@ export class Transfer {
 
   #unchoke(peer: Peer): void {
     if (!peer.upload.amChoking) return;
-    // It is about to ask: first it hears of everything that it can ask for.
-    this.#haves.tell([peer]);
+    // Send pending haves first, so that the peer can choose from all of our pieces.
+    this.#haves.flush([peer]);
     this.uploads.unchoke(peer);
   }
 
@@ -172,7 +171,7 @@ export class Transfer {
     events.onPiece();
     if (!this.picker.isComplete) return;
     for (const peer of peers) this.downloads.updateInterest(peer);
-    this.#haves.tell(peers);
+    this.#haves.flush(peers);
     events.onComplete();
   }
 }

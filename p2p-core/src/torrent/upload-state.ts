@@ -1,22 +1,24 @@
 /**
- * The state that `Uploads` keeps for one peer. The peer carries it, so that a request costs no lookup. All other
- * code sees only `UploadView`.
+ * The state that `Uploads` keeps for one peer. It is stored on the peer to avoid a lookup for each request.
+ * All other code sees only `UploadView`.
  */
 import { RateMeter, type RateReading } from './rate.ts';
 import { RequestQueue } from './request-queue.ts';
 
-/** A peer that takes nothing for this long may lose its upload slot. */
-const TAKE_MS = 10_000;
-/** The same for an unchoked peer that asks for nothing. */
-const ASK_MS = 1_000;
+/** A peer that reads no data for this long is idle, and may lose its upload slot. */
+const READ_IDLE_MS = 10_000;
+/** An unchoked peer that requests nothing for this long is also idle. */
+const REQUEST_IDLE_MS = 1_000;
 
 export interface UploadView {
   readonly meter: RateReading;
   readonly amChoking: boolean;
   readonly hasRequests: boolean;
   readonly lastPayloadMs: number;
-  /** Whether the peer has stopped asking or reading. `hasQueued`: its connection has unsent bytes. */
-  takesNothing(hasQueued: boolean, nowMs: number): boolean;
+  /**
+   * Whether the peer has stopped requesting or reading. `hasQueued` means that we have unsent bytes for it.
+   */
+  isUploadIdle(hasQueued: boolean, nowMs: number): boolean;
 }
 
 export class UploadState implements UploadView {
@@ -25,16 +27,16 @@ export class UploadState implements UploadView {
   amChoking = true;
   lastAskedPiece = -1;
   lastPayloadMs: number;
-  /** Payload that had left the send queue at the last `noteTaken`, and the time at which it last grew. */
-  #takenBytes = 0;
-  #takenMs: number;
+  /** Payload that had left the send queue at the last `trackReads`, and the time at which it last grew. */
+  #readBytes = 0;
+  #readMs: number;
   /** The time of the last unchoke or block. */
   #servedMs: number;
 
   constructor(nowMs: number) {
     this.meter = new RateMeter(nowMs);
     this.lastPayloadMs = nowMs;
-    this.#takenMs = nowMs;
+    this.#readMs = nowMs;
     this.#servedMs = nowMs;
   }
 
@@ -53,17 +55,17 @@ export class UploadState implements UploadView {
     this.#servedMs = nowMs;
   }
 
-  noteTaken(queuedBytes: number, nowMs: number): void {
-    const takenBytes = this.meter.total - queuedBytes;
-    // The peer has nothing to take while it is choked, or while its requests wait for an upload limit.
+  trackReads(queuedBytes: number, nowMs: number): void {
+    const readBytes = this.meter.total - queuedBytes;
+    // The peer has nothing to read while it is choked, or while the upload limit delays its requests.
     const isWaiting = queuedBytes === 0 && (this.amChoking || this.hasRequests);
-    if (takenBytes > this.#takenBytes || isWaiting) this.#takenMs = nowMs;
-    this.#takenBytes = takenBytes;
+    if (readBytes > this.#readBytes || isWaiting) this.#readMs = nowMs;
+    this.#readBytes = readBytes;
   }
 
-  takesNothing(hasQueued: boolean, nowMs: number): boolean {
+  isUploadIdle(hasQueued: boolean, nowMs: number): boolean {
     if (this.amChoking && !hasQueued) return false;
     const asksNothing = !hasQueued && !this.hasRequests;
-    return asksNothing ? nowMs - this.#servedMs > ASK_MS : nowMs - this.#takenMs > TAKE_MS;
+    return asksNothing ? nowMs - this.#servedMs > REQUEST_IDLE_MS : nowMs - this.#readMs > READ_IDLE_MS;
   }
 }

@@ -9,7 +9,7 @@ import type { PieceStore } from './piece-store.ts';
 import { RateLimit } from './rate.ts';
 import { Uploads } from './uploads.ts';
 
-test('an old client gets what it asked for while the piece was hashed again', () => {
+test('postpones a request during rehashing if the peer lacks the fast extension', () => {
   let isHashed = false;
   const store = { have: Bitfield.full(1), serves: () => isHashed } as unknown as PieceStore;
   const uploads = new Uploads({

@@ -1,6 +1,6 @@
 /**
- * What peers ask of a torrent: queues their requests and sends blocks in batches, straight from disk, as
- * fast as each connection takes them and the limits allow.
+ * The upload side of a torrent. It queues requests and sends blocks from disk in batches, as fast as each
+ * connection and the rate limit allow.
  */
 import type { Clock, OutgoingBlock, Random, Timer } from '../host/host.ts';
 import { pieceLengthAt, type TorrentInfo } from '../metainfo/index.ts';
@@ -12,10 +12,10 @@ import { type RateLimit, RateMeter } from './rate.ts';
 import { Suggestions } from './suggestions.ts';
 import type { UploadState } from './upload-state.ts';
 
-/** Requests that are kept of one peer; told to it as `reqq`. */
+/** Max number of queued requests per peer, announced as `reqq`. */
 export const MAX_QUEUED_REQUESTS = 2048;
 const BATCH_BLOCKS = 64;
-/** Suggestions reach as far ahead as the peer takes in this time, and as it asks at once in the beginning. */
+/** Suggestions cover this many seconds of upload to the peer. The minimum covers its first requests. */
 const SUGGEST_AHEAD_S = 4;
 const MIN_SUGGEST_AHEAD_BYTES = 256 * 1024;
 
@@ -63,26 +63,26 @@ export class Uploads {
   }
 
   /** Records whether the peer reads our data. Call it every few seconds. */
-  noteTaken(peer: Peer, nowMs: number): void {
-    stateOf(peer).noteTaken(peer.connection.tcp.queuedBytes, nowMs);
+  trackReads(peer: Peer, nowMs: number): void {
+    stateOf(peer).trackReads(peer.connection.tcp.queuedBytes, nowMs);
   }
 
-  /** Queues a request; `pump` serves it. What cannot be served is rejected, if the peer understands that. */
+  /** Queues a request for `pump`, or rejects it. Throws `WireError` if its range is invalid. */
   request(peer: Peer, block: Block): void {
     const { info, store } = this.#parts;
     const state = stateOf(peer);
-    const isSane =
+    const isValid =
       block.index < info.pieceCount &&
       block.length > 0 &&
       block.length <= DEFAULT_WIRE_LIMITS.maxBlockBytes &&
       block.begin + block.length <= pieceLengthAt(info, block.index);
-    if (!isSane) throw new WireError('bad-field', 'The peer asked for bytes that no piece has.');
+    if (!isValid) throw new WireError('bad-field', 'The peer requested an invalid block range.');
     const isServed =
       !state.amChoking && store.serves(block.index) && state.requests.length < MAX_QUEUED_REQUESTS;
     if (!isServed) {
-      const isDoubtful = store.have.has(block.index) && !store.serves(block.index);
-      // Without the fast extension, a peer does not learn that it must ask again.
-      if (isDoubtful && !peer.connection.isFast && this.#postponed.length < MAX_QUEUED_REQUESTS)
+      const isRehashing = store.have.has(block.index) && !store.serves(block.index);
+      // Without the fast extension there is no reject message, so the peer would not retry.
+      if (isRehashing && !peer.connection.isFast && this.#postponed.length < MAX_QUEUED_REQUESTS)
         this.#postponed.push([peer, block]);
       else peer.reject([block]);
       return;
@@ -96,7 +96,7 @@ export class Uploads {
     }
   }
 
-  /** To be called every second or so. */
+  /** Retries postponed requests. Call this about once per second. */
   tick(): void {
     for (const [peer, block] of this.#postponed.splice(0)) {
       if (peer.connection.isClosed || peer.upload.amChoking) continue;
@@ -105,7 +105,7 @@ export class Uploads {
     }
   }
 
-  /** A seed tells a peer that it serves, or is about to, what to ask for next. */
+  /** While seeding, suggests the pieces that the peer should request next. */
   #suggest(peer: Peer): void {
     const { clock, info, store, random, picker, suggests } = this.#parts;
     if (!suggests || !store.have.isFull || !peer.connection.isFast || peer.isSeed) return;
@@ -113,7 +113,7 @@ export class Uploads {
     this.#suggestions ??= new Suggestions({
       pieceCount,
       availability: (index) => picker.availability(index),
-      chance: random.float(),
+      startFraction: random.float(),
     });
     const rate = peer.uploadRate(clock.now());
     const aheadBytes = Math.max(MIN_SUGGEST_AHEAD_BYTES, rate * SUGGEST_AHEAD_S);
@@ -122,7 +122,7 @@ export class Uploads {
     }
   }
 
-  /** To be called when it was decided anew whom to serve. */
+  /** Call this after each choking round. */
   renewSuggestions(): void {
     this.#suggestions?.renew();
   }
@@ -131,14 +131,14 @@ export class Uploads {
     if (stateOf(peer).requests.cancel(block)) peer.reject([block]);
   }
 
-  /** We choke the peer, or it is gone: its requests are dropped. */
+  /** Drops the requests and suggestions of a choked or disconnected peer. */
   drop(peer: Peer): void {
     this.#suggestions?.drop(peer);
     this.#waiting.delete(peer);
     peer.reject(stateOf(peer).requests.take());
   }
 
-  /** Sends what the connection and the limits take now. */
+  /** Sends requested blocks until the send queue is full or the rate limit is reached. */
   pump(peer: Peer): void {
     const { clock, limit, store } = this.#parts;
     const state = stateOf(peer);
@@ -175,7 +175,7 @@ export class Uploads {
   #limitLifted(): void {
     this.#limitTimer = undefined;
     for (const peer of [...this.#waiting]) {
-      // Served last the next time.
+      // Move the peer to the back, so that peers share the limited bandwidth.
       this.#waiting.delete(peer);
       this.#waiting.add(peer);
       this.pump(peer);

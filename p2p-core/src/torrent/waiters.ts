@@ -18,18 +18,18 @@ export class Waiters {
   add(condition: (status: TorrentStatus) => boolean): Promise<TorrentStatus> {
     return new Promise((resolve, reject) => {
       this.#waiting.add({ condition, resolve, reject });
-      this.tell();
+      this.notify();
     });
   }
 
-  /** The status may have changed: settles those who waited for this, and all if nothing more can come. */
-  tell(): void {
+  /** Resolves the waiters whose condition holds. Rejects the rest if the torrent has failed or stopped. */
+  notify(): void {
     if (this.#waiting.size === 0) return;
     const status = this.#status();
-    const isOver = status.state === 'error' || status.state === 'stopped';
+    const hasStopped = status.state === 'error' || status.state === 'stopped';
     for (const waiter of this.#waiting) {
       if (waiter.condition(status)) waiter.resolve(status);
-      else if (isOver) {
+      else if (hasStopped) {
         const { code, message } = status.error ?? { code: 'stopped', message: 'The torrent was stopped.' };
         waiter.reject(new TorrentError(code, message));
       } else continue;

@@ -26,7 +26,7 @@ function failure(bytes: Uint8Array, limits?: DecodeLimits): BencodeError {
     expect(error).toBeInstanceOf(BencodeError);
     return error as BencodeError;
   }
-  throw new Error('decoded what it should have refused');
+  throw new Error('expected decoding to fail');
 }
 
 const { value: valueArbitrary } = fc.letrec<{ value: BencodeValue }>((tie) => ({
@@ -41,12 +41,12 @@ const { value: valueArbitrary } = fc.letrec<{ value: BencodeValue }>((tie) => ({
   ),
 }));
 
-/** The value as npm bencode's decoder gives it: plain objects, keys read as UTF-8 (hex if they are not). */
-function asOracleGives(value: BencodeValue): unknown {
+/** Converts a value to the form that npm `bencode` returns, with plain objects instead of maps. */
+function toPlainObjects(value: BencodeValue): unknown {
   if (value instanceof Map) {
-    return Object.fromEntries([...value].map(([key, entry]) => [key, asOracleGives(entry)]));
+    return Object.fromEntries([...value].map(([key, entry]) => [key, toPlainObjects(entry)]));
   }
-  return Array.isArray(value) ? value.map(asOracleGives) : value;
+  return Array.isArray(value) ? value.map(toPlainObjects) : value;
 }
 
 describe('decoding', () => {
@@ -119,11 +119,11 @@ describe('decoding', () => {
     ['ld1:ai1e1:b0:1:aleee', 'duplicate-key'],
     ['i1ei2e', 'trailing-bytes'],
     ['lee', 'trailing-bytes'],
-  ])('refuses %j as %s', (text, code) => {
+  ])('rejects %j as %s', (text, code) => {
     expect(failure(bytesOfText(text)).code).toBe(code);
   });
 
-  test('tells where values of the top-level dictionary lie, and only of that one', () => {
+  test('reports byte ranges only for values of the top-level dictionary', () => {
     const text = 'd4:infod1:ai1ee4:listl0:e1:ni-5e1:s3:abce';
     const { ranges } = decodeBencode(bytesOfText(text));
     const slices = [...ranges].map(([key, { start, end }]) => [key, text.slice(start, end)]);
@@ -136,7 +136,7 @@ describe('decoding', () => {
     expect(decodeBencode(bytesOfText('ld1:ai1eee')).ranges.size).toBe(0);
   });
 
-  test('stops at the end of the value where trailing bytes are allowed', () => {
+  test('stops at the end of the value if trailing bytes are allowed', () => {
     const { value, end } = decodeBencode(bytesOfText('d1:ai1eeXXXX'), { allowTrailing: true });
     expect(value).toEqual(new Map([['a', 1]]));
     expect(end).toBe(8);
@@ -165,7 +165,7 @@ describe('decoding', () => {
     expect(failure(new Uint8Array(10_000_001)).code).toBe('too-large');
   });
 
-  test('byte strings are plain views into the input, also of a Buffer or a part of one', () => {
+  test('returns byte strings as Uint8Array views, even if the input is a Buffer slice', () => {
     const buffer = Buffer.from('..4:spam..').subarray(2, 8);
     const value = decodeBencode(buffer).value as Uint8Array;
     expect(Object.getPrototypeOf(value)).toBe(Uint8Array.prototype);
@@ -174,7 +174,7 @@ describe('decoding', () => {
     expect(textOf(value)).toBe('Spam');
   });
 
-  test('very long keys and keys that share a place of the cache stay apart', () => {
+  test('decodes very long keys and keys that collide in the cache', () => {
     const long = 'k'.repeat(100_000);
     expect([...(decode(`d100000:${long}i1ee`) as Map<string, unknown>).keys()]).toEqual([long]);
     for (let index = 0; index < 3000; index++) {
@@ -185,7 +185,7 @@ describe('decoding', () => {
 });
 
 describe('encoding', () => {
-  test('what is encoded decodes to itself', () => {
+  test('round-trips any value', () => {
     fc.assert(
       fc.property(valueArbitrary, (value) => {
         expect(decodeBencode(encodeBencode(value)).value).toEqual(value);
@@ -193,12 +193,12 @@ describe('encoding', () => {
     );
   });
 
-  test('agrees with npm bencode on what is valid', () => {
+  test('agrees with npm bencode on valid input', () => {
     fc.assert(
       fc.property(valueArbitrary, (value) => {
         const asciiOnly = (entry: BencodeValue): BencodeValue => {
           if (entry instanceof Map) {
-            // __proto__ is where plain objects, and so the oracle, go wrong.
+            // npm `bencode` uses plain objects, which mishandle keys such as __proto__.
             const safe = [...entry].map(([key, inner]): [string, BencodeValue] => [
               toHexKey(key),
               asciiOnly(inner),
@@ -208,13 +208,13 @@ describe('encoding', () => {
           return Array.isArray(entry) ? entry.map(asciiOnly) : entry;
         };
         const encoded = encodeBencode(asciiOnly(value));
-        expect(bencode.decode(encoded)).toEqual(asOracleGives(decodeBencode(encoded).value));
+        expect(bencode.decode(encoded)).toEqual(toPlainObjects(decodeBencode(encoded).value));
         expect(bencode.encode(bencode.decode(encoded))).toEqual(encoded);
       }),
     );
   });
 
-  test('sorts keys by bytes, takes objects and maps, leaves out undefined', () => {
+  test('sorts keys by bytes, accepts objects and maps, and omits undefined', () => {
     expect(textOfBytes(encodeBencode({ b: 'é', a: [1, 'x'], z: undefined, ab: new Map([['q', 0]]) }))).toBe(
       'd1:ali1e1:xe2:abd1:qi0ee1:b2:\xc3\xa9e',
     );
@@ -225,7 +225,7 @@ describe('encoding', () => {
   });
 
   test.each([1.5, Number.NaN, Number.POSITIVE_INFINITY, 2 ** 53, true, null, undefined, { Ā: 1 }, [null]])(
-    'refuses %j',
+    'rejects %j',
     (value) => {
       expect(() => encodeBencode(value as number)).toThrow(BencodeError);
     },
@@ -238,7 +238,7 @@ function toHexKey(key: string): string {
 
 describe('typed readers', () => {
   const values: BencodeValue[] = [1, bytesOfText('text'), [2], new Map([['k', 3]])];
-  test('each takes its own type only', () => {
+  test('each accepts only its own type', () => {
     expect(values.map(integerOf)).toEqual([1, undefined, undefined, undefined]);
     expect(values.map(bytesOf)).toEqual([undefined, values[1], undefined, undefined]);
     expect(values.map(textOf)).toEqual([undefined, 'text', undefined, undefined]);
@@ -247,7 +247,7 @@ describe('typed readers', () => {
     for (const read of [integerOf, bytesOf, textOf, listOf, dictOf]) expect(read(undefined)).toBeUndefined();
   });
 
-  test('text is strict UTF-8, nothing stripped', () => {
+  test('textOf requires valid UTF-8 and keeps a byte order mark', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary', maxLength: 40 }), (text) => {
         expect(textOf(new TextEncoder().encode(text))).toBe(text);
@@ -260,7 +260,7 @@ describe('typed readers', () => {
 });
 
 describe('hostile input', () => {
-  test('random bytes out of the alphabet of bencode decode to one value or give a BencodeError', () => {
+  test('random bencode characters either decode or throw BencodeError', () => {
     const alphabet = fc.constantFrom(...bytesOfText('deil0123456789:-\xff'));
     fc.assert(
       fc.property(fc.array(alphabet, { maxLength: 60 }), (characters) => {
@@ -272,14 +272,14 @@ describe('hostile input', () => {
           expect(error).toBeInstanceOf(BencodeError);
           return;
         }
-        // Strict: what is accepted has one spelling, but for the order of keys.
+        // In strict mode, each value has only one encoding, apart from key order.
         expect(encodeBencode(value).length).toBe(bytes.length);
       }),
       { numRuns: 3000 },
     );
   });
 
-  test('mutations and truncations of valid input never throw anything else', () => {
+  test('mutated or truncated input throws only BencodeError', () => {
     fc.assert(
       fc.property(valueArbitrary, fc.nat(), fc.integer({ min: 0, max: 255 }), (value, where, byte) => {
         const encoded = encodeBencode(value);

@@ -1,22 +1,24 @@
 /**
- * Bencode (BEP 3), the encoding of .torrent files, DHT messages, extension messages and tracker answers.
+ * Bencode (BEP 3), the encoding of .torrent files, DHT messages, extension messages and tracker responses.
  *
- * The decoder reads bytes from strangers: it is iterative, makes one pass, keeps to limits, and throws nothing
- * but BencodeError. It is strict where two readings would be possible (leading zeros, -0, duplicate keys, bytes
- * left over) but accepts keys out of order, which BEP 3 forbids and torrents in the wild have: since an infohash
- * is taken over the bytes as found (`ranges`) and never over a re-encoding, order cannot mislead anyone.
- * Torrents are read with `tolerant`, because other clients accept all of these in them.
- * The encoder is npm `bencode`, which is also the oracle of the tests; it never sees untrusted bytes.
+ * The decoder handles untrusted input. It makes one pass without recursion, enforces limits, and throws only
+ * BencodeError. By default it rejects ambiguous input: leading zeros, -0, duplicate keys and trailing bytes.
+ * Torrent files are read with `tolerant`, because other clients accept such flaws in them.
+ *
+ * The decoder accepts unsorted keys, which BEP 3 forbids but real torrents contain. This is safe because the
+ * infohash is computed from the original bytes (`ranges`).
+ *
+ * The encoder is npm `bencode`, which never sees untrusted bytes. The tests also use it as a reference.
  */
 import bencode from 'bencode';
 
-/** What bencode can say. Byte strings stay bytes: only the reader of a field knows whether it is text. */
+/** A decoded value. Strings stay bytes, because only the caller knows whether a field is text. */
 export type BencodeValue = number | Uint8Array | BencodeValue[] | BencodeDict;
 
-/** A dictionary; each key is the latin1 text of its bytes (one character a byte), in the order found. */
+/** A dictionary in input order. Keys are decoded as latin1, one character per byte. */
 export type BencodeDict = Map<string, BencodeValue>;
 
-/** What `encodeBencode` takes. Strings become UTF-8; entries of a dictionary that are undefined are left out. */
+/** Input of `encodeBencode`. Strings are encoded as UTF-8, and undefined dictionary entries are omitted. */
 export type EncodableValue =
   | number
   | string
@@ -36,7 +38,7 @@ export type BencodeErrorCode =
   | 'too-large'
   | 'not-encodable';
 
-/** The bytes are not bencode, or go beyond a limit; `offset` is the byte at which that showed. */
+/** The input is invalid or exceeds a limit. `offset` is the byte at which the error was detected. */
 export class BencodeError extends Error {
   readonly code: BencodeErrorCode;
   readonly offset: number;
@@ -49,17 +51,17 @@ export class BencodeError extends Error {
 }
 
 export interface DecodeLimits {
-  /** Lists and dictionaries inside one another; default 100. */
+  /** Max nesting depth of lists and dictionaries. @default 100 */
   readonly maxDepth?: number;
-  /** Strings (keys too), integers, lists and dictionaries together; default 3 million. */
+  /** Max total number of keys, strings, integers, lists and dictionaries. @default 3 million */
   readonly maxTokens?: number;
-  /** Length of the input, checked before anything is read; default 10 MB. */
+  /** Max input length, checked before decoding. @default 10 MB */
   readonly maxBytes?: number;
-  /** Allows bytes after the value, as in a ut_metadata data message (BEP 9); default false. */
+  /** Allows bytes after the value, as in a ut_metadata data message (BEP 9). @default false */
   readonly allowTrailing?: boolean;
   /**
-   * Reads what other clients read in torrents: of duplicate keys the first counts, leading zeros are ignored, and
-   * an invalid or huge integer is NaN. Default false.
+   * Accepts the same flaws as other clients. The first duplicate key wins, leading zeros are ignored, and an
+   * invalid or huge integer becomes NaN. @default false
    */
   readonly tolerant?: boolean;
 }
@@ -71,16 +73,16 @@ export interface ByteRange {
 
 export interface DecodedBencode {
   readonly value: BencodeValue;
-  /** Bytes consumed: where the value ends in the input. */
+  /** Number of bytes consumed. */
   readonly end: number;
-  /** Where each value of the top-level dictionary lies in the input; empty if the top level is none. */
+  /** Input range of each value in the top-level dictionary. Empty if the top level is not a dictionary. */
   readonly ranges: ReadonlyMap<string, ByteRange>;
 }
 
 const DEFAULT_MAX_DEPTH = 100;
 const DEFAULT_MAX_TOKENS = 3_000_000;
 const DEFAULT_MAX_BYTES = 10_000_000;
-/** Digits of a readable integer, with room for leading zeros. */
+/** Max number of digits in tolerant mode, including leading zeros. */
 const MAX_INTEGER_LENGTH = 64;
 
 const COLON = 0x3a;
@@ -93,18 +95,18 @@ const INTEGER = 0x69;
 const LIST = 0x6c;
 
 /**
- * Decodes one value from the beginning of `bytes`. Decoded byte strings are views into `bytes`: copy what must
- * outlive it. Throws BencodeError and nothing else.
+ * Decodes one value from the start of `bytes`. Decoded strings are views into `bytes`, so copy them before
+ * you reuse the buffer. Throws only BencodeError.
  */
 export function decodeBencode(bytes: Uint8Array, options: DecodeLimits = {}): DecodedBencode {
   const maxBytes = options.maxBytes ?? DEFAULT_MAX_BYTES;
   if (bytes.length > maxBytes) {
-    throw new BencodeError('too-large', `${bytes.length} bytes are more than the ${maxBytes} allowed`, 0);
+    throw new BencodeError('too-large', `${bytes.length} bytes exceed the limit of ${maxBytes}`, 0);
   }
   const decoder = new Decoder(bytes, options);
   decoder.decode();
   if (decoder.end < bytes.length && options.allowTrailing !== true) {
-    throw new BencodeError('trailing-bytes', 'the value ends but the input goes on', decoder.end);
+    throw new BencodeError('trailing-bytes', 'unexpected bytes after the value', decoder.end);
   }
   return decoder;
 }
@@ -116,7 +118,7 @@ class Decoder implements DecodedBencode {
   readonly #maxDepth: number;
   readonly #isTolerant: boolean;
   #tokensLeft: number;
-  /** Where the values of the top-level dictionary lie, in the order of its keys. */
+  /** Offsets of the top-level dictionary's values, in input order. */
   readonly #topStarts: number[] = [];
   readonly #topEnds: number[] = [];
 
@@ -127,7 +129,7 @@ class Decoder implements DecodedBencode {
     this.#tokensLeft = options.maxTokens ?? DEFAULT_MAX_TOKENS;
   }
 
-  /** Made only when asked for: most messages are read without it. */
+  /** Built on demand, because most callers do not need it. */
   get ranges(): ReadonlyMap<string, ByteRange> {
     const ranges = new Map<string, ByteRange>();
     if (this.value instanceof Map) {
@@ -142,7 +144,7 @@ class Decoder implements DecodedBencode {
 
   decode(): void {
     const bytes = this.#bytes;
-    // The containers that are open around the current one, and the key that each waits with (if a dictionary).
+    // The stack of enclosing containers, with the pending key of each dictionary.
     const parents: (BencodeValue[] | BencodeDict)[] = [];
     const parentKeys: (string | undefined)[] = [];
     let list: BencodeValue[] | undefined;
@@ -164,7 +166,7 @@ class Decoder implements DecodedBencode {
         else list = parent;
       } else {
         if (--this.#tokensLeft < 0) {
-          throw new BencodeError('too-many-tokens', 'more values than are allowed', this.end);
+          throw new BencodeError('too-many-tokens', 'too many values', this.end);
         }
         if (dict !== undefined && key === undefined) {
           key = this.#readKey();
@@ -220,11 +222,11 @@ class Decoder implements DecodedBencode {
     const length = this.#readLength();
     const start = this.end;
     this.end += length;
-    // Not subarray: that would give Buffers for a Buffer.
+    // `subarray` would return a Buffer if the input is a Buffer.
     return new Uint8Array(this.#bytes.buffer, this.#bytes.byteOffset + start, length);
   }
 
-  /** Reads `<digits>:` and makes sure that as many bytes follow. */
+  /** Reads `<digits>:` and checks that the input has that many bytes left. */
   #readLength(): number {
     const bytes = this.#bytes;
     const start = this.end;
@@ -235,7 +237,7 @@ class Decoder implements DecodedBencode {
       const byte = bytes[position]!;
       if (byte < ZERO || byte > NINE) break;
       length = length * 10 + (byte - ZERO);
-      // No need to read on: it is beyond the input already, and would lose precision.
+      // Stop early, before the number grows large enough to lose precision.
       if (length > limit) throw new BencodeError('truncated', 'a string is longer than the input', start);
     }
     if (position === limit) throw new BencodeError('truncated', 'the input ends too early', limit);
@@ -281,12 +283,12 @@ class Decoder implements DecodedBencode {
       if (byte < ZERO || byte > NINE) break;
       value = value * 10 + (byte - ZERO);
       if (value > Number.MAX_SAFE_INTEGER) {
-        throw new BencodeError('integer-range', 'an integer is beyond 2^53 - 1', start);
+        throw new BencodeError('integer-range', 'an integer exceeds 2^53 - 1', start);
       }
     }
     if (position >= limit) throw new BencodeError('truncated', 'the input ends too early', limit);
     if (position === firstDigit || bytes[position] !== END) {
-      throw new BencodeError('syntax', 'an integer has something else than digits', position);
+      throw new BencodeError('syntax', 'an integer is empty or contains a non-digit', position);
     }
     if (bytes[firstDigit] === ZERO && (negative || position > firstDigit + 1)) {
       throw new BencodeError('syntax', 'an integer has leading zeros or is -0', start);
@@ -300,7 +302,7 @@ const CHARACTER_OF_BYTE: readonly string[] = Array.from({ length: 256 }, (_, byt
   String.fromCharCode(byte),
 );
 
-/** Short texts recur (keys, method names): a direct-mapped cache saves building and hashing them again. */
+/** Short strings such as keys and method names repeat often. A direct-mapped cache avoids rebuilding them. */
 const CACHED_TEXT_MAX_LENGTH = 16;
 const TEXT_CACHE_SIZE = 256;
 const textCache: string[] = new Array<string>(TEXT_CACHE_SIZE).fill('');
@@ -309,7 +311,7 @@ function latin1Text(bytes: Uint8Array, start: number, end: number): string {
   const length = end - start;
   if (length === 1) return CHARACTER_OF_BYTE[bytes[start]!]!;
   if (length === 0) return '';
-  if (length > CACHED_TEXT_MAX_LENGTH) return latin1TextAfresh(bytes, start, end);
+  if (length > CACHED_TEXT_MAX_LENGTH) return latin1TextUncached(bytes, start, end);
   let hash = length;
   for (let index = start; index < end; index++) hash = (Math.imul(hash, 31) + bytes[index]!) | 0;
   const slot = (hash ^ (hash >>> 8)) & (TEXT_CACHE_SIZE - 1);
@@ -319,14 +321,14 @@ function latin1Text(bytes: Uint8Array, start: number, end: number): string {
     while (index < length && cached.charCodeAt(index) === bytes[start + index]) index++;
     if (index === length) return cached;
   }
-  const text = latin1TextAfresh(bytes, start, end);
+  const text = latin1TextUncached(bytes, start, end);
   textCache[slot] = text;
   return text;
 }
 
 const CHUNK_BYTES = 4096;
 
-function latin1TextAfresh(bytes: Uint8Array, start: number, end: number): string {
+function latin1TextUncached(bytes: Uint8Array, start: number, end: number): string {
   let text = '';
   for (let chunk = start; chunk < end; chunk += CHUNK_BYTES) {
     text += String.fromCharCode(...bytes.subarray(chunk, Math.min(chunk + CHUNK_BYTES, end)));
@@ -337,15 +339,15 @@ function latin1TextAfresh(bytes: Uint8Array, start: number, end: number): string
 // ---------------------------------------------------------------- encoding
 
 /**
- * Encodes a value; keys are sorted by their bytes as BEP 3 demands. Keys are latin1 text as the decoder gives
- * them, so what was decoded encodes back. Throws BencodeError `not-encodable` for numbers that are not safe
- * integers, keys with characters beyond latin1, and values of other types.
+ * Encodes a value, with keys sorted by their bytes as BEP 3 requires. Keys are latin1, as in the decoder, so
+ * decoded values round-trip. Throws BencodeError `not-encodable` for numbers that are not safe integers, keys
+ * that are not latin1, and unsupported types.
  */
 export function encodeBencode(value: EncodableValue): Uint8Array {
   return bencode.encode(forEncoder(value));
 }
 
-/** Checks what npm `bencode` would let through or change silently, and gives it keys that it writes as they are. */
+/** Rejects values that npm `bencode` would silently accept or change, and converts keys for it. */
 function forEncoder(value: EncodableValue | undefined): unknown {
   if (typeof value === 'string' || value instanceof Uint8Array) return value;
   if (typeof value === 'number') {
@@ -373,36 +375,32 @@ function keyForEncoder(key: string): string | Uint8Array {
     if (code > 0x7f) ascii = false;
   }
   if (ascii) return key;
-  // npm bencode writes a text key as UTF-8, but a byte key as it is; it sorts by what toString gives.
+  // npm `bencode` writes string keys as UTF-8 and byte keys unchanged. It sorts keys by `toString()`.
   const bytes = Uint8Array.from(key, (character) => character.charCodeAt(0));
   return Object.assign(bytes, { toString: () => key });
 }
 
-// ---------------------------------------------------------------- typed readers
+// Typed readers. Each returns undefined if the value has a different type.
 
-/** The value as a dictionary, or undefined if it is none. */
 export function dictOf(value: BencodeValue | undefined): BencodeDict | undefined {
   return value instanceof Map ? value : undefined;
 }
 
-/** The value as a list, or undefined if it is none. */
 export function listOf(value: BencodeValue | undefined): BencodeValue[] | undefined {
   return Array.isArray(value) ? value : undefined;
 }
 
-/** The value as a byte string, or undefined if it is none. */
 export function bytesOf(value: BencodeValue | undefined): Uint8Array | undefined {
   return value instanceof Uint8Array ? value : undefined;
 }
 
-/** The value as an integer, or undefined if it is none. */
 export function integerOf(value: BencodeValue | undefined): number | undefined {
   return Number.isSafeInteger(value) ? (value as number) : undefined;
 }
 
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** The value as text, or undefined if it is no byte string or is not valid UTF-8. */
+/** Also returns undefined if the bytes are not valid UTF-8. */
 export function textOf(value: BencodeValue | undefined): string | undefined {
   if (!(value instanceof Uint8Array)) return undefined;
   if (value.length <= CACHED_TEXT_MAX_LENGTH && isAscii(value)) return latin1Text(value, 0, value.length);

@@ -6,7 +6,7 @@ const ascii = (text: string) => new TextEncoder().encode(text);
 const text = (bytes: Uint8Array) => new TextDecoder('latin1').decode(bytes);
 
 describe('the extension handshake', () => {
-  test('is written as in BEP 10', () => {
+  test('is encoded as in BEP 10', () => {
     const handshake = {
       ids: new Map([['ut_metadata', 1]]),
       listenPort: 6881,
@@ -19,11 +19,11 @@ describe('the extension handshake', () => {
     expect(decodeExtensionHandshake(encoded)).toEqual(handshake);
   });
 
-  test('leaves out what is not of its type or range', () => {
+  test('ignores fields with the wrong type or range', () => {
     const payload = ascii('d1:md1:ai300e1:bi0e1:ci7ee13:metadata_sizei-1e1:pi70000e4:reqq1:x1:vi1ee');
-    const told = decodeExtensionHandshake(payload)!;
-    expect([...told.ids]).toEqual([['c', 7]]);
-    expect({ ...told, ids: undefined }).toEqual({ fields: new Map([['metadata_size', -1]]) });
+    const decoded = decodeExtensionHandshake(payload)!;
+    expect([...decoded.ids]).toEqual([['c', 7]]);
+    expect({ ...decoded, ids: undefined }).toEqual({ fields: new Map([['metadata_size', -1]]) });
   });
 
   test('never throws while decoding', () => {
@@ -32,7 +32,7 @@ describe('the extension handshake', () => {
     );
   });
 
-  test.each(['', 'i1e', 'le', 'd1:m', 'd'.repeat(500)])('%j is none', (payload) => {
+  test.each(['rejects %j', 'i1e', 'le', 'd1:m', 'd'.repeat(500)])('%j is none', (payload) => {
     expect(decodeExtensionHandshake(ascii(payload))).toBeUndefined();
   });
 });

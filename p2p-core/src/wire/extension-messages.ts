@@ -3,18 +3,18 @@ import type { BencodeDict, BencodeValue } from './bencode.ts';
 import { decodeBencode, dictOf, encodeBencode, integerOf, textOf } from './bencode.ts';
 
 export interface ExtensionHandshake {
-  /** Ids under which the sender wants to receive each extension; an id of 0 (switched off) is left out. */
+  /** The message id at which the sender receives each extension. Disabled extensions (id 0) are omitted. */
   readonly ids: ReadonlyMap<string, number>;
   readonly client?: string;
   /** Port on which the sender accepts connections. */
   readonly listenPort?: number;
   /** All other entries, which belong to individual extensions. */
   readonly fields: BencodeDict;
-  /** How many unanswered requests the sender keeps. */
+  /** Max number of requests that the sender queues. */
   readonly requestQueue?: number;
 }
 
-/** Other clients read on after a small flaw, such as a number with a leading zero. */
+/** Decoding is tolerant because other clients also accept small flaws, such as leading zeros. */
 const LIMITS = { maxDepth: 16, maxTokens: 4096, allowTrailing: true, tolerant: true };
 const MAX_EXTENSIONS = 64;
 const COMMON_KEYS = new Set(['m', 'p', 'reqq', 'v']);
@@ -58,11 +58,7 @@ export function decodeExtensionDict(payload: Uint8Array): { dict: BencodeDict; e
   }
 }
 
-export function integerWithin(
-  value: BencodeValue | undefined,
-  least: number,
-  most: number,
-): number | undefined {
+export function integerWithin(value: BencodeValue | undefined, min: number, max: number): number | undefined {
   const integer = integerOf(value);
-  return integer !== undefined && integer >= least && integer <= most ? integer : undefined;
+  return integer !== undefined && integer >= min && integer <= max ? integer : undefined;
 }

@@ -1,4 +1,4 @@
-/** Codecs of the wire: bytes to values and back, no I/O. */
+/** Encoders and decoders for the wire formats. They do no I/O. */
 export * from './bencode.ts';
 export * from './extension-messages.ts';
 export * from './peer-messages.ts';

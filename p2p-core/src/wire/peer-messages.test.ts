@@ -15,7 +15,7 @@ import {
 
 const bytes = (hex: string) => fromHex(hex.replaceAll(' ', ''))!;
 
-/** Each message as BEP 3, 5, 6 and 10 write it. */
+/** Expected encodings, from BEP 3, 5, 6 and 10. */
 const VECTORS: [OutgoingMessage, string][] = [
   [{ type: 'keep-alive' }, '00000000'],
   [{ type: 'choke' }, '00000001 00'],
@@ -44,7 +44,7 @@ describe('messages', () => {
     expect(cursor.offset).toBe(view.length - 1);
   });
 
-  test.each(VECTORS)('%o waits for its last byte', (_message, hex) => {
+  test.each(VECTORS)('does not decode %o until its last byte arrives', (_message, hex) => {
     const whole = bytes(hex);
     for (let length = 0; length < whole.length; length++) {
       const cursor = { offset: 0 };
@@ -53,7 +53,7 @@ describe('messages', () => {
     }
   });
 
-  test('a piece is only its header', () => {
+  test('consumes only the header of a piece message', () => {
     const header = encodePieceHeader({ index: 2, begin: 0x8000, length: 0x4000 });
     expect(toHex(header)).toBe('0000400907' + '00000002' + '00008000');
     const cursor = { offset: 0 };
@@ -61,13 +61,13 @@ describe('messages', () => {
     expect(cursor.offset).toBe(13);
   });
 
-  test('an unknown message is only its header', () => {
+  test('consumes only the header of an unknown message', () => {
     const cursor = { offset: 0 };
     expect(decodeMessage(bytes('00000064 63'), cursor)).toEqual({ type: 'unknown', id: 0x63, length: 99 });
     expect(cursor.offset).toBe(5);
   });
 
-  test('runs of messages are the messages one after the other', () => {
+  test('encodes a batch as concatenated messages', () => {
     const block = { index: 1, begin: 2, length: 3 };
     const request = toHex(encodeMessage({ type: 'request', ...block }));
     expect(toHex(encodeBlocks('request', [block, block]))).toBe(request + request);
@@ -85,11 +85,11 @@ describe('messages', () => {
     ['an extended message without an id', '00000001 14'],
     ['a giant extended message', '00100000 14'],
     ['a giant unknown message', 'ffffffff 63'],
-  ])('%s is refused at its fifth byte', (_name, hex) => {
+  ])('rejects %s after five bytes', (_name, hex) => {
     expect(() => decodeMessage(bytes(hex), { offset: 0 })).toThrow(WireError);
   });
 
-  test('any bytes give messages, a WireError, or a wait, and always progress', () => {
+  test('for any input, the decoder advances, waits for more bytes or throws WireError', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (view) => {
         const cursor = { offset: 0 };
@@ -113,14 +113,14 @@ describe('the handshake', () => {
   const peerId = new Uint8Array(20).fill(2);
   const supports = { extensions: true, fast: true, dht: true };
 
-  test('is 19, the name, eight reserved bytes, infohash, peer id', () => {
+  test('consists of the byte 19, the protocol name, eight reserved bytes, the infohash and the peer id', () => {
     const expected = `13${toHex(new TextEncoder().encode('BitTorrent protocol'))}0000000000100005${'01'.repeat(20)}${'02'.repeat(20)}`;
     const encoded = encodeHandshake({ infoHash, peerId, supports });
     expect(toHex(encoded)).toBe(expected);
     expect(decodeHandshake(encoded)).toEqual({ infoHash, peerId, supports });
   });
 
-  test('tells which extensions are offered', () => {
+  test('round-trips the feature flags', () => {
     fc.assert(
       fc.property(fc.record({ extensions: fc.boolean(), fast: fc.boolean(), dht: fc.boolean() }), (flags) => {
         expect(decodeHandshake(encodeHandshake({ infoHash, peerId, supports: flags }))?.supports).toEqual(
@@ -130,7 +130,7 @@ describe('the handshake', () => {
     );
   });
 
-  test('waits while it is cut short, and is refused at its first wrong byte', () => {
+  test('is not decoded while incomplete, and is rejected at the first wrong byte', () => {
     const whole = encodeHandshake({ infoHash, peerId, supports });
     for (let length = 0; length < 68; length++)
       expect(decodeHandshake(whole.subarray(0, length))).toBeUndefined();

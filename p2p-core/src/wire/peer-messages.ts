@@ -1,17 +1,15 @@
 /**
- * The peer wire protocol, bytes to values and back: BEP 3 with the fast extension (BEP 6) and the
- * envelope of the extension protocol (BEP 10).
+ * Codec for the peer wire protocol (BEP 3), the fast extension (BEP 6) and extension message framing (BEP
+ * 10).
  *
- * Decoding is incremental over a borrowed view and stateless: `decodeMessage` either needs more bytes,
- * or yields one message and how many bytes it took, or throws a WireError after which the connection must
- * be closed. A message's length is judged from its first five bytes, before any of its body is awaited.
- * Payload is never part of a message: `piece` is a 13-byte header, and whoever reads it directs the bytes
- * that follow. An unknown message is likewise only its header; its body is to be skipped.
+ * Decoding is incremental and stateless. The decoder validates a message's length from its first five bytes,
+ * before it waits for the body. It consumes only the header of `piece` and unknown messages. The caller must
+ * route or skip the bytes that follow.
  */
 
 export type WireErrorCode = 'bad-handshake' | 'bad-length' | 'too-long' | 'bad-field';
 
-/** The remote broke the protocol. `message` says how; the connection cannot go on. */
+/** The peer violated the protocol, and the connection must be closed. */
 export class WireError extends Error {
   readonly code: WireErrorCode;
   constructor(code: WireErrorCode, message: string) {
@@ -24,7 +22,7 @@ export class WireError extends Error {
 // ---------------------------------------------------------------- handshake
 
 export const HANDSHAKE_LENGTH = 68;
-/** Where the infohash ends in a handshake, and the peer id begins. */
+/** Offset in the handshake at which the infohash ends and the peer id starts. */
 export const INFO_HASH_END = 48;
 const PROTOCOL = new TextEncoder().encode('\x13BitTorrent protocol');
 
@@ -36,7 +34,7 @@ export interface Handshake {
   readonly supports: HandshakeFlags;
 }
 
-/** The reserved bits that are in use: BEP 10, BEP 6, BEP 5. */
+/** The reserved handshake bits for extensions (BEP 10), the fast extension (BEP 6) and the DHT (BEP 5). */
 export interface HandshakeFlags {
   readonly extensions: boolean;
   readonly fast: boolean;
@@ -55,8 +53,8 @@ export function encodeHandshake(handshake: Handshake): Uint8Array {
 }
 
 /**
- * Reads a handshake from the start of `view`. Undefined while bytes are missing; garbage is refused at its
- * first wrong byte. The result is a copy.
+ * Decodes a handshake from the start of `view` and copies its fields. Returns undefined if it is incomplete.
+ * Throws WireError at the first byte that does not match the protocol name.
  */
 export function decodeHandshake(view: Uint8Array): Handshake | undefined {
   const known = Math.min(view.length, PROTOCOL.length);
@@ -64,7 +62,7 @@ export function decodeHandshake(view: Uint8Array): Handshake | undefined {
     if (view[i] !== PROTOCOL[i]) {
       throw new WireError(
         'bad-handshake',
-        'The peer does not speak the BitTorrent protocol, or only encrypted.',
+        'The peer does not speak the BitTorrent protocol, or requires encryption.',
       );
     }
   }
@@ -82,7 +80,7 @@ export function decodeHandshake(view: Uint8Array): Handshake | undefined {
 
 // ---------------------------------------------------------------- messages
 
-/** A run of bytes inside one piece. */
+/** A byte range within one piece. */
 export interface Block {
   readonly index: number;
   readonly begin: number;
@@ -113,14 +111,14 @@ export type PeerMessage =
   | { readonly type: 'unknown'; readonly id: number; readonly length: number };
 
 export interface WireLimits {
-  /** Of a bitfield's bits; exact sizes are the receiver's to check, who may not know them yet. */
+  /** Only an upper bound. The caller checks the exact size once it knows the piece count. */
   readonly maxBitfieldBytes: number;
   readonly maxExtendedBytes: number;
   readonly maxBlockBytes: number;
   readonly maxUnknownBytes: number;
 }
 
-/** Together they stay below what a Host buffers of one connection (2 MiB). */
+/** Each limit is below the 2 MiB that a Host buffers per connection. */
 export const DEFAULT_WIRE_LIMITS: WireLimits = {
   maxBitfieldBytes: 1 << 20,
   maxExtendedBytes: 1 << 18,
@@ -148,7 +146,7 @@ const BARE_IDS = new Map<string, number>([
   ['have-all', HAVE_ALL],
   ['have-none', HAVE_NONE],
 ]);
-/** Length of the body after the id, of every message whose length is fixed; -1 where it varies. */
+/** Body length by message id, without the id byte. -1 means variable. */
 const FIXED_BODY = new Int8Array(256).fill(-1);
 for (const id of [CHOKE, 1, 2, 3, HAVE_ALL, HAVE_NONE]) FIXED_BODY[id] = 0;
 for (const id of [HAVE, SUGGEST, ALLOWED_FAST]) FIXED_BODY[id] = 4;
@@ -160,15 +158,15 @@ const BARE: readonly PeerMessage[] = BARE_TYPES.map((type) => ({ type }));
 const ALL: PeerMessage = { type: 'have-all' };
 const NONE: PeerMessage = { type: 'have-none' };
 
-/** A decoder's place in a view; reused from message to message so that none is allocated on the way. */
+/** The read position in a view. Callers reuse it to avoid an allocation per message. */
 export interface WireCursor {
-  /** Where the next message begins; `decodeMessage` moves it past what it consumed. */
+  /** Start of the next message. `decodeMessage` advances it. */
   offset: number;
 }
 
 /**
- * Reads the message at `cursor.offset` and moves the cursor past it (past the header only, for `piece` and
- * `unknown`). Undefined while bytes are missing, the cursor untouched. Throws WireError.
+ * Decodes the message at `cursor.offset` and advances the cursor. For `piece` and `unknown`, it advances only
+ * past the header. If bytes are missing, returns undefined without moving the cursor. Throws WireError.
  */
 export function decodeMessage(
   view: Uint8Array,
@@ -241,28 +239,28 @@ function checkLength(id: number, bodyLength: number, limits: WireLimits): void {
     if (bodyLength !== fixed) {
       throw new WireError(
         'bad-length',
-        `Message ${id} must have ${fixed} bytes, the peer announced ${bodyLength}.`,
+        `Message ${id} must have ${fixed} bytes, but the peer announced ${bodyLength}.`,
       );
     }
     return;
   }
-  const most = mostBodyBytes(id, limits);
-  if (bodyLength < leastBodyBytes(id))
+  const max = maxBodyBytes(id, limits);
+  if (bodyLength < minBodyBytes(id))
     throw new WireError('bad-length', `Message ${id} is too short: ${bodyLength} bytes.`);
-  if (bodyLength > most) {
+  if (bodyLength > max) {
     throw new WireError(
       'too-long',
-      `Message ${id} announces ${bodyLength} bytes; at most ${most} are accepted.`,
+      `Message ${id} announces ${bodyLength} bytes; at most ${max} are accepted.`,
     );
   }
 }
 
-function leastBodyBytes(id: number): number {
+function minBodyBytes(id: number): number {
   if (id === PIECE) return 9;
   return id === BITFIELD || id === EXTENDED ? 1 : 0;
 }
 
-function mostBodyBytes(id: number, limits: WireLimits): number {
+function maxBodyBytes(id: number, limits: WireLimits): number {
   if (id === PIECE) return limits.maxBlockBytes + 8;
   if (id === BITFIELD) return limits.maxBitfieldBytes;
   return id === EXTENDED ? limits.maxExtendedBytes : limits.maxUnknownBytes;
@@ -270,7 +268,7 @@ function mostBodyBytes(id: number, limits: WireLimits): number {
 
 // ---------------------------------------------------------------- encoding
 
-/** Any message but those with a payload of their own: for `piece` see `encodePieceHeader`. */
+/** Input of `encodeMessage`. For `piece`, use `encodePieceHeader`. */
 export type OutgoingMessage = Exclude<PeerMessage, { type: 'piece' | 'unknown' }>;
 
 export function encodeMessage(message: OutgoingMessage): Uint8Array {
@@ -304,7 +302,7 @@ export function encodeMessage(message: OutgoingMessage): Uint8Array {
   }
 }
 
-/** Many requests, cancels or rejects as one run of bytes, so that a batch is one send. */
+/** Encodes a batch of requests, cancels or rejects into one buffer, so that it needs only one send. */
 export function encodeBlocks(type: 'request' | 'cancel' | 'reject', blocks: readonly Block[]): Uint8Array {
   const id = type === 'request' ? REQUEST : type === 'cancel' ? CANCEL : REJECT;
   const bytes = new Uint8Array(blocks.length * 17);
@@ -320,7 +318,7 @@ export function encodeBlocks(type: 'request' | 'cancel' | 'reject', blocks: read
   return bytes;
 }
 
-/** Many `have` messages as one run of bytes: of `indices` from place `from` on. */
+/** Encodes a `have` message for each of `indices.slice(from)` into one buffer. */
 export function encodeHaves(indices: readonly number[], from = 0): Uint8Array {
   const bytes = new Uint8Array((indices.length - from) * 9);
   for (let at = 0, i = from; i < indices.length; i++, at += 9) {
@@ -331,7 +329,7 @@ export function encodeHaves(indices: readonly number[], from = 0): Uint8Array {
   return bytes;
 }
 
-/** The 13 bytes that go before a block's payload. */
+/** Encodes the 13 bytes that precede a block's payload. */
 export function encodePieceHeader(block: Block): Uint8Array {
   const bytes = new Uint8Array(13);
   writeUint32(bytes, 0, 9 + block.length);

@@ -6,7 +6,7 @@ import { WireError } from '../../wire/peer-messages.ts';
 import type { Extension } from './extension.ts';
 
 const swarm = new LocalSwarm();
-const patience = { timeout: 10_000 };
+const pollOptions = { timeout: 10_000 };
 
 /** Announces a number in its handshake, and answers the peer's number with its double. */
 function doubler(name: string, number: number) {
@@ -45,16 +45,16 @@ test('two nodes use an extension under different ids, next to the metadata excha
   const torrent = await download([unshared, ofSeed], [ofLeech]);
   await torrent.waitFor(isDone);
   await torrent.stop();
-  await expect.poll(() => ofSeed.log.slice(0, 2), patience).toEqual(['got 6', 'left']);
+  await expect.poll(() => ofSeed.log.slice(0, 2), pollOptions).toEqual(['got 6', 'left']);
   // The leech repeats its handshake once it has the metadata.
-  await expect.poll(() => ofLeech.log.slice(0, 3), patience).toEqual(['got 10', 'got 10', 'left']);
+  await expect.poll(() => ofLeech.log.slice(0, 3), pollOptions).toEqual(['got 10', 'got 10', 'left']);
   expect(new Set(unshared.log)).toEqual(new Set(['left']));
 });
 
 test('a WireError from an extension disconnects the peer', async () => {
   const ofLeech = doubler('double', 0);
   const torrent = await download([doubler('double', 3)], [ofLeech]);
-  await expect.poll(() => ofLeech.log, patience).toContain('left');
+  await expect.poll(() => ofLeech.log, pollOptions).toContain('left');
   expect(torrent.status().state).toBe('metadata');
 });
 

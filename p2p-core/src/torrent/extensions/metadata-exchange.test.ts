@@ -12,7 +12,7 @@ function make() {
   return new MetadataExchange<string>({ compute }, sha1(info));
 }
 
-/** Answers every request with `bytes` of its peer until something comes of it. */
+/** Responds to each request with the peer's `bytes`. Returns the first outcome other than `more`. */
 function answer(exchange: MetadataExchange<string>, bytes: (peer: string) => Uint8Array, nowMs = 0) {
   for (let requests = exchange.requests(nowMs); requests.length > 0; requests = exchange.requests(nowMs)) {
     for (const { peer, piece } of requests) {
@@ -24,7 +24,7 @@ function answer(exchange: MetadataExchange<string>, bytes: (peer: string) => Uin
 }
 
 describe('fetching metadata', () => {
-  test('from several peers, each piece once', () => {
+  test('requests each piece from one peer at a time', () => {
     const exchange = make();
     exchange.addPeer('a', info.length);
     const first = exchange.requests(0);
@@ -35,19 +35,19 @@ describe('fetching metadata', () => {
     expect(exchange.requests(0)).toEqual([{ peer: 'b', piece: 2 }]);
   });
 
-  test('ends with the bytes whose hash is the infohash', () => {
+  test('completes when the bytes match the infohash', () => {
     const exchange = make();
     exchange.addPeer('a', info.length);
     expect(answer(exchange, () => info)).toEqual({ type: 'complete', infoBytes: info });
   });
 
-  test('a peer that alone sent what is wrong is the culprit', () => {
+  test('blames a peer that sent all of the corrupt metadata', () => {
     const exchange = make();
     exchange.addPeer('liar', info.length);
     expect(answer(exchange, () => new Uint8Array(info.length))).toEqual({ type: 'corrupt', culprit: 'liar' });
   });
 
-  test('after a mixture that was wrong one peer at a time is tried, until it is right', () => {
+  test('tries one peer at a time after corrupt metadata from several peers', () => {
     const exchange = make();
     exchange.addPeer('liar', info.length);
     const [first] = exchange.requests(0);
@@ -63,22 +63,22 @@ describe('fetching metadata', () => {
     expect(answer(exchange, bytes, 60_000)).toEqual({ type: 'complete', infoBytes: info });
   });
 
-  test.each([0, -1, 10_000_001, 2 ** 52])('a size of %d is not believed', (size) => {
+  test.each([0, -1, 10_000_001, 2 ** 52])('rejects a size of %d', (size) => {
     expect(make().addPeer('a', size)).toBe(false);
   });
 
-  test('a wrong size hurts only who claims it', () => {
+  test('a wrong size affects only the peer that claims it', () => {
     const exchange = make();
     exchange.addPeer('liar', 9_000_000);
     exchange.addPeer('honest', info.length);
     expect(answer(exchange, () => info)).toMatchObject({ type: 'corrupt', culprit: 'liar' });
     exchange.removePeer('liar');
-    // What was asked of the honest one meanwhile got lost: it is asked again after a rest.
+    // The requests to the honest peer time out, and are retried after the backoff.
     expect(exchange.requests(60_000)).toEqual([]);
     expect(answer(exchange, () => info, 66_000)).toMatchObject({ type: 'complete' });
   });
 
-  test('liars that claim large sizes and never finish fill no memory, and hold up nobody', () => {
+  test('peers that claim large sizes and never finish cannot exhaust memory or block others', () => {
     const exchange = make();
     const liars = Array.from({ length: 12 }, (_, index) => `liar ${index}`);
     for (const [index, liar] of liars.entries()) exchange.addPeer(liar, 9_900_000 + index);
@@ -87,15 +87,15 @@ describe('fetching metadata', () => {
     for (let round = 0; round < 300; round++) {
       if (round === 250) exchange.addPeer('honest', info.length);
       for (const { peer, piece: index } of exchange.requests(0)) {
-        const told = exchange.data(peer, index, peer === 'honest' ? pieceOf(info, index) : piece);
-        if (told.type === 'complete') outcome = told.infoBytes;
+        const result = exchange.data(peer, index, peer === 'honest' ? pieceOf(info, index) : piece);
+        if (result.type === 'complete') outcome = result.infoBytes;
       }
       expect(exchange.heldBytes).toBeLessThan(31_000_000);
     }
     expect(outcome).toEqual(info);
   });
 
-  test('what does not come in time is asked of another', () => {
+  test('sends a timed-out request to another peer', () => {
     const exchange = make();
     exchange.addPeer('slow', info.length);
     exchange.requests(0);
@@ -103,7 +103,7 @@ describe('fetching metadata', () => {
     expect(exchange.requests(8_001).every(({ peer }) => peer === 'quick')).toBe(true);
   });
 
-  test('what comes late still counts', () => {
+  test('accepts late responses', () => {
     const exchange = make();
     exchange.addPeer('slow', info.length);
     const asked = exchange.requests(0);
@@ -112,7 +112,7 @@ describe('fetching metadata', () => {
     expect(outcomes.at(-1)).toEqual({ type: 'complete', infoBytes: info });
   });
 
-  test('of a peer that claims many sizes only the last is kept', () => {
+  test('keeps only the last size that a peer claims', () => {
     const exchange = make();
     for (let size = 1; size <= 5; size++) exchange.addPeer('liar', size * METADATA_PIECE_LENGTH);
     exchange.addPeer('liar', info.length);
@@ -120,40 +120,37 @@ describe('fetching metadata', () => {
     expect(exchange.assemblyCount).toBe(1);
     expect(exchange.requests(0)).toHaveLength(4);
     exchange.addPeer('liar', info.length);
-    // Saying the same again does not make it be asked the same again.
+    // A repeated claim does not cause duplicate requests.
     expect(exchange.requests(0)).toEqual([]);
   });
 
-  test.each(['is silent', 'rejects'])(
-    'a peer that is to give all of it, but %s, gives way to another',
-    (how) => {
-      const exchange = make();
-      exchange.addPeer('liar', info.length);
-      const asked = exchange.requests(0);
-      exchange.rejected('liar', 3, 0);
-      exchange.addPeer('honest', info.length);
-      for (const { piece } of asked.slice(0, 3))
-        exchange.data('liar', piece, new Uint8Array(METADATA_PIECE_LENGTH));
-      expect(answer(exchange, () => info)).toEqual({ type: 'corrupt', culprit: undefined });
-      // The liar is chosen as the next to give all of it, once it has rested.
-      let nowMs = 10_000;
-      let last: string | undefined;
-      for (let round = 0; round < 4 && last !== 'honest'; round++) {
-        const requests = exchange.requests(nowMs);
-        last = requests[0]?.peer;
-        if (last === 'liar' && how === 'rejects') exchange.rejected('liar', requests[0]!.piece, nowMs);
-        if (last === 'honest') {
-          for (const { piece } of requests.slice(0, 3)) exchange.data('honest', piece, pieceOf(info, piece));
-          const { piece } = requests[3]!;
-          expect(exchange.data('honest', piece, pieceOf(info, piece))).toMatchObject({ type: 'complete' });
-        }
-        nowMs += 8_001;
+  test.each(['is silent', 'rejects'])('switches to another peer when the only allowed source %s', (how) => {
+    const exchange = make();
+    exchange.addPeer('liar', info.length);
+    const asked = exchange.requests(0);
+    exchange.rejected('liar', 3, 0);
+    exchange.addPeer('honest', info.length);
+    for (const { piece } of asked.slice(0, 3))
+      exchange.data('liar', piece, new Uint8Array(METADATA_PIECE_LENGTH));
+    expect(answer(exchange, () => info)).toEqual({ type: 'corrupt', culprit: undefined });
+    // After its backoff, the liar is chosen as the only allowed source.
+    let nowMs = 10_000;
+    let last: string | undefined;
+    for (let round = 0; round < 4 && last !== 'honest'; round++) {
+      const requests = exchange.requests(nowMs);
+      last = requests[0]?.peer;
+      if (last === 'liar' && how === 'rejects') exchange.rejected('liar', requests[0]!.piece, nowMs);
+      if (last === 'honest') {
+        for (const { piece } of requests.slice(0, 3)) exchange.data('honest', piece, pieceOf(info, piece));
+        const { piece } = requests[3]!;
+        expect(exchange.data('honest', piece, pieceOf(info, piece))).toMatchObject({ type: 'complete' });
       }
-      expect(last).toBe('honest');
-    },
-  );
+      nowMs += 8_001;
+    }
+    expect(last).toBe('honest');
+  });
 
-  test('what nobody asked for is ignored', () => {
+  test('ignores unrequested pieces', () => {
     const exchange = make();
     exchange.addPeer('a', info.length);
     expect(exchange.data('a', 0, pieceOf(info, 0))).toEqual({ type: 'ignored' });

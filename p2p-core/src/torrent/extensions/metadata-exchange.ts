@@ -1,10 +1,10 @@
 /**
- * Fetches the info dictionary of a magnet from peers (BEP 9). Pure: told of peers and answers, it tells
- * what to ask of whom, and when it has bytes whose hash is the infohash.
+ * Fetches a magnet's info dictionary from peers (BEP 9). It does no I/O: the caller reports peers and
+ * responses, and sends the requests that this class returns.
  *
- * A peer's word on the size is not to be trusted, so pieces gathered under different sizes are kept apart,
- * nothing is allocated before it has come, and pieces are asked of several peers. If the whole turns out
- * wrong and one peer alone gave it, that peer is to blame; otherwise it is fetched from one peer next time.
+ * Peers can lie about the size, so each claimed size has its own assembly, and a piece takes memory only when
+ * it arrives. If the hash is wrong and one peer sent every piece, that peer is blamed. After a wrong hash,
+ * the next attempt uses a single peer.
  */
 import { equalBytes } from '../../bytes.ts';
 import type { Compute } from '../../host/host.ts';
@@ -15,36 +15,36 @@ export const METADATA_PIECE_LENGTH = 16 * 1024;
 
 const REQUESTS_PER_PEER = 4;
 const TIMEOUT_MS = 8_000;
-/** A peer that rejected, or did not answer, is left alone this long. */
-const REST_MS = 5_000;
-/** The most that is held for all sizes together. */
+/** Pause before retrying a peer after a reject or a timeout. */
+const BACKOFF_MS = 5_000;
+/** Memory limit for all assemblies together. */
 const MAX_HELD_BYTES = 3 * MAX_INFO_BYTES;
 
 interface Source<P> {
   readonly peer: P;
   readonly size: number;
-  /** Pieces asked for, with when. */
+  /** Maps each requested piece to the time of the request. */
   readonly asked: Map<number, number>;
-  /** Pieces asked for that did not come in time. They may still come. */
+  /** Pieces whose requests timed out. They are still accepted. */
   readonly late: Set<number>;
-  restsUntilMs: number;
+  retryAtMs: number;
 }
 
 interface Assembly<P> {
   readonly pieces: (Uint8Array | undefined)[];
   missing: number;
   readonly contributors: Set<P>;
-  /** The only peer that may contribute, after a failure that nobody could be blamed for. */
+  /** The only peer that may contribute. Used after a wrong hash, to identify the faulty peer. */
   solo: P | undefined;
   wantsSolo: boolean;
 }
 
 export type MetadataOutcome<P> =
   | { readonly type: 'more' }
-  /** It was not asked for. */
+  /** The piece was not requested. */
   | { readonly type: 'ignored' }
   | { readonly type: 'complete'; readonly infoBytes: Uint8Array }
-  /** `culprit` gave it all, and it is wrong. */
+  /** A piece length or the hash is wrong. `culprit` is set if a single peer is responsible. */
   | { readonly type: 'corrupt'; readonly culprit: P | undefined };
 
 export interface MetadataRequest<P> {
@@ -56,7 +56,7 @@ export class MetadataExchange<P> {
   readonly #compute: Compute;
   readonly #infoHash: Uint8Array;
   readonly #sources = new Map<P, Source<P>>();
-  /** By size, in the order in which they last got a piece. */
+  /** Keyed by claimed size, least recently updated first. */
   readonly #assemblies = new Map<number, Assembly<P>>();
 
   constructor(components: { compute: Compute }, infoHash: Uint8Array) {
@@ -64,26 +64,26 @@ export class MetadataExchange<P> {
     this.#infoHash = infoHash;
   }
 
-  /** Sizes that peers claim. */
+  /** Number of different sizes that peers claim. */
   get assemblyCount(): number {
     return this.#assemblies.size;
   }
 
-  /** Bytes that are held for all sizes together. */
+  /** Bytes held by all assemblies together. */
   get heldBytes(): number {
     let pieceCount = 0;
     for (const { pieces, missing } of this.#assemblies.values()) pieceCount += pieces.length - missing;
     return pieceCount * METADATA_PIECE_LENGTH;
   }
 
-  /** A peer says that it has the info dictionary. False if it cannot be so. */
+  /** Adds a peer that offers the info dictionary. Returns false if `size` is out of range. */
   addPeer(peer: P, size: number): boolean {
     if (size < 1 || size > MAX_INFO_BYTES) return false;
     const known = this.#sources.get(peer);
     if (known?.size === size) return true;
-    // One claim a peer: whoever changes its mind takes back what it said before.
+    // A new size replaces the peer's earlier claim.
     if (known !== undefined) this.removePeer(peer);
-    this.#sources.set(peer, { peer, size, asked: new Map(), late: new Set(), restsUntilMs: 0 });
+    this.#sources.set(peer, { peer, size, asked: new Map(), late: new Set(), retryAtMs: 0 });
     if (!this.#assemblies.has(size)) this.#assemblies.set(size, newAssembly(size));
     return true;
   }
@@ -93,13 +93,13 @@ export class MetadataExchange<P> {
     if (source === undefined) return;
     this.#sources.delete(peer);
     this.#replaceSolo(source);
-    // The table is bounded by the peers connected: a size that nobody claims any more goes too.
+    // Drop sizes that no peer claims, so that there are never more assemblies than peers.
     if (![...this.#sources.values()].some((other) => other.size === source.size)) {
       this.#assemblies.delete(source.size);
     }
   }
 
-  /** What is to be asked for at this moment. To be called when something changed, and every second for what has timed out. */
+  /** Returns the requests to send now. Call this after each change, and every second to handle timeouts. */
   requests(nowMs: number): MetadataRequest<P>[] {
     const requests: MetadataRequest<P>[] = [];
     for (const source of [...this.#sources.values()]) {
@@ -107,10 +107,10 @@ export class MetadataExchange<P> {
         if (nowMs - askedMs <= TIMEOUT_MS) continue;
         source.asked.delete(piece);
         source.late.add(piece);
-        this.#rest(source, nowMs);
+        this.#backOff(source, nowMs);
       }
     }
-    /** Pieces that somebody was asked for, by size. */
+    /** Pieces with a pending request, by claimed size. */
     const asked = new Map<number, Set<number>>();
     for (const source of this.#sources.values()) {
       const ofSize = asked.get(source.size) ?? new Set();
@@ -119,7 +119,7 @@ export class MetadataExchange<P> {
     }
     for (const source of this.#sources.values()) {
       const assembly = this.#assemblies.get(source.size)!;
-      if (nowMs < source.restsUntilMs) continue;
+      if (nowMs < source.retryAtMs) continue;
       if (assembly.wantsSolo) assembly.solo ??= source.peer;
       if (assembly.wantsSolo && assembly.solo !== source.peer) continue;
       for (let piece = 0; piece < assembly.pieces.length; piece++) {
@@ -133,7 +133,7 @@ export class MetadataExchange<P> {
     return requests;
   }
 
-  /** A piece has come; `data` is copied. */
+  /** Handles a received piece. Copies `data`. */
   data(peer: P, piece: number, data: Uint8Array): MetadataOutcome<P> {
     const source = this.#sources.get(peer);
     const assembly = source && this.#assemblies.get(source.size);
@@ -156,7 +156,7 @@ export class MetadataExchange<P> {
     return { type: 'corrupt', culprit: assembly.contributors.size === 1 ? peer : undefined };
   }
 
-  /** Another piece comes for `size`. If too much is held, the size that got no piece for longest begins again. */
+  /** Makes room for a piece. At the memory limit, it resets the least recently updated assembly. */
   #makeRoom(size: number): void {
     const assembly = this.#assemblies.get(size)!;
     this.#assemblies.delete(size);
@@ -169,23 +169,23 @@ export class MetadataExchange<P> {
     }
   }
 
-  /** False if it was not asked for the piece. */
+  /** Handles a reject. Returns false if the piece was not requested from this peer. */
   rejected(peer: P, piece: number, nowMs: number): boolean {
     const source = this.#sources.get(peer);
     if (source?.asked.delete(piece) !== true) return false;
-    this.#rest(source, nowMs);
+    this.#backOff(source, nowMs);
     return true;
   }
 
-  #rest(source: Source<P>, nowMs: number): void {
-    source.restsUntilMs = nowMs + REST_MS;
+  #backOff(source: Source<P>, nowMs: number): void {
+    source.retryAtMs = nowMs + BACKOFF_MS;
     this.#replaceSolo(source);
-    // Others are asked before it from now on, or it would be chosen again after its rest.
+    // Move the peer to the end of the order, or it would be chosen again after its backoff.
     this.#sources.delete(source.peer);
     this.#sources.set(source.peer, source);
   }
 
-  /** The only peer that was to contribute will not: another may, from the start. */
+  /** If the assembly is reserved for this peer, resets it so that another peer can take over. */
   #replaceSolo({ peer, size }: Source<P>): void {
     if (this.#assemblies.get(size)?.solo === peer) this.#assemblies.set(size, newAssembly(size, true));
   }

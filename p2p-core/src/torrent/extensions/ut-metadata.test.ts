@@ -14,7 +14,7 @@ describe('ut_metadata', () => {
       { type: 'data', piece: 0, totalSize: 34256, data: ascii('xxxxxxxx') } as const,
       'd8:msg_typei1e5:piecei0e10:total_sizei34256eexxxxxxxx',
     ],
-  ])('%o as in BEP 9', (message, expected) => {
+  ])('encodes and decodes %o as in BEP 9', (message, expected) => {
     expect(text(encodeMetadataMessage(message))).toBe(expected);
     expect(decodeMetadataMessage(ascii(expected))).toEqual(message);
   });
@@ -24,11 +24,11 @@ describe('ut_metadata', () => {
     'd8:msg_typei0e5:piecei-1ee',
     'd8:msg_typei1e5:piecei0e10:total_sizei5ee',
     'd5:piecei0ee',
-  ])('%s is none', (payload) => {
+  ])('rejects %s', (payload) => {
     expect(decodeMetadataMessage(ascii(payload))).toBeUndefined();
   });
 
-  test('any bytes are taken without a throw', () => {
+  test('never throws while decoding', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
         decodeMetadataMessage(bytes);

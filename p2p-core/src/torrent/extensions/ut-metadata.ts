@@ -1,4 +1,4 @@
-/** Speaks `ut_metadata` (BEP 9) with a torrent's peers: fetches the info dictionary while it is missing, and serves it. */
+/** The `ut_metadata` extension (BEP 9). It fetches a missing info dictionary and serves a known one. */
 import { type BencodeDict, encodeBencode, integerOf } from '../../wire/bencode.ts';
 import { decodeExtensionDict, integerWithin } from '../../wire/extension-messages.ts';
 import type { Extension, ExtensionContext, ExtensionPeer, ExtensionSession } from './extension.ts';
@@ -67,7 +67,7 @@ class MetadataSession implements ExtensionSession {
         this.#fetched = outcome.infoBytes;
         this.#context.provideInfo(outcome.infoBytes);
       } else if (outcome.type === 'corrupt' && outcome.culprit !== undefined) {
-        outcome.culprit.ban('The peer sent metadata that is not of this torrent.');
+        outcome.culprit.ban('The peer sent metadata that does not match the infohash.');
       }
     }
     this.#requestMissing();
@@ -76,7 +76,7 @@ class MetadataSession implements ExtensionSession {
   #serve(peer: ExtensionPeer, piece: number): void {
     const from = piece * METADATA_PIECE_LENGTH;
     const data = this.#infoBytes?.subarray(from, from + METADATA_PIECE_LENGTH);
-    // A peer that asks faster than it takes the answers is refused, not buffered for.
+    // Reject requests from a peer that reads too slowly, so that its send queue stays bounded.
     if (data !== undefined && data.length > 0 && !peer.isCongested) {
       this.#send(peer, { type: 'data', piece, totalSize: this.#infoBytes!.length, data });
     } else {
@@ -89,7 +89,7 @@ class MetadataSession implements ExtensionSession {
   }
 }
 
-/** BEP 9. `data` is a view into the input, at most 16 KiB, and is only there with `data`. */
+/** A BEP 9 message. `data` is a view into the input, at most 16 KiB long. */
 export type MetadataMessage =
   | { readonly type: 'request' | 'reject'; readonly piece: number }
   | { readonly type: 'data'; readonly piece: number; readonly totalSize: number; readonly data: Uint8Array };

@@ -1,4 +1,4 @@
-/** A torrent in numbers: for its user, for those who help it to peers, and for the session after this one. */
+/** Collects a torrent's statistics for its status, its peer sources and its resume state. */
 import { toHex } from '../bytes.ts';
 import type { Clock } from '../host/host.ts';
 import type { LocalContent } from './local-content.ts';
@@ -10,22 +10,22 @@ import type { Swarm } from './swarm.ts';
 import type { TorrentOptions } from './torrent-options.ts';
 import type { Transfer } from './transfer.ts';
 
-const PEERS_REMEMBERED = 200;
+const MAX_SAVED_PEERS = 200;
 
-export interface FiguresComponents {
+export interface StatsComponents {
   readonly clock: Clock;
   readonly content: LocalContent;
   readonly swarm: Swarm;
-  /** Undefined as long as nothing can be transferred. */
+  /** Returns undefined while no transfer is running. */
   readonly transfer: () => Transfer | undefined;
   readonly sources: () => readonly PeerSource[];
 }
 
-export class Figures {
-  readonly #parts: FiguresComponents;
+export class TorrentStats {
+  readonly #parts: StatsComponents;
   readonly #options: TorrentOptions;
 
-  constructor(components: FiguresComponents, options: TorrentOptions) {
+  constructor(components: StatsComponents, options: TorrentOptions) {
     this.#parts = components;
     this.#options = options;
   }
@@ -41,7 +41,7 @@ export class Figures {
       name: info?.name ?? this.#options.displayName,
       state,
       error,
-      progress: state === 'checking' ? content.checkedPart : haveBytes / Math.max(1, info?.length ?? 1),
+      progress: state === 'checking' ? content.checkProgress : haveBytes / Math.max(1, info?.length ?? 1),
       pieces: {
         have: store?.have.count ?? 0,
         total: info?.pieceCount ?? 0,
@@ -78,14 +78,14 @@ export class Figures {
     };
   }
 
-  /** What a snapshot is to remember. */
-  toRemember(): SnapshotExtras {
+  /** Returns the totals and peers to save in the resume state. */
+  snapshotExtras(): SnapshotExtras {
     const { content, swarm } = this.#parts;
     const totals = this.totals();
     return {
       uploadedBytes: content.earlier.uploadedBytes + totals.uploadedBytes,
       downloadedBytes: content.earlier.downloadedBytes + totals.downloadedBytes,
-      peers: swarm.book.worthKeeping(PEERS_REMEMBERED),
+      peers: swarm.book.addressesToSave(MAX_SAVED_PEERS),
     };
   }
 

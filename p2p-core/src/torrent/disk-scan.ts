@@ -1,24 +1,24 @@
-/** Looks at the places on disk where the files and links of a torrent belong. */
+/** Inspects the files and symbolic links of a torrent on disk. */
 import { forEachLimit } from '../host/for-each-limit.ts';
 import type { FileStat, Host } from '../host/host.ts';
 import { relativeTarget } from '../host/relative-target.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import type { FilePlace } from './file-places.ts';
-import type { FilesNow, ForeignFile } from './known-pieces.ts';
+import type { FileStats, ForeignFile } from './known-pieces.ts';
 
-const STATS_AT_ONCE = 16;
+const STAT_CONCURRENCY = 16;
 
-export async function statFiles(host: Host, root: string, places: readonly FilePlace[]): Promise<FilesNow> {
+export async function statFiles(host: Host, root: string, places: readonly FilePlace[]): Promise<FileStats> {
   const files: (FileStat | undefined)[] = [];
-  await forEachLimit(places, STATS_AT_ONCE, async ({ index, path }) => {
+  await forEachLimit(places, STAT_CONCURRENCY, async ({ index, path }) => {
     const stat = await host.files.stat(`${root}/${path}`);
     files[index] = stat?.kind === 'file' ? stat : undefined;
   });
   return files;
 }
 
-/** Paths of links that are missing, and of those in whose place something else is. */
-export async function lookAtLinks(
+/** Returns the missing links, and the obstacles: files or different links at the path of a link. */
+export async function checkLinks(
   { files }: Pick<Host, 'files'>,
   root: string,
   links: TorrentInfo['links'],
