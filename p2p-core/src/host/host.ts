@@ -149,7 +149,7 @@ export interface TcpHandler {
 export interface TcpConnection {
   readonly remote: Address;
   readonly local: Address;
-  /** Bytes from `send` and `sendBlocks` that are still waiting to be sent. */
+  /** Bytes from `send` and `sendBlocks` that are still waiting to be sent. Tiny blocks may count as more. */
   readonly queuedBytes: number;
   /** Back-pressure threshold. When `queuedBytes` exceeds it, stop sending and wait for `onDrain`. */
   readonly highWaterBytes: number;

@@ -88,6 +88,19 @@ export function describeHttp(test: WorldTest): void {
       await server.close();
     });
 
+    test('the timeout of a lenient request does not reveal the path, which may be a passkey', async (world) => {
+      const { server, url } = await serve(world, () => new Promise<Response>(() => {}));
+      const request = world.machines[1].host.http.fetch(`${url}/announce/passkey`, {
+        timeoutMs: 50,
+        isLenient: true,
+      });
+      await expect(request).rejects.toMatchObject({
+        code: 'timeout',
+        message: expect.not.stringContaining('passkey'),
+      });
+      await server.close();
+    });
+
     test('an aborted request rejects with "closed"', async (world) => {
       const { http } = world.machines[1].host;
       const { server, url } = await serve(world, () => new Promise<Response>(() => {}));

@@ -33,7 +33,11 @@ export class ShapedHttp implements Http {
   }
 
   async fetch(url: string, init: HttpInit = {}): Promise<Response> {
-    const exchange = new Exchange(this.#shape, url, init);
+    const exchange = new Exchange(
+      this.#shape,
+      init.isLenient ? (URL.parse(url)?.host ?? 'the server') : url,
+      init,
+    );
     try {
       const route = new Route(this.#shape, await this.#hostOf(url), exchange.signal);
       if (!route.isPlainOut) await exchange.race(route.delayOutgoing(HEAD_BYTES + lengthOf(init.body)));
