@@ -54,7 +54,7 @@ async function expectFailure(args: readonly string[], status: number, pattern: R
   const { code, stdout, stderr } = await skep(...args, '--json').finished;
   const output = stderr.split('\n').filter((line) => line.startsWith('skep: '));
   expect({ code, output, stderr }).toMatchObject({ code: status, output: [expect.stringMatching(pattern)] });
-  expect(stderr).not.toMatch(/\n\s+at |node:internal|internal error|of skep's own/);
+  expect(stderr).not.toMatch(/\n\s+at |node:internal|internal error|Internal error/);
   const answer = JSON.parse(stdout) as { ok: boolean; error: { code: string } };
   expect(answer).toMatchObject({ ok: false, error: { code: expect.stringMatching(/^[a-z-]+$/) } });
   return answer.error.code;
@@ -195,7 +195,7 @@ describe('skep seed', () => {
     truncateSync(path, 0);
     await expectOutput(/Nothing is offered until the original is restored/);
     writeFileSync(path, before);
-    await expectOutput(/All of the content is there again/);
+    await expectOutput(/The content has been restored/);
     seed.child.kill('SIGINT');
     expect((await seed.finished).code).toBe(0);
   });
@@ -314,7 +314,7 @@ describe('system failures', () => {
       await expectFailure(
         [...command, ...api],
         4,
-        /^skep: The control API at .+ cannot be reached \(refused\): see/,
+        /^skep: The control API at .+ cannot be reached \(refused\)\. Check/,
       );
     }
   });

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// The `skep` command. Plain JavaScript that any Node can read: Skep's TypeScript is run by Node 24 itself, so
-// an older Node looks for the one that npm installed beside Skep and hands over to it.
+// The `skep` command, in plain JavaScript so that old versions of Node can start it. Skep needs Node 24, so
+// an older Node runs this file again with the Node that npm installed.
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import module, { createRequire } from 'node:module';
@@ -9,17 +9,14 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 const neededMajor = 24;
-/**
- * Node compiles TypeScript in each process, and a cluster is many processes. So the compiled code is kept in the user's
- * cache folder, for the processes that Skep starts too.
- */
+/** Caches compiled code for this process and its children, so that each node need not compile it again. */
 function keepCompiledCode() {
   const folder = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'skep');
   const { directory } = module.enableCompileCache(folder);
   if (directory !== undefined) process.env.NODE_COMPILE_CACHE ??= directory;
 }
 
-/** What to run: the bundle, or the sources with SKEP_DEBUG, because errors are easier to find there. */
+/** Returns the entry point: the bundle, or with SKEP_DEBUG the sources, for readable stack traces. */
 async function program() {
   // An installed package contains only compiled code; see scripts/pack.ts.
   const compiled = new URL('../src/command-line.js', import.meta.url);
@@ -27,7 +24,7 @@ async function program() {
   const sources = '../src/command-line.ts';
   if (process.env.SKEP_DEBUG) return sources;
   const { bundledCommandLine } = await import('../src/bundle.ts');
-  // The folder may belong to another user.
+  // Fall back to the sources if bundling fails, for example in a read-only folder.
   return bundledCommandLine().then(
     (path) => pathToFileURL(path).href,
     () => sources,
@@ -45,13 +42,13 @@ function installedNode() {
 }
 
 function handOver(program) {
-  // The channel tells the child when this process is killed: it then ends too instead of living on unseen.
+  // The IPC channel closes if this process is killed, which makes the child exit too.
   const child = spawn(program, [fileURLToPath(import.meta.url), ...process.argv.slice(2)], {
     stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
   });
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => child.kill(signal));
   child.on('error', (error) => {
-    console.error(`skep: ${program} could not be started (${error.message}): run npm install again`);
+    console.error(`skep: Cannot start ${program} (${error.message}). Run npm install again.`);
     process.exitCode = 1;
   });
   child.on('exit', (code, signal) => {
@@ -68,7 +65,7 @@ if (Number.parseInt(process.versions.node, 10) >= neededMajor) {
     handOver(program);
   } else {
     console.error(
-      `skep: Node ${neededMajor} or newer is needed, this is ${process.version}: run npm install in Skep's folder, which brings it, or install a newer Node`,
+      `skep: Skep needs Node ${neededMajor} or newer, but this is ${process.version}. Upgrade Node, or run npm install in your clone of Skep to get a local copy.`,
     );
     process.exitCode = 1;
   }

@@ -6,11 +6,11 @@ import {
   collected,
   parseHostAndPort,
   parseHttpUrl,
+  parseInteger,
   parsePieceLength,
   parseRate,
   parseSize,
   parseTracker,
-  parseWhole,
 } from './arguments.ts';
 
 describe('sizes and rates', () => {
@@ -23,27 +23,27 @@ describe('sizes and rates', () => {
   ])('%s is %d bytes', (text, bytes) => expect(parseSize(text)).toBe(bytes));
 
   it.each(['', 'M', '-1', '1e3', '2MB', '2 M', '0x10', '.5M', '1.', '1,5M', 'Infinity', '9999999999999T'])(
-    'refuses %j',
+    'rejects %j',
     (text) => expect(() => parseSize(text)).toThrow(),
   );
 
-  it('takes no limit so low that nothing moves, and 0 for none', () => {
+  it('rejects rates below 2K, except 0 for unlimited', () => {
     expect(parseRate('0')).toBe(0);
     expect(parseRate('2K')).toBe(2048);
-    for (const text of ['10', '0.1', '1K']) expect(() => parseRate(text)).toThrow(/least/);
+    for (const text of ['10', '0.1', '1K']) expect(() => parseRate(text)).toThrow(/minimum/);
   });
 
-  it('takes powers of two for pieces', () => {
+  it('accepts powers of two from 16K to 16M as piece lengths', () => {
     expect(parsePieceLength('256K')).toBe(262_144);
     for (const text of ['8K', '32M', '100K', '0']) expect(() => parsePieceLength(text)).toThrow();
   });
 });
 
 describe('numbers and addresses', () => {
-  it('takes whole numbers within bounds, in digits only', () => {
-    expect(parseWhole(1, 10)('10')).toBe(10);
+  it('accepts only decimal integers within the bounds', () => {
+    expect(parseInteger(1, 10)('10')).toBe(10);
     for (const text of ['0', '11', '1.0', '+1', ' 1', '1e0', '']) {
-      expect(() => parseWhole(1, 10)(text)).toThrow(/from 1 to 10/);
+      expect(() => parseInteger(1, 10)(text)).toThrow(/from 1 to 10/);
     }
   });
 
@@ -51,7 +51,7 @@ describe('numbers and addresses', () => {
     ['127.0.0.1:6881', { host: '127.0.0.1', port: 6881 }],
     ['[::1]:80', { host: '::1', port: 80 }],
     ['router.example.org:1', { host: 'router.example.org', port: 1 }],
-  ])('reads %s', (text, address) => expect(parseHostAndPort(text)).toEqual(address));
+  ])('parses %s', (text, address) => expect(parseHostAndPort(text)).toEqual(address));
 
   it.each([
     '',
@@ -65,9 +65,9 @@ describe('numbers and addresses', () => {
     '::1:80',
     'a b:80',
     '-a:80',
-  ])('refuses %j', (text) => expect(() => parseHostAndPort(text)).toThrow(/HOST:PORT/));
+  ])('rejects %j', (text) => expect(() => parseHostAndPort(text)).toThrow(/HOST:PORT/));
 
-  it('takes HTTP addresses only, and leaves those of trackers as they are', () => {
+  it('requires HTTP for API URLs, and keeps the trailing slash of tracker URLs', () => {
     expect(parseHttpUrl('http://127.0.0.1:7700/')).toBe('http://127.0.0.1:7700');
     expect(parseTracker('http://t.example/announce/')).toBe('http://t.example/announce/');
     for (const text of ['', 'udp://t.example', 'file:///etc/passwd', 't.example']) {
@@ -75,19 +75,19 @@ describe('numbers and addresses', () => {
     }
   });
 
-  it('collects what is repeated, in order', () => {
-    const collect = collected(parseWhole(0, 9));
+  it('collects repeated options in order', () => {
+    const collect = collected(parseInteger(0, 9));
     expect(collect('2', collect('1'))).toEqual([1, 2]);
   });
 
-  it('makes paths absolute and refuses what is none', () => {
+  it('makes paths absolute and rejects invalid ones', () => {
     expect(absolutePath('/a/b')).toBe('/a/b');
     expect(absolutePath('b').endsWith('/b')).toBe(true);
     for (const text of ['', 'a\0b']) expect(() => absolutePath(text)).toThrow();
   });
 });
 
-it('resolves `..` after a link as the system does', () => {
+it('resolves `..` after a symbolic link like the operating system', () => {
   const root = realpathSync(mkdtempSync(`${tmpdir()}/skep-arguments-`));
   mkdirSync(`${root}/a/b`, { recursive: true });
   symlinkSync('a/b', `${root}/link`);

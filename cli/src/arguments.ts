@@ -1,4 +1,4 @@
-/** Strict parsers of option values, in the form commander wants them. Each refuses with a sentence. */
+/** Parsers of option values for commander. Each throws `InvalidArgumentError` for invalid input. */
 import { realpathSync } from 'node:fs';
 import { isAbsolute, resolve } from 'node:path';
 import { decodeFileName, encodeFileName } from '@skep/p2p-core/bytes';
@@ -9,46 +9,46 @@ import { workingFolder } from './exact-names.ts';
 
 const suffixes: Record<string, number> = { '': 1, K: 1024, M: 1024 ** 2, G: 1024 ** 3, T: 1024 ** 4 };
 
-/** `512`, `64K`, `1.5M`, `2G`: bytes, suffixes are powers of 1024. */
+/** Parses `512`, `64K`, `1.5M` or `2G` into bytes. Suffixes are powers of 1024. */
 export function parseSize(text: string): number {
   const match = /^(\d{1,15}(?:\.\d{1,6})?)([KMGT]?)$/i.exec(text);
-  if (match === null) throw new InvalidArgumentError('Write bytes as in 512, 64K, 1.5M or 2G.');
+  if (match === null) throw new InvalidArgumentError('Use a size such as 512, 64K, 1.5M or 2G.');
   const bytes = Math.round(Number(match[1]) * (suffixes[match[2]?.toUpperCase() ?? ''] ?? 1));
-  if (!Number.isSafeInteger(bytes)) throw new InvalidArgumentError('That is too large.');
+  if (!Number.isSafeInteger(bytes)) throw new InvalidArgumentError('The size is too large.');
   return bytes;
 }
 
-/** A rate in bytes a second, written as a size; 0 is unlimited. */
+/** Parses a rate in bytes per second, written like a size. 0 means unlimited. */
 export function parseRate(text: string): number {
   const rate = parseSize(text);
-  // A block has 16K: peers that get or send less than one in 8 seconds seem dead.
+  // A block is 16K. A peer that needs more than 8 seconds per block appears dead.
   if (rate < 2048 && Number.parseFloat(text) !== 0) {
-    throw new InvalidArgumentError('The least limit is 2K (bytes a second); 0 is unlimited.');
+    throw new InvalidArgumentError('The minimum is 2K (bytes per second). Use 0 for no limit.');
   }
   return rate;
 }
 
-/** A whole number within bounds, written in decimal digits only. */
-export function parseWhole(least: number, most: number): (text: string) => number {
+/** Returns a parser for decimal integers from `min` to `max`. */
+export function parseInteger(min: number, max: number): (text: string) => number {
   return (text) => {
     const value = /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN;
-    if (!(value >= least && value <= most)) {
-      throw new InvalidArgumentError(`Give a whole number from ${least} to ${most}.`);
+    if (!(value >= min && value <= max)) {
+      throw new InvalidArgumentError(`Use a whole number from ${min} to ${max}.`);
     }
     return value;
   };
 }
 
-export const parsePort = parseWhole(0, 65_535);
+export const parsePort = parseInteger(0, 65_535);
 
 const hourUnits: Record<string, number> = { m: 1 / 60, h: 1, d: 24 };
 
-/** `30m`, `8h`, `2d`: hours, from 10 minutes to 30 days. */
+/** Parses `30m`, `8h` or `2d` into hours. */
 export function parseTimeToLive(text: string): number {
   const match = /^(\d{1,5}(?:\.\d{1,2})?)([mhd])$/.exec(text);
   const hours = match === null ? Number.NaN : Number(match[1]) * (hourUnits[match[2] ?? ''] ?? Number.NaN);
   if (!(hours >= 1 / 6 && hours <= 720)) {
-    throw new InvalidArgumentError('Write a time as in 30m, 8h or 2d, from 10m to 30d.');
+    throw new InvalidArgumentError('Use a duration such as 30m, 8h or 2d, between 10m and 30d.');
   }
   return hours;
 }
@@ -67,43 +67,43 @@ export function parseHostAndPort(text: string): HostAndPort {
   const port = Number(match?.[2]);
   const host = match?.[1] ?? '';
   if (match === null || !(port >= 1 && port <= 65_535) || /^[\d.]+$/.test(host)) {
-    throw new InvalidArgumentError('Write it as HOST:PORT, for instance 127.0.0.1:6881 or [::1]:6881.');
+    throw new InvalidArgumentError('Use HOST:PORT, for example 127.0.0.1:6881 or [::1]:6881.');
   }
   return { host, port };
 }
 
-/** For options that may be given more than once. */
+/** Wraps a parser for a repeatable option. */
 export function collected<T>(parse: (text: string) => T): (text: string, previous?: readonly T[]) => T[] {
   return (text, previous = []) => [...previous, parse(text)];
 }
 
-/** An HTTP(S) URL of a tracker or an API. */
+/** Parses an HTTP(S) URL and removes trailing slashes. */
 export function parseHttpUrl(text: string): string {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url === undefined || (url.protocol !== 'http:' && url.protocol !== 'https:')) {
-    throw new InvalidArgumentError('Give an http:// or https:// URL.');
+    throw new InvalidArgumentError('Use an http:// or https:// URL.');
   }
   return text.replace(/\/+$/, '');
 }
 
 /**
- * A tracker's URL, exactly as written: a slash at its end can matter. Trackers that Skep cannot ask are accepted too, for
- * the torrent or magnet link that will name them.
+ * Parses a tracker URL and keeps a trailing slash, which can matter. Unsupported schemes are accepted,
+ * because other clients may read the URL from the torrent or magnet link.
  */
 export function parseTracker(given: string): string {
   const text = given.trim();
   if (!/^[a-z]+:\/\/[^/]/i.test(text) || !URL.canParse(text))
-    throw new InvalidArgumentError('Give a URL such as http://HOST/announce.');
+    throw new InvalidArgumentError('Use a URL such as http://HOST/announce.');
   return text;
 }
 
-/** An absolute path, by the directory the command was run in. */
+/** Resolves a path against the working directory. */
 export function absolutePath(text: string): string {
-  if (text === '' || text.includes('\0')) throw new InvalidArgumentError('Give a path.');
+  if (text === '' || text.includes('\0')) throw new InvalidArgumentError('This is not a valid path.');
   const names = text.split('/');
   const upTo = names.lastIndexOf('..') + 1;
   if (upTo === 0) return isAbsolute(text) ? text : resolve(workingFolder(), text);
-  // Only the system knows where `..` leads after a link. `resolve` would remove both from the text.
+  // Let the operating system resolve `..`. After a symbolic link, `resolve` would return the wrong folder.
   const folder = names.slice(0, upTo).join('/');
   try {
     const real = realpathSync.native(Buffer.from(encodeFileName(folder)), 'buffer');
@@ -113,11 +113,10 @@ export function absolutePath(text: string): string {
   }
 }
 
-/** A piece length: a power of two from 16K to 16M. */
 export function parsePieceLength(text: string): number {
   const length = parseSize(text);
   if (length < 16_384 || length > 16_777_216 || (length & (length - 1)) !== 0) {
-    throw new InvalidArgumentError('Give a power of two from 16K to 16M.');
+    throw new InvalidArgumentError('Use a power of two from 16K to 16M.');
   }
   return length;
 }

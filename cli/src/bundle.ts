@@ -1,15 +1,15 @@
 /**
- * Bundles Skep's programs into a few files. Node spends a third of a start on finding and loading hundreds of modules. So `skep` runs
- * from a bundle in `cli/dist`, which is built again when a source has changed.
+ * Bundles Skep's programs into `cli/dist`, and rebuilds them when a source file changes. Without the bundle,
+ * Node spends a third of the startup time finding and loading modules.
  */
 import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 interface Bundle {
-  /** Below `cli/dist`. */
+  /** Relative to `cli/dist`. */
   readonly folder: string;
-  /** Files that it was made of, relative to the root. npm's list of packages stands for all packages. */
+  /** Input files, relative to the repository root. npm's lockfile represents all dependencies. */
   readonly sources: readonly string[];
 }
 
@@ -17,9 +17,9 @@ const root = join(import.meta.dirname, '../..');
 const dist = join(root, 'cli/dist');
 const record = join(dist, 'bundle.json');
 const packages = 'node_modules/.package-lock.json';
-/** Programs that run may still load parts of an older bundle. `keepBundle` makes it new again. */
+/** How long to keep old bundles, which running programs may still need. `keepBundle` resets the age. */
 const KEPT_MS = 7 * 24 * 3_600_000;
-/** Large, and seldom used; or with parts that are not JavaScript. */
+/** Packages that are large and rarely used, or that contain files other than JavaScript. */
 const external = [
   '@aws-sdk/*',
   '@peculiar/x509',
@@ -31,7 +31,7 @@ const external = [
   'swagger-ui-dist',
 ];
 
-/** Path of the bundled command line. It is built first if needed. Rejects if that fails. */
+/** Returns the path of the bundled CLI, and builds it if needed. Rejects if the build fails. */
 export async function bundledCommandLine(): Promise<string> {
   const folder = currentFolder() ?? (await build());
   return join(dist, folder, 'skep.mjs');
@@ -68,13 +68,13 @@ async function build(): Promise<string> {
       js: "import { createRequire as requireFrom } from 'node:module';const require = requireFrom(import.meta.url);",
     },
   });
-  // Else its helper process would run as long as this one.
+  // Otherwise esbuild's child process would run until this process exits.
   await esbuild.stop();
   const sources = Object.keys(metafile.inputs).filter((path) => !path.startsWith('node_modules/'));
   const bundle: Bundle = { folder, sources: [...sources, 'cli/src/bundle.ts', packages] };
   const draft = join(dist, `${folder}.json`);
   writeFileSync(draft, JSON.stringify(bundle));
-  // A source that was changed meanwhile is newer than this.
+  // Use the start time, so that a file edited during the build triggers another build.
   utimesSync(draft, startedAt, startedAt);
   renameSync(draft, record);
   removeOld(folder);

@@ -1,7 +1,7 @@
-/** The process behind `skep`: streams, exit status, and the end of the process. Importing it runs the command. */
+/** Entry point of `skep`: handles the standard streams and the exit status. Importing it runs the command. */
 import { CommanderError } from 'commander';
 import { type Outcome, performer } from './context.ts';
-import { exactWords } from './exact-names.ts';
+import { exactArgs } from './exact-names.ts';
 import { exitCodes } from './exit-codes.ts';
 import { describeFailure } from './failure.ts';
 import { createProgram } from './program.ts';
@@ -12,7 +12,7 @@ const outcome: Outcome = { exitCode: exitCodes.ok };
 let running: Interrupts | undefined;
 let isOutputLost = false;
 
-// A reader that went away (`skep events | head`) ends the command; a lost terminal sends SIGHUP by itself.
+// Stop the command if the reader closes the pipe, as in `skep events | head`.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code === 'EPIPE') return running?.trigger('SIGPIPE');
   isOutputLost = true;
@@ -20,7 +20,7 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
 });
 process.stderr.on('error', () => {});
 
-// The shim's channel: it closes when the shim is killed.
+// If bin/skep.js started this process, the IPC channel closes when that parent is killed.
 if (process.channel) {
   process.channel.unref();
   process.on('disconnect', () => running?.trigger('SIGHUP'));
@@ -30,14 +30,14 @@ const perform = performer({ stdout: process.stdout, stderr: process.stderr }, ou
   running = interrupts;
 });
 try {
-  const words = exactWords(process.argv.slice(2));
-  const program = await createProgram(perform, words);
-  await program.parseAsync(words, { from: 'user' });
+  const args = exactArgs(process.argv.slice(2));
+  const program = await createProgram(perform, args);
+  await program.parseAsync(args, { from: 'user' });
 } catch (error) {
   if (!(error instanceof CommanderError)) throw error;
   outcome.exitCode = error.exitCode === 0 ? exitCodes.ok : exitCodes.usage;
   if (error.exitCode !== 0) {
-    // The options could not be read, so --json is looked for in the words themselves.
+    // Parsing failed, so search the raw arguments for --json.
     const output = createOutput(process, { json: process.argv.includes('--json'), env: process.env });
     const { code, message } = describeFailure(error);
     output.result({ ok: false, error: { code, message } });
@@ -45,8 +45,8 @@ try {
 }
 
 /**
- * `process.exit` waits for name look-ups, which take ten seconds if the name server is silent. Another program in the
- * place of this one does not.
+ * `process.exit` waits for pending DNS lookups, which take ten seconds if the server does not respond.
+ * Replacing this process with a shell that exits avoids the wait.
  */
 function exit(code: number): void {
   const isLookingUp = process.getActiveResourcesInfo().includes('GetAddrInfoReqWrap');
@@ -54,7 +54,7 @@ function exit(code: number): void {
   process.exit(code);
 }
 
-// What was written must be out before the process ends, and nothing left open may keep it from ending.
+// Flush the output, then exit even if handles are still open.
 process.stdout.write('', () =>
   process.stderr.write('', () =>
     // The event of a failed write comes after the callback, so wait for it.

@@ -1,7 +1,4 @@
-/**
- * What every command is given, and how every command ends: with its exit status, its interrupts heard, and
- * any error told as one sentence.
- */
+/** Runs a command's action: provides its context, handles signals, prints errors and sets the exit status. */
 import { type Host, sleep } from '@skep/p2p-core/host';
 import { CliError, describeFailure } from './failure.ts';
 import { Interrupted, type Interrupts, listenForInterrupts } from './terminal/interrupts.ts';
@@ -15,7 +12,7 @@ export interface Context {
   readonly env: Readonly<Record<string, string | undefined>>;
 }
 
-/** The exit status, if it is not 0. */
+/** Resolves with the exit status. Undefined means 0. */
 export type Action = (context: Context) => Promise<number | undefined>;
 
 /** Runs the action of a command. Never rejects. */
@@ -27,7 +24,7 @@ export interface Outcome {
 
 const overdueMs = 5_000;
 
-/** Performs with the process's own streams and signals, and keeps the exit status in `outcome`. */
+/** Returns a `Perform` that listens to this process's signals and stores the exit status in `outcome`. */
 export function performer(
   streams: { readonly stdout: Sink; readonly stderr: Sink },
   outcome: Outcome,
@@ -36,7 +33,7 @@ export function performer(
   return async (options, action) => {
     const { env } = process;
     const output = createOutput(streams, { json: options.json === true, env });
-    // Not needed for --version and --help, which are quicker without it.
+    // Loaded here to keep --version and --help fast.
     const { createNodeHost } = await import('@skep/p2p-core/host/node');
     const host = createNodeHost();
     const interrupts = listenForInterrupts(process, () => host.clock.now());
@@ -45,23 +42,23 @@ export function performer(
       const ending = action({ host, output, interrupts, env });
       outcome.exitCode = (await Promise.race([ending, overdue(host, interrupts)])) ?? 0;
     } catch (error) {
-      outcome.exitCode = tell(error, output, env.SKEP_DEBUG === '1');
+      outcome.exitCode = reportError(error, output, env.SKEP_DEBUG === '1');
     } finally {
       interrupts.dispose();
     }
   };
 }
 
-/** Rejects when a command that was told twice to end does not: the process ends then without it. */
+/** Rejects a few seconds after the second interrupt, so that the process exits even if the command hangs. */
 async function overdue({ clock }: Host, { hurry }: Interrupts): Promise<never> {
   await aborted(hurry);
   await sleep(clock, overdueMs, new AbortController().signal);
   throw hurry.reason;
 }
 
-function tell(error: unknown, output: Output, debug: boolean): number {
+function reportError(error: unknown, output: Output, debug: boolean): number {
   const { code, exitCode, message } = describeFailure(error);
-  // Who pressed Ctrl-C need not be told.
+  // An interrupt needs no error message.
   if (!(error instanceof Interrupted)) output.note(`skep: ${message}`);
   if (debug && error instanceof Error) output.note(error.stack ?? '');
   const details = error instanceof CliError ? error.details : undefined;

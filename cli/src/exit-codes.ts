@@ -1,4 +1,4 @@
-/** What the exit status of `skep` means: the one table that the code, --help and the README go by. */
+/** The exit statuses of `skep`, and their description in --help. */
 
 export const exitCodes = {
   ok: 0,
@@ -17,16 +17,16 @@ export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes];
 
 export const exitCodeHelp = `
 Exit status:
-  0   done; also when Ctrl-C ends what runs until it is stopped (seed, a demo that held, events --follow)
-  1   failed: it was tried and did not hold
-  2   usage: an argument or option is wrong
+  0   success, including Ctrl-C during seed or events --follow, or after a successful demo
+  1   failed: the operation or one of its checks failed
+  2   usage: invalid argument or option
   3   not found: no such file, cluster or node
-  4   unreachable: the control API does not answer
-  5   refused: the control API does not allow it, or not now
-  6   bad torrent: a .torrent file or magnet link that is damaged, hostile or not supported
-  7   this machine: disk full, port in use, permission denied
-  8   timeout: what was awaited did not come in time
-  9   broken: a run could not be carried out, so it says nothing of its subject
-  128+n  ended early by signal n: 130 for Ctrl-C, 143 for SIGTERM, 129 for SIGHUP
+  4   unreachable: the control API or AWS does not respond
+  5   refused: the control API or AWS rejected the request
+  6   bad torrent: the .torrent file or magnet link is damaged, unsafe or unsupported
+  7   local error: for example disk full, port in use or permission denied
+  8   timed out
+  9   broken: the run could not be completed, so its result is inconclusive
+  128+n  interrupted by signal n: 130 for Ctrl-C, 143 for SIGTERM, 129 for SIGHUP
 
-SKEP_DEBUG=1 adds the stack trace to an error.`;
+Set SKEP_DEBUG=1 to print stack traces.`;

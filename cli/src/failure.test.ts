@@ -7,12 +7,12 @@ import { CliError, describeFailure } from './failure.ts';
 import { Interrupted } from './terminal/interrupts.ts';
 
 function problem(status: number, code: Problem['code'], rest: Partial<Problem> = {}): ApiError {
-  return new ApiError(status, 'It says why.', {
+  return new ApiError(status, 'Request failed.', {
     type: 'x',
     title: 'x',
     status,
     code,
-    detail: 'It says why.',
+    detail: 'Request failed.',
     ...rest,
   });
 }
@@ -40,14 +40,14 @@ describe('failures', () => {
     expect(describeFailure(error)).toMatchObject({ code, exitCode });
   });
 
-  it('are one line that no terminal obeys', () => {
+  it('are printed as one line without control characters', () => {
     const { message } = describeFailure(new MetainfoError('invalid', "The name '\u001b[2J' is\n  odd."));
     expect(message).toBe("The name '\ufffd[2J' is odd.");
   });
 
-  it('say where in a request the mistake is', () => {
+  it('include the invalid field of a request', () => {
     const error = problem(400, 'bad-request', { issues: [{ path: 'peers', message: 'too many' }] });
-    expect(describeFailure(error).message).toBe('It says why. (peers: too many)');
+    expect(describeFailure(error).message).toBe('Request failed. (peers: too many)');
   });
 });
 

@@ -1,6 +1,6 @@
 /**
- * From any error to what a user sees: one sentence, a stable code, an exit status. Every command fails
- * through here, so that none shows a stack trace by accident.
+ * Converts any error to a one-line message, a stable code and an exit status. All commands use it, so users
+ * see no stack traces by default.
  */
 import { ApiError } from '@skep/contract/api-error';
 import {
@@ -15,7 +15,7 @@ import { type ExitCode, exitCodes } from './exit-codes.ts';
 import { printable } from './terminal/format.ts';
 import { Interrupted } from './terminal/interrupts.ts';
 
-/** A failure that the command line itself speaks of; `message` is one sentence that says what to do. */
+/** An expected error. Its message says what happened and what to do. */
 export class CliError extends Error {
   readonly code: string;
   readonly exitCode: ExitCode;
@@ -61,7 +61,6 @@ const hostExitCodes: Record<HostErrorCode, ExitCode> = {
   io: exitCodes.machine,
 };
 
-/** What to tell of an error of any kind. */
 export function describeFailure(error: unknown): Failure {
   const cause = error instanceof Error ? error : new Error(String(error));
   if (cause instanceof Interrupted) return failureOf('interrupted', cause.exitCode, cause.message);
@@ -84,17 +83,17 @@ export function describeFailure(error: unknown): Failure {
   return failureOf(
     'internal',
     exitCodes.failed,
-    `an error of skep's own: ${cause.message}; run it again with SKEP_DEBUG=1 and report what that shows`,
+    `Internal error: ${cause.message}. Run the command again with SKEP_DEBUG=1 and report the output.`,
   );
 }
 
-/** Whether the control API was only not there at that moment: it may be on its way back. */
-export function isPassing(error: unknown): boolean {
+/** Whether the control API may be only temporarily unavailable, so that a retry can succeed. */
+export function isTransient(error: unknown): boolean {
   if (error instanceof CliError) return error.code === 'unreachable';
   return error instanceof ApiError && error.status === 503;
 }
 
-/** A torrent fails by what its files did (then the code is a Host's), or by what was in them. */
+/** File system failures carry a `HostErrorCode`. All other torrent errors map to `failed`. */
 function torrentExitCode(code: string): ExitCode {
   return code in hostExitCodes ? hostExitCodes[code as HostErrorCode] : exitCodes.failed;
 }
@@ -110,7 +109,7 @@ function apiFailure(error: ApiError): Failure {
   return failureOf(code, error.status >= 500 ? exitCodes.failed : exitCodes.refused, message);
 }
 
-/** One line, without what a terminal would obey. */
+/** Joins the message into one line and replaces control characters. */
 function failureOf(code: string, exitCode: number, message: string): Failure {
   return { code, exitCode, message: printable(message.replace(/\s*\n\s*/g, ' ').trim()) };
 }

@@ -1,4 +1,4 @@
-/** The command line as a whole: which commands there are. A command's module is loaded only if the words name it. */
+/** The list of commands. To start quickly, `skep` loads only the module of the requested command. */
 import { Command } from 'commander';
 import type { Perform } from './context.ts';
 import { exitCodeHelp } from './exit-codes.ts';
@@ -41,17 +41,17 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
 };
 
 /**
- * The program for these words, as in `process.argv` from the third on. Parse them with `parseAsync`; it throws
- * CommanderError for usage errors and after --help.
+ * Creates the program for `process.argv.slice(2)`. Its `parseAsync` throws `CommanderError` for usage errors
+ * and after --help.
  */
-export async function createProgram(perform: Perform, words: readonly string[]): Promise<Command> {
+export async function createProgram(perform: Perform, args: readonly string[]): Promise<Command> {
   const program = new Command('skep')
-    .description('Swarms of BitTorrent nodes on this machine, and a BitTorrent client')
+    .description('Run BitTorrent clusters and experiments, or download and seed torrents')
     .version(version)
-    // What follows a command is that command's, or a list's --json would be taken from the command below it.
+    // Without this, `skep nodes` would consume the --json of `skep nodes add --json`.
     .enablePositionalOptions()
     .addHelpText('after', exitCodeHelp);
-  const [first = ''] = words;
+  const [first = ''] = args;
   const isKnown = Object.values(groups).some((loaders) => Object.hasOwn(loaders, first));
   const isWanted = (name: string) => (isKnown ? name === first : !['--version', '-V'].includes(first));
   for (const [heading, loaders] of Object.entries(groups)) {
@@ -63,9 +63,9 @@ export async function createProgram(perform: Perform, words: readonly string[]):
   return program;
 }
 
-/** Settings that commander hands down only to commands that it makes itself. */
+/** Applies the settings recursively, because commands added with `addCommand` do not inherit them. */
 function prepare(command: Command): void {
-  command.exitOverride().showHelpAfterError('(--help shows what there is)').allowExcessArguments(false);
+  command.exitOverride().showHelpAfterError('(use --help for usage)').allowExcessArguments(false);
   command.configureOutput({ outputError: (text, write) => write(text.replace(/^error: /, 'skep: ')) });
   command.commands.forEach(prepare);
 }

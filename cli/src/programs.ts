@@ -1,4 +1,4 @@
-/** Paths of Skep's other programs: from the bundle if this one runs from it, else their sources. */
+/** Paths of the programs that `skep` starts. They come from the bundle if `skep` itself does. */
 import { utimesSync } from 'node:fs';
 import { dirname, extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -12,7 +12,7 @@ export const controlApiProgram = (): string =>
 export const supervisorProgram = (): string =>
   pathOf('supervisor.mjs', new URL(`./daemon/supervisor${extname(import.meta.url)}`, import.meta.url).href);
 
-/** Marks this bundle as in use at `now`, since old ones are removed. */
+/** Updates the bundle's modification time, so that it is not deleted while in use. */
 export function keepBundle(now: Date): void {
   if (isBundled) utimesSync(dirname(fileURLToPath(import.meta.url)), now, now);
 }

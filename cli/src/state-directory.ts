@@ -1,8 +1,10 @@
-/** Where the command line keeps what it remembers. */
 import { homedir } from 'node:os';
 import { isAbsolute, join, resolve } from 'node:path';
 
-/** `$SKEP_STATE`, else `$XDG_STATE_HOME/skep`, else `~/.local/state/skep`. The XDG rules ignore relative paths. */
+/**
+ * Returns `$SKEP_STATE`, `$XDG_STATE_HOME/skep` or `~/.local/state/skep`, in that order of preference. The
+ * XDG specification says to ignore a relative `$XDG_STATE_HOME`.
+ */
 export function stateDirectory(env: Readonly<Record<string, string | undefined>>): string {
   if (env.SKEP_STATE) return resolve(env.SKEP_STATE);
   const home = env.XDG_STATE_HOME ?? '';

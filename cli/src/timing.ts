@@ -1,26 +1,26 @@
-/** Waiting for something with a time limit, by a Host's clock; an AbortSignal ends it early. */
+/** Timeouts and polling, based on a Host's clock. */
 import { type Clock, sleep } from '@skep/p2p-core/host';
 import { exitCodes } from './exit-codes.ts';
 import { CliError } from './failure.ts';
 
-export interface Awaiting {
+export interface WaitOptions {
   readonly clock: Clock;
   readonly signal: AbortSignal;
   readonly timeoutMs: number;
-  /** Completes the sentence "Waited N s for …". */
+  /** Completes the message "Timed out after N s waiting for …". */
   readonly awaited: () => string;
 }
 
-/** Runs `work` under a signal of its own that ends it when time is up; rejects then with a sentence. */
+/** Runs `work` with a timeout. On expiry, aborts its signal and rejects with `CliError`. */
 export async function within<T>(
-  { clock, signal, timeoutMs, awaited }: Awaiting,
+  { clock, signal, timeoutMs, awaited }: WaitOptions,
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   const limit = new AbortController();
   const timer = clock.setTimer(timeoutMs, () => {
     const seconds = Math.round(timeoutMs / 1000);
     limit.abort(
-      new CliError('timeout', exitCodes.timeout, `Waited ${seconds} s for ${awaited()}: it did not come.`),
+      new CliError('timeout', exitCodes.timeout, `Timed out after ${seconds} s waiting for ${awaited()}.`),
     );
   });
   const both = AbortSignal.any([signal, limit.signal]);
@@ -31,15 +31,15 @@ export async function within<T>(
   }
 }
 
-/** Asks `look` every `everyMs` until it gives something. */
+/** Calls `check` every `everyMs` until it returns a value other than undefined. */
 export async function until<T>(
-  awaiting: Awaiting & { readonly everyMs: number },
-  look: (signal: AbortSignal) => Promise<T | undefined>,
+  awaiting: WaitOptions & { readonly everyMs: number },
+  check: (signal: AbortSignal) => Promise<T | undefined>,
 ): Promise<T> {
   return within(awaiting, async (signal) => {
     for (;;) {
       signal.throwIfAborted();
-      const found = await look(signal);
+      const found = await check(signal);
       if (found !== undefined) return found;
       await sleep(awaiting.clock, awaiting.everyMs, signal);
     }

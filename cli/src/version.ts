@@ -1,2 +1,2 @@
-/** The version of the command, and of what its runs are done with. */
+/** Printed by --version and recorded in the results of each run. */
 export const version = '0.1.0';

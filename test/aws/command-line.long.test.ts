@@ -48,7 +48,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
           stderr: expect.stringMatching(/npx cdk bootstrap aws:\/\/000000000000\/eu-central-1/),
         });
         const unconfirmed = await skep('deploy', '--stack', stack, ...user.context);
-        expect(unconfirmed).toMatchObject({ code: 2, stderr: expect.stringMatching(/give --yes/) });
+        expect(unconfirmed).toMatchObject({ code: 2, stderr: expect.stringMatching(/Use --yes/) });
       },
       stepMs,
     );
@@ -70,7 +70,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
         const { code, stderr } = await deploying.finished;
         expect({ code, stderr }).toMatchObject({
           code: 130,
-          stderr: expect.stringMatching(/Nothing was asked of CloudFormation/),
+          stderr: expect.stringMatching(/Stopped before CloudFormation/),
         });
       },
       stepMs,

@@ -63,7 +63,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('skep connect (moto, from test/aws/i
     expect([viewer === token, answer.status]).toEqual([false, 200]);
 
     const second = await connect().finished;
-    expect(second).toMatchObject({ code: 5, stderr: expect.stringMatching(/runs already/) });
+    expect(second).toMatchObject({ code: 5, stderr: expect.stringMatching(/is already running/) });
     await expect.poll(async () => (await fetch(`${connection.api}/healthz`)).status).toBe(200);
 
     const first = deployment.tunnels()[0];
@@ -125,7 +125,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('skep connect (moto, from test/aws/i
     const refused = await runCli(['connect', '--stack', stack], state, refusing);
     expect(refused).toMatchObject({
       code: 4,
-      stderr: expect.stringMatching(/^skep: The tunnel to i-\w+ ended/m),
+      stderr: expect.stringMatching(/^skep: The tunnel to i-\w+ closed/m),
     });
     expect(existsSync(join(state, 'connect-token'))).toBe(false);
   });

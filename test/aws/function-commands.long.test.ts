@@ -115,7 +115,7 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)(
 
       await deployed('Old', 'BuildFunction', builder({ status: 'SUCCEEDED' }));
       const old = await run('build', '--stack', 'Old');
-      expect(old).toMatchObject({ code: 1, stderr: expect.stringMatching(/deploy the stack again/) });
+      expect(old).toMatchObject({ code: 1, stderr: expect.stringMatching(/Deploy the stack again/) });
     });
 
     it('runs the self-tests through the stack’s function without a tunnel', async () => {

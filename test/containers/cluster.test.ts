@@ -67,7 +67,7 @@ describe.skipIf(!isRequired && !hasEngine())('clusters in containers (need a Doc
     async () => {
       const command = demo('--exit', '--json');
       const { code, stdout, stderr } = await command.finished;
-      expect(stderr).toContain('each a container of its own');
+      expect(stderr).toContain('each node is a container');
       expect(JSON.parse(stdout)).toEqual({
         nodes: 7,
         bytes: 3_000_000,

@@ -108,7 +108,7 @@ describe.skipIf(process.platform !== 'linux')('skep demo', { timeout }, () => {
 
   it.runIf(runsAll)('runs until Ctrl-C, then exits with 0', async () => {
     const demo = startDemo('--json');
-    await printed(demo, 'stays up until Ctrl-C');
+    await printed(demo, 'keeps running until you press Ctrl-C');
     const nodes = await runCli(['nodes', '--json'], join(directory, 'state'));
     expect(JSON.parse(nodes.stdout)).toHaveLength(7);
     demo.child.kill('SIGINT');
@@ -120,7 +120,7 @@ describe.skipIf(process.platform !== 'linux')('skep demo', { timeout }, () => {
 
   it.runIf(runsAll)('cleans up when interrupted during startup', async () => {
     const demo = startDemo('--json');
-    await printed(demo, 'each a process of its own');
+    await printed(demo, 'each node is a process');
     demo.child.kill('SIGINT');
     const { code, stdout } = await demo.finished;
     expect(code).toBe(130);
@@ -130,7 +130,7 @@ describe.skipIf(process.platform !== 'linux')('skep demo', { timeout }, () => {
 
   it('is cleaned up when killed', async () => {
     const demo = startDemo();
-    await printed(demo, 'all nodes serve');
+    await printed(demo, 'All nodes are serving');
     demo.child.kill('SIGKILL');
     await demo.finished;
     await expectNothingLeft(20_000);
@@ -138,7 +138,7 @@ describe.skipIf(process.platform !== 'linux')('skep demo', { timeout }, () => {
 
   it.runIf(runsAll)('continues when its control API is killed', async () => {
     const demo = startDemo('--exit', '--json');
-    await printed(demo, 'all nodes serve');
+    await printed(demo, 'All nodes are serving');
     process.kill(controlApiOf(demo), 'SIGKILL');
     const { code, stdout, stderr } = await demo.finished;
     expect({ code, stderr }).toMatchObject({ code: 0 });
@@ -191,7 +191,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
         expect.arrayContaining(['cluster-created', 'node-dead', 'redeployment-complete']),
       );
       expect((await run('redeployments')).stdout).toMatch(/bootstrap-2@2 +complete +evidence .* complete \d/);
-      expect((await run('redeployments', 'cancel', 'bootstrap-2@2')).stdout).toContain('complete already');
+      expect((await run('redeployments', 'cancel', 'bootstrap-2@2')).stdout).toContain('already complete');
       const redeploy = await run('nodes', 'redeploy', 'bootstrap-2', '--json');
       expect(JSON.parse(redeploy.stdout)).toMatchObject({ id: 'bootstrap-2@3', cause: 'operator' });
       expect((await run('redeployments', 'cancel', 'bootstrap-2@9')).code).toBe(3);
@@ -238,7 +238,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
       expect({ code: skewed.code, stdout: skewed.stdout }).toEqual({
         code: 1,
         stdout: expect.stringMatching(
-          /\npeer-1 +1( +ok [\d.]+ m?s){4} +FAILED\npeer-1@1 clock failed: The wall clock is \d+ ms behind .*\n1 of 4 nodes did not pass, after /,
+          /\npeer-1 +1( +ok [\d.]+ m?s){4} +FAILED\npeer-1@1 clock failed: The wall clock is \d+ ms behind .*\n1 of 4 nodes did not pass \(/,
         ),
       });
       const events = (await run('events')).stdout;
@@ -259,7 +259,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
         /peer-1 +1 +serving/,
         /listening/,
         /node-serving/,
-        /no redep/,
+        /No redep/,
         /clock of peer-1/,
       ];
       expect(read.map(({ code, stdout }) => ({ code, stdout }))).toEqual(

@@ -59,5 +59,5 @@ test.runIf(canMount)('creates, downloads and rechecks a torrent on a USB stick',
   expect(await get()).toMatchObject({ code: 0, stdout: expect.stringContaining('verified after') });
   for (const name of names)
     expect(readFileSync(join(stick, 'content', name)).equals(readFileSync(join(content, name)))).toBe(true);
-  expect(await get()).toMatchObject({ code: 0, stdout: expect.stringContaining('was complete already') });
+  expect(await get()).toMatchObject({ code: 0, stdout: expect.stringContaining('already complete') });
 });

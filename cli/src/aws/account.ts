@@ -1,16 +1,13 @@
-/**
- * One AWS account in one region, as the commands ask of it. The SDK takes a while to load: each client is loaded with
- * its first use, by the one command that needs it.
- */
+/** Access to one AWS account in one region. The SDK is slow to load, so each client loads on first use. */
 import type { CloudFormationClient } from '@aws-sdk/client-cloudformation';
 import type * as z from 'zod';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
-import { askAws } from './aws-failure.ts';
+import { callAws } from './aws-failure.ts';
 import { type StackOutputs, stackOutputs } from './stack-outputs.ts';
 
 export interface AccountOptions {
-  /** Missing: by environment or profile. */
+  /** Defaults to the region of the environment or the profile. */
   readonly region?: string | undefined;
   readonly profile?: string | undefined;
   readonly signal: AbortSignal;
@@ -19,19 +16,18 @@ export interface AccountOptions {
 export interface Identity {
   readonly account: string;
   readonly region: string;
-  /** ARN of who asks. */
+  /** The caller's ARN. */
   readonly caller: string;
 }
 
 export interface Stack {
-  /** ARN; no other stack ever has it. */
+  /** The stack's ARN. Unlike its name, the ARN is never reused. */
   readonly id: string;
   readonly status: string;
 }
 
 export interface InvokeOptions<T> {
   readonly answer: z.ZodType<T>;
-  /** How long the function may take. */
   readonly timeoutMs: number;
 }
 
@@ -48,7 +44,7 @@ export class AwsAccount {
     return this.#options.signal;
   }
 
-  /** What every client of the SDK is to be made with. */
+  /** Configuration for SDK clients. */
   get settings() {
     const { region, profile } = this.#options;
     return {
@@ -58,10 +54,10 @@ export class AwsAccount {
   }
 
   region(): Promise<string> {
-    return askAws(async () => (await this.cloudFormation()).config.region());
+    return callAws(async () => (await this.cloudFormation()).config.region());
   }
 
-  /** Proves that the credentials are good. */
+  /** Returns the caller's identity, which also verifies the credentials. */
   async identity(): Promise<Identity> {
     const region = await this.region();
     const { STSClient, GetCallerIdentityCommand } = await import('@aws-sdk/client-sts');
@@ -71,7 +67,7 @@ export class AwsAccount {
     return { account: Account ?? '', region, caller: Arn ?? '' };
   }
 
-  /** By name or id; undefined if there is none, or it is deleted. */
+  /** Finds a stack by name or id. Returns undefined if it does not exist or was deleted. */
   async stack(name: string): Promise<Stack | undefined> {
     const found = await this.#describe(name);
     return found === undefined ? undefined : { id: found.StackId ?? '', status: found.StackStatus ?? '' };
@@ -83,14 +79,14 @@ export class AwsAccount {
       throw new CliError(
         'not-found',
         exitCodes.notFound,
-        `There is no stack ${stack} in ${await this.region()}: \`skep deploy\` makes one; --stack and --region name another.`,
+        `There is no stack ${stack} in ${await this.region()}. Check --stack and --region, or create it with \`skep deploy\`.`,
       );
     }
     const outputs = found.Outputs ?? [];
     return stackOutputs(stack, Object.fromEntries(outputs.map((each) => [each.OutputKey, each.OutputValue])));
   }
 
-  /** Calls a Lambda function and waits for its answer. */
+  /** Invokes a Lambda function and validates its response. */
   async invoke<T>(
     functionName: string,
     request: unknown,
@@ -109,11 +105,11 @@ export class AwsAccount {
     );
     const value = parsed(new TextDecoder().decode(Payload));
     if (FunctionError !== undefined) {
-      const said = (value as { errorMessage?: unknown } | undefined)?.errorMessage ?? FunctionError;
+      const reason = (value as { errorMessage?: unknown } | undefined)?.errorMessage ?? FunctionError;
       throw new CliError(
         'function-failed',
         exitCodes.failed,
-        `The function ${functionName} failed: ${said}. \`aws logs tail /aws/lambda/${functionName}\` shows its log.`,
+        `The function ${functionName} failed: ${reason}. Read its log with \`aws logs tail /aws/lambda/${functionName}\`.`,
       );
     }
     const checked = answer.safeParse(value);
@@ -121,11 +117,11 @@ export class AwsAccount {
     throw new CliError(
       'bad-answer',
       exitCodes.failed,
-      `The function ${functionName} answered what this version of Skep does not understand: deploy the stack again.`,
+      `The function ${functionName} returned a response that this version of Skep cannot read. Deploy the stack again.`,
     );
   }
 
-  /** The text of a secret. It must go no further than a file for its owner alone. */
+  /** Reads a secret. Never print it, and store it only in files that other users cannot read. */
   async secret(id: string): Promise<string> {
     const { SecretsManagerClient, GetSecretValueCommand } = await import('@aws-sdk/client-secrets-manager');
     const { SecretString } = await this.ask((abortSignal) =>
@@ -152,10 +148,10 @@ export class AwsAccount {
       .flatMap((instance) => instance.InstanceId ?? []);
   }
 
-  /** Does what asks AWS under the command's signal, errors told as sentences. */
+  /** Runs an AWS call with the command's abort signal, and converts SDK errors to `CliError`. */
   ask<T>(work: (abortSignal: AbortSignal) => Promise<T>): Promise<T> {
     const { signal } = this.#options;
-    return askAws(() => work(signal), signal);
+    return callAws(() => work(signal), signal);
   }
 
   cloudFormation(): Promise<CloudFormationClient> {

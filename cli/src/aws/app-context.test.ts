@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { costlyContext, parseContext } from './app-context.ts';
+import { costSettings, parseContext } from './app-context.ts';
 
 describe('--context', () => {
-  it('gathers keys and values, which may hold anything', () => {
+  it('collects keys and values, including values that contain =', () => {
     const domain = 'domain={"name":"bees.example","certificateArn":"arn:x=y"}';
     expect(parseContext(domain, parseContext('spot=true'))).toEqual({
       spot: 'true',
@@ -17,17 +17,17 @@ describe('--context', () => {
     ['peers=3', /field peers of the spec/],
     ['stack=Bees', /--stack/],
     ['expiresAt=2027-01-31T18:00:00Z', /--ttl/],
-  ])('refuses %s', (text, sentence) => {
-    expect(() => parseContext(text)).toThrow(sentence);
+  ])('rejects %s', (text, message) => {
+    expect(() => parseContext(text)).toThrow(message);
   });
 
-  it('says what of it costs', () => {
-    expect(costlyContext({})).toEqual({ architecture: 'arm64', loadBalancer: false, hasCluster: true });
-    expect(costlyContext({ architecture: 'x86_64', domain: '{}', cluster: 'false' })).toEqual({
+  it('extracts the settings that affect the cost', () => {
+    expect(costSettings({})).toEqual({ architecture: 'arm64', loadBalancer: false, hasCluster: true });
+    expect(costSettings({ architecture: 'x86_64', domain: '{}', cluster: 'false' })).toEqual({
       architecture: 'x86_64',
       loadBalancer: true,
       hasCluster: false,
     });
-    expect(() => costlyContext({ architecture: 'riscv' })).toThrow(/arm64 or x86_64/);
+    expect(() => costSettings({ architecture: 'riscv' })).toThrow(/arm64 or x86_64/);
   });
 });

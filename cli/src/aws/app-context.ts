@@ -1,7 +1,4 @@
-/**
- * What the CDK app is told (infra/lib/deployment-context.ts reads it): by the flags that the command has, and for all else
- * by `--context KEY=VALUE`, as `cdk deploy` takes it.
- */
+/** Context values for the CDK app, from `--context KEY=VALUE`. infra/lib/deployment-context.ts reads them. */
 import { InvalidArgumentError } from 'commander';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
@@ -9,8 +6,8 @@ import type { Architecture } from './deployment-size.ts';
 
 export type AppContext = Readonly<Record<string, string>>;
 
-/** Keys that are said otherwise: costs are reckoned, and a stack is found, by what is said there. */
-const saidOtherwise: Readonly<Record<string, string>> = {
+/** Keys that have their own flag or spec field. The CLI needs them to estimate costs and find the stack. */
+const reservedKeys: Readonly<Record<string, string>> = {
   spec: 'the argument SPEC',
   stack: '--stack',
   expiresAt: '--ttl',
@@ -22,26 +19,26 @@ const saidOtherwise: Readonly<Record<string, string>> = {
   instanceTypes: 'the field placement.instanceTypes of the spec',
 };
 
-/** `KEY=VALUE`, given any number of times. */
+/** Parses one `KEY=VALUE` and adds it to the previous values. */
 export function parseContext(text: string, previous: AppContext = {}): AppContext {
   const [, key, value] = /^([a-zA-Z]\w{0,63})=(.+)$/s.exec(text) ?? [];
   if (key === undefined || value === undefined) {
-    throw new InvalidArgumentError('Write it as KEY=VALUE, for instance spot=true.');
+    throw new InvalidArgumentError('Use KEY=VALUE, for example spot=true.');
   }
-  const where = saidOtherwise[key];
-  if (where !== undefined) throw new InvalidArgumentError(`Say that by ${where}.`);
+  const where = reservedKeys[key];
+  if (where !== undefined) throw new InvalidArgumentError(`Use ${where} instead.`);
   return { ...previous, [key]: value };
 }
 
-/** What of the context changes the cost. Throws CliError for a value that the app would refuse. */
-export function costlyContext(context: AppContext): {
+/** Returns the settings that affect the cost. Throws `CliError` for an unknown architecture. */
+export function costSettings(context: AppContext): {
   readonly architecture: Architecture;
   readonly loadBalancer: boolean;
   readonly hasCluster: boolean;
 } {
   const { architecture = 'arm64', domain, cluster = 'true' } = context;
   if (architecture !== 'arm64' && architecture !== 'x86_64') {
-    throw new CliError('usage', exitCodes.usage, 'The architecture is arm64 or x86_64.');
+    throw new CliError('usage', exitCodes.usage, 'The architecture must be arm64 or x86_64.');
   }
   return { architecture, loadBalancer: domain !== undefined, hasCluster: cluster !== 'false' };
 }

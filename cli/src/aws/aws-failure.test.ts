@@ -1,9 +1,9 @@
-/** Errors of the AWS SDK as sentences; the names are those that services and SDK really use. */
+/** The error names in these tests are the real ones from AWS services and the SDK. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { CliError, describeFailure } from '../failure.ts';
-import { askAws, awsFailure } from './aws-failure.ts';
+import { awsFailure, callAws } from './aws-failure.ts';
 
 function sdkError(name: string, message: string, fields: object = {}): Error {
   return Object.assign(new Error(message), { name, ...fields });
@@ -18,39 +18,39 @@ describe('awsFailure', () => {
     ['InvalidClientTokenId', answered, 'bad-credentials', 5, /get-caller-identity/],
     ['AccessDeniedException', answered, 'access-denied', 5, /docs\/aws\.md/],
     ['UnauthorizedOperation', answered, 'access-denied', 5, /docs\/aws\.md/],
-    ['ThrottlingException', answered, 'throttled', 5, /wait a minute/],
+    ['ThrottlingException', answered, 'throttled', 5, /Wait a minute/],
     ['ResourceNotFoundException', answered, 'not-found', 3, /--region, --profile and --stack/],
     ['Error', { code: 'ENOTFOUND' }, 'unreachable', 4, /cannot be reached/],
     ['TimeoutError', {}, 'unreachable', 4, /cannot be reached/],
-    ['ServiceException', answered, 'aws', 1, /AWS refused: ServiceException: it said so\./],
-  ] as const)('%s', (name, fields, code, exitCode, sentence) => {
-    const failure = describeFailure(awsFailure(sdkError(name, 'it said so', fields)));
+    ['ServiceException', answered, 'aws', 1, /AWS rejected the request: ServiceException: some reason\./],
+  ] as const)('%s', (name, fields, code, exitCode, message) => {
+    const failure = describeFailure(awsFailure(sdkError(name, 'some reason', fields)));
     expect(failure).toMatchObject({ code, exitCode });
-    expect(failure.message).toMatch(sentence);
+    expect(failure.message).toMatch(message);
   });
 
-  it('asks for a region where there is none', () => {
+  it('reports a missing region as a usage error', () => {
     expect(describeFailure(awsFailure(new Error('Region is missing')))).toMatchObject({
       code: 'no-region',
       exitCode: 2,
     });
   });
 
-  it('lets our own errors pass, and faults of our own remain such', () => {
+  it('leaves CliError and internal errors unchanged', () => {
     const own = new CliError('usage', 2, 'no');
     expect(awsFailure(own)).toBe(own);
     expect(describeFailure(awsFailure(new TypeError('oops'))).code).toBe('internal');
   });
 
-  it('is the interruption where there was one', async () => {
+  it('rejects with the abort reason after an interrupt', async () => {
     const interrupted = new AbortController();
-    interrupted.abort(new Error('ended by SIGINT'));
-    const asked = askAws(() => Promise.reject(sdkError('AbortError', 'aborted')), interrupted.signal);
-    await expect(asked).rejects.toThrow('ended by SIGINT');
+    interrupted.abort(new Error('interrupted by SIGINT'));
+    const asked = callAws(() => Promise.reject(sdkError('AbortError', 'aborted')), interrupted.signal);
+    await expect(asked).rejects.toThrow('interrupted by SIGINT');
   });
 });
 
-it('no file loads the SDK before a command needs it: it takes longer than all else', () => {
+it('no file imports the AWS SDK statically, because it is slow to load', () => {
   const root = join(import.meta.dirname, '..');
   const files = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter((path) =>
     /(?<!\.test)\.ts$/.test(path),

@@ -1,7 +1,4 @@
-/**
- * From an error of the AWS SDK to a sentence that says what to do. Every call to AWS goes through `askAws`, so that no
- * command shows the words of a service without their meaning.
- */
+/** Adds advice to AWS SDK errors. Every call to AWS goes through `callAws`. */
 import { type ExitCode, exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 import { Interrupted } from '../terminal/interrupts.ts';
@@ -13,65 +10,64 @@ interface AwsErrorFields {
   readonly $metadata?: { readonly httpStatusCode?: number };
 }
 
-interface Meaning {
+interface KnownError {
   readonly code: string;
   readonly exitCode: ExitCode;
   readonly names: RegExp;
   readonly advice: string;
 }
 
-/** By the error's name or code; the first that fits. */
-const meanings: readonly Meaning[] = [
+/** The first entry that matches the error's name or code applies. */
+const knownErrors: readonly KnownError[] = [
   {
     code: 'no-credentials',
     exitCode: exitCodes.refused,
     names: /^(CredentialsProviderError|TokenProviderError|ProviderError)$/,
     advice:
-      'AWS credentials are missing: run `aws configure` or `aws sso login`, or name a profile with --profile',
+      'AWS credentials are missing. Run `aws configure` or `aws sso login`, or choose a profile with --profile',
   },
   {
     code: 'credentials-expired',
     exitCode: exitCodes.refused,
     names: /^(ExpiredToken(Exception)?|RequestExpired)$/,
-    advice: 'The AWS credentials have expired: sign in again, for instance with `aws sso login`',
+    advice: 'The AWS credentials have expired. Sign in again, for example with `aws sso login`',
   },
   {
     code: 'bad-credentials',
     exitCode: exitCodes.refused,
     names:
       /^(InvalidClientTokenId|UnrecognizedClientException|SignatureDoesNotMatch|AuthFailure|InvalidSignatureException)$/,
-    advice: 'AWS does not know these credentials: see with `aws sts get-caller-identity` which are used',
+    advice: 'The AWS credentials are invalid. Check them with `aws sts get-caller-identity`',
   },
   {
     code: 'access-denied',
     exitCode: exitCodes.refused,
     names: /^(AccessDenied(Exception)?|UnauthorizedOperation|NotAuthorized)$/,
-    advice: 'These credentials may not do that: docs/aws.md lists the permissions that each command needs',
+    advice: 'AWS denied access. See docs/aws.md for the permissions that each command needs',
   },
   {
     code: 'throttled',
     exitCode: exitCodes.refused,
     names: /^(Throttling(Exception)?|TooManyRequestsException|RequestLimitExceeded)$/,
-    advice: 'AWS asks for fewer requests: wait a minute and run it again',
+    advice: 'AWS is throttling requests. Wait a minute and try again',
   },
   {
     code: 'not-found',
     exitCode: exitCodes.notFound,
     names: /^(ResourceNotFoundException|StackNotFoundException|NoSuchEntity)$/,
-    advice:
-      'AWS does not have it: see whether --region, --profile and --stack are those it was deployed with',
+    advice: 'AWS cannot find the resource. Check that --region, --profile and --stack match the deployment',
   },
   {
     code: 'unreachable',
     exitCode: exitCodes.unreachable,
     names:
       /^(ENOTFOUND|ECONNREFUSED|ECONNRESET|EHOSTUNREACH|ENETUNREACH|EAI_AGAIN|TimeoutError|NetworkingError)$/,
-    advice: 'AWS cannot be reached from here: see whether this machine is on line and the region is right',
+    advice: 'AWS cannot be reached. Check your network connection and the region',
   },
 ];
 
-/** Does what asks AWS; rejects with CliError in place of the SDK's own errors. */
-export async function askAws<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+/** Runs an AWS call and converts SDK errors to `CliError`. */
+export async function callAws<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
   try {
     return await work();
   } catch (error) {
@@ -80,7 +76,7 @@ export async function askAws<T>(work: () => Promise<T>, signal?: AbortSignal): P
   }
 }
 
-/** Errors that the command line speaks of itself pass as they are. */
+/** Converts an SDK error to `CliError`. Returns other errors unchanged. */
 export function awsFailure(error: unknown): Error {
   if (error instanceof CliError || error instanceof Interrupted) return error;
   if (!(error instanceof Error)) return new Error(String(error));
@@ -89,17 +85,17 @@ export function awsFailure(error: unknown): Error {
     return new CliError(
       'no-region',
       exitCodes.usage,
-      'No AWS region is set: give --region, or set AWS_REGION or the region of the profile.',
+      'No AWS region is set. Use --region, set AWS_REGION, or add a region to your profile.',
       { cause: error },
     );
   }
-  const meaning = meanings.find(({ names }) => names.test(fields.name) || names.test(fields.code ?? ''));
-  const said = `${fields.name}: ${fields.message}`.replace(/[\s.]+$/, '');
-  if (meaning !== undefined) {
-    const { code, exitCode, advice } = meaning;
-    return new CliError(code, exitCode, `${advice} (${said}).`, { cause: error });
+  const known = knownErrors.find(({ names }) => names.test(fields.name) || names.test(fields.code ?? ''));
+  const detail = `${fields.name}: ${fields.message}`.replace(/[\s.]+$/, '');
+  if (known !== undefined) {
+    const { code, exitCode, advice } = known;
+    return new CliError(code, exitCode, `${advice} (${detail}).`, { cause: error });
   }
-  // What no service said is no answer of AWS, but a fault of our own.
+  // An error without response metadata did not come from AWS, so treat it as a bug in Skep.
   if (fields.$metadata === undefined) return error;
-  return new CliError('aws', exitCodes.failed, `AWS refused: ${said}.`, { cause: error });
+  return new CliError('aws', exitCodes.failed, `AWS rejected the request: ${detail}.`, { cause: error });
 }

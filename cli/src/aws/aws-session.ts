@@ -1,6 +1,6 @@
 /**
- * A cluster of a command's own on AWS: on a deployment that is there, or on the platform of one that is stood up for it
- * and taken down after it. `end` leaves nothing of the cluster, nor of the deployment if that was its own.
+ * A temporary cluster on AWS, in an existing deployment or in a temporary one. `end` deletes the cluster, and
+ * also the deployment if the session created it.
  */
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,33 +11,33 @@ import type { Context } from '../context.ts';
 import { saveClusterLogs } from '../daemon/cluster-logs.ts';
 import type { DemoContent } from '../demo/content.ts';
 import { exitCodes } from '../exit-codes.ts';
-import { CliError, describeFailure, isPassing } from '../failure.ts';
+import { CliError, describeFailure, isTransient } from '../failure.ts';
 import { until } from '../timing.ts';
 import type { AppContext } from './app-context.ts';
 import { type UploadedContent, uploadContent } from './content-upload.ts';
-import { type MeantDeployment, meantDeployment } from './deployment.ts';
+import { resolveDeployment, type TargetDeployment } from './deployment.ts';
 import type { StackFlags } from './flags.ts';
-import { Line } from './line.ts';
+import { RemoteApi } from './remote-api.ts';
 import { requireSessionManager } from './session-manager.ts';
+import { deployStack, destroyStack } from './stack-lifecycle.ts';
 import type { StackOutputs } from './stack-outputs.ts';
-import { standUp, takeDown } from './standing.ts';
 
 export interface AwsSessionOptions {
   /** Name of the cluster. */
   readonly cluster: string;
-  /** Without `stack` a deployment of its own is made, named `ownStack`. */
+  /** Without `stack`, the session creates a temporary deployment named `ownStack`. */
   readonly flags: Omit<StackFlags, 'stack'> & { readonly stack?: string };
   readonly ownStack: string;
-  /** What else the CDK app is told of a deployment of its own. */
+  /** Extra CDK context for a temporary deployment. */
   readonly context: AppContext;
   readonly note: (text: string) => void;
 }
 
-/** Of a deployment of its own: long enough for the story, short enough for whoever closes the lid on it. */
-export const ownHours = 2;
+/** Time to live of a temporary deployment. It limits the cost if the command never cleans up. */
+export const temporaryStackHours = 2;
 
 const hourMs = 3_600_000;
-/** The control API's instance starts after its stack is said to be complete. */
+/** The control API's instance may still be starting when CloudFormation reports the stack as complete. */
 const controlApiMs = 600_000;
 const controlApiEveryMs = 5_000;
 const deleteMs = 600_000;
@@ -45,86 +45,82 @@ const deleteEveryMs = 2_000;
 const leftoversMs = 600_000;
 
 export class AwsSession {
-  /** The control API outlives this process, so nothing of it ends by itself. */
+  /** The control API outlives this process, so the cluster must be deleted explicitly. */
   readonly isEphemeral = false;
-  /** Aborted by nothing: a line that breaks is opened again. */
+  /** Never aborted, because a broken tunnel is reopened. */
   readonly failure = new AbortController().signal;
   readonly #context: Context;
-  /** What was begun is to be ended after Ctrl-C too: only a second one ends that. */
-  readonly #patientContext: Context;
+  /** Ignores the first Ctrl-C, so that cleanup can run. The second one aborts it. */
+  readonly #cleanupContext: Context;
   readonly #options: AwsSessionOptions;
   readonly #ended = new AbortController();
-  #deployment: MeantDeployment | undefined;
+  #deployment: TargetDeployment | undefined;
   #outputs: StackOutputs | undefined;
-  #line: Line | undefined;
+  #remote: RemoteApi | undefined;
   #viewerToken = '';
   #uploaded: UploadedContent | undefined;
-  #clusterAsked = false;
-  #stackBegun = false;
+  #clusterRequested = false;
+  #deployStarted = false;
 
-  /** Throws CliError if programs are missing that it needs. */
+  /** Throws `CliError` if the AWS CLI or its Session Manager plugin is missing. */
   constructor(context: Context, options: AwsSessionOptions) {
     requireSessionManager(context.env.PATH ?? '');
     const { interrupts } = context;
     this.#context = context;
-    this.#patientContext = { ...context, interrupts: { ...interrupts, signal: interrupts.hurry } };
+    this.#cleanupContext = { ...context, interrupts: { ...interrupts, signal: interrupts.hurry } };
     this.#options = options;
   }
 
   get url(): string {
-    return this.#openLine.url;
+    return this.#connection.url;
   }
 
   get api(): ApiClient {
-    return this.#openLine.api;
+    return this.#connection.api;
   }
 
   get viewerToken(): string {
     return this.#viewerToken;
   }
 
-  /** Finds the deployment or makes one, and opens the line to its control API. Rejects with CliError. */
+  /** Finds or creates the deployment, and connects to its control API. Rejects with `CliError`. */
   async start(): Promise<void> {
     const { flags, ownStack, note } = this.#options;
-    const deployment = await meantDeployment(this.#patientContext, {
+    const deployment = await resolveDeployment(this.#cleanupContext, {
       ...flags,
       stack: flags.stack ?? ownStack,
     });
     this.#deployment = deployment;
     const outputs =
       flags.stack === undefined
-        ? await this.#standUp(deployment)
+        ? await this.#deployStack(deployment)
         : await deployment.account.outputs(flags.stack);
     this.#outputs = outputs;
-    const line = await Line.prepare(
-      { context: this.#patientContext, deployment },
+    const remote = await RemoteApi.prepare(
+      { context: this.#cleanupContext, deployment },
       { port: 0, outputs, note },
     );
-    this.#line = line;
-    await this.#open(line);
-    void line.hold(this.#ended.signal);
-    this.#viewerToken = (await line.api.getViewerToken({})).token ?? '';
+    this.#remote = remote;
+    await this.#open(remote);
+    void remote.hold(this.#ended.signal);
+    this.#viewerToken = (await remote.api.getViewerToken({})).token ?? '';
   }
 
-  /** Before the cluster is asked for, so that it is deleted even if the answer was lost. */
+  /** Call this before creating the cluster, so that `end` deletes it even if the response was lost. */
   expectCluster(): void {
-    this.#clusterAsked = true;
+    this.#clusterRequested = true;
   }
 
   nodes(): Promise<NodeView[]> {
     return this.api.listNodes({ params: { cluster: this.#options.cluster } });
   }
 
-  /** Content goes by the deployment's bucket. Rejects with CliError, for a folder too. */
+  /** Uploads the content to the deployment's bucket. Rejects with `CliError` unless it is a single file. */
   async upload({ contentRoot, metainfo }: DemoContent): Promise<{ readonly contentUrl: string }> {
     const { info } = metainfo;
     const [file, ...others] = info.files;
     if (file === undefined || others.length > 0) {
-      throw new CliError(
-        'usage',
-        exitCodes.usage,
-        'Instances fetch one file: give a file as --content, no folder.',
-      );
+      throw new CliError('usage', exitCodes.usage, 'On AWS, --content must be a single file.');
     }
     this.#uploaded = await uploadContent(this.#deployment!.account, {
       bucket: this.#outputs!.BundlesBucket,
@@ -136,57 +132,58 @@ export class AwsSession {
 
   async saveLogs(): Promise<string> {
     const directory = mkdtempSync(join(tmpdir(), `skep-${this.#options.cluster}-logs-`));
-    if (this.#line !== undefined) await saveClusterLogs(this.#line.api, this.#options.cluster, directory);
+    if (this.#remote !== undefined) await saveClusterLogs(this.#remote.api, this.#options.cluster, directory);
     return directory;
   }
 
-  /** Never rejects: what could not be ended is told, with how to end it. */
+  /** Never rejects. Prints a warning for each resource that it could not remove. */
   async end(hurry: AbortSignal): Promise<void> {
     await this.#attempt('The content is still in the bucket', () => this.#uploaded?.remove());
-    if (this.#clusterAsked) {
-      await this.#attempt(`The cluster ${this.#options.cluster} may still run`, () =>
+    if (this.#clusterRequested) {
+      await this.#attempt(`The cluster ${this.#options.cluster} may still be running`, () =>
         this.#deleteCluster(hurry),
       );
     }
     this.#ended.abort();
-    await this.#line?.close();
-    if (this.#stackBegun) {
+    await this.#remote?.close();
+    if (this.#deployStarted) {
       const { ownStack } = this.#options;
-      await this.#attempt(`The stack ${ownStack} may still be there: skep destroy --stack ${ownStack}`, () =>
-        this.#takeDown(),
+      await this.#attempt(
+        `The stack ${ownStack} may still exist. Run \`skep destroy --stack ${ownStack}\``,
+        () => this.#destroyStack(),
       );
     }
   }
 
-  get #openLine(): Line {
-    if (this.#line === undefined) throw new Error('the session was not started');
-    return this.#line;
+  get #connection(): RemoteApi {
+    if (this.#remote === undefined) throw new Error('the session was not started');
+    return this.#remote;
   }
 
-  async #standUp(deployment: MeantDeployment): Promise<StackOutputs> {
+  async #deployStack(deployment: TargetDeployment): Promise<StackOutputs> {
     const { account } = await deployment.account.identity();
     const { clock } = this.#context.host;
-    this.#stackBegun = true;
-    return standUp(this.#context, {
+    this.#deployStarted = true;
+    return deployStack(this.#context, {
       deployment,
       account,
-      expiresAt: new Date(clock.wallTime() + ownHours * hourMs).toISOString(),
-      // The platform alone: the cluster is the story's first part.
+      expiresAt: new Date(clock.wallTime() + temporaryStackHours * hourMs).toISOString(),
+      // The demo creates the cluster itself.
       context: { ...this.#options.context, cluster: 'false' },
     });
   }
 
-  async #open(line: Line): Promise<void> {
+  async #open(remote: RemoteApi): Promise<void> {
     const { host, interrupts } = this.#context;
     const timing = {
       clock: host.clock,
       signal: interrupts.signal,
       timeoutMs: controlApiMs,
       everyMs: controlApiEveryMs,
-      awaited: () => 'the control API of the deployment to answer',
+      awaited: () => "the deployment's control API to respond",
     };
     await until(timing, () =>
-      line.open(controlApiMs).catch((error) => {
+      remote.open(controlApiMs).catch((error) => {
         if (error instanceof CliError && error.code === 'not-running') return undefined;
         throw error;
       }),
@@ -208,18 +205,18 @@ export class AwsSession {
         return undefined;
       } catch (error) {
         if (error instanceof ApiError && error.status === 404) return true;
-        if (isPassing(error)) return undefined;
+        if (isTransient(error)) return undefined;
         throw error;
       }
     });
   }
 
-  async #takeDown(): Promise<void> {
+  async #destroyStack(): Promise<void> {
     const deployment = this.#deployment!;
     const { account } = await deployment.account.identity();
     const found = await deployment.account.stack(deployment.stack);
     if (found === undefined) return;
-    const left = await takeDown(this.#patientContext, {
+    const left = await destroyStack(this.#cleanupContext, {
       deployment,
       account,
       stackArn: found.id,
@@ -230,11 +227,11 @@ export class AwsSession {
       throw new CliError('left-over', exitCodes.failed, `AWS still lists ${all.join(', ')}.`);
   }
 
-  async #attempt(obstacle: string, work: () => Promise<void> | undefined): Promise<void> {
+  async #attempt(warning: string, work: () => Promise<void> | undefined): Promise<void> {
     try {
       await work();
     } catch (error) {
-      this.#options.note(`${obstacle} (${describeFailure(error).message})`);
+      this.#options.note(`${warning} (${describeFailure(error).message})`);
     }
   }
 }

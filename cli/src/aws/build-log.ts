@@ -1,23 +1,22 @@
-/** The log of an image build, read as it grows. */
 import type { AwsAccount } from './account.ts';
 
-export interface LogPlace {
+export interface LogLocation {
   readonly group: string;
   readonly stream: string;
 }
 
-/** Reads on where it stopped: each line is given once. */
+/** Follows the CloudWatch log of an image build. */
 export class BuildLog {
   readonly #account: AwsAccount;
-  readonly #place: LogPlace;
+  readonly #place: LogLocation;
   #next: string | undefined;
 
-  constructor(account: AwsAccount, place: LogPlace) {
+  constructor(account: AwsAccount, place: LogLocation) {
     this.#account = account;
     this.#place = place;
   }
 
-  /** The lines that came since; none while the log does not exist yet. Rejects with CliError. */
+  /** Returns the lines added since the last call, or none if there is no log yet. Rejects with `CliError`. */
   async read(): Promise<string[]> {
     const { CloudWatchLogsClient, GetLogEventsCommand, ResourceNotFoundException } = await import(
       '@aws-sdk/client-cloudwatch-logs'
@@ -41,7 +40,7 @@ export class BuildLog {
       });
       const events = page?.events ?? [];
       lines.push(...events.map(({ message }) => (message ?? '').trimEnd()));
-      // The end of a log gives back the token that it was asked with.
+      // At the end of the log, CloudWatch returns the token from the request.
       const ended = page?.nextForwardToken === undefined || page.nextForwardToken === this.#next;
       this.#next = page?.nextForwardToken ?? this.#next;
       if (ended || events.length === 0) return lines;

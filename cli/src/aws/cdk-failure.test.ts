@@ -1,12 +1,12 @@
-/** What the CDK CLI said as it failed, for real (testdata/) and in the words of its source, as sentences. */
+/** The CDK CLI's messages come from real runs (testdata/) and from its source code. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { cdkError } from './cdk-failure.ts';
 
 const recorded = (name: string) => readFileSync(new URL(`testdata/${name}`, import.meta.url), 'utf8');
-const errorOf = (complaint: string, failures: readonly string[] = []) =>
+const errorOf = (stderr: string, failures: readonly string[] = []) =>
   cdkError({
-    complaint,
+    stderr,
     failures,
     stack: 'Skep',
     account: '123456789012',
@@ -19,7 +19,7 @@ describe('cdkError', () => {
     [
       'not-bootstrapped',
       5,
-      recorded('not-bootstrapped.complaint.txt'),
+      recorded('not-bootstrapped.stderr.txt'),
       [],
       /npx cdk bootstrap aws:\/\/123456789012\/eu-west-1/,
     ],
@@ -50,22 +50,22 @@ describe('cdkError', () => {
     [
       'cdk',
       1,
-      recorded('deploy-fails.complaint.txt'),
+      recorded('deploy-fails.stderr.txt'),
       ["X: 'int' object is not iterable"],
-      /^X: 'int' object is not iterable\. CloudFormation takes back.*\/x\.log/,
+      /^X: 'int' object is not iterable\. CloudFormation rolls back.*\/x\.log/,
     ],
     [
       'cdk',
       1,
-      'app failed\n  at file.ts:3\nError: expiresAt is no time: x.',
+      'app failed\n  at file.ts:3\nError: expiresAt is invalid: x.',
       [],
-      /^Error: expiresAt is no time: x\. The CDK's own/,
+      /^Error: expiresAt is invalid: x\. The CDK's output/,
     ],
-    ['cdk', 1, '', [], /without a word/],
-  ] as const)('is %s, status %i', (code, exitCode, complaint, failures, sentence) => {
-    const error = errorOf(complaint, failures);
+    ['cdk', 1, '', [], /without an error message/],
+  ] as const)('returns %s with exit status %i', (code, exitCode, stderr, failures, message) => {
+    const error = errorOf(stderr, failures);
     expect(error).toMatchObject({ code, exitCode });
-    expect(error.message).toMatch(sentence);
+    expect(error.message).toMatch(message);
     expect(error.message).not.toContain('\n');
   });
 });

@@ -1,11 +1,10 @@
-/** From what the CDK CLI says as it fails to a sentence that says what to do. Pure. */
+/** Converts the output of a failed CDK CLI run to an error with advice. */
 import { type ExitCode, exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 
 export interface CdkFailure {
-  /** What it wrote to standard error. */
-  readonly complaint: string;
-  /** What CloudFormation said of resources, if it came that far. */
+  readonly stderr: string;
+  /** Resource failures that CloudFormation reported. */
   readonly failures: readonly string[];
   readonly stack: string;
   readonly account: string;
@@ -14,56 +13,56 @@ export interface CdkFailure {
 }
 
 export function cdkError(failure: CdkFailure): CliError {
-  const { complaint, failures, stack, account, region, logFile } = failure;
-  const said = [complaint, ...failures].join('\n');
-  const because = failures[0] ?? lastWords(complaint);
-  const fail = (code: string, exitCode: ExitCode, sentence: string) => new CliError(code, exitCode, sentence);
-  if (/environment been bootstrapped|not been bootstrapped|requires bootstrap stack version/i.test(said)) {
+  const { stderr, failures, stack, account, region, logFile } = failure;
+  const output = [stderr, ...failures].join('\n');
+  const reason = failures[0] ?? lastErrorLine(stderr);
+  const fail = (code: string, exitCode: ExitCode, message: string) => new CliError(code, exitCode, message);
+  if (/environment been bootstrapped|not been bootstrapped|requires bootstrap stack version/i.test(output)) {
     return fail(
       'not-bootstrapped',
       exitCodes.refused,
-      `The CDK has not been set up in ${region} of this account: run \`npx cdk bootstrap aws://${account}/${region}\` once, then this again.`,
+      `The CDK is not set up in ${region} for this account. Run \`npx cdk bootstrap aws://${account}/${region}\` once, then try again.`,
     );
   }
-  if (/Unable to resolve AWS (account|credentials)|no credentials have been configured/i.test(said)) {
+  if (/Unable to resolve AWS (account|credentials)|no credentials have been configured/i.test(output)) {
     return fail(
       'no-credentials',
       exitCodes.refused,
-      'AWS credentials are missing: run `aws configure` or `aws sso login`, or name a profile with --profile.',
+      'AWS credentials are missing. Run `aws configure` or `aws sso login`, or choose a profile with --profile.',
     );
   }
-  if (/No stacks match/.test(said)) {
-    return fail(
-      'not-found',
-      exitCodes.notFound,
-      `The CDK app has no stack ${stack}: see its log, ${logFile}.`,
-    );
+  if (/No stacks match/.test(output)) {
+    return fail('not-found', exitCodes.notFound, `The CDK app has no stack ${stack}. See ${logFile}.`);
   }
-  if (/LimitExceeded|QuotaExceeded|limit .*exceeded|exceeded .*(limit|quota)/i.test(said)) {
+  if (/LimitExceeded|QuotaExceeded|limit .*exceeded|exceeded .*(limit|quota)/i.test(output)) {
     return fail(
       'quota',
       exitCodes.refused,
-      `A quota of the account stands in the way (${because}): ask for more at Service Quotas, or deploy fewer or smaller machines. ${afterwards(failure)}`,
+      `The deployment exceeds an account quota (${reason}). Request an increase in Service Quotas, or use fewer or smaller machines. ${nextSteps(failure)}`,
     );
   }
-  if (/ECONNREFUSED|ENOTFOUND|EAI_AGAIN|ETIMEDOUT/.test(said)) {
-    return fail('unreachable', exitCodes.unreachable, `AWS cannot be reached from here (${because}).`);
+  if (/ECONNREFUSED|ENOTFOUND|EAI_AGAIN|ETIMEDOUT/.test(output)) {
+    return fail(
+      'unreachable',
+      exitCodes.unreachable,
+      `AWS cannot be reached (${reason}). Check your network connection.`,
+    );
   }
-  return fail('cdk', exitCodes.failed, `${capitalised(because)}. ${afterwards(failure)}`);
+  return fail('cdk', exitCodes.failed, `${capitalised(reason)}. ${nextSteps(failure)}`);
 }
 
-function afterwards({ failures, stack, region, logFile }: CdkFailure): string {
-  if (failures.length === 0) return `The CDK's own words are in ${logFile}.`;
-  return `CloudFormation takes back what it did; \`skep destroy --stack ${stack} --region ${region}\` removes the rest. The CDK's own words are in ${logFile}.`;
+function nextSteps({ failures, stack, region, logFile }: CdkFailure): string {
+  if (failures.length === 0) return `The CDK's output is in ${logFile}.`;
+  return `CloudFormation rolls back its changes. To remove the whole stack, run \`skep destroy --stack ${stack} --region ${region}\`. The CDK's output is in ${logFile}.`;
 }
 
-/** The last line that is an error and no place in a source file. */
-function lastWords(complaint: string): string {
-  const lines = complaint
+/** Returns the last line that is not part of a stack trace. */
+function lastErrorLine(stderr: string): string {
+  const lines = stderr
     .split('\n')
     .map((line) => line.replace(/^[\s‣❌]+/u, '').trim())
     .filter((line) => line !== '' && !/^(at |Source Location|\.\.\.)/.test(line));
-  return (lines.at(-1) ?? 'The CDK failed without a word').replace(/\.$/, '');
+  return (lines.at(-1) ?? 'The CDK failed without an error message').replace(/\.$/, '');
 }
 
 function capitalised(text: string): string {

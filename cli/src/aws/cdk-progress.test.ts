@@ -1,4 +1,4 @@
-/** Progress as read from what aws-cdk 2.1148.1 really said (testdata/), and from lines that it might say. */
+/** The files in testdata/ are real output of aws-cdk 2.1148.1. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { advanceProgress, type CdkProgress, noProgress, progressRows } from './cdk-progress.ts';
@@ -8,7 +8,7 @@ const linesOf = (name: string) =>
 const after = (lines: readonly string[]): CdkProgress => lines.reduce(advanceProgress, noProgress);
 
 describe('advanceProgress', () => {
-  it('follows a deployment through its phases to its end', () => {
+  it('follows a deployment through all phases', () => {
     const phases = new Set<string>();
     let progress = noProgress;
     for (const line of linesOf('deploy.txt')) {
@@ -21,17 +21,17 @@ describe('advanceProgress', () => {
     expect([...progress.finished]).toEqual(['Q', 'Admin']);
   });
 
-  it('keeps what failed, in the words of CloudFormation', () => {
+  it("records CloudFormation's failure messages", () => {
     expect(after(linesOf('deploy-fails.txt')).failures).toEqual(["X: 'int' object is not iterable"]);
   });
 
-  it('counts a deletion, of which the CLI knows no total', () => {
+  it('counts deleted resources without a total', () => {
     const progress = after(linesOf('destroy.txt'));
     expect(progress).toMatchObject({ phase: 'resources', done: 3, failures: [] });
     expect(progress.total).toBeUndefined();
   });
 
-  it('knows what is waited for, whichever way events of one moment are ordered', () => {
+  it('tracks pending resources even if events arrive out of order', () => {
     const line = (status: string, id: string) =>
       `Skep |  1/9 | 8:54:26 AM | ${status.padEnd(23)} | Custom::SkepCluster | ${id} (${id}F00) `;
     const lines = [
@@ -46,7 +46,7 @@ describe('advanceProgress', () => {
       {
         label: 'resources',
         fraction: 1 / 9,
-        detail: '1 of 9, waits for Cluster/Running (Custom::SkepCluster)',
+        detail: '1 of 9, waiting for Cluster/Running (Custom::SkepCluster)',
       },
     ]);
   });
@@ -57,11 +57,11 @@ describe('advanceProgress', () => {
     'Skep.QueueUrl = http://127.0.0.1/q | 1/2 | x',
     'some | thing | new',
     '✨  Total time: 12.38s',
-  ])('lets %j pass', (line) => {
+  ])('ignores %j', (line) => {
     expect(advanceProgress(noProgress, line)).toBe(noProgress);
   });
 
-  it('has no bar before CloudFormation says how much there is', () => {
+  it('shows no percentage until the number of resources is known', () => {
     expect(progressRows(noProgress)).toEqual([
       { label: 'template', fraction: undefined, detail: 'in progress' },
     ]);

@@ -1,18 +1,18 @@
 /**
- * How far a deployment is, read from the lines of the CDK CLI (`--progress events --ci`). A pure reducer; lines that it
- * does not know change nothing, so that a newer CLI shows less and breaks nothing.
+ * Derives a deployment's progress from the output of the CDK CLI (`--progress events --ci`). Unknown lines
+ * are ignored, so a newer CDK cannot break the command.
  */
 import type { BoardRow } from '../terminal/board.ts';
 
 export interface CdkProgress {
   readonly phase: 'synthesis' | 'assets' | 'resources';
   readonly done: number;
-  /** Missing where the CLI does not know it, as in a deletion. */
+  /** Undefined if the CDK reports no total, as during a deletion. */
   readonly total?: number;
-  /** Resources that are being made or deleted, oldest first: logical id to type. */
+  /** Resources being created or deleted, oldest first. Maps logical id to type. */
   readonly busy: ReadonlyMap<string, string>;
   readonly finished: ReadonlySet<string>;
-  /** What failed and why, in CloudFormation's words, in the order told. */
+  /** CloudFormation's failure messages, in order of arrival. */
   readonly failures: readonly string[];
 }
 
@@ -37,7 +37,7 @@ export function advanceProgress(progress: CdkProgress, line: string): CdkProgres
   const { done = '0', total, status = '', type = '', id = '', reason } = event;
   const busy = new Map(progress.busy);
   const finished = new Set(progress.finished);
-  // The stack itself is always in progress, and events of one moment come in any order.
+  // Skip the stack itself, which is always in progress. Events with the same timestamp arrive in any order.
   if (type !== 'AWS::CloudFormation::Stack') {
     if (status.endsWith('_IN_PROGRESS')) {
       if (!finished.has(id)) busy.set(id, type);
@@ -57,16 +57,16 @@ export function advanceProgress(progress: CdkProgress, line: string): CdkProgres
   };
 }
 
-const words = { synthesis: 'template', assets: 'upload', resources: 'resources' } as const;
+const labels = { synthesis: 'template', assets: 'upload', resources: 'resources' } as const;
 
 export function progressRows(progress: CdkProgress): BoardRow[] {
   const { phase, done, total, busy } = progress;
-  if (phase !== 'resources') return [{ label: words[phase], fraction: undefined, detail: 'in progress' }];
+  if (phase !== 'resources') return [{ label: labels[phase], fraction: undefined, detail: 'in progress' }];
   const [oldest] = busy;
-  const waitsFor = oldest === undefined ? '' : `, waits for ${oldest[0]} (${oldest[1]})`;
+  const waitsFor = oldest === undefined ? '' : `, waiting for ${oldest[0]} (${oldest[1]})`;
   return [
     {
-      label: words.resources,
+      label: labels.resources,
       fraction: total === undefined ? undefined : Math.min(1, done / Math.max(1, total)),
       detail: `${done}${total === undefined ? '' : ` of ${total}`}${waitsFor}`,
     },

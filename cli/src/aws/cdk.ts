@@ -1,6 +1,6 @@
 /**
- * The CDK CLI as a process: the one that npm installed beside Skep, run by its path and never fetched. It leads its own
- * process group, so that a Ctrl-C in the terminal reaches this command alone, which then ends it.
+ * Runs the CDK CLI that is installed with Skep, and never downloads one. It gets its own process group, so
+ * Ctrl-C reaches only `skep`, which then stops it.
  */
 import { spawn } from 'node:child_process';
 import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
@@ -13,36 +13,35 @@ import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 
 export interface CdkOptions {
-  /** Values of `--context`: what the app is told. */
+  /** Passed to the app with `--context`. */
   readonly context: Readonly<Record<string, string>>;
   readonly region: string;
   readonly profile?: string | undefined;
-  /** Everything that it says; made anew. */
+  /** Receives all output. An existing file is overwritten. */
   readonly logFile: string;
   readonly onLine: (line: string) => void;
-  /** Ends it: what CloudFormation was asked goes on. */
+  /** Stops the CDK CLI. CloudFormation continues any operation that has started. */
   readonly signal: AbortSignal;
 }
 
-export interface CdkEnd {
+export interface CdkResult {
   readonly exitCode: number | null;
-  /** What it wrote to standard error, the end of it. */
-  readonly complaint: string;
+  /** The last part of the error output. */
+  readonly stderr: string;
 }
 
-const mostComplaint = 20_000;
+const maxStderrLength = 20_000;
 
-/** Runs `cdk WORDS…` to its end. Rejects with CliError if it is not installed. */
-export async function runCdk(words: readonly string[], options: CdkOptions): Promise<CdkEnd> {
+/** Runs `cdk` and waits for it to exit. Rejects with `CliError` if it is not installed. */
+export async function runCdk(args: readonly string[], options: CdkOptions): Promise<CdkResult> {
   options.signal.throwIfAborted();
   const { program, appDirectory } = findCdk();
   mkdirSync(dirname(options.logFile), { recursive: true, mode: 0o700 });
   const log = openSync(options.logFile, 'w', 0o600);
-  // Not in the app's own folder, where another command may be at it, and where this user may not write.
+  // The app's folder may be read-only, or in use by another command.
   const assembly = mkdtempSync(join(tmpdir(), 'skep-assembly-'));
   try {
-    const told = [...words, ...flagsOf(options), '--output', assembly];
-    const child = spawn(process.execPath, [program, ...told], {
+    const child = spawn(process.execPath, [program, ...args, ...flagsOf(options), '--output', assembly], {
       cwd: appDirectory,
       detached: true,
       stdio: ['ignore', 'pipe', 'pipe'],
@@ -52,21 +51,21 @@ export async function runCdk(words: readonly string[], options: CdkOptions): Pro
       if (child.pid !== undefined) process.kill(-child.pid, 'SIGTERM');
     };
     options.signal.addEventListener('abort', end, { once: true });
-    let complaint = '';
+    let stderr = '';
     createInterface(child.stdout).on('line', (line) => {
       writeSync(log, `${line}\n`);
       options.onLine(line);
     });
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       writeSync(log, text);
-      complaint = (complaint + text).slice(-mostComplaint);
+      stderr = (stderr + text).slice(-maxStderrLength);
     });
     const exitCode = await new Promise<number | null>((resolve, reject) => {
       child.once('error', reject);
       child.once('close', resolve);
     });
     options.signal.removeEventListener('abort', end);
-    return { exitCode, complaint };
+    return { exitCode, stderr };
   } finally {
     closeSync(log);
     rmSync(assembly, { recursive: true, force: true });
@@ -81,7 +80,7 @@ function flagsOf({ context, profile }: CdkOptions): string[] {
   ];
 }
 
-/** The app of cdk.json is run by `node`: that must be this one, whichever the system has. */
+/** Puts the current Node first on the PATH, because cdk.json starts the app with `node`. */
 function environment({ region }: CdkOptions): NodeJS.ProcessEnv {
   return {
     ...process.env,

@@ -1,18 +1,15 @@
-/**
- * Content for machines that share no disk with this one: a file in the deployment's bucket, and an address with a
- * signature from which it can be fetched for an hour.
- */
+/** Uploads a file to the deployment's bucket, so that instances can download it. */
 import { createReadStream, statSync } from 'node:fs';
 import type { AwsAccount } from './account.ts';
 
 export interface UploadedContent {
-  /** It holds a signature: whoever has it may read the file until its time is over. */
+  /** Presigned URL. Anyone who has it can read the file for one hour. */
   readonly url: string;
-  /** Takes it out of the bucket again. Rejects with CliError. */
+  /** Deletes the file from the bucket. Rejects with `CliError`. */
   remove(): Promise<void>;
 }
 
-const addressSeconds = 3_600;
+const urlLifetimeSeconds = 3_600;
 
 /** Rejects with CliError. */
 export async function uploadContent(
@@ -28,7 +25,7 @@ export async function uploadContent(
     s3.send(new PutObjectCommand({ ...place, ContentLength, Body: createReadStream(path) }), { abortSignal }),
   );
   const url = await account.ask(() =>
-    getSignedUrl(s3, new GetObjectCommand(place), { expiresIn: addressSeconds }),
+    getSignedUrl(s3, new GetObjectCommand(place), { expiresIn: urlLifetimeSeconds }),
   );
   return {
     url,

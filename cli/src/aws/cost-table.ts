@@ -1,17 +1,17 @@
-/** The costs of a deployment as lines for people. */
+/** Formats a cost estimate for the terminal. */
 import { CliError } from '../failure.ts';
 import { formatTable } from '../terminal/format.ts';
 import type { Output } from '../terminal/output.ts';
 import { type Cost, costOf, type DeploymentSize } from './cost.ts';
 import { type PriceTable, priceTable } from './price-table.ts';
 
-/** `0.0168` gives `$0.017`: three decimals below a dollar, else two. */
+/** Formats `0.0168` as `$0.017`: three decimals below one dollar, otherwise two. */
 export function formatDollars(amount: number): string {
   if (amount > 0 && amount < 0.0005) return '<$0.001';
   return `$${amount.toFixed(amount < 1 ? 3 : 2)}`;
 }
 
-/** An hour, a day and the whole of it for each item; what is paid once stands in the last column alone. */
+/** Lists each item's hourly, daily and total cost. One-time costs have only a total. */
 export function costLines(cost: Cost, table: PriceTable): string[] {
   const hours = Number(cost.hours.toFixed(2));
   const row = (what: string, quantity: string, perHour: number) => [
@@ -23,7 +23,7 @@ export function costLines(cost: Cost, table: PriceTable): string[] {
   ];
   return [
     ...formatTable(
-      ['ITEM', 'QUANTITY', 'AN HOUR', 'A DAY', `UNTIL ITS END (${hours} H)`],
+      ['ITEM', 'QUANTITY', 'PER HOUR', 'PER DAY', `TOTAL (${hours} H)`],
       [
         ...cost.items.map(({ what, quantity, perHour }) => row(what, quantity, perHour)),
         ...cost.once.map(({ what, quantity, amount }) => [what, quantity, 'once', '', formatDollars(amount)]),
@@ -33,14 +33,14 @@ export function costLines(cost: Cost, table: PriceTable): string[] {
     ...(cost.creditsPerHour === 0
       ? []
       : [
-          `CPU credits add up to ${formatDollars(cost.creditsPerHour)} an hour, if all processors are always busy.`,
+          `CPU credits cost at most ${formatDollars(cost.creditsPerHour)} more per hour, with all CPUs at full load.`,
         ]),
     `${table.source} (${table.compiled})`,
   ];
 }
 
-/** Tells what a deployment costs, or that the price table does not know. Gives the cost if it does. */
-export function tellCost(output: Output, size: DeploymentSize): Cost | undefined {
+/** Prints and returns the estimate. If a price is unknown, prints a warning and returns undefined. */
+export function printCost(output: Output, size: DeploymentSize): Cost | undefined {
   try {
     const cost = costOf(priceTable, size);
     for (const line of costLines(cost, priceTable)) output.note(line);

@@ -1,9 +1,9 @@
-/** The arithmetic of costs against sums done by hand, and the price table against what it must hold. */
+/** Checks cost estimates against manual calculations, and checks that the price table is complete. */
 import { ClusterSpec } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import type { Output } from '../terminal/output.ts';
 import { costOf, type DeploymentSize } from './cost.ts';
-import { costLines, formatDollars, tellCost } from './cost-table.ts';
+import { costLines, formatDollars, printCost } from './cost-table.ts';
 import { deploymentSize } from './deployment-size.ts';
 import { instancePricePerHour, knownInstanceTypes, type PriceTable, priceTable } from './price-table.ts';
 
@@ -55,8 +55,9 @@ const perHourOf = (changes: Partial<DeploymentSize>) =>
   );
 
 describe('costOf', () => {
-  it('tells what CPU credits can add, and counts the addresses of a load balancer', () => {
-    // One processor hour beyond the baseline of t4g costs 0.04. The control API has 2 × 80 %, each node 2 × 70 %.
+  it('includes CPU credits and the addresses of a load balancer', () => {
+    // On t4g, a CPU hour above the baseline costs 0.04. The control API can exceed its baseline by 2 × 80 %,
+    // and each bootstrap node by 2 × 70 %.
     expect(costOf(plain, size).creditsPerHour).toBeCloseTo(0.04 * (1.6 + 3 * 1.4), 6);
     expect(perHourOf({ loadBalancer: true })['public IPv4 addresses']).toBeCloseTo(0.13, 6);
   });
@@ -66,7 +67,7 @@ describe('costOf', () => {
       'control API': 0.1,
       'bootstrap nodes': 1.2,
       'peer nodes': 12,
-      // Ten instances of 20 GiB, each GiB 0.1 in 100 hours.
+      // Ten instances with 20 GiB each, at 0.1 per GiB per 100 hours.
       volumes: 0.2,
       'public IPv4 addresses': 0.1,
       secrets: 0.01,
@@ -79,19 +80,19 @@ describe('costOf', () => {
   });
 
   it.each([
-    ['a load balancer is one more', { loadBalancer: true }, { 'load balancer': 0.5 }],
+    ['a load balancer adds an item', { loadBalancer: true }, { 'load balancer': 0.5 }],
     ['a longer lease is renewed less often', { leaseMs: 10_000 }, { 'DynamoDB requests': 0.0162 }],
   ])('%s', (_, changes, expected) => {
     expect(perHourOf(changes)).toMatchObject(expected);
   });
 
-  it('has an item for roles that have nodes, and no others', () => {
+  it('omits roles without nodes', () => {
     const nodes = [{ role: 'peer', count: 0, instanceType: 't4g.large' }];
     expect(perHourOf({ nodes })).not.toHaveProperty('peer nodes');
     expect(perHourOf({ nodes })).toMatchObject({ volumes: 0.02 });
   });
 
-  it('adds up to an hour, a day and the whole time, with what is paid once', () => {
+  it('computes hourly, daily and total cost, including one-time costs', () => {
     const cost = costOf(plain, size);
     expect(cost.perHour).toBeCloseTo(13.665072, 9);
     expect(cost.perDay).toBeCloseTo(13.665072 * 24, 5);
@@ -104,7 +105,7 @@ describe('costOf', () => {
     [3, 3e9, 0.2],
     [1, 3e9, undefined],
     [2, 0, undefined],
-  ])('in %i zones, %i bytes to every peer cross zones for %s', (zones, contentBytes, amount) => {
+  ])('with %i zones and %i bytes per peer, cross-zone traffic costs %s', (zones, contentBytes, amount) => {
     const crossing = costOf(plain, { ...size, zones, contentBytes }).once.find(({ what }) =>
       /zones/.test(what),
     );
@@ -112,19 +113,19 @@ describe('costOf', () => {
   });
 
   it.each([
-    ['a region', { region: 'xx-moon-1' }, /no region xx-moon-1: it has xx-test-1/],
+    ['a region', { region: 'xx-moon-1' }, /no region xx-moon-1\..*xx-test-1/],
     ['a family', { controlInstanceType: 'm5.large' }, /no instance type m5.large.*t4g.small, t4g.large, c7g/],
     ['a size', { controlInstanceType: 't4g.xlarge' }, /no instance type t4g.xlarge/],
-    ['no type at all', { controlInstanceType: '' }, /no instance type/],
-    ['a word that objects have', { controlInstanceType: 't4g.constructor' }, /no instance type/],
-  ])('%s without a price is told, with those that have one', (_, changes, sentence) => {
-    expect(() => costOf(plain, { ...size, ...changes })).toThrow(sentence);
+    ['an empty type', { controlInstanceType: '' }, /no instance type/],
+    ['an Object.prototype key', { controlInstanceType: 't4g.constructor' }, /no instance type/],
+  ])('reports that %s has no price', (_, changes, message) => {
+    expect(() => costOf(plain, { ...size, ...changes })).toThrow(message);
   });
 
   it('only warns about a missing price before a deployment', () => {
     const notes: string[] = [];
     const output = { note: (line: string) => void notes.push(line) } as Output;
-    expect(tellCost(output, { ...size, region: 'xx-moon-1' })).toBeUndefined();
+    expect(printCost(output, { ...size, region: 'xx-moon-1' })).toBeUndefined();
     expect(notes).toEqual([expect.stringContaining('xx-moon-1')]);
   });
 });
@@ -151,7 +152,7 @@ describe('deploymentSize', () => {
   it.each([
     ['arm64', 't4g.small'],
     ['x86_64', 't3.small'],
-  ] as const)('is of small instances where nothing is said of types: %s, %s', (architecture, type) => {
+  ] as const)('defaults to small instances on %s: %s', (architecture, type) => {
     const size = deploymentSize(ClusterSpec.parse({ name: 'lab', index: 2 }), {
       region: 'eu-west-1',
       architecture,
@@ -170,7 +171,7 @@ describe('deploymentSize', () => {
   });
 });
 
-describe('the table that ships', () => {
+describe('the built-in price table', () => {
   it.each(Object.keys(priceTable.regions))('has every type in %s', (region) => {
     for (const type of knownInstanceTypes(priceTable)) {
       expect(instancePricePerHour(priceTable, region, type), type).toBeGreaterThan(0.002);
@@ -183,12 +184,12 @@ describe('the table that ships', () => {
     ['eu-central-1', 'm7g.2xlarge', 0.391],
     ['eu-west-1', 't4g.nano', 0.0046],
     ['ap-south-1', 't4g.xlarge', 0.0896],
-  ])('knows that in %s a %s is %f an hour', (region, type, price) => {
+  ])('in %s, %s costs %f per hour', (region, type, price) => {
     expect(instancePricePerHour(priceTable, region, type)).toBeCloseTo(price, 9);
   });
 });
 
-describe('lines for people', () => {
+describe('formatting', () => {
   it.each([
     [0, '$0.000'],
     [0.0003, '<$0.001'],
@@ -198,9 +199,9 @@ describe('lines for people', () => {
     expect(formatDollars(amount)).toBe(text);
   });
 
-  it('have a row an item, the total last, and say of when the prices are', () => {
+  it('prints a row per item, then the total and the date of the prices', () => {
     const lines = costLines(costOf(plain, size), plain);
-    expect(lines[0]).toMatch(/AN HOUR +A DAY +UNTIL ITS END \(10 H\)/);
+    expect(lines[0]).toMatch(/PER HOUR +PER DAY +TOTAL \(10 H\)/);
     expect(lines[3]).toMatch(/^peer nodes +6 × c7g.xlarge +\$12.00 +\$288.00 +\$120.00$/);
     expect(lines.at(-3)).toMatch(/^total +\$13.67 +\$327.96 +\$137.15$/);
     expect(lines.at(-1)).toBe('made up (2026-01-01)');

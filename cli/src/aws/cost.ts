@@ -1,21 +1,21 @@
 /**
- * What a deployment costs, item by item: plain arithmetic over the price table. Times are hours, amounts US dollars.
- * It is an estimate from above where a choice had to be made: spot instances count as if they were on demand.
+ * Estimates the cost of a deployment from the price table, in US dollars. When in doubt it overestimates: for
+ * example, spot instances count at the on-demand price.
  */
 import { instancePricePerHour, type PriceTable, regionPrices } from './price-table.ts';
 
 export interface DeploymentSize {
   readonly region: string;
-  /** Until its time to live. */
+  /** The deployment's time to live. */
   readonly hours: number;
   readonly controlInstanceType: string;
-  /** Nodes by role; those of one role are of one instance type. */
+  /** One group per role. */
   readonly nodes: readonly NodeGroup[];
-  /** Of the root volume of each instance. */
+  /** Size of each instance's root volume. */
   readonly volumeGiB: number;
   readonly zones: number;
   readonly leaseMs: number;
-  /** What every peer is to fetch once; 0 if that is not known. */
+  /** Bytes that each leech downloads, or 0 if unknown. */
   readonly contentBytes: number;
   readonly loadBalancer: boolean;
 }
@@ -28,7 +28,7 @@ export interface NodeGroup {
 
 export interface CostItem {
   readonly what: string;
-  /** How many of it, in words. */
+  /** Display text, such as `3 × t4g.small`. */
   readonly quantity: string;
   readonly perHour: number;
 }
@@ -41,14 +41,13 @@ export interface OneOffCost {
 
 export interface Cost {
   readonly items: readonly CostItem[];
-  /** What is paid once, however long it runs. */
   readonly once: readonly OneOffCost[];
   readonly perHour: number;
   readonly perDay: number;
   readonly hours: number;
-  /** Hours and what is paid once. */
+  /** Total cost over `hours`, including one-time costs. */
   readonly untilEnd: number;
-  /** What CPU credits add at most, an hour: if all processors of burstable instances are always busy. */
+  /** Maximum extra cost of CPU credits, with all burstable instances at full load. */
   readonly creditsPerHour: number;
 }
 
@@ -62,16 +61,15 @@ const burstable: Readonly<Record<string, { readonly cpus: number; readonly basel
   xlarge: { cpus: 4, baseline: 0.4 },
   '2xlarge': { cpus: 8, baseline: 0.4 },
 };
-/** An hour of one processor beyond its baseline. */
+/** Price of one CPU hour above the baseline. */
 const creditPrices: Readonly<Record<string, number>> = { t3: 0.05, t3a: 0.05, t4g: 0.04 };
 
 const secrets = 2;
-/** The control API's own life in its table: a heartbeat each 10 s, a look for orders each 2 s. */
+/** The control API writes a heartbeat to its table every 10 s, and polls the table every 2 s. */
 const heartbeatsPerHour = 360;
-const looksPerHour = 1_800;
-/** A leader renews its lease three times in the time that one lasts. */
+const pollsPerHour = 1_800;
 const renewalsPerLease = 3;
-/** Watchdog each minute, reaper every five; a call that finds nothing to do takes about half a second of 512 MB. */
+/** The watchdog runs every minute, the reaper every five. An idle call takes about 0.5 s with 512 MB. */
 const callsPerHour = 60 + 12;
 const secondsPerCall = 0.5;
 const memoryGB = 0.5;
@@ -84,7 +82,7 @@ export function costOf(table: PriceTable, size: DeploymentSize): Cost {
   const { everywhere, monthHours } = table;
   const groups = size.nodes.filter(({ count }) => count > 0);
   const instances = 1 + groups.reduce((sum, { count }) => sum + count, 0);
-  // A load balancer has one in each zone.
+  // A load balancer has one address in each zone.
   const addresses = instances + (size.loadBalancer ? size.zones : 0);
   const item = (what: string, count: number, unit: string, unitPerHour: number): CostItem => ({
     what,
@@ -119,7 +117,7 @@ export function costOf(table: PriceTable, size: DeploymentSize): Cost {
     ...trafficBetweenZones(size, everywhere.betweenZonesPerGB),
   ];
   const credits = [{ count: 1, instanceType: size.controlInstanceType }, ...groups].map(
-    ({ count, instanceType }) => count * mostCredits(instanceType),
+    ({ count, instanceType }) => count * maxCredits(instanceType),
   );
   const perHour = sum(items.map((each) => each.perHour));
   return {
@@ -133,7 +131,7 @@ export function costOf(table: PriceTable, size: DeploymentSize): Cost {
   };
 }
 
-function mostCredits(instanceType: string): number {
+function maxCredits(instanceType: string): number {
   const [family = '', size = ''] = instanceType.split('.');
   const { cpus, baseline } = burstable[size] ?? { cpus: 0, baseline: 0 };
   return cpus * (1 - baseline) * (creditPrices[family] ?? 0);
@@ -141,10 +139,10 @@ function mostCredits(instanceType: string): number {
 
 function tableRequests(perMillion: { writes: number; reads: number }, leaseMs: number): CostItem {
   const writes = heartbeatsPerHour + (3_600_000 / leaseMs) * renewalsPerLease;
-  const reads = looksPerHour;
+  const reads = pollsPerHour;
   return {
     what: 'DynamoDB requests',
-    quantity: `${Math.round(writes)} writes, ${reads} reads an hour`,
+    quantity: `${Math.round(writes)} writes, ${reads} reads per hour`,
     perHour: (writes * perMillion.writes + reads * perMillion.reads) / 1e6,
   };
 }
@@ -153,12 +151,12 @@ function functionCalls(everywhere: PriceTable['everywhere']): CostItem {
   const { lambdaPerMillionCalls, lambdaPerGBSecond } = everywhere;
   return {
     what: 'watchdog and reaper',
-    quantity: `${callsPerHour} calls an hour`,
+    quantity: `${callsPerHour} calls per hour`,
     perHour: callsPerHour * (lambdaPerMillionCalls / 1e6 + secondsPerCall * memoryGB * lambdaPerGBSecond),
   };
 }
 
-/** Peers choose one another without regard to zones, so of what they fetch all but one part in `zones` crosses. */
+/** Peers ignore zones when they connect, so only 1 / `zones` of the traffic stays within a zone. */
 function trafficBetweenZones(size: DeploymentSize, perGB: number): OneOffCost[] {
   const leeches = Math.max(0, (size.nodes.find(({ role }) => role === 'peer')?.count ?? 0) - 1);
   const crossingGB = (size.contentBytes / bytesPerGB) * leeches * (1 - 1 / size.zones);
@@ -172,7 +170,7 @@ function sum(amounts: readonly number[]): number {
   return amounts.reduce((total, amount) => total + amount, 0);
 }
 
-/** To millionths of a dollar: what is below is the arithmetic's own noise. */
+/** Rounds to a millionth of a dollar to remove floating-point noise. */
 function rounded(amount: number): number {
   return Math.round(amount * 1e6) / 1e6;
 }

@@ -1,8 +1,8 @@
-/** From the spec of a cluster, and what flags say beside it, to what there will be of instances and for how long. */
+/** Derives the inputs of a cost estimate from a cluster spec and flags. */
 import type { ClusterSpec } from '@skep/contract';
 import type { DeploymentSize } from './cost.ts';
 
-/** What a deployment is made of where neither spec nor flags say otherwise; infra/ has the same. */
+/** These must match the defaults in infra/. */
 export const deploymentDefaults = {
   instanceTypes: { arm64: 't4g.small', x86_64: 't3.small' },
   volumeGiB: 30,
@@ -22,7 +22,7 @@ export interface SizeOptions {
   readonly loadBalancer?: boolean | undefined;
 }
 
-/** Nodes are of the first instance type that the spec names: the others are for when that cannot be had. */
+/** Assumes the spec's first instance type for all nodes, because the other types are only fallbacks. */
 export function deploymentSize(spec: ClusterSpec, options: SizeOptions): DeploymentSize {
   const { placement, leaseMs } = spec;
   const usualType = deploymentDefaults.instanceTypes[options.architecture ?? 'arm64'];

@@ -1,11 +1,11 @@
-/** The deployment that a command means, by its flags and by what is remembered of the one made here. */
+/** Resolves the stack, region and profile from flags, the environment and the saved deployment record. */
 import type { Context } from '../context.ts';
 import { stateDirectory } from '../state-directory.ts';
 import { AwsAccount } from './account.ts';
 import { recallDeployment } from './deployments.ts';
 import type { StackFlags } from './flags.ts';
 
-export interface MeantDeployment {
+export interface TargetDeployment {
   readonly stack: string;
   readonly account: AwsAccount;
   readonly region: string;
@@ -13,7 +13,7 @@ export interface MeantDeployment {
 }
 
 /** Rejects with CliError if no region is known. */
-export async function meantDeployment(context: Context, flags: StackFlags): Promise<MeantDeployment> {
+export async function resolveDeployment(context: Context, flags: StackFlags): Promise<TargetDeployment> {
   const { env, interrupts } = context;
   const remembered = recallDeployment(stateDirectory(env), flags.stack);
   const profile = flags.profile ?? remembered?.profile;

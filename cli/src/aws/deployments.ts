@@ -1,6 +1,6 @@
 /**
- * The deployments that this user made, remembered in the state directory so that later commands need only the
- * stack's name. Nothing secret is in them; what AWS says of a stack counts more than what is remembered.
+ * Records the user's deployments in the state directory, so that later commands need only the stack name. The
+ * records contain no secrets. They may be out of date; AWS is the source of truth.
  */
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,7 +20,7 @@ export function rememberDeployment(stateDirectory: string, deployment: Deploymen
   writePrivately(file(stateDirectory, deployment.stack), JSON.stringify(deployment));
 }
 
-/** Undefined if none was made here by that name. */
+/** Returns undefined if the stack has no valid record. */
 export function recallDeployment(stateDirectory: string, stack: string): Deployment | undefined {
   try {
     return Deployment.parse(JSON.parse(readFileSync(file(stateDirectory, stack), 'utf8')));

@@ -1,4 +1,4 @@
-/** The options that say which account, region and stack a command means. */
+/** Options that select the AWS account, region and stack. */
 import type { Command } from 'commander';
 import { InvalidArgumentError } from 'commander';
 import type { Context } from '../context.ts';
@@ -17,7 +17,7 @@ export interface StackFlags extends AwsFlags {
 }
 
 const defaultStack = 'Skep';
-/** Where prices are asked for without a region. */
+/** Region for cost estimates if none is set. */
 const exampleRegion = 'us-east-1';
 
 export function withRegionOption(command: Command): Command {
@@ -28,13 +28,13 @@ export function withStackOptions(command: Command): Command {
   return withJson(addAccount(addStack(command, defaultStack)));
 }
 
-/** For a command that has --json already, and speaks of a stack only if one is named. */
+/** Like `withStackOptions`, but without --json and without a default stack. */
 export function withOptionalStack(command: Command): Command {
   return addAccount(addStack(command, undefined));
 }
 
 function withJson(command: Command): Command {
-  return command.option('--json', 'print one JSON value for programs');
+  return command.option('--json', 'print the result as JSON');
 }
 
 function addStack(command: Command, byDefault: string | undefined): Command {
@@ -42,37 +42,33 @@ function addStack(command: Command, byDefault: string | undefined): Command {
 }
 
 function addAccount(command: Command): Command {
-  return addRegion(command).option(
-    '--profile <name>',
-    'profile of the AWS configuration; default: $AWS_PROFILE',
-    parseProfile,
-  );
+  return addRegion(command).option('--profile <name>', 'AWS profile (default: $AWS_PROFILE)', parseProfile);
 }
 
 function addRegion(command: Command): Command {
   return command.option(
     '--region <region>',
-    'AWS region; default: $AWS_REGION, else that of the profile',
+    "AWS region (default: $AWS_REGION, or the profile's region)",
     parseRegion,
   );
 }
 
-/** The region that prices are for, without a look at the AWS configuration. */
+/** Returns the region for cost estimates, without reading the AWS configuration files. */
 export function priceRegion({ env }: Context, flags: RegionFlags): string {
   return flags.region ?? (env.AWS_REGION || env.AWS_DEFAULT_REGION || exampleRegion);
 }
 
 function parseRegion(text: string): string {
   if (/^[a-z]{2}(-[a-z]+)+-\d$/.test(text)) return text;
-  throw new InvalidArgumentError('Give a region as in eu-central-1.');
+  throw new InvalidArgumentError('Use a region name such as eu-central-1.');
 }
 
 function parseProfile(text: string): string {
   if (/^[\w.@:+/-]{1,200}$/.test(text)) return text;
-  throw new InvalidArgumentError('Give the name of a profile of ~/.aws/config.');
+  throw new InvalidArgumentError('Use the name of a profile in ~/.aws/config.');
 }
 
 function parseStackName(text: string): string {
   if (/^[a-zA-Z][a-zA-Z0-9-]{0,38}$/.test(text)) return text;
-  throw new InvalidArgumentError('Give 1 to 39 letters, digits and dashes, starting with a letter.');
+  throw new InvalidArgumentError('Use 1 to 39 letters, digits and dashes, starting with a letter.');
 }

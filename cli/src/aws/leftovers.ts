@@ -1,22 +1,21 @@
 /**
- * What is left of a deployment after its end, found by the tag that names its stack. Instances, volumes and network
- * interfaces are asked of EC2 itself. For all else the tagging service is asked, which may go on listing what is gone: what
- * CloudFormation says that it deleted is not counted.
+ * Finds resources that still carry the tag of a destroyed stack. EC2 lists instances, volumes and network
+ * interfaces, and the tagging API lists the rest. That API can return deleted resources, so resources that
+ * CloudFormation reports as deleted are ignored.
  */
 import type { Filter } from '@aws-sdk/client-ec2';
 import { tagKeys } from '@skep/contract';
 import type { AwsAccount } from './account.ts';
 
 export interface Leftovers {
-  /** Ids of what EC2 still has: all of it costs money. */
+  /** Ids of the remaining EC2 instances, volumes and network interfaces. */
   readonly machines: readonly string[];
-  /** ARNs that the tagging service lists, and CloudFormation has not deleted. */
+  /** ARNs of the other remaining resources. */
   readonly others: readonly string[];
 }
 
-/** States of an instance that is gone, or surely will be. */
 const endedStates = new Set(['terminated', 'shutting-down']);
-const askedOfEc2 = /^arn:[^:]+:ec2:[^:]*:[^:]*:(instance|volume|network-interface)\//;
+const listedByEc2 = /^arn:[^:]+:ec2:[^:]*:[^:]*:(instance|volume|network-interface)\//;
 
 /** Rejects with CliError. */
 export async function findLeftovers(account: AwsAccount, stackId: string): Promise<Leftovers> {
@@ -25,11 +24,11 @@ export async function findLeftovers(account: AwsAccount, stackId: string): Promi
     taggedOf(account, stackId),
     deletedOf(account, stackId),
   ]);
-  const isLeft = (arn: string) => !askedOfEc2.test(arn) && !deleted.has(arn) && !deleted.has(nameOf(arn));
+  const isLeft = (arn: string) => !listedByEc2.test(arn) && !deleted.has(arn) && !deleted.has(nameOf(arn));
   return { machines, others: tagged.filter(isLeft) };
 }
 
-/** The name at the end of an ARN, which is what many resources are called in CloudFormation. */
+/** Returns the last part of an ARN, which is the physical id of many CloudFormation resources. */
 function nameOf(arn: string): string {
   return arn.split(/[:/]/).at(-1) ?? arn;
 }
@@ -72,7 +71,7 @@ async function taggedOf(account: AwsAccount, stackId: string): Promise<string[]>
   });
 }
 
-/** Physical ids of what CloudFormation has deleted of the stack; it remembers for 90 days. */
+/** Returns the physical ids of the stack's deleted resources. CloudFormation keeps them for 90 days. */
 async function deletedOf(account: AwsAccount, stackId: string): Promise<ReadonlySet<string>> {
   const { paginateDescribeStackEvents } = await import('@aws-sdk/client-cloudformation');
   const client = await account.cloudFormation();
@@ -88,7 +87,7 @@ async function deletedOf(account: AwsAccount, stackId: string): Promise<Readonly
         }
       }
     } catch (error) {
-      // A stack that CloudFormation never had, or has forgotten.
+      // The stack never existed, or its history has expired.
       if (!(error instanceof Error && /does not exist/.test(error.message))) throw error;
     }
     return deleted;

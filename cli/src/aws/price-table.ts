@@ -1,4 +1,4 @@
-/** The price table that ships with the command line (prices.json): read, checked, and asked for single prices. */
+/** Loads and validates the built-in price table (prices.json), and looks up prices. */
 import * as z from 'zod';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
@@ -7,13 +7,13 @@ import data from './prices.json' with { type: 'json' };
 const price = z.number().positive();
 
 const PriceTable = z.strictObject({
-  /** The day on which it was put together. */
+  /** The date on which the prices were collected. */
   compiled: z.iso.date(),
   currency: z.literal('USD'),
   source: z.string(),
-  /** Hours by which a price per month is divided. */
+  /** Hours per month, to convert monthly prices. */
   monthHours: price,
-  /** What a size costs in units of its family's `large`. */
+  /** Price of each size, relative to the `large` size of its family. */
   sizes: z.record(z.string(), price),
   /** The sizes that each family has. */
   families: z.record(z.string(), z.array(z.string())),
@@ -42,14 +42,14 @@ export type RegionPrices = PriceTable['regions'][string];
 
 export const priceTable: PriceTable = PriceTable.parse(data);
 
-/** Every instance type that has a price, cheapest family first as the table has them. */
+/** Lists all instance types that have a price. */
 export function knownInstanceTypes(table: PriceTable): string[] {
   return Object.entries(table.families).flatMap(([family, sizes]) =>
     sizes.map((size) => `${family}.${size}`),
   );
 }
 
-/** Throws CliError, naming the regions there are. */
+/** Throws `CliError` for an unknown region. */
 export function regionPrices(table: PriceTable, region: string): RegionPrices {
   const prices = table.regions[region];
   if (prices !== undefined) return prices;
@@ -57,11 +57,11 @@ export function regionPrices(table: PriceTable, region: string): RegionPrices {
   throw new CliError(
     'unknown-price',
     exitCodes.usage,
-    `The price table has no region ${region}: it has ${known}. Give one of these with --region for an estimate.`,
+    `The price table has no region ${region}. For an estimate, set --region to one of: ${known}.`,
   );
 }
 
-/** USD an hour of one instance on demand. Throws CliError, naming the types there are. */
+/** Returns the on-demand price in USD per hour. Throws `CliError` for an unknown type. */
 export function instancePricePerHour(table: PriceTable, region: string, type: string): number {
   const { largePerHour } = regionPrices(table, region);
   const [family = '', size = ''] = type.split('.');
@@ -71,6 +71,6 @@ export function instancePricePerHour(table: PriceTable, region: string, type: st
   throw new CliError(
     'unknown-price',
     exitCodes.usage,
-    `The price table has no instance type ${type} in ${region}: it has ${knownInstanceTypes(table).join(', ')}.`,
+    `The price table has no instance type ${type} in ${region}. Known types: ${knownInstanceTypes(table).join(', ')}.`,
   );
 }

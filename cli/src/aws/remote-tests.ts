@@ -1,23 +1,23 @@
-/** The self-tests of a deployment's nodes, asked of its run-tests function: no connection to its control API is needed. */
+/** Runs self-tests through a deployment's run-tests Lambda function, which needs no tunnel. */
 import { RunTestsAnswer, type RunTestsRequest } from '@skep/contract';
 import type * as z from 'zod';
-import type { MeantDeployment } from './deployment.ts';
+import type { TargetDeployment } from './deployment.ts';
 
-/** Beyond what the function is told to wait: it starts, and answers. */
+/** Extra time for the function to start and respond. */
 const marginMs = 30_000;
-/** A function lives for 15 minutes. */
-const longestWaitMs = 840_000;
+/** Stays below Lambda's limit of 15 minutes. */
+const maxWaitMs = 840_000;
 
-/** `cluster` missing: the one that is named after the deployment. Rejects with CliError. */
+/** `cluster` defaults to the stack name in lower case. Rejects with `CliError`. */
 export async function runRemoteTests(
-  { account, stack }: MeantDeployment,
+  { account, stack }: TargetDeployment,
   cluster: string | undefined,
   timeoutMs: number,
 ): Promise<z.infer<typeof RunTestsAnswer> & { cluster: string }> {
   const { RunTestsFunction } = await account.outputs(stack);
   const request: RunTestsRequest = {
     cluster: cluster ?? stack.toLowerCase(),
-    waitMs: Math.min(timeoutMs, longestWaitMs),
+    waitMs: Math.min(timeoutMs, maxWaitMs),
   };
   const answer = await account.invoke(RunTestsFunction, request, {
     answer: RunTestsAnswer,

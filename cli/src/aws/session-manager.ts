@@ -1,6 +1,6 @@
 /**
- * A tunnel to a port of an instance, made by the AWS CLI and its Session Manager plugin: no port of the instance is open
- * for it, and who may open it is a matter of IAM. Programs of the machine, run by name.
+ * Opens a tunnel to an instance with the AWS CLI and its Session Manager plugin, which must be on the PATH.
+ * The instance needs no open port, and IAM controls access.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
@@ -11,18 +11,18 @@ import { CliError } from '../failure.ts';
 
 export interface TunnelOptions {
   readonly instanceId: string;
-  /** Of the instance, on its loopback. */
+  /** Loopback port on the instance. */
   readonly remotePort: number;
-  /** Of this machine, on its loopback. */
+  /** Loopback port on this computer. */
   readonly localPort: number;
   readonly region: string;
   readonly profile?: string | undefined;
 }
 
 export interface Tunnel {
-  /** Resolves when it has ended, with what was said last. */
+  /** Resolves with the last line of output when the tunnel closes. */
   readonly ended: Promise<string>;
-  /** Resolves when both programs are gone. */
+  /** Resolves when the AWS CLI and the plugin have exited. */
   close(): Promise<void>;
 }
 
@@ -30,22 +30,22 @@ const programs = [
   ['aws', 'the AWS CLI', 'https://docs.aws.amazon.com/cli/latest/userguide/getting-started-install.html'],
   [
     'session-manager-plugin',
-    'its Session Manager plugin',
+    'the Session Manager plugin',
     'https://docs.aws.amazon.com/systems-manager/latest/userguide/session-manager-working-with-install-plugin.html',
   ],
 ] as const;
-const mostWords = 2_000;
-/** How long the plugin may take to end its session in good order. */
+const maxOutputLength = 2_000;
+/** Grace period for the plugin to close its session. */
 const closeMs = 3_000;
 
-/** Throws CliError that says what to install, if a program that tunnels need is missing. */
+/** Throws `CliError` if the AWS CLI or the plugin is missing. */
 export function requireSessionManager(path: string): void {
   for (const [program, name, page] of programs) {
     if (isOnPath(program, path)) continue;
     throw new CliError(
       'missing-program',
       exitCodes.machine,
-      `A tunnel needs ${name} (${program}), which is not on the PATH: ${page} says how to install it.`,
+      `This command needs ${name} (${program}), which is not on the PATH. To install it, see ${page}`,
     );
   }
 }
@@ -61,22 +61,22 @@ function isOnPath(program: string, path: string): boolean {
   });
 }
 
-/** Begins one. It carries connections some seconds later, or ends. */
+/** Starts a tunnel. It takes a few seconds to become usable. If it fails, `ended` resolves. */
 export function openTunnel(options: TunnelOptions): Tunnel {
-  // A process group of its own: the AWS CLI passes no signal on to the plugin, which is its child.
+  // Use a separate process group, because the AWS CLI does not forward signals to the plugin.
   const child = spawn('aws', sessionArguments(options), {
     detached: true,
     stdio: ['ignore', 'pipe', 'pipe'],
   });
-  let words = '';
+  let output = '';
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding('utf8').on('data', (text: string) => {
-      words = (words + text).slice(-mostWords);
+      output = (output + text).slice(-maxOutputLength);
     });
   }
   const ended = new Promise<string>((resolve) => {
     child.once('error', (error) => resolve(error.message));
-    child.once('close', () => resolve(lastLine(words)));
+    child.once('close', () => resolve(lastLine(output)));
   });
   return {
     ended,
@@ -103,15 +103,15 @@ function endGroup(child: ChildProcess, signal: 'SIGTERM' | 'SIGKILL'): void {
   try {
     process.kill(-child.pid, signal);
   } catch {
-    // It ended by itself.
+    // The processes have already exited.
   }
 }
 
-function lastLine(words: string): string {
-  return words.trim().split('\n').at(-1)?.trim() || 'it said nothing';
+function lastLine(output: string): string {
+  return output.trim().split('\n').at(-1)?.trim() || 'no output';
 }
 
-/** A port of the loopback that was free a moment ago. */
+/** Finds a free loopback port. Another program can still take it before the caller does. */
 export function freePort(): Promise<number> {
   return new Promise((resolve, reject) => {
     const server = createServer();

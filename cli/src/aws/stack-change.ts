@@ -1,4 +1,4 @@
-/** A deployment or its end by the CDK CLI, its progress shown as a board, its failure told as a sentence. */
+/** Runs `cdk deploy` or `cdk destroy` with a progress bar. */
 import { join } from 'node:path';
 import type { Context } from '../context.ts';
 import { stateDirectory } from '../state-directory.ts';
@@ -7,27 +7,27 @@ import { runCdk } from './cdk.ts';
 import { cdkError } from './cdk-failure.ts';
 import { advanceProgress, noProgress, progressRows } from './cdk-progress.ts';
 
-/** What the CDK app calls its one stack, whatever CloudFormation's name of it. */
+/** Construct id of the CDK app's only stack. The CloudFormation stack name can differ. */
 export const stackId = 'Skep';
 
 export interface StackChange {
-  readonly words: readonly string[];
+  readonly args: readonly string[];
   readonly stack: string;
   readonly account: string;
   readonly region: string;
   readonly profile: string | undefined;
-  /** What the CDK app is told. */
+  /** Context values for the CDK app. */
   readonly context: Readonly<Record<string, string>>;
 }
 
-/** Resolves when CloudFormation is done. Rejects with CliError, or with Interrupted once the CDK CLI is gone. */
+/** Resolves when CloudFormation is done. Rejects with `CliError`, or `Interrupted` after the CDK exits. */
 export async function changeStack(context: Context, change: StackChange): Promise<void> {
   const { host, output, interrupts, env } = context;
   const { stack, account, region, profile } = change;
   const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
   const logFile = join(stateDirectory(env), 'deployments', `${stack}.log`);
   let progress = noProgress;
-  const { exitCode, complaint } = await runCdk(change.words, {
+  const { exitCode, stderr } = await runCdk(change.args, {
     context: change.context,
     region,
     profile,
@@ -43,13 +43,13 @@ export async function changeStack(context: Context, change: StackChange): Promis
   if (interrupts.signal.aborted) {
     output.note(
       progress.phase === 'resources'
-        ? `CloudFormation goes on with the stack ${stack} by itself. How it is:\n` +
+        ? `CloudFormation is still working on the stack ${stack}. To check its status:\n` +
             `  aws cloudformation describe-stacks --stack-name ${stack} --region ${region}\n` +
-            `To have nothing of it left: skep destroy --stack ${stack} --region ${region}`
-        : 'Nothing was asked of CloudFormation yet.',
+            `To remove it: skep destroy --stack ${stack} --region ${region}`
+        : 'Stopped before CloudFormation reported any changes.',
     );
     throw interrupts.signal.reason;
   }
   if (exitCode === 0) return;
-  throw cdkError({ complaint, failures: progress.failures, stack, account, region, logFile });
+  throw cdkError({ stderr, failures: progress.failures, stack, account, region, logFile });
 }

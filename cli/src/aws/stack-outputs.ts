@@ -1,7 +1,4 @@
-/**
- * What a deployed stack tells of itself: its outputs, by the names that infra/ gives them. The CDK CLI writes them to a
- * file, CloudFormation lists them; either way they are checked here.
- */
+/** Validates the stack outputs that infra/ defines. They come from the CDK CLI or from CloudFormation. */
 import * as z from 'zod';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
@@ -16,18 +13,18 @@ export const StackOutputs = z.object({
   RunTestsFunction: text,
   /** ARN of the secret that holds `{"token": …}`. */
   AdminTokenSecret: text,
-  /** Name of the Auto Scaling group, of one instance, that the control API runs on. */
+  /** Name of the Auto Scaling group that runs the control API's single instance. */
   ControlGroup: text,
-  /** Names the source that the image is built from. */
+  /** Hash of the source code that the image is built from. */
   SourceHash: text,
   /** Name of the bucket for bundles and content. */
   BundlesBucket: text,
-  /** Of the load balancer, if there is one. */
+  /** URL of the load balancer, if there is one. */
   Url: text.optional(),
 });
 export type StackOutputs = z.infer<typeof StackOutputs>;
 
-/** Throws CliError if it is no stack of Skep's, or one of another version. */
+/** Throws `CliError` if outputs are missing or invalid. */
 export function stackOutputs(stack: string, values: unknown): StackOutputs {
   const outputs = StackOutputs.safeParse(values);
   if (outputs.success) return outputs.data;
@@ -35,6 +32,6 @@ export function stackOutputs(stack: string, values: unknown): StackOutputs {
   throw new CliError(
     'not-a-deployment',
     exitCodes.notFound,
-    `The stack ${stack} lacks the outputs ${missing}: it is no deployment of this version of Skep.`,
+    `The stack ${stack} lacks the outputs ${missing}, so this version of Skep cannot use it. Check --stack, or deploy it again.`,
   );
 }

@@ -1,10 +1,9 @@
-/** `skep build`: the image of a deployment, built by its build function; or its digest, if it is there. */
 import { BuildAnswer, type BuildRequest } from '@skep/contract';
 import { sleep } from '@skep/p2p-core/host';
 import { Command } from 'commander';
-import { parseWhole } from '../arguments.ts';
+import { parseInteger } from '../arguments.ts';
 import { BuildLog } from '../aws/build-log.ts';
-import { meantDeployment } from '../aws/deployment.ts';
+import { resolveDeployment } from '../aws/deployment.ts';
 import { type StackFlags, withStackOptions } from '../aws/flags.ts';
 import type { Context, Perform } from '../context.ts';
 import { exitCodeHelp, exitCodes } from '../exit-codes.ts';
@@ -22,16 +21,16 @@ const invocationMs = 60_000;
 
 export function buildCommand(perform: Perform): Command {
   return withStackOptions(new Command('build'))
-    .description('Build the image of a deployment on AWS, or find the one that is there')
-    .option('--wait', 'show the log until the build has ended')
-    .option('--timeout <seconds>', 'how long to wait', parseWhole(1, 86_400), 1_800)
+    .description('Build the container image of an AWS deployment, unless it already exists')
+    .option('--wait', 'follow the build log until the build finishes')
+    .option('--timeout <seconds>', 'maximum time to wait for the build', parseInteger(1, 86_400), 1_800)
     .addHelpText('after', exitCodeHelp)
     .action((flags: BuildFlags) => perform(flags, (context) => build(context, flags)));
 }
 
 async function build(context: Context, flags: BuildFlags): Promise<undefined> {
   const { host, output, interrupts } = context;
-  const { account, stack } = await meantDeployment(context, flags);
+  const { account, stack } = await resolveDeployment(context, flags);
   const { BuildFunction, SourceHash } = await account.outputs(stack);
   const ask = () => {
     const request: BuildRequest = { sourceHash: SourceHash, waitMs: 0 };
@@ -39,12 +38,12 @@ async function build(context: Context, flags: BuildFlags): Promise<undefined> {
   };
   let answer = await ask();
   if (flags.wait && answer.state === 'building') {
-    output.note(`builds ${SourceHash}${answer.buildId === undefined ? '' : ` as ${answer.buildId}`}`);
+    output.note(`Building ${SourceHash}${answer.buildId === undefined ? '' : ` as ${answer.buildId}`}`);
     const timing = {
       clock: host.clock,
       signal: interrupts.signal,
       timeoutMs: flags.timeout * 1000,
-      awaited: () => 'the build to end (it goes on: `skep build` tells how it went)',
+      awaited: () => 'the build, which is still running. Check it with `skep build`',
     };
     answer = await within(timing, async (signal) => {
       let log: BuildLog | undefined;
@@ -64,14 +63,14 @@ async function build(context: Context, flags: BuildFlags): Promise<undefined> {
     throw new CliError(
       'build-failed',
       exitCodes.failed,
-      `The build failed: ${message ?? 'its log says why'}.`,
+      `The build failed: ${message ?? 'see the build log'}.`,
     );
   }
   output.result({ stack, sourceHash: SourceHash, ...answer });
   output.line(
     state === 'built'
-      ? `the image is ${answer.image}`
-      : `it is being built${answer.buildId === undefined ? '' : ` as ${answer.buildId}`}; --wait shows the log`,
+      ? `The image is ${answer.image}`
+      : `The build is running${answer.buildId === undefined ? '' : ` as ${answer.buildId}`}. Use --wait to follow its log.`,
   );
   return undefined;
 }

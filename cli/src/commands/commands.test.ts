@@ -1,4 +1,4 @@
-/** The commands that need no cluster, as a user runs them: real processes, loopback only. */
+/** Tests the commands that need no cluster, with real processes on the loopback interface. */
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import {
@@ -48,7 +48,7 @@ const local = ['--host', '127.0.0.1', '--no-dht', '--no-lsd'];
 
 function makeContent(name: string, length: number): string {
   const path = join(directory, name);
-  // Different bytes at every offset of a piece, the same in every run.
+  // Pseudo-random bytes, identical in every run.
   const bytes = new Uint8Array(length);
   for (let i = 0, x = 1; i < length; i++) {
     x = (Math.imul(x, 1_664_525) + 1_013_904_223) >>> 0;
@@ -58,38 +58,39 @@ function makeContent(name: string, length: number): string {
   return path;
 }
 
-/** One sentence on standard error, no stack, and the same for programs. */
-async function expectFailure(args: readonly string[], code: number, sentence: RegExp): Promise<void> {
+/** Expects the exit status, a message without a stack trace on stderr, and a JSON error on stdout. */
+async function expectFailure(args: readonly string[], code: number, message: RegExp): Promise<void> {
   const { code: ended, stdout, stderr } = await runCli([...args, '--json'], state);
-  expect({ code: ended, stderr }).toEqual({ code, stderr: expect.stringMatching(sentence) });
+  expect({ code: ended, stderr }).toEqual({ code, stderr: expect.stringMatching(message) });
   expect(stderr).not.toMatch(/\n\s+at |node:internal/);
   expect(JSON.parse(stdout)).toMatchObject({ ok: false, error: { code: expect.any(String) } });
 }
 
-describe('words that are no command', () => {
+describe('invalid arguments', () => {
   it.each([
     [['up', '--bogus'], /unknown option '--bogus'/],
     [['demo', '--peers', '1'], /whole number from 2/],
     [['get'], /missing required argument 'torrent'/],
     [['nosuch'], /unknown command 'nosuch'/],
-    [['fault', '{kind: flood, nodes: [peer-1]}'], /The fault is wrong at kind/],
-    [['fault', '{kind: pause, nodes: [peer-1]}'], /The fault is wrong at forMs/],
+    [['fault', '{kind: flood, nodes: [peer-1]}'], /Invalid fault at kind/],
+    [['fault', '{kind: pause, nodes: [peer-1]}'], /Invalid fault at forMs/],
     [['fault', '{kind: [}'], /neither YAML nor JSON/],
     [['faults', '--end', 'x'], /whole number from 1/],
     [['nodes', 'add', '--role', 'queen'], /Allowed choices are bootstrap, index, peer/],
     [['nodes', 'redeploy'], /missing required argument 'node'/],
     [['redeployments', 'cancel'], /missing required argument 'id'/],
-    [['cost', '--ttl', '5'], /Write a time as in 30m, 8h or 2d/],
-    [['cost', '--region', 'Frankfurt'], /Give a region as in eu-central-1/],
+    [['cost', '--ttl', '5'], /Use a duration such as 30m, 8h or 2d/],
+    [['cost', '--region', 'Frankfurt'], /Use a region name such as eu-central-1/],
+    [['up', '--image', 'x'], /--image requires --runner docker/],
     [['cost', '--control-instance-type', 'm5.large'], /no instance type m5.large.*t4g.small/],
     [['nodes', 'remove'], /missing required argument 'node'/],
-  ] as const)('%s: told to people and to programs', async (args, sentence) => {
-    await expectFailure(args, 2, sentence);
+  ] as const)('%s reports a usage error as text and as JSON', async (args, message) => {
+    await expectFailure(args, 2, message);
   });
 });
 
 describe('torrent create and show', () => {
-  it('make a torrent, show it, and do not overwrite', async () => {
+  it('create and show a torrent, and do not overwrite an existing file', async () => {
     const content = makeContent('data.bin', 100_000);
     const file = join(directory, 'data.torrent');
     const made = await run(
@@ -129,7 +130,7 @@ describe('torrent create and show', () => {
       trackers: ['http://127.0.0.1:9/a'],
     });
     const before = readFileSync(file);
-    await expectFailure(['torrent', 'create', content, '-o', file], 1, /exists: --force/);
+    await expectFailure(['torrent', 'create', content, '-o', file], 1, /already exists\. Use --force/);
     expect(readFileSync(file).equals(before)).toBe(true);
   });
 
@@ -148,7 +149,7 @@ describe('torrent create and show', () => {
     expect(readdirSync(folder)).toEqual(['a', 'set.torrent']);
   });
 
-  it('shows links, leaves padding out, and says what it ignored', async () => {
+  it('show lists links, hides padding files, and warns about ignored data', async () => {
     const file = join(directory, 'odd.torrent');
     const padding = 'd4:attr1:p6:lengthi7e4:pathl4:.pad1:7ee';
     const files = `d6:lengthi5e4:pathl1:aee${padding}d4:attr1:l6:lengthi0e4:pathl1:be12:symlink pathl1:aee`;
@@ -164,7 +165,7 @@ describe('torrent create and show', () => {
     });
   });
 
-  it('refuse what is damaged, hostile or missing, each in a sentence', async () => {
+  it('reject damaged, malicious and missing input with a one-line error', async () => {
     const content = makeContent('data.bin', 50_000);
     const file = join(directory, 'data.torrent');
     expect((await run('torrent', 'create', content, '-o', file)).code).toBe(0);
@@ -202,7 +203,7 @@ describe('torrent create and show', () => {
 });
 
 describe('usage', () => {
-  it('is told for every command, with the table of exit statuses', async () => {
+  it('--help shows the usage and the exit statuses', async () => {
     const commands = [['demo'], ['up'], ['kill'], ['torrent', 'create'], ['seed'], ['get']];
     const helps = await Promise.all(commands.map((command) => run(...command, '--help')));
     for (const help of helps) {
@@ -214,23 +215,23 @@ describe('usage', () => {
 
   it.each([
     [['frobnicate'], /unknown command/],
-    [['get', 'x.torrent'], /Give the folder for the content with -o DIR\.\n/],
+    [['get', 'x.torrent'], /Choose a download folder with -o DIR\.\n/],
     [['get', 'magnet:?xt=urn:btih:0'], /-o DIR\. Put the magnet link in quotes/],
-    [['get', '.', '-o', '.'], /is a folder\. Give a \.torrent file/],
-    [['seed', '.', '--upload-limit', 'fast'], /bytes as in/],
+    [['get', '.', '-o', '.'], /is a folder\. Use a \.torrent file/],
+    [['seed', '.', '--upload-limit', 'fast'], /a size such as/],
     [['get', 'x.torrent', '-o', '.', '--peer', 'here'], /HOST:PORT/],
     [['status', 'one', 'two'], /too many arguments/],
-  ])('%j ends with 2', async (args, sentence) => {
+  ])('%j exits with 2', async (args, message) => {
     const { code, stderr } = await run(...args);
     expect(code).toBe(2);
-    expect(stderr).toMatch(sentence);
+    expect(stderr).toMatch(message);
   });
 });
 
-describe('a control API that is not there', () => {
-  it('is named', async () => {
-    await expectFailure(['status'], 4, /^skep: No control API runs for this user: .+\n$/);
-    // A port that was free a moment ago.
+describe('an unavailable control API', () => {
+  it('is reported with exit status 4', async () => {
+    await expectFailure(['status'], 4, /^skep: No control API is running\. .+\n$/);
+    // Find an unused port.
     const probe = createServer().listen(0, '127.0.0.1');
     await new Promise((resolve) => probe.once('listening', resolve));
     const address = probe.address();
@@ -245,7 +246,7 @@ describe('a control API that is not there', () => {
 });
 
 describe('seed and get', () => {
-  it('keep a file that was there before, unless --overwrite is given', async () => {
+  it('keep an existing file unless --overwrite is set', async () => {
     const content = makeContent('data.bin', 100_000);
     const torrent = join(directory, 'data.torrent');
     await run('torrent', 'create', content, '-o', torrent);
@@ -261,7 +262,7 @@ describe('seed and get', () => {
     expect(readFileSync(join(target, 'data.bin')).equals(readFileSync(content))).toBe(true);
   });
 
-  it('warn if an existing file lacks the executable bit that the torrent names', async () => {
+  it('warn if a file is executable in the torrent but not on disk', async () => {
     const content = makeContent('run.sh', 100);
     const torrent = join(directory, 'run.torrent');
     chmodSync(content, 0o755);
@@ -271,7 +272,7 @@ describe('seed and get', () => {
     expect(JSON.parse(stdout).warnings).toEqual([expect.stringMatching(/run.sh.*chmod \+x/)]);
   });
 
-  it('carry a folder by magnet, with one JSON object each, and end cleanly on Ctrl-C', async () => {
+  it('transfer a folder by magnet link, print one JSON object each, and exit cleanly on Ctrl-C', async () => {
     const folder = join(directory, 'folder');
     mkdirSync(join(folder, 'deep'), { recursive: true });
     writeFileSync(join(folder, 'empty'), '');
@@ -300,7 +301,7 @@ describe('seed and get', () => {
     expect(ended.stdout.trim().split('\n')).toHaveLength(1);
   });
 
-  it('find each other without further options, by the magnet that seed prints', async () => {
+  it('find each other with only the magnet link that seed prints', async () => {
     const content = join(directory, 'photo.jpg');
     writeFileSync(content, randomBytes(300_000));
     const seed = start('seed', content);
@@ -312,40 +313,37 @@ describe('seed and get', () => {
     expect(readFileSync(join(target, 'photo.jpg')).equals(readFileSync(content))).toBe(true);
   });
 
-  it.runIf(process.platform === 'linux')(
-    'keep unusual names, links and executable files, which create warns about',
-    async () => {
-      const folder = join(directory, 'folder');
-      mkdirSync(join(folder, 'sub'), { recursive: true });
-      const names = ['README', 'readme', 'aux.c', 'two\nlines', 'back\\slash', 'dot.'];
-      for (const name of names) writeFileSync(join(folder, name), name);
-      writeFileSync(Buffer.from(`${folder}/caf\xe9`, 'latin1'), 'latin1');
-      chmodSync(join(folder, 'aux.c'), 0o755);
-      symlinkSync('../README', join(folder, 'sub', 'link'));
-      symlinkSync('/etc', join(folder, 'outside'));
-      const seed = start('seed', folder, ...local, '--json');
-      const ready = JSON.parse(await seed.line());
-      expect(ready.warnings).toEqual([
-        expect.stringContaining('left out: folder/outside.'),
-        expect.stringContaining('folder/aux.c'),
-      ]);
-      const target = join(directory, 'target');
-      const got = await run('get', ready.magnet, '-o', target, ...local, '--timeout', '15', '--json');
-      expect(JSON.parse(got.stdout)).toMatchObject({ verified: true, warnings: [] });
-      const again = await run(
-        'torrent',
-        'create',
-        join(target, 'folder'),
-        '-o',
-        join(directory, 'x'),
-        '--json',
-      );
-      // Names, links, executable bits and bytes all go into the infohash.
-      expect(JSON.parse(again.stdout).infoHash).toBe(ready.infoHash);
-    },
-  );
+  it.runIf(process.platform === 'linux')('preserve unusual names, links and executable bits', async () => {
+    const folder = join(directory, 'folder');
+    mkdirSync(join(folder, 'sub'), { recursive: true });
+    const names = ['README', 'readme', 'aux.c', 'two\nlines', 'back\\slash', 'dot.'];
+    for (const name of names) writeFileSync(join(folder, name), name);
+    writeFileSync(Buffer.from(`${folder}/caf\xe9`, 'latin1'), 'latin1');
+    chmodSync(join(folder, 'aux.c'), 0o755);
+    symlinkSync('../README', join(folder, 'sub', 'link'));
+    symlinkSync('/etc', join(folder, 'outside'));
+    const seed = start('seed', folder, ...local, '--json');
+    const ready = JSON.parse(await seed.line());
+    expect(ready.warnings).toEqual([
+      expect.stringContaining('left out: folder/outside.'),
+      expect.stringContaining('folder/aux.c'),
+    ]);
+    const target = join(directory, 'target');
+    const got = await run('get', ready.magnet, '-o', target, ...local, '--timeout', '15', '--json');
+    expect(JSON.parse(got.stdout)).toMatchObject({ verified: true, warnings: [] });
+    const again = await run(
+      'torrent',
+      'create',
+      join(target, 'folder'),
+      '-o',
+      join(directory, 'x'),
+      '--json',
+    );
+    // Names, links, executable bits and bytes all go into the infohash.
+    expect(JSON.parse(again.stdout).infoHash).toBe(ready.infoHash);
+  });
 
-  it.runIf(process.platform === 'linux')('take names that are not UTF-8 exactly', () => {
+  it.runIf(process.platform === 'linux')('preserve names that are not valid UTF-8', () => {
     const latin1 = (text: string) => Buffer.from(text, 'latin1');
     const folder = latin1(`${directory}/w\xe9`);
     mkdirSync(folder);
@@ -353,7 +351,7 @@ describe('seed and get', () => {
     writeFileSync(inFolder('caf\xe9'), 'wanted');
     writeFileSync(inFolder('caf\xe8'), 'other');
     writeFileSync(inFolder('caf\xef\xbf\xbd'), 'another');
-    // Node itself cannot give such an argument.
+    // Use a shell script, because Node cannot pass arguments that are not UTF-8.
     const script = join(directory, 'script');
     writeFileSync(
       script,
@@ -368,20 +366,23 @@ describe('seed and get', () => {
     expect(existsSync(inFolder('caf\xe9.torrent'))).toBe(true);
   });
 
-  it.runIf(process.platform === 'linux')('go on if the same folder is named by a link', async () => {
-    const content = makeContent('big.bin', 2_000_000);
-    const seed = start('seed', content, ...local, '--json');
-    const { magnet } = JSON.parse(await seed.line());
-    mkdirSync(join(directory, 'real'));
-    symlinkSync('real', join(directory, 'link'));
-    const get = (folder: string, ...more: string[]) =>
-      run('get', magnet, '-o', join(directory, folder), ...local, '--json', ...more);
-    expect((await get('link', '--download-limit', '500K', '--timeout', '2')).code).toBe(8);
-    expect((await get('real', '--timeout', '30')).code).toBe(0);
-    expect(readFileSync(join(directory, 'real', 'big.bin')).equals(readFileSync(content))).toBe(true);
-  });
+  it.runIf(process.platform === 'linux')(
+    'resume a download that was started through a symbolic link',
+    async () => {
+      const content = makeContent('big.bin', 2_000_000);
+      const seed = start('seed', content, ...local, '--json');
+      const { magnet } = JSON.parse(await seed.line());
+      mkdirSync(join(directory, 'real'));
+      symlinkSync('real', join(directory, 'link'));
+      const get = (folder: string, ...more: string[]) =>
+        run('get', magnet, '-o', join(directory, folder), ...local, '--json', ...more);
+      expect((await get('link', '--download-limit', '500K', '--timeout', '2')).code).toBe(8);
+      expect((await get('real', '--timeout', '30')).code).toBe(0);
+      expect(readFileSync(join(directory, 'real', 'big.bin')).equals(readFileSync(content))).toBe(true);
+    },
+  );
 
-  it('go on after kill -9 without fetching again what was verified', async () => {
+  it('resume after kill -9 without downloading verified pieces again', async () => {
     const length = 4_000_000;
     const content = makeContent('big.bin', length);
     const seed = start('seed', content, ...local, '--upload-limit', '1500K', '--json');
@@ -397,11 +398,11 @@ describe('seed and get', () => {
     const second = await run(...args);
     expect({ code: second.code, stderr: second.stderr }).toMatchObject({ code: 0 });
     expect(readFileSync(file).equals(readFileSync(content))).toBe(true);
-    // Beyond the content itself only pieces that were in flight may have come twice.
+    // Only pieces that were in flight may be downloaded twice.
     expect(JSON.parse(second.stdout).downloadedBytes).toBeLessThan(length * 1.5);
   });
 
-  it('say what is wrong with the machine, and lose nothing', async () => {
+  it('report a port in use and an invalid output folder, and leave the content intact', async () => {
     const content = makeContent('data.bin', 40_000);
     const taken = createServer().listen(0, '127.0.0.1');
     await new Promise((resolve) => taken.once('listening', resolve));
@@ -416,12 +417,12 @@ describe('seed and get', () => {
     await expectFailure(
       ['get', `magnet:?xt=urn:btih:${'a'.repeat(40)}`, '-o', content, ...local],
       2,
-      /is no directory/,
+      /is not a folder/,
     );
     expect(readFileSync(content)).toHaveLength(40_000);
   });
 
-  it('tells what a tracker refuses, to people and programs, without the secrets of its URL', async () => {
+  it("report a tracker's rejection as text and JSON, without the secrets in its URL", async () => {
     const refusal = 'd14:failure reason12:Unregisterede';
     const tracker = createHttpServer((_, response) => response.writeHead(400).end(refusal));
     await new Promise<void>((resolve) => tracker.listen(0, '127.0.0.1', resolve));
@@ -440,7 +441,7 @@ describe('seed and get', () => {
     });
   });
 
-  it('ends with 8 when nobody has it, and with 130 on Ctrl-C', async () => {
+  it('get exits with 8 on a timeout, and with 130 on Ctrl-C', async () => {
     const magnet = `magnet:?xt=urn:btih:${'b'.repeat(40)}`;
     const late = await run('get', magnet, '-o', join(directory, 'a'), ...local, '--timeout', '1');
     expect(late.code).toBe(8);

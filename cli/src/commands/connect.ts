@@ -1,16 +1,16 @@
 /**
- * `skep connect`: a tunnel to the control API of a deployment on AWS, until Ctrl-C. While it stands, the other commands
- * speak to that control API; the admin token goes from Secrets Manager to a file for the user alone.
+ * `skep connect` keeps a tunnel open to the control API of an AWS deployment. Other commands use the tunnel,
+ * and read the admin token from a file that only the user can read.
  */
 import { Command } from 'commander';
-import { parsePort, parseWhole } from '../arguments.ts';
-import { meantDeployment } from '../aws/deployment.ts';
+import { parseInteger, parsePort } from '../arguments.ts';
+import { resolveDeployment } from '../aws/deployment.ts';
 import { type StackFlags, withStackOptions } from '../aws/flags.ts';
-import { Line } from '../aws/line.ts';
+import { RemoteApi } from '../aws/remote-api.ts';
 import { requireSessionManager } from '../aws/session-manager.ts';
 import type { Context, Perform } from '../context.ts';
 import { pageAddress } from '../daemon/connect.ts';
-import { lendApi, lentTokenFile, withdrawApi } from '../daemon/lent-apis.ts';
+import { shareApi, sharedTokenFile, unshareApi } from '../daemon/shared-apis.ts';
 import { exitCodeHelp } from '../exit-codes.ts';
 import { stateDirectory } from '../state-directory.ts';
 
@@ -21,28 +21,31 @@ interface ConnectFlags extends StackFlags {
 
 export function connectCommand(perform: Perform): Command {
   return withStackOptions(new Command('connect'))
-    .description('Lead the other commands and a browser to a deployment on AWS, until Ctrl-C')
-    .option('--port <port>', 'of this machine; 0 takes a free one', parsePort, 0)
-    .option('--timeout <seconds>', 'how long to wait for the control API', parseWhole(1, 86_400), 120)
-    .addHelpText('after', `\nNeeds the AWS CLI and its Session Manager plugin.\n${exitCodeHelp}`)
-    .action((flags: ConnectFlags) => perform(flags, (context) => leadTo(context, flags)));
+    .description('Open a tunnel to an AWS deployment, for other commands and your browser')
+    .option('--port <port>', 'local port; 0 picks a free one', parsePort, 0)
+    .option('--timeout <seconds>', 'maximum time to wait for the control API', parseInteger(1, 86_400), 120)
+    .addHelpText(
+      'after',
+      `\nRuns until you press Ctrl-C. Requires the AWS CLI and its Session Manager plugin.\n${exitCodeHelp}`,
+    )
+    .action((flags: ConnectFlags) => perform(flags, (context) => runTunnel(context, flags)));
 }
 
-async function leadTo(context: Context, flags: ConnectFlags): Promise<undefined> {
+async function runTunnel(context: Context, flags: ConnectFlags): Promise<undefined> {
   const { env, output, interrupts } = context;
   requireSessionManager(env.PATH ?? '');
-  const deployment = await meantDeployment(context, flags);
+  const deployment = await resolveDeployment(context, flags);
   const { account, stack, region } = deployment;
   const outputs = await account.outputs(stack);
   const directory = stateDirectory(env);
-  const line = await Line.prepare(
+  const remote = await RemoteApi.prepare(
     { context, deployment },
     { port: flags.port, outputs, note: (text) => output.note(text) },
   );
   try {
-    const instanceId = await line.open(flags.timeout * 1000);
-    const { url, api, token } = line;
-    lendApi(directory, 'connect', { url, token });
+    const instanceId = await remote.open(flags.timeout * 1000);
+    const { url, api, token } = remote;
+    shareApi(directory, 'connect', { url, token });
     const [first] = await api.listClusters({});
     const page = await pageAddress({ api, url }, first?.name);
     output.result({
@@ -51,16 +54,18 @@ async function leadTo(context: Context, flags: ConnectFlags): Promise<undefined>
       instanceId,
       api: url,
       page,
-      tokenFile: lentTokenFile(directory, 'connect'),
+      tokenFile: sharedTokenFile(directory, 'connect'),
     });
-    output.line(`control API  ${url}, of ${stack} in ${region} (${instanceId})`);
+    output.line(`control API  ${url} (stack ${stack} in ${region}, instance ${instanceId})`);
     output.line(`live page    ${page}`);
-    output.line('The other commands speak to it until Ctrl-C; the cluster goes on after that.');
-    await line.hold(interrupts.signal);
+    output.line(
+      'Other skep commands can now use this API. Press Ctrl-C to disconnect; the cluster keeps running.',
+    );
+    await remote.hold(interrupts.signal);
     return undefined;
   } finally {
-    withdrawApi(directory, 'connect', line.url);
-    await line.close();
-    if (interrupts.signal.aborted && !output.json) output.note('disconnected');
+    unshareApi(directory, 'connect', remote.url);
+    await remote.close();
+    if (interrupts.signal.aborted && !output.json) output.note('Disconnected.');
   }
 }

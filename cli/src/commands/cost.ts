@@ -1,4 +1,3 @@
-/** `skep cost`: what a spec costs on AWS, from the price table that ships with the command line. */
 import { Command } from 'commander';
 import { absolutePath, parseSize, parseTimeToLive } from '../arguments.ts';
 import { costOf } from '../aws/cost.ts';
@@ -19,13 +18,20 @@ interface CostFlags extends RegionFlags {
 
 export function costCommand(perform: Perform): Command {
   return withRegionOption(new Command('cost'))
-    .description('Say what a cluster costs on AWS: an hour, a day, and until its time to live')
-    .argument('[spec]', 'YAML file that says what the cluster should be', absolutePath)
-    .option('--ttl <time>', 'time to live, as in 30m, 8h or 2d (default: 8h)', parseTimeToLive)
-    .option('--control-instance-type <type>', 'of the control API')
-    .option('--content <size>', 'what every peer fetches once, as in 4G: part of it crosses zones', parseSize)
-    .option('--load-balancer', 'with a load balancer in front of the control API')
-    .addHelpText('after', `\nEstimates from a table with a date: nothing is asked of AWS.\n${exitCodeHelp}`)
+    .description('Estimate the hourly, daily and total cost of a cluster on AWS')
+    .argument('[spec]', 'cluster spec (YAML file)', absolutePath)
+    .option('--ttl <time>', 'time to live, such as 30m, 8h or 2d (default: 8h)', parseTimeToLive)
+    .option('--control-instance-type <type>', 'EC2 instance type of the control API')
+    .option(
+      '--content <size>',
+      'download size per peer, such as 4G, to estimate cross-zone traffic',
+      parseSize,
+    )
+    .option('--load-balancer', 'include a load balancer for the control API')
+    .addHelpText(
+      'after',
+      `\nThe estimate uses a built-in price table and does not contact AWS.\n${exitCodeHelp}`,
+    )
     .action((specPath: string | undefined, flags: CostFlags) =>
       perform(flags, async (context) => {
         const spec = await readSpec(context.host, specPath, {});

@@ -1,6 +1,6 @@
-/** `skep demo`, which `npm start` runs: the whole story on this machine, then a cluster to look at. */
+/** `skep demo`, which `npm start` also runs. The steps are in ../demo/demo.ts. */
 import { Command } from 'commander';
-import { absolutePath, parseWhole } from '../arguments.ts';
+import { absolutePath, parseInteger } from '../arguments.ts';
 import { parseContext } from '../aws/app-context.ts';
 import { withOptionalStack } from '../aws/flags.ts';
 import type { Context, Perform } from '../context.ts';
@@ -21,28 +21,32 @@ interface DemoFlags extends RunnerFlags, StageFlags {
 
 export function demoCommand(perform: Perform): Command {
   return withOptionalStack(withRunnerOptions(new Command('demo'), 'demo'))
-    .description('Stand up a cluster, spread a real file, kill the leader and watch it heal')
-    .option('--content <path>', 'file or folder to spread (default: the running Node binary)', absolutePath)
+    .description('Start a cluster, share a file, kill the leader and watch the cluster heal')
+    .option('--content <path>', 'file or folder to share (default: the Node executable)', absolutePath)
     .option(
       '--bootstrap <n>',
-      'bootstrap nodes; from 3 on the others outvote a dead one',
-      parseWhole(1, 99),
+      'number of bootstrap nodes; electing a new leader needs at least 3',
+      parseInteger(1, 99),
       3,
     )
-    .option('--index <n>', 'index nodes', parseWhole(0, 100), 0)
-    .option('--peers <n>', 'peers; the first seeds', parseWhole(2, 1_000), 5)
-    .option('--exit', 'end the cluster when the story is told, instead of on Ctrl-C')
-    .option('--keep', 'leave the logs on disk')
-    .option('--context <key=value>', 'on AWS: as of skep deploy; may be repeated', parseContext)
-    .option('-y, --yes', 'on AWS: do not ask whether it may cost')
-    .option('--json', 'print one JSON object last, all else to standard error')
+    .option('--index <n>', 'number of index nodes', parseInteger(0, 100), 0)
+    .option('--peers <n>', 'number of peers, including one seed', parseInteger(2, 1_000), 5)
+    .option('--exit', 'stop the cluster after the demo instead of waiting for Ctrl-C')
+    .option('--keep', 'keep the logs on disk')
+    .option(
+      '--context <key=value>',
+      'AWS only: CDK context value, as for skep deploy; repeatable',
+      parseContext,
+    )
+    .option('-y, --yes', 'AWS only: accept the cost without confirmation')
+    .option('--json', 'print the result as JSON; progress goes to standard error')
     .addHelpText('after', awsHelp + exitCodeHelp)
     .action((flags: DemoFlags) => perform(flags, (context) => demonstrate(context, flags)));
 }
 
 const awsHelp = `
-With --runner aws and --stack the story plays as a cluster of its own on that deployment; without
---stack a platform is deployed for it, which is destroyed when it ends.
+With --runner aws, the demo deploys a temporary stack and destroys it afterwards.
+Add --stack to run it as a separate cluster in an existing deployment.
 `;
 
 async function demonstrate(context: Context, flags: DemoFlags): Promise<undefined> {
@@ -66,36 +70,39 @@ async function demonstrate(context: Context, flags: DemoFlags): Promise<undefine
   try {
     await demo.run();
     output.note('');
-    output.note('All of it held.');
+    output.note(
+      'The demo succeeded: every download was verified, and the cluster replaced its failed leader.',
+    );
     if (!flags.exit) await stayUp(context, stage, signal);
     return undefined;
   } catch (error) {
     board.settle();
     failure = describeFailure(error);
     if (!(error instanceof Interrupted) && !flags.keep)
-      output.note(`the logs are in ${await session.saveLogs()}`);
+      output.note(`The logs are in ${await session.saveLogs()}`);
     throw error;
   } finally {
-    if (interrupts.signal.aborted) output.note('stopping the cluster; Ctrl-C again kills it');
+    if (interrupts.signal.aborted)
+      output.note('Stopping the cluster. Press Ctrl-C again to skip the graceful shutdown.');
     const kept = flags.keep ? await session.saveLogs() : undefined;
     await session.end(interrupts.hurry);
-    if (kept !== undefined) output.note(`the logs are in ${kept}`);
+    if (kept !== undefined) output.note(`The logs are in ${kept}`);
     if (failure === undefined) output.result(demo.result);
     else
       output.result({ ...demo.result, ok: false, error: { code: failure.code, message: failure.message } });
   }
 }
 
-/** Until Ctrl-C, which is the good end here; rejects if the control API fails for good. */
+/** Waits for Ctrl-C, which counts as success. Rejects if the control API cannot be restarted. */
 async function stayUp(
   { output, interrupts }: Context,
   { session, cluster }: Staged,
   signal: AbortSignal,
 ): Promise<void> {
-  output.note('The cluster stays up until Ctrl-C:');
+  output.note('The cluster keeps running until you press Ctrl-C:');
   output.note(`  live page  ${session.url}/#token=${session.viewerToken}&cluster=${cluster}`);
   output.note(`  API        ${session.url}`);
-  output.note(`  documents  ${session.url}/docs`);
+  output.note(`  API docs   ${session.url}/docs`);
   await aborted(signal);
   if (!interrupts.signal.aborted) throw signal.reason;
 }

@@ -1,15 +1,14 @@
-/** `skep deploy`: a cluster on AWS by `cdk deploy`, after its cost was shown and agreed to. */
 import { Command } from 'commander';
 import { absolutePath, parseTimeToLive } from '../arguments.ts';
-import { type AppContext, costlyContext, parseContext } from '../aws/app-context.ts';
+import { type AppContext, costSettings, parseContext } from '../aws/app-context.ts';
 import { findCdk } from '../aws/cdk.ts';
 import type { Cost } from '../aws/cost.ts';
-import { tellCost } from '../aws/cost-table.ts';
-import { meantDeployment } from '../aws/deployment.ts';
+import { printCost } from '../aws/cost-table.ts';
+import { resolveDeployment } from '../aws/deployment.ts';
 import { deploymentDefaults, deploymentSize } from '../aws/deployment-size.ts';
 import { type StackFlags, withStackOptions } from '../aws/flags.ts';
+import { deployStack } from '../aws/stack-lifecycle.ts';
 import type { StackOutputs } from '../aws/stack-outputs.ts';
-import { standUp } from '../aws/standing.ts';
 import type { Context, Perform } from '../context.ts';
 import { exitCodeHelp } from '../exit-codes.ts';
 import { readSpec } from '../spec-file.ts';
@@ -27,17 +26,17 @@ const hourMs = 3_600_000;
 
 export function deployCommand(perform: Perform): Command {
   return withStackOptions(new Command('deploy'))
-    .description('Stand a cluster up on AWS: show what it costs, ask, then run `cdk deploy`')
-    .argument('[spec]', 'YAML file that says what the cluster should be', absolutePath)
+    .description('Deploy a cluster to AWS, after you confirm the estimated cost')
+    .argument('[spec]', 'cluster spec (YAML file)', absolutePath)
     .option(
       '--ttl <time>',
-      'time to live, as in 30m, 8h or 2d; then all its instances are ended (default: 8h)',
+      'time to live, such as 30m, 8h or 2d; then all instances are terminated (default: 8h)',
       parseTimeToLive,
       deploymentDefaults.hours,
     )
-    .option('--control-instance-type <type>', 'of the control API')
-    .option('--context <key=value>', 'of the CDK app, as in spot=true; may be repeated', parseContext)
-    .option('-y, --yes', 'do not ask')
+    .option('--control-instance-type <type>', 'EC2 instance type of the control API')
+    .option('--context <key=value>', 'CDK context value, such as spot=true; repeatable', parseContext)
+    .option('-y, --yes', 'do not ask for confirmation')
     .addHelpText('after', exitCodeHelp)
     .action((specPath: string | undefined, flags: DeployFlags) =>
       perform(flags, (context) => deploy(context, specPath, flags)),
@@ -53,10 +52,10 @@ async function deploy(
   // Report a missing CDK before asking for credentials or confirmation.
   findCdk();
   const spec = await readSpec(host, specPath, {});
-  const deployment = await meantDeployment(context, flags);
+  const deployment = await resolveDeployment(context, flags);
   const { account, stack, region } = deployment;
-  const { controlInstanceType, context: told = {} } = flags;
-  const { architecture, loadBalancer, hasCluster } = costlyContext(told);
+  const { controlInstanceType, context: appContext = {} } = flags;
+  const { architecture, loadBalancer, hasCluster } = costSettings(appContext);
   const size = deploymentSize(spec, {
     region,
     hours: flags.ttl,
@@ -64,20 +63,20 @@ async function deploy(
     controlInstanceType,
     loadBalancer,
   });
-  const cost = tellCost(output, hasCluster ? size : { ...size, nodes: [] });
+  const cost = printCost(output, hasCluster ? size : { ...size, nodes: [] });
   const identity = await account.identity();
-  output.note(`as ${identity.caller}`);
+  output.note(`Signed in as ${identity.caller}`);
   await confirm(context, {
-    text: `Deploy the stack ${stack} to ${region} of account ${identity.account}?`,
+    text: `Deploy the stack ${stack} to ${region} in account ${identity.account}?`,
     yes: flags.yes === true,
   });
   const startedMs = host.clock.now();
   const expiresAt = new Date(host.clock.wallTime() + flags.ttl * hourMs).toISOString();
-  const outputs = await standUp(context, {
+  const outputs = await deployStack(context, {
     deployment,
     account: identity.account,
     expiresAt,
-    context: { ...told, ...defined({ spec: specPath, controlInstanceType }) },
+    context: { ...appContext, ...defined({ spec: specPath, controlInstanceType }) },
   });
   const tookMs = Math.round(host.clock.now() - startedMs);
   report(context, { stack, region, account: identity.account, expiresAt, tookMs, outputs, cost });
@@ -91,16 +90,16 @@ interface Report {
   readonly expiresAt: string;
   readonly tookMs: number;
   readonly outputs: StackOutputs;
-  /** Missing if the price table does not know. */
+  /** Undefined if a price is missing from the price table. */
   readonly cost: Cost | undefined;
 }
 
 function report({ output }: Context, deployed: Report): void {
   const { stack, region, expiresAt, tookMs } = deployed;
   output.result(deployed);
-  output.line(`${stack} is up in ${region} after ${formatDuration(tookMs)}; it lives until ${expiresAt}`);
-  output.line(`  skep connect --stack ${stack}   leads the other commands and a browser to it`);
-  output.line(`  skep destroy --stack ${stack}   ends it`);
+  output.line(`Deployed ${stack} to ${region} in ${formatDuration(tookMs)}. It expires at ${expiresAt}.`);
+  output.line(`  To use it:     skep connect --stack ${stack}`);
+  output.line(`  To remove it:  skep destroy --stack ${stack}`);
 }
 
 function defined(values: Readonly<Record<string, string | undefined>>): Record<string, string> {

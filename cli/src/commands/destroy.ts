@@ -1,10 +1,9 @@
-/** `skep destroy`: the end of a deployment by `cdk destroy`, and the proof by listing that nothing of it is left. */
 import { Command } from 'commander';
-import { parseWhole } from '../arguments.ts';
-import { meantDeployment } from '../aws/deployment.ts';
+import { parseInteger } from '../arguments.ts';
+import { resolveDeployment } from '../aws/deployment.ts';
 import { forgetDeployment } from '../aws/deployments.ts';
 import { type StackFlags, withStackOptions } from '../aws/flags.ts';
-import { takeDown } from '../aws/standing.ts';
+import { destroyStack } from '../aws/stack-lifecycle.ts';
 import type { Context, Perform } from '../context.ts';
 import { exitCodeHelp, exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
@@ -19,16 +18,21 @@ interface DestroyFlags extends StackFlags {
 
 export function destroyCommand(perform: Perform): Command {
   return withStackOptions(new Command('destroy'))
-    .description('End a deployment on AWS with all that it owns, and show that nothing is left')
-    .option('-y, --yes', 'do not ask')
-    .option('--timeout <seconds>', 'how long to look for what is left', parseWhole(1, 86_400), 600)
+    .description('Destroy an AWS deployment and check that no resources remain')
+    .option('-y, --yes', 'do not ask for confirmation')
+    .option(
+      '--timeout <seconds>',
+      'maximum time to wait for leftover resources to disappear',
+      parseInteger(1, 86_400),
+      600,
+    )
     .addHelpText('after', exitCodeHelp)
     .action((flags: DestroyFlags) => perform(flags, (context) => destroy(context, flags)));
 }
 
 async function destroy(context: Context, flags: DestroyFlags): Promise<undefined> {
   const { host, env, output } = context;
-  const deployment = await meantDeployment(context, flags);
+  const deployment = await resolveDeployment(context, flags);
   const { account, stack, region } = deployment;
   const identity = await account.identity();
   const found = await account.stack(stack);
@@ -37,15 +41,15 @@ async function destroy(context: Context, flags: DestroyFlags): Promise<undefined
     throw new CliError(
       'not-found',
       exitCodes.notFound,
-      `There is no stack ${stack} in ${region} of account ${identity.account}: nothing is to be destroyed.`,
+      `There is no stack ${stack} in ${region} (account ${identity.account}). Check --stack, --region and --profile.`,
     );
   }
   await confirm(context, {
-    text: `Destroy the stack ${stack} in ${region} of account ${identity.account}, with its machines and all its data?`,
+    text: `Destroy the stack ${stack} in ${region} (account ${identity.account}), including all machines and data?`,
     yes: flags.yes === true,
   });
   const startedMs = host.clock.now();
-  const { machines, others } = await takeDown(context, {
+  const { machines, others } = await destroyStack(context, {
     deployment,
     account: identity.account,
     stackArn: found.id,
@@ -57,12 +61,12 @@ async function destroy(context: Context, flags: DestroyFlags): Promise<undefined
     throw new CliError(
       'left-over',
       exitCodes.failed,
-      `The stack ${stack} is gone, and AWS still lists ${left.join(', ')}: look whether it is there, and delete it by hand.`,
+      `The stack ${stack} was destroyed, but AWS still lists ${left.join(', ')}. Delete these resources manually if they still exist.`,
     );
   }
   output.result({ stack, region, account: identity.account, tookMs, left });
   output.line(
-    `${stack} is gone after ${formatDuration(tookMs)}; nothing that carries its tag is left in ${region}`,
+    `Destroyed ${stack} in ${formatDuration(tookMs)}. No resources with its tag remain in ${region}.`,
   );
   return undefined;
 }

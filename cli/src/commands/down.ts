@@ -1,6 +1,6 @@
-/** `skep down`: the end of a cluster, and of the user's own control API with the last one. */
+/** `skep down` deletes a cluster. After the last cluster, it also stops the local control API. */
 import { Command } from 'commander';
-import { parseWhole } from '../arguments.ts';
+import { parseInteger } from '../arguments.ts';
 import type { Perform } from '../context.ts';
 import { type ApiFlags, chooseCluster, connect, withApiOptions } from '../daemon/connect.ts';
 import { readDaemonRecord, stopDaemon } from '../daemon/daemon.ts';
@@ -15,9 +15,9 @@ interface DownFlags extends ApiFlags {
 
 export function downCommand(perform: Perform): Command {
   return withApiOptions(new Command('down'))
-    .description('Delete a cluster: every node is stopped and its data removed')
-    .argument('[name]', 'may be left out where there is only one')
-    .option('--timeout <seconds>', 'how long to wait until it is gone', parseWhole(1, 86_400), 120)
+    .description('Delete a cluster: stop its nodes and remove their data')
+    .argument('[name]', 'cluster name; optional if there is only one cluster')
+    .option('--timeout <seconds>', 'maximum time to wait for the deletion', parseInteger(1, 86_400), 120)
     .addHelpText('after', exitCodeHelp)
     .action((named: string | undefined, flags: DownFlags) =>
       perform(flags, async (context) => {
@@ -37,7 +37,7 @@ export function downCommand(perform: Perform): Command {
         if (stopsDaemon) await stopDaemon(directory, own!, host.clock, interrupts.signal);
         output.result({ cluster: name, controlApiStopped: stopsDaemon });
         output.line(
-          `${name} is gone${stopsDaemon ? ', and the control API with it: it was the last one' : ''}`,
+          `Deleted cluster ${name}.${stopsDaemon ? ' Stopped the control API, because no clusters remain.' : ''}`,
         );
         return undefined;
       }),

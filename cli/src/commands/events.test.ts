@@ -1,4 +1,4 @@
-/** `skep events --merged` and `--svg`, as a user runs them, against a control API that tells a story out of order. */
+/** Tests `skep events` against a fake control API whose events arrived out of order. */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -10,7 +10,7 @@ import { runCli } from '../testing/run-cli.ts';
 
 let directory = '';
 let server: Server;
-let asked: string[] = [];
+let requests: string[] = [];
 
 const cluster: ClusterView = {
   name: 'bees',
@@ -25,7 +25,7 @@ const at = (ms: number) => Date.UTC(2026, 0, 1, 12, 0, 0, ms);
 const base = { cluster: 'bees', data: {} };
 const a = { slot: 'bootstrap-1', generation: 1 };
 const b = { slot: 'bootstrap-2', generation: 1 };
-/** The vote's report came first, the candidate's last. */
+/** The voter's report arrived before the candidate's. */
 const journal = [
   {
     ...base,
@@ -62,10 +62,10 @@ const journal = [
 
 beforeEach(async () => {
   directory = mkdtempSync(join(tmpdir(), 'skep-events-test-'));
-  asked = [];
+  requests = [];
   server = createServer((request, response) => {
     const { pathname, searchParams } = new URL(request.url!, 'http://localhost');
-    asked.push(request.url!);
+    requests.push(request.url!);
     if (pathname === '/v1/clusters/bees/events') {
       const after = Number(searchParams.get('after'));
       response.end(JSON.stringify(journal.filter(({ sequence }) => sequence > after)));
@@ -87,7 +87,7 @@ function events(...args: string[]) {
   return runCli(['events', ...api, ...args], join(directory, 'state'), { SKEP_TOKEN: 'secret' });
 }
 
-it('shows the journal as it was told', async () => {
+it('shows events in order of arrival', async () => {
   const { stdout } = await events('--json');
   expect(
     stdout
@@ -97,7 +97,7 @@ it('shows the journal as it was told', async () => {
   ).toEqual([1, 2, 3, 4]);
 });
 
-it('shows the merged log in the order of its stamps, with origins and causes', async () => {
+it('--merged sorts by Lamport timestamp and shows origins and causes', async () => {
   const { code, stdout } = await events('--merged', '--json');
   expect(code).toBe(0);
   const merged = stdout
@@ -119,17 +119,17 @@ it('shows the merged log in the order of its stamps, with origins and causes', a
   ]);
 });
 
-it('draws them into a file', async () => {
-  const file = join(directory, 'story.svg');
+it('--svg writes a diagram', async () => {
+  const file = join(directory, 'events.svg');
   expect(JSON.parse((await events('--svg', file, '--json')).stdout)).toEqual({ ok: true, svg: file });
   expect(readFileSync(file, 'utf8')).toBe('<svg/>');
-  expect(asked.at(-1)).toBe('/v1/clusters/bees/events/space-time?limit=2000');
+  expect(requests.at(-1)).toBe('/v1/clusters/bees/events/space-time?limit=2000');
   const { stdout } = await events('--svg', file, '--merged', '--after', '2');
   expect(stdout.trim().split('\n')).toHaveLength(2);
-  expect(asked).toContain('/v1/clusters/bees/events/space-time?limit=2000&after=2');
+  expect(requests).toContain('/v1/clusters/bees/events/space-time?limit=2000&after=2');
 });
 
-it('does not order what has not come yet', async () => {
+it('rejects --merged with --follow', async () => {
   const { code, stderr } = await events('--merged', '--follow');
   expect({ code, stderr }).toEqual({
     code: 2,

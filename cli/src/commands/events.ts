@@ -1,8 +1,7 @@
-/** `skep events`: the journal of a cluster, what comes on with --follow, and the merged log of all its nodes. */
 import { writeFileSync } from 'node:fs';
 import { type ApiClient, type ClusterEvent, causesOf, mergedOrder, originOf } from '@skep/contract';
 import { Command, Option } from 'commander';
-import { absolutePath, parseWhole } from '../arguments.ts';
+import { absolutePath, parseInteger } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
 import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../daemon/connect.ts';
 import { followEvents } from '../daemon/event-stream.ts';
@@ -19,21 +18,25 @@ interface EventsFlags extends ClusterFlags {
 }
 
 const pageSize = 1_000;
-const mostDrawn = 2_000;
+const maxDrawn = 2_000;
 
 export function eventsCommand(perform: Perform): Command {
   return withClusterOptions(new Command('events'))
-    .description('Show what happened to a cluster; with --json one object a line')
-    .option('-f, --follow', 'go on as events come, until Ctrl-C')
-    .option('--after <sequence>', 'only events after this one', parseWhole(0, Number.MAX_SAFE_INTEGER))
+    .description("Show a cluster's events (with --json, one object per line)")
+    .option('-f, --follow', 'keep printing new events until Ctrl-C')
+    .option(
+      '--after <sequence>',
+      'show only events after this sequence number',
+      parseInteger(0, Number.MAX_SAFE_INTEGER),
+    )
     .addOption(
       new Option(
         '--merged',
-        'in the one order in which they can have happened, by Lamport stamps; not as they were told',
+        'sort events in causal order (by Lamport timestamp) instead of by arrival',
       ).conflicts('follow'),
     )
     .addOption(
-      new Option('--svg <file>', 'draw them as a space-time diagram into this file: the newest 2000 at most')
+      new Option('--svg <file>', 'write a space-time diagram of up to 2000 events to this file')
         .argParser(absolutePath)
         .conflicts('follow'),
     )
@@ -55,7 +58,7 @@ async function showEvents(context: Context, flags: EventsFlags): Promise<undefin
   }
   if (flags.svg !== undefined) {
     await drawEvents(api, cluster, flags.after, flags.svg);
-    output.note(`drawn into ${flags.svg}`);
+    output.note(`Wrote the diagram to ${flags.svg}`);
   }
   if (flags.merged) {
     const events: ClusterEvent[] = [];
@@ -93,18 +96,18 @@ async function drawEvents(
   after: number | undefined,
   file: string,
 ): Promise<void> {
-  const query = { limit: mostDrawn, ...(after === undefined ? {} : { after }) };
+  const query = { limit: maxDrawn, ...(after === undefined ? {} : { after }) };
   const answer = await api.drawEvents({ params: { cluster }, query });
   writeFileSync(file, await answer.text());
 }
 
-/** An event of the merged log: by whom it was stamped, and the sequences of the events known to have caused it. */
+/** An event with the machine or service that recorded it, and the sequence numbers of its known causes. */
 export interface MergedEvent extends ClusterEvent {
   readonly origin: string;
   readonly causes: readonly number[];
 }
 
-/** The events in their one total order, whatever order they come in. */
+/** Sorts events into a total order that does not depend on their order of arrival. */
 export function mergedLog(events: readonly ClusterEvent[]): readonly MergedEvent[] {
   const ordered = mergedOrder(events);
   const causes = ordered.map((): number[] => []);
@@ -116,7 +119,7 @@ export function describeEvent(event: ClusterEvent): string {
   return printable(`${timeOf(event.atMs)}  ${machineOf(event).padEnd(15)}  ${what(event)}`);
 }
 
-/** Its stamp, who stamped it, what it was, and when it happened by the control API's clock. */
+/** Formats the Lamport timestamp, the time on the control API's clock, the origin and the event. */
 export function describeMerged(event: MergedEvent): string {
   const { lamport, origin, happenedAtMs, atMs } = event;
   const machine = machineOf(event);

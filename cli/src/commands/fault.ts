@@ -1,34 +1,34 @@
-/** `skep fault FAULT`: harm on demand, that ends by itself; `skep faults` shows and ends it. */
+/** `skep fault` injects a fault. `skep faults` lists and cancels faults. */
 import { Fault, type FaultView } from '@skep/contract';
 import { Command } from 'commander';
 import * as yaml from 'yaml';
-import { parseWhole } from '../arguments.ts';
+import { parseInteger } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
 import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../daemon/connect.ts';
 import { exitCodeHelp, exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
-import { readGiven } from '../given-file.ts';
+import { readInputFile } from '../input-file.ts';
 import { formatDuration, formatTable, printable } from '../terminal/format.ts';
 
-const mostFaultBytes = 1_000_000;
-const mostShownNodes = 4;
+const maxFaultBytes = 1_000_000;
+const maxShownNodes = 4;
 
 const faultHelp = `
-FAULT is YAML or JSON in braces, or a file that holds it. Times are in milliseconds; nodes are slots, or control-api.
-  {kind: crash, nodes: [peer-1]}                             ends at once; \`power: true\` where the runner can
-  {kind: pause, nodes: [bootstrap-2], forMs: 5000}           stands still
-  {kind: restart, nodes: [peer-1], disk: lose}               or keep
-  {kind: partition, nodes: [bootstrap-1], way: both, forMs: 20000}    or in, out; \`from\` names the other side
+<fault> is inline YAML or JSON in braces, or a file name. "nodes" lists slot names or control-api. Examples:
+  {kind: crash, nodes: [peer-1]}                             \`power: true\` cuts the power, if the runner supports it
+  {kind: pause, nodes: [bootstrap-2], forMs: 5000}           freezes the node for 5 seconds
+  {kind: restart, nodes: [peer-1], disk: lose}               \`disk\` is lose or keep
+  {kind: partition, nodes: [bootstrap-1], way: both, forMs: 20000}    \`way\` is both, in or out; \`from\` lists the other side
   {kind: degrade, nodes: [peer-1], forMs: 20000, delayMs: 100, lossRate: 0.05, upBytesPerSecond: 100000}
   {kind: clock, nodes: [peer-1], skewMs: -60000, forMs: 20000}
-  {kind: disk, nodes: [peer-1], full: true, forMs: 20000}    or delayMs, readErrorRate, corruptReadRate, ...
-The last four need a cluster whose spec has \`network\`, if only {}.
+  {kind: disk, nodes: [peer-1], full: true, forMs: 20000}    also: delayMs, readErrorRate, corruptReadRate, ...
+The last four kinds require a \`network\` field in the cluster spec; \`network: {}\` is enough.
 `;
 
 export function faultCommand(perform: Perform): Command {
   return withClusterOptions(new Command('fault'))
-    .description('Do a fault to nodes of a cluster')
-    .argument('<fault>', "for instance '{kind: pause, nodes: [peer-1], forMs: 5000}'")
+    .description('Inject a fault, such as a crash or a network partition')
+    .argument('<fault>', "for example '{kind: pause, nodes: [peer-1], forMs: 5000}'")
     .addHelpText('after', faultHelp + exitCodeHelp)
     .action((text: string, flags: ClusterFlags & { json?: boolean }) =>
       perform(flags, async (context) => {
@@ -39,9 +39,9 @@ export function faultCommand(perform: Perform): Command {
         context.output.result(view);
         const end =
           view.state === 'active'
-            ? ` ends in ${formatDuration(view.untilMs - view.injectedAtMs)}; \`skep faults --end ${view.id}\` ends it now`
-            : ' is done; `skep events -f` shows what follows';
-        context.output.line(`fault ${view.id}, ${describe(view)},${end}`);
+            ? `It expires in ${formatDuration(view.untilMs - view.injectedAtMs)}. Cancel it with \`skep faults --end ${view.id}\`.`
+            : 'Watch the effects with `skep events -f`.';
+        context.output.line(`Injected fault ${view.id} (${describe(view)}). ${end}`);
         return undefined;
       }),
     );
@@ -50,7 +50,7 @@ export function faultCommand(perform: Perform): Command {
 export function faultsCommand(perform: Perform): Command {
   return withClusterOptions(new Command('faults'))
     .description('List the faults of a cluster, newest first')
-    .option('--end <id>', 'end this one before its time', parseWhole(1, 999_999_999))
+    .option('--end <id>', 'cancel this fault', parseInteger(1, 999_999_999))
     .addHelpText('after', exitCodeHelp)
     .action((flags: ClusterFlags & { json?: boolean; end?: number }) =>
       perform(flags, async (context) => {
@@ -66,7 +66,7 @@ export function faultsCommand(perform: Perform): Command {
         }
         const views = await connection.api.listFaults({ params: { cluster } });
         output.result(views);
-        if (views.length === 0) output.line('no fault: `skep fault` does one');
+        if (views.length === 0) output.line('No faults. Inject one with `skep fault`.');
         else
           for (const line of formatTable(
             header,
@@ -88,13 +88,13 @@ function rowOf(view: FaultView, nowMs: number): string[] {
 
 /** `pause of peer-1, peer-2` */
 function describe({ fault: { kind, nodes } }: FaultView): string {
-  const more = nodes.length > mostShownNodes ? ` and ${nodes.length - mostShownNodes} more` : '';
-  return printable(`${kind} of ${nodes.slice(0, mostShownNodes).join(', ')}${more}`);
+  const more = nodes.length > maxShownNodes ? ` and ${nodes.length - maxShownNodes} more` : '';
+  return printable(`${kind} of ${nodes.slice(0, maxShownNodes).join(', ')}${more}`);
 }
 
 async function readFault({ host }: Context, text: string): Promise<Fault> {
   const inline = text.trimStart().startsWith('{');
-  const source = inline ? text : new TextDecoder().decode(await readGiven(host, text, mostFaultBytes));
+  const source = inline ? text : new TextDecoder().decode(await readInputFile(host, text, maxFaultBytes));
   const fault = Fault.safeParse(parseYaml(source));
   if (fault.success) return fault.data;
   const [issue] = fault.error.issues;
@@ -102,13 +102,13 @@ async function readFault({ host }: Context, text: string): Promise<Fault> {
   throw new CliError(
     'bad-fault',
     exitCodes.usage,
-    `The fault is wrong${place ? ` at ${place}` : ''}: ${issue?.message ?? 'unknown'}; \`skep fault --help\` shows some.`,
+    `Invalid fault${place ? ` at ${place}` : ''}: ${issue?.message ?? 'unknown'}. See \`skep fault --help\` for examples.`,
   );
 }
 
 function parseYaml(text: string): unknown {
   try {
-    // Few aliases: a small file must not unfold to a huge one.
+    // Limit aliases, so that a small file cannot expand to a huge value.
     return yaml.parse(text, { maxAliasCount: 20 });
   } catch (error) {
     const [reason] = String(error instanceof Error ? error.message : error).split('\n');

@@ -1,4 +1,3 @@
-/** `skep get FILE|MAGNET -o DIR`: fetches a torrent from any BitTorrent clients, and goes on where it was cut off. */
 import { realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Torrent, TorrentStatus } from '@skep/p2p-core';
@@ -6,7 +5,7 @@ import { decodeFileName, encodeFileName, toHex } from '@skep/p2p-core/bytes';
 import { type Host, HostError, sleep } from '@skep/p2p-core/host';
 import { listed } from '@skep/p2p-core/metainfo';
 import { Command } from 'commander';
-import { absolutePath, parseWhole } from '../arguments.ts';
+import { absolutePath, parseInteger } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
 import { exitCodeHelp, exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
@@ -36,12 +35,12 @@ const everyMs = 100;
 
 export function getCommand(perform: Perform): Command {
   return withNodeOptions(new Command('get'))
-    .description('Fetch a torrent and verify it; run again it goes on where it was; needs no cluster')
+    .description('Download and verify a torrent, or resume an interrupted download')
     .argument('<torrent>', '.torrent file or magnet link')
-    .option('-o, --output <dir>', 'folder for the content; must be given', absolutePath)
+    .option('-o, --output <dir>', 'download folder (required)', absolutePath)
     .option('--overwrite', 'replace existing files that differ; parts that match are kept')
-    .option('--seed', 'once complete, go on sharing it until Ctrl-C')
-    .option('--timeout <seconds>', 'give up if it is not complete by then', parseWhole(1, 31_536_000))
+    .option('--seed', 'keep seeding after the download, until Ctrl-C')
+    .option('--timeout <seconds>', 'fail if the download takes longer than this', parseInteger(1, 31_536_000))
     .addHelpText('after', exitCodeHelp)
     .action((text: string, flags: GetFlags) => perform(flags, (context) => get(context, text, flags)));
 }
@@ -101,18 +100,18 @@ async function get(context: Context, text: string, flags: GetFlags): Promise<num
     const rate = formatRate(status.downloadedBytesThisRun / Math.max(seconds, 0.001));
     output.line(
       status.downloadedBytesThisRun === 0
-        ? `${printable(path)}: was complete already, ${size} verified`
+        ? `${printable(path)}: already complete, ${size} verified`
         : `${printable(path)}: ${size} verified after ${formatDuration(seconds * 1000)} (${rate})`,
     );
     const exitCode = flags.seed ? await showUntilEnd(context, torrent, problems) : undefined;
-    // Complete: the next run needs no memory of this one.
+    // A complete download needs no resume state.
     await node.remove(torrent);
     await host.files.remove(resume);
     return exitCode;
   } finally {
     await node.close();
     if (context.interrupts.signal.aborted && !output.answered)
-      output.note(isComplete ? 'stopped' : 'stopped. Run the same command again to continue.');
+      output.note(isComplete ? 'Stopped.' : 'Stopped. Run the same command again to continue.');
   }
 }
 
@@ -132,10 +131,10 @@ function noFolder(text: string): never {
   const hint = /^magnet:/i.test(text)
     ? ' Put the magnet link in quotes, because the shell cuts it at "&".'
     : '';
-  throw new CliError('usage', exitCodes.usage, `Give the folder for the content with -o DIR.${hint}`);
+  throw new CliError('usage', exitCodes.usage, `Choose a download folder with -o DIR.${hint}`);
 }
 
-/** Resolves once all of it is on disk and verified. */
+/** Resolves when all content is on disk and verified. */
 async function download(
   context: Context,
   torrent: Torrent,
@@ -161,9 +160,10 @@ async function download(
         problems.reportAtEnd(status, board.print);
         return status;
       }
-      if (status.error?.code === 'content-exists') throw inTheWay(status.error.message);
+      if (status.error?.code === 'content-exists') throw contentExistsError(status.error.message);
       if (status.state === 'error') throw torrentFailure(status);
-      if (host.clock.now() > giveUpAt) throw tooLate(status, problems.describe(status), flags.timeout ?? 0);
+      if (host.clock.now() > giveUpAt)
+        throw timeoutError(status, problems.describe(status), flags.timeout ?? 0);
       const change = torrent
         .waitFor(({ state }) => state === 'seeding' || state === 'error')
         .catch(() => undefined);
@@ -174,7 +174,7 @@ async function download(
   }
 }
 
-function inTheWay(message: string): CliError {
+function contentExistsError(message: string): CliError {
   return new CliError(
     'content-exists',
     exitCodes.failed,
@@ -197,7 +197,7 @@ function detailOf(status: TorrentStatus): string {
   return `${formatBytes(bytes.have)} of ${formatBytes(bytes.total)}  ↓ ${formatRate(downloadBytesPerSecond)}${eta}  ${countOf(peers.connected, 'peer')}`;
 }
 
-function tooLate(status: TorrentStatus, problems: readonly string[], timeoutSeconds: number): CliError {
+function timeoutError(status: TorrentStatus, problems: readonly string[], timeoutSeconds: number): CliError {
   const { known, connected } = status.peers;
   const begun = { metadata: 'no metadata', checking: 'still checking the files' } as const;
   const state = status.state === 'downloading' && status.progress === 1 ? 'checking' : status.state;
@@ -206,7 +206,7 @@ function tooLate(status: TorrentStatus, problems: readonly string[], timeoutSeco
   return new CliError(
     'timeout',
     exitCodes.timeout,
-    `Not complete after ${timeoutSeconds} s: ${have}, ${countOf(known, 'peer')} known, ${connected} connected.${reasons.join('')} Run it again to go on.`,
+    `Not complete after ${timeoutSeconds} s: ${have}, ${countOf(known, 'peer')} known, ${connected} connected.${reasons.join('')} Run the same command again to continue.`,
     { details: { trackers: status.trackers } },
   );
 }
@@ -214,13 +214,17 @@ function tooLate(status: TorrentStatus, problems: readonly string[], timeoutSeco
 async function requireDirectory(host: Host, path: string): Promise<void> {
   const stat = await host.files.stat(path);
   if (stat !== undefined && stat.kind !== 'directory') {
-    throw new CliError('not-a-directory', exitCodes.usage, `${path} is no directory: give one with -o.`);
+    throw new CliError(
+      'not-a-directory',
+      exitCodes.usage,
+      `${path} is not a folder. Choose a folder with -o.`,
+    );
   }
   try {
     await host.files.makeDirectory(path);
   } catch (error) {
     if (!(error instanceof HostError && error.code === 'not-found')) throw error;
-    const message = `${path} cannot be created. A file, or a link that leads nowhere, is in the way. Choose another folder with -o.`;
+    const message = `Cannot create ${path}, because the path contains a file or a broken link. Choose another folder with -o.`;
     throw new CliError('not-a-directory', exitCodes.usage, message);
   }
 }
@@ -232,13 +236,13 @@ async function requireState(host: Host, path: string): Promise<void> {
     throw new CliError(
       'state',
       exitCodes.machine,
-      `Skep cannot keep its state in ${path}. Set SKEP_STATE to a folder that you may write to.`,
+      `Skep cannot save its state in ${path}. Set SKEP_STATE to a writable folder.`,
       { cause: error },
     );
   }
 }
 
-/** Out of the user's way, and apart for each target: two downloads of one torrent are two. */
+/** Resume state is stored outside the download folder, separately for each torrent and target folder. */
 function resumeDirectory(host: Host, env: Context['env'], infoHash: Uint8Array, target: string): string {
   const place = toHex(host.compute.hash('sha256', encodeFileName(target))).slice(0, 16);
   return join(stateDirectory(env), 'downloads', `${toHex(infoHash)}-${place}`);

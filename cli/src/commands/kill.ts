@@ -1,4 +1,3 @@
-/** `skep kill NODE`: a failure on demand. */
 import { Command } from 'commander';
 import type { Perform } from '../context.ts';
 import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../daemon/connect.ts';
@@ -6,8 +5,8 @@ import { exitCodeHelp } from '../exit-codes.ts';
 
 export function killCommand(perform: Perform): Command {
   return withClusterOptions(new Command('kill'))
-    .description('Kill a node abruptly, as a failure would; the cluster is not told and must notice')
-    .argument('<node>', 'for instance bootstrap-2')
+    .description('Kill a node without warning, so that the cluster must detect the failure')
+    .argument('<node>', 'node name, such as bootstrap-2')
     .addHelpText('after', exitCodeHelp)
     .action((slot: string, flags: ClusterFlags & { json?: boolean }) =>
       perform(flags, async (context) => {
@@ -16,7 +15,7 @@ export function killCommand(perform: Perform): Command {
         const node = await connection.api.killNode({ params: { cluster: cluster.name, slot } });
         context.output.result(node);
         context.output.line(
-          `${slot}, generation ${node.generation}, was killed; \`skep events -f\` shows what follows`,
+          `Killed ${slot} (generation ${node.generation}). Watch the effects with \`skep events -f\`.`,
         );
         return undefined;
       }),

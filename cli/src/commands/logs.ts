@@ -1,6 +1,5 @@
-/** `skep logs NODE`: the end of what a node's machine wrote. */
 import { Command, Option } from 'commander';
-import { parseSize, parseWhole } from '../arguments.ts';
+import { parseInteger, parseSize } from '../arguments.ts';
 import type { Perform } from '../context.ts';
 import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../daemon/connect.ts';
 import { exitCodeHelp } from '../exit-codes.ts';
@@ -12,18 +11,22 @@ interface LogsFlags extends ClusterFlags {
   readonly generation?: number;
 }
 
-const mostTailBytes = 4_194_304;
+const maxTailBytes = 4_194_304;
 
 export function logsCommand(perform: Perform): Command {
   return withClusterOptions(new Command('logs'))
     .description("Show the end of a node's log")
-    .argument('<node>', 'for instance peer-1')
+    .argument('<node>', 'node name, such as peer-1')
     .addOption(
-      new Option('--tail <bytes>', 'how much of its end')
-        .argParser((text) => parseWhole(1, mostTailBytes)(String(parseSize(text))))
+      new Option('--tail <bytes>', 'number of bytes to show')
+        .argParser((text) => parseInteger(1, maxTailBytes)(String(parseSize(text))))
         .default(65_536, '64K'),
     )
-    .option('--generation <n>', 'an earlier machine of the slot', parseWhole(1, 1_000_000_000))
+    .option(
+      '--generation <n>',
+      'show the log of an earlier generation of this node',
+      parseInteger(1, 1_000_000_000),
+    )
     .addHelpText('after', exitCodeHelp)
     .action((slot: string, flags: LogsFlags) =>
       perform(flags, async (context) => {

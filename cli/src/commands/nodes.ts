@@ -1,4 +1,3 @@
-/** `skep nodes`: every slot of a cluster with the machine that is in it now; its words change them. */
 import type { NodeView } from '@skep/contract';
 import { formatAddress } from '@skep/p2p-core/host';
 import { Command } from 'commander';
@@ -12,9 +11,9 @@ import { redeployNodeCommand } from './redeployments.ts';
 export function nodesCommand(perform: Perform): Command {
   return (
     withClusterOptions(new Command('nodes'))
-      .description('List the nodes of a cluster, add, remove and replace some')
+      .description('List, add, remove or redeploy the nodes of a cluster')
       .addHelpText('after', exitCodeHelp)
-      // Options after a word of its own are that word's.
+      // Options after a subcommand belong to that subcommand.
       .enablePositionalOptions()
       .addCommand(addNodeCommand(perform))
       .addCommand(removeNodeCommand(perform))
@@ -31,7 +30,7 @@ export function nodesCommand(perform: Perform): Command {
   );
 }
 
-const header = ['NODE', 'GEN', 'STATE', 'RING', 'ADDRESS', 'MACHINE', 'HEARD', 'DHT', 'TORRENTS'];
+const header = ['NODE', 'GEN', 'STATE', 'RING', 'ADDRESS', 'MACHINE', 'LAST SEEN', 'DHT', 'TORRENTS'];
 
 function rowOf(node: NodeView): string[] {
   const ring = node.ringRole === undefined ? '-' : `${node.ringRole} ${node.term ?? 0}`;

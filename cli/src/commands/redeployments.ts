@@ -1,4 +1,4 @@
-/** `skep redeployments`: how machines were replaced, and giving that up; `skep nodes redeploy` asks for it. */
+/** `skep redeployments` lists and cancels redeployments. `skep nodes redeploy` requests one. */
 import type { RedeploymentTimes, RedeploymentView } from '@skep/contract';
 import { Command } from 'commander';
 import type { Perform } from '../context.ts';
@@ -11,9 +11,9 @@ type Flags = ClusterFlags & { json?: boolean };
 export function redeploymentsCommand(perform: Perform): Command {
   return (
     withClusterOptions(new Command('redeployments'))
-      .description('List how machines were replaced, newest first, or give one up')
+      .description('List machine replacements, newest first, or cancel one')
       .addHelpText('after', exitCodeHelp)
-      // Options after a word of its own are that word's.
+      // Options after a subcommand belong to that subcommand.
       .enablePositionalOptions()
       .addCommand(cancelCommand(perform))
       .action((flags: Flags) =>
@@ -23,7 +23,7 @@ export function redeploymentsCommand(perform: Perform): Command {
           const { name: cluster } = await chooseCluster(connection, flags.cluster);
           const views = await connection.api.listRedeployments({ params: { cluster } });
           output.result(views);
-          if (views.length === 0) output.line('no redeployment: every machine is its slot’s first');
+          if (views.length === 0) output.line('No redeployments.');
           else {
             const rows = views.map((view) => rowOf(view, host.clock.wallTime()));
             for (const line of formatTable(header, rows)) output.line(line);
@@ -36,8 +36,8 @@ export function redeploymentsCommand(perform: Perform): Command {
 
 function cancelCommand(perform: Perform): Command {
   return withClusterOptions(new Command('cancel'))
-    .description('Give up a redeployment that is not complete; the slot stays empty')
-    .argument('<id>', 'for instance bootstrap-2@3')
+    .description('Cancel an unfinished redeployment and leave the slot empty')
+    .argument('<id>', 'redeployment id, such as bootstrap-2@3')
     .addHelpText('after', exitCodeHelp)
     .action((redeployment: string, flags: Flags) =>
       perform(flags, async (context) => {
@@ -47,8 +47,8 @@ function cancelCommand(perform: Perform): Command {
         context.output.result(view);
         context.output.line(
           view.state === 'cancelled'
-            ? `${view.id} is cancelled; \`skep nodes redeploy ${view.slot}\` fills the slot again`
-            : `${view.id} is ${view.state} already`,
+            ? `Cancelled ${view.id}. To fill the slot again, run \`skep nodes redeploy ${view.slot}\`.`
+            : `${view.id} is already ${view.state}.`,
         );
         return undefined;
       }),
@@ -57,8 +57,8 @@ function cancelCommand(perform: Perform): Command {
 
 export function redeployNodeCommand(perform: Perform): Command {
   return withClusterOptions(new Command('redeploy'))
-    .description('Replace the machine of a node, whatever its state; a living one is told to stop first')
-    .argument('<node>', 'for instance bootstrap-2')
+    .description("Replace a node's machine, stopping it first if it is running")
+    .argument('<node>', 'node name, such as bootstrap-2')
     .addHelpText('after', exitCodeHelp)
     .action((slot: string, flags: Flags) =>
       perform(flags, async (context) => {
@@ -66,13 +66,15 @@ export function redeployNodeCommand(perform: Perform): Command {
         const { name: cluster } = await chooseCluster(connection, flags.cluster);
         const view = await connection.api.redeployNode({ params: { cluster, slot } });
         context.output.result(view);
-        context.output.line(`${view.id} is ${view.state}; \`skep redeployments\` shows how it goes on`);
+        context.output.line(
+          `Redeployment ${view.id} is ${view.state}. Check its progress with \`skep redeployments\`.`,
+        );
         return undefined;
       }),
     );
 }
 
-const header = ['ID', 'STATE', 'CAUSE', 'ASKED BY', 'ASKED', 'ATTEMPTS', 'SINCE THEN'];
+const header = ['ID', 'STATE', 'CAUSE', 'REQUESTED BY', 'REQUESTED', 'ATTEMPTS', 'TIMELINE'];
 
 function rowOf(view: RedeploymentView, nowMs: number): string[] {
   const { id, state, cause, askedBy, attempts, times } = view;
@@ -84,12 +86,12 @@ function rowOf(view: RedeploymentView, nowMs: number): string[] {
     printable(askedBy),
     `${formatDuration(agoMs)} ago`,
     String(attempts),
-    course(times),
+    timeline(times),
   ];
 }
 
 /** `accepted 0 ms, gone 12 ms, launched 630 ms, …, complete 1.21 s` */
-function course({ askedMs, ...times }: RedeploymentTimes): string {
+function timeline({ askedMs, ...times }: RedeploymentTimes): string {
   return Object.entries(times)
     .sort(([, one], [, other]) => one - other)
     .map(([step, atMs]) => `${step.replace(/Ms$/, '')} ${formatDuration(atMs - askedMs)}`)

@@ -1,4 +1,4 @@
-/** `skep run` and `skep sim diff` as a user runs them, small: in the simulator, and on real processes. */
+/** Tests `skep run` and `skep sim diff` with a small scenario, in the simulator and on real processes. */
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -52,7 +52,7 @@ function expectWholeBundle(bundle: string, text: string): void {
 }
 
 describe('in the simulator', { timeout: 120_000 }, () => {
-  it('the same seed leaves the same bytes and the same trace, another seed another', async () => {
+  it('the same seed repeats the bundle and the trace, and another seed changes the trace', async () => {
     const path = scenario(small);
     const trace = (name: string) => join(directory, `${name}.ndjson`);
     const runs = [
@@ -91,7 +91,7 @@ describe('in the simulator', { timeout: 120_000 }, () => {
     expect([...before, ...a]).toEqual(all.slice(line - 1 - before.length, line - 1 + a.length));
   });
 
-  it('an expectation that is not met is a failure; results are never replaced, and the same ones are kept once', async () => {
+  it('fails on an unmet expectation, never overwrites a bundle, and stores identical bundles once', async () => {
     const runs = async (text: string) => {
       const { code, stdout } = await run('run', scenario(text), '--out', directory);
       return [code, /^ {2}bundle +(.*)$/m.exec(stdout)![1]!.slice(directory.length + 1), stdout] as const;
@@ -106,7 +106,7 @@ describe('in the simulator', { timeout: 120_000 }, () => {
     expectWholeBundle(join(directory, 'small-1-sim'), small);
   });
 
-  it('a run that nothing is known of is broken, and never passes', async () => {
+  it('the verdict is "broken" if the cluster does not start', async () => {
     const never = 'sim: { launchFailureRate: 1 }\n';
     const path = scenario(`${small}${never}`);
     const { code, stdout } = await run('run', path, '--out', directory, '--json');
@@ -119,7 +119,7 @@ describe('in the simulator', { timeout: 120_000 }, () => {
 });
 
 describe.skipIf(process.platform !== 'linux')('on processes', { timeout: 120_000 }, () => {
-  it('spreads for real, and leaves its bundle and nothing else', async () => {
+  it('distributes a real file and leaves only the bundle behind', async () => {
     const { code, stdout, stderr } = await run(
       'run',
       scenario(small),
@@ -142,10 +142,10 @@ describe.skipIf(process.platform !== 'linux')('on processes', { timeout: 120_000
   });
 });
 
-describe('what cannot be run', { timeout: 60_000 }, () => {
+describe('rejects', { timeout: 60_000 }, () => {
   it.each([
     [
-      'a wrong field, by its line',
+      'an invalid field, and reports its line',
       small.replace('grace: 2s', 'grace: 1ms'),
       [],
       2,
@@ -158,17 +158,17 @@ describe('what cannot be run', { timeout: 60_000 }, () => {
       2,
       /:7: limits: There is no field limits here/,
     ],
-    ['no YAML', 'name: [', [], 2, /:1: /],
-    ['another runner', `${small}runners: [process]\n`, [], 2, /give --runner process/],
-    ['a trace of processes', small, ['--runner', 'process', '--trace', 't'], 2, /leave --trace out/],
-    ['a seed that is none', small, ['--seed', 'x'], 2, /whole number/],
-  ] as const)('%s', async (_what, text, flags, status, sentence) => {
+    ['invalid YAML', 'name: [', [], 2, /:1: /],
+    ['a runner that the scenario excludes', `${small}runners: [process]\n`, [], 2, /Use --runner process/],
+    ['--trace on processes', small, ['--runner', 'process', '--trace', 't'], 2, /Remove --trace/],
+    ['an invalid seed', small, ['--seed', 'x'], 2, /whole number/],
+  ] as const)('%s', async (_what, text, flags, status, message) => {
     const { code, stderr } = await run('run', scenario(text), '--out', join(directory, 'runs'), ...flags);
-    expect({ code, stderr }).toEqual({ code: status, stderr: expect.stringMatching(sentence) });
+    expect({ code, stderr }).toEqual({ code: status, stderr: expect.stringMatching(message) });
     expect(readdirSync(directory).sort()).toEqual(['scenario.yaml', 'scratch']);
   });
 
-  it('a scenario, or a trace, that is not there', async () => {
+  it('a missing scenario or trace file', async () => {
     expect((await run('run', join(directory, 'none.yaml'))).code).toBe(3);
     expect((await run('sim', 'diff', join(directory, 'a'), join(directory, 'b'))).code).toBe(3);
   });

@@ -1,4 +1,3 @@
-/** `skep run`: a scenario, in the simulator or on processes of this machine, and the bundle that it leaves. */
 import { join } from 'node:path';
 import { bundleName, type RunRecord, type ScenarioPlan } from '@skep/contract';
 import { Command, InvalidArgumentError, Option } from 'commander';
@@ -6,11 +5,11 @@ import { absolutePath } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
 import { exitCodeHelp, exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
-import { readGiven } from '../given-file.ts';
+import { readInputFile } from '../input-file.ts';
 import { BundleWriter, LineFile } from '../run/bundle-writer.ts';
 import { RunBoard } from '../run/run-board.ts';
 import type { RunListener } from '../run/run-options.ts';
-import { mostScenarioBytes, parseScenario } from '../run/scenario-file.ts';
+import { maxScenarioBytes, parseScenario } from '../run/scenario-file.ts';
 import { summaryLines } from '../run/summary.ts';
 import { chosenRunner, type RunnerFlags, withRunnerOptions } from '../runners/registry.ts';
 import { createBoard } from '../terminal/board.ts';
@@ -24,27 +23,27 @@ interface RunFlags extends RunnerFlags {
 
 export function runCommand(perform: Perform): Command {
   return withRunnerOptions(new Command('run'), 'run')
-    .description('Run a scenario and judge what it expects; leaves a bundle of what happened')
-    .argument('<scenario>', 'YAML file that says what is done and what is expected', absolutePath)
-    .option('--seed <n>', 'decides all that chance decides', parseSeed, '1')
+    .description('Run a scenario, check its expectations and save the results')
+    .argument('<scenario>', 'scenario (YAML file)', absolutePath)
+    .option('--seed <n>', 'random seed; in the simulator, the same seed repeats the run', parseSeed, '1')
     .addOption(
-      new Option('--out <dir>', 'where bundles go, as NAME-SEED-RUNNER')
+      new Option('--out <dir>', 'folder for result bundles, which are named NAME-SEED-RUNNER')
         .argParser(absolutePath)
         .default(absolutePath('runs'), 'runs'),
     )
     .option(
       '--trace <file>',
-      'write every entry of the simulated world’s trace there, one JSON object a line',
+      "write the simulator's trace to this file, one JSON object per line",
       absolutePath,
     )
-    .option('--json', 'print the run’s record as one JSON object, all else to standard error')
+    .option('--json', 'print the result as JSON; progress goes to standard error')
     .addHelpText(
       'after',
-      `\nThe exit status is 0 if all that is expected came, 1 if not, and 9 if the run could not be carried out.\n${exitCodeHelp}`,
+      `\nExits with 0 if all expectations are met, 1 if any is not, and 9 if the run could not be completed.\n${exitCodeHelp}`,
     )
     .action((path: string, flags: RunFlags) =>
       perform(flags, async (context) => {
-        const scenario = await readGiven(context.host, path, mostScenarioBytes);
+        const scenario = await readInputFile(context.host, path, maxScenarioBytes);
         const plan = parseScenario(path, scenario);
         requireRunnable(path, plan, flags);
         const record = await run(context, plan, scenario, flags);
@@ -53,10 +52,10 @@ export function runCommand(perform: Perform): Command {
     );
 }
 
-/** Text, so that no digit of it is ever rounded. */
+/** Keeps the seed as a string, because a large number would lose digits. */
 function parseSeed(text: string): string {
   if (!/^[0-9]{1,20}$/.test(text))
-    throw new InvalidArgumentError('Give a whole number of at most 20 digits.');
+    throw new InvalidArgumentError('Use a whole number with at most 20 digits.');
   return text;
 }
 
@@ -64,10 +63,10 @@ function requireRunnable(path: string, { runners }: ScenarioPlan, flags: RunFlag
   const runner = chosenRunner('run', flags);
   const refuse = (message: string) => new CliError('usage', exitCodes.usage, message);
   if (runners?.includes(runner.name) === false) {
-    throw refuse(`${path} says that it runs on ${runners.join(' and ')}: give --runner ${runners[0]}.`);
+    throw refuse(`${path} runs only on ${runners.join(' and ')}. Use --runner ${runners[0]}.`);
   }
   if (flags.trace !== undefined && !runner.hasTrace) {
-    throw refuse(`The ${runner.name} runner has no trace: leave --trace out.`);
+    throw refuse(`The ${runner.name} runner does not record traces. Remove --trace.`);
   }
 }
 

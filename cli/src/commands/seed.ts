@@ -1,4 +1,3 @@
-/** `skep seed PATH`: shares a file or folder with any BitTorrent client, until Ctrl-C. */
 import { basename, dirname } from 'node:path';
 import { type Torrent, TorrentError, type TorrentStatus } from '@skep/p2p-core';
 import { toHex } from '@skep/p2p-core/bytes';
@@ -26,9 +25,9 @@ const everyMs = 500;
 
 export function seedCommand(perform: Perform): Command {
   return withNodeOptions(new Command('seed'))
-    .description('Share a file or folder until Ctrl-C; needs no cluster')
+    .description('Share a file or folder until you press Ctrl-C')
     .argument('<path>', 'file or folder', absolutePath)
-    .option('--torrent <file>', 'share it as this .torrent says, instead of making one', absolutePath)
+    .option('--torrent <file>', 'use this .torrent file instead of creating a new torrent', absolutePath)
     .addHelpText('after', exitCodeHelp)
     .action((path: string, flags: SeedFlags) => perform(flags, (context) => seed(context, path, flags)));
 }
@@ -44,7 +43,7 @@ async function seed(context: Context, path: string, flags: SeedFlags): Promise<n
     throw new CliError(
       'wrong-name',
       exitCodes.usage,
-      `${flags.torrent} is of '${printable(given.info.name)}': give the path of the file or folder with that name.`,
+      `${flags.torrent} describes '${printable(given.info.name)}'. Use the path of the file or folder with that name.`,
     );
   }
   const metainfo = given ?? (await createWithProgress(context, path, {}));
@@ -64,7 +63,7 @@ async function seed(context: Context, path: string, flags: SeedFlags): Promise<n
     return await showUntilEnd(context, torrent, reporterFor(context, torrent));
   } finally {
     await node.close();
-    if (interrupts.signal.aborted && !output.json) output.note('stopped');
+    if (interrupts.signal.aborted && !output.json) output.note('Stopped.');
   }
 }
 
@@ -93,7 +92,7 @@ function announceReady(
   output.line(`seeding   ${printable(info.name)}, ${formatBytes(info.length)}`);
   output.line(`infohash  ${toHex(info.infoHash)}`);
   output.line(`magnet    ${magnet}`);
-  output.line(`listening ${formatAddress(listen)}; Ctrl-C ends it`);
+  output.line(`listening ${formatAddress(listen)}; press Ctrl-C to stop`);
   if (!flags.dht && !flags.lsd && announced.length === 0 && !isReachable)
     output.note('skep: Other clients cannot find this seed by themselves. Give them its address as a peer.');
 }
@@ -105,7 +104,7 @@ export function reporterFor({ host, env }: Context, torrent: Torrent): ProblemRe
   );
 }
 
-/** The link is for others, the password is not. */
+/** Removes credentials from a tracker URL, because the magnet link will be shared. */
 function withoutPassword(tracker: string): string {
   const url = URL.parse(tracker);
   if (!url?.username && !url?.password) return tracker;
@@ -115,8 +114,8 @@ function withoutPassword(tracker: string): string {
 }
 
 /**
- * Until Ctrl-C, the good end of a seed. Resolves with the exit status, `failed` if content is missing at the end.
- * Rejects with TorrentError if the disk fails.
+ * Shows the seeding status until Ctrl-C. Resolves with the exit status, which is `failed` if content is
+ * missing at that point. Rejects with `TorrentError` if the disk fails.
  */
 export async function showUntilEnd(
   { host, output, interrupts }: Context,
@@ -126,32 +125,33 @@ export async function showUntilEnd(
   const { signal } = interrupts;
   const isLive = output.progress.isTTY === true && !output.json;
   const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
-  let told: string | undefined;
+  let lastError: string | undefined;
   while (!signal.aborted) {
     const status = torrent.status();
     if (status.state === 'error') throw torrentFailure(status);
     problems.report(status, board.print);
-    if (status.error?.message !== told) {
-      told = status.error?.message;
+    if (status.error?.message !== lastError) {
+      lastError = status.error?.message;
       board.settle();
-      output.note(`skep: ${printable(told ?? 'All of the content is there again, and is offered.')}`);
+      output.note(
+        `skep: ${printable(lastError ?? 'The content has been restored. Seeding all pieces again.')}`,
+      );
     }
     if (isLive) {
       const { uploadBytesPerSecond, uploadedBytes, peers } = status;
-      const detail = `↑ ${formatRate(uploadBytesPerSecond)}  ${formatBytes(uploadedBytes)} in all  ${countOf(peers.connected, 'peer')}`;
+      const detail = `↑ ${formatRate(uploadBytesPerSecond)}  ${formatBytes(uploadedBytes)} total  ${countOf(peers.connected, 'peer')}`;
       board.show([{ label: 'seeding', fraction: status.progress, detail }]);
     }
     await sleep(host.clock, everyMs, signal).catch(() => undefined);
   }
   board.settle();
-  // The end looks at the files once more.
+  // Stopping checks the files once more, which can reveal a new error.
   await torrent.stop();
   const { error } = torrent.status();
-  if (error !== undefined && error.message !== told) output.note(`skep: ${printable(error.message)}`);
+  if (error !== undefined && error.message !== lastError) output.note(`skep: ${printable(error.message)}`);
   return error === undefined ? exitCodes.ok : exitCodes.failed;
 }
 
-/** What stopped a torrent, as an error. */
 export function torrentFailure({ error }: Pick<TorrentStatus, 'error'>): TorrentError {
   return new TorrentError(error?.code ?? 'failed', error?.message ?? 'The torrent stopped.');
 }

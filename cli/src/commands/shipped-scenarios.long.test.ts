@@ -1,4 +1,4 @@
-/** The scenarios that the docs name pass. */
+/** Checks that the example scenarios in the docs pass. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,8 +9,8 @@ const scenarios = join(import.meta.dirname, '../../../scenarios');
 
 it.each(['leader-dies', 'partition'])('%s', { timeout: 120_000 }, async (name) => {
   const directory = mkdtempSync(join(tmpdir(), 'skep-scenarios-'));
-  const words = ['run', join(scenarios, `${name}.yaml`), '--out', directory];
-  const { code, stdout } = await runCli(words, join(directory, 'state'));
+  const args = ['run', join(scenarios, `${name}.yaml`), '--out', directory];
+  const { code, stdout } = await runCli(args, join(directory, 'state'));
   expect({ code, stdout }).toMatchObject({ code: 0, stdout: expect.stringMatching(/^passed$/m) });
   rmSync(directory, { recursive: true });
 });

@@ -1,4 +1,3 @@
-/** `skep sim`: tools for simulated runs. So far one: where two of them part. */
 import { statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { bundleFiles } from '@skep/contract';
@@ -26,10 +25,10 @@ export function simCommand(perform: Perform): Command {
 
 function diffCommand(perform: Perform): Command {
   return new Command('diff')
-    .description('Show the first event at which two traces, or two bundles, differ')
-    .argument('<a>', 'trace file of `skep run --trace`, or bundle directory', absolutePath)
-    .argument('<b>', 'another one of the same kind', absolutePath)
-    .option('--json', 'print one JSON object: identical, and if not file, line, before, a, b')
+    .description('Show the first difference between two traces or two bundles')
+    .argument('<a>', 'trace file from `skep run --trace`, or bundle folder', absolutePath)
+    .argument('<b>', 'trace or bundle to compare it with', absolutePath)
+    .option('--json', 'print the result as JSON')
     .addHelpText('after', `\nThe exit status is 0 if they are identical, 1 if they differ.\n${exitCodeHelp}`)
     .action((a: string, b: string, flags: DiffFlags) => perform(flags, (context) => diff(context, a, b)));
 }
@@ -50,14 +49,14 @@ async function diff({ output }: Context, a: string, b: string): Promise<number |
   return undefined;
 }
 
-/** The files to compare, in the order in which a difference says most. */
+/** Lists the files to compare. Inputs come before results, so the first difference is nearest the cause. */
 function pairsOf(a: string, b: string): Pair[] {
   const [isBundleA, isBundleB] = [isDirectory(a), isDirectory(b)];
   if (isBundleA !== isBundleB) {
     throw new CliError(
       'usage',
       exitCodes.usage,
-      'One is a directory and the other a file: give two traces or two bundles.',
+      'Cannot compare a folder with a file. Use two traces or two bundles.',
     );
   }
   if (!isBundleA) return [{ name: basename(a), a, b }];
@@ -87,7 +86,7 @@ function describe({ name }: Pair, { line, before, a, b }: Difference): string[] 
   ];
 }
 
-/** Traces and events say when. */
+/** Formats the timestamp of a trace entry or event. Returns an empty string for other lines. */
 function timeOf(line: string | undefined): string {
   try {
     const { timeMs, atMs } = JSON.parse(line ?? '');

@@ -1,4 +1,3 @@
-/** `skep status`: the clusters, who leads them, and how their nodes are. */
 import type { ClusterView, NodeView, RedeploymentView } from '@skep/contract';
 import { Command } from 'commander';
 import type { Perform } from '../context.ts';
@@ -7,8 +6,8 @@ import { exitCodeHelp } from '../exit-codes.ts';
 
 export function statusCommand(perform: Perform): Command {
   return withApiOptions(new Command('status'))
-    .description('Show the clusters: their nodes by state, and who leads')
-    .argument('[name]', 'only this cluster')
+    .description('Show the leader and the node states of each cluster')
+    .argument('[name]', 'show only this cluster')
     .addHelpText('after', exitCodeHelp)
     .action((name: string | undefined, flags: ApiFlags & { json?: boolean }) =>
       perform(flags, async (context) => {
@@ -25,7 +24,7 @@ export function statusCommand(perform: Perform): Command {
         context.output.result({ api: url, page, clusters });
         context.output.line(`control API  ${url}`);
         context.output.line(`live page    ${page}`);
-        if (clusters.length === 0) context.output.line('no cluster: `skep up` creates one');
+        if (clusters.length === 0) context.output.line('No clusters. Create one with `skep up`.');
         for (const [index, cluster] of clusters.entries()) {
           for (const line of describeCluster(cluster, healing[index] ?? [])) context.output.line(line);
         }
@@ -38,7 +37,7 @@ function describeCluster(
   { name, state, lease, nodes }: ClusterView,
   redeployments: readonly RedeploymentView[],
 ): string[] {
-  const leader = lease.held && lease.holder !== undefined ? lease.holder : 'nobody';
+  const leader = lease.held && lease.holder !== undefined ? lease.holder : 'none';
   return [
     `${name}  ${state}`,
     `  nodes   ${byState(nodes)}`,
@@ -48,7 +47,7 @@ function describeCluster(
       .map((each) => `  healing ${each.id}: ${each.state}, attempt ${each.attempts}`),
     ...nodes
       .filter((node) => node.held)
-      .map(({ slot }) => `  held    ${slot}: \`skep nodes redeploy ${slot}\` fills it`),
+      .map(({ slot }) => `  held    ${slot}: run \`skep nodes redeploy ${slot}\` to fill this slot`),
   ];
 }
 

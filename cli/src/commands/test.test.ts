@@ -1,4 +1,3 @@
-/** What `skep test` shows of a run: a cell a check, and a sentence for whatever did not pass. */
 import type { SelfTestCheck, SelfTestResult } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import { remarksOn, tableOf } from './test.ts';
@@ -6,7 +5,7 @@ import { remarksOn, tableOf } from './test.ts';
 const check = (name: SelfTestCheck['name'], fields: Partial<SelfTestCheck> = {}): SelfTestCheck => ({
   name,
   outcome: 'passed',
-  detail: 'It is well.',
+  detail: 'OK.',
   tookMs: 12,
   ...fields,
 });
@@ -19,7 +18,7 @@ const results: SelfTestResult[] = [
     checks: [
       check('ring', {
         outcome: 'failed',
-        detail: 'Waited in vain for \u001b[2Jbootstrap-2@1.',
+        detail: 'No response from \u001b[2Jbootstrap-2@1.',
         tookMs: 8_000,
       }),
       check('dht', { outcome: 'skipped', detail: 'No other node is tested.' }),
@@ -31,8 +30,8 @@ const results: SelfTestResult[] = [
   { slot: 'peer-1', generation: 1, outcome: 'missing', checks: [] },
 ];
 
-describe('what is shown of tests', () => {
-  it('is a table with a column for each check', () => {
+describe('the output of skep test', () => {
+  it('has a column for each check', () => {
     expect(tableOf(results)).toEqual([
       'NODE         GEN  RING     DHT      TRANSFER   DISK      CLOCK',
       'bootstrap-1  3    FAILED   -        ok 1.23 s  ok 12 ms  ok 12 ms',
@@ -40,11 +39,11 @@ describe('what is shown of tests', () => {
     ]);
   });
 
-  it('is why, of whatever did not pass, with nothing in it that a terminal would obey', () => {
+  it('explains checks that did not pass, and replaces control characters', () => {
     expect(remarksOn(results)).toEqual([
-      'bootstrap-1@3 ring failed: Waited in vain for \ufffd[2Jbootstrap-2@1.',
+      'bootstrap-1@3 ring failed: No response from \ufffd[2Jbootstrap-2@1.',
       'bootstrap-1@3 dht skipped: No other node is tested.',
-      'peer-1@1 has told nothing in time: `skep logs peer-1` may show why',
+      'peer-1@1 did not report in time. Check `skep logs peer-1`.',
     ]);
   });
 });

@@ -1,8 +1,7 @@
-/** `skep test`: every node of a cluster tests what it stands in, and a table says what held. */
 import { hasPassed, type SelfTestCheck, type SelfTestResult, type SelfTestRun } from '@skep/contract';
 import { Command } from 'commander';
-import { parseWhole } from '../arguments.ts';
-import { meantDeployment } from '../aws/deployment.ts';
+import { parseInteger } from '../arguments.ts';
+import { resolveDeployment } from '../aws/deployment.ts';
 import { type AwsFlags, withOptionalStack } from '../aws/flags.ts';
 import { runRemoteTests } from '../aws/remote-tests.ts';
 import type { Context, Perform } from '../context.ts';
@@ -14,13 +13,13 @@ import {
   withClusterOptions,
 } from '../daemon/connect.ts';
 import { exitCodeHelp, exitCodes } from '../exit-codes.ts';
-import { isPassing } from '../failure.ts';
+import { isTransient } from '../failure.ts';
 import { createBoard } from '../terminal/board.ts';
 import { formatDuration, formatTable, printable } from '../terminal/format.ts';
 import { until } from '../timing.ts';
 
 interface TestFlags extends ClusterFlags, AwsFlags {
-  /** Names a deployment on AWS: its own function is asked, and no connection is needed. */
+  /** Runs the tests through this AWS stack's Lambda function, without `skep connect`. */
   readonly stack?: string;
   readonly json?: boolean;
   readonly timeout: number;
@@ -31,56 +30,56 @@ const header = ['NODE', 'GEN', ...checkNames.map((name) => name.toUpperCase())];
 
 export function testCommand(perform: Perform): Command {
   return withOptionalStack(withClusterOptions(new Command('test')))
-    .description('Have every node test what it stands in: ring, DHT, a transfer, disk, clock')
-    .option('--timeout <seconds>', 'how long to wait until all have told', parseWhole(1, 86_400), 120)
+    .description('Run self-tests on every node: ring, DHT, transfer, disk and clock')
+    .option('--timeout <seconds>', 'maximum time to wait for all results', parseInteger(1, 86_400), 120)
     .addHelpText('after', checkHelp + exitCodeHelp)
     .action((flags: TestFlags) =>
       perform(flags, async (context) => {
         const { output } = context;
         const startedMs = context.host.clock.now();
-        const { ok, results } = await testedWhere(context, flags);
+        const { ok, results } = await runSelfTests(context, flags);
         const tookMs = context.host.clock.now() - startedMs;
         for (const line of tableOf(results)) output.line(line);
         for (const line of remarksOn(results)) output.line(line);
-        output.line(`${verdictOn(results)} after ${formatDuration(tookMs)}`);
+        output.line(`${verdictOn(results)} (${formatDuration(tookMs)})`);
         return ok ? undefined : exitCodes.failed;
       }),
     );
 }
 
 const checkHelp = `
-What each node checks:
-  ring      every other member of its ring answers it; of other nodes: every bootstrap node answers in the DHT
-  dht       other nodes keep what it announces, and it finds that again at them
-  transfer  it fetches a small torrent from the node after it, by the wire protocol, and it is right
-  disk      what is written and synced is read back, and there is room
-  clock     the wall clock agrees with the control API's
-A node that does not tell in a minute is missing. Nothing is left behind.
+Each node checks that:
+  ring      the bootstrap nodes respond (over the ring for its members, over the DHT for other nodes)
+  dht       it can announce itself to other nodes and find the announcement again
+  transfer  it can download and verify a small torrent from the next node
+  disk      it can write, sync and read back a file, and has free space
+  clock     its clock agrees with the control API's clock
+A node that does not report within a minute is shown as missing. The tests remove their own data.
 `;
 
-interface Tested {
+interface TestOutcome {
   readonly ok: boolean;
   readonly results: readonly SelfTestResult[];
 }
 
-/** Over the control API, or by the function of the stack that is named. Prints the result for programs. */
-async function testedWhere(context: Context, flags: TestFlags): Promise<Tested> {
+/** Runs the tests through the control API, or through Lambda with --stack. Prints the JSON result. */
+async function runSelfTests(context: Context, flags: TestFlags): Promise<TestOutcome> {
   const timeoutMs = flags.timeout * 1_000;
   if (flags.stack !== undefined) {
-    const deployment = await meantDeployment(context, { ...flags, stack: flags.stack });
+    const deployment = await resolveDeployment(context, { ...flags, stack: flags.stack });
     const answer = await runRemoteTests(deployment, flags.cluster, timeoutMs);
     context.output.result(answer);
     return answer;
   }
   const connection = await connect(context, flags);
   const { name } = await chooseCluster(connection, flags.cluster);
-  const run = await tested(context, connection, name, timeoutMs);
+  const run = await runThroughApi(context, connection, name, timeoutMs);
   const ok = hasPassed(run);
   context.output.result({ ok, ...run });
   return { ok, results: run.results };
 }
 
-async function tested(
+async function runThroughApi(
   { host, interrupts, output }: Context,
   { api }: Connection,
   cluster: string,
@@ -88,7 +87,7 @@ async function tested(
 ): Promise<SelfTestRun> {
   const begun = await api.runTests({ params: { cluster } });
   const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
-  let told = 0;
+  let reported = 0;
   try {
     return await until(
       {
@@ -96,17 +95,21 @@ async function tested(
         signal: interrupts.signal,
         timeoutMs,
         everyMs: 250,
-        awaited: () => `the other ${begun.nodes - told} of ${begun.nodes} nodes to tell of their tests`,
+        awaited: () => `test results from ${begun.nodes - reported} of ${begun.nodes} nodes`,
       },
       async () => {
         const run = await api.getTests({ params: { cluster, test: begun.id } }).catch((error) => {
-          if (isPassing(error)) return undefined;
+          if (isTransient(error)) return undefined;
           throw error;
         });
         if (run === undefined) return undefined;
-        told = run.results.length;
+        reported = run.results.length;
         board.show([
-          { label: 'tests', fraction: told / run.nodes, detail: `${told} of ${run.nodes} nodes have told` },
+          {
+            label: 'tests',
+            fraction: reported / run.nodes,
+            detail: `${reported} of ${run.nodes} nodes finished`,
+          },
         ]);
         return run.state === 'done' ? run : undefined;
       },
@@ -116,7 +119,7 @@ async function tested(
   }
 }
 
-/** One row a node, one column a check. */
+/** Formats one row per node and one column per check. */
 export function tableOf(results: readonly SelfTestResult[]): string[] {
   return formatTable(
     header,
@@ -133,12 +136,11 @@ export function tableOf(results: readonly SelfTestResult[]): string[] {
   );
 }
 
-/** What the table has no room for: why a check failed, or had nothing to check. */
+/** Explains failed checks, skipped checks and missing nodes. */
 export function remarksOn(results: readonly SelfTestResult[]): string[] {
   return results.flatMap(({ slot, generation, outcome, checks }) => {
     const name = `${slot}@${generation}`;
-    if (outcome === 'missing')
-      return [`${name} has told nothing in time: \`skep logs ${slot}\` may show why`];
+    if (outcome === 'missing') return [`${name} did not report in time. Check \`skep logs ${slot}\`.`];
     return checks
       .filter((check) => check.outcome !== 'passed')
       .map((check) => `${name} ${check.name} ${check.outcome}: ${printable(check.detail)}`);
@@ -148,5 +150,5 @@ export function remarksOn(results: readonly SelfTestResult[]): string[] {
 function verdictOn(results: readonly SelfTestResult[]): string {
   const bad = results.filter(({ outcome }) => outcome !== 'passed').length;
   const nodes = `${results.length} ${results.length === 1 ? 'node' : 'nodes'}`;
-  return bad === 0 ? `${nodes} passed` : `${bad} of ${nodes} did not pass,`;
+  return bad === 0 ? `${nodes} passed` : `${bad} of ${nodes} did not pass`;
 }

@@ -1,4 +1,4 @@
-/** The options that `seed` and `get` share, and the node they make of them. */
+/** Options and node setup that `skep seed` and `skep get` share. */
 import { createNode, type Node } from '@skep/p2p-core';
 import { addressFamily } from '@skep/p2p-core/host';
 import { createNodeHost, isOffline } from '@skep/p2p-core/host/node';
@@ -20,16 +20,16 @@ export interface NodeFlags {
   readonly port: number;
   readonly tracker?: readonly string[];
   readonly dhtBootstrap?: readonly HostAndPort[];
-  /** False by --no-dht. */
+  /** False with --no-dht. */
   readonly dht: boolean;
-  /** False by --no-lsd. */
+  /** False with --no-lsd. */
   readonly lsd: boolean;
   readonly peer?: readonly HostAndPort[];
   readonly uploadLimit?: number;
   readonly downloadLimit?: number;
 }
 
-/** Where BitTorrent clients enter the public DHT. */
+/** Bootstrap nodes of the public DHT. */
 const publicRouters: readonly HostAndPort[] = [
   { host: 'router.bittorrent.com', port: 6881 },
   { host: 'dht.transmissionbt.com', port: 6881 },
@@ -39,23 +39,23 @@ const publicRouters: readonly HostAndPort[] = [
 
 export function withNodeOptions(command: Command): Command {
   return command
-    .option('--host <ip>', 'address to listen at and connect from', parseIpLiteral, '0.0.0.0')
-    .option('--port <port>', 'TCP and UDP port to listen at; 0 is any free one', parsePort, 0)
-    .option('--tracker <url>', 'announce there too; may be repeated', collected(parseTracker))
-    .option('--peer <host:port>', 'connect to this peer; may be repeated', collected(parseHostAndPort))
+    .option('--host <ip>', 'address to listen on and connect from', parseIpLiteral, '0.0.0.0')
+    .option('--port <port>', 'TCP and UDP port to listen on; 0 picks a free one', parsePort, 0)
+    .option('--tracker <url>', 'also announce to this tracker; repeatable', collected(parseTracker))
+    .option('--peer <host:port>', 'connect to this peer; repeatable', collected(parseHostAndPort))
     .option(
       '--dht-bootstrap <host:port>',
-      'enter the DHT there, not at its public routers; may be repeated',
+      'join the DHT through this node instead of the public routers; repeatable',
       collected(parseHostAndPort),
     )
-    .option('--no-dht', 'neither ask nor serve the DHT')
-    .option('--no-lsd', 'do not look for peers in the local network')
-    .option('--upload-limit <rate>', 'bytes a second, as in 512K or 2M; 0 is unlimited', parseRate)
-    .option('--download-limit <rate>', 'bytes a second, as in 512K or 2M; 0 is unlimited', parseRate)
-    .option('--json', 'print one JSON object for programs');
+    .option('--no-dht', 'disable the DHT')
+    .option('--no-lsd', 'disable peer discovery on the local network')
+    .option('--upload-limit <rate>', 'bytes per second, such as 512K or 2M; 0 is unlimited', parseRate)
+    .option('--download-limit <rate>', 'bytes per second, such as 512K or 2M; 0 is unlimited', parseRate)
+    .option('--json', 'print the result as JSON');
 }
 
-/** Starts the node. `isPrivate` torrents are for their trackers alone (BEP 27). */
+/** Starts the node. A private torrent disables the DHT and local discovery (BEP 27). */
 export async function openNode(
   { host, env, output }: Pick<Context, 'host' | 'env' | 'output'>,
   flags: NodeFlags,
@@ -63,7 +63,7 @@ export async function openNode(
 ): Promise<Node> {
   const routers = isOffline(env) ? [] : publicRouters;
   const isAnyHost = flags.host === '0.0.0.0' || flags.host === '::';
-  // Trackers name peers by the address that their announce came from.
+  // Connect from --host, because trackers record the source address of an announce.
   const own = isAnyHost ? host : createNodeHost({ outgoingHost: flags.host });
   const bootstrap = flags.dhtBootstrap ?? routers;
   checkNames({ host, output }, flags.dhtBootstrap, '--dht-bootstrap');
@@ -80,13 +80,13 @@ export async function openNode(
   );
   if (node.localDiscoveryError !== undefined)
     output.note(
-      `skep: Cannot search the local network (${node.localDiscoveryError.message}). Name peers with --peer.`,
+      `skep: Cannot search the local network (${node.localDiscoveryError.message}). Add peers with --peer.`,
     );
   return node;
 }
 
 function parseIpLiteral(text: string): string {
   if (addressFamily(text) === undefined)
-    throw new InvalidArgumentError('Give an IP address, for instance 127.0.0.1.');
+    throw new InvalidArgumentError('Use an IP address such as 127.0.0.1.');
   return text;
 }

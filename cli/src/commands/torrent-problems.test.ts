@@ -36,35 +36,39 @@ const udp = (name: string): TrackerStatus => ({
 });
 
 const free = { isOffline: false, isPrivate: false };
-const noPeers = 'No peer was found yet. Name one with --peer, or a tracker with --tracker.';
+const noPeers = 'No peer was found yet. Add one with --peer, or a tracker with --tracker.';
 const unreachable = (reasons: string) =>
-  `No peer is connected: ${reasons}. Check that they run, or name another with --peer.`;
+  `No peer is connected: ${reasons}. Check that they are running, or add another with --peer.`;
 
 test.each<[string, TorrentStatus, string[]]>([
-  ['nobody is known', statusOf('metadata', {}), [noPeers]],
-  ['nobody is needed', { ...statusOf('downloading', { known: 1, failed: { closed: 1 } }), progress: 1 }, []],
-  ['nobody was tried', statusOf('downloading', { known: 1 }), ['No peer is connected.']],
+  ['no peer is known', statusOf('metadata', {}), [noPeers]],
   [
-    'nobody can be reached',
+    'the download is complete',
+    { ...statusOf('downloading', { known: 1, failed: { closed: 1 } }), progress: 1 },
+    [],
+  ],
+  ['no peer was tried yet', statusOf('downloading', { known: 1 }), ['No peer is connected.']],
+  [
+    'no peer is reachable',
     statusOf('downloading', {
       known: 9,
       failed: { refused: 2, timeout: 1, closed: 1, reset: 2, unreachable: 1, io: 1 },
     }),
     [
       unreachable(
-        '2 refused the connection, 1 did not answer in time, 3 hung up (some accept only encrypted connections, which Skep does not support yet), 2 could not be reached',
+        '2 refused the connection, 1 timed out, 3 closed the connection (some accept only encrypted connections, which Skep does not support yet), 2 could not be reached',
       ),
     ],
   ],
   [
     'connected peers are idle',
     statusOf('metadata', { connected: 1 }),
-    ['The connected peers send no metadata. Wait, or name another peer with --peer.'],
+    ['The connected peers are sending no metadata. Wait, or add another peer with --peer.'],
   ],
   [
     'connected peers are choking',
     statusOf('downloading', { connected: 2, useful: 1 }),
-    ['The connected peers send no data. Wait, or name another peer with --peer.'],
+    ['The connected peers are sending no data. Wait, or add another peer with --peer.'],
   ],
   [
     'the disk hangs',
@@ -72,35 +76,35 @@ test.each<[string, TorrentStatus, string[]]>([
       ...statusOf('downloading', { connected: 2, useful: 1 }),
       pieces: { have: 1, total: 9, storing: 2 },
     },
-    ['The disk does not take the data that has come. Wait, or check the disk.'],
+    ['Writing to the disk has stalled. Wait, or check the disk.'],
   ],
   [
     'connected peers lack the same pieces',
     statusOf('downloading', { connected: 2 }),
-    ['No connected peer has any of the missing pieces. Wait for a seed, or name another peer with --peer.'],
+    ['No connected peer has any of the missing pieces. Wait for a seed, or add another peer with --peer.'],
   ],
   [
-    'trackers complain',
+    'trackers report errors',
     statusOf('metadata', {}, [udp('c'), { url: 'http://d', state: 'waiting' }, udp('e'), refusing, warning]),
     [
       'http://a: The tracker refused: No',
       'http://b: The tracker warns: Hm',
       'udp://c and 1 more: Odd.',
-      'No peer was found yet: the tracker knows none. Wait for one, or name one with --peer.',
+      'No peer was found yet: the tracker knows none. Wait for one, or add one with --peer.',
     ],
   ],
   [
     'a tracker is silent',
     statusOf('metadata', {}, [{ url: 'http://d', state: 'waiting' }]),
-    ['http://d: No answer yet.', noPeers],
+    ['http://d: No response yet.', noPeers],
   ],
   ['a seed waits', statusOf('seeding', {}, [refusing]), ['http://a: The tracker refused: No']],
   ['files are checked', statusOf('checking', {}), []],
-])('names the problems when %s', (_, status, texts) => {
+])('lists the problems when %s', (_, status, texts) => {
   expect(problemsOf(status, free).map(({ text }) => text)).toEqual(texts);
 });
 
-test('says what limits the search', () => {
+test('explains when SKEP_OFFLINE or a private torrent limits peer discovery', () => {
   const texts = (status: TorrentStatus, limits = free) => problemsOf(status, limits).map(({ text }) => text);
   const offline = { ...free, isOffline: true };
   const isPrivate = { ...free, isPrivate: true };
@@ -123,7 +127,7 @@ test('a tracker cannot control the terminal', () => {
   expect(problemsOf(statusOf('seeding', {}, [hostile]), free)[0]?.text).toBe('http://a: \ufffd[2J');
 });
 
-test('each problem is printed once: what trackers say at once, the rest after some quiet', () => {
+test('prints each problem once: tracker messages immediately, others after 4 s without progress', () => {
   let now = 0;
   const lines: string[] = [];
   const problems = new ProblemReporter(
@@ -147,24 +151,24 @@ test('each problem is printed once: what trackers say at once, the rest after so
   ]);
 });
 
-test('says that a download stands still, although its average rate falls slowly', () => {
+test('reports a stalled download while its average rate is still above zero', () => {
   let now = 0;
   const problems = new ProblemReporter(
     () => now,
     () => free,
   );
   const lines: string[] = [];
-  const standing = { ...statusOf('downloading', { connected: 1, useful: 1 }), downloadBytesPerSecond: 1e6 };
-  problems.report(standing, (line) => lines.push(line));
-  expect(problems.describe(standing)).toEqual([]);
+  const stalled = { ...statusOf('downloading', { connected: 1, useful: 1 }), downloadBytesPerSecond: 1e6 };
+  problems.report(stalled, (line) => lines.push(line));
+  expect(problems.describe(stalled)).toEqual([]);
   now = 10_000;
-  problems.report(standing, (line) => lines.push(line));
-  const text = 'The connected peers send no data. Wait, or name another peer with --peer.';
+  problems.report(stalled, (line) => lines.push(line));
+  const text = 'The connected peers are sending no data. Wait, or add another peer with --peer.';
   expect(lines).toEqual([`skep: ${text}`]);
-  expect(problems.describe(standing)).toEqual([text]);
+  expect(problems.describe(stalled)).toEqual([text]);
 });
 
-test('at the end of a download, all that trackers said is printed', () => {
+test('prints the remaining tracker messages when a download completes', () => {
   const lines: string[] = [];
   const trackers = [refusing, udp('c'), { url: 'http://d', state: 'waiting' } as const];
   new ProblemReporter(

@@ -1,21 +1,21 @@
-/** Turns the status of a torrent into sentences that say why nothing happens, and what would help. */
+/** Explains why a torrent makes no progress, and what the user can do. */
 import type { TorrentStatus, TrackerStatus } from '@skep/p2p-core';
 import { printable } from '../terminal/format.ts';
 
 export interface Problem {
-  /** The same for the same problem, even if the numbers in its text differ. */
+  /** Identifies the problem, so that it is printed only once even if its text changes. */
   readonly reason: string;
   readonly text: string;
-  /** Worth telling even while data flows: a tracker said something. */
-  readonly isNews: boolean;
+  /** True for a message from a tracker, which is printed even while the download makes progress. */
+  readonly isFromTracker: boolean;
 }
 
 const MAX_TRACKER_PROBLEMS = 4;
 const QUIET_MS = 4_000;
-/** Data that has come may take this long to be checked. */
+/** Time without progress after which a download counts as stalled. It allows for verifying received data. */
 const STALLED_MS = 10_000;
 
-/** What keeps Skep from searching everywhere. */
+/** Restrictions on peer discovery. */
 export interface SearchLimits {
   /** SKEP_OFFLINE is set. */
   readonly isOffline: boolean;
@@ -24,8 +24,8 @@ export interface SearchLimits {
 }
 
 /**
- * What keeps a torrent from meeting peers or getting data, the most telling problem first. `isStalled`: nothing has come for
- * some time, which the average rate shows only later.
+ * Lists the reasons why a torrent finds no peers or receives no data, most useful first. `isStalled` means
+ * that no data arrived recently; the average rate takes longer to reach zero.
  */
 export function problemsOf(status: TorrentStatus, limits: SearchLimits, isStalled = false): Problem[] {
   const { state, progress, pieces, peers, trackers, downloadBytesPerSecond } = status;
@@ -34,12 +34,11 @@ export function problemsOf(status: TorrentStatus, limits: SearchLimits, isStalle
     state === 'downloading' && progress < 1 && (isStalled || isUseless || downloadBytesPerSecond === 0);
   const problems = trackerProblems(trackers);
   if (limits.isPrivate && trackers.length === 0 && peers.known === 0) {
-    const text =
-      'The torrent is private and names no tracker. Name one with --tracker, or a peer with --peer.';
-    problems.push({ reason: 'private', text, isNews: false });
+    const text = 'The torrent is private and has no tracker. Add one with --tracker, or a peer with --peer.';
+    problems.push({ reason: 'private', text, isFromTracker: false });
   } else if (isStuck && pieces.storing > 0) {
-    const text = 'The disk does not take the data that has come. Wait, or check the disk.';
-    problems.push({ reason: 'slow-disk', text, isNews: false });
+    const text = 'Writing to the disk has stalled. Wait, or check the disk.';
+    problems.push({ reason: 'slow-disk', text, isFromTracker: false });
   } else if (state === 'metadata' || isStuck) {
     problems.push(peers.connected > 0 ? idleProblem(state, peers) : peerProblem(status, limits));
   }
@@ -49,19 +48,19 @@ export function problemsOf(status: TorrentStatus, limits: SearchLimits, isStalle
 function idleProblem(state: 'metadata' | 'downloading', { useful }: TorrentStatus['peers']): Problem {
   if (state === 'downloading' && useful === 0) {
     const text =
-      'No connected peer has any of the missing pieces. Wait for a seed, or name another peer with --peer.';
-    return { reason: 'useless-peers', text, isNews: false };
+      'No connected peer has any of the missing pieces. Wait for a seed, or add another peer with --peer.';
+    return { reason: 'useless-peers', text, isFromTracker: false };
   }
   const wanted = state === 'metadata' ? 'metadata' : 'data';
-  const text = `The connected peers send no ${wanted}. Wait, or name another peer with --peer.`;
-  return { reason: 'idle-peers', text, isNews: false };
+  const text = `The connected peers are sending no ${wanted}. Wait, or add another peer with --peer.`;
+  return { reason: 'idle-peers', text, isFromTracker: false };
 }
 
-/** Trackers with the same message share a sentence: a magnet may name dozens. */
+/** Groups trackers with the same message, because a magnet link may list dozens. */
 function trackerProblems(trackers: readonly TrackerStatus[]): Problem[] {
   // While one tracker works, Skep does not ask the others.
   const isAnswered = trackers.some(({ state }) => state === 'working');
-  const silence = isAnswered ? '' : 'No answer yet.';
+  const silence = isAnswered ? '' : 'No response yet.';
   const byMessage = Map.groupBy(
     trackers,
     ({ state, message }) => message ?? (state === 'waiting' ? silence : ''),
@@ -69,10 +68,12 @@ function trackerProblems(trackers: readonly TrackerStatus[]): Problem[] {
   byMessage.delete('');
   const problems = [...byMessage].map(([message, [first, ...others]]) => {
     const more = others.length === 0 ? '' : ` and ${others.length} more`;
-    const isNews = first!.state === 'refused' || first!.state === 'working';
-    return { reason: message, text: printable(`${first!.url}${more}: ${message}`), isNews };
+    const isFromTracker = first!.state === 'refused' || first!.state === 'working';
+    return { reason: message, text: printable(`${first!.url}${more}: ${message}`), isFromTracker };
   });
-  return problems.sort((a, b) => Number(b.isNews) - Number(a.isNews)).slice(0, MAX_TRACKER_PROBLEMS);
+  return problems
+    .sort((a, b) => Number(b.isFromTracker) - Number(a.isFromTracker))
+    .slice(0, MAX_TRACKER_PROBLEMS);
 }
 
 function peerProblem({ peers, trackers }: TorrentStatus, limits: SearchLimits): Problem {
@@ -81,11 +82,14 @@ function peerProblem({ peers, trackers }: TorrentStatus, limits: SearchLimits): 
   const { refused = 0, timeout = 0, closed = 0, reset = 0, protocol = 0, ...others } = failed;
   const otherCount = Object.values(others).reduce((sum, count) => sum + count, 0);
   const counts: [number, string][] = [
-    [banned, 'sent damaged data, and Skep will ask again later'],
+    [banned, 'sent damaged data (Skep will retry later)'],
     [refused, 'refused the connection'],
-    [timeout, 'did not answer in time'],
-    [closed + reset, 'hung up (some accept only encrypted connections, which Skep does not support yet)'],
-    [protocol, 'broke the protocol, or did not have this torrent'],
+    [timeout, 'timed out'],
+    [
+      closed + reset,
+      'closed the connection (some accept only encrypted connections, which Skep does not support yet)',
+    ],
+    [protocol, 'violated the protocol or did not have this torrent'],
     [
       otherCount,
       isOffline ? 'could not be reached (SKEP_OFFLINE blocks public addresses)' : 'could not be reached',
@@ -94,41 +98,41 @@ function peerProblem({ peers, trackers }: TorrentStatus, limits: SearchLimits): 
   const reasons = counts.filter(([count]) => count > 0).map(([count, what]) => `${count} ${what}`);
   if (banned > 0 && banned === known) {
     const text =
-      'Skep left the only known peers, because they sent damaged data. It will ask them again later. Name another with --peer.';
-    return { reason: 'banned-peers', text, isNews: false };
+      'All known peers sent damaged data, so Skep disconnected and will retry later. Add another peer with --peer.';
+    return { reason: 'banned-peers', text, isFromTracker: false };
   }
   if (reasons.length > 0) {
-    const text = `No peer is connected: ${reasons.join(', ')}. Check that they run, or name another with --peer.`;
-    return { reason: 'unreachable-peers', text, isNews: false };
+    const text = `No peer is connected: ${reasons.join(', ')}. Check that they are running, or add another with --peer.`;
+    return { reason: 'unreachable-peers', text, isFromTracker: false };
   }
-  if (known > 0) return { reason: 'no-peers', text: 'No peer is connected.', isNews: false };
+  if (known > 0) return { reason: 'no-peers', text: 'No peer is connected.', isFromTracker: false };
   const limit = isPrivate
     ? ' The torrent is private, so Skep asks only its trackers.'
     : isOffline
-      ? ' SKEP_OFFLINE is set, so Skep looks only on this machine.'
+      ? ' SKEP_OFFLINE is set, so Skep searches only on this machine.'
       : '';
   const text = trackers.some(({ state }) => state === 'working')
-    ? `No peer was found yet: the tracker knows none.${limit} Wait for one, or name one with --peer.`
-    : `No peer was found yet.${limit} Name one with --peer, or a tracker with --tracker.`;
-  return { reason: 'no-peers', text, isNews: false };
+    ? `No peer was found yet: the tracker knows none.${limit} Wait for one, or add one with --peer.`
+    : `No peer was found yet.${limit} Add one with --peer, or a tracker with --tracker.`;
+  return { reason: 'no-peers', text, isFromTracker: false };
 }
 
 /** Prints each problem of one torrent once. */
 export class ProblemReporter {
   readonly #now: () => number;
   readonly #limits: () => SearchLimits;
-  readonly #told = new Set<string>();
+  readonly #printed = new Set<string>();
   #lastProgress = '';
   #quietSince: number;
 
-  /** `now` gives milliseconds. */
+  /** `now` returns milliseconds. */
   constructor(now: () => number, limits: () => SearchLimits) {
     this.#now = now;
     this.#limits = limits;
     this.#quietSince = now();
   }
 
-  /** Prints news of trackers immediately, and the other problems after some seconds without progress. */
+  /** Prints tracker messages immediately, and other problems after a few seconds without progress. */
   report(status: TorrentStatus, print: (line: string) => void): void {
     const { state, progress, downloadedBytesThisRun, uploadedBytes } = status;
     const reached = [state, progress, downloadedBytesThisRun, uploadedBytes].join();
@@ -137,7 +141,7 @@ export class ProblemReporter {
     const isQuiet = this.#isQuietFor(QUIET_MS);
     const problems = problemsOf(status, this.#limits(), this.#isQuietFor(STALLED_MS));
     this.#print(
-      problems.filter(({ isNews }) => isNews || isQuiet),
+      problems.filter(({ isFromTracker }) => isFromTracker || isQuiet),
       print,
     );
   }
@@ -151,15 +155,15 @@ export class ProblemReporter {
     return this.#now() - this.#quietSince >= ms;
   }
 
-  /** The download is complete: prints the problems of trackers that are left. */
+  /** Prints the remaining tracker problems when the download is complete. */
   reportAtEnd({ trackers }: TorrentStatus, print: (line: string) => void): void {
     this.#print(trackerProblems(trackers.filter(({ state }) => state !== 'waiting')), print);
   }
 
   #print(problems: readonly Problem[], print: (line: string) => void): void {
     for (const { reason, text } of problems) {
-      if (!this.#told.has(reason)) print(`skep: ${text}`);
-      this.#told.add(reason);
+      if (!this.#printed.has(reason)) print(`skep: ${text}`);
+      this.#printed.add(reason);
     }
   }
 }

@@ -1,4 +1,4 @@
-/** What `FILE|MAGNET` on the command line names, and the addresses given beside it. */
+/** Reads the torrent argument of a command, and checks host names in options. */
 import { fileURLToPath } from 'node:url';
 import type { Host } from '@skep/p2p-core/host';
 import { HostError } from '@skep/p2p-core/host';
@@ -13,7 +13,7 @@ import type { HostAndPort } from '../arguments.ts';
 import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
-import { readGiven } from '../given-file.ts';
+import { readInputFile } from '../input-file.ts';
 import { printable } from '../terminal/format.ts';
 import type { Output } from '../terminal/output.ts';
 
@@ -21,34 +21,35 @@ export type TorrentSource =
   | { readonly kind: 'metainfo'; readonly metainfo: Metainfo }
   | { readonly kind: 'magnet'; readonly magnet: Magnet; readonly text: string };
 
-/** Tells a person what was ignored in a torrent or magnet. */
+/** Prints the warnings from parsing or creating a torrent. */
 export function noteWarnings(output: Output, warnings: readonly string[]): void {
   for (const warning of warnings) output.note(`skep: ${printable(warning)}`);
 }
 
-const mostTorrentBytes = 20_000_000;
+const maxTorrentBytes = 20_000_000;
 
-/** Reads a .torrent file, a magnet link, or an infohash alone. Rejects with MetainfoError, HostError or CliError. */
+/**
+ * Reads a .torrent file, magnet link or infohash. Rejects with `MetainfoError`, `HostError` or `CliError`.
+ */
 export async function readTorrentSource(host: Host, text: string): Promise<TorrentSource> {
   if (/^[0-9a-f]{40}$/i.test(text)) return readTorrentSource(host, `magnet:?xt=urn:btih:${text}`);
   if (/^file:\/\//i.test(text) && URL.canParse(text)) return readTorrentSource(host, fileURLToPath(text));
-  // Links are often pasted with blanks, quotes or brackets around them.
+  // Links are often pasted with spaces, quotes or brackets around them.
   if (/^[\s"'<]*magnet:/i.test(text)) return { kind: 'magnet', magnet: parseMagnet(text), text };
   if (/^https?:/i.test(text)) {
     throw new CliError(
       'usage',
       exitCodes.usage,
-      'Give a .torrent file or a magnet link; a URL must be fetched first.',
+      'HTTP URLs are not supported. Download the .torrent file first, or use a magnet link.',
     );
   }
   return { kind: 'metainfo', metainfo: await readTorrentFile(host, text) };
 }
 
-/** Rejects with a sentence that names the file. */
 export async function readTorrentFile(host: Host, path: string): Promise<Metainfo> {
   let bytes: Uint8Array;
   try {
-    bytes = await readGiven(host, path, mostTorrentBytes);
+    bytes = await readInputFile(host, path, maxTorrentBytes);
   } catch (error) {
     if (error instanceof HostError && error.code === 'not-found') {
       throw new CliError('not-found', exitCodes.notFound, `There is no torrent file '${path}'.`, {
@@ -59,7 +60,7 @@ export async function readTorrentFile(host: Host, path: string): Promise<Metainf
       throw new CliError(
         'not-a-torrent',
         exitCodes.usage,
-        `${path} is a folder. Give a .torrent file, or make one of the folder with 'skep torrent create'.`,
+        `${path} is a folder. Use a .torrent file, or create one with \`skep torrent create\`.`,
         { cause: error },
       );
     }
@@ -69,7 +70,7 @@ export async function readTorrentFile(host: Host, path: string): Promise<Metainf
   return parseMetainfo(host.compute, bytes);
 }
 
-/** Prints the names given with `option` that cannot be looked up. The node tries them again. */
+/** Warns about host names in `option` that do not resolve. The node retries them later. */
 export function checkNames(
   { host, output }: Pick<Context, 'host' | 'output'>,
   addresses: readonly HostAndPort[] = [],
@@ -77,8 +78,6 @@ export function checkNames(
 ): void {
   for (const { host: name } of addresses)
     host.net.resolve(name).catch(() => {
-      output.note(
-        `skep: ${name} could not be looked up. Check the name given with ${option}, and the network.`,
-      );
+      output.note(`skep: Cannot resolve ${name}. Check the value of ${option} and your network connection.`);
     });
 }

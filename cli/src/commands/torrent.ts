@@ -1,4 +1,3 @@
-/** `skep torrent create` and `skep torrent show`: torrents as files and links. */
 import { basename, dirname, join } from 'node:path';
 import { toHex } from '@skep/p2p-core/bytes';
 import { formatAddress, type Host, HostError } from '@skep/p2p-core/host';
@@ -24,34 +23,38 @@ interface CreateFlags {
 
 export function torrentCommand(perform: Perform): Command {
   const create = new Command('create')
-    .description('Make a .torrent of a file or folder')
+    .description('Create a .torrent file for a file or folder')
     .argument('<path>', 'file or folder', absolutePath)
-    .option('-o, --output <file>', 'file or folder to write it to (default: NAME.torrent here)', outputPath)
-    .option('--piece-length <bytes>', 'power of two from 16K to 16M (default: by size)', parsePieceLength)
-    .option('--tracker <url>', 'tracker to name in it; may be repeated', collected(parseTracker))
-    .option('--private', 'peers come from its trackers alone (BEP 27)')
-    .option('--comment <text>', 'comment to put in it')
-    .option('--force', 'replace the file if there is one')
-    .option('--json', 'print one JSON object for programs')
+    .option('-o, --output <file>', 'output file or folder (default: ./NAME.torrent)', outputPath)
+    .option(
+      '--piece-length <bytes>',
+      'power of two from 16K to 16M (default: based on the content size)',
+      parsePieceLength,
+    )
+    .option('--tracker <url>', 'tracker to include; repeatable', collected(parseTracker))
+    .option('--private', 'allow peer discovery only through the trackers (BEP 27)')
+    .option('--comment <text>', 'comment to include')
+    .option('--force', 'overwrite an existing output file')
+    .option('--json', 'print the result as JSON')
     .addHelpText('after', exitCodeHelp)
     .action((path: string, flags: CreateFlags) =>
       perform(flags, (context) => createTorrent(context, path, flags)),
     );
   const show = new Command('show')
-    .description('Show what a .torrent file or a magnet link says')
+    .description('Show the details of a .torrent file or magnet link')
     .argument('<torrent>', '.torrent file or magnet link')
-    .option('--json', 'print one JSON object for programs')
+    .option('--json', 'print the result as JSON')
     .addHelpText('after', exitCodeHelp)
     .action((text: string, flags: { json?: boolean }) =>
       perform(flags, (context) => showTorrent(context, text)),
     );
   return new Command('torrent')
-    .description('Make and read .torrent files')
+    .description('Create and inspect .torrent files')
     .addCommand(create)
     .addCommand(show);
 }
 
-/** Hashes with a progress bar. */
+/** Creates the metainfo, and shows a progress bar while hashing. */
 export async function createWithProgress(
   { host, output, interrupts }: Context,
   path: string,
@@ -63,7 +66,7 @@ export async function createWithProgress(
   try {
     return await createMetainfo(host, path, {
       createdBy: 'Skep 0.1.0',
-      // Each in a tier of its own: they are told apart by order, as the user gave them.
+      // One tier per tracker, so that clients try them in the user's order.
       trackers: (flags.tracker ?? []).map((url) => [url]),
       signal: interrupts.signal,
       onProgress: (done, total) =>
@@ -90,7 +93,7 @@ async function createTorrent(context: Context, path: string, flags: CreateFlags)
     throw new CliError(
       'usage',
       exitCodes.usage,
-      'A private torrent finds peers by its trackers alone: give --tracker.',
+      'A private torrent needs a tracker to find peers. Add one with --tracker.',
     );
   }
   const file = await prepareOutput(host, path, flags);
@@ -111,7 +114,7 @@ async function createTorrent(context: Context, path: string, flags: CreateFlags)
 const outputPath = (text: string): string =>
   absolutePath(text).replace(/\/*$/, text.endsWith('/') ? '/' : '');
 
-/** The path of the .torrent file to write. Rejects if it cannot be written, because hashing may take hours. */
+/** Returns the output path. Checks that it is writable first, because hashing may take hours. */
 async function prepareOutput(host: Host, source: string, flags: CreateFlags): Promise<string> {
   const name = `${basename(source)}.torrent`;
   const given = flags.output ?? absolutePath(name);
@@ -120,7 +123,11 @@ async function prepareOutput(host: Host, source: string, flags: CreateFlags): Pr
     (flags.output !== undefined && (await host.files.stat(given))?.kind === 'directory');
   const file = isFolder ? join(given, name) : given;
   if (file === source)
-    throw new CliError('usage', exitCodes.usage, `${file} is the file to share. Name another one with -o.`);
+    throw new CliError(
+      'usage',
+      exitCodes.usage,
+      `${file} is the file to share. Choose another output file with -o.`,
+    );
   await host.files.makeDirectory(dirname(file));
   const trial = flags.force ? `${file}.part` : file;
   await createNew(host, trial, new Uint8Array());
@@ -136,17 +143,17 @@ async function createNew(host: Host, file: string, bytes: Uint8Array): Promise<v
     throw new CliError(
       'exists',
       exitCodes.failed,
-      `${file} exists: --force replaces it, -o names another file.`,
+      `${file} already exists. Use --force to replace it, or choose another file with -o.`,
     );
   }
 }
 
-/** `skep seed` without --torrent would make another torrent, with the .torrent file in it. */
+/** Without --torrent, `skep seed` would create a different torrent that includes the .torrent file. */
 function warnIfInside(file: string, folder: string): string[] {
   if (!file.startsWith(`${folder}/`)) return [];
   const name = basename(file);
   return [
-    `${name} lies in the shared folder, but is not part of the torrent. To share it: skep seed FOLDER --torrent ${name}`,
+    `${name} is in the shared folder, but is not part of the torrent. To seed the torrent: skep seed FOLDER --torrent ${name}`,
   ];
 }
 
@@ -163,7 +170,7 @@ async function showTorrent({ host, output }: Context, text: string): Promise<und
       peers,
       warnings,
     });
-    output.line(`magnet    ${displayName ? printable(displayName) : 'without a name'}`);
+    output.line(`magnet    ${displayName ? printable(displayName) : '(no name)'}`);
     output.line(`infohash  ${toHex(infoHash)}`);
     for (const tracker of trackers) output.line(`tracker   ${printable(tracker)}`);
     for (const peer of peers) output.line(`peer      ${formatAddress(peer)}`);
@@ -216,7 +223,7 @@ function summaryOf({ info, trackers, nodes, comment, createdBy, createdAtMs, war
   };
 }
 
-/** A torrent may carry any number for its date. */
+/** A torrent's creation date may be outside the range of `Date`. */
 function dateText(ms: number): string {
   const date = new Date(ms);
   return Number.isNaN(date.getTime()) ? 'no date' : date.toISOString();

@@ -1,4 +1,3 @@
-/** `skep up`: a cluster from a spec file or flags, on the user's own control API. */
 import {
   type ApiClient,
   ApiError,
@@ -8,7 +7,7 @@ import {
   Role,
 } from '@skep/contract';
 import { Command } from 'commander';
-import { absolutePath, collected, parseRate, parseWhole } from '../arguments.ts';
+import { absolutePath, collected, parseInteger, parseRate } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
 import {
   type ApiFlags,
@@ -26,6 +25,7 @@ import { chosenRunner, type RunnerFlags, withRunnerOptions } from '../runners/re
 import { defaultClusterName, readSpec } from '../spec-file.ts';
 import { stateDirectory } from '../state-directory.ts';
 import { type BoardRow, createBoard } from '../terminal/board.ts';
+import { countOf } from '../terminal/format.ts';
 import { until } from '../timing.ts';
 
 /** How long the removal of an interrupted cluster may take. */
@@ -45,30 +45,35 @@ interface UpFlags extends ApiFlags, RunnerFlags {
 
 export function upCommand(perform: Perform): Command {
   return withRunnerOptions(withApiOptions(new Command('up')), 'up')
-    .description('Create a cluster, and start a control API for it if none runs')
-    .argument('[spec]', 'YAML file that says what the cluster should be', absolutePath)
+    .description('Create a cluster, and start a local control API if needed')
+    .argument('[spec]', 'cluster spec (YAML file)', absolutePath)
     .option('--name <name>', `name of the cluster (default: "${defaultClusterName}")`)
-    .option('--bootstrap <n>', 'bootstrap nodes (default: 3)', parseWhole(1, 100))
-    .option('--index <n>', 'index nodes (default: 0)', parseWhole(0, 100))
-    .option('--peers <n>', 'peers (default: 5)', parseWhole(0, 10_000))
+    .option('--bootstrap <n>', 'number of bootstrap nodes (default: 3)', parseInteger(1, 100))
+    .option('--index <n>', 'number of index nodes (default: 0)', parseInteger(0, 100))
+    .option('--peers <n>', 'number of peers (default: 5)', parseInteger(0, 10_000))
     .option(
       '--content <path>',
-      'file or folder here that nodes in containers may read; may be repeated',
+      'local file or folder that nodes in containers may read; repeatable',
       collected(absolutePath),
     )
-    .option('--upload-limit <rate>', 'of each node, bytes a second, as in 512K or 2M', parseRate)
-    .option('--download-limit <rate>', 'of each node, bytes a second', parseRate)
-    .option('--timeout <seconds>', 'how long to wait until all nodes serve', parseWhole(1, 86_400), 120)
-    .addHelpText('after', `\nFlags override the file.\n${exitCodeHelp}`)
+    .option('--upload-limit <rate>', 'bytes per second for each node, such as 512K or 2M', parseRate)
+    .option('--download-limit <rate>', 'bytes per second for each node, such as 512K or 2M', parseRate)
+    .option(
+      '--timeout <seconds>',
+      'maximum time to wait for all nodes to start',
+      parseInteger(1, 86_400),
+      120,
+    )
+    .addHelpText('after', `\nOptions override the values in the spec file.\n${exitCodeHelp}`)
     .action((specPath: string | undefined, flags: UpFlags) =>
       perform(flags, async (context) => {
         const spec = await readSpec(context.host, specPath, overridesOf(flags));
-        const reached = await reach(context, flags);
-        const { connection } = reached;
-        const { name, cluster } = await create(context, reached, spec, flags.timeout * 1000);
+        const target = await connectOrStart(context, flags);
+        const { connection } = target;
+        const { name, cluster } = await create(context, target, spec, flags.timeout * 1000);
         const page = await pageAddress(connection, name);
         context.output.result({ api: connection.url, page, cluster });
-        context.output.line(`${name} is up: ${cluster.nodes.length} nodes serve`);
+        context.output.line(`Cluster ${name} is up: ${countOf(cluster.nodes.length, 'node')} serving`);
         context.output.line(`control API  ${connection.url}`);
         context.output.line(`live page    ${page}`);
         return undefined;
@@ -76,40 +81,40 @@ export function upCommand(perform: Perform): Command {
     );
 }
 
-interface Reached {
+interface Target {
   readonly connection: Connection;
-  /** For what is done after a Ctrl-C. Only a second one ends its requests. */
-  readonly clearing: ApiClient;
-  /** Ends the control API that was started for this cluster, if there is nothing else in it. */
+  /** Client for cleanup after Ctrl-C. Only a second Ctrl-C aborts its requests. */
+  readonly cleanupApi: ApiClient;
+  /** Stops the local control API if it has no clusters. */
   abandon(): Promise<void>;
 }
 
-/** Resolves when all nodes serve. If the user interrupts it, it removes the cluster or says that it remains. */
+/** Creates the cluster and waits until all nodes are serving. After Ctrl-C, tries to delete it again. */
 async function create(
   context: Context,
-  { connection, clearing, abandon }: Reached,
+  { connection, cleanupApi, abandon }: Target,
   spec: ClusterSpec,
   timeoutMs: number,
 ): Promise<{ name: string; cluster: ClusterView }> {
   const { host, interrupts, output } = context;
   const { api } = connection;
-  let isAsked = false;
+  let isRequested = false;
   let isCreated = false;
   try {
     const isThere = (await api.listClusters({})).some((cluster) => cluster.name === spec.name);
-    isAsked = !isThere;
+    isRequested = !isThere;
     const { name } = await api.createCluster({ body: spec });
     isCreated = true;
     return { name, cluster: await awaitServing(context, connection, name, timeoutMs) };
   } catch (error) {
-    if (interrupts.signal.aborted && isAsked) {
-      output.note(`skep: Removing ${spec.name}. Press Ctrl-C again to leave it.`);
+    if (interrupts.signal.aborted && isRequested) {
+      output.note(`skep: Removing ${spec.name}. Press Ctrl-C again to exit without waiting.`);
       const { clock } = host;
       const limits = { clock, signal: interrupts.hurry, timeoutMs: removalMs };
-      await deleteCluster(clearing, spec.name, limits).catch((failure) => {
+      await deleteCluster(cleanupApi, spec.name, limits).catch((failure) => {
         // The request to create it may not have arrived.
         if (failure instanceof ApiError && failure.status === 404) return;
-        output.note(`skep: ${spec.name} remains. \`skep down ${spec.name}\` removes it.`);
+        output.note(`skep: ${spec.name} still exists. Remove it with \`skep down ${spec.name}\`.`);
       });
     }
     if (!isCreated || interrupts.signal.aborted) await abandon();
@@ -117,38 +122,38 @@ async function create(
   }
 }
 
-async function reach(context: Context, flags: UpFlags): Promise<Reached> {
+async function connectOrStart(context: Context, flags: UpFlags): Promise<Target> {
   const { host, interrupts, env } = context;
   if (flags.api !== undefined || flags.tokenFile !== undefined) {
     if (flags.runner !== undefined || flags.image !== undefined || flags.content !== undefined) {
       throw new CliError(
         'usage',
         exitCodes.usage,
-        'The control API at --api has its runner: leave --runner, --image and --content out.',
+        '--runner, --image and --content cannot be used with --api, because that control API is already configured.',
       );
     }
     const connection = await connect(context, flags);
-    const clearing = apiClient(host, connection.url, connection.token, interrupts.hurry);
-    return { connection, clearing, abandon: async () => undefined };
+    const cleanupApi = apiClient(host, connection.url, connection.token, interrupts.hurry);
+    return { connection, cleanupApi, abandon: async () => undefined };
   }
   const directory = stateDirectory(env);
   const { runner, image, content = [] } = flags;
-  const asked =
+  const requested =
     runner === undefined && image === undefined ? undefined : chosenRunner('up', flags).up(flags, content);
-  const daemon = await ensureDaemon(directory, asked, host.clock, interrupts.signal);
+  const daemon = await ensureDaemon(directory, requested, host.clock, interrupts.signal);
   const { url, token } = daemon;
-  const clearing = apiClient(host, url, token, interrupts.hurry, directory);
+  const cleanupApi = apiClient(host, url, token, interrupts.hurry, directory);
   return {
     connection: { api: apiClient(host, url, token, interrupts.signal, directory), url, token },
-    clearing,
+    cleanupApi,
     async abandon() {
-      const clusters = await clearing.listClusters({}).catch(() => undefined);
+      const clusters = await cleanupApi.listClusters({}).catch(() => undefined);
       if (clusters?.length === 0) await stopDaemon(directory, daemon, host.clock, interrupts.hurry);
     },
   };
 }
 
-/** What the flags say of the spec; undefined where they say nothing. */
+/** Maps flags to spec fields. A field is undefined if its flag is not set. */
 function overridesOf(flags: UpFlags): Partial<ClusterSpec> {
   return {
     name: flags.name,
@@ -177,7 +182,7 @@ async function awaitServing(
         timeoutMs,
         everyMs: 200,
         awaited: () =>
-          `${waiting.join(', ')} to serve (\`skep logs NODE\` shows why, \`skep down ${name}\` gives up)`,
+          `${waiting.join(', ')} to start. Check \`skep logs NODE\`, or remove the cluster with \`skep down ${name}\``,
       },
       async () => {
         const cluster = await api.getCluster({ params: { cluster: name } });
@@ -195,13 +200,13 @@ async function awaitServing(
 
 const isServing = ({ state, silent }: NodeView): boolean => state === 'serving' && silent !== true;
 
-/** One row a role: how many of its nodes serve. */
+/** Returns one progress row per role. */
 export function servingRows({ nodes }: Pick<ClusterView, 'nodes'>): BoardRow[] {
   return Role.options.flatMap((role) => {
     const members = nodes.filter((node) => node.role === role);
     if (members.length === 0) return [];
     const serving = members.filter(isServing).length;
     const fraction = serving / members.length;
-    return [{ label: role, fraction, detail: `${serving} of ${members.length} serve` }];
+    return [{ label: role, fraction, detail: `${serving} of ${members.length} serving` }];
   });
 }

@@ -1,21 +1,21 @@
-/** What tells how it went with a cluster, saved to files: its nodes, its events, the end of each node's log. */
+/** Saves a cluster's node list, events and recent logs to files. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ApiClient } from '@skep/contract';
 
-/** What cannot be had is told in its file instead. */
+/** Saves the result of `read`, or its error message if it fails. */
 export async function saveTo(
   directory: string,
   name: string,
   read: () => Promise<string | Uint8Array>,
 ): Promise<void> {
   const text = await read().catch(
-    (error) => `not to be had: ${error instanceof Error ? error.message : error}\n`,
+    (error) => `unavailable: ${error instanceof Error ? error.message : error}\n`,
   );
   writeFileSync(join(directory, name), text, { mode: 0o600 });
 }
 
-/** Never rejects for what the control API says. */
+/** Errors from the control API do not make this reject. */
 export async function saveClusterLogs(api: ApiClient, cluster: string, directory: string): Promise<void> {
   const nodes = await api.listNodes({ params: { cluster } }).catch(() => []);
   await saveTo(directory, 'nodes.json', async () => JSON.stringify(nodes, undefined, 2));

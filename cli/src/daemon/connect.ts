@@ -1,4 +1,4 @@
-/** Which control API a command speaks to, by flags, environment or the user's own daemon; and which cluster. */
+/** Selects the control API and the cluster that a command uses. */
 import { readFileSync } from 'node:fs';
 import { type ApiClient, ApiError, type ClusterView, createApiClient, type Fetch } from '@skep/contract';
 import { type Host, HostError } from '@skep/p2p-core/host';
@@ -8,8 +8,8 @@ import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 import { stateDirectory } from '../state-directory.ts';
-import { isWanted, readDaemonRecord, reviveDaemon } from './daemon.ts';
-import { readLentApis } from './lent-apis.ts';
+import { isWanted, readDaemonRecord, restartDaemon } from './daemon.ts';
+import { readSharedApis } from './shared-apis.ts';
 
 export interface ApiFlags {
   readonly api?: string;
@@ -26,41 +26,42 @@ export interface Connection {
   readonly token: string | undefined;
 }
 
-/** Adds the options that say which control API is meant. */
+/** Adds --api, --token-file and --json. */
 export function withApiOptions(command: Command): Command {
   return command
     .addOption(
-      new Option('--api <url>', 'control API to speak to; default: the one that `skep up` started').argParser(
-        parseHttpUrl,
-      ),
+      new Option(
+        '--api <url>',
+        'URL of the control API (default: the one from skep up, demo or connect)',
+      ).argParser(parseHttpUrl),
     )
     .addOption(
       new Option(
         '--token-file <file>',
-        'file that holds the token for --api; default: $SKEP_TOKEN',
+        'file with the token for --api (default: the token in $SKEP_TOKEN)',
       ).argParser(absolutePath),
     )
-    .option('--json', 'print one JSON value for programs');
+    .option('--json', 'print the result as JSON');
 }
 
-/** Adds the options that say which cluster is meant. */
+/** Adds --cluster and the API options. */
 export function withClusterOptions(command: Command): Command {
   return withApiOptions(
-    command.option('-c, --cluster <name>', 'cluster; may be left out where there is only one'),
+    command.option('-c, --cluster <name>', 'cluster name; optional if there is only one cluster'),
   );
 }
 
-/** Rejects with CliError if it is not clear which control API is meant, or if the user's own cannot be started again. */
+/** Rejects with `CliError` if it finds no control API or several, or cannot restart the daemon. */
 export async function connect(context: Context, flags: ApiFlags): Promise<Connection> {
   const { host, env, interrupts, output } = context;
   const directory = stateDirectory(env);
   let own = readDaemonRecord(directory);
   if (own === undefined && isWanted(directory) && flags.api === undefined) {
-    output.note('skep: The control API had ended. It is started again.');
-    own = await reviveDaemon(directory, host.clock, interrupts.signal);
+    output.note('skep: The control API is not running. Restarting it.');
+    own = await restartDaemon(directory, host.clock, interrupts.signal);
   }
-  const known = [...(own === undefined ? [] : [own]), ...readLentApis(directory)];
-  const speakTo = (url: string, token: string | undefined): Connection => ({
+  const known = [...(own === undefined ? [] : [own]), ...readSharedApis(directory)];
+  const connectTo = (url: string, token: string | undefined): Connection => ({
     api: apiClient(host, url, token, interrupts.signal, url === own?.url ? directory : undefined),
     url,
     token,
@@ -68,36 +69,36 @@ export async function connect(context: Context, flags: ApiFlags): Promise<Connec
   if (flags.api !== undefined) {
     const kept = known.find(({ url }) => url === flags.api)?.token;
     const token = flags.tokenFile === undefined ? env.SKEP_TOKEN || kept : readToken(flags.tokenFile);
-    return speakTo(flags.api, token);
+    return connectTo(flags.api, token);
   }
   if (flags.tokenFile !== undefined) {
-    throw new CliError('usage', exitCodes.usage, '--token-file belongs to --api: give both.');
+    throw new CliError('usage', exitCodes.usage, '--token-file requires --api.');
   }
   const [only] = known;
   if (only === undefined) {
     throw new CliError(
       'unreachable',
       exitCodes.unreachable,
-      'No control API runs for this user: `skep up` starts one with a cluster, `skep connect` leads to one on AWS, --api names another.',
+      'No control API is running. Start one with `skep up`, connect to AWS with `skep connect`, or use --api URL.',
     );
   }
   if (known.length > 1) {
     throw new CliError(
       'usage',
       exitCodes.usage,
-      `There are ${known.length} control APIs, of skep up, demo and connect. Say which is meant: --api ${known.map(({ url }) => url).join(' or --api ')}.`,
+      `${known.length} control APIs are running. Choose one with --api ${known.map(({ url }) => url).join(' or --api ')}.`,
     );
   }
-  return speakTo(only.url, only.token);
+  return connectTo(only.url, only.token);
 }
 
-/** Address of the live page, fit to be clicked. It holds the token of viewers, who can only read. */
+/** Returns the URL of the live page, including the read-only viewer token. */
 export async function pageAddress(
   { api, url, token: own }: Omit<Connection, 'token'> & Partial<Connection>,
   cluster: string | undefined,
 ): Promise<string> {
   const { token } = await api.getViewerToken({}).catch((error) => {
-    // The caller has that token itself, and may not ask for it.
+    // Viewers may not request the viewer token, but they already have it.
     if (error instanceof ApiError && error.status === 403) return { token: own };
     throw error;
   });
@@ -109,8 +110,9 @@ export async function pageAddress(
 }
 
 /**
- * A client whose failures to reach the API say which address and what to do. If it is the user's own, whose state is in
- * `directory`, nothing is sent while it does not run: another program could have its port and read the token.
+ * Creates a client that converts connection errors to `CliError`. For the daemon, pass its state `directory`.
+ * The client then sends nothing while the daemon is down, because another program could take its port and
+ * read the token.
  */
 export function apiClient(
   host: Host,
@@ -121,7 +123,7 @@ export function apiClient(
 ): ApiClient {
   const fetch: Fetch = async (url, init) => {
     if (directory !== undefined && readDaemonRecord(directory)?.url !== baseUrl) {
-      throw new CliError('unreachable', exitCodes.unreachable, `The control API at ${baseUrl} has ended.`);
+      throw new CliError('unreachable', exitCodes.unreachable, `The control API at ${baseUrl} has stopped.`);
     }
     const signals = [signal, init.signal].filter((each) => each !== undefined);
     const either = signals.length === 0 ? undefined : AbortSignal.any(signals);
@@ -133,7 +135,7 @@ export function apiClient(
       throw new CliError(
         'unreachable',
         exitCodes.unreachable,
-        `The control API at ${baseUrl} cannot be reached (${error.code}): see whether it still runs and the address is right.`,
+        `The control API at ${baseUrl} cannot be reached (${error.code}). Check that it is running and that the URL is correct.`,
         { cause: error },
       );
     }
@@ -141,20 +143,20 @@ export function apiClient(
   return createApiClient({ baseUrl, fetch, ...(token === undefined ? {} : { token }) });
 }
 
-/** The cluster that was named, or the only one there is. */
+/** Returns the named cluster, or the only cluster if `name` is undefined. */
 export async function chooseCluster({ api }: Connection, name: string | undefined): Promise<ClusterView> {
   if (name !== undefined) return api.getCluster({ params: { cluster: name } });
   const clusters = await api.listClusters({});
   const [only] = clusters;
   if (only === undefined) {
-    throw new CliError('not-found', exitCodes.notFound, 'There is no cluster: `skep up` creates one.');
+    throw new CliError('not-found', exitCodes.notFound, 'There is no cluster. Create one with `skep up`.');
   }
   if (clusters.length > 1) {
     const names = clusters.map((cluster) => cluster.name).join(', ');
     throw new CliError(
       'usage',
       exitCodes.usage,
-      `There are several clusters (${names}): say which is meant.`,
+      `There are several clusters (${names}). Choose one with --cluster NAME (to delete one: \`skep down NAME\`).`,
     );
   }
   return only;
@@ -169,7 +171,7 @@ function readToken(path: string): string {
   }
   const token = text.trim();
   if (!/^[\x21-\x7e]{1,1000}$/.test(token)) {
-    throw new CliError('usage', exitCodes.usage, `The file ${path} does not hold a token alone.`);
+    throw new CliError('usage', exitCodes.usage, `The file ${path} must contain a token and nothing else.`);
   }
   return token;
 }

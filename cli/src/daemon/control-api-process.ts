@@ -1,6 +1,6 @@
 /**
- * The control API as a process of its own. It leads its own process group, so that a Ctrl-C in the terminal
- * reaches only the command, which then ends it in good order.
+ * Starts the control API as a child process. It gets its own process group, so Ctrl-C reaches only `skep`,
+ * which can then stop it gracefully.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
@@ -11,18 +11,18 @@ import { controlApiProgram } from '../programs.ts';
 
 export interface ControlApiLaunch {
   readonly stateDirectory: string;
-  /** 0 asks for a free port. */
+  /** 0 picks a free port. */
   readonly port: number;
   readonly adminTokenFile: string;
-  /** Read-only token, fit to stand in an address that is shown. */
+  /** File with the read-only token, which may appear in printed URLs. */
   readonly viewerTokenFile?: string;
-  /** Standard error and all further output. */
+  /** Receives the process's standard error. */
   readonly logFile: string;
-  /** When its standard input ends it deletes the ephemeral clusters and ends. */
+  /** If true, the control API deletes its ephemeral clusters and exits when its standard input closes. */
   readonly exitWithParent: boolean;
-  /** Which runner its machines live in, and what it must know of it. */
+  /** Environment variables that select and configure the runner. */
   readonly runner: Readonly<Record<string, string>>;
-  /** What the last orphaned agent of an ephemeral cluster removes, should everybody else be killed. */
+  /** Directory that the last agent removes if both the command and the control API are killed. */
   readonly ephemeralRoot?: string;
 }
 
@@ -35,9 +35,9 @@ export interface ControlApiProcess {
 const Ready = z.object({ url: z.url({ protocol: /^https?$/ }) });
 
 const readyMs = 20_000;
-const longestReadyLine = 65_536;
+const maxReadyLineLength = 65_536;
 
-/** Starts it and resolves when it serves. Rejects with CliError, the process gone then. */
+/** Resolves when the control API is listening. On failure, kills it and rejects with `CliError`. */
 export async function startControlApi(launch: ControlApiLaunch): Promise<ControlApiProcess> {
   const log = openSync(launch.logFile, 'a', 0o600);
   const child = spawn(process.execPath, [controlApiProgram()], {
@@ -46,7 +46,7 @@ export async function startControlApi(launch: ControlApiLaunch): Promise<Control
     env: { ...process.env, ...environmentOf(launch) },
   });
   closeSync(log);
-  // A write to a process that has died is no error of ours: its exit is what counts.
+  // Ignore write errors if the process has died. The exit event reports that.
   child.stdin?.on('error', () => undefined);
   try {
     const { url } = await readyLine(child, launch);
@@ -66,7 +66,7 @@ function environmentOf(launch: ControlApiLaunch): Record<string, string> {
   return {
     SKEP_STATE_DIRECTORY: launch.stateDirectory,
     SKEP_LISTEN: `127.0.0.1:${launch.port}`,
-    // Containers come in by their own network.
+    // Agents in containers connect through their Docker network instead.
     ...(launch.runner.SKEP_RUNNER === 'process' && { SKEP_AGENT_LISTEN: '127.0.0.1:0' }),
     SKEP_ADMIN_TOKEN_FILE: launch.adminTokenFile,
     ...launch.runner,
@@ -76,34 +76,34 @@ function environmentOf(launch: ControlApiLaunch): Record<string, string> {
   };
 }
 
-/** The last line of a log, without its time. */
-function lastWords(logFile: string): string {
+/** Returns the last line of the log, without its timestamp. */
+function lastErrorLine(logFile: string): string {
   const line = readFileSync(logFile, 'utf8').trimEnd().split('\n').at(-1) ?? '';
   return line.slice(line.indexOf(' ') + 1).replace(/\.$/, '');
 }
 
-/** The one line of JSON by which it says that it serves. */
+/** Waits for the JSON line with the URL, which the control API prints when it is ready. */
 function readyLine(child: ChildProcess, { logFile }: ControlApiLaunch): Promise<z.infer<typeof Ready>> {
   return new Promise((resolve, reject) => {
     let text = '';
     const fail = (what: string, status: ExitCode = exitCodes.failed) => {
       clearTimeout(timer);
-      reject(new CliError('control-api', status, `The control API ${what}: its log is ${logFile}.`));
+      reject(new CliError('control-api', status, `The control API ${what}. See ${logFile}.`));
     };
     const ended = (code: number | null, signal: string | null) =>
       code === exitCodes.machine
-        ? fail(`could not start, ${lastWords(logFile)}`, exitCodes.machine)
-        : fail(`ended as it started (${signal ?? `status ${code}`})`);
-    const timer = setTimeout(() => fail(`did not say within ${readyMs / 1000} s that it serves`), readyMs);
+        ? fail(`could not start: ${lastErrorLine(logFile)}`, exitCodes.machine)
+        : fail(`exited during startup (${signal ?? `status ${code}`})`);
+    const timer = setTimeout(() => fail(`was not ready within ${readyMs / 1000} s`), readyMs);
     child.once('error', (error) => fail(`could not be started (${error.message})`));
     child.once('exit', ended);
     const onData = (chunk: string) => {
       text += chunk;
       const end = text.indexOf('\n');
-      if (end < 0 && text.length < longestReadyLine) return;
+      if (end < 0 && text.length < maxReadyLineLength) return;
       child.stdout?.off('data', onData).resume();
       const ready = Ready.safeParse(jsonOf(text.slice(0, end)));
-      if (!ready.success) return fail('said something that is not its address');
+      if (!ready.success) return fail('printed unexpected output instead of its URL');
       clearTimeout(timer);
       resolve({ url: ready.data.url.replace(/\/+$/, '') });
     };

@@ -1,6 +1,6 @@
 /**
- * The user's own control API: started by `skep up`, found by every other command, ended by the last
- * `skep down`. What must be known of it lies in the state directory, readable by its owner alone.
+ * The daemon is the user's local control API. `skep up` starts it, and `skep down` stops it after the last
+ * cluster. Its URL and token are in the state directory, where only the user can read them.
  */
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -40,7 +40,7 @@ export interface DaemonRecord {
 
 const Address = z.object({ url: z.string(), pid: z.int().min(2), startTime: z.string().min(1) });
 
-/** The daemon that runs now; undefined if none does. */
+/** Returns undefined if the daemon is not running. */
 export function readDaemonRecord(directory: string): DaemonRecord | undefined {
   let text: string;
   let token: string;
@@ -58,31 +58,32 @@ export function readDaemonRecord(directory: string): DaemonRecord | undefined {
 }
 
 /**
- * The daemon that runs, or a new one on the same state: its clusters go on, in the runner that they are in. Rejects
- * CliError if another was asked for.
+ * Returns the running daemon, or starts one with the saved state and runner. Rejects with `CliError` if the
+ * requested runner settings differ from the saved ones.
  */
 export async function ensureDaemon(
   directory: string,
-  asked: RunnerChoice | undefined,
+  requested: RunnerChoice | undefined,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<DaemonRecord> {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   return locked(directory, clock, signal, async () => {
-    const kept = readRunner(directory);
-    if (kept !== undefined && asked !== undefined && !isDeepStrictEqual(asked, kept)) throw otherRunner(kept);
-    return readDaemonRecord(directory) ?? startDaemon(directory, kept ?? asked ?? { name: 'process' });
+    const saved = readRunner(directory);
+    if (saved !== undefined && requested !== undefined && !isDeepStrictEqual(requested, saved))
+      throw otherRunner(saved);
+    return readDaemonRecord(directory) ?? startDaemon(directory, saved ?? requested ?? { name: 'process' });
   });
 }
 
-/** Whether a daemon should run: one was started, and nobody has stopped it. */
+/** Whether the daemon was started and has not been stopped on purpose. */
 export const isWanted = (directory: string): boolean => existsSync(addressFile(directory));
 
 /**
- * Starts the daemon again if it has ended though nobody stopped it; its nodes go on with the new one. Resolves with
- * undefined if none should run. Rejects with CliError.
+ * Restarts the daemon if it exited unexpectedly. Its nodes keep running. Resolves with undefined if no daemon
+ * should run. Rejects with `CliError`.
  */
-export async function reviveDaemon(
+export async function restartDaemon(
   directory: string,
   clock: Clock,
   signal: AbortSignal,
@@ -101,7 +102,7 @@ async function startDaemon(directory: string, runner: RunnerChoice): Promise<Dae
   const token = ensureToken(directory);
   const api = await startControlApi({
     stateDirectory: join(directory, 'control-api'),
-    // While clusters live on, whose agents know the old address, it takes that again by itself.
+    // If clusters exist, the control API reuses its previous port, because their agents know that address.
     port: 0,
     adminTokenFile: tokenFile(directory),
     logFile: logFile(directory),
@@ -113,7 +114,7 @@ async function startDaemon(directory: string, runner: RunnerChoice): Promise<Dae
     throw new CliError(
       'control-api',
       exitCodes.failed,
-      `The control API ended as it started: its log is ${logFile(directory)}.`,
+      `The control API exited during startup. See ${logFile(directory)}.`,
     );
   }
   writePrivately(addressFile(directory), JSON.stringify({ url: api.url, ...identity }));
@@ -121,7 +122,7 @@ async function startDaemon(directory: string, runner: RunnerChoice): Promise<Dae
   return { url: api.url, token, process: identity };
 }
 
-/** Starts the process that revives the daemon, unless it runs. */
+/** Starts the supervisor process unless it is already running. */
 function supervise(directory: string): void {
   if (readSupervisor(directory) !== undefined) return;
   const log = openSync(logFile(directory), 'a', 0o600);
@@ -130,7 +131,7 @@ function supervise(directory: string): void {
     stdio: ['ignore', 'ignore', log],
   });
   closeSync(log);
-  // Without it, the next command revives the daemon.
+  // The supervisor is optional: the next command also restarts the daemon.
   child.on('error', () => undefined);
   child.unref();
   const identity = child.pid === undefined ? undefined : identifyProcess(child.pid);
@@ -142,7 +143,7 @@ function readSupervisor(directory: string): ProcessIdentity | undefined {
   return known.success && isAlive(known.data) ? known.data : undefined;
 }
 
-/** Ends the daemon in good order, which has no clusters any more; the rest of its state stays. Resolves when it is gone. */
+/** Stops a daemon that has no clusters, and waits for it to exit. Keeps its token, log and stored data. */
 export async function stopDaemon(
   directory: string,
   record: DaemonRecord,
@@ -162,10 +163,10 @@ export async function stopDaemon(
   });
 }
 
-/** The runner of the clusters that there are; undefined if there are none. */
+/** Returns the saved runner settings. `stopDaemon` deletes them. */
 function readRunner(directory: string): RunnerChoice | undefined {
-  const kept = RunnerChoice.safeParse(jsonOf(readOrEmpty(runnerFile(directory))));
-  return kept.success ? kept.data : undefined;
+  const saved = RunnerChoice.safeParse(jsonOf(readOrEmpty(runnerFile(directory))));
+  return saved.success ? saved.data : undefined;
 }
 
 function otherRunner({ name, image, content = [] }: RunnerChoice): CliError {
@@ -174,7 +175,7 @@ function otherRunner({ name, image, content = [] }: RunnerChoice): CliError {
   return new CliError(
     'usage',
     exitCodes.usage,
-    `This user's clusters run ${how}: leave --runner, --image and --content out, end them with \`skep down\`, or name another state directory in SKEP_STATE.`,
+    `Your existing clusters run ${how}. Omit --runner, --image and --content, delete the clusters with \`skep down\`, or set SKEP_STATE to another folder.`,
   );
 }
 
@@ -193,12 +194,11 @@ function ensureToken(directory: string): string {
   return token;
 }
 
-/** 256 bits, in hexadecimal digits. */
 export function newToken(): string {
   return randomBytes(32).toString('hex');
 }
 
-/** Replaces the file as a whole; only its owner can read it, from the first moment on. */
+/** Replaces a file atomically. Other users cannot read it at any time. */
 export function writePrivately(path: string, text: string): void {
   const draft = `${path}.${process.pid}.new`;
   writeFileSync(draft, `${text}\n`, { mode: 0o600 });
@@ -207,7 +207,7 @@ export function writePrivately(path: string, text: string): void {
 
 const lockStaleMs = 60_000;
 
-/** One at a time: of two `skep up` at once, the second finds the first one's daemon. */
+/** Runs `work` under a lock file, so that concurrent commands do not start two daemons. */
 async function locked<T>(
   directory: string,
   clock: Clock,
@@ -235,7 +235,7 @@ async function locked<T>(
 function isAbandoned(path: string, clock: Clock): boolean {
   const holder = Identity.safeParse(jsonOf(readOrEmpty(path)));
   if (holder.success) return !isAlive(holder.data);
-  // Caught between its making and its writing, unless that was long ago.
+  // The owner may have created the lock file but not written it yet, so only an old file is abandoned.
   const modifiedMs = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Number.POSITIVE_INFINITY;
   return clock.wallTime() - modifiedMs > lockStaleMs;
 }

@@ -1,16 +1,16 @@
 import { type ApiClient, ApiError } from '@skep/contract';
-import { type Awaiting, until } from '../timing.ts';
+import { until, type WaitOptions } from '../timing.ts';
 
-/** Deletes a cluster. Resolves when its last node is gone; rejects with CliError if that takes too long. */
+/** Deletes a cluster and waits for its nodes to stop. Rejects with `CliError` on a timeout. */
 export async function deleteCluster(
   api: ApiClient,
   name: string,
-  limits: Omit<Awaiting, 'awaited'>,
+  limits: Omit<WaitOptions, 'awaited'>,
 ): Promise<void> {
   const params = { cluster: name };
   await api.deleteCluster({ params });
   let left = 'its nodes';
-  const awaited = () => `${left} to stop (the deletion goes on: \`skep status\` shows it)`;
+  const awaited = () => `${left} to stop. The deletion continues; check it with \`skep status\``;
   await until({ ...limits, everyMs: 100, awaited }, async () => {
     try {
       const cluster = await api.getCluster({ params });

@@ -12,7 +12,7 @@ describe('the parser', () => {
     { type: 'message', data: '' },
   ];
 
-  it('gives the same events however the stream is cut', () => {
+  it('returns the same events for any chunk boundaries', () => {
     fc.assert(
       fc.property(fc.array(fc.nat({ max: stream.length }), { maxLength: 12 }), (cuts) => {
         const parser = new EventStreamParser();
@@ -23,7 +23,7 @@ describe('the parser', () => {
     );
   });
 
-  it('gives up on a line without end', () => {
+  it('rejects a line that is too long', () => {
     const parser = new EventStreamParser();
     expect(() => {
       for (let i = 0; i < 10; i++) parser.push('x'.repeat(1_000_000));
@@ -34,16 +34,16 @@ describe('the parser', () => {
 const event = (sequence: number, kind = 'node-dead') =>
   `event: event\ndata: ${JSON.stringify({ sequence, cluster: 'demo', atMs: 1, kind, lamport: 1, data: {} })}\n\n`;
 
-/** Follows a control API that gives these answers, one for each connection; `gone` is none. */
-async function follow(answers: string[], last: number): Promise<{ seen: number[]; asked: string[] }> {
-  const asked: string[] = [];
+/** Follows a fake control API that sends one response per connection. `gone` refuses the connection. */
+async function follow(answers: string[], last: number): Promise<{ seen: number[]; requests: string[] }> {
+  const requests: string[] = [];
   const stop = new AbortController();
   const seen: number[] = [];
   await followEvents({
     api: createApiClient({
       baseUrl: 'http://test',
       fetch: async (url) => {
-        asked.push(new URL(url).search);
+        requests.push(new URL(url).search);
         const answer = answers.shift();
         if (answer === 'gone') throw new Error('connection refused');
         return new Response(answer);
@@ -65,17 +65,17 @@ async function follow(answers: string[], last: number): Promise<{ seen: number[]
       if (sequence === last) stop.abort();
     },
   });
-  return { seen, asked };
+  return { seen, requests };
 }
 
-it('takes a broken stream up again after the last event', async () => {
-  const { seen, asked } = await follow([event(1) + event(2), 'gone', event(2) + event(3)], 3);
+it('resumes a broken stream after the last event', async () => {
+  const { seen, requests } = await follow([event(1) + event(2), 'gone', event(2) + event(3)], 3);
   expect(seen).toEqual([1, 2, 3]);
-  expect(asked).toEqual(['?after=0', '?after=2', '?after=2']);
+  expect(requests).toEqual(['?after=0', '?after=2', '?after=2']);
 });
 
-it('ends with its cluster, though the control API went with it', async () => {
-  const { seen, asked } = await follow([event(1, 'cluster-deleting'), 'gone', event(2)], 2);
+it('stops if the control API exits while the cluster is being deleted', async () => {
+  const { seen, requests } = await follow([event(1, 'cluster-deleting'), 'gone', event(2)], 2);
   expect(seen).toEqual([1]);
-  expect(asked).toEqual(['?after=0', '?after=1']);
+  expect(requests).toEqual(['?after=0', '?after=1']);
 });

@@ -1,6 +1,6 @@
 /**
- * The server-sent events of a cluster. The stream is taken up again where it broke, so that a restart of
- * the control API loses no event and doubles none.
+ * Follows a cluster's server-sent events. A broken stream resumes after the last event, so a restart of the
+ * control API does not lose or repeat events.
  */
 import { type ApiClient, ApiError, ClusterEvent } from '@skep/contract';
 import { type Clock, sleep } from '@skep/p2p-core/host';
@@ -10,19 +10,19 @@ export interface ServerSentEvent {
   readonly data: string;
 }
 
-const longestLine = 4_194_304;
+const maxLineLength = 4_194_304;
 
-/** Parses text/event-stream as the HTML standard has it, chunk by chunk; comments, ids and retries are skipped. */
+/** Incremental parser for text/event-stream (HTML standard). Ignores comments, `id` and `retry`. */
 export class EventStreamParser {
   #rest = '';
   #type = '';
   #data: string[] = [];
 
-  /** The events that this chunk completes. Throws RangeError on a line beyond 4 MiB. */
+  /** Returns the events that this chunk completes. Throws `RangeError` for a line longer than 4 MiB. */
   push(chunk: string): ServerSentEvent[] {
     const lines = (this.#rest + chunk).split(/\r\n|\n|\r(?!$)/);
     this.#rest = lines.pop() ?? '';
-    if (this.#rest.length > longestLine) throw new RangeError('a line of the event stream is too long');
+    if (this.#rest.length > maxLineLength) throw new RangeError('a line of the event stream is too long');
     const events: ServerSentEvent[] = [];
     for (const line of lines) {
       if (line === '') {
@@ -45,7 +45,7 @@ export interface FollowOptions {
   readonly cluster: string;
   readonly clock: Clock;
   readonly signal: AbortSignal;
-  /** Events after this sequence. */
+  /** Start after this sequence number. */
   readonly after: number;
   readonly onEvent: (event: ClusterEvent) => void;
 }
@@ -53,8 +53,8 @@ export interface FollowOptions {
 const reconnectMs = 300;
 
 /**
- * Calls `onEvent` for each event, in order, each once. Resolves when the signal is aborted or the cluster is
- * gone; rejects if the API refuses.
+ * Calls `onEvent` once per event, in order. Resolves when the signal is aborted or the cluster is deleted.
+ * Rejects if the API rejects the request.
  */
 export async function followEvents(options: FollowOptions): Promise<void> {
   const { api, cluster, clock, signal, onEvent } = options;
@@ -78,7 +78,8 @@ export async function followEvents(options: FollowOptions): Promise<void> {
       if (signal.aborted) return;
       if (error instanceof ApiError && error.status === 404) return;
       if (error instanceof ApiError && error.status < 500) throw error;
-      // The control API may have ended with its last cluster. Whoever has its port now must not get the token.
+      // The control API may have exited after its last cluster. Do not retry, because another program could
+      // now have its port and would receive the token.
       if (isEnding) return;
     }
     await sleep(clock, reconnectMs, signal).catch(() => undefined);

@@ -1,6 +1,6 @@
 /**
- * A control API and one cluster that are a command's own (demo, run): a directory, a control API that is
- * started again if it dies, an ephemeral cluster. Whatever happens, `end` leaves no machine and no file.
+ * A temporary directory, control API and cluster for `skep demo` or `skep run`. The session restarts the
+ * control API if it crashes. `end` removes all machines and, unless `keep` is set, all files.
  */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,10 +16,9 @@ import { saveClusterLogs, saveTo } from './cluster-logs.ts';
 import { apiClient } from './connect.ts';
 import { type ControlApiProcess, startControlApi } from './control-api-process.ts';
 import { newToken, writePrivately } from './daemon.ts';
-import { lendApi, withdrawApi } from './lent-apis.ts';
+import { shareApi, unshareApi } from './shared-apis.ts';
 
-/** A control API that dies more often than this is broken, not unlucky. */
-const mostRestarts = 5;
+const maxRestarts = 5;
 const restartPauseMs = 100;
 const deleteMs = 20_000;
 const exitMs = 5_000;
@@ -27,18 +26,18 @@ const exitMs = 5_000;
 export interface SessionOptions {
   /** Name of the cluster; the directory is named after it too. */
   readonly cluster: string;
-  /** Leave the directory, with the logs, where it is. */
+  /** Keep the directory and its logs after the session. */
   readonly keep: boolean;
   readonly runner: RunnerChoice;
   readonly machines: OwnMachines;
   readonly note: (text: string) => void;
-  /** Lends the control API to the user's other commands, through this state directory. */
-  readonly lendIn?: string;
+  /** State directory in which to register the control API for the user's other commands. */
+  readonly shareIn?: string;
 }
 
 export class PrivateSession {
   readonly directory: string;
-  /** For content of the command's own: all machines can read what is in it. */
+  /** Directory for generated content. All machines can read it. */
   readonly contentDirectory: string;
   readonly viewerToken = newToken();
   readonly #host: Host;
@@ -50,7 +49,7 @@ export class PrivateSession {
   #api: ApiClient | undefined;
   #restarts = 0;
   #ending = false;
-  #clusterAsked = false;
+  #clusterRequested = false;
 
   constructor(host: Host, options: SessionOptions) {
     this.#host = host;
@@ -59,7 +58,7 @@ export class PrivateSession {
     this.directory = mkdtempSync(join(tmpdir(), `skep-${options.cluster}-`));
     this.contentDirectory = join(this.directory, 'content');
     mkdirSync(this.contentDirectory, { mode: 0o755 });
-    // Agents that lose their control API look here for whether anybody still uses the directory.
+    // Agents that lose the control API read this file to check whether the directory is still in use.
     writePrivately(join(this.directory, 'owner.json'), JSON.stringify(identifyProcess(process.pid)));
     writePrivately(this.#adminTokenFile, this.#adminToken);
     writePrivately(this.#viewerTokenFile, this.viewerToken);
@@ -70,10 +69,10 @@ export class PrivateSession {
     await this.#machines.prepare();
     await this.#startApi(0);
     this.#api = apiClient(this.#host, this.url, this.#adminToken);
-    this.#lend();
+    this.#share();
   }
 
-  /** Aborted with CliError when the control API cannot be kept running. */
+  /** Aborted with `CliError` if the control API keeps crashing. */
   get failure(): AbortSignal {
     return this.#failure.signal;
   }
@@ -92,24 +91,24 @@ export class PrivateSession {
     return join(this.directory, 'control-api.log');
   }
 
-  /** Nothing of the cluster outlives it, unless it is to be looked at afterwards. */
+  /** Whether the cluster and its files are removed automatically if this process dies. */
   get isEphemeral(): boolean {
     return !this.#options.keep;
   }
 
-  /** Before the cluster is asked for, so that it is deleted even if the answer was lost. */
+  /** Call this before creating the cluster, so that `end` deletes it even if the response was lost. */
   expectCluster(): void {
-    this.#clusterAsked = true;
+    this.#clusterRequested = true;
   }
 
-  /** The nodes as they are now; remembers their machines, for the end. */
+  /** Lists the nodes, and records their machines for cleanup. */
   async nodes(): Promise<NodeView[]> {
     const nodes = await this.api.listNodes({ params: { cluster: this.#options.cluster } });
     this.#machines.remember(nodes);
     return nodes;
   }
 
-  /** Copies what tells how it went to where the end of the cluster does not remove it. Gives the copy's path. */
+  /** Copies the logs to a directory that `end` does not remove, and returns its path. */
   async saveLogs(): Promise<string> {
     const target = this.#options.keep
       ? join(this.directory, 'logs')
@@ -121,16 +120,16 @@ export class PrivateSession {
   }
 
   /**
-   * Deletes the cluster, ends the control API, removes the directory. With `hurry` aborted it kills what
-   * is left instead of waiting for it.
+   * Deletes the cluster, stops the control API and removes the directory. If `hurry` is aborted, kills the
+   * remaining processes without waiting.
    */
   async end(hurry: AbortSignal): Promise<void> {
     this.#ending = true;
     const { clock } = this.#host;
-    const { lendIn } = this.#options;
-    if (lendIn !== undefined && this.#process !== undefined) withdrawApi(lendIn, 'demo', this.url);
+    const { shareIn } = this.#options;
+    if (shareIn !== undefined && this.#process !== undefined) unshareApi(shareIn, 'demo', this.url);
     try {
-      if (this.#clusterAsked && this.#api !== undefined) {
+      if (this.#clusterRequested && this.#api !== undefined) {
         await this.nodes().catch(() => undefined);
         await this.#deleteCluster(clock, hurry).catch(() => undefined);
       }
@@ -141,13 +140,13 @@ export class PrivateSession {
     }
   }
 
-  #lend(): void {
-    const { lendIn, note } = this.#options;
-    if (lendIn === undefined) return;
+  #share(): void {
+    const { shareIn, note } = this.#options;
+    if (shareIn === undefined) return;
     try {
-      lendApi(lendIn, 'demo', { url: this.url, token: this.#adminToken });
+      shareApi(shareIn, 'demo', { url: this.url, token: this.#adminToken });
     } catch (error) {
-      note(`Other commands do not find this demo: ${describeFailure(error).message}`);
+      note(`Other skep commands cannot connect to this demo: ${describeFailure(error).message}`);
     }
   }
 
@@ -188,17 +187,17 @@ export class PrivateSession {
   async #restart(how: string): Promise<void> {
     const { clock } = this.#host;
     this.#restarts += 1;
-    if (this.#restarts > mostRestarts) {
+    if (this.#restarts > maxRestarts) {
       this.#failure.abort(
         new CliError(
           'control-api',
           exitCodes.failed,
-          `The control API ends again and again (${how}): see ${this.logFile}.`,
+          `The control API keeps crashing (${how}). See ${this.logFile}.`,
         ),
       );
       return;
     }
-    this.#options.note(`The control API ended (${how}); starting it again.`);
+    this.#options.note(`The control API exited (${how}); starting it again.`);
     try {
       await sleep(clock, restartPauseMs * this.#restarts, this.#failure.signal);
       if (!this.#ending) await this.#startApi(Number(new URL(this.url).port));
@@ -222,7 +221,7 @@ export class PrivateSession {
     }
   }
 
-  /** Its standard input ends, and it with it. */
+  /** The control API exits when its standard input closes. */
   async #stopApi(clock: Clock, hurry: AbortSignal): Promise<void> {
     const child = this.#process?.child;
     if (child === undefined) return;

@@ -1,20 +1,20 @@
-import { costlyContext } from '../aws/app-context.ts';
-import { AwsSession, ownHours } from '../aws/aws-session.ts';
-import { tellCost } from '../aws/cost-table.ts';
-import { meantDeployment } from '../aws/deployment.ts';
+import { costSettings } from '../aws/app-context.ts';
+import { AwsSession, temporaryStackHours } from '../aws/aws-session.ts';
+import { printCost } from '../aws/cost-table.ts';
+import { resolveDeployment } from '../aws/deployment.ts';
 import { deploymentSize } from '../aws/deployment-size.ts';
 import type { Context } from '../context.ts';
 import { readSpec } from '../spec-file.ts';
 import { confirm } from '../terminal/confirm.ts';
 import type { Staged, StageFlags, StageOptions } from './stages.ts';
 
-/** Instances take minutes to start, and their addresses are private. */
+/** Instances take minutes to start. */
 const instanceMs = 600_000;
 
 /** Rejects with CliError if the user declines the cost. */
 export async function awsStage(context: Context, { flags, note }: StageOptions): Promise<Staged> {
   const tail = Buffer.from(context.host.random.bytes(3)).toString('hex');
-  // Others may play on the same deployment.
+  // The random suffix lets several demos share a deployment.
   const cluster = `demo-${tail}`;
   const session = new AwsSession(context, {
     flags,
@@ -28,7 +28,7 @@ export async function awsStage(context: Context, { flags, note }: StageOptions):
     session,
     cluster,
     nodeIs: 'an instance',
-    howKilled: 'by having its instance terminated',
+    howKilled: 'by terminating its instance',
     servingMs: instanceMs,
     healingMs: instanceMs,
     orphanMs: 60_000,
@@ -40,13 +40,13 @@ export async function awsStage(context: Context, { flags, note }: StageOptions):
 async function agreeToCost(context: Context, flags: StageFlags): Promise<void> {
   const { bootstrap, index, peers } = flags;
   const spec = await readSpec(context.host, undefined, { bootstrap, index, peers });
-  const { region } = await meantDeployment(context, { ...flags, stack: '' });
-  tellCost(
+  const { region } = await resolveDeployment(context, { ...flags, stack: '' });
+  printCost(
     context.output,
-    deploymentSize(spec, { region, hours: ownHours, ...costlyContext(flags.context ?? {}) }),
+    deploymentSize(spec, { region, hours: temporaryStackHours, ...costSettings(flags.context ?? {}) }),
   );
   await confirm(context, {
-    text: `Deploy that to ${region} for the story, and destroy it afterwards?`,
+    text: `Deploy these resources to ${region} for the demo, and destroy them afterwards?`,
     yes: flags.yes === true,
   });
 }

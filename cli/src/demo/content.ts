@@ -1,4 +1,4 @@
-/** What the demonstration spreads: a real file or folder, its torrent, and its SHA-256 taken from the original. */
+/** Prepares the file or folder that the demo shares: creates its torrent and computes its SHA-256. */
 import { realpathSync, statfsSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { toHex } from '@skep/p2p-core/bytes';
@@ -10,9 +10,9 @@ import { formatBytes } from '../terminal/format.ts';
 
 export interface DemoContent {
   readonly metainfo: Metainfo;
-  /** Directory that the file or folder lies in. */
+  /** Parent directory of the file or folder. */
   readonly contentRoot: string;
-  /** Of the files laid end to end, in the torrent's order, in hexadecimal digits. */
+  /** Hex digest of all files, concatenated in torrent order. */
   readonly sha256: string;
 }
 
@@ -21,7 +21,7 @@ export interface ReadContentOptions {
   readonly signal: AbortSignal;
 }
 
-/** Rejects with MetainfoError or HostError if the content is missing, empty or changes meanwhile. */
+/** Rejects with `MetainfoError` or `HostError` if the content is empty, or changes while it is read. */
 export async function readContent(
   host: Host,
   path: string,
@@ -40,23 +40,23 @@ export async function readContent(
   }
 }
 
-/** Where the user's path leads, links followed; fails before anything is started if that is nowhere. */
+/** Resolves symbolic links. Throws `CliError` if the path does not exist. */
 export function requireContent(path: string): string {
   return realPathOf(path);
 }
 
-/** Fails if others than its owner may not read it: nodes in containers run as a user that owns nothing here. */
+/** Throws `CliError` unless the path is world-readable. Nodes in containers run as another user. */
 export function requireReadable(path: string): void {
   const { mode } = statSync(path);
   if ((mode & 0o004) !== 0) return;
   throw new CliError(
     'permission',
     exitCodes.machine,
-    `Nodes in containers cannot read ${path}, which only its owner may: \`chmod o+r\` lets them.`,
+    `Nodes in containers cannot read ${path}. Make it readable with \`chmod o+r\`.`,
   );
 }
 
-/** A Host reads no content through symbolic links, but the path that a user gives may well be one. */
+/** A Host does not follow symbolic links to content, so resolve them first. */
 function realPathOf(path: string): string {
   try {
     return realpathSync(path);
@@ -65,7 +65,7 @@ function realPathOf(path: string): string {
   }
 }
 
-/** Fails at once, and not in the middle, if the copies that the leeches will make cannot fit. */
+/** Throws `CliError` if the disk has too little free space for the downloads. */
 export function requireSpace(directory: string, neededBytes: number): void {
   const { bavail, bsize } = statfsSync(directory);
   const freeBytes = bavail * bsize;
@@ -73,7 +73,7 @@ export function requireSpace(directory: string, neededBytes: number): void {
   throw new CliError(
     'disk-full',
     exitCodes.machine,
-    `The leeches' copies need ${formatBytes(neededBytes)} in ${directory} and ${formatBytes(freeBytes)} are free: ` +
-      'free some, give a smaller --content or fewer --peers, or set TMPDIR to a larger disk.',
+    `The downloads need ${formatBytes(neededBytes)} in ${directory}, but only ${formatBytes(freeBytes)} is free. ` +
+      'Free some space, use smaller content or fewer peers, or set TMPDIR to a larger disk.',
   );
 }

@@ -1,6 +1,6 @@
 /**
- * The demonstration, phase by phase: a cluster, a real file through it, the ring's leader killed and
- * replaced, a newcomer served through the replacement alone. Each phase says what it awaits, and until when.
+ * The demo starts a cluster, shares a file, kills the ring's leader and waits for its replacement. It then
+ * adds a leech that knows only the replacement. Each step has a timeout.
  */
 import {
   type ApiClient,
@@ -16,41 +16,48 @@ import type { Host } from '@skep/p2p-core/host';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';
 import { followEvents } from '../daemon/event-stream.ts';
 import { exitCodes } from '../exit-codes.ts';
-import { CliError, isPassing } from '../failure.ts';
+import { CliError, isTransient } from '../failure.ts';
 import type { Board } from '../terminal/board.ts';
 import { formatBytes, formatDuration } from '../terminal/format.ts';
 import { until, within } from '../timing.ts';
 import { type DemoContent, readContent } from './content.ts';
-import { type Download, downloadOf, downloadRows, holdingOf, obstacleOf, shortfall } from './downloads.ts';
+import {
+  type Download,
+  downloadOf,
+  downloadRows,
+  holdingOf,
+  progressSummary,
+  torrentErrorOf,
+} from './downloads.ts';
 import { advanceHealing, beginHealing, type Healing } from './healing.ts';
 import { lookUpThrough } from './lookup.ts';
 
-/** Where the story plays: what differs between machines of this computer and machines elsewhere. */
+/** The parts of the demo that depend on the runner. */
 export interface DemoStage {
   readonly session: DemoSession;
   /** Name of the cluster. */
   readonly cluster: string;
-  /** What each node is, in words: a process. */
+  /** Completes "each node is …" in the output, for example "a process". */
   readonly nodeIs: string;
-  /** How one is killed, in words: with SIGKILL. */
+  /** Completes "Killing the leader …" in the output, for example "with SIGKILL". */
   readonly howKilled: string;
-  /** How long nodes may take to serve, and a dead one to be replaced. */
+  /** Timeouts for nodes to start serving, and for a dead node to be replaced. */
   readonly servingMs: number;
   readonly healingMs: number;
-  /** An agent that could not reach the control API for this long ends itself. */
+  /** An agent exits if it cannot reach the control API for this long. */
   readonly orphanMs: number;
-  /** Whether this computer reaches the nodes' addresses. */
+  /** Whether this computer can connect to the nodes directly. */
   readonly reachesNodes: boolean;
-  /** Brings the content to where the seed can have it. Rejects with CliError if so many copies have no room. */
+  /** Makes the content available to the seed. Rejects with `CliError` if the copies would not fit on disk. */
   offer(content: DemoContent, copies: number): Promise<OfferedContent>;
 }
 
 export type OfferedContent = { readonly contentRoot: string } | { readonly contentUrl: string };
 
-/** A control API, and a cluster on it that is this command's own. */
+/** The control API and the temporary cluster that the demo uses. */
 export interface DemoSession {
   readonly url: string;
-  /** Reads only: fit to stand in an address that is shown. */
+  /** Read-only token, which may appear in printed URLs. */
   readonly viewerToken: string;
   readonly api: ApiClient;
   readonly isEphemeral: boolean;
@@ -62,12 +69,12 @@ export interface DemoSession {
 export interface DemoOptions {
   readonly contentPath: string;
   readonly bootstrap: number;
-  /** One seeds, the others fetch. */
+  /** Number of peers, including the seed. */
   readonly peers: number;
   readonly index: number;
 }
 
-/** What --json prints; grows as the phases pass. */
+/** The output of --json. Each step adds its results. */
 export interface DemoResult {
   nodes: number;
   bytes: number;
@@ -80,16 +87,16 @@ export interface DemoParts {
   readonly host: Host;
   readonly stage: DemoStage;
   readonly board: Board;
-  /** Aborted by Ctrl-C, and when the control API cannot be kept running. */
+  /** Aborted by Ctrl-C, or if the control API keeps crashing. */
   readonly signal: AbortSignal;
 }
 
 const lookupMs = 30_000;
-/** Downloads take as long as the content is large; this is for the slowest disk and a busy machine. */
+/** The download timeout is this base plus a time per byte. Both allow for a slow disk and a busy computer. */
 const downloadBaseMs = 120_000;
 const slowestBytesPerMs = 1_000;
 const pollMs = 150;
-/** Often enough for bars that move. */
+/** Short enough for smooth progress bars. */
 const reportIntervalMs = 400;
 const seedSlot = 'peer-1';
 
@@ -101,7 +108,7 @@ export class Demo {
   #nodes: NodeView[] = [];
   #content!: DemoContent;
   #offered!: OfferedContent;
-  /** When the cluster was asked for. */
+  /** Time of the request to create the cluster. */
   #createdMs = 0;
   #infoHash = '';
 
@@ -110,7 +117,7 @@ export class Demo {
     this.#options = options;
   }
 
-  /** Runs every phase; resolves when all of it held, rejects with a sentence about what did not. */
+  /** Runs all steps. Rejects at the first one that fails. */
   async run(): Promise<void> {
     const { stage, signal } = this.#parts;
     const { session, cluster } = stage;
@@ -128,7 +135,7 @@ export class Demo {
         after: 0,
         onEvent: (event) => this.#onEvent(event),
       });
-      // An API that refuses the events shows in the phase that waits for them.
+      // If the event stream fails, the step that waits for events times out.
       events.catch(() => undefined);
       await this.#awaitServing();
       await this.#spread();
@@ -148,11 +155,11 @@ export class Demo {
       onProgress: () => undefined,
     });
     const { info } = content.metainfo;
-    // Every leech makes a copy, and so does the newcomer.
+    // One copy per leech, including the leech that joins later.
     this.#offered = await this.#stage.offer(content, this.#options.peers);
     this.result.bytes = info.length;
-    this.#say(
-      `torrent of ${info.name}: ${formatBytes(info.length)}, ${info.pieceCount} pieces of ${formatBytes(info.pieceLength)}`,
+    this.#print(
+      `Created a torrent for ${info.name}: ${formatBytes(info.length)}, ${info.pieceCount} pieces of ${formatBytes(info.pieceLength)}`,
     );
     return content;
   }
@@ -160,10 +167,10 @@ export class Demo {
   async #createCluster(): Promise<void> {
     const { session, cluster, orphanMs, nodeIs } = this.#stage;
     const { bootstrap, index, peers } = this.#options;
-    this.#say(`control API at ${session.url}`);
+    this.#print(`Control API: ${session.url}`);
     session.expectCluster();
     this.#createdMs = this.#now();
-    await this.#insist('the control API to take the cluster', async () => {
+    await this.#retry('the control API to create the cluster', async () => {
       try {
         await session.api.createCluster({
           body: {
@@ -181,10 +188,10 @@ export class Demo {
       }
       return true;
     });
-    this.#say(`live page at ${session.url}/#token=${session.viewerToken}&cluster=${cluster}`);
+    this.#print(`Live page:   ${session.url}/#token=${session.viewerToken}&cluster=${cluster}`);
     const indexing = index === 0 ? '' : `, ${index} index ${index === 1 ? 'node' : 'nodes'}`;
-    this.#say(
-      `${bootstrap} bootstrap nodes${indexing}, 1 seed and ${peers - 1} leeches, each ${nodeIs} of its own`,
+    this.#print(
+      `Starting ${bootstrap} bootstrap nodes${indexing}, 1 seed and ${peers - 1} leeches; each node is ${nodeIs}`,
     );
   }
 
@@ -193,28 +200,28 @@ export class Demo {
       this.#nodes
         .filter((node) => node.state !== 'serving')
         .map((node) => `${node.slot} (${node.state})`)
-        .join(', ') || 'a first leader of the ring';
+        .join(', ') || 'the ring to elect its first leader';
     await this.#poll(this.#stage.servingMs, waiting, async () => {
-      const nodes = await this.#look();
+      const nodes = await this.#refreshNodes();
       const serving = nodes.filter((node) => node.state === 'serving').length;
       this.#parts.board.show([
         {
           label: 'nodes',
           fraction: serving / Math.max(1, nodes.length),
-          detail: `${serving} of ${nodes.length} serve`,
+          detail: `${serving} of ${nodes.length} serving`,
         },
       ]);
       if (serving < nodes.length || nodes.length === 0) return undefined;
       return leaderOf(await this.#cluster());
     });
     this.#parts.board.settle();
-    this.#say(`all nodes serve after ${formatDuration(this.#now() - this.#createdMs)}`);
+    this.#print(`All nodes are serving after ${formatDuration(this.#now() - this.#createdMs)}`);
   }
 
   async #spread(): Promise<void> {
     const { session, cluster } = this.#stage;
     const { metainfo } = this.#content;
-    await this.#insist('the control API to take the torrent', async () => {
+    await this.#retry('the control API to add the torrent', async () => {
       try {
         await session.api.addTorrent({
           params: { cluster },
@@ -232,21 +239,21 @@ export class Demo {
     const leeches = this.#nodes
       .filter((node) => node.role === 'peer' && node.slot !== seedSlot)
       .map((node) => node.slot);
-    this.#say(`${seedSlot} seeds; the leeches have its magnet link and nothing else`);
+    this.#print(`Seeding from ${seedSlot}; the leeches start with only the magnet link`);
     await this.#awaitDownloads(leeches);
   }
 
   async #awaitDownloads(slots: readonly string[]): Promise<void> {
     const { length } = this.#content.metainfo.info;
     const { sha256 } = this.#content;
-    // A newcomer's machine has yet to start.
+    // Include startup time, because a new leech may not be running yet.
     const timeoutMs = this.#stage.servingMs + downloadBaseMs + (length * slots.length) / slowestBytesPerMs;
-    const missing = () => `the downloads of ${shortfall(this.#nodes, slots, this.#infoHash)}`;
+    const missing = () => `the downloads of ${progressSummary(this.#nodes, slots, this.#infoHash)}`;
     const downloads = await this.#poll(timeoutMs, missing, async () => {
-      const nodes = await this.#look();
+      const nodes = await this.#refreshNodes();
       this.#parts.board.show(downloadRows(nodes, slots, this.#infoHash, sha256));
-      const obstacle = obstacleOf(nodes, this.#infoHash);
-      if (obstacle !== undefined) throw new CliError('download', exitCodes.failed, obstacle);
+      const failure = torrentErrorOf(nodes, this.#infoHash);
+      if (failure !== undefined) throw new CliError('download', exitCodes.failed, failure);
       const done = nodes
         .filter((node) => slots.includes(node.slot))
         .map((node) => downloadOf(node, this.#infoHash, sha256));
@@ -259,27 +266,27 @@ export class Demo {
       throw new CliError(
         'sha256',
         exitCodes.failed,
-        `What ${wrong.join(', ')} downloaded is not the original: its SHA-256 differs.`,
+        `The download on ${wrong.join(', ')} is corrupt: its SHA-256 differs from the original.`,
       );
     }
   }
 
-  /** Kills the machine that holds the lease; gives the node that took its slot over. */
+  /** Kills the lease holder, and resolves with the node that replaces it. */
   async #killLeader(): Promise<NodeView> {
     const { host } = this.#parts;
     const { session, cluster, servingMs, healingMs } = this.#stage;
     const { leader, term } = await this.#poll(
       servingMs,
-      () => 'a leader of the ring',
+      () => 'the ring to elect a leader',
       async () => leaderOf(await this.#cluster()),
     );
     const { slot, generation } = leader;
-    this.#say(`kills ${slot}, the leader of term ${term}, ${this.#stage.howKilled}`);
+    this.#print(`Killing the leader (${slot}, term ${term}) ${this.#stage.howKilled}`);
     const kill = { slot, generation, atMs: host.clock.wallTime(), term };
     this.#healing = beginHealing(kill);
-    await this.#insist(`the control API to kill ${slot}`, async () => {
+    await this.#retry(`the control API to kill ${slot}`, async () => {
       const victim = (await session.nodes()).find((node) => node.slot === slot);
-      // A lost answer must not lead to the replacement being killed too.
+      // Check the generation, so that a retry after a lost response does not kill the replacement.
       if (victim?.generation === kill.generation && victim.state !== 'dead') {
         await session.api.killNode({ params: { cluster, slot } });
       }
@@ -287,14 +294,14 @@ export class Demo {
     });
     const awaited = () => {
       const { detectedMs, electedMs, refusal } = this.#healing!;
-      if (detectedMs === undefined) return `somebody to notice that ${slot} is dead`;
+      if (detectedMs === undefined) return `the cluster to detect the failure of ${slot}`;
       if (electedMs === undefined) return 'a new leader';
-      return `the redeployment of ${slot}${refusal === undefined ? '' : ` (last refused: ${refusal})`}`;
+      return `the redeployment of ${slot}${refusal === undefined ? '' : ` (last rejection: ${refusal})`}`;
     };
     return this.#poll(healingMs, awaited, async () => {
       if (this.#healing?.redeployedMs === undefined || this.#healing.electedMs === undefined)
         return undefined;
-      const nodes = await this.#look();
+      const nodes = await this.#refreshNodes();
       return nodes.find(
         (node) => node.slot === slot && node.generation > kill.generation && node.state === 'serving',
       );
@@ -309,14 +316,14 @@ export class Demo {
     this.#healing = after;
     const { detectedMs, electedMs, redeployedMs, kill } = after;
     Object.assign(this.result.healing, definedOnly({ detectedMs, electedMs, redeployedMs }));
-    if (before.detectedMs !== detectedMs) this.#tell('detected', detectedMs, `by ${after.detectedBy}`);
+    if (before.detectedMs !== detectedMs) this.#printStep('detected', detectedMs, `by ${after.detectedBy}`);
     if (before.electedMs !== electedMs)
-      this.#tell('elected', electedMs, `${after.leader} leads in term ${after.term}`);
+      this.#printStep('elected', electedMs, `${after.leader} is the leader for term ${after.term}`);
     if (before.redeployedMs !== redeployedMs) {
-      this.#tell(
+      this.#printStep(
         'redeployed',
         redeployedMs,
-        `${kill.slot} serves again, as generation ${after.newGeneration}`,
+        `${kill.slot} is serving again as generation ${after.newGeneration}`,
       );
     }
   }
@@ -330,29 +337,29 @@ export class Demo {
         clock: host.clock,
         signal,
         timeoutMs: lookupMs,
-        awaited: () => `a DHT lookup through ${replaced.slot} alone`,
+        awaited: () => `a DHT lookup through ${replaced.slot}`,
       },
       (limited) => lookUpThrough(host, { through: replaced.address, infoHash, expected, signal: limited }),
     );
     this.#lookedUp(replaced);
   }
 
-  /** Who joins through the replacement, and finds by it what it fetches. */
+  /** Adds a leech that bootstraps only from the replacement, and waits for its download. */
   async #serveNewcomer(replaced: NodeView): Promise<void> {
     const { session, cluster, reachesNodes, servingMs } = this.#stage;
     const known = new Set(this.#nodes.map((node) => node.slot));
-    const newcomer = await this.#insist('the control API to add a leech', async () => {
+    const newcomer = await this.#retry('the control API to add a leech', async () => {
       const added = (await session.nodes()).find((node) => !known.has(node.slot));
       if (added !== undefined) return added;
       return session.api.addNode({ params: { cluster }, body: { bootstrap: [replaced.slot] } });
     });
-    this.#say(`${newcomer.slot} joins, and knows of ${replaced.slot} alone`);
+    this.#print(`Adding ${newcomer.slot}, a leech whose only bootstrap node is the new ${replaced.slot}`);
     if (!reachesNodes) {
       await this.#poll(
         servingMs,
-        () => `a DHT lookup of ${newcomer.slot} through ${replaced.slot} alone`,
+        () => `a DHT lookup by ${newcomer.slot} through ${replaced.slot}`,
         async () => {
-          const node = (await this.#look()).find(({ slot }) => slot === newcomer.slot);
+          const node = (await this.#refreshNodes()).find(({ slot }) => slot === newcomer.slot);
           return node && holdingOf(node, this.#infoHash)?.firstPeerMs;
         },
       );
@@ -364,16 +371,14 @@ export class Demo {
   #lookedUp(through: NodeView): void {
     const firstLookupMs = this.#parts.host.clock.wallTime() - this.#healing!.kill.atMs;
     this.result.healing.firstLookupMs = firstLookupMs;
-    this.#tell('first lookup', firstLookupMs, `peers found through ${through.slot} alone`);
+    this.#printStep('first lookup', firstLookupMs, `found peers through the new ${through.slot}`);
   }
 
   get #stage(): DemoStage {
     return this.#parts.stage;
   }
 
-  // ---------------------------------------------------------------- seeing and saying
-
-  async #look(): Promise<NodeView[]> {
+  async #refreshNodes(): Promise<NodeView[]> {
     this.#nodes = await this.#stage.session.nodes();
     this.result.nodes = this.#nodes.length;
     return this.#nodes;
@@ -384,20 +389,20 @@ export class Demo {
     return session.api.getCluster({ params: { cluster } });
   }
 
-  #poll<T>(timeoutMs: number, awaited: () => string, look: () => Promise<T | undefined>): Promise<T> {
+  #poll<T>(timeoutMs: number, awaited: () => string, check: () => Promise<T | undefined>): Promise<T> {
     const { host, signal } = this.#parts;
     return until({ clock: host.clock, signal, timeoutMs, everyMs: pollMs, awaited }, async () => {
       try {
-        return await look();
+        return await check();
       } catch (error) {
-        // The control API may be on its way back; what does not come back ends by the time limit.
-        if (isPassing(error)) return undefined;
+        // The control API may be restarting. Retry until the timeout.
+        if (isTransient(error)) return undefined;
         throw error;
       }
     });
   }
 
-  #insist<T>(awaited: string, work: () => Promise<T>): Promise<T> {
+  #retry<T>(awaited: string, work: () => Promise<T>): Promise<T> {
     return this.#poll(this.#stage.servingMs, () => awaited, work);
   }
 
@@ -405,16 +410,16 @@ export class Demo {
     return this.#parts.host.clock.now();
   }
 
-  #say(text: string): void {
+  #print(text: string): void {
     this.#parts.board.print(text);
   }
 
-  #tell(what: string, afterMs: number | undefined, how: string): void {
-    this.#say(`  ${what.padEnd(13)} ${`+${formatDuration(afterMs ?? 0)}`.padStart(9)}  ${how}`);
+  #printStep(what: string, afterMs: number | undefined, how: string): void {
+    this.#print(`  ${what.padEnd(13)} ${`+${formatDuration(afterMs ?? 0)}`.padStart(9)}  ${how}`);
   }
 }
 
-/** The machine that holds the lease now; the watchdog is no machine. */
+/** Returns the leader and its term, or undefined if the lease is free or the watchdog holds it. */
 function leaderOf({ lease }: ClusterView): { leader: MachineId; term: number } | undefined {
   const { held, holder, term } = lease;
   const leader = parseMachineId(holder);

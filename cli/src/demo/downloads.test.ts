@@ -1,6 +1,6 @@
 import type { NodeView, TorrentHolding } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
-import { downloadOf, downloadRows, obstacleOf, shortfall } from './downloads.ts';
+import { downloadOf, downloadRows, progressSummary, torrentErrorOf } from './downloads.ts';
 
 const infoHash = 'a'.repeat(40);
 const sha256 = 'b'.repeat(64);
@@ -31,7 +31,7 @@ function node(slot: string, holding?: Partial<TorrentHolding>): NodeView {
 }
 
 describe('downloads', () => {
-  it('count only once read back, and show what was read', () => {
+  it('are complete only when the node has reported a SHA-256', () => {
     const complete = { state: 'seeding', haveBytes: 1_048_576, seconds: 0.5 } as const;
     expect(downloadOf(node('peer-2', {}), infoHash, sha256)).toBeUndefined();
     expect(downloadOf(node('peer-2', complete), infoHash, sha256)).toBeUndefined();
@@ -44,7 +44,7 @@ describe('downloads', () => {
     expect(downloadOf(node('peer-2', wrong), infoHash, sha256)?.sha256Ok).toBe(false);
   });
 
-  it('are rows for every slot, also before its node is heard of', () => {
+  it('have a progress row for every slot, even before its node reports', () => {
     const nodes = [
       node('peer-2', {}),
       node('peer-3'),
@@ -58,14 +58,14 @@ describe('downloads', () => {
     ]);
   });
 
-  it('stop at what a node cannot get past', () => {
+  it("report a node's torrent error", () => {
     const nodes = [node('peer-2', {}), node('peer-3', { state: 'error', message: 'The disk is full.' })];
-    expect(obstacleOf(nodes, infoHash)).toBe('peer-3: The disk is full.');
-    expect(obstacleOf([node('peer-2', {})], infoHash)).toBeUndefined();
+    expect(torrentErrorOf(nodes, infoHash)).toBe('peer-3: The disk is full.');
+    expect(torrentErrorOf([node('peer-2', {})], infoHash)).toBeUndefined();
   });
 
-  it('say what is missing', () => {
-    expect(shortfall([node('peer-2', {})], ['peer-2', 'peer-3'], infoHash)).toBe(
+  it('are summarised for timeout messages', () => {
+    expect(progressSummary([node('peer-2', {})], ['peer-2', 'peer-3'], infoHash)).toBe(
       'peer-2 (downloading, 512 KiB of 1.0 MiB), peer-3 (unknown)',
     );
   });

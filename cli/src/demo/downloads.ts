@@ -1,13 +1,13 @@
-/** What the nodes' reports say of the one torrent of the demonstration. Pure functions over views. */
+/** Derives the demo's download progress from node reports. */
 import type { NodeView, TorrentHolding } from '@skep/contract';
 import type { BoardRow } from '../terminal/board.ts';
 import { formatBytes, formatDuration, formatRate } from '../terminal/format.ts';
 
 export interface Download {
   readonly node: string;
-  /** From the command to the last verified piece, as the node measured it. */
+  /** Time from the download command to the last verified piece, measured by the node. */
   readonly seconds: number;
-  /** Whether what the node read back from its disk has the original's SHA-256. */
+  /** Whether the copy on the node's disk has the same SHA-256 as the original. */
   readonly sha256Ok: boolean;
 }
 
@@ -15,15 +15,15 @@ export function holdingOf(node: NodeView, infoHash: string): TorrentHolding | un
   return node.torrents.find((torrent) => torrent.infoHash === infoHash);
 }
 
-/** Present once the node has all of it and has read it back. */
+/** Returns undefined until the node has downloaded and hashed the content. */
 export function downloadOf(node: NodeView, infoHash: string, sha256: string): Download | undefined {
   const holding = holdingOf(node, infoHash);
   if (holding?.sha256 === undefined || holding.seconds === undefined) return undefined;
   return { node: node.slot, seconds: holding.seconds, sha256Ok: holding.sha256 === sha256 };
 }
 
-/** A node that cannot go on without help: what to say of it. */
-export function obstacleOf(nodes: readonly NodeView[], infoHash: string): string | undefined {
+/** Returns the error message of the first node whose torrent has failed. */
+export function torrentErrorOf(nodes: readonly NodeView[], infoHash: string): string | undefined {
   for (const node of nodes) {
     const holding = holdingOf(node, infoHash);
     if (holding?.state === 'error')
@@ -32,7 +32,7 @@ export function obstacleOf(nodes: readonly NodeView[], infoHash: string): string
   return undefined;
 }
 
-/** One row for each of the slots, whatever state its node is in. */
+/** Returns one progress row per slot, even if its node has not started. */
 export function downloadRows(
   nodes: readonly NodeView[],
   slots: readonly string[],
@@ -53,9 +53,9 @@ export function downloadRows(
 function detailOf(holding: TorrentHolding, sha256: string): string {
   const up = holding.uploadRate >= 1024 ? `  ↑ ${formatRate(holding.uploadRate)}` : '';
   if (holding.state === 'error') return holding.message ?? 'error';
-  if (holding.state === 'metadata') return `asks ${holding.peers} peers for the metadata`;
+  if (holding.state === 'metadata') return `fetching the metadata from ${holding.peers} peers`;
   if (holding.seconds === undefined) {
-    if (holding.state === 'seeding') return `seeds${up}`;
+    if (holding.state === 'seeding') return `seeding${up}`;
     return `↓ ${formatRate(holding.downloadRate)}${up}  ${holding.peers} peers`;
   }
   const mean = formatRate(holding.lengthBytes / Math.max(holding.seconds, 0.001));
@@ -64,8 +64,12 @@ function detailOf(holding: TorrentHolding, sha256: string): string {
   return holding.sha256 === sha256 ? `SHA-256 ok, ${took}${up}` : 'SHA-256 differs from the original';
 }
 
-/** How far the leeches are altogether, for a sentence about what is missing. */
-export function shortfall(nodes: readonly NodeView[], slots: readonly string[], infoHash: string): string {
+/** Summarises the progress of each leech, for a timeout message. */
+export function progressSummary(
+  nodes: readonly NodeView[],
+  slots: readonly string[],
+  infoHash: string,
+): string {
   return slots
     .map((slot) => {
       const node = nodes.find((candidate) => candidate.slot === slot);

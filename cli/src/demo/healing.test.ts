@@ -10,11 +10,11 @@ function event(atMs: number, kind: string, rest: Partial<ClusterEvent> = {}): Cl
   return { sequence, cluster: 'demo', atMs, kind, lamport: sequence, data: {}, ...rest };
 }
 
-const told = (events: readonly ClusterEvent[]) => events.reduce(advanceHealing, beginHealing(kill));
+const replay = (events: readonly ClusterEvent[]) => events.reduce(advanceHealing, beginHealing(kill));
 
-describe('the story of a failure', () => {
-  it('runs from detection over election to the replacement', () => {
-    const healing = told([
+describe('advanceHealing', () => {
+  it('records detection, election and redeployment', () => {
+    const healing = replay([
       event(1_010, 'node-dead', { slot: 'bootstrap-2', generation: 1, data: { reason: 'SIGKILL' } }),
       event(1_020, 'member-dead', { slot: 'bootstrap-1', generation: 1, data: { member: 'bootstrap-2@1' } }),
       event(1_150, 'lease-granted', { slot: 'bootstrap-1', generation: 1, data: { term: 4 } }),
@@ -33,15 +33,15 @@ describe('the story of a failure', () => {
     });
   });
 
-  it('counts the first who noticed, by silence too', () => {
-    const healing = told([
+  it('records the first ring member that detects the failure', () => {
+    const healing = replay([
       event(7_000, 'member-dead', { slot: 'bootstrap-3', generation: 1, data: { member: 'bootstrap-2@1' } }),
       event(7_500, 'member-dead', { slot: 'bootstrap-1', generation: 1, data: { member: 'bootstrap-2@1' } }),
     ]);
     expect(healing).toMatchObject({ detectedMs: 6_000, detectedBy: 'bootstrap-3' });
   });
 
-  it('is not misled by other deaths, old terms, renewals and other slots', () => {
+  it('ignores other machines, old terms and unrelated events', () => {
     const before = beginHealing(kill);
     for (const stray of [
       event(1_010, 'node-dead', { slot: 'peer-2', generation: 1 }),
@@ -56,17 +56,17 @@ describe('the story of a failure', () => {
     }
   });
 
-  it('knows the watchdog for a leader', () => {
-    const healing = told([event(20_000, 'lease-granted', { data: { term: 4, holder: 'watchdog' } })]);
+  it('accepts the watchdog as the leader', () => {
+    const healing = replay([event(20_000, 'lease-granted', { data: { term: 4, holder: 'watchdog' } })]);
     expect(healing.leader).toBe('watchdog');
   });
 
-  it('never counts back: a clock that was set is no time machine', () => {
-    expect(told([event(900, 'node-dead', { slot: 'bootstrap-2', generation: 1 })]).detectedMs).toBe(0);
+  it('reports no negative time if the clock is set back', () => {
+    expect(replay([event(900, 'node-dead', { slot: 'bootstrap-2', generation: 1 })]).detectedMs).toBe(0);
   });
 
-  it('keeps the words of a refusal', () => {
-    const healing = told([
+  it('records why a redeployment was rejected', () => {
+    const healing = replay([
       event(1_100, 'redeployment-refused', { slot: 'bootstrap-2', data: { code: 'budget-exhausted' } }),
     ]);
     expect(healing.refusal).toBe('budget-exhausted');

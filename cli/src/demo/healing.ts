@@ -1,23 +1,20 @@
-/**
- * The story of one failure, read from the journal's events: detected, elected, redeployed. A pure reducer,
- * so that it is tested by transcripts and tells the same whatever the pace of the events.
- */
+/** A pure reducer that derives the detection, election and redeployment times of one failure from events. */
 import { type ClusterEvent, formatMachineId } from '@skep/contract';
 
 export interface Kill {
   readonly slot: string;
   readonly generation: number;
-  /** Wall clock just before the kill was asked for. */
+  /** Wall-clock time just before the kill request. */
   readonly atMs: number;
-  /** Term of the lease then: what is elected afterwards has a higher one. */
+  /** The term at the time of the kill. The next leader has a higher term. */
   readonly term: number;
 }
 
-/** Times are milliseconds since the kill; missing until it happened. */
+/** Times are milliseconds since the kill, and undefined until the step happens. */
 export interface Healing {
   readonly kill: Kill;
   readonly detectedMs?: number;
-  /** Who noticed, in words. */
+  /** Display name of the node or service that detected the failure. */
   readonly detectedBy?: string;
   readonly electedMs?: number;
   /** slot@generation, or `watchdog`. */
@@ -25,7 +22,7 @@ export interface Healing {
   readonly term?: number;
   readonly redeployedMs?: number;
   readonly newGeneration?: number;
-  /** The control API said no to the redeployment, in its words; the ring goes on asking. */
+  /** The control API's last reason for rejecting the redeployment. The ring keeps retrying. */
   readonly refusal?: string;
 }
 
@@ -33,7 +30,7 @@ export function beginHealing(kill: Kill): Healing {
   return { kill };
 }
 
-/** The story after one more event. Gives the same object if the event is no part of it. */
+/** Applies an event. Returns the same object if the event is unrelated. */
 export function advanceHealing(healing: Healing, event: ClusterEvent): Healing {
   const sinceMs = Math.max(0, event.atMs - healing.kill.atMs);
   switch (event.kind) {
@@ -69,7 +66,7 @@ export function advanceHealing(healing: Healing, event: ClusterEvent): Healing {
   }
 }
 
-/** A node's event is stamped with that node's own slot; whom it speaks of stands in its data. */
+/** In `member-dead` events, `slot` is the reporting node and `data` identifies the dead member. */
 function isAboutVictim({ slot, generation }: Kill, event: ClusterEvent): boolean {
   const name = formatMachineId({ slot, generation });
   if (event.kind === 'node-dead') return event.slot === slot && event.generation === generation;

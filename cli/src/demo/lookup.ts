@@ -1,4 +1,4 @@
-/** A DHT client of the demonstration's own, to see with whether the DHT works through one node alone. */
+/** Checks that a new DHT client can find peers when it knows only one bootstrap node. */
 import { createDht } from '@skep/p2p-core/discovery/dht';
 import { type Address, formatAddress, type Host } from '@skep/p2p-core/host';
 import { aborted } from '../timing.ts';
@@ -8,18 +8,18 @@ export interface LookupOptions {
   readonly through: Address;
   /** 20 bytes. */
   readonly infoHash: Uint8Array;
-  /** Peers that are known to have the torrent: to find one of these is what counts. */
+  /** Peers that have the torrent. The lookup succeeds when it finds one of them. */
   readonly expected: readonly Address[];
   readonly signal: AbortSignal;
 }
 
 const again = { wantedPeers: 1, firstDelayMs: 50, maxDelayMs: 500 };
 
-/** Resolves with the first of the expected peers that the DHT names; rejects when the signal is aborted. */
+/** Resolves with the first expected peer that the DHT returns. Rejects when the signal is aborted. */
 export async function lookUpThrough(host: Host, options: LookupOptions): Promise<Address> {
   const { through, infoHash, expected, signal } = options;
   const wanted = new Set(expected.map(formatAddress));
-  // Nodes that are processes have loopback addresses of this machine's; others are reached from wherever it is.
+  // Bind to loopback for nodes that are local processes, and to all interfaces for other nodes.
   const local = { host: through.host.startsWith('127.') ? through.host : '0.0.0.0', port: 0 };
   const dht = await createDht({ host }, { local, bootstrap: [through], readOnly: true });
   try {

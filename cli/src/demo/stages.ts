@@ -8,13 +8,13 @@ import { stateDirectory } from '../state-directory.ts';
 import { requireReadable, requireSpace } from './content.ts';
 import type { DemoSession, DemoStage } from './demo.ts';
 
-/** Both ends of a stage. */
+/** A demo session with failure handling and cleanup. */
 export interface StagedSession extends DemoSession {
-  /** Aborted with CliError when the control API cannot be kept running. */
+  /** Aborted with `CliError` if the control API keeps crashing. */
   readonly failure: AbortSignal;
-  /** Saves what tells how it went; gives the directory. */
+  /** Saves the logs and returns their directory. */
   saveLogs(): Promise<string>;
-  /** Leaves nothing of it. With `hurry` aborted it does not wait. */
+  /** Removes everything that the session created. Stops waiting if `hurry` is aborted. */
   end(hurry: AbortSignal): Promise<void>;
 }
 
@@ -48,8 +48,8 @@ export function localStage({ host, env }: Context, options: LocalOptions): Stage
   const { runner, machines, nodeIs, flags, note } = options;
   for (const path of runner.content ?? []) requireReadable(path);
   const keep = flags.keep === true;
-  const lendIn = stateDirectory(env);
-  const session = new PrivateSession(host, { cluster: name, lendIn, runner, machines, keep, note });
+  const shareIn = stateDirectory(env);
+  const session = new PrivateSession(host, { cluster: name, shareIn, runner, machines, keep, note });
   return {
     session,
     cluster: name,

@@ -1,4 +1,4 @@
-/** Writes a run's bundle beside its final place and moves it there when it is whole: no half of one is ever seen. */
+/** Writes a run's bundle to a temporary directory and then renames it, so readers never see half a bundle. */
 import {
   closeSync,
   existsSync,
@@ -19,7 +19,7 @@ export class BundleWriter {
   readonly #events: LineFile;
   readonly #samples: LineFile;
 
-  /** `directory`: the place of the finished bundle. */
+  /** `directory` is the path of the finished bundle. */
   constructor(directory: string, scenario: Uint8Array) {
     this.#directory = directory;
     this.#partial = `${directory}.partial-${process.pid}`;
@@ -40,8 +40,8 @@ export class BundleWriter {
   }
 
   /**
-   * Puts the whole bundle in its place, and gives that. Results are never replaced: where others are, a number is added to
-   * the name. A bundle that is there already, byte for byte, is not stored twice.
+   * Moves the bundle into place and returns its path. If a different bundle has that name, adds a number to
+   * the name. If an identical bundle exists, returns that one's path.
    */
   finish(record: RunRecord): string {
     this.#events.close();
@@ -64,7 +64,7 @@ export class BundleWriter {
     });
   }
 
-  /** Leaves nothing. Harmless once finished. */
+  /** Removes the temporary directory. Safe to call after `finish`. */
   discard(): void {
     this.#events.close();
     this.#samples.close();
@@ -78,7 +78,7 @@ export class BundleWriter {
 
 const flushChars = 65_536;
 
-/** A file of lines that is written in pieces worth a system call. */
+/** A buffered writer for lines of text. */
 export class LineFile {
   #file: number | undefined;
   #text = '';
@@ -92,7 +92,7 @@ export class LineFile {
     if (this.#text.length >= flushChars) this.#flush();
   }
 
-  /** Harmless twice. */
+  /** Safe to call twice. */
   close(): void {
     if (this.#file === undefined) return;
     this.#flush();

@@ -1,19 +1,19 @@
-/** The first line at which two files part, read side by side: however long they are, a few lines are held. */
+/** Finds the first line at which two files differ. Streams both files, so they can be of any size. */
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
 
 export interface Difference {
   /** Counted from 1. */
   readonly line: number;
-  /** The last lines that both have. */
+  /** The last few lines before the difference. */
   readonly before: readonly string[];
-  /** From that line on, in either; empty where a file has ended. */
+  /** A few lines of each file, starting at the difference. Empty if the file ends there. */
   readonly a: readonly string[];
   readonly b: readonly string[];
 }
 
 export interface Comparison {
-  /** Lines that both have, from the first on. */
+  /** Number of identical lines at the start of both files. */
   readonly equalLines: number;
   /** Missing if the files are identical. */
   readonly difference?: Difference;

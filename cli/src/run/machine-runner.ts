@@ -1,7 +1,4 @@
-/**
- * The runners `process` and `docker`: a scenario on real machines here, under a control API of the run's own in a temporary
- * directory. Whatever happens, nothing of it is left.
- */
+/** Runs a scenario on local processes or containers, with a temporary control API, and then cleans up. */
 import { createCipheriv, createHash } from 'node:crypto';
 import { closeSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +11,7 @@ import { requireSpace } from '../demo/content.ts';
 import { version } from '../version.ts';
 import type { RunOptions } from './run-options.ts';
 
-/** Rejects with Interrupted, or with CliError if the platform fails before or beside the run. */
+/** Rejects with `Interrupted`, or with `CliError` if the setup or the control API fails. */
 export async function runOnMachines(
   { host, interrupts }: Context,
   plan: ScenarioPlan,
@@ -38,27 +35,27 @@ export async function runOnMachines(
           ...listener,
           onProgress: (progress) => {
             listener.onProgress(progress);
-            // Remembers who lives, for the end.
+            // Listing the nodes records their machines for cleanup.
             void session.nodes().catch(() => undefined);
           },
         },
       },
       { seed, runner: runner.name, version, cluster: 'run', ephemeral: true, signal },
     );
-    if (record.verdict === 'broken') note(`the logs are in ${await session.saveLogs()}`);
+    if (record.verdict === 'broken') note(`The logs are in ${await session.saveLogs()}`);
     return record;
   } finally {
     await session.end(interrupts.hurry);
   }
 }
 
-/** Every leech makes a copy; what is added later is counted with the rest. */
+/** Bytes needed for the original and one copy per peer, including peers that the timeline adds. */
 function spaceFor({ content, cluster, timeline }: ScenarioPlan): number {
   const peers = cluster.peers + timeline.reduce((sum, { addPeers = 0 }) => sum + addPeers, 0);
   return content.reduce((sum, { bytes }) => sum + bytes * (peers + 1), 0);
 }
 
-/** All machines are this one, so one file is at every seed. */
+/** All seeds run on this computer, so they can share one file. */
 function contentIn(host: Host, contentRoot: string, seed: string, signal: AbortSignal): ContentPort {
   return {
     async make({ name, bytes }) {
@@ -72,7 +69,7 @@ function contentIn(host: Host, contentRoot: string, seed: string, signal: AbortS
 
 const chunkBytes = 4 * 1024 * 1024;
 
-/** Bytes that follow from a label: AES in counter mode over zeros. */
+/** Writes pseudo-random bytes that depend only on `label`, using AES in counter mode. */
 async function writeContent(
   path: string,
   length: number,

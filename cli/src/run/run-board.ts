@@ -1,11 +1,11 @@
-/** Shows a run while it goes on: bars of what spreads, how time passes, and what happened last. */
+/** Shows the download progress, elapsed time and main events of a run. */
 import type { RunEvent } from '@skep/contract';
 import type { ExperimentProgress } from '@skep/experiments';
 import type { Board, BoardRow } from '../terminal/board.ts';
 import { formatDuration, printable } from '../terminal/format.ts';
 
-/** Kinds of the cluster's events that are worth a line. */
-const told: ReadonlySet<string> = new Set([
+/** The kinds of cluster events to print. */
+const printedKinds: ReadonlySet<string> = new Set([
   'node-dead',
   'lease-granted',
   'redeployment-accepted',
@@ -18,7 +18,7 @@ export class RunBoard {
   readonly #now: () => number;
   readonly #startedAtMs: number;
 
-  /** `now`: real milliseconds. */
+  /** `now` returns real time in milliseconds, even for simulated runs. */
   constructor(board: Board, now: () => number) {
     this.#board = board;
     this.#now = now;
@@ -26,10 +26,10 @@ export class RunBoard {
   }
 
   event(event: RunEvent): void {
-    if (event.source === 'run' || told.has(event.kind)) this.#board.print(describeRunEvent(event));
+    if (event.source === 'run' || printedKinds.has(event.kind)) this.#board.print(describeRunEvent(event));
   }
 
-  /** `virtualMs`: since a simulated world began. */
+  /** `virtualMs` is the elapsed simulated time. */
   progress(progress: Partial<ExperimentProgress>, virtualMs?: number): void {
     const { phase = 'starting', nodes = 0, serving = 0, downloads = [] } = progress;
     const time = this.#time(progress.atMs ?? 0, virtualMs);
@@ -37,7 +37,7 @@ export class RunBoard {
       {
         label: 'nodes',
         fraction: nodes === 0 ? 0 : serving / nodes,
-        detail: `${serving} of ${nodes} serve, ${phase}, ${time}`,
+        detail: `${serving} of ${nodes} serving, ${phase}, ${time}`,
       },
       ...downloads.map(({ content, complete, leeches, fraction }) => ({
         label: content,
@@ -56,7 +56,7 @@ export class RunBoard {
     if (virtualMs === undefined) return formatDuration(atMs);
     const realMs = this.#now() - this.#startedAtMs;
     const ratio = virtualMs / Math.max(1, realMs);
-    return `${formatDuration(virtualMs)} virtual in ${formatDuration(realMs)} (${ratio.toFixed(ratio < 10 ? 1 : 0)} times real time)`;
+    return `${formatDuration(virtualMs)} simulated in ${formatDuration(realMs)} (${ratio.toFixed(ratio < 10 ? 1 : 0)} times real time)`;
   }
 }
 

@@ -1,4 +1,3 @@
-/** The scenarios that ship are good ones; what is wrong in a file is told by its line. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -9,7 +8,7 @@ const parse = (text: string) => () => parseScenario('s.yaml', new TextEncoder().
 
 describe('scenario files', () => {
   it.each(readdirSync(scenarios).filter((name) => name.endsWith('.yaml')))(
-    '%s is one, named after its file',
+    '%s is valid, and its name matches the file name',
     (file) => {
       const plan = parseScenario(file, readFileSync(join(scenarios, file)));
       expect(`${plan.name}.yaml`).toBe(file);
@@ -33,13 +32,13 @@ describe('scenario files', () => {
       /^s\.yaml:8: timeline\[0\]\.fault\.nodes: There is no peer-77/,
     ],
     [`a: &a [x]\nb: [${'*a, '.repeat(60)}*a]\nc: &c [*a]\n`, /^s\.yaml/],
-  ])('%#: is refused, and says where', (text, sentence) => {
+  ])('rejects invalid scenario %# and reports the location', (text, message) => {
     expect(parse(text)).toThrow(
-      expect.objectContaining({ code: 'bad-scenario', message: expect.stringMatching(sentence) }),
+      expect.objectContaining({ code: 'bad-scenario', message: expect.stringMatching(message) }),
     );
   });
 
-  it('is text', () => {
+  it('rejects invalid UTF-8', () => {
     expect(() => parseScenario('s.yaml', Uint8Array.of(0xff, 0xfe, 0xfd))).toThrow(/UTF-8/);
   });
 });

@@ -1,14 +1,13 @@
-/** A scenario's file: YAML to a plan, or sentences that point at lines. */
 import { Scenario, type ScenarioIssue, type ScenarioPlan, scenarioIssues } from '@skep/contract';
 import { type Document, isMap, isScalar, isSeq, LineCounter, parseDocument } from 'yaml';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 import { runnersFor } from '../runners/registry.ts';
 
-export const mostScenarioBytes = 1_000_000;
-/** A small file must not unfold to a huge one. */
-const mostAliases = 20;
-const mostShown = 5;
+export const maxScenarioBytes = 1_000_000;
+/** Prevents a small YAML file from expanding to a huge value. */
+const maxAliases = 20;
+const maxShown = 5;
 
 const RunnableScenario = Scenario.superRefine(({ runners = [] }, context) => {
   const names = runnersFor('run').map(({ name }) => name);
@@ -19,28 +18,28 @@ const RunnableScenario = Scenario.superRefine(({ runners = [] }, context) => {
   }
 });
 
-/** Parses and checks. Throws CliError `bad-scenario`, which names file, line and field. */
+/** Parses and validates a YAML scenario. Throws `CliError` (`bad-scenario`) with the file, line and field. */
 export function parseScenario(path: string, bytes: Uint8Array): ScenarioPlan {
   const lines = new LineCounter();
   let text: string;
   try {
     text = new TextDecoder('utf-8', { fatal: true }).decode(bytes);
   } catch {
-    throw bad(`${path} is not text in UTF-8.`);
+    throw bad(`${path} is not valid UTF-8.`);
   }
   const document = parseDocument(text, { lineCounter: lines, prettyErrors: false });
   const [error] = document.errors;
   if (error !== undefined) throw bad(`${path}:${lines.linePos(error.pos[0]).line}: ${error.message}.`);
   let value: unknown;
   try {
-    value = document.toJS({ maxAliasCount: mostAliases });
+    value = document.toJS({ maxAliasCount: maxAliases });
   } catch {
-    throw bad(`${path} has more aliases than ${mostAliases}: write them out.`);
+    throw bad(`${path} has more than ${maxAliases} YAML aliases. Replace some with their values.`);
   }
   const parsed = RunnableScenario.safeParse(value ?? {});
   if (parsed.success) return parsed.data;
   const issues = scenarioIssues(parsed.error);
-  const shown = issues.slice(0, mostShown).map((issue) => describeIssue(path, document, lines, issue));
+  const shown = issues.slice(0, maxShown).map((issue) => describeIssue(path, document, lines, issue));
   if (issues.length > shown.length) shown.push(`And ${issues.length - shown.length} more.`);
   throw bad(shown.join(' '));
 }
@@ -51,7 +50,7 @@ function describeIssue(path: string, document: Document, lines: LineCounter, iss
   return `${place}: ${issue.path.length === 0 ? '' : `${dotted(issue.path)}: `}${issue.message}`;
 }
 
-/** Where a field is named, or the innermost thing around it that is there. */
+/** Returns the offset of a field in the source, or of its nearest parent if the field is missing. */
 function offsetOf(document: Document, path: readonly (string | number)[]): number | undefined {
   let node: unknown = document.contents;
   let offset = document.contents?.range?.[0];

@@ -1,4 +1,4 @@
-/** What a person is told of a run that is over. Pure. */
+/** Formats the summary of a finished run. */
 import type { DownloadSummary, RunRecord } from '@skep/contract';
 import { formatBytes, formatDuration } from '../terminal/format.ts';
 
@@ -12,7 +12,7 @@ export function summaryLines(record: RunRecord): string[] {
     ...healingLines(record),
     ...record.violations
       .slice(0, 3)
-      .map(({ invariant, detail }) => `  broken rule   ${invariant}: ${detail}`),
+      .map(({ invariant, detail }) => `  violation     ${invariant}: ${detail}`),
     ...record.expectations.map(
       ({ expectation, outcome, detail }) => `  ${marks[outcome]} ${expectation.padEnd(12)} ${detail}`,
     ),
@@ -33,7 +33,7 @@ function downloadLines(download: DownloadSummary): string[] {
   );
   if (boundMs !== undefined) {
     lines.push(
-      `    bound       ${formatDuration(boundMs)}: the last took ${(lastMs / boundMs).toFixed(2)} times that`,
+      `    lower bound ${formatDuration(boundMs)}; the last download took ${(lastMs / boundMs).toFixed(2)} times as long`,
     );
   }
   return lines;
@@ -44,8 +44,8 @@ function healingLines({ healing }: RunRecord): string[] {
   const { faults, healedAfterMs, redeployments } = healing;
   const healed =
     healedAfterMs === undefined
-      ? 'not seen whole since'
-      : `whole again ${formatDuration(healedAfterMs)} after the last`;
+      ? 'no full recovery observed'
+      : `recovered ${formatDuration(healedAfterMs)} after the last fault`;
   const many = (count: number, word: string) => `${count} ${word}${count === 1 ? '' : 's'}`;
   return [`  healing       ${many(faults, 'fault')}, ${many(redeployments, 'redeployment')}, ${healed}`];
 }

@@ -1,10 +1,10 @@
 import * as z from 'zod';
 
-/** The runner settings of a control API on this computer. The daemon saves them, to restart with the same. */
+/** Runner settings of a local control API. The daemon saves them and reuses them when it restarts. */
 export const RunnerChoice = z.strictObject({
   name: z.string().min(1),
   image: z.string().min(1).optional(),
-  /** Files and folders that the nodes may read. Missing if they can read all. */
+  /** Files and folders that the nodes may read. Undefined if access is not restricted. */
   content: z.array(z.string()).optional(),
 });
 export type RunnerChoice = z.infer<typeof RunnerChoice>;

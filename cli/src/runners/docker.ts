@@ -11,13 +11,16 @@ export const defaultImage = `skep:${version}`;
 export const dockerRunner = localRunner({
   name: 'docker',
   nodeIs: 'a container',
+  usesImage: true,
   up: ({ image = defaultImage }, content) => ({ name: 'docker', image, content: [...content] }),
   ownMachines: () => new OwnContainers(),
 });
 
 const ownerPattern = /^command\.(\d+)\.(\d+)\.[0-9a-f]+$/;
 
-/** They carry the name of the command, which says of what process it is. */
+/**
+ * Labels containers with this process's identity, so that a later command can remove them if it is killed.
+ */
 class OwnContainers implements OwnMachines {
   readonly #owner: string;
 
@@ -37,7 +40,7 @@ class OwnContainers implements OwnMachines {
     });
   }
 
-  /** By their labels they are found without. */
+  /** Not needed, because containers are found by their labels. */
   remember(): void {}
 
   endAll(): Promise<void> {
@@ -45,11 +48,11 @@ class OwnContainers implements OwnMachines {
   }
 }
 
-/** What speaks to an engine is loaded only where there is one to speak to. */
-async function removeRemains(isMeant: (owner: string) => boolean): Promise<void> {
+/** Imports the Docker client on demand, so that other runners do not load it. */
+async function removeRemains(matches: (owner: string) => boolean): Promise<void> {
   const remains = await import('@skep/control-api/docker-remains');
   try {
-    await remains.removeRemains(isMeant);
+    await remains.removeRemains(matches);
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
     throw new CliError('engine', exitCodes.machine, `${why.slice(0, 1).toUpperCase()}${why.slice(1)}.`, {

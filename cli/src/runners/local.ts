@@ -2,15 +2,16 @@ import type { Clock } from '@skep/p2p-core/host';
 import type { OwnMachines } from './own-machines.ts';
 import type { Runner } from './runner.ts';
 
-interface LocalRunner extends Required<Pick<Runner, 'name' | 'nodeIs' | 'up'>> {
+interface LocalRunner extends Required<Pick<Runner, 'name' | 'nodeIs' | 'up'>>, Pick<Runner, 'usesImage'> {
   ownMachines(clock: Clock): OwnMachines;
 }
 
 /** Builds a runner whose nodes run on this computer. `run` and `demo` start a private control API. */
-export function localRunner({ name, nodeIs, up, ownMachines }: LocalRunner): Runner {
+export function localRunner({ name, nodeIs, usesImage, up, ownMachines }: LocalRunner): Runner {
   return {
     name,
     nodeIs,
+    usesImage,
     up,
     async run(context, plan, options) {
       const { runOnMachines } = await import('../run/machine-runner.ts');

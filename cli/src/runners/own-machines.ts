@@ -1,12 +1,14 @@
-/** The machines of a command's own cluster, however they run: what it takes that none of them outlives the command. */
+/** Tracks the machines of a temporary cluster, so that none outlives the command that created it. */
 import type { NodeView } from '@skep/contract';
 
 export interface OwnMachines {
-  /** What the control API is told, so that its machines are known as this command's. */
+  /** Environment variables that make the control API mark machines as owned by this command. */
   readonly environment: Readonly<Record<string, string>>;
-  /** Before the first: ends what commands have left that were killed. Rejects CliError if the runner cannot be had. */
+  /**
+   * Removes machines that killed commands left behind. Rejects with `CliError` if the runner is unavailable.
+   */
   prepare(): Promise<void>;
   remember(nodes: readonly NodeView[]): void;
-  /** Ends, and removes, all that is left, the control API being gone. */
+  /** Kills and removes the remaining machines after the control API has exited. */
   endAll(): Promise<void>;
 }

@@ -10,3 +10,9 @@ it.each([
   expect(chosenRunner(use, { runner: 'docker' }).name).toBe('docker');
   expect(runnersFor(use).map(({ name }) => name)).not.toContain(unsupported);
 });
+
+it.each(['run', 'demo', 'up'] as const)('skep %s accepts --image only with --runner docker', (use) => {
+  expect(chosenRunner(use, { runner: 'docker', image: 'x' }).name).toBe('docker');
+  expect(() => chosenRunner(use, { image: 'x' })).toThrow('--image requires --runner docker');
+  expect(() => chosenRunner(use, { runner: 'process', image: 'x' })).toThrow('--image requires');
+});

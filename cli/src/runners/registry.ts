@@ -1,4 +1,6 @@
 import { type Command, Option } from 'commander';
+import { exitCodes } from '../exit-codes.ts';
+import { CliError } from '../failure.ts';
 import { awsRunner } from './aws.ts';
 import { defaultImage, dockerRunner } from './docker.ts';
 import { processRunner } from './process.ts';
@@ -31,7 +33,11 @@ export function withRunnerOptions(command: Command, use: Use): Command {
     .option('--image <name>', `container image for --runner docker (default: "${defaultImage}")`);
 }
 
-/** The runner that --runner names, or the default. The option has already rejected unknown names. */
-export function chosenRunner<U extends Use>(use: U, { runner }: RunnerFlags): RunnerFor<U> {
-  return runnersFor(use).find(({ name }) => runner === undefined || name === runner)!;
+/** Returns the runner from --runner, or the default. Throws `CliError` if it would ignore --image. */
+export function chosenRunner<U extends Use>(use: U, { runner, image }: RunnerFlags): RunnerFor<U> {
+  const chosen = runnersFor(use).find(({ name }) => runner === undefined || name === runner)!;
+  if (image !== undefined && !chosen.usesImage) {
+    throw new CliError('usage', exitCodes.usage, '--image requires --runner docker.');
+  }
+  return chosen;
 }

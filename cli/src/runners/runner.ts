@@ -14,6 +14,8 @@ export interface Runner {
   readonly nodeIs: string;
   /** Whether `run` calls `onTrace`. */
   readonly hasTrace?: boolean;
+  /** Whether the runner accepts --image. */
+  readonly usesImage?: boolean;
   /** Runs a scenario for `skep run`. */
   run?(context: Context, plan: ScenarioPlan, options: RunOptions): Promise<RunRecord>;
   /** Prepares the stage for `skep demo`. Rejects with CliError if the demo cannot run there. */

@@ -15,7 +15,7 @@ function listening(isTTY: boolean) {
   return { board, written, pass };
 }
 
-/** Up over a board of one row, and everything below gone. */
+/** Moves the cursor up one line and clears the rest of the screen. */
 const erase = '\u001b[1A\u001b[0J';
 const wrapOff = '\u001b[?7l';
 const wrapOn = '\u001b[?7h';
@@ -36,7 +36,7 @@ describe('the board on a terminal', () => {
     expect(written[1]).toContain(`█ 100%  verified\n${wrapOn}`);
   });
 
-  it('puts lines above itself', () => {
+  it('prints messages above the bars', () => {
     const { board, written } = listening(true);
     board.show(half);
     board.print('killed');
@@ -44,7 +44,7 @@ describe('the board on a terminal', () => {
     expect(written[1]?.slice(erase.length).startsWith(`killed\n${wrapOff}  peer-2 `)).toBe(true);
   });
 
-  it('leaves the last state standing when settled', () => {
+  it('keeps the final state on screen after settle()', () => {
     const { board, written } = listening(true);
     board.show(half);
     board.show(full);
@@ -58,7 +58,7 @@ describe('the board on a terminal', () => {
 describe('a board that is taller than the terminal', () => {
   const rows = Array.from({ length: 12 }, (_, i) => ({ label: `peer-${i}`, fraction: 0, detail: '' }));
 
-  it('draws no more lines than it can draw again, and counts the others', () => {
+  it('draws the rows that fit and counts the rest', () => {
     const { board, written, pass } = listening(true);
     board.show(rows);
     expect(written[0]?.match(/\n/g)).toHaveLength(9);
@@ -68,7 +68,7 @@ describe('a board that is taller than the terminal', () => {
     expect(written[1]?.startsWith('\u001b[9A')).toBe(true);
   });
 
-  it('shows every row when it is settled', () => {
+  it('shows every row after settle()', () => {
     const { board, written } = listening(true);
     board.show(rows);
     board.settle();
@@ -77,7 +77,7 @@ describe('a board that is taller than the terminal', () => {
 });
 
 describe('the board without a terminal', () => {
-  it('writes a plain line now and then, and the last state', () => {
+  it('prints progress periodically and at the end', () => {
     const { board, written, pass } = listening(false);
     board.show(half);
     expect(written).toEqual([]);
@@ -101,7 +101,7 @@ describe('rows', () => {
     }
   });
 
-  it('keep bar and percentage beside a label of any length', () => {
+  it('keep the bar and percentage visible next to a long label', () => {
     const long = [{ label: 'n'.repeat(300), fraction: 1, detail: 'verified' }];
     for (const width of [20, 59, 120]) {
       const [line = ''] = renderRows(long, width, false);
@@ -110,12 +110,12 @@ describe('rows', () => {
     }
   });
 
-  it('colours only when asked', () => {
+  it('use colour only if it is enabled', () => {
     expect(renderRows(full, 60, true)[0]).toContain('\u001b[32m');
     expect(renderRows(full, 60, false)[0]).not.toContain('\u001b');
   });
 
-  it('does not let a name from elsewhere steer the terminal', () => {
+  it('contain no escape sequences from untrusted text', () => {
     expect(renderRows([{ label: 'a', fraction: 0, detail: '\u001b[2J' }], 60, false)[0]).not.toContain(
       '\u001b',
     );

@@ -1,6 +1,6 @@
 /**
- * A progress board: a bar a row that redraws in place on a terminal, and plain lines now and then where
- * there is none (a pipe, a log of CI). What is printed while it stands appears above it.
+ * A board is a group of progress bars. On a terminal it redraws in place, and messages appear above it. In a
+ * pipe or a CI log it prints plain lines periodically.
  */
 import { formatDuration, formatPercent, printable } from './format.ts';
 import type { Sink } from './output.ts';
@@ -13,11 +13,11 @@ export interface BoardRow {
 }
 
 export interface Board {
-  /** What is to be seen now. Cheap: it draws at most ten times a second. */
+  /** Updates the rows. Draws at most ten times per second, so it is cheap to call often. */
   show(rows: readonly BoardRow[]): void;
-  /** A line for good, above the board. */
+  /** Prints a permanent line above the board. */
   print(line: string): void;
-  /** Draws what was shown last and leaves it standing; the next `show` begins a new board. */
+  /** Draws the final state and leaves it on screen. The next `show` starts a new board. */
   settle(): void;
 }
 
@@ -32,8 +32,8 @@ const redrawMs = 100;
 const lineEveryMs = 2_000;
 /** Without a terminal: interval between lines while there is no progress. */
 const standstillEveryMs = 60_000;
-const leastBarWidth = 6;
-/** Characters of two columns would make a line longer than it counts: it is cut off then, not broken. */
+const minBarWidth = 6;
+/** Disables line wrapping. Double-width characters could otherwise wrap a line and break the redraw. */
 const wrapOff = '\u001b[?7l';
 const wrapOn = '\u001b[?7h';
 
@@ -73,7 +73,7 @@ function terminalBoard({ sink, colour, now }: BoardOptions): Board {
   };
 }
 
-/** What has scrolled off the top cannot be redrawn: rows beyond the terminal's height are counted instead. */
+/** Replaces rows that do not fit with a count, because lines that scroll off screen cannot be redrawn. */
 function fitted(lines: readonly string[], height: number): readonly string[] {
   if (lines.length <= height) return lines;
   const shown = lines.slice(0, height - 1);
@@ -114,13 +114,13 @@ function lineBoard({ sink, now }: BoardOptions): Board {
 const fractionText = (fraction: number | undefined): string =>
   fraction === undefined ? '-' : formatPercent(fraction);
 
-/** Rows as lines of at most `width` columns, labels and bars aligned. */
+/** Renders rows as aligned lines of at most `width` columns. */
 export function renderRows(rows: readonly BoardRow[], width: number, colour: boolean): string[] {
-  // A label may be the name of a torrent: bar and percentage stay visible beside any.
-  const most = Math.max(4, width - leastBarWidth - 10);
-  const labels = rows.map(({ label }) => (label.length > most ? `${label.slice(0, most - 1)}…` : label));
+  // Shorten long labels, such as torrent names, so that the bar and percentage stay visible.
+  const max = Math.max(4, width - minBarWidth - 10);
+  const labels = rows.map(({ label }) => (label.length > max ? `${label.slice(0, max - 1)}…` : label));
   const labelWidth = Math.max(...labels.map((label) => label.length), 0);
-  const barWidth = Math.min(28, Math.max(leastBarWidth, width - labelWidth - 40));
+  const barWidth = Math.min(28, Math.max(minBarWidth, width - labelWidth - 40));
   return rows.map(({ fraction, detail }, index) => {
     const bar = renderBar(fraction, barWidth);
     const head = `  ${labels[index]?.padEnd(labelWidth)} `;

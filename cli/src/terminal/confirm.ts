@@ -1,4 +1,4 @@
-/** A question before something that costs or destroys: asked on the terminal, answered beforehand by --yes. */
+/** Asks for confirmation before an action that costs money or destroys data. */
 import { createInterface } from 'node:readline/promises';
 import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
@@ -6,18 +6,18 @@ import { CliError } from '../failure.ts';
 
 export interface Question {
   readonly text: string;
-  /** The answer is given: nobody is asked. */
+  /** Skips the question (--yes). */
   readonly yes: boolean;
 }
 
-/** Resolves if the answer is yes. Rejects with CliError if it is no, or if nobody is there to be asked. */
+/** Resolves if the user agrees. Rejects with `CliError` if the user declines or there is no terminal. */
 export async function confirm({ interrupts }: Context, { text, yes }: Question): Promise<void> {
   if (yes) return;
   if (process.stdin.isTTY !== true || process.stderr.isTTY !== true) {
     throw new CliError(
       'usage',
       exitCodes.usage,
-      'Nobody can be asked here: give --yes if this is to be done.',
+      'Cannot ask for confirmation without a terminal. Use --yes to proceed.',
     );
   }
   const dialogue = createInterface({ input: process.stdin, output: process.stderr });
@@ -29,5 +29,5 @@ export async function confirm({ interrupts }: Context, { text, yes }: Question):
   } finally {
     dialogue.close();
   }
-  throw new CliError('declined', exitCodes.refused, 'Nothing was done.');
+  throw new CliError('declined', exitCodes.refused, 'Cancelled. Nothing was changed.');
 }

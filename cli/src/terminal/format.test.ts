@@ -12,9 +12,9 @@ describe('formats', () => {
     [125_829_120, '120 MiB'],
     [1_073_741_824, '1.0 GiB'],
     [-5, '0 B'],
-  ])('writes %d bytes as %s', (bytes, text) => expect(formatBytes(bytes)).toBe(text));
+  ])('formats %d bytes as %s', (bytes, text) => expect(formatBytes(bytes)).toBe(text));
 
-  it('writes rates', () => expect(formatRate(2_097_152)).toBe('2.0 MiB/s'));
+  it('formats rates', () => expect(formatRate(2_097_152)).toBe('2.0 MiB/s'));
 
   it.each([
     [0, '0 ms'],
@@ -26,15 +26,15 @@ describe('formats', () => {
     [61_000, '1 min 01 s'],
     [3_600_000, '1 h 00 min'],
     [7_260_000, '2 h 01 min'],
-  ])('writes %d ms as %s', (ms, text) => expect(formatDuration(ms)).toBe(text));
+  ])('formats %d ms as %s', (ms, text) => expect(formatDuration(ms)).toBe(text));
 
-  it('says 100% of nothing that is incomplete', () => {
+  it('never rounds up to 100%', () => {
     expect(formatPercent(0.9999)).toBe('99%');
     expect(formatPercent(1)).toBe('100%');
     expect(formatPercent(-1)).toBe('0%');
   });
 
-  it('takes escape sequences out of what others wrote', () => {
+  it('replaces control characters and invisible characters', () => {
     expect(printable('a\u001b[2Jb\u202ec\n')).toBe('a\ufffd[2Jb\ufffdc\ufffd');
     expect(printable('caf\udce9 \u200fx\ufeff')).toBe('caf\ufffd \ufffdx\ufffd');
     expect(printable('👩‍🚀 ä')).toBe('👩‍🚀 ä');

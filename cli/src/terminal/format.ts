@@ -1,8 +1,8 @@
-/** Sizes, rates and durations as people write them, and back. Pure functions. */
+/** Formats sizes, rates, durations and tables for the terminal. */
 
 const binaryUnits = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
 
-/** `1536` gives `1.5 KiB`. Three digits at most before the unit changes, one decimal below 100. */
+/** Formats `1536` as `1.5 KiB`, with at most three digits. */
 export function formatBytes(bytes: number): string {
   let value = Math.max(0, bytes);
   let unit = 0;
@@ -14,12 +14,12 @@ export function formatBytes(bytes: number): string {
   return `${value.toFixed(digits)} ${binaryUnits[unit]}`;
 }
 
-/** `2097152` gives `2.0 MiB/s`. */
+/** Formats `2097152` as `2.0 MiB/s`. */
 export function formatRate(bytesPerSecond: number): string {
   return `${formatBytes(bytesPerSecond)}/s`;
 }
 
-/** `83` gives `83 ms`, `1234` gives `1.23 s`, `61000` gives `1 min 01 s`. */
+/** Formats `83` as `83 ms`, `1234` as `1.23 s`, and `61000` as `1 min 01 s`. */
 export function formatDuration(durationMs: number): string {
   const ms = Math.max(0, durationMs);
   if (ms < 999.5) return `${Math.round(ms)} ms`;
@@ -33,24 +33,24 @@ export function formatDuration(durationMs: number): string {
 
 const padded = (value: number): string => String(value).padStart(2, '0');
 
-/** Rounded down, so that 100% is said only of what is complete. */
+/** Rounds down, so that 100% always means complete. */
 export function formatPercent(fraction: number): string {
   return `${Math.floor(Math.min(1, Math.max(0, fraction)) * 100)}%`;
 }
 
 /**
- * Shows control characters, direction marks, invisible characters and bytes that are not UTF-8 as `\ufffd`. Texts from
- * torrents and logs have them, and a terminal must not obey them.
+ * Replaces control characters, direction marks, invisible characters and invalid UTF-8 with `\ufffd`. This
+ * keeps untrusted text from torrents and logs from controlling the terminal.
  */
 export function printable(text: string): string {
   return text.toWellFormed().replace(DECEPTIVE, '\ufffd');
 }
 
 const DECEPTIVE =
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what is looked for
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: the pattern must match control characters
   /[\u0000-\u001f\u007f-\u009f\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u2069\ufeff]/g;
 
-/** Rows as columns, padded to the widest cell; the last column is not padded. */
+/** Pads each column to its widest cell, except for the last column. */
 export function formatTable(header: readonly string[], rows: readonly (readonly string[])[]): string[] {
   const all = [header, ...rows];
   const widths = header.map((_, column) => Math.max(...all.map((row) => row[column]?.length ?? 0)));

@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events';
 import { expect, it } from 'vitest';
 import { Interrupted, listenForInterrupts } from './interrupts.ts';
 
-it('takes what one key press brings for one interrupt, and a later one as a second', () => {
+it('counts simultaneous signals as one interrupt, and a later signal as the second', () => {
   const source = new EventEmitter();
   let time = 0;
   const interrupts = listenForInterrupts(source, () => time);
@@ -19,14 +19,14 @@ it.each([
   ['SIGINT', 130],
   ['SIGTERM', 143],
   ['SIGHUP', 129],
-] as const)('%s ends with %d', (name, exitCode) => {
+] as const)('%s has exit status %d', (name, exitCode) => {
   const source = new EventEmitter();
   const interrupts = listenForInterrupts(source, () => 0);
   source.emit(name);
   expect((interrupts.signal.reason as Interrupted).exitCode).toBe(exitCode);
 });
 
-it('lets go of the signals when disposed', () => {
+it('removes its listeners when disposed', () => {
   const source = new EventEmitter();
   const interrupts = listenForInterrupts(source, () => 0);
   interrupts.dispose();

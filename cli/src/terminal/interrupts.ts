@@ -1,42 +1,42 @@
 /**
- * Ctrl-C and its kin as an AbortSignal. The first asks the command to end and clean up; a second one, a
- * moment later, asks it to hurry.
+ * Converts SIGINT, SIGTERM and SIGHUP to abort signals. The first interrupt asks the command to clean up and
+ * exit. The second asks it to stop waiting for the cleanup.
  */
 import { constants } from 'node:os';
 
 export type InterruptSignal = 'SIGINT' | 'SIGTERM' | 'SIGHUP' | 'SIGPIPE';
 
-/** Why `signal` was aborted. */
+/** The abort reason after an interrupt. */
 export class Interrupted extends Error {
   readonly signalName: InterruptSignal;
   constructor(signalName: InterruptSignal) {
-    super(`ended by ${signalName}`);
+    super(`interrupted by ${signalName}`);
     this.name = 'Interrupted';
     this.signalName = signalName;
   }
 
-  /** 130 for Ctrl-C, as shells have it. */
+  /** Follows the shell convention, for example 130 for Ctrl-C. */
   get exitCode(): number {
     return 128 + constants.signals[this.signalName];
   }
 }
 
 export interface Interrupts {
-  /** Aborted with Interrupted by the first signal. */
+  /** Aborted with `Interrupted` by the first interrupt. */
   readonly signal: AbortSignal;
-  /** Aborted by the second one. */
+  /** Aborted by the second interrupt. */
   readonly hurry: AbortSignal;
   trigger(name: InterruptSignal): void;
   dispose(): void;
 }
 
-/** The part of `process` that is needed. */
+/** The subset of `process` that tests replace. */
 export interface SignalSource {
   on(name: string, listener: () => void): unknown;
   off(name: string, listener: () => void): unknown;
 }
 
-/** A terminal, npm and the shim may each pass one key press on; within this time they are one. */
+/** The terminal, npm and bin/skep.js may each forward one Ctrl-C. Signals within this time count as one. */
 const onePressMs = 400;
 
 export function listenForInterrupts(source: SignalSource, now: () => number): Interrupts {

@@ -1,9 +1,6 @@
-/**
- * Where a command's words go. With --json standard output carries one JSON object and nothing else, and all
- * that is meant for people goes to standard error.
- */
+/** A command's output. With --json, standard output contains only JSON. Progress goes to standard error. */
 
-/** The part of a WriteStream that is needed, so that tests can listen. */
+/** The subset of `WriteStream` that tests replace. */
 export interface Sink {
   write(text: string): unknown;
   readonly isTTY?: boolean;
@@ -13,17 +10,16 @@ export interface Sink {
 
 export interface Output {
   readonly json: boolean;
-  /** Where progress is drawn. */
+  /** The stream for progress bars. */
   readonly progress: Sink;
-  /** Whether people's output may be coloured. */
   readonly colour: boolean;
-  /** For people, the command's answer: standard output, or with --json nothing. */
+  /** Prints a line of the result to standard output. Does nothing with --json. */
   line(text: string): void;
-  /** For people, on the way: standard error. */
+  /** Prints a status message or warning to standard error. */
   note(text: string): void;
-  /** For programs: one JSON value, with --json only. */
+  /** Prints a JSON value to standard output. Does nothing without --json. */
   result(value: unknown): void;
-  /** Whether a result has been given. */
+  /** Whether `result` has printed a value. */
   readonly answered: boolean;
 }
 

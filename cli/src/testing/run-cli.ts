@@ -1,4 +1,4 @@
-/** Runs the real command as a child process, for tests of what a user sees. */
+/** Runs `skep` as a child process in tests. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
@@ -10,14 +10,14 @@ export interface Finished {
 
 export interface Running {
   readonly child: ChildProcess;
-  /** Resolves with the next line of standard output; rejects if it ends first. */
+  /** Resolves with the next line of standard output. Rejects if the process exits first. */
   line(): Promise<string>;
   readonly finished: Promise<Finished>;
 }
 
 export const shim = fileURLToPath(new URL('../../bin/skep.js', import.meta.url));
 
-/** `state` is the directory of what the command remembers: a test must not touch the user's. */
+/** `state` is a temporary state directory, so that tests do not touch the user's own. */
 export function startCli(args: readonly string[], state: string, env: Record<string, string> = {}): Running {
   const child = spawn(process.execPath, [shim, ...args], {
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -42,15 +42,15 @@ export function startCli(args: readonly string[], state: string, env: Record<str
     finished,
     line: () =>
       new Promise((resolve, reject) => {
-        const look = () => {
+        const check = () => {
           const end = stdout.indexOf('\n', taken);
           if (end < 0) return;
           resolve(stdout.slice(taken, end));
           taken = end + 1;
         };
-        wake = look;
-        look();
-        void finished.then(() => reject(new Error(`it ended without a further line: ${stderr}`)));
+        wake = check;
+        check();
+        void finished.then(() => reject(new Error(`skep exited without printing another line: ${stderr}`)));
       }),
   };
 }

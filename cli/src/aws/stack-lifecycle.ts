@@ -1,4 +1,4 @@
-/** How a deployment comes to stand and comes to its end: what `skep deploy` and `skep destroy` do once they are agreed to. */
+/** Deploys and destroys stacks. The caller asks the user for confirmation first. */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,36 +7,36 @@ import { CliError } from '../failure.ts';
 import { stateDirectory } from '../state-directory.ts';
 import { until } from '../timing.ts';
 import type { AppContext } from './app-context.ts';
-import type { MeantDeployment } from './deployment.ts';
+import type { TargetDeployment } from './deployment.ts';
 import { forgetDeployment, rememberDeployment } from './deployments.ts';
 import { findLeftovers, type Leftovers } from './leftovers.ts';
 import { changeStack, stackId } from './stack-change.ts';
 import { type StackOutputs, stackOutputs } from './stack-outputs.ts';
 
-export interface StandUp {
-  readonly deployment: MeantDeployment;
+export interface DeployOptions {
+  readonly deployment: TargetDeployment;
   readonly account: string;
-  /** ISO 8601: the reaper ends what is past it. */
+  /** ISO 8601 time after which the reaper terminates the instances. */
   readonly expiresAt: string;
-  /** What else the CDK app is told. */
+  /** Extra context values for the CDK app. */
   readonly context: AppContext;
 }
 
-const lookEveryMs = 5_000;
+const pollMs = 5_000;
 
-/** Resolves when `cdk deploy` is through. Rejects with CliError, or with Interrupted. */
-export async function standUp(
+/** Runs `cdk deploy`. Rejects with `CliError` or `Interrupted`. */
+export async function deployStack(
   context: Context,
-  { deployment, account, expiresAt, ...more }: StandUp,
+  { deployment, account, expiresAt, ...more }: DeployOptions,
 ): Promise<StackOutputs> {
   const { stack, region, profile } = deployment;
   const directory = mkdtempSync(join(tmpdir(), 'skep-outputs-'));
   const outputsFile = join(directory, 'outputs.json');
   try {
-    // Before the first call: what was begun must be found again, however it ends.
+    // Save the record first, so that later commands find the stack even if the deployment fails.
     rememberDeployment(stateDirectory(context.env), { stack, region, profile, expiresAt });
     await changeStack(context, {
-      words: [
+      args: [
         ...['deploy', stackId, '--require-approval', 'never', '--progress', 'events'],
         ...['--outputs-file', outputsFile],
       ],
@@ -53,47 +53,47 @@ export async function standUp(
   }
 }
 
-export interface TakeDown {
-  readonly deployment: MeantDeployment;
+export interface DestroyOptions {
+  readonly deployment: TargetDeployment;
   readonly account: string;
-  /** ARN of the stack: what is left of it is found by that. */
+  /** Used to find leftover resources by their tag. */
   readonly stackArn: string;
-  /** How long to look until nothing is listed any more. */
+  /** Maximum time to wait for leftover resources to disappear. */
   readonly timeoutMs: number;
 }
 
-/** Resolves when `cdk destroy` is through, with what is still listed then: nothing, unless time was up. */
-export async function takeDown(
+/** Runs `cdk destroy`. Resolves with any resources that AWS still lists after the timeout. */
+export async function destroyStack(
   context: Context,
-  { deployment, account, ...more }: TakeDown,
+  { deployment, account, ...more }: DestroyOptions,
 ): Promise<Leftovers> {
   const { stack, region, profile } = deployment;
   await changeStack(context, {
-    words: ['destroy', stackId, '--force', '--progress', 'events'],
+    args: ['destroy', stackId, '--force', '--progress', 'events'],
     stack,
     account,
     region,
     profile,
     context: { stack },
   });
-  const left = await awaitNothing(context, deployment, more);
+  const left = await waitForCleanup(context, deployment, more);
   if (left.machines.length + left.others.length === 0) forgetDeployment(stateDirectory(context.env), stack);
   return left;
 }
 
-/** Listings lag behind. */
-async function awaitNothing(
+/** Polls, because AWS keeps listing deleted resources for a while. */
+async function waitForCleanup(
   { host, interrupts }: Context,
-  { account }: MeantDeployment,
-  { stackArn, timeoutMs }: Pick<TakeDown, 'stackArn' | 'timeoutMs'>,
+  { account }: TargetDeployment,
+  { stackArn, timeoutMs }: Pick<DestroyOptions, 'stackArn' | 'timeoutMs'>,
 ): Promise<Leftovers> {
   let left: Leftovers = { machines: [], others: [] };
   const timing = {
     clock: host.clock,
     signal: interrupts.signal,
     timeoutMs,
-    everyMs: lookEveryMs,
-    awaited: () => 'AWS to list nothing more',
+    everyMs: pollMs,
+    awaited: () => 'the remaining resources to disappear',
   };
   return until(timing, async () => {
     left = await findLeftovers(account, stackArn);

@@ -1,6 +1,6 @@
 /**
- * The line to a deployment's control API: a tunnel to whichever instance it is on, opened again when that breaks, and a
- * client that speaks through it with the admin token from Secrets Manager.
+ * A connection to a deployment's control API. It keeps a tunnel open to the current instance, and provides a
+ * client that uses the admin token from Secrets Manager.
  */
 import { type ApiClient, ApiError } from '@skep/contract';
 import { sleep } from '@skep/p2p-core/host';
@@ -11,43 +11,43 @@ import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 import { printable } from '../terminal/format.ts';
 import { aborted, until } from '../timing.ts';
-import type { MeantDeployment } from './deployment.ts';
+import type { TargetDeployment } from './deployment.ts';
 import { freePort, openTunnel, requireSessionManager, type Tunnel } from './session-manager.ts';
 import type { StackOutputs } from './stack-outputs.ts';
 
-/** Where the control API answers on its instance's loopback. */
+/** The control API's loopback port on its instance. */
 const controlApiPort = 7701;
 const pollMs = 300;
-/** After a tunnel that broke: the instance may be on its way back, or a new one. */
+/** Delay before reopening a tunnel. The instance may be restarting or being replaced. */
 const reopenMs = 3_000;
-const reopenPatienceMs = 60_000;
-/** What Session Manager says of an instance that has not reported to it since it started. */
-const notYetThere = /TargetNotConnected/;
+const reopenTimeoutMs = 60_000;
+/** Session Manager's error for an instance that has not registered yet. */
+const notRegistered = /TargetNotConnected/;
 
 const AdminSecret = z.object({ token: z.string().regex(/^[\x21-\x7e]{16,1000}$/) });
 
-export interface LineOptions {
-  /** Of this machine; 0 takes a free one. */
+export interface RemoteApiOptions {
+  /** Local port. 0 picks a free one. */
   readonly port: number;
   readonly outputs: StackOutputs;
-  /** For people: what became of the tunnel. */
+  /** Prints status messages about the tunnel. */
   readonly note: (text: string) => void;
 }
 
-/** Must be closed. */
-export class Line {
+/** The caller must call `close`. */
+export class RemoteApi {
   readonly url: string;
   readonly api: ApiClient;
-  /** Never to be shown. */
+  /** The admin token. Never print it. */
   readonly token: string;
   readonly #context: Context;
-  readonly #deployment: MeantDeployment;
-  readonly #options: LineOptions;
+  readonly #deployment: TargetDeployment;
+  readonly #options: RemoteApiOptions;
   #tunnel: Tunnel | undefined;
 
   private constructor(
-    { context, deployment }: { context: Context; deployment: MeantDeployment },
-    options: LineOptions,
+    { context, deployment }: { context: Context; deployment: TargetDeployment },
+    options: RemoteApiOptions,
     token: string,
   ) {
     this.#context = context;
@@ -58,18 +58,20 @@ export class Line {
     this.api = apiClient(context.host, this.url, token, context.interrupts.signal);
   }
 
-  /** One that is not open yet. Rejects with CliError if programs or permissions are missing. */
+  /**
+   * Creates the connection without opening it. Rejects with `CliError` if a program or permission is missing.
+   */
   static async prepare(
-    components: { context: Context; deployment: MeantDeployment },
-    options: LineOptions,
-  ): Promise<Line> {
+    components: { context: Context; deployment: TargetDeployment },
+    options: RemoteApiOptions,
+  ): Promise<RemoteApi> {
     requireSessionManager(components.context.env.PATH ?? '');
     const token = await adminToken(components.deployment, options.outputs);
     const port = options.port === 0 ? await freePort() : options.port;
-    return new Line(components, { ...options, port }, token);
+    return new RemoteApi(components, { ...options, port }, token);
   }
 
-  /** Resolves with the instance's id once the control API answers. Rejects with CliError. */
+  /** Resolves with the instance id once the control API responds. Rejects with `CliError`. */
   async open(timeoutMs: number): Promise<string> {
     const { host, interrupts } = this.#context;
     const { account, region, profile } = this.#deployment;
@@ -80,12 +82,12 @@ export class Line {
       throw new CliError(
         'not-running',
         exitCodes.unreachable,
-        `No instance of the control API is in service (group ${group}): it starts within minutes, unless its time to live is over.`,
+        `No instance of the control API is in service (group ${group}). Try again in a few minutes, and check that the deployment has not expired.`,
       );
     }
-    let words: string | undefined;
+    let closeReason: string | undefined;
     const begin = () => {
-      words = undefined;
+      closeReason = undefined;
       const tunnel = openTunnel({
         instanceId,
         remotePort: controlApiPort,
@@ -94,8 +96,8 @@ export class Line {
         profile,
       });
       this.#tunnel = tunnel;
-      void tunnel.ended.then((said) => {
-        words = said;
+      void tunnel.ended.then((lastLine) => {
+        closeReason = lastLine;
       });
     };
     begin();
@@ -104,35 +106,35 @@ export class Line {
       signal: interrupts.signal,
       timeoutMs,
       everyMs: pollMs,
-      awaited: () => `the control API on ${instanceId} to answer through the tunnel`,
+      awaited: () => `the control API on ${instanceId} to respond through the tunnel`,
     };
     return until(timing, async (signal) => {
-      if (words !== undefined) {
-        if (!notYetThere.test(words)) {
+      if (closeReason !== undefined) {
+        if (!notRegistered.test(closeReason)) {
           throw new CliError(
             'tunnel',
             exitCodes.unreachable,
-            `The tunnel to ${instanceId} ended: ${printable(words)}`,
+            `The tunnel to ${instanceId} closed: ${printable(closeReason)}`,
           );
         }
         await sleep(host.clock, reopenMs, signal);
         begin();
       }
       const healthy = await this.api.health({}).catch((error) => {
-        if (isPassing(error)) return undefined;
+        if (isTransient(error)) return undefined;
         throw error;
       });
       return healthy?.ok ? instanceId : undefined;
     });
   }
 
-  /** Keeps it open, through whatever breaks the tunnel, until the signal is aborted. Never rejects. */
+  /** Reopens the tunnel whenever it closes, until the signal is aborted. Never rejects. */
   async hold(signal: AbortSignal): Promise<void> {
     const { clock } = this.#context.host;
     while (!signal.aborted) {
-      const words = await Promise.race([this.#tunnel?.ended, aborted(signal)]);
+      const closeReason = await Promise.race([this.#tunnel?.ended, aborted(signal)]);
       if (signal.aborted) return;
-      this.#options.note(`The tunnel ended (${printable(words ?? '')}); opening it again.`);
+      this.#options.note(`The tunnel closed (${printable(closeReason ?? '')}); opening it again.`);
       for (let isOpen = false; !isOpen && !signal.aborted; ) {
         await sleep(clock, reopenMs, signal).catch(() => undefined);
         isOpen = await this.#reopened(signal);
@@ -147,8 +149,8 @@ export class Line {
   async #reopened(signal: AbortSignal): Promise<boolean> {
     await this.close();
     try {
-      await this.open(reopenPatienceMs);
-      this.#options.note('The tunnel stands again.');
+      await this.open(reopenTimeoutMs);
+      this.#options.note('The tunnel is open again.');
       return true;
     } catch (error) {
       if (!signal.aborted) this.#options.note(error instanceof Error ? error.message : String(error));
@@ -157,19 +159,19 @@ export class Line {
   }
 }
 
-/** The tunnel takes connections before the other end does. */
-function isPassing(error: unknown): boolean {
+/** The tunnel accepts connections before the control API does, so early requests can fail. */
+function isTransient(error: unknown): boolean {
   if (error instanceof CliError) return error.code === 'unreachable';
   return error instanceof ApiError && (error.status === 503 || error.problem === undefined);
 }
 
-async function adminToken({ account, stack }: MeantDeployment, outputs: StackOutputs): Promise<string> {
+async function adminToken({ account, stack }: TargetDeployment, outputs: StackOutputs): Promise<string> {
   const secret = AdminSecret.safeParse(jsonOf(await account.secret(outputs.AdminTokenSecret)));
   if (secret.success) return secret.data.token;
   throw new CliError(
     'not-a-deployment',
     exitCodes.failed,
-    `The secret of ${stack} does not hold a token: it was changed by hand. Deploy the stack again to have a new one.`,
+    `The admin secret of ${stack} contains no valid token. It may have been edited. Deploy the stack again to create a new one.`,
   );
 }
 
