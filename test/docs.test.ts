@@ -9,7 +9,12 @@ const readProse = (path: string) => readFileSync(path, 'utf8').replace(/```.*?``
 /** The anchors that GitHub creates for a page's headings. */
 function anchors(path: string): string[] {
   const headings = readProse(path).match(/(?<=^#+ ).*/gm) ?? [];
-  return headings.map((heading) => heading.toLowerCase().replace(/[^\w -]/g, '').replaceAll(' ', '-'));
+  return headings.map((heading) =>
+    heading
+      .toLowerCase()
+      .replace(/[^\w -]/g, '')
+      .replaceAll(' ', '-'),
+  );
 }
 
 function isBroken(page: string, link: string): boolean {
