@@ -15,8 +15,6 @@ const seedsPerTest = Math.min(25, seeds);
 const timeoutMs = 300_000;
 /** Seeds that exposed bugs in longer searches (`npm run soak -- sim`). */
 const found = JSON.parse(readFileSync(join(import.meta.dirname, 'found-seeds.json'), 'utf8')) as number[];
-/** Without SKEP_TEST_ALL, only half of them run. */
-const known = found.filter((_, index) => runsAll || index % 2 === 0);
 
 /** Runs the seeds. Returns one message per violation, with the command that replays it. */
 async function violationsOf(searched: readonly number[]): Promise<string[]> {
@@ -42,7 +40,7 @@ describe('safety', () => {
     'holds for seeds that exposed bugs in the past',
     { timeout: timeoutMs },
     async () => {
-      expect(await violationsOf(known)).toEqual([]);
+      expect(await violationsOf(found)).toEqual([]);
     },
   );
 

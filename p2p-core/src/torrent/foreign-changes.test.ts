@@ -252,7 +252,7 @@ test.each<[string, (path: string) => Promise<unknown>, string]>([
   ['removed', async () => {}, 'recreated'],
   ['replaced by a file', (path) => writeFile(path, 'mine'), 'kept'],
   ['changed', (path) => symlink('mine', path), 'kept'],
-])('a link that is %s during the download is %s', async (_, change, outcome) => {
+])('a link that is $0 during the download is $2', async (_, change, outcome) => {
   await swarm.makeContent({ 'a.bin': 600_000 });
   await symlink('a.bin', original('content/link'));
   const metainfo = await createMetainfo(swarm.makeHost(), original('content'));
