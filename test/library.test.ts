@@ -7,7 +7,7 @@ import { createNodeHost } from '@skep/p2p-core/host/node';
 import { createMetainfo, encodeMetainfo, formatMagnet, parseMetainfo } from '@skep/p2p-core/metainfo';
 import { expect, it } from 'vitest';
 
-const guide = readFileSync(join(import.meta.dirname, '../docs/library.md'), 'utf8');
+const guide = readFileSync(join(import.meta.dirname, '../docs/how-to/use-the-library.md'), 'utf8');
 const example = /```ts\n([\s\S]*?)```/.exec(guide)![1]!;
 
 it('the guide’s example seeds a file and downloads it by magnet', async () => {

@@ -378,8 +378,8 @@ describe('function roles', () => {
   });
 });
 
-describe('the user policy in docs/aws.md', () => {
-  const text = readFileSync(join(import.meta.dirname, '../../docs/aws.md'), 'utf8');
+describe('the user policy in docs/how-to/deploy-on-aws.md', () => {
+  const text = readFileSync(join(import.meta.dirname, '../../docs/how-to/deploy-on-aws.md'), 'utf8');
   const policy = JSON.parse(/```json\n(\{\s+"Version".+?)```/s.exec(text)![1]!);
   const may = (request: Request) =>
     isAllowed(`arn:aws:iam::${account}:user/ada`, [{ name: 'people', policy }], request);

@@ -43,7 +43,7 @@ const knownErrors: readonly KnownError[] = [
     code: 'access-denied',
     exitCode: exitCodes.refused,
     names: /^(AccessDenied(Exception)?|UnauthorizedOperation|NotAuthorized)$/,
-    advice: 'AWS denied access. See docs/aws.md for the permissions that each command needs',
+    advice: 'AWS denied access. See docs/how-to/deploy-on-aws.md for the permissions that each command needs',
   },
   {
     code: 'throttled',
