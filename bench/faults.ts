@@ -33,7 +33,7 @@ const changes: Readonly<Record<string, string>> = {
   '??': '&&',
   '+': '-',
 };
-/** Some faults cause an infinite loop. */
+/** Tests are killed after this time, because some faults cause an infinite loop. */
 const testTimeoutMs = 180_000;
 
 interface Fault {
@@ -53,7 +53,7 @@ function usage(): never {
   process.exit(2);
 }
 
-/** Mulberry32. */
+/** Returns a seeded generator of numbers in [0, 1). The algorithm is Mulberry32. */
 function randomOf(seed: number): () => number {
   let state = seed;
   return () => {

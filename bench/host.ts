@@ -71,7 +71,7 @@ function makeSource(directory: string, lengthBytes: number): { plan: Plan; sha25
     lengthBytes,
   };
   const hashes: Uint8Array[] = [];
-  // Each chunk is exactly one piece.
+  // `writeRandomFile` writes chunks of 1 MiB, the piece size, so each chunk's hash is a piece hash.
   const sha256 = writeRandomFile(plan.source, lengthBytes, (piece) =>
     hashes.push(hash('sha1', piece, 'buffer')),
   );

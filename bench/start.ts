@@ -19,7 +19,7 @@ const skep = join(root, 'cli/bin/skep.js');
 const infoHash = 'a'.repeat(40);
 const scratch = mkdtempSync(join(tmpdir(), 'skep-bench-start-'));
 const env = { ...process.env, SKEP_OFFLINE: '1', SKEP_STATE: join(scratch, 'state') };
-/** The control API also starts agents from this bundle. */
+/** The bundled agent. It is measured instead of the source, because the process launcher runs it. */
 const agentProgram = await bundleAgent(scratch);
 
 /** Wall time of a whole process, in milliseconds. */
@@ -51,7 +51,7 @@ async function getUntilConnected(): Promise<number> {
   });
   const socket = await new Promise<{ destroy(): void }>((resolve) => server.once('connection', resolve));
   const spentMs = cpuMs(child);
-  // SIGKILL would keep Node from writing its compile cache.
+  // Use SIGINT, so that Node writes its compile cache for the next round before it exits.
   child.kill('SIGINT');
   await new Promise((resolve) => child.once('exit', resolve));
   socket.destroy();
@@ -116,7 +116,7 @@ const subjects: Readonly<Record<string, (round: number) => number | Promise<numb
 
 try {
   const results = new Map<string, number[]>(Object.keys(subjects).map((name) => [name, []]));
-  // The first round fills the caches.
+  // Round 0 only fills the caches, and is not counted.
   for (let round = 0; round <= rounds; round++)
     for (const [name, measure] of Object.entries(subjects)) {
       const ms = await measure(round);

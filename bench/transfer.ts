@@ -68,7 +68,7 @@ const aria2: Variant = {
     await waitForPort(HOST, job.port);
     return child;
   },
-  // The other clients do not preallocate files either.
+  // Disable preallocation for a fair comparison: the other clients do not preallocate files.
   get: (job) => startAria2(job, ['--file-allocation=none', '--seed-time=0']),
 };
 
@@ -156,7 +156,7 @@ async function transfer(
   metainfo: Metainfo,
   sha256: string,
 ): Promise<number> {
-  // A new tracker has no stale peers from earlier rounds.
+  // Start a tracker for each transfer, so that it returns no peers from earlier rounds.
   const tracker = await startTracker(HOST);
   const torrent = join(directory, 'content.torrent');
   writeFileSync(

@@ -208,7 +208,7 @@ describe('skep seed', () => {
     expect({ code, stderr }).toMatchObject({ code: 1, stderr: expect.stringContaining('content/b.bin') });
   });
 
-  it('rejects content that differs from the torrent, and leaves it unchanged', async () => {
+  it('rejects content that does not match the .torrent file, and leaves the content unchanged', async () => {
     const { seed } = await seedFolder({ 'a.bin': 100_000 });
     seed.child.kill('SIGINT');
     await seed.finished;
@@ -278,7 +278,7 @@ describe('system failures', () => {
         env: { ...process.env, SKEP_STATE: join(directory, 'state') },
       });
       cleanups.push(() => child.kill('SIGKILL'));
-      // A DNS lookup takes 10 s to fail, which is longer than this test's timeout.
+      // A DNS lookup takes 10 s to fail. If the command waited for that, the test would time out after 9 s.
       const code = await new Promise((resolve) => child.once('exit', resolve));
       expect(code).toBe(8);
     },

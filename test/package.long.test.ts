@@ -87,7 +87,7 @@ const serverUrl = () => `http://127.0.0.1:${(server.address() as AddressInfo).po
 
 /** Resolves with the standard output. Rejects with all output if the command fails. */
 async function run(command: string, args: string[], cwd = project): Promise<string> {
-  // These variables would lead back to the checkout, or to the user's AWS account.
+  // Remove variables that point to this checkout or to the user's AWS account.
   const inherited = Object.entries(process.env).filter(
     ([name]) => !/^(NODE_PATH|NODE_COMPILE_CACHE|npm_config_local_prefix|AWS_)/.test(name),
   );

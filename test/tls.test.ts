@@ -1,5 +1,6 @@
 /**
- * Tests NodeHost's HTTPS with control API certificates. Node's list of trusted certificates is process-wide.
+ * Tests NodeHost's HTTPS with control API certificates. All tests share one host, because Node's list of
+ * trusted certificates is process-wide.
  */
 import { once } from 'node:events';
 import { connect } from 'node:net';

@@ -11,7 +11,7 @@ import type { TrafficFigures } from '../healing/traffic.ts';
 /** Times are in ms since the fault, and are absent if the event did not happen within 300 s. */
 export interface MemberlistRound {
   readonly suspectedMs?: number;
-  /** The last survivor declared the victim dead. */
+  /** When the last survivor declared the victim dead. */
   readonly agreedMs?: number;
   /** Live nodes wrongly declared dead, counted once per declaring node. */
   readonly falseDeaths: number;

@@ -10,9 +10,9 @@ export interface Phases {
   readonly detectMs?: number;
   /** A new leader or the watchdog got the lease. */
   readonly electMs?: number;
-  /** The control API accepted the redeployment and fenced the victim. */
+  /** The control API accepted the redeployment, which ended the victim's authority. */
   readonly acceptMs?: number;
-  /** The launcher confirmed that the victim is gone. */
+  /** The launcher confirmed that the victim is no longer running. */
   readonly stopMs?: number;
   readonly launchMs?: number;
   readonly bootMs?: number;

@@ -22,7 +22,7 @@ export interface Round {
   readonly electedMs: number | undefined;
   /** The new leader gets the lease. */
   readonly leadsMs: number | undefined;
-  /** The control API accepts the redeployment and fences the victim. */
+  /** The control API accepts the redeployment, which ends the victim's authority. */
   readonly acceptedMs: number | undefined;
   /** The replacement is serving. */
   readonly replacedMs: number | undefined;
@@ -79,7 +79,7 @@ export async function runRound(fault: FaultName, options: RingWorldOptions): Pro
       (message === 'member-suspected' || message === 'member-dead') && fields.member === name,
   );
   const first = (message: string) => earliest(logged.filter((entry) => entry.message === message));
-  // The ring's version starts at 1, and each replacement increments it.
+  // The first ring version without the victim. Versions start at 1, and each redeployment adds 1.
   const versionWithout = 2 + accepted.findIndex((event) => event.slot === slot);
   return {
     suspectedMs: since(earliest(held)),

@@ -36,7 +36,7 @@ export async function shares(
   for (const [i, id] of profile.samples!.entries()) {
     const layer = layerOf.get(id)!;
     const microseconds = profile.timeDeltas![i]!;
-    // The first sample includes the profiler's startup time.
+    // Skip the first sample, because it includes the profiler's startup time.
     if (layer === 'idle' || i === 0) continue;
     total += microseconds;
     times.set(layer, (times.get(layer) ?? 0) + microseconds);

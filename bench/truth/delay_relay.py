@@ -31,7 +31,7 @@ while True:
             os.write(tun, held.popleft()[1])
         except OSError:
             pass
-    # epoll rounds up to whole milliseconds, so busy-wait for the last one.
+    # epoll rounds up to whole milliseconds, so wake up 1 ms early and busy-wait for the rest.
     wait = -1 if not held else max(0.0, held[0][0] - now - 0.001)
     for file, _ in poll.poll(wait):
         if file == 0:

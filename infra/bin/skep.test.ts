@@ -94,7 +94,7 @@ describe.runIf(process.env.SKEP_TEST_ALL === '1')('the app', () => {
   });
 });
 
-it('the app prints a one-line error and writes no assembly', { timeout: timeoutMs }, () => {
+it('the app reports an invalid context in one line and writes no assembly', { timeout: timeoutMs }, () => {
   const { status, stderr, directory } = synthesise({ context: { zones: 'Frankfurt' } });
   expect(status).toBe(1);
   expect(stderr).toBe('There is no zone Frankfurt. Use a name such as eu-central-1a.\n');

@@ -1,4 +1,4 @@
-/** infra/ may not import the contract, so these tests keep the two schemas consistent. */
+/** infra/ may not import the contract, so it has its own `ClusterSpec`. These tests compare the two. */
 import { ClusterSpec as ContractSpec } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import { ClusterSpec } from './cluster-spec.ts';

@@ -113,7 +113,7 @@ describe('the cluster resource', () => {
       bootstrap: 3,
       peers: 2,
       graceMs: 9_000,
-      // Longer than replacing the control API takes.
+      // Nodes run this long without the control API, which leaves time to replace its instance.
       orphanMs: 600_000,
     });
     expect(running.Properties).toMatchObject({ Kind: 'cluster', Deploy: {}, Teardown: {} });

@@ -82,7 +82,7 @@ describe('user data of the control plane', () => {
     expect(runChecks('unhealthy')).toEqual(['poweroff']);
   });
 
-  it.skipIf(isMissing('matches the cloud-init schema'))('is what cloud-init’s schema asks for', () => {
+  it.skipIf(isMissing('cloud-init'))('matches the cloud-init schema', () => {
     expect(run('cloud-init', ['schema', '--config-file', 'file'], userData)).toMatchObject({ status: 0 });
   });
 

@@ -31,7 +31,10 @@ export interface ControlLoadBalancerProps extends DomainProps {
   readonly group: autoscaling.AutoScalingGroup;
   /** The control API's TLS port. */
   readonly port: number;
-  /** Expiry time in ISO 8601. `reap` deletes the load balancer then, so a new time creates a new one. */
+  /**
+   * Expiry time in ISO 8601. The `reap` function deletes the load balancer at that time. The time is part of
+   * the construct ID, so deploying with a later time creates a new load balancer.
+   */
   readonly expiresAt: string | undefined;
 }
 
@@ -55,7 +58,7 @@ export class ControlLoadBalancer extends Construct {
       internetFacing: true,
       securityGroup,
       dropInvalidHeaderFields: true,
-      // Report requests and event streams stay open for a long time.
+      // Raise the default of 60 s, because agents' report requests and event streams stay open while idle.
       idleTimeout: Duration.minutes(5),
     });
     const listener = this.loadBalancer.addListener('Https', {

@@ -43,7 +43,7 @@ describe('a control plane', () => {
       Properties: { MinSize: '1', MaxSize: '1' },
       UpdatePolicy: {
         AutoScalingRollingUpdate: { MaxBatchSize: 1, MinInstancesInService: 0 },
-        // Otherwise, redeploying an expired stack would leave the group empty.
+        // This policy would keep the group's current size, which is zero after the stack has expired.
         AutoScalingScheduledAction: Match.absent(),
       },
     });

@@ -70,7 +70,7 @@ export class ControlPlane extends Construct {
   readonly name: string;
   /** The public URL. Undefined without a load balancer. */
   readonly url: string | undefined;
-  /** Environment variables that the control API and the `watchdog` function share. */
+  /** Environment variables that the control API and the watchdog Lambda share. */
   readonly environment: Readonly<Record<string, string>>;
 
   constructor(scope: Construct, id: string, props: ControlPlaneProps) {
@@ -122,7 +122,7 @@ export class ControlPlane extends Construct {
       blockDevices: [rootVolume(volumeGiB)],
       requireImdsv2: true,
       httpTokens: ec2.LaunchTemplateHttpTokens.REQUIRED,
-      // The container uses host networking, so one hop is enough.
+      // The container uses host networking, so it reaches the instance metadata service in one hop.
       httpPutResponseHopLimit: 1,
       instanceInitiatedShutdownBehavior: ec2.InstanceInitiatedShutdownBehavior.TERMINATE,
       userData: ec2.UserData.custom(
@@ -147,7 +147,7 @@ export class ControlPlane extends Construct {
       launchTemplate,
       minCapacity: 1,
       maxCapacity: 1,
-      // An overlap would not help: the new instance must take over the old one's DNS name and state.
+      // Stop the old instance first, because the new instance takes over its DNS name and state.
       updatePolicy: autoscaling.UpdatePolicy.rollingUpdate({ maxBatchSize: 1, minInstancesInService: 0 }),
       // `reap` scales the group to zero on expiry. The next deployment must scale it up again.
       ignoreUnmodifiedSizeProperties: false,

@@ -9,7 +9,9 @@ import type * as iam from 'aws-cdk-lib/aws-iam';
 import * as sqs from 'aws-cdk-lib/aws-sqs';
 import { Construct } from 'constructs';
 
-/** Older events are not needed: after an outage, the control API lists the instances. */
+/**
+ * How long the queue keeps events. After a longer outage, the control API catches up by listing instances.
+ */
 const retention = Duration.hours(1);
 const endingStates = ['stopping', 'stopped', 'shutting-down', 'terminated'];
 

@@ -51,10 +51,10 @@ export interface NetworkAttributes {
 }
 
 const defaultCidr = '10.83.0.0/16';
-/** Some regions offer only two zones. */
+/** The default is two zones, because some regions offer no more. */
 const defaultZones = 2;
 const maxZones = 3;
-/** 4,091 addresses in each zone. */
+/** Prefix length. A /20 subnet has 4,091 usable addresses for the nodes of one zone. */
 const nodeSubnetBits = 20;
 const controlSubnetBits = 26;
 

@@ -83,9 +83,10 @@ export class NodeFleet extends Construct {
         blockDevices: [rootVolume(volumeGiB)],
         requireImdsv2: true,
         httpTokens: ec2.LaunchTemplateHttpTokens.REQUIRED,
-        // One hop keeps bridged containers from the metadata service. User data also blocks the agent's user.
+        // A limit of one hop blocks the instance metadata service for containers on a bridge network. The
+        // agent uses the host network, so the user data blocks it with a firewall rule.
         httpPutResponseHopLimit: 1,
-        // The instance powers off when its agent exits.
+        // The instance powers off when its agent exits, and is never used again.
         instanceInitiatedShutdownBehavior: ec2.InstanceInitiatedShutdownBehavior.TERMINATE,
         ...(spotRoles.includes(role)
           ? {

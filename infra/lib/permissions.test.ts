@@ -286,13 +286,13 @@ describe('function roles', () => {
       rows('order/'),
     ],
     [
-      'watchdog may write clusters but not launch instances',
+      'the watchdog Lambda may write clusters but not launch instances',
       'FunctionsWatchdogRole',
       rows('cluster/0123/'),
       run(instance),
     ],
     [
-      'watchdog may invoke teardown but not terminate instances',
+      'the watchdog Lambda may invoke teardown but not terminate instances',
       'FunctionsWatchdogRole',
       invoke('Teardown'),
       terminate(),
@@ -356,7 +356,7 @@ describe('function roles', () => {
     expect(await allowedRoles(remove('Wasps'))).toEqual([]);
   });
 
-  it('a function may write only to its own log group', async () => {
+  it('no other function may write to the log group of deploy', async () => {
     const logs = (name: string): Request => ({
       action: 'logs:PutLogEvents',
       resource: permissions

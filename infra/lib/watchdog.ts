@@ -1,6 +1,6 @@
 /**
- * Schedules two functions: `watchdog` heals clusters while the control API is down, and `reap` removes
- * expired resources. EventBridge invokes them, so they run even if all instances have failed.
+ * Schedules two functions. The watchdog Lambda heals clusters while the control API is down, and `reap`
+ * removes expired resources. EventBridge invokes them, so they run even if all instances have failed.
  */
 import { Duration } from 'aws-cdk-lib';
 import * as events from 'aws-cdk-lib/aws-events';

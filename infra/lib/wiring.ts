@@ -1,6 +1,7 @@
 /**
  * Environment variables and permissions of the Lambda functions. Only `deploy` may launch machines, and only
- * `teardown` and `reap` may terminate them. Like the control API, `watchdog` invokes `deploy` and `teardown`.
+ * `teardown` and `reap` may terminate them. Like the control API, the watchdog Lambda invokes `deploy` and
+ * `teardown`.
  */
 import { Aws } from 'aws-cdk-lib';
 import * as iam from 'aws-cdk-lib/aws-iam';

@@ -57,7 +57,7 @@ export const WatchdogEnvironment = z.object({
   /** URL at which machines reach the control API. */
   SKEP_PUBLIC_URL: z.url({ error: 'must be set to a URL' }),
 });
-/** Without SKEP_CLUSTER, the reaper covers all deployments in the region. */
+/** Without SKEP_CLUSTER, the `reap` function covers all deployments in the region. */
 export const ReapEnvironment = z.object({ SKEP_CLUSTER: text.optional(), ...expiry });
 export const BuildEnvironment = z.object({
   /** Name of the CodeBuild project. */

@@ -95,7 +95,7 @@ describe('placeOrder', () => {
 });
 
 describe('createCluster', () => {
-  it('waits until the current generation of every slot is serving', async () => {
+  it('reports the cluster as complete if the current generation of every slot is serving', async () => {
     const { components, runToCompletion, slot, clock } = world(() => ({ state: 'done', clusterUid: uid }));
     await slot('peer-1', 'serving');
     clock.setTimer(30_000, () => void slot('bootstrap-1', 'serving'));
@@ -130,7 +130,7 @@ describe('createCluster', () => {
     });
   });
 
-  it('reopens a deployment that was torn down', async () => {
+  it('allows launches again in a deployment that was torn down', async () => {
     const { components, runToCompletion, slot } = world(() => ({ state: 'done', clusterUid: uid }));
     await slot('peer-1', 'serving');
     await components.agreements.close();

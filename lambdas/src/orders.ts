@@ -34,7 +34,8 @@ export class OrderError extends Error {
 }
 
 /**
- * Writes an order, waits up to `waitMs` for the result and deletes it. Throws `OrderError` or `StoreError`.
+ * Writes an order, waits up to `waitMs` for the result, then deletes the order. Throws `OrderError` or
+ * `StoreError`.
  */
 export async function placeOrder(
   { clock, random, store }: OrderComponents,

@@ -62,7 +62,7 @@ const forbidden: IForbiddenRuleType[] = [
 export const importRules: IConfiguration = {
   forbidden,
   options: {
-    // dependency-cruiser cannot use the compiler of TypeScript 7.
+    // Parse with swc, because dependency-cruiser cannot use the compiler of TypeScript 7.
     parser: 'swc',
     doNotFollow: { path: 'node_modules' },
     exclude: { path: '^[^/]+/dist/|/\\.emulators' },

@@ -26,7 +26,7 @@ export interface Account {
   /** Variables that point the SDKs, the CDK and the AWS CLI to this account. */
   readonly environment: Readonly<Record<string, string>>;
   readonly region: string;
-  /** The account and region as `cdk bootstrap` takes them. Without them it synthesises the whole app first. */
+  /** The account and region as an argument for `cdk bootstrap`, which otherwise synthesises the whole app. */
   readonly cdkEnvironment: string;
   /** Address range that the deployment must use for its VPC. */
   readonly vpcCidr: string;

@@ -189,7 +189,7 @@ function clientOf({ account }: Deployment) {
     endpoint: account.environment.AWS_ENDPOINT_URL!,
     region: account.region,
     credentials: { accessKeyId: 'test', secretAccessKey: 'test' },
-    // A function may run for many minutes.
+    // Disable the timeout, because a Lambda function may run for many minutes.
     requestHandler: { requestTimeout: 0 },
   };
 }

@@ -141,7 +141,7 @@ describe.each([
         await expect(nowhere.list('name/')).rejects.toThrow(/the table is unavailable \(ResourceNotFound/);
       });
 
-      // Moto does not support ClientRequestToken.
+      // Skipped on moto, which ignores the ClientRequestToken that makes a retried commit idempotent.
       it.skipIf(name === 'moto')('applies a commit once if its response is lost', async () => {
         let lost = 0;
         own.middlewareStack.add(

@@ -47,7 +47,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     afterAll(async () => {
       await host.close();
       rmSync(scratch, { recursive: true, force: true });
-      // Setup may have failed, or the last test may have stopped it already.
+      // `deployment` is undefined if setup failed. Stopping it again after the last test is harmless.
       await deployment?.stop();
     }, stepMs);
 

@@ -147,7 +147,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('launching on moto', { timeout: 120_
     expect(await deployment.isRunning(foreign)).toBe(true);
   });
 
-  it('returns ending without waiting, then gone on the next call', async () => {
+  it('returns the state "ending" from a teardown without waitMs, and "gone" from the next call', async () => {
     const requested = order();
     const { machine } = requested;
     await launch(requested);

@@ -31,7 +31,7 @@ describe.skipIf(!hasMoto() && mayBeMissing)('findLeftovers (moto, from test/aws/
     await moto?.stop();
   });
 
-  it('finds instances, volumes and interfaces of the stack, and no others', async () => {
+  it('finds the instances and volumes of the stack, and no others', async () => {
     const account = new AwsAccount({ signal: new AbortController().signal });
     expect(await findLeftovers(account, stackId)).toEqual({ machines: [], others: [] });
 

@@ -6,7 +6,7 @@ import type Docker from 'dockerode';
 
 export interface VpcNetwork {
   readonly cidr: string;
-  /** The test host's address. In a real VPC it belongs to the router. */
+  /** The test host's address in the network. In a real VPC, the router has this address. */
   readonly gateway: string;
   remove(): Promise<void>;
 }

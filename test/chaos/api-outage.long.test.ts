@@ -87,7 +87,7 @@ describe('a cluster whose control API is down', () => {
     expect(complete.sort()).toEqual(['peer-1', 'peer-2', 'peer-3']);
   });
 
-  it('shuts down and removes its files after the orphan timeout', { timeout }, async () => {
+  it('shuts down and removes its files once the outage exceeds orphanMs', { timeout }, async () => {
     cluster = await ChaosCluster.start({ bootstrap: 3, peers: 2, reportIntervalMs: 200, orphanMs: 3_000 });
     await shareContent(cluster, { name: 'content.bin', length: mebibyte, seedSlot: 'peer-1' });
     await until('the download', async () =>
@@ -125,7 +125,8 @@ describe('a killed demo', () => {
       },
     );
     const exited = new Promise((resolve) => child.once('exit', resolve));
-    // Expect three bootstrap nodes and two peers. A forked process has no SKEP_CONFIG until it calls exec.
+    // Wait for three bootstrap nodes and two peers. Count processes that have SKEP_CONFIG, to exclude forked
+    // children that do not run the agent yet.
     const machines = () => processesWith(`SKEP_CONFIG=${scratch}`);
     await until('the demo to start', () => machines().length === 5);
     return {

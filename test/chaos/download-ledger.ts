@@ -2,8 +2,9 @@
  * Tracks the download progress that each generation of a slot reports, to detect verified data that is
  * downloaded again.
  *
- * A kill loses all received but unverified bytes: incomplete pieces, and pieces waiting for the disk. On a
- * busy disk that can be most of the content, so the limit on surplus bytes does not apply to killed machines.
+ * Surplus bytes are received but not verified: incomplete pieces, and pieces waiting for the disk. A kill
+ * loses them all. On a busy disk that can be most of the content, so the limit on surplus bytes does not
+ * apply to killed machines.
  */
 import type { NodeView, TorrentHolding } from '@skep/contract';
 

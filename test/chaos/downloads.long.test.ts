@@ -130,7 +130,10 @@ async function applyKill({ victim, afterMs, outageMs }: Kill): Promise<void> {
   }
 }
 
-/** Bootstrap nodes have no torrents. A node that is being replaced may not have reported the torrent yet. */
+/**
+ * Whether the node has reported the verified content. Always true for bootstrap nodes, which download
+ * nothing.
+ */
 function isDone(node: NodeView, { infoHash, sha256 }: Content): boolean {
   if (node.role === 'bootstrap') return true;
   const holding = node.torrents.find((torrent) => torrent.infoHash === infoHash);

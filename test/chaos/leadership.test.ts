@@ -57,7 +57,8 @@ describe('leadership', () => {
       ({ kind, slot }) => kind === 'redeployment-accepted' && slot === victim.slot,
     );
 
-    // The resumed leader may not send its stale request, so the test sends one with its token.
+    // The resumed leader does not always send its stale request, so the test sends it with that leader's
+    // token.
     process.kill(frozen.pid, 'SIGCONT');
     const request = (machine: { slot: string; generation: number }, term: number) =>
       errorCodeOf(

@@ -231,8 +231,8 @@ export class ChaosRounds {
   }
 
   /**
-   * Cancels the partition once the victims are gone. It applies to the slot, so it would isolate the
-   * replacement.
+   * Cancels the partition once the victims have exited. A partition applies to a slot, so it would otherwise
+   * isolate the replacement too.
    */
   async #reconnect(fault: string, victims: readonly Victim[]): Promise<void> {
     await until('the machine to be gone', () => victims.every(({ process }) => !isAlive(process)), {
@@ -325,7 +325,8 @@ export class ChaosRounds {
 function startCluster(kind: RoundKind): Promise<ChaosCluster> {
   // Partitions need `network`, which assigns each machine its own address.
   if (kind === 'cut') return ChaosCluster.start({ ...spec, network: {} });
-  // The zombie must exit because it was replaced, not because of the orphan timeout.
+  // Raise `orphanMs`, after which a machine without contact to the control API exits. The zombie must exit
+  // only because it was replaced.
   if (kind === 'zombie')
     return ChaosCluster.start({ ...spec, orphanMs: 300_000 }, { preload: './remote-hosts.ts' });
   return ChaosCluster.start(spec);
@@ -335,7 +336,7 @@ function replacing({ slot, generation }: ProcessFault, redeployments: readonly R
   return redeployments.find((each) => each.slot === slot && each.fromGeneration === generation);
 }
 
-/** Checks that only the victims were replaced, once each, and that they are confirmed gone. */
+/** Checks that only the victims were replaced, once each, and that the launcher confirmed their exit. */
 function checkReplacements(
   victims: readonly Victim[],
   redeployments: readonly RedeploymentView[],

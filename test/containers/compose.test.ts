@@ -119,7 +119,8 @@ describe.skipIf(!isRequired && !hasCompose())(
       await up(2);
       const again = await settled(more, 3);
       expect(addresses(again)).toEqual(addresses(before));
-      // The leeches reused the data on their disks instead of downloading it again.
+      // The count includes earlier generations, so a second download would raise it to twice the content
+      // size.
       for (const { torrents } of again.filter(({ slot }) => slot === 'peer-2' || slot === 'peer-3'))
         expect(torrents[0]!.downloadedBytes).toBeLessThan(2 * bytes.length);
     });

@@ -32,8 +32,10 @@ afterEach(async () => {
 const run = (command: string, ...args: string[]) => execFileSync(command, args, { stdio: 'pipe' });
 
 /**
- * Mounting requires root. The test uses XFS for two reasons. Its reflink copies omit data that is only in the
- * page cache. It also retries failed metadata writes, so the file system survives the failure.
+ * Mounting requires root. The test uses XFS for two reasons:
+ * - XFS can copy a file by sharing its blocks (a reflink). Such a copy omits data that is only in the page
+ *   cache, so the test also detects a recovery that relies on copying.
+ * - XFS retries failed metadata writes, so the file system survives the failure.
  */
 test.runIf(runsAll)(
   'data reported as verified is on disk, even after a disk failure',

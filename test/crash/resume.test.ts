@@ -94,7 +94,7 @@ test('a leech that is killed repeatedly keeps all verified pieces', { timeout: 6
   const { pieceCount, args } = world;
   let before = 0;
   for (let kill = 1; kill <= KILLS; kill++) {
-    // The kills are spread out to happen before, during and after snapshots.
+    // The kills are spread out to happen before, while and after the leech saves its resume state.
     const progress = await leech(args(kill === 1), (pieceCount * kill) / (KILLS + 1));
     expect(progress.initialPieces).toBeGreaterThanOrEqual(before);
     before = progress.have;
@@ -107,7 +107,7 @@ test('a leech that is killed repeatedly keeps all verified pieces', { timeout: 6
 
 test('a file replaced by an older copy after a kill is completed', { timeout: 60_000 }, async () => {
   const world = await makeWorld();
-  // Download enough to pass more than one checkpoint.
+  // Download 90%, so that the leech saves its resume state more than once.
   await leech(world.args(true), world.pieceCount * 0.9);
   const old = readFileSync(copyOf(world)).fill(0, LENGTH / 3);
   rmSync(copyOf(world));

@@ -92,7 +92,7 @@ class Fixture {
     return running;
   }
 
-  /** Creates the torrent and returns the settings that each side needs to find the other. */
+  /** Creates the .torrent file and returns the settings that each side needs to find the other. */
   async prepare(method: Method) {
     const file = join(this.directory, 'content.torrent');
     const create = async (...more: string[]) =>
@@ -161,7 +161,10 @@ const clients = [transmission, libtorrent, aria2];
 const cases = METHODS.flatMap((method) =>
   clients.map((client) => ({ client, method, name: client.name })),
 ).reverse();
-/** Quick runs cover each client and each method at least once. Transmission with the DHT takes a minute. */
+/**
+ * Selects the cases that run without SKEP_TEST_ALL. They cover each client and each method, but omit
+ * Transmission with the DHT, which takes a minute.
+ */
 const isQuick = (client: Client, method: Method) =>
   client === transmission ? method === '.torrent and a direct peer' : method !== '.torrent and a direct peer';
 

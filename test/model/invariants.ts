@@ -1,4 +1,9 @@
-/** The invariants that every state and every step of the model must satisfy. */
+/**
+ * The invariants that every state and every step of the model must satisfy. They use these terms:
+ * - A machine is "gone" once the launcher has confirmed that it is not running and cannot start.
+ * - A slot is "held" (kept empty) after an operator has cancelled its redeployment.
+ * - A "token" is the idempotency key of one launch attempt.
+ */
 import type { RingConfiguration } from '@skep/contract';
 import { formatActor, isHeld, isSameHolder, machineKey } from '@skep/control-api/decisions';
 import { isLiving, longAgo, type ModelState, now, vmKey } from './state.ts';
@@ -137,7 +142,7 @@ const stateInvariants: readonly Rule<[ModelState, boolean]>[] = [
       const electing = [...rings].filter((ring) => mayElect(ring, vms));
       for (const one of electing) {
         for (const other of electing) {
-          // If a generation has changed, the lease alone prevents two leaders.
+          // Skip pairs in which a slot's generation differs. For those, the lease alone prevents two leaders.
           if (one === other || !sameGenerations(one, other) || shareAVoter(one, other)) continue;
           return `versions ${one.version} and ${other.version} have disjoint majorities`;
         }

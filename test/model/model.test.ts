@@ -12,7 +12,7 @@ const limitMs = 120_000;
 const maxStates = 200_000;
 
 describe('a small world', () => {
-  // The `races` world takes as long as all the others together.
+  // Quick runs skip the `races` world, which takes as long as all the others together.
   const searched = Object.entries(small).filter(([name]) => runsAll || name !== 'races');
   it.each(searched)('(%s) satisfies all invariants', { timeout: limitMs }, (name, world) => {
     const { found, complete, states, steps, depth } = explore(world, allRules, maxStates);

@@ -50,7 +50,7 @@ export type Decisions = typeof production;
 
 /** Guarantees from the reconciler, the launcher, the agents and the store. */
 export interface Guarantees {
-  /** A slot's effects run one at a time, in key order. */
+  /** A slot's effects (its pending launches and stops) run one at a time, in key order. */
   readonly effectsInOrder: boolean;
   /** Retrying a launch with the same token does not create a second machine. */
   readonly tokensAreUnique: boolean;

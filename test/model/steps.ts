@@ -128,7 +128,7 @@ export class Steps {
       if (vm.status === 'booting') this.#world(`${key} boots`, true, { ...vm, status: 'alive' });
       if (vm.status !== 'alive') continue;
       if (!this.#mayExit(vm)) continue;
-      // An exit is expected if the machine has reported `stopping` or has lost its credential.
+      // The exit does not count as a fault if the machine has reported `stopping` or has lost its credential.
       const stops = this.#state.machines.get(machineKey(vm.slot, vm.generation))?.state === 'stopping';
       this.#world(`${key} exits`, stops || vm.credential === 2, { ...vm, status: 'exited' });
       if (reboots && vm.credential === 1) {
@@ -255,7 +255,8 @@ export class Steps {
     for (const vm of this.#state.vms.values()) {
       if (vm.status !== 'alive' && vm.status !== 'exited') continue;
       const { slot, generation, attempt } = vm;
-      // A join request may still be in flight when its machine exits.
+      // An exited machine can still join, because its request may be in flight. Skip that case if the bounds
+      // allow no replacement.
       if (vm.status === 'exited' && generation >= this.#bounds.generations) continue;
       const credential = `${vmKey(vm)}:${secretName(vm.credential)}`;
       for (const hasSecret of [true, false]) {

@@ -197,7 +197,7 @@ function drawLauncherOutage(random: RandomStream, slots: readonly string[]): Dra
   ];
 }
 
-/** The runner reports a machine as terminated, but it keeps running. See `Fleet.stray`. */
+/** A stray is a machine that keeps running after the launcher reports it as terminated. See `Fleet.stray`. */
 function drawStray(random: RandomStream, slots: readonly string[]): Drawn {
   return timed({ kind: 'stray', nodes: [drawSlot(random, slots)], forMs: duration(random, 1_000, 60_000) });
 }

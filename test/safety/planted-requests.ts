@@ -97,7 +97,7 @@ export const withoutBudgets: Layer = (handler) => async (request, remote) =>
     ? handler(await rewritten(request, { body: noBudget }), remote)
     : handler(request, remote);
 
-/** Removes the Lamport timestamps of requests. Events keep theirs. */
+/** Removes the Lamport timestamp of each agent request, but not the timestamps of the events in it. */
 export const hidesStamps: Layer = (handler) => async (request, remote) => {
   if (request.method === 'GET' || !agentPaths.has(lastSegment(request))) return handler(request, remote);
   const body = lastSegment(request) === 'reports' ? { lamport: 0 } : {};

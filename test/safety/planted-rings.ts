@@ -13,7 +13,7 @@ interface DatagramRewrite {
 /** Rewrites the ring datagrams of every machine, and signs them with the keys passed to `learn`. */
 export class RingRewriter {
   readonly #rewrite: (forger: Forger) => DatagramRewrite;
-  /** In hexadecimal. */
+  /** The ring's signing keys, in hexadecimal. */
   readonly #keys = new Set<string>();
 
   /** `rewrite` is called once for each agent process. */

@@ -41,7 +41,7 @@ export const plants = {
   votes: (): WorldHooks => ({ host: forgettingVotes }),
   /** A machine counts as gone as soon as it was asked to stop. */
   stop: (world: ClusterWorld): WorldHooks => ({ launcher: (launcher) => stoppingTooEarly(launcher, world) }),
-  /** A restarted control API forgets its pending effects. */
+  /** A restarted control API forgets its pending launches and stops. */
   effects: (): WorldHooks => ({ rows: forgettingEffects }),
   /** A restarted control API does not find the running machines. */
   adoption: (): WorldHooks => ({ launcher: adoptingNothing }),

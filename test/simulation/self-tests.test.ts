@@ -90,7 +90,7 @@ describe('a healthy cluster', { timeout: timeoutMs }, () => {
     await expect(ask(world, (client) => client.getTests({ params }))).rejects.toMatchObject({ status: 404 });
   });
 
-  it('skips checks that need a second node if it has only one', async () => {
+  it('with a single node skips the checks that need a second node', async () => {
     const world = await simulate({ seed: 6, cluster: { bootstrap: 1, peers: 0 } });
     const run = await runSelfTests(world);
     expect(hasPassed(run)).toBe(true);

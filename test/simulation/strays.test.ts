@@ -1,5 +1,5 @@
 /**
- * Tests strays (machines that keep running after the runner reports them as terminated) and duplicate
+ * Tests strays (machines that keep running after the launcher reports them as terminated) and duplicate
  * launches.
  */
 import { type ClusterWorld, type FleetMachine, type Simulation, simulate } from '@skep/sim';

@@ -94,7 +94,7 @@ test.each([1, 2, 3])('eight leeches download mostly from each other (seed %d)', 
   const torrents: Torrent[] = [];
   for (const number of numbers) torrents.push(await swarm.leech(await swarm.node(number), [1, number - 1]));
   await swarm.done(torrents);
-  // The seed alone would have to send eight copies.
+  // Without sharing between leeches, the seed would send eight copies. Expect fewer than four.
   expect(seeder.status().uploadedBytes).toBeLessThan(4 * 4_000_000);
   for (const torrent of torrents) {
     const { wastedBytes, downloadedBytes } = torrent.status();

@@ -9,7 +9,7 @@ import { outcomeOf, type SeedOutcome, type SeedRequest } from './seeds.ts';
 
 const seedsPath = join(import.meta.dirname, 'seeds.ts');
 const foundPath = join(import.meta.dirname, '../safety/found-seeds.json');
-/** `npm test` runs the seeds below this one. */
+/** Default first seed. It is above the range that safety.test.ts covers. */
 const firstUntested = 201;
 const progressMs = 60_000;
 

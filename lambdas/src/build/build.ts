@@ -32,7 +32,7 @@ export interface BuildOptions {
 }
 
 const pollMs = 3_000;
-/** Older builds have finished, so checking the repository covers them. */
+/** Number of recent builds to search for a running build. Older builds are assumed to have finished. */
 const maxRecentBuilds = 50;
 /** Limits on the log excerpt, which must fit into CloudFormation's failure reason. */
 const logTailLines = 30;

@@ -287,7 +287,7 @@ describe('Launches', () => {
 it.each([
   ['cluster', order.machine.clusterUid],
   ['deployment', undefined],
-])('allows no launch once the %s is closed', async (_, closed) => {
+])('allows no launch after teardown has closed the %s', async (_, closed) => {
   const { agreements } = world(() => created('i-1'));
   await agreements.close(closed);
   const frozen = {

@@ -54,7 +54,10 @@ export interface LaunchOptions {
   readonly stack?: string;
 }
 
-/** EC2 allows each account a burst of five calls, then about two per second. */
+/**
+ * Max concurrent launches. It is low because EC2 throttles RunInstances to about two calls per second, after
+ * a burst of five.
+ */
 const maxConcurrency = 8;
 /** Time limit for launching one machine, including retries. */
 const launchTimeoutMs = 25_000;
@@ -222,7 +225,7 @@ export class Launches {
     for (let failures = 1; clock.now() + minCallMs <= deadlineMs; failures++) {
       last = await runs.run(parameters, Math.min(callTimeoutMs, deadlineMs - clock.now()));
       inDoubt ||= last.kind === 'unknown';
-      // EC2 may need a moment to release the previous generation's address.
+      // Retry `no-free-address` too: EC2 may need a moment to release the previous generation's address.
       const isRetryable =
         last.kind === 'unknown' || last.kind === 'throttled' || last.kind === 'no-free-address';
       if (!isRetryable) break;

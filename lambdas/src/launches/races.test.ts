@@ -35,7 +35,7 @@ interface Race {
   readonly teardown: 'machine' | 'cluster';
   readonly behaviours: readonly CallBehaviour[];
   readonly jumps: number;
-  /** Faulty replacements for `LaunchAgreements`. */
+  /** Faulty replacements for `LaunchAgreements`, used by deploy and by teardown. */
   readonly deployBy?: typeof LaunchAgreements;
   readonly tearDownBy?: typeof LaunchAgreements;
 }

@@ -1,6 +1,6 @@
 /**
- * Handles three CloudFormation custom resources: the cluster, the image and the control API's DNS name.
- * CloudFormation waits an hour for a missing response, so we always respond, even after an error or timeout.
+ * Handles three CloudFormation custom resources: the cluster, the image and the control API's DNS name. A
+ * missing response blocks the stack until CloudFormation times out, so we respond even after an error.
  */
 import { BuildAnswer, ClusterSpec, LifecycleProperties, StandUpAnswer, TeardownAnswer } from '@skep/contract';
 import { type AwsFunctions, FunctionError } from '@skep/control-api/launchers/aws-functions';
@@ -34,7 +34,7 @@ type Attributes = Readonly<Record<string, string>>;
 
 /** Max wait per function call. The network may drop connections that are idle for longer. */
 const callWaitMs = 60_000;
-/** CloudFormation limits the size of a response. */
+/** Failure reasons are cut to this length, because CloudFormation limits the size of a response. */
 const maxReasonLength = 1_000;
 const maxResponseAttempts = 6;
 const maxListedSlots = 10;
@@ -79,7 +79,8 @@ async function handleEvent(
 ): Promise<Attributes> {
   const read = LifecycleProperties.safeParse(ResourceProperties);
   if (RequestType === 'Delete') {
-    // Invalid properties cannot have created anything. Images are deleted with their repository.
+    // A resource with invalid properties was never created, so there is nothing to delete. An image needs no
+    // action either, because it is deleted with its repository.
     if (!read.success) return {};
     if (read.data.Kind === 'cluster') return tearDown(components, read.data, deadlineMs);
     if (read.data.Kind === 'name') await components.names.remove(read.data.HostedZone, read.data.Name);
@@ -140,7 +141,10 @@ async function tearDown(
   }
 }
 
-/** Calls a function and retries if the call does not reach it. New IAM permissions take time to propagate. */
+/**
+ * Calls a function and retries if there is no response. The first calls may be denied, because new IAM
+ * permissions take time to propagate.
+ */
 async function call<Answer extends z.ZodType>(
   { clock, random, functions }: LifecycleComponents,
   deadlineMs: number,

@@ -13,7 +13,10 @@ export interface Found {
   readonly stack?: string;
 }
 
-/** Current settings of the reaper's own deployment. They override the tags, which may be out of date. */
+/**
+ * Current settings of the deployment that `reap` belongs to. They override the tags, which may be out of
+ * date.
+ */
 export interface OwnDeployment {
   readonly deployment: string;
   /** If absent, the deployment never expires. */

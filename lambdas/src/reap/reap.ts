@@ -1,6 +1,6 @@
 /**
- * Removes expired and orphaned resources. It finds them by tag, so it works without the table, the control
- * API and the other functions.
+ * Removes resources that have expired or whose stack was deleted. It finds them by tag, so it works without
+ * the table, the control API and the other functions.
  */
 import {
   type AutoScalingClient,
@@ -94,7 +94,7 @@ async function scan(
     own === undefined
       ? { Name: 'tag-key', Values: [tagKeys.deployment] }
       : { Name: `tag:${tagKeys.deployment}`, Values: [own.deployment] };
-  // Excludes the control plane's instance, which its Auto Scaling group terminates.
+  // Require the token tag to exclude the control API's instance, which its Auto Scaling group terminates.
   const Filters = [byDeployment, { Name: 'tag-key', Values: [tagKeys.token] }];
   const found: Found[] = [];
   const add = (kind: Found['kind'], id: string | undefined, tags: readonly Tagged[] = []): void => {
@@ -117,7 +117,7 @@ async function scan(
       for (const { InstanceId, Tags } of Instances) add('instance', InstanceId, Tags);
     }
   }
-  // EC2 deletes attached interfaces with their instance.
+  // List only detached interfaces. EC2 deletes attached interfaces with their instance.
   const free = { Name: 'status', Values: ['available'] };
   for await (const page of paginateDescribeNetworkInterfaces(
     { client: ec2 },

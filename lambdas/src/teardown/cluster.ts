@@ -41,7 +41,7 @@ export class ClusterTeardown {
   /** Runs one teardown pass and returns a description of each remaining resource. */
   async #endOnce(clusterUid: string | undefined): Promise<string[]> {
     const { instances } = this.#components;
-    // Block launches before listing. Any instance that the list misses then belongs to one of these rows.
+    // Block launches before listing. If the list misses a new instance, its launch row makes teardown wait.
     const rows = await this.#endLaunches(clusterUid);
     const living = await instances.list(clusterUid === undefined ? {} : { clusterUid });
     const toEnd = living.filter((instance) => !isEnding(instance)).map(({ instanceId }) => instanceId);

@@ -14,7 +14,10 @@ export async function endLaunch(agreements: LaunchAgreements, key: string): Prom
   }
 }
 
-/** Marks the token as gone and returns true if `isProvenGone` holds. List `seen` after reading the row. */
+/**
+ * Sets the launch row to `gone` and returns true if `isProvenGone` holds. `seen` holds the token's instances,
+ * which the caller must list after reading the row.
+ */
 export async function concludeLaunch(
   { agreements, clock }: { agreements: LaunchAgreements; clock: Clock },
   key: string,

@@ -25,7 +25,7 @@ export class MachineTeardown {
     this.#components = components;
   }
 
-  /** Waits up to `waitMs` until all the machines are gone. Idempotent. */
+  /** Waits up to `waitMs` until all the machines are gone: not running and unable to start. Idempotent. */
   async end(machines: readonly MachineToken[], waitMs: number): Promise<TeardownAnswer> {
     const { clock } = this.#components;
     const deadlineMs = clock.now() + waitMs;
@@ -49,7 +49,7 @@ export class MachineTeardown {
   /** Runs one teardown pass. Returns `gone` or a status message for each machine. */
   async #endOnce(machines: readonly MachineToken[]): Promise<string[]> {
     const { instances } = this.#components;
-    // Block launches before listing. Any instance that the list misses then belongs to one of these rows.
+    // Block launches before listing. If the list misses a new instance, its launch row makes teardown wait.
     const current = await Promise.all(
       machines.map((machine) => endLaunch(this.#components.agreements, tableKeys.launch(machine))),
     );

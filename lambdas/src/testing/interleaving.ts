@@ -35,7 +35,7 @@ interface Due {
 }
 
 const wallOriginMs = 1_800_000_000_000;
-/** Longer than a launch's time limit plus the safety margin. */
+/** Size of a time jump. It exceeds a launch's time limit (25 s) plus `marginMs` (30 s). */
 const jumpMs = 60_000;
 const maxSteps = 2_000;
 
@@ -58,7 +58,8 @@ export class InterleavedWorld implements Gates {
   };
 
   /**
-   * Time normally advances only when no actor is at a gate. Up to `jumps` times, it may jump while one waits.
+   * Time normally advances only when no actor is at a gate. To simulate a stalled actor, the schedule may
+   * also advance it up to `jumps` times while an actor waits.
    */
   constructor(schedule: Schedule, { jumps }: { jumps: number }) {
     this.#schedule = schedule;

@@ -1,4 +1,4 @@
-/** Entry point of the `watchdog` function, which runs on a schedule. See watchdog.ts. */
+/** Entry point of the watchdog Lambda, which runs on a schedule. See watchdog.ts. */
 import { LambdaClient } from '@aws-sdk/client-lambda';
 import { SQSClient } from '@aws-sdk/client-sqs';
 import { createApiClient, WatchdogAnswer } from '@skep/contract';
@@ -17,7 +17,7 @@ import { type FallbackApi, runWatchdog } from './watchdog.ts';
 const maxRunMs = 45_000;
 /** Time reserved for shutdown. */
 const reservedMs = 10_000;
-/** Machines cannot join while the control API is down, so the join timeout must not fire. */
+/** One day, which in effect disables the timeout: machines cannot join while the control API is down. */
 const joinTimeoutMs = 86_400_000;
 const remote = { host: '127.0.0.1', port: 0 };
 

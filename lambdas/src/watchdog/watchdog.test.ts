@@ -43,7 +43,7 @@ async function watch(world: World, options: Partial<WatchdogOptions> = {}) {
   return { answer: await answer, fallbacks };
 }
 
-describe('the watchdog', () => {
+describe('the watchdog Lambda', () => {
   it('does nothing if the control API is running or has never started', async () => {
     expect(await watch(await clusterWithoutControlApi(30_000))).toMatchObject({
       answer: { acted: false, redeployments: [] },
@@ -62,7 +62,7 @@ describe('the watchdog', () => {
     expect(answer).toMatchObject({ acted: true, redeployments: ['bees bootstrap-2@2', 'bees peer-1@2'] });
     expect(answer.controlApiSilentMs).toBeGreaterThanOrEqual(90_000);
     expect(world.launcher.living('bootstrap-2')?.config.generation).toBe(2);
-    // Nodes cannot report to the watchdog, so it must not replace them for being silent.
+    // Nodes cannot report to the watchdog Lambda, so it must not replace them for being silent.
     expect(world.launcher.living('bootstrap-1')?.config.generation).toBe(1);
     expect(world.launcher.maxAlive).toBe(1);
   });

@@ -1,7 +1,8 @@
 /**
- * Heals clusters while the control API is down, by running its logic until it returns or the invocation runs
- * out of time. Machines cannot report to the watchdog, so it ignores silence and acts only on EC2's instance
- * states. Both may safely run at once, because every write is a compare-and-set.
+ * The watchdog Lambda heals clusters while the control API is down. It runs a temporary control API until the
+ * real one is back or the invocation runs out of time. Machines cannot report to the Lambda, so it ignores
+ * silence and acts only on EC2's instance states. The two control APIs may safely run at once, because every
+ * write is a compare-and-set.
  */
 import { type ApiClient, type RedeploymentView, tableKeys, type WatchdogAnswer } from '@skep/contract';
 import type { Store } from '@skep/control-api';
@@ -30,7 +31,7 @@ export interface WatchdogOptions {
   readonly expiresAt?: string;
 }
 
-/** Six heartbeat intervals. */
+/** The control API counts as down if it has written no heartbeat for this long. */
 const goneAfterMs = 60_000;
 const pollMs = 3_000;
 

@@ -54,7 +54,7 @@ const instanceInitiated: StateReason = {
 };
 /** Reason code for an instance that failed to boot. */
 export const serverError = 'Server.InternalError';
-/** EC2 keeps 64 KiB. */
+/** Max size of the console output. Real EC2 also keeps only the last 64 KiB. */
 const consoleBytes = 65_536;
 
 export class Instances {

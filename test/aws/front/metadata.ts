@@ -104,7 +104,7 @@ export class Metadata {
     };
   }
 
-  /** MiniStack accepts any credentials. */
+  /** Returns dummy credentials, which work because MiniStack does not check them. */
   #credentials(): string {
     const nowMs = this.#options.nowMs();
     return JSON.stringify({

@@ -33,7 +33,7 @@ export class MiniStackProxy {
     const server = createServer((incoming, outgoing) => {
       this.#handle(incoming, outgoing).catch(() => outgoing.destroy());
     });
-    // A Lambda invocation may take up to 15 minutes.
+    // Disable the timeout, because a Lambda invocation may take up to 15 minutes.
     server.requestTimeout = 0;
     server.listen(port, host);
     await once(server, 'listening');

@@ -3,7 +3,7 @@ import { type ChildProcess, type StdioOptions, spawn, spawnSync } from 'node:chi
 import { connect, createServer } from 'node:net';
 
 export interface ClientJob {
-  /** Path of a .torrent, or a magnet link. */
+  /** Path of a .torrent file, or a magnet link. */
   readonly torrent: string;
   /** Directory to download to or seed from. */
   readonly directory: string;

@@ -15,7 +15,7 @@ session = lt.session(
         "dht_restrict_routing_ips": False,
         "dht_restrict_search_ips": False,
         "dht_prefer_verified_node_ids": False,
-        # The rate limit is per IP address, and all test nodes share one address.
+        # Raise the rate limit, because it is per IP address and all test nodes share one address.
         "dht_block_ratelimit": 1000,
         # Search again soon, in case the first search ran before the other side announced.
         "dht_announce_interval": 2,
