@@ -89,7 +89,7 @@ export class AgentReports {
     const machine = this.#machine(record, report);
     if (!changesAnything(machine, report)) return machine.eventsTaken;
     const { clusters, commitAllowance, journalAllowance } = this.#components;
-    // Nothing is lost: the agent repeats its state and events in its next report.
+    // Skipping the commit loses nothing: the agent repeats its state and events in its next report.
     if (commitAllowance.left(record, machine) < 1) return machine.eventsTaken;
     commitAllowance.spend(record, machine, 1);
     const { eventsTaken } = await clusters.transact(record, (state, now) =>

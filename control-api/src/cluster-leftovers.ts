@@ -27,7 +27,7 @@ export function markCreating(uid: string, name: string, now: number): Write {
   return { key: leftoversKey(uid), expectedVersion: 0, put: { name, makingSinceMs: now } };
 }
 
-/** Removes the marker when creation completes. Conflicts if a sweep has already claimed the rows. */
+/** Removes the marker when creation completes. Conflicts if a sweep has started to remove the rows. */
 export function markCreated(uid: string): Write {
   return { key: leftoversKey(uid), expectedVersion: 1, remove: true };
 }

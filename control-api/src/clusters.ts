@@ -102,6 +102,8 @@ export class Clusters {
     }
     if (!committed) {
       const found = await this.#adopt(name);
+      // If the name is still free, creation took so long that a sweep treated it as abandoned and began to
+      // remove its rows. See `creationTimeoutMs` in cluster-leftovers.ts.
       if (found === undefined) throw new StoreError(`creating ${name} timed out`);
       throw new ProblemError({
         code: 'cluster-exists',

@@ -246,7 +246,8 @@ describe('reports', () => {
     const { lamport } = await peer!.report();
     expect(lamport).toBeLessThan(1_000);
     for (let step = 1; step <= 100; step++) await push(lamport + step * 10_000_000, 1 + step);
-    // Somewhat more than a minute at 1,000 ticks a millisecond.
+    // The clock's limit is 1,000 ticks per ms of the cluster's age plus one minute (`maxLamportTimeAtAge`).
+    // That is just over 60 million here. Without the limit, these steps would reach one billion.
     expect((await peer!.report()).lamport).toBeLessThan(100_000_000);
   });
 
@@ -355,7 +356,7 @@ describe('healing', () => {
     });
   });
 
-  it('ignores impossibly high terms', async () => {
+  it('ignores terms that are too high for the age of the cluster', async () => {
     const agents = await createServing();
     const [hostile, honest] = bootstraps.map((slot) => agents[slot]!);
     expect(await hostile!.acquire(Number.MAX_SAFE_INTEGER)).toEqual({ granted: false, term: 0 });
@@ -449,7 +450,8 @@ describe('healing', () => {
     await world.advance(10);
     const refused = async () =>
       (await world.kinds('bees')).filter((kind) => kind.startsWith('redeployment-refused')).length;
-    // The budget allows one redeployment. The others are rejected only at the second and third death.
+    // The watchdog runs at the second and the third death, because the ring then has no majority. The budget
+    // allows it to replace one of the three machines, so each run has at most two rejected requests.
     expect(await refused()).toBeLessThanOrEqual(4);
     const soFar = await refused();
     await world.advance(100);
@@ -480,12 +482,13 @@ describe('healing', () => {
     expect(world.launcher.maxAlive).toBe(1);
   });
 
-  it('waits for the orphan timeout when no machine reports', async () => {
+  it('replaces no machine for 60 s (orphanMs) if all fall silent at once', async () => {
     const agents = await createServing();
     const peer = agents['peer-1']!;
     const living = () => bootstraps.map((slot) => world.launcher.living(slot)?.machine.generation);
     await world.advance(55_000);
-    // Once any machine reports again, the earlier silence no longer counts.
+    // While all machines are silent, the control API assumes that it is cut off itself. Once any machine
+    // reports again, the earlier silence no longer counts.
     await reporting([peer], 20_000);
     expect(living()).toEqual([1, 1, 1]);
     await world.advance(58_000);
@@ -610,7 +613,7 @@ describe('a restart', () => {
     expect(world.launcher.machines.size).toBe(5);
   });
 
-  it('shows a cluster whose spec an earlier version stored', async () => {
+  it('shows a cluster whose stored spec has a field that no longer exists', async () => {
     const { uid, spec: created } = await world.client(adminToken).createCluster({ body: spec });
     const row = (await world.store.get(`cluster/${uid}/about/one`))!;
     const about = row.value as { readonly spec: object };

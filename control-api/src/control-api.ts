@@ -82,7 +82,8 @@ export interface ControlApi {
 /** Journal characters per machine: a burst of a few thousand events, then about 20 per second. */
 const journalLimit = { perSecond: 4_000, max: 500_000 };
 /**
- * Commits per machine, including lease renewals. Each commit blocks the others while it waits for the disk.
+ * Rate limit for one machine's commits, including lease renewals. A commit blocks the cluster's other commits
+ * while it waits for the disk.
  */
 const commitLimit = { perSecond: 10, max: 30 };
 const minSecretBytes = 16;

@@ -56,7 +56,7 @@ export function eventStream(
       const sinceShownMs = clock.now() - shownAtMs;
       if (sinceShownMs >= nodesIntervalMs) {
         const nodes = nodeViews(record, liveness, now());
-        // Ignore `heardAgoMs`, which changes constantly.
+        // Compare the node lists without `heardAgoMs`, which changes constantly.
         const text = JSON.stringify(nodes, (key, value) => (key === 'heardAgoMs' ? undefined : value));
         if (text !== shown) {
           shown = text;

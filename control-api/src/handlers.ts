@@ -381,7 +381,10 @@ function slotOf(record: ClusterRecord, name: string): SlotRow {
   throw new ProblemError({ code: 'node-not-found', detail: `${record.about.name} has no slot ${name}` });
 }
 
-/** Torrents with more files would block the control API and the nodes for longer than a lease lasts. */
+/**
+ * Max files in a torrent. Processing more would block the control API and the nodes for so long that the
+ * leader's lease would expire.
+ */
 const maxFiles = 100_000;
 
 function requireOwnMachine(caller: MachineRow | undefined, named: MachineId): void {

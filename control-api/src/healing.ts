@@ -149,7 +149,8 @@ export class Healing {
   }
 
   /**
-   * Checks only after a new death. Checking after every change would loop, since the watchdog changes rows.
+   * Runs the watchdog if a new death leaves the ring without a majority. Running it after every change would
+   * cause a loop, because the watchdog changes rows itself.
    */
   #onChange(record: ClusterRecord): void {
     if (record.ended) return;

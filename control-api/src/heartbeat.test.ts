@@ -33,7 +33,7 @@ it('writes a heartbeat every ten seconds and recovers from store failures', asyn
   await advance(10_000);
   expect(await stored()).toEqual({ atMs: startedAtMs + 50_000, version: '1.2.3' });
 
-  // The 50 s gap was long enough to trigger the callback.
+  // The 50 s gap between heartbeats was above the 40 s limit, so `onReturn` was called.
   expect(returns).toBe(1);
   await advance(60_000);
   expect(returns).toBe(1);

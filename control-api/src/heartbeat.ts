@@ -1,6 +1,5 @@
 /**
- * Writes a periodic heartbeat to the store, so that an external watchdog can see that the control API is
- * alive.
+ * Writes a periodic heartbeat to the store, which shows the watchdog Lambda that the control API is alive.
  */
 import { tableKeys } from '@skep/contract';
 import type { Clock, Timer } from '@skep/p2p-core/host';
@@ -21,7 +20,10 @@ export interface HeartbeatOptions {
 }
 
 const everyMs = 10_000;
-/** Well below the one minute after which the external watchdog considers the control API dead. */
+/**
+ * A longer gap between heartbeats triggers `onReturn`. The limit is well below the one minute after which the
+ * watchdog Lambda considers the control API dead.
+ */
 const longSilenceMs = 40_000;
 
 export class Heartbeat {

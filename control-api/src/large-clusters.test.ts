@@ -19,7 +19,7 @@ const pastTimeoutMs = 700_000;
 
 let world: World;
 beforeEach(async () => {
-  // Nobody joins here.
+  // No agent joins in these tests, so use a join timeout that never expires.
   world = await createWorld(1, { joinTimeoutMs: 1e9 });
 });
 afterEach(async () => {

@@ -5,7 +5,7 @@ import { crashAtCommit } from './testing/dying-store.ts';
 import { adminToken, createWorld, type FakeAgent, type World } from './testing/world.ts';
 
 const params = { cluster: 'bees' };
-/** At 20 bytes per piece, this is about 3 MB of base64: 13 rows and two commits. */
+/** With a 20-byte hash per piece, the .torrent file is about 3 MB in base64: 13 rows in two commits. */
 const pieces = 120_000;
 
 let world: World;
@@ -48,7 +48,7 @@ it('sends the complete .torrent file only to the seed', async () => {
   expect((await held(seed!))?.metainfo).toBe(metainfo);
 });
 
-it('rate-limits sending the file while still accepting reports', async () => {
+it('rate-limits sending the .torrent file while still accepting reports', async () => {
   const seed = await (await world.agent('peer-1')).serve();
   await add();
   const askOften = async () => {

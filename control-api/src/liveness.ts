@@ -26,7 +26,7 @@ export class Liveness {
     const { slots } = cluster;
     const { slot, generation } = report.machine;
     if ((slots.get(slot)?.report.machine.generation ?? 0) <= generation) {
-      // Events and self-test results are already in the store.
+      // Do not keep events and self-test results in memory, because they are written to the store.
       const { selfTest: _, ...rest } = report;
       slots.set(slot, { atMs, report: { ...rest, events: [] } });
     }

@@ -26,7 +26,7 @@
  * Shutdown:
  * - SKEP_EXIT_WITH_PARENT=1: shut down when stdin closes.
  * - SKEP_EPHEMERAL_ROOT: with SKEP_EXIT_WITH_PARENT, a directory to remove on shutdown. If this process and
- *   its parent are both killed, the last orphaned agent of an ephemeral cluster removes it. The `owner.json`
+ *   its parent are both killed, the last running agent of an ephemeral cluster removes it. The `owner.json`
  *   files inside it identify the processes that use it.
  *
  * Runner:
@@ -47,7 +47,7 @@
  *
  * On SIGTERM or SIGINT it deletes the ephemeral clusters and exits with 0. Other clusters keep running, and
  * the next start adopts them. If deletion takes more than 30 s it exits with 1, and the remaining agents exit
- * after their orphan timeout.
+ * once they have had no contact with a control API for `orphanMs`.
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -141,7 +141,7 @@ async function main(): Promise<void> {
 
   const keptPort = await home.portFor('port', address.port);
   const local = await listeners.listen({ ...address, port: keptPort }).catch((error: unknown) => {
-    // Agents use another port, so this one may change.
+    // If the previous port is taken, pick a new port. This is safe only if agents use a separate port.
     const isTaken = error instanceof HostError && error.code === 'address-in-use';
     if (!isTaken || agentAddress === undefined || keptPort === address.port) throw error;
     return listeners.listen(address);

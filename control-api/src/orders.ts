@@ -137,7 +137,7 @@ export class Orders {
         if ('add' in step) await client.addNode({ params, body: { role: step.add } });
         else await client.removeNode({ params: { ...params, slot: step.remove } });
       } catch (error) {
-        // The ring changes one bootstrap node at a time.
+        // The ring changes one bootstrap node at a time, so wait for the current change and retry.
         if (!(error instanceof ApiError) || error.problem?.code !== 'ring-changing') throw error;
         await sleep(clock, pollMs, this.#stopping.signal);
       }

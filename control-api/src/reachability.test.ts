@@ -38,7 +38,7 @@ describe('silence counts from', () => {
   it.each([
     ['startup, while reports arrive', everySecond(0, 30_000), 30_000, [], 0, 0],
     ['now, while no machine reports', everySecond(0, 10_000), 30_000, [], 0, 30_000],
-    ['startup again, after the orphan timeout', everySecond(0, 10_000), 70_250, [], 0, 0],
+    ['startup again, after 60 s (orphanMs) without reports', everySecond(0, 10_000), 70_250, [], 0, 0],
     ['now, if no report has arrived since startup', [], 30_000, [], 0, 30_000],
     [
       'the first report after a long gap',

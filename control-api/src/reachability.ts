@@ -12,7 +12,7 @@ import type { Liveness } from './liveness.ts';
 const stallMs = 1_000;
 /** Max delay before an agent retries a failed report. */
 const maxRetryMs = 1_000;
-/** One interval for the long poll, and one as a margin for the next report. */
+/** A report is late after this many report intervals: one for the long poll, and one as a margin. */
 const lateIntervals = 2;
 
 interface Contact {

@@ -1,7 +1,7 @@
 /**
- * Executes pending effects through the launcher and records their completion. Every step is idempotent, so a
- * crash cannot lose or duplicate a machine. One slot's effects run in order; different slots run
- * concurrently.
+ * Executes effects (stored requests to launch, stop, kill, pause or resume a machine) through the launcher,
+ * and records their completion. Every step is idempotent, so a crash cannot lose or duplicate a machine. One
+ * slot's effects run in order; different slots run concurrently.
  */
 import type { Clock, Random, Timer } from '@skep/p2p-core/host';
 import type { ClusterRecord } from './cluster-record.ts';
@@ -52,7 +52,10 @@ const firstBackOffMs = 100;
 const maxBackOffMs = 10_000;
 const maxAttemptBackOffMs = 30_000;
 const tickMs = 500;
-/** Long enough for streams to read a cluster's last event. */
+/**
+ * The sweep removes the rows and journals of deleted clusters. It runs only every 10 s, so that event streams
+ * normally have time to read the `cluster-deleted` event first.
+ */
 const sweepEveryTicks = 20;
 
 export class Reconciler {
@@ -182,7 +185,8 @@ export class Reconciler {
       const reason = messageOf(error);
       const code = error instanceof LaunchError ? error.code : undefined;
       if (code === 'called-off' || code === 'no-capacity') {
-        // No machine was created. If capacity is short, back off only after trying every placement.
+        // No machine was created. If capacity is short, back off only after trying every placement, which is
+        // when `round` is a whole number.
         const round = effect.attempt / (code === 'no-capacity' ? placementCount(record.about.spec) : 1);
         const backOffMs = Number.isInteger(round) ? this.#attemptBackOffMs(round) : 0;
         await this.#giveUp(record, effect, reason, backOffMs);
@@ -232,7 +236,8 @@ export class Reconciler {
     for (;;) {
       if (this.#stopped || record.ended || !record.effects.has(key)) return false;
       const leftMs = effect.notBeforeMs - clusters.now();
-      // A wait far beyond the longest back-off means that the wall clock changed across a restart. Skip it.
+      // Do not wait if the time left is far above the longest back-off. That means that the wall clock
+      // changed across a restart.
       if (leftMs <= 0 || leftMs > maxAttemptBackOffMs * 2 || early()) return true;
       await wakeups.wait([rowsTopic(record.uid)], leftMs);
     }

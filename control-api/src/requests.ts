@@ -18,7 +18,10 @@ export interface BodyLimits {
   readonly max?: { readonly fields: number; readonly objects: number } | undefined;
 }
 
-/** Listing errors takes much longer than accepting a valid body, and a correct agent sends no invalid ones. */
+/**
+ * Extra charge to an agent's rate limit for an invalid body. Listing its errors takes much longer than
+ * accepting a valid body, and a correct agent sends no invalid bodies.
+ */
 const invalidBodyCostBytes = 2_000_000;
 /**
  * Validation errors are listed only for agent bodies up to this size. A megabyte can contain 500,000 errors.
@@ -43,7 +46,8 @@ export async function parseRequest(
 }
 
 function parseBody(schema: z.ZodType, bytes: Uint8Array, limits: BodyLimits): unknown {
-  // Other requests may have used up the allowance while this body arrived.
+  // Charging zero bytes only checks the allowance. Other requests may have used it up while this body
+  // arrived.
   limits.charge?.(0);
   const invalid = () =>
     new ProblemError({ code: 'bad-request', detail: 'The body is invalid. See /docs for its schema.' });
@@ -103,7 +107,10 @@ function countObjects(json: Uint8Array): number {
   return count;
 }
 
-/** A reviver of `JSON.parse` could do the same, but takes many times as long. */
+/**
+ * Whether any object in `value` has more than `maxFields` fields. Checking this in a `JSON.parse` reviver
+ * would be many times slower.
+ */
 function hasLargerObject(value: unknown, maxFields: number): boolean {
   const left = [value];
   while (left.length > 0) {

@@ -37,7 +37,7 @@ describe('the ring over the API', () => {
     agents.set('bootstrap-4', await (await world.agent('bootstrap-4')).serve());
     await reportVersion(2, 'bootstrap-1', 'bootstrap-4');
     expect(await movingOf('bootstrap-4')).toBe('joining');
-    // Old reports do not count.
+    // After 3 s, the report of bootstrap-1 is too old to count towards the majority.
     await world.advance(3_000);
     await reportVersion(2, 'bootstrap-2', 'bootstrap-4');
     expect(await movingOf('bootstrap-4')).toBe('joining');

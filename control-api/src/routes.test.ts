@@ -153,7 +153,7 @@ describe('problem documents', () => {
   });
 });
 
-describe('the documents', () => {
+describe('the OpenAPI document and the web pages', () => {
   it('include an OpenAPI path for every endpoint', async () => {
     const document = (await (await world.request('GET', '/openapi.json')).json()) as {
       paths: object;
@@ -166,7 +166,7 @@ describe('the documents', () => {
   });
 
   it.each(['index', 'docs'] as const)(
-    'the %s page has a valid script, and its content security policy blocks foreign scripts',
+    'the %s page has a valid script, which its content security policy allows by hash',
     async (name) => {
       const html = readFileSync(new URL(`./page/${name}.html`, import.meta.url), 'utf8');
       const answer = createPages(world.host.compute, { index: html, docs: html }, () => '')[name]();
@@ -217,7 +217,7 @@ describe('torrents', () => {
     return Buffer.from(encodeMetainfo({ info: parsed, trackers: [], nodes: [] })).toString('base64');
   };
 
-  it('are sent to seeds as metainfo and to leeches as a magnet link, and can be removed', async () => {
+  it('are sent to seeds as a .torrent file and to leeches as a magnet link, and can be removed', async () => {
     await create();
     const admin = world.client(adminToken);
     const seeds = [{ slot: 'peer-1' as const, contentRoot: '/content' }];
@@ -267,7 +267,7 @@ describe('torrents', () => {
     });
   });
 
-  it('are rejected if the metainfo is invalid or a named slot is not a peer', async () => {
+  it('are rejected if the .torrent file is invalid or a named slot is not a peer', async () => {
     await create();
     const add = (body: object) =>
       problem(

@@ -48,12 +48,13 @@ const bodyBytes: Partial<Record<EndpointName, number>> = {
   join: 4 * 1024,
   requestLease: 4 * 1024,
   requestRedeployment: 4 * 1024,
-  // A .torrent in base64.
+  // Large, because the body contains a .torrent file in base64.
   addTorrent: 16 * 1024 * 1024,
 };
 /**
- * Request limit per machine, in bytes: 50 small requests or two large reports per second, with a burst of ten
- * seconds. A correct agent sends only a few requests per second.
+ * Rate limit per machine, in bytes. Each request costs `requestCost` plus the size of its body. This allows
+ * 50 small requests or two 1 MB reports per second, and a burst of ten times as many. A correct agent sends
+ * only a few requests per second.
  */
 const requestAllowance = { perSecond: 2_000_000, max: 20_000_000 };
 const requestCost = 40_000;
@@ -132,7 +133,10 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
     isValidUrl(request.url) ? app.fetch(request) : problemResponse({ code: 'bad-request', detail });
 }
 
-/** Hono and URLSearchParams catch one exception for each invalid escape, which can take 45 ms for one URL. */
+/**
+ * Checks the URL before Hono and URLSearchParams decode it. They catch one exception for each invalid percent
+ * escape, which can take 45 ms for one URL.
+ */
 function isValidUrl(url: string): boolean {
   try {
     decodeURIComponent(url);
@@ -199,7 +203,8 @@ function authoriser({ compute, clusters }: RouteComponents, options: RouteOption
     if (access === 'agent') {
       if (isAdmin || isViewer) throw forbidden('this endpoint requires an agent token');
       const record = clusters.byName(cluster ?? '');
-      // Not `unauthorized`: an agent must learn that its cluster is gone.
+      // Respond with `not-found` instead of `unauthorized`, so that the agent learns that its cluster was
+      // deleted.
       if (record === undefined) throw noCluster(cluster ?? '');
       const machine = record.machineByToken(hash);
       if (machine === undefined) throw unauthorized('Unknown token. Join the cluster first.');

@@ -7,7 +7,7 @@ it.each<[string, Actor]>([
   ['watchdog', { kind: 'watchdog' }],
   ['operator', { kind: 'operator' }],
   ['fault 3', { kind: 'fault', id: '3' }],
-])('reads the stored text %s and shows it unchanged', (text, askedBy) => {
+])('parses the stored actor "%s" and formats it as the same text', (text, askedBy) => {
   expect(upgradeRow('redeployments', { term: 1, askedBy: text })).toEqual({ term: 1, askedBy });
   expect(upgradeRow('redeployments', { askedBy })).toEqual({ askedBy });
   expect(formatActor(askedBy)).toBe(text);

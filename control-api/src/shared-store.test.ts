@@ -1,6 +1,4 @@
-/**
- * Two control APIs share a store, as when the external watchdog takes over from an unreachable control API.
- */
+/** Two control APIs share a store, as when the watchdog Lambda takes over from an unreachable control API. */
 import { ClusterSpec } from '@skep/contract';
 import { beforeEach, expect, it } from 'vitest';
 import type { ClusterRecord } from './cluster-record.ts';
@@ -88,7 +86,7 @@ it('repeats a paged read during which a machine was replaced', async () => {
     if (lists > 1) return before;
     await other.clusters.transact(other.record, moveOn);
     const after = await list.call(store, prefix);
-    // Machines are in an earlier part than slots.
+    // Simulate a replacement between two pages: the machine rows are old, and the slot rows are new.
     return [
       ...before.filter(({ key }) => key.includes('/machines/')),
       ...after.filter(({ key }) => !key.includes('/machines/')),

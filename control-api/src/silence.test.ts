@@ -49,9 +49,9 @@ describe('silence detection', () => {
     ['lists one silent peer of three', 3, 2, late, ['peer-3']],
     ['lists all peers if there are only three', 3, 0, late, ['peer-1', 'peer-2', 'peer-3']],
     ['lists two silent peers of four', 4, 2, late, ['peer-3', 'peer-4']],
-    ['does not list a silent majority of four peers', 4, 1, late, []],
-    ['does not list a silent majority before the orphan timeout', 4, 1, t0 + 60_000, []],
-    ['lists a silent majority after the orphan timeout', 4, 1, orphaned, ['peer-2', 'peer-3', 'peer-4']],
+    ['lists no peer if three of four are silent', 4, 1, late, []],
+    ['does not list a silent majority before 60 s (orphanMs)', 4, 1, t0 + 60_000, []],
+    ['lists a silent majority after 60 s (orphanMs)', 4, 1, orphaned, ['peer-2', 'peer-3', 'peer-4']],
   ] as const)('%s', (_, peers, reportingPeers, now, silent) => {
     expect(silentOf(peers, reportingPeers, now, now)).toEqual(silent);
   });

@@ -16,13 +16,14 @@ import type { Liveness } from './liveness.ts';
 import { maxReportGapMs } from './reachability.ts';
 
 const none: readonly Silent[] = [];
-/** Includes `stopping`, because a machine can hang during shutdown. */
+/** The states in which a machine must report. Includes `stopping`, because a shutdown can hang. */
 const reporting: ReadonlySet<MachineRow['state']> = new Set(['joined', 'serving', 'stopping']);
 /** With fewer machines than this, a silent majority may be a coincidence. */
 const minMachinesForOutage = 4;
 /**
- * Lower bound for the grace period. After a lost response, an agent waits 5 s beyond the long poll, and up to
- * 1 s more before it retries.
+ * Lower bound for the grace period, so that one lost response does not make a machine count as silent. The
+ * agent waits for the response until 5 s after the long poll should end, and up to 1 s more before it
+ * retries.
  */
 const minGraceMs = 6_000;
 
@@ -46,7 +47,8 @@ export class Silence {
     let silent: Silent[] = [];
     let unprobed = 0;
     let silentUnprobed = 0;
-    // Iterate over machines to avoid building a key per slot: this runs four times a second for up to 10,000.
+    // Iterate over machines instead of slots, which avoids building a key for each lookup. This loop runs
+    // four times a second for up to 10,000 machines.
     for (const machine of record.machines.values()) {
       if (!reporting.has(machine.state)) continue;
       const slot = record.slots.get(machine.slot);

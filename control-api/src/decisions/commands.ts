@@ -57,8 +57,9 @@ export function commandsFor(
 }
 
 /**
- * Fields left out of the revision hash. Ages change constantly. The other three can be large, and a smaller
- * field identifies each: the infohash, the fault id and the ring version.
+ * Fields left out of the revision hash. `ageMs` and `silentMs` change constantly. The other three can be
+ * large, and a small hashed field identifies each: the infohash for `metainfo`, the fault id for `conditions`
+ * and the ring version for `members`.
  */
 const unhashedFields: ReadonlySet<string> = new Set([
   'metainfo',

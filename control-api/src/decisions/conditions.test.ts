@@ -117,7 +117,7 @@ describe('a partition', () => {
 });
 
 describe('a degradation', () => {
-  it('applies at both ends, and twice on the path to the control API', () => {
+  it('applies at both ends, and adds the delay and loss of both directions towards the control API', () => {
     const fault = {
       kind: 'degrade',
       nodes: ['peer-1'],

@@ -22,17 +22,20 @@ describe('decideLease', () => {
     ['renew', 'bootstrap-1', 6, false],
     ['renew', 'bootstrap-1', 4, false],
     ['renew', 'bootstrap-2', 5, false],
-  ] as const)('%s by %s of term %i, while bootstrap-1 holds 5: %s', (action, slot, term, granted) => {
-    for (const laterMs of [0, 1_000_000]) {
-      const decision = decideLease(
-        serving(),
-        { action, holder: { slot, generation: 1 }, term },
-        t0 + laterMs,
-      );
-      expect(decision).toMatchObject({ answer: { granted } });
-      if (!granted) expect(decision).not.toHaveProperty('changes');
-    }
-  });
+  ] as const)(
+    '%s by %s in term %i, while bootstrap-1 holds the lease in term 5 (granted: %s)',
+    (action, slot, term, granted) => {
+      for (const laterMs of [0, 1_000_000]) {
+        const decision = decideLease(
+          serving(),
+          { action, holder: { slot, generation: 1 }, term },
+          t0 + laterMs,
+        );
+        expect(decision).toMatchObject({ answer: { granted } });
+        if (!granted) expect(decision).not.toHaveProperty('changes');
+      }
+    },
+  );
 
   it('rejects peers and machines of another generation', () => {
     const state = serving();

@@ -36,7 +36,7 @@ export function decideDelete(state: ClusterState, now: number): Decided<undefine
   };
 }
 
-/** Whether the cluster is being deleted and all its machines are confirmed gone. */
+/** Whether the cluster is being deleted and the launcher has confirmed that all its machines have stopped. */
 export function isEnded(state: ClusterState): boolean {
   return (
     state.about.state === 'deleting' &&

@@ -153,7 +153,7 @@ describe('a pause', () => {
     expect(effects(state)).toEqual([key('peer-1', 'pause'), key('peer-2', 'pause')]);
   });
 
-  it('resumes neither a machine that is gone nor its replacement', () => {
+  it('resumes neither a stopped machine nor its replacement', () => {
     const state = serving();
     inject(state, pause);
     execute(state);
@@ -207,7 +207,7 @@ describe('a restart', () => {
     expect(state.machines.get('peer-2@2')).not.toHaveProperty('emptyDisk');
   });
 
-  it('keeps emptyDisk across failed attempts and does not use the budget', () => {
+  it('keeps emptyDisk across failed attempts and does not use the redeployment budget', () => {
     const state = serving({ redeploymentsPerCluster: 1 });
     inject(state, { kind: 'restart', nodes: ['peer-1'], disk: 'lose' });
     apply(state, decideNextAttempt(state, currentMachine(state, state.slots.get('peer-1')!), 'late', 0, t0));
@@ -229,7 +229,7 @@ describe('a restart', () => {
 });
 
 describe('the set-conditions command', () => {
-  it('lists active faults and keeps its revision as they age', () => {
+  it('lists the active faults with their current age', () => {
     const state = serving(shaped);
     const hash = (text: string) => text;
     expect(conditionsCommand(state, 'peer-1', t0)).toBeUndefined();

@@ -31,7 +31,7 @@ export interface FaultInput {
 /** Number of finished faults to keep, and the max removed per commit. */
 const rememberedFaults = 200;
 const maxPruned = 8;
-/** Max nodes in a crash, pause or restart fault. Their machines must fit in one row. */
+/** Max nodes in a crash, pause or restart fault. The list of their machines must fit in the fault's row. */
 const maxTargets = 2_000;
 /** Max node names in a journal event. */
 const namedNodes = 20;

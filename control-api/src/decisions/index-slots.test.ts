@@ -103,7 +103,7 @@ describe('an index slot', () => {
     const silence = new Silence(new Liveness());
     silence.check(state, t0, t0 + 6_000);
     expect(silence.of(state)).toEqual([]);
-    // All other nodes are silent too, so check after the orphan timeout.
+    // The node has never reported, and its silence is now much longer than the grace period.
     silence.check(state, t0, t0 + 100_000);
     expect(silence.of(state).map(({ slot }) => slot)).toContain('index-1');
   });

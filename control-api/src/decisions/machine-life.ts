@@ -152,7 +152,10 @@ function placed(placement: MachineRow['placement']): { placement?: string } {
   return placement === undefined ? {} : { placement: describePlacement(placement) };
 }
 
-/** Records that the launcher confirmed a machine is gone. This unblocks the slot's next launch. */
+/**
+ * Records that the launcher confirmed that a machine is gone: it is not running and can no longer start. This
+ * unblocks the slot's next launch.
+ */
 export function decideStopped(state: ClusterState, effect: EffectRow, now: number): Decided<undefined> {
   const key = effectKey(effect);
   if (!state.effects.has(key)) return nothing;

@@ -15,7 +15,8 @@ import { type MachineRow, machineKey, type RedeploymentRow, type SlotRow } from 
 
 /**
  * Cancels an unfinished redeployment. The old generation stays invalid, and the new machine is stopped. The
- * slot is held empty, because the leader would otherwise request another redeployment immediately.
+ * slot is marked `held`, so it stays empty until an operator redeploys it. Otherwise the leader would request
+ * another redeployment immediately.
  */
 export function decideCancelRedeployment(
   state: ClusterState,

@@ -22,7 +22,8 @@ import type { EffectRow } from './rows.ts';
 import { decideWatchdog } from './watchdog.ts';
 
 describe('a request to replace a silent machine', () => {
-  // The grace period is 6 s, the report interval is 1 s, and the margin for the start of a silence is 1 s.
+  // The grace period is 6 s. A report delays the replacement only if it came more than 2 s after the silence
+  // began (one report interval plus a 1 s margin). After 6 s of silence, that means less than 4 s ago.
   it.each([
     ['waits if the machine has just reported', { silentMs: 6_000, heardAgoMs: 0 }, true],
     [
@@ -212,7 +213,7 @@ describe('a redeployment', () => {
       expect(state.effects.size).toBe(0);
     });
 
-    it('holds the slot until an operator requests the next generation', () => {
+    it('keeps the slot empty until an operator requests the next generation', () => {
       const state = cancelled();
       const again = decideRedeployment(state, { ...ask, slot: 'peer-1', generation: 2 }, t0 + 3);
       expect(again).toMatchObject({ refusal: { code: 'held' } });

@@ -113,7 +113,7 @@ export function decideRedeployment(
   }
   if (slot.leaving) return refuse('held', `${input.slot} is being removed and cannot be redeployed`);
   if (slot.held) {
-    // Record no event: the leader keeps retrying while the slot is held, which would fill the journal.
+    // Record no event: the leader keeps retrying while the slot is empty, which would fill the journal.
     const detail = `The redeployment of ${input.slot} was cancelled. The slot stays empty until an operator redeploys it.`;
     return refuse('held', detail);
   }
@@ -135,7 +135,7 @@ export function decideRedeployment(
     const detail = `${input.slot}@${input.generation} reported ${Math.round(input.heardAgoMs!)} ms ago, after the ring lost contact with it. Retry if it stays silent.`;
     return delayed(refused('still-reporting', detail));
   }
-  // Deliberate replacements do not count against the budget.
+  // Replacements by an operator or a restart fault do not count against the budget.
   const recent = [...state.redeployments.values()].filter(
     ({ askedBy, times }) =>
       times.acceptedMs > now - budgetWindowMs && askedBy.kind !== 'operator' && askedBy.kind !== 'fault',
@@ -161,9 +161,10 @@ function isPresent({ machines, slots }: ClusterState, holder: LeaseHolder): bool
 }
 
 /**
- * Whether to delay a replacement because the machine reported well after it fell silent in the ring. The
- * delay is normally one more grace period, because a member that cannot reach the ring is useless to it.
- * There is no limit while most other members reach the machine: the requester's own port may be flooded.
+ * Whether to delay a replacement because the machine reported to the control API well after it fell silent in
+ * the ring. The delay normally ends after one more grace period, because the ring has no use for a member
+ * that it cannot reach. The delay has no limit while most other members reach the machine, because the
+ * problem may then be at the requester, for example a flood of datagrams.
  */
 function isStillReporting(
   { cause, silentMs, heardAgoMs, isAliveToOthers }: RedeploymentInput,

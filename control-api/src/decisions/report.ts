@@ -12,7 +12,10 @@ const reservedKinds: ReadonlySet<string> = new Set(eventKinds);
 /** The order of reported states. `dead` is absent, so a delayed report cannot revive a dead machine. */
 const stateOrder: readonly MachineRow['state'][] = ['launching', 'joined', 'serving', 'stopping'];
 
-/** Max JSON characters of events per commit. One character takes up to three bytes. */
+/**
+ * Max JSON characters of events per commit. A character takes up to three bytes, so this leaves at least a
+ * quarter of the commit for rows.
+ */
 const maxEventCharacters = commitLimits.bytes / 4;
 
 /** Whether the attempt is outdated, or the machine has been replaced and is not still shutting down. */
@@ -36,7 +39,7 @@ export function changesAnything(machine: MachineRow, report: Report): boolean {
   );
 }
 
-/** The journal adds machine, cluster and times to each event. */
+/** Approximate size of the fields that the journal adds to each event: machine, cluster and times. */
 const entryCharacters = 150;
 
 /** The approximate size of an event in the journal, in JSON characters. */

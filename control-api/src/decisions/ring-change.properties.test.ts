@@ -1,9 +1,9 @@
 /**
  * Checks that each term has at most one leader under random votes, reports and ring changes.
  *
- * The model leaves out features that only make elections rarer: pre-vote, leader stickiness and leases. A
- * voter votes once per term, only above `admittedAtTerm`, and never for a candidate with an older
- * configuration.
+ * The model leaves out features that only make elections rarer: pre-votes, leases, and the rejection of
+ * candidates while a leader is active. A voter votes once per term, only above `admittedAtTerm`, and never
+ * for a candidate with an older configuration.
  */
 import type { RingConfiguration } from '@skep/contract';
 import { expect, it } from 'vitest';
@@ -123,7 +123,7 @@ class Trial {
     return of[Math.floor(this.#random() * of.length)]!;
   }
 
-  /** mulberry32 */
+  /** Returns a seeded random number in [0, 1), using the mulberry32 generator. */
   #random(): number {
     this.#seed = (this.#seed + 0x6d2b79f5) | 0;
     let mixed = Math.imul(this.#seed ^ (this.#seed >>> 15), 1 | this.#seed);

@@ -1,16 +1,18 @@
 /**
  * Adds and removes slots. For bootstrap slots this resizes the ring, one voter at a time.
  *
- * Majorities of two configurations always overlap if these differ by one voter, but not if they differ by
- * two. So each step waits until a majority of voters has reported the current configuration. Voters reject
- * candidates with an older one, so the previous configuration can no longer elect a leader (Ongaro 2014,
- * section 4.1, with reports instead of log entries). If it already elected one, at least one report carries
- * that term. After the step, members vote only in higher terms.
+ * Majorities of two configurations always overlap if the configurations differ by one voter, but not if they
+ * differ by two. Take three consecutive configurations A, B and C. Two rules keep A and C from electing
+ * different leaders in the same term (Ongaro 2014, section 4.1, with reports instead of log entries):
+ * - The step from B to C waits until a majority of voters has reported B. These voters reject candidates that
+ *   still use A, so A can no longer elect a leader.
+ * - In C, members vote only above the highest reported term. If A has already elected a leader, a member that
+ *   voted in that election is among those that reported, so C cannot reuse that leader's term.
  *
  * A new member is a learner (it does not vote) until it is serving and has the current configuration.
  *
  * A leaving member first loses its vote and any leadership. It is then removed from the ring and stopped. Its
- * slot is deleted once all its machines are confirmed gone.
+ * slot is deleted once the launcher has confirmed that all its machines have stopped.
  */
 import {
   type ClusterSpec,

@@ -19,7 +19,7 @@ export interface AboutRow {
   readonly spec: ClusterSpec;
   readonly state: 'active' | 'deleting';
   readonly createdAtMs: number;
-  /** Ordinals are never used twice. */
+  /** The ordinal of the next peer slot, such as 3 for `peer-3`. Ordinals are never reused. */
   readonly nextPeer: number;
   /** Missing before the first bootstrap slot is added. */
   readonly nextBootstrap?: number;
@@ -44,7 +44,7 @@ export interface SlotRow {
   readonly addresses: SlotAddresses;
   /** The current generation. Older ones are fenced: they can no longer act for the slot. */
   readonly generation: number;
-  /** The bootstrap slots through which it joins the DHT. Missing means all of them. */
+  /** The bootstrap slots through which this slot's node joins the DHT. Missing means all of them. */
   readonly bootstrap?: readonly string[];
   /** Set when a redeployment is cancelled. The slot stays empty until an operator redeploys it. */
   readonly held?: true;

@@ -4,7 +4,8 @@ import { hasAllParts, lengthOfMetainfo, putParts, removeParts } from './metainfo
 import type { MetainfoPartRow, TorrentRow } from './rows.ts';
 
 /**
- * Max total characters of one seed's .torrent files. Serialising them in one response blocks other requests.
+ * Max total characters of one seed's .torrent files. They are all sent in one response, and serialising that
+ * response blocks other requests.
  */
 const maxCharactersPerSeed = 64_000_000;
 

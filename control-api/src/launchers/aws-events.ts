@@ -21,7 +21,10 @@ const StateChange = z.object({
 const exitStates = ['stopping', 'stopped', 'shutting-down', 'terminated'];
 const maxPollSeconds = 20;
 const maxMessages = 10;
-/** Short, so that SQS soon redelivers a message whose receiver has died. Duplicates are harmless. */
+/**
+ * How long SQS hides a received message. The time is short, so that SQS soon redelivers a message whose
+ * receiver has died. Duplicates are harmless.
+ */
 const visibilitySeconds = 5;
 const retryMs = 5_000;
 

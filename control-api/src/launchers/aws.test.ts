@@ -153,7 +153,7 @@ describe('AwsLauncher', () => {
         Promise.all(Array.from({ length: count }, (_, at) => launcher.launch(request(`peer-${at + 1}`)))),
       );
     await launch(300);
-    // A burst of 50, then two per second.
+    // After a burst of 50, the other 250 launches run at two per second, which takes up to 125 s.
     expect(host.clock.now()).toBeGreaterThan(112_000);
     expect(host.clock.now()).toBeLessThan(126_000);
   });
@@ -245,7 +245,7 @@ describe('AwsLauncher', () => {
     const [one, other] = [request('peer-1'), request('peer-2')];
     await complete(Promise.all([launcher.launch(one), launcher.launch(other)]));
     listing([{ machine: other.machine, instanceId: idOf('peer-2'), state: 'running' }]);
-    // The sweep skips recent launches, because EC2 may not list them yet.
+    // The check that runs every minute skips recent launches, because EC2 may not list them yet.
     await advance(50_000);
     expect(exits).toEqual([]);
     await advance(70_000);

@@ -216,7 +216,7 @@ export class AwsLauncher implements Launcher {
     });
   }
 
-  /** Returns, for each machine, whether it is gone. */
+  /** Returns, for each machine, whether the teardown function has confirmed its termination. */
   async #stopAll(machines: readonly MachineRef[]): Promise<readonly boolean[]> {
     const { gone, left } = await this.#tearDown({
       scope: 'machines',

@@ -18,7 +18,7 @@ export interface SizeChanges {
 type SizedNode = Pick<NodeView, 'slot' | 'role' | 'state' | 'moving'>;
 
 const addAfterMs = 3_000;
-/** Longer than Compose needs to recreate a project's containers. */
+/** Longer than Compose needs to recreate a project's containers, so that recreating them removes no nodes. */
 const removeAfterMs = 20_000;
 
 export function differencesOf(
@@ -50,7 +50,7 @@ export function sizeChanges(
     if (difference === undefined) continue;
     const { by, sinceMs } = difference;
     if (by > 0 && now - sinceMs >= addAfterMs) add.push(...Array.from({ length: by }, () => role));
-    // A count of zero means that the project is shutting down or has not started yet.
+    // Remove no nodes if the count is zero: the project is then shutting down or has not started yet.
     if (by < 0 && now - sinceMs >= removeAfterMs && counts[role] > 0) {
       remove.push(
         ...removalOrder(nodes.filter((node) => node.role === role && isStaying(node))).slice(0, -by),

@@ -55,13 +55,13 @@ const writeConfigCommand = [
 /** Succeeds while the container is waiting for a configuration. */
 const isWaitingCommand = ['test', '-e', '/config/waiting'];
 const shownIdLength = 12;
-/** All launches and stops share this key in `Turns`. */
+/** All launches and stops use this key in the `KeyedQueue`, so they run one at a time. */
 const queueKey = 'containers';
 const readyPollMs = 100;
 const readyMs = 30_000;
 /** Exit codes after SIGTERM: 0 from an agent, 143 from a waiting container. */
 const cleanExitCodes: ReadonlySet<number> = new Set([0, 143]);
-/** Longer than Compose needs to remove a container that it has stopped. */
+/** How long to avoid a container that another program has stopped. Compose needs less time to remove it. */
 const removalWindowMs = 15_000;
 
 export class ComposeLauncher implements Launcher {

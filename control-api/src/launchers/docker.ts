@@ -194,7 +194,8 @@ export class DockerLauncher implements Launcher {
         } else if (isAlive(found.state)) await this.#engine.stop(found.id, graceMs);
         else if (found.state !== 'created') return this.#watched.exited(machine, 'stopped');
         else if (found.labels[labels.calledOff] !== undefined) return;
-        // Docker does not remove the container if it has started in the meantime.
+        // Remove the container that never started, so that the next iteration can create a tombstone. If it
+        // has started in the meantime, Docker keeps it and the next iteration stops it.
         else await this.#engine.remove(found.id);
       }
     });

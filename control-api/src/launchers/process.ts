@@ -42,7 +42,8 @@ export interface ProcessLauncherOptions {
   /** @default 127.0.0.1 */
   readonly host?: string;
   /**
-   * Directory that the last orphaned agent of an ephemeral cluster removes if no other process cleaned up.
+   * Directory to remove if the control API dies without cleaning up an ephemeral cluster. The agents then
+   * exit after `orphanMs` without contact, and the last agent removes the directory.
    */
   readonly ephemeralRoot?: string;
   /** Environment variables for the agents, in addition to SKEP_CONFIG. */
@@ -72,7 +73,7 @@ export class ProcessLauncher implements Launcher {
   readonly #addresses: ProcessAddresses;
   readonly #directories: ProcessDirectories;
   readonly #watched = new WatchedMachines<Watched>();
-  /** Running child processes by token, including those that lost the claim. */
+  /** Running child processes by token, including duplicates that found the token already claimed. */
   readonly #children = new Map<string, Set<ProcessIdentity>>();
   /** Serializes the operations on each token. */
   readonly #queue = new KeyedQueue();
@@ -123,7 +124,7 @@ export class ProcessLauncher implements Launcher {
     return this.#queue.run(machine.token, async () => {
       const claim = await this.#claimOrCallOff(machine);
       if (claim !== 'called-off') await this.#terminate(claim, graceMs);
-      // Also wait for the child processes that lost the claim to exit.
+      // Also stop duplicate child processes, which found the token already claimed.
       for (const child of this.#children.get(machine.token) ?? []) await this.#terminate(child, graceMs);
       this.#watched.exited(machine, 'stopped');
     });
@@ -186,7 +187,8 @@ export class ProcessLauncher implements Launcher {
   async #prepare({ machine, config, ephemeral, emptyDisk }: LaunchRequest): Promise<void> {
     const path = this.#directories.config(machine);
     const dataDirectory = this.#directories.data(machine);
-    // If an earlier call has spawned a process, it has also emptied the disk, which may now be in use.
+    // Keep the data if an earlier call has spawned a process. That call has already emptied the disk, and the
+    // process may be using it.
     if (emptyDisk && !this.#hasProcess(machine)) await rm(dataDirectory, { recursive: true, force: true });
     await mkdir(this.#directories.machine(machine), { recursive: true, mode: 0o700 });
     await mkdir(dataDirectory, { recursive: true, mode: 0o700 });

@@ -38,7 +38,8 @@ export function openDirectory(host: Host, env: Environment): Home {
     },
     async portFor(portName, requested) {
       const file = join(directory, portName);
-      // Reuse the previous port only if a cluster depends on it, because another program may have taken it.
+      // Reuse the previous port only if a cluster exists, because its agents know that port. Otherwise a new
+      // port is safer, because another program may have taken the previous one.
       const isKept = existsSync(file) && (await store.list('name/')).length > 0;
       return requested === 0 && isKept ? Number(readFileSync(file, 'utf8')) : requested;
     },

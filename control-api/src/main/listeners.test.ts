@@ -2,7 +2,7 @@ import { SimWorld } from '@skep/sim';
 import { expect, it } from 'vitest';
 import { Listeners } from './listeners.ts';
 
-it('delays 429 responses but keeps half of the connections free for other clients', async () => {
+it('delays at most 2,048 responses with status 429 at a time', async () => {
   const world = new SimWorld({ seed: 1 });
   const host = world.createHost({ address: '10.0.0.1' });
   const refuse = async () => new Response(null, { status: 429, headers: { 'retry-after': '20' } });

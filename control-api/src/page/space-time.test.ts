@@ -42,7 +42,7 @@ function checkWellFormed(xml: string): void {
 }
 
 describe('machine lifetimes', () => {
-  it('run from launch to exit, with a separate fenced phase', () => {
+  it('run from launch to exit, with a "fenced" phase between replacement and confirmed stop', () => {
     const events = log(
       ['node-launched', 'bootstrap-1@1'],
       ['node-joined', 'bootstrap-1@1'],

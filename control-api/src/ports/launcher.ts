@@ -1,7 +1,7 @@
 /**
- * A launcher creates machines and confirms that they are gone. A machine is identified by its token, a hash
- * of the cluster UID, slot, generation and attempt. At most one machine ever exists per token, even if
- * several callers launch it or a caller retries.
+ * A launcher creates machines and confirms that they are gone, which means that they are not running and can
+ * no longer start. A machine is identified by its token, a hash of the cluster UID, slot, generation and
+ * attempt. At most one machine ever exists per token, even if several callers launch it or a caller retries.
  */
 import type { Address, AgentConfig, MachinePlacement } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';

@@ -3,8 +3,8 @@
  * compare-and-set.
  *
  * Events are committed together with the rows that they describe, so a crash leaves both or neither. All
- * three stores (memory, SQLite, DynamoDB) can do this in one transaction. An outbox that is copied into the
- * journal would double every write and need deduplication.
+ * three stores (memory, SQLite, DynamoDB) can do this in one transaction. Storing events as rows and copying
+ * them to the journal later (the outbox pattern) would double every write and need deduplication.
  */
 
 export type Json = string | number | boolean | null | readonly Json[] | { readonly [key: string]: Json };

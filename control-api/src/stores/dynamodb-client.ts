@@ -5,7 +5,7 @@
 import { DynamoDBClient } from '@aws-sdk/client-dynamodb';
 
 const connectionTimeout = 2_000;
-/** DynamoDB completes a transaction of 100 actions in well under a second. */
+/** This is enough, because DynamoDB completes even a transaction of 100 actions in well under a second. */
 const requestTimeout = 5_000;
 
 /** The SDK reads the region, credentials and endpoint from the environment. */

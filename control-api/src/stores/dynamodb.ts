@@ -87,7 +87,7 @@ export class DynamoDbStore implements Store, Journal {
     const items = partition === undefined ? this.#scan(prefix) : this.#query(partition, startingWith(prefix));
     const rows: Row[] = [];
     for await (const item of items) rows.push(rowOf(item));
-    // A query sorts by UTF-8 bytes instead of code units, and a scan is unsorted.
+    // `Store.list` promises code-unit order, but a query sorts by UTF-8 bytes and a scan is unsorted.
     return rows.sort((one, other) => (one.key < other.key ? -1 : 1));
   }
 

@@ -32,7 +32,7 @@ export function createVirtualHost(seed = 1): VirtualHost {
       return { cancel: () => timers.delete(due) };
     },
   };
-  // mulberry32
+  // The mulberry32 random generator.
   let state = seed;
   const float = (): number => {
     state = (state + 0x6d2b79f5) | 0;

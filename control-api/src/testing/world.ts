@@ -71,7 +71,10 @@ export async function createWorld(seed = 1, options: Partial<ControlApiOptions> 
           ),
       });
     },
-    /** Restarts the control API. To the store, this looks like kill -9. */
+    /**
+     * Restarts the control API. Stopping saves no extra state, so the new instance must recover as after a
+     * crash.
+     */
     async restart(downMs = 0) {
       await Promise.all([world.api.stop(), virtual.advance(1_500)]);
       await virtual.advance(downMs);

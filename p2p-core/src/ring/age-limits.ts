@@ -7,13 +7,19 @@
  * past them with many small increments.
  */
 
-/** Each message adds one tick. A cluster of 1,000 nodes sends a few thousand messages per second. */
+/**
+ * Allows a million ticks per second. Each message adds one tick, and a cluster of 1,000 nodes sends only a
+ * few thousand messages per second.
+ */
 const TICKS_PER_MS = 1_000;
-/** An election takes 100 ms or more. */
+/** Allows a new term every 10 ms. A real election takes 100 ms or more. */
 const TERMS_PER_MS = 0.1;
-/** An incarnation rises after a refutation or a pause, rarely more than once per second. */
+/**
+ * Allows 1,000 incarnations per second. A member raises its incarnation only to refute a claim or after a
+ * pause, rarely more than once per second.
+ */
 const INCARNATIONS_PER_MS = 1;
-/** Nodes learn the age from a control API response, so they underestimate it slightly. */
+/** Added to the age. Nodes learn the age from a control API response, so they underestimate it slightly. */
 const MARGIN_MS = 60_000;
 
 export function maxLamportTimeAtAge(ageMs: number): number {

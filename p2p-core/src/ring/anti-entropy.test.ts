@@ -69,14 +69,14 @@ function countInformed(world: World): number {
     ).length;
 }
 
-it('delivers an update that gossip lost within one sync interval', () => {
+it('delivers an update that gossip lost within 1.5 sync intervals', () => {
   const world = diverged(10_000);
   expect(countInformed(world)).toBe(4);
   world.run(15_000);
   expect(countInformed(world)).toBe(7);
 });
 
-it('does not deliver that update if no sync takes place', () => {
+it('does not deliver an update that gossip lost if no sync takes place', () => {
   const world = diverged(1_000_000);
   world.run(60_000);
   expect(countInformed(world)).toBe(4);

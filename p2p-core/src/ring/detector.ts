@@ -154,7 +154,8 @@ export class Detector {
     for (const peer of this.#unhealthy) {
       if (peer.standing === 'dead') continue;
       const judgeMs = verdictMs(peer, this.#prober.healthPenalty);
-      // An overdue verdict needs no timer. It is waiting for a message or for a probe to time out.
+      // If the time to declare the member dead has already passed, no timer is needed. The decision is then
+      // waiting for a message or for a probe to time out.
       if (peer.standing === 'suspect' && judgeMs > this.#checkedMs) dueMs = Math.min(dueMs, judgeMs);
       if (this.#acting) dueMs = Math.min(dueMs, finalCheckDueMs(peer));
     }
@@ -351,12 +352,13 @@ export class Detector {
   // ---- suspicion
 
   #suspect(now: number, peer: Peer, incarnation: number, sinceMs: number): void {
-    // The first accuser and the suspect cannot confirm the suspicion.
+    // All members except the first accuser and the suspect can confirm. `#peers` already omits this node, so
+    // subtract only one.
     peer.suspicion = newSuspicion(sinceMs, this.#timing.graceMs, this.#peers.size - 1);
     this.#change(now, peer, incarnation, 'suspect');
   }
 
-  /** Records an accusation, and gossips it if the suspicion still needed it. */
+  /** Records an accusation. Gossips it unless it is a duplicate or there are already enough accusers. */
   #accuse(now: number, peer: Peer, accuser: MemberId): void {
     if (peer.suspicion?.confirm(formatMember(accuser)))
       this.#gossipQueue.put(now, this.#claimOf(now, peer, accuser));

@@ -9,7 +9,7 @@ type Range = readonly [number, number];
 
 /** Maximum number of times that the retry delay doubles. */
 const MAX_DOUBLINGS = 3;
-/** These four are measured in round trips to a majority. */
+/** The next four constants are multiples of the time that a majority needs to respond. */
 const STAGGER_TRIPS = [1, 3] as const;
 const CANDIDACY_TRIPS = [10, 20] as const;
 const RETRY_TRIPS = [2, 8] as const;
@@ -38,7 +38,7 @@ export class ElectionWaits {
     return this.#between(this.#timing.electionTimeoutMs);
   }
 
-  /** Delay before campaigning when the leader is known to be gone. */
+  /** Delay before campaigning when the leader is known to have died, left or stepped down. */
   staggerMs(): number {
     return this.#between(this.#scaled(this.#timing.staggerMs, STAGGER_TRIPS));
   }

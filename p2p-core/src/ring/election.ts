@@ -96,7 +96,7 @@ export class Election {
     return this.#leaderTracker.leader;
   }
 
-  /** The previous leader. Every vote request must include its state. */
+  /** The previous leader. Vote requests include its state, so that voters learn that it has died or left. */
   get formerLeader(): MemberId | undefined {
     return this.#leaderTracker.former;
   }
@@ -160,8 +160,8 @@ export class Election {
     if (!direct && term >= this.term && sameMember(from, this.leader)) this.#vacate(now);
     if (leader === undefined || leader.term < this.term || this.#voter(leader.member) === undefined)
       return this.#take();
-    // Ignore reports of a dead leader: they were in flight when it died. A live leader refutes its death
-    // first.
+    // Ignore reports that name a leader that has died or left, because they were sent before that. If the
+    // leader is in fact alive, its reports count again once it has refuted its death.
     if (this.#isGone(leader.member)) return this.#take();
     const isOwn = sameMember(leader.member, this.#self);
     if (!direct && (isOwn || !this.#leaderTracker.isNewer(leader, this.term))) return this.#take();
@@ -233,7 +233,7 @@ export class Election {
     return found?.voter ? found : undefined;
   }
 
-  /** Stops waiting for a leader that is known to be gone. */
+  /** Stops waiting for a leader that is known to have died or left. */
   #noticeDeadLeader(now: number): void {
     if (this.#role === 'leader' || this.leader === undefined) return;
     if (this.#isGone(this.leader)) this.#vacate(now);
@@ -366,8 +366,8 @@ export class Election {
 
   /**
    * Avoids split votes. A follower that receives a pre-vote request delays its own campaign. Of two
-   * pre-candidates in the same round, the one with the higher slot name withdraws. A node yields only once,
-   * because the other node may be able to send but not receive.
+   * pre-candidates in the same round, the one with the higher slot name withdraws. A node yields only once.
+   * Otherwise a candidate that can send but not receive, and so never wins, would block every election.
    */
   #yieldTo(now: number, other: MemberId, round: number): void {
     if (this.#yielded || round !== this.term + 1 || this.#voter(other) === undefined) return;

@@ -313,7 +313,8 @@ describe('a malicious member', () => {
       const { id: member } = world.node(victim);
       const lie = (to: string, incarnation: number) =>
         world.lie(liar, to, { gossip: [{ member, incarnation, standing }] });
-      // The leader accepts the first claim and forwards it to the victim.
+      // The first claim is within the limit, so the leader forwards it and the victim refutes it. The other
+      // two claims are above the limit and are ignored.
       lie(leader, maxIncarnationAtAge(world.nowMs));
       lie(leader, MAX_COUNT - 1);
       lie(victim, MAX_COUNT - 1);

@@ -179,7 +179,7 @@ export class RingMachine {
         this.#deathProven(now, input.member, input.evidence);
         break;
       case 'slot-deaths':
-        // The control API reports a machine as silent only after it has joined.
+        // The control API reports only joined machines as silent, so these members must have started.
         for (const death of input.deaths) if (death.cause === 'silence') this.#detector.hasStarted(death);
         this.#deaths.reported(now, input.deaths);
         break;
@@ -309,7 +309,7 @@ export class RingMachine {
     const limit = maxIncarnationAtAge(assumedAgeMs);
     const claims = envelope.gossip.filter(({ incarnation }) => incarnation <= limit);
     this.#doDetector(now, this.#detector.receiveGossip(now, from, claims));
-    // The leader information in a reordered message is out of date.
+    // Use the leader information only from the sender's newest message. A reordered message is out of date.
     if (accepted.newest)
       this.#doElection(now, this.#election.observeLeader(now, from, this.#adjustLease(now, envelope)));
     this.#doDetector(now, this.#detector.receive(now, from, message));
@@ -444,7 +444,7 @@ export class RingMachine {
   #send(now: number, to: MemberId, message: RingMessage, claims?: readonly Claim[]): void {
     const member = findMember(this.#configuration, to);
     if (member === undefined) return;
-    // Attach the previous leader's state to vote requests, so that voters also learn that it is gone.
+    // Attach the previous leader's state to vote requests, so that voters learn that it has died or left.
     const asks = message.kind === 'pre-vote' || message.kind === 'vote';
     const about = asks ? this.#election.formerLeader : undefined;
     this.#sequence += 1;

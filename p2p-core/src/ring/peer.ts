@@ -1,4 +1,4 @@
-/** The state that the detector keeps for each other member. */
+/** The detector's state for each other member. In the ring, "peer" means such a member, not the peer role. */
 import type { Address } from '../host/index.ts';
 import { formatMember, isDead, type MemberId, type Standing } from './member.ts';
 import type { Suspicion } from './suspicion.ts';

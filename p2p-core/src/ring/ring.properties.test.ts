@@ -57,7 +57,7 @@ function splitTerms(seed: number, planted: Planted = {}, replacing = true): numb
   return [...world.elected].filter(([, who]) => who.size > 1).map(([term]) => term);
 }
 
-/** An admission term that covers the votes of the replaced generation. */
+/** The highest known term. A replacement that votes only above it cannot repeat its predecessor's votes. */
 function highestTerm(world: World): number {
   return Math.max(
     world.lease.term,

@@ -13,7 +13,8 @@ function measured(...samples: number[]): RoundTrips {
 
 describe('RoundTrips', () => {
   it('follows RFC 6298', () => {
-    // SRTT 100, RTTVAR 50; then RTTVAR 50 + (|100 - 60| - 50) / 4 and SRTT 100 + (60 - 100) / 8.
+    // The timeout is the average plus four times the spread. The first sample sets them to 100 and 50.
+    // The second sets the average to 100 + (60 - 100) / 8 and the spread to 50 + (|100 - 60| - 50) / 4.
     expect(measured(100).timeoutMs(a)).toBe(300);
     expect(measured(100, 60).timeoutMs(a)).toBe(95 + 4 * 47.5);
     expect(measured(100, 60).averageMs(a)).toBe(95);

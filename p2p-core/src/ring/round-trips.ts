@@ -4,7 +4,10 @@
  */
 import { formatMember, type MemberId } from './member.ts';
 
-/** RFC 6298: SRTT moves by an eighth, RTTVAR by a quarter, and the timeout is SRTT + 4 RTTVAR. */
+/**
+ * From RFC 6298. Each sample has a weight of 1/8 in the average (SRTT) and 1/4 in the spread (RTTVAR). The
+ * timeout is the average plus four times the spread.
+ */
 const AVERAGE_GAIN = 1 / 8;
 const SPREAD_GAIN = 1 / 4;
 const SPREADS = 4;

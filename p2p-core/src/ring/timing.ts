@@ -18,7 +18,9 @@ export interface RingTiming {
    * A node campaigns after this long without news of a leader, unless it still considers the leader alive.
    */
   readonly electionTimeoutMs: readonly [number, number];
-  /** Random delay before campaigning when the leader is known to be gone. It makes split votes rare. */
+  /**
+   * Random delay before campaigning after the leader has died, left or stepped down. Makes split votes rare.
+   */
   readonly staggerMs: readonly [number, number];
   /**
    * How long a candidate waits for a majority. Measured round-trip times scale this value, `staggerMs`,
