@@ -28,8 +28,8 @@ COPY p2p-core p2p-core
 COPY contract contract
 COPY node-agent node-agent
 COPY control-api control-api
-# Fill Node's compile cache now, because it is read-only at run time. The cache is per user, hence setpriv.
-# The programs exit immediately because they have no configuration.
+# Fill Node's compile cache now, because it is read-only at run time. The cache is per user, so setpriv runs
+# the programs as user 10001. They exit immediately because they have no configuration.
 RUN mkdir -m 700 /data && mkdir -m 777 compiled \
   && programs="node-agent/src/main.ts node-agent/src/health-check.ts control-api/src/main.ts" \
   && chmod +x $programs \

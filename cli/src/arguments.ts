@@ -21,7 +21,7 @@ export function parseSize(text: string): number {
 /** Parses a rate in bytes per second, written like a size. 0 means unlimited. */
 export function parseRate(text: string): number {
   const rate = parseSize(text);
-  // A block is 16K. A peer that needs more than 8 seconds per block appears dead.
+  // Below 2K per second, a 16K block takes more than 8 seconds, so the sender would appear dead.
   if (rate < 2048 && Number.parseFloat(text) !== 0) {
     throw new InvalidArgumentError('The minimum is 2K (bytes per second). Use 0 for no limit.');
   }
@@ -88,7 +88,7 @@ export function parseHttpUrl(text: string): string {
 
 /**
  * Parses a tracker URL and keeps a trailing slash, which can matter. Unsupported schemes are accepted,
- * because other clients may read the URL from the torrent or magnet link.
+ * because other clients may read the URL from the .torrent file or magnet link.
  */
 export function parseTracker(given: string): string {
   const text = given.trim();

@@ -19,7 +19,7 @@ const record = join(dist, 'bundle.json');
 const packages = 'node_modules/.package-lock.json';
 /** How long to keep old bundles, which running programs may still need. `keepBundle` resets the age. */
 const KEPT_MS = 7 * 24 * 3_600_000;
-/** Packages that are large and rarely used, or that contain files other than JavaScript. */
+/** Packages that are not bundled: they are large and rarely used, or contain non-JavaScript files. */
 const external = [
   '@aws-sdk/*',
   '@peculiar/x509',
@@ -63,12 +63,12 @@ async function build(): Promise<string> {
     outExtension: { '.js': '.mjs' },
     ...{ bundle: true, splitting: true, platform: 'node', target: 'node24', format: 'esm' },
     ...{ absWorkingDir: root, external, logLevel: 'silent', metafile: true },
-    // CommonJS packages load Node's own modules with `require`.
+    // Define `require`, which ES modules lack. Bundled CommonJS packages need it for Node's own modules.
     banner: {
       js: "import { createRequire as requireFrom } from 'node:module';const require = requireFrom(import.meta.url);",
     },
   });
-  // Otherwise esbuild's child process would run until this process exits.
+  // Stop esbuild's child process, which would otherwise run until this process exits.
   await esbuild.stop();
   const sources = Object.keys(metafile.inputs).filter((path) => !path.startsWith('node_modules/'));
   const bundle: Bundle = { folder, sources: [...sources, 'cli/src/bundle.ts', packages] };

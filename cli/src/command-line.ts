@@ -57,7 +57,7 @@ function exit(code: number): void {
 // Flush the output, then exit even if handles are still open.
 process.stdout.write('', () =>
   process.stderr.write('', () =>
-    // The event of a failed write comes after the callback, so wait for it.
+    // A failed write emits `error` after this callback. Wait for that event, which sets `isOutputLost`.
     setImmediate(() => exit(isOutputLost ? exitCodes.machine : outcome.exitCode)),
   ),
 );

@@ -7,7 +7,7 @@ const lossyUtf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 /** Returns the original arguments, decoded with `decodeFileName`. */
 export function exactArgs(given: readonly string[]): readonly string[] {
   if (!given.some((word) => word.includes('\ufffd'))) return given;
-  // Try the parent first. If an older Node started this process, only that parent has the original bytes.
+  // Try the parent first. If bin/skep.js switched to a newer Node, only the parent has the original bytes.
   for (const pid of [process.ppid, process.pid]) {
     const args = argsOf(pid).slice(-given.length);
     const isSame = given.every((word, index) => word === lossyUtf8.decode(args[index]));

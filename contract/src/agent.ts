@@ -48,9 +48,15 @@ export const AgentConfig = z
     downloadBytesPerSecond: z.int().min(0),
     /** If true, the agent wraps its Host in a ShapedHost and connects from its listen address. */
     shaped: z.boolean().optional(),
-    /** Set in ephemeral clusters. The agent removes this directory if it exits after `orphanMs`. */
+    /**
+     * Set in ephemeral clusters. The agent removes this directory when it is orphaned, which means that the
+     * control API has not responded for `orphanMs`.
+     */
     ephemeralDirectory: z.string().min(1).optional(),
-    /** An orphaned agent also removes this directory if no identity file in it names a running process. */
+    /**
+     * An orphaned agent also removes this directory, unless a `machine.json` or `owner.json` below it names
+     * another running process.
+     */
     ephemeralRoot: z.string().min(1).optional(),
   })
   .meta({ id: 'AgentConfig' });

@@ -1,6 +1,6 @@
 /**
  * A bundle is the directory of a run's results, `NAME-SEED-RUNNER/`. Simulated runs with the same scenario
- * and seed produce identical bundles, so a bundle does not record how long the simulation really took.
+ * and seed must produce identical bundles. A bundle therefore omits how long the simulation really took.
  */
 import * as z from 'zod';
 import { Generation, InfoHash, SlotName } from './identity.ts';

@@ -127,7 +127,7 @@ export type ClusterSpec = z.infer<typeof ClusterSpec>;
 
 /**
  * State of a slot's current generation.
- * - `dead`: the machine exited, or was declared dead after silence, and awaits redeployment.
+ * - `dead`: the launcher reported that the machine exited. Silence alone never causes this state.
  * - `failed`: the launch failed and will be retried.
  */
 export const NodeState = z

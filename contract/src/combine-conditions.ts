@@ -33,7 +33,7 @@ function lookup(paths: readonly PathConditions[]): Lookup {
   return { byRemote, others: undefined };
 }
 
-/** Remotes with equal conditions share an entry, so a partition of 1,000 nodes needs only one. */
+/** Remotes with equal conditions share an entry, so a partition of 1,000 nodes needs only one entry. */
 function combinePaths(layers: readonly Lookup[]): PathConditions[] | undefined {
   const others = combinePath(layers.flatMap((layer) => layer.others ?? []));
   const othersKey = JSON.stringify(others);

@@ -3,7 +3,7 @@ import type * as core from '@skep/p2p-core/host';
 import * as z from 'zod';
 
 export const maxDelayMs = 600_000;
-/** More than the largest possible cluster, including its control API. */
+/** Max addresses in a list. It exceeds the number of machines in the largest possible cluster. */
 export const maxRemotes = 11_000;
 
 /** A schema for every field of `T`. The compiler reports fields that are missing or do not fit. */

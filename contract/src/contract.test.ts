@@ -96,7 +96,7 @@ describe('names', () => {
 });
 
 describe('a cluster spec', () => {
-  it('has sensible defaults', () => {
+  it('defaults to 3 bootstrap nodes, 5 peers, healing of all roles and a 6 s grace period', () => {
     expect(ClusterSpec.parse({ name: 'bees' })).toMatchObject({
       bootstrap: 3,
       index: 0,

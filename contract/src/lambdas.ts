@@ -5,9 +5,9 @@
  * resources have the deployment's name in the tag `skep:cluster`. Functions may only change resources with
  * that tag.
  *
- * RunInstances creates and tags a machine's instance, volume and network interface together. An existing
- * interface would get no public address, which machines need in a network without NAT. The interface uses the
- * slot's address, so a new generation launches only after the previous one is gone.
+ * RunInstances creates and tags a machine's instance, volume and network interface together. An interface
+ * created in advance would get no public address, which machines need in a network without NAT. The interface
+ * uses the slot's address, so a new generation launches only after the previous one has terminated.
  */
 import * as z from 'zod';
 import { AgentConfig } from './agent.ts';
@@ -43,7 +43,10 @@ export const MachineToken = z
   .meta({ id: 'MachineToken' });
 export type MachineToken = z.infer<typeof MachineToken>;
 
-/** The machine chooses its own directories, so that every caller sends an identical order. */
+/**
+ * A request to launch one machine. It omits the directories, which the machine chooses itself. The request is
+ * therefore identical whichever process sends it.
+ */
 export const MachineOrder = z.strictObject({
   machine: MachineToken,
   config: AgentConfig.omit({ dataDirectory: true, ephemeralDirectory: true, ephemeralRoot: true }),
@@ -55,7 +58,7 @@ export type MachineOrder = z.infer<typeof MachineOrder>;
 /**
  * The result of one launch:
  * - `launched`: this call or an earlier one created the token's instance.
- * - `exited`: the token's instance is gone. The token cannot launch another.
+ * - `exited`: the token's instance no longer runs. The token cannot launch another instance.
  * - `called-off`: a teardown cancelled the launch.
  * - `no-capacity`: this placement has no capacity now. Nothing was created.
  * - `not-launched`: the launch failed or its result is unknown. Retry with the same token.
@@ -152,12 +155,12 @@ export const TeardownRequest = z.discriminatedUnion('scope', [
 ]);
 export type TeardownRequest = z.infer<typeof TeardownRequest>;
 
-/** `gone`: a listing confirmed that nothing is left. `ending`: repeat the request. */
+/** `gone`: EC2 lists no remaining resources. `ending`: deletion is in progress, so repeat the request. */
 export const TeardownAnswer = z.object({
   state: z.enum(['gone', 'ending']),
   /** Descriptions of the remaining resources. */
   left: z.array(z.string()),
-  /** Tokens of the requested machines that are confirmed gone. */
+  /** Tokens of the requested machines that are confirmed to be terminated or never launched. */
   gone: z.array(z.string()),
 });
 export type TeardownAnswer = z.infer<typeof TeardownAnswer>;
@@ -195,7 +198,7 @@ export const buildVariables = { tag: 'SKEP_IMAGE_TAG' } as const;
 export const WatchdogAnswer = z.object({
   /** Time since the control API's last heartbeat. Absent if there has been none. */
   controlApiSilentMs: z.number().optional(),
-  /** True if the watchdog took over healing from the control API during this call. */
+  /** True if the watchdog Lambda took over healing from the control API during this call. */
   acted: z.boolean(),
   /** Requested redeployments, each as cluster and new machine, such as `bees bootstrap-2@3`. */
   redeployments: z.array(z.string()),

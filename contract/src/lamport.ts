@@ -9,6 +9,6 @@ export const lamportHeader = 'skep-lamport';
 /** Returns the Lamport timestamp in the headers, or undefined if it is missing or invalid. */
 export function lamportOf(headers: Pick<Headers, 'get'>): number | undefined {
   const text = headers.get(lamportHeader);
-  // Any 15-digit number is a safe integer.
+  // Accept at most 15 digits, so that the value is always a safe integer.
   return text !== null && /^[0-9]{1,15}$/.test(text) ? Number(text) : undefined;
 }

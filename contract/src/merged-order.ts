@@ -78,7 +78,7 @@ export class Causes<E extends StampedEvent = StampedEvent> {
     const names = causeNames(event, origin);
     if (event.kind === 'election-started') {
       const { term, phase } = event.data;
-      // A candidate skips the pre-vote only after a leader transfer.
+      // A candidate skips the pre-vote only after a leader transfer, so the transfer is then the cause.
       if (phase === 'vote' && !this.#preVotes.has(`${term} ${origin}`))
         names.push(`transfer ${term} ${origin}`);
       if (phase === 'pre-vote') this.#preVotes.add(`${term} ${origin}`);
@@ -136,7 +136,8 @@ function causeNames({ kind, slot, generation, data }: StampedEvent, origin: stri
         ? []
         : [`elected ${data.term} ${data.leader}`];
     case 'member-dead':
-      // Without `detail`, the node learned of the death by gossip or detected it itself.
+      // Without `detail`, the node learned of the death by gossip or detected it itself. The control API's
+      // `node-dead` event is then not the cause.
       return data.detail === undefined ? [] : [`death ${data.member} ${data.detail}`];
     case 'redeployment-accepted':
       return [`asked ${data.term} ${slot}@${data.from} ${data.by}`];

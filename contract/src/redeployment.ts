@@ -9,13 +9,13 @@ export const RedeploymentTimes = z
     askedMs: z.number(),
     /** The request was accepted. From then on, the control API rejects the old machine and stops it. */
     acceptedMs: z.number(),
-    /** The old machine was confirmed gone. */
+    /** The launcher confirmed that the old machine was gone, which means that it no longer runs. */
     goneMs: z.number().optional(),
     /** The launch could begin: the old machine was gone and the back-off had expired. */
     launchingMs: z.number().optional(),
     /** The launcher created the new machine. */
     launchedMs: z.number().optional(),
-    /** The agent's own start time. */
+    /** The new agent started. Computed from the running time in its join request. */
     bootedMs: z.number().optional(),
     joinedMs: z.number().optional(),
     servingMs: z.number().optional(),

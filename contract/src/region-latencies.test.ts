@@ -16,7 +16,7 @@ describe('latencies between AWS regions', () => {
         expect(latencyMs).toBeGreaterThan(one === other ? 0.5 : 2);
         expect(latencyMs).toBeLessThan(one === other ? 6 : 250);
       }
-    // Dublin and Sydney are 17,200 km apart. Light in fibre travels 200 km per millisecond.
+    // No packet is faster than light in fibre (200 km per ms), and Dublin and Sydney are 17,200 km apart.
     expect(regionLatencyMs('eu-west-1', 'ap-southeast-2')).toBeGreaterThan(17_200 / 200);
   });
 

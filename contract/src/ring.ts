@@ -36,7 +36,10 @@ export const RedeploymentRequest = z
     generation: Generation,
     term: Term,
     reason: z.string().max(200),
-    /** The control API may reject `silence` if it still receives the machine's reports. */
+    /**
+     * `evidence`: the machine is known to have exited. `silence`: it stopped responding. The control API may
+     * reject `silence` if it still receives the machine's reports.
+     */
     cause: z.enum(['evidence', 'silence']).default('evidence'),
     /** For `silence`: how long the machine had been silent at the time of the request. */
     silentMs: z.number().min(0).optional(),

@@ -28,7 +28,7 @@ describe('quantities', () => {
     [Duration, '2m', 120_000],
     [Duration, '1 h', 3_600_000],
     [Duration, 0, 0],
-  ])('%#: %s', (schema, text, amount) => {
+  ])('parses valid quantity %#', (schema, text, amount) => {
     expect(schema.parse(text)).toBe(amount);
   });
 
@@ -45,7 +45,7 @@ describe('quantities', () => {
     [Duration, '-1s'],
     [Duration, '1m30s'],
     [Duration, '1e3s'],
-  ])('%#: rejects %s and shows an example', (schema, text) => {
+  ])('rejects invalid quantity %# and shows an example', (schema, text) => {
     const { error } = schema.safeParse(text);
     expect(error?.issues[0]?.message).toMatch(/^Write a (size|rate|time)/);
   });
@@ -64,7 +64,7 @@ describe('quantities', () => {
     ['bytesPerSecond', 'rate'],
     ['bytes', 'bytes'],
     ['lossRate', 'lossRate'],
-  ])('%s is written %s', (key, name) => {
+  ])('the field %s is named %s in files', (key, name) => {
     expect(fileField(key).name).toBe(name);
   });
 });

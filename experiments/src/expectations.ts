@@ -75,7 +75,7 @@ function downloadsComplete({ withinMs, share }: { withinMs: number; share: numbe
         wrong > 0 ? `; ${wrong} have the wrong SHA-256` : ''
       }${share < 1 ? `; ${Math.round(share * 100)} % required` : ''}`;
       if (failed || wrong > 0) return { outcome: 'failed', detail };
-      // The timeline may still add leeches.
+      // Do not pass before the timeline is done, because it may still add leeches.
       if (!timelineDone || downloads.length === 0 || pending > 0) return { outcome: 'undecided', detail };
       return { outcome: leeches > 0 ? 'passed' : 'failed', detail };
     },
@@ -134,7 +134,7 @@ function invariantsHold(): Expectation {
     evaluate({ nowMs, timelineDone, healing, violations }) {
       const [first] = violations;
       if (first !== undefined) return { outcome: 'failed', detail: `${first.invariant}: ${first.detail}` };
-      // The effects of a fault may appear only after its end.
+      // Wait `settleMs` after the last fault, because its effects may appear late.
       const judgedAtMs = healing.lastEndMs === undefined ? 0 : healing.lastEndMs + healing.settleMs;
       return timelineDone && nowMs >= judgedAtMs
         ? { outcome: 'passed', detail: 'no invariant was violated' }

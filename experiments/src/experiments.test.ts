@@ -56,12 +56,12 @@ function view(nodes: NodeView[], holder = 'bootstrap-1@1'): ClusterView {
   };
 }
 
-describe('the bound', () => {
+describe('the minimum distribution time', () => {
   it.each([
     ['is limited by the seed’s upload rate', 1_000, { up: 10, leeches: [{ up: 1e9, down: 1e9 }] }, 100_000],
     ['is limited by the slowest download rate', 1_000, { up: 1e9, leeches: [{ up: 1e9, down: 5 }] }, 200_000],
     [
-      'is limited by the total upload rate',
+      'is still limited by the seed if the leeches upload as fast as it does',
       1_000,
       { up: 10, leeches: Array(9).fill({ up: 10, down: 1e9 }) },
       100_000,
@@ -329,7 +329,7 @@ describe('expectations', () => {
     [['passed', 'failed'], 'failed'],
     [['not-judged'], 'broken'],
     [[], 'broken'],
-  ] as const)('%j is %s', (outcomes, verdict) => {
+  ] as const)('the outcomes %j produce the verdict %s', (outcomes, verdict) => {
     const list = outcomes.map((outcome) => ({ expectation: 'healed' as const, outcome, detail: '' }));
     expect(verdictOf(list)).toBe(verdict);
   });

@@ -42,7 +42,7 @@ export async function startAgent(components: { host: Host; log: Log }, config: A
 class Machine implements Agent {
   readonly ended: Promise<AgentEnd>;
   readonly #host: Host;
-  /** Health checks bypass injected faults. */
+  /** The Host without injected faults, so that health checks always work. */
   readonly #healthHost: Host;
   readonly #log: Log;
   readonly #config: AgentConfig;
@@ -57,7 +57,7 @@ class Machine implements Agent {
 
   constructor(host: Host, log: Log, config: AgentConfig) {
     this.#healthHost = host;
-    // Injected faults affect all other traffic, including calls to the control API.
+    // Injected faults affect all traffic except health checks, including calls to the control API.
     if (config.shaped === true) host = new ShapedHost(host);
     this.#host = host;
     this.#log = log;

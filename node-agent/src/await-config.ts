@@ -21,7 +21,7 @@ export async function awaitConfig(
   await files.remove(beside('waiting'));
 }
 
-/** A partly written file is not valid JSON. */
+/** Checks that the file is fully written by parsing it: a partly written file is not valid JSON. */
 async function isComplete(files: Files, path: string): Promise<boolean> {
   try {
     JSON.parse(new TextDecoder().decode(await files.read(path, maxConfigBytes)));

@@ -169,7 +169,7 @@ describe('the link to the control API', () => {
     expect(reports.length).toBeGreaterThan(before + 20);
   });
 
-  it('is orphaned after orphanMs without a response', async () => {
+  it('stops as "orphaned" after orphanMs without a response', async () => {
     link.start();
     await world.run({ untilMs: 2_000 });
     api.crash();
@@ -179,7 +179,7 @@ describe('the link to the control API', () => {
     expect(ends).toEqual(['orphaned']);
   });
 
-  it('is not orphaned while the control API returns errors', async () => {
+  it('keeps running while the control API returns errors', async () => {
     link.start();
     await world.run({ untilMs: 2_000 });
     onReport = () => problem(503, 'store-unavailable');
@@ -191,7 +191,7 @@ describe('the link to the control API', () => {
     expect(reports.length).toBeGreaterThan(before + 4);
   });
 
-  it('retries failing commands without being orphaned', async () => {
+  it('keeps running and retries if commands fail', async () => {
     applyFailures = 3 * (orphanMs / reportIntervalMs);
     onReport = (report) =>
       report.revision === 'r1'
@@ -206,7 +206,7 @@ describe('the link to the control API', () => {
     expect(reports.at(-1)!.revision).toBe('r1');
   });
 
-  it('is not orphaned by a pause longer than orphanMs', async () => {
+  it('keeps running after its process was paused for longer than orphanMs', async () => {
     link.start();
     await world.run({ untilMs: 2_000 });
     agent.pause();
@@ -220,7 +220,7 @@ describe('the link to the control API', () => {
 
   it.each([
     ['its generation has been replaced', 410, 'generation-over', 'over'],
-    ['its cluster is gone', 404, 'not-found', 'over'],
+    ['its cluster was deleted', 404, 'not-found', 'over'],
     ['it is denied access', 403, 'join-refused', 'refused'],
   ])('stops when %s', async (_, status, code, end) => {
     onReport = () => problem(status, code);

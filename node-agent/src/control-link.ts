@@ -44,7 +44,10 @@ const firstRetryMs = 50;
 const maxRetryMs = 1_000;
 /** Request timeout, in addition to the wait time of a long poll. */
 const requestTimeoutMs = 5_000;
-/** Min failed requests before the agent is orphaned. Time alone is not enough: it may have been paused. */
+/**
+ * Min failed requests before the agent gives up on the control API (`orphaned`). Elapsed time alone is not
+ * enough, because the agent itself may have been paused.
+ */
 const orphanFailures = 4;
 /** Batches events that happen close together into one report. */
 const urgentReportDelayMs = 5;
@@ -219,7 +222,7 @@ export class ControlLink {
   async #backOff(error: unknown): Promise<void> {
     this.#failures += 1;
     this.#subject.reachable(false);
-    // A problem document proves that the control API is still running.
+    // A problem document proves that the control API is still running, so restart the `orphanMs` timeout.
     if (error instanceof ApiError && error.problem !== undefined)
       this.#lastResponseMs = this.#host.clock.now();
     if (this.#failures === 1) {

@@ -26,7 +26,7 @@ import { removeEphemeralData } from './orphan.ts';
 
 const alreadyClaimedExitCode = 17;
 
-/** The log needs a clock before the configuration for the agent's Host has been read. */
+/** A separate clock for the log, because the agent's Host is created only after reading the configuration. */
 const { clock } = createNodeHost();
 const log = createLog(clock, (line) => process.stdout.write(line));
 
@@ -72,13 +72,14 @@ async function main(): Promise<void> {
   const host = createNodeHost({
     onUncaught: (error) => fail('uncaught error in a Host callback', error),
     ...(config.apiCertificate === undefined ? {} : { trustedCertificates: [config.apiCertificate] }),
-    // Network conditions apply by address, so a machine listens at and connects from the same one.
+    // Network conditions apply by address, so connect from the address that this machine listens on.
     ...(config.shaped === true ? { outgoingHost: config.listen.host } : {}),
   });
   await claim(host.files, configPath);
   const agent = await startAgent({ host, log }, config);
   for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => agent.stop());
-  // Node normally writes the cache on exit, which a killed process never reaches. Later machines need it.
+  // Write the compile cache now, so that later machines start faster. Node normally writes it on exit, but
+  // not if the process is killed.
   flushCompileCache();
   const end = await agent.ended;
   log.info('ended', { reason: end });

@@ -1,6 +1,7 @@
 /**
- * Cleans up an ephemeral cluster whose owner was killed. Each orphaned agent removes its own data, and the
- * last one removes the cluster's directory.
+ * Cleans up an ephemeral cluster after the command that created it was killed. Its agents are then orphaned:
+ * the control API no longer responds. Each agent removes its own data, and the last agent also removes the
+ * cluster's directory.
  */
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

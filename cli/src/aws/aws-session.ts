@@ -37,7 +37,10 @@ export interface AwsSessionOptions {
 export const temporaryStackHours = 2;
 
 const hourMs = 3_600_000;
-/** The control API's instance may still be starting when CloudFormation reports the stack as complete. */
+/**
+ * Timeout for the first connection. It is long because the control API's instance may still be starting when
+ * CloudFormation reports the stack as complete.
+ */
 const controlApiMs = 600_000;
 const controlApiEveryMs = 5_000;
 const deleteMs = 600_000;
@@ -50,7 +53,7 @@ export class AwsSession {
   /** Never aborted, because a broken tunnel is reopened. */
   readonly failure = new AbortController().signal;
   readonly #context: Context;
-  /** Ignores the first Ctrl-C, so that cleanup can run. The second one aborts it. */
+  /** Context for cleanup. Its signal ignores the first Ctrl-C and aborts on the second. */
   readonly #cleanupContext: Context;
   readonly #options: AwsSessionOptions;
   readonly #ended = new AbortController();

@@ -37,7 +37,8 @@ export function advanceProgress(progress: CdkProgress, line: string): CdkProgres
   const { done = '0', total, status = '', type = '', id = '', reason } = event;
   const busy = new Map(progress.busy);
   const finished = new Set(progress.finished);
-  // Skip the stack itself, which is always in progress. Events with the same timestamp arrive in any order.
+  // Skip the stack itself, which is always in progress. A finished resource stays finished, because events
+  // with the same timestamp arrive in any order.
   if (type !== 'AWS::CloudFormation::Stack') {
     if (status.endsWith('_IN_PROGRESS')) {
       if (!finished.has(id)) busy.set(id, type);

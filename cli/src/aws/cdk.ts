@@ -1,6 +1,6 @@
 /**
- * Runs the CDK CLI that is installed with Skep, and never downloads one. It gets its own process group, so
- * Ctrl-C reaches only `skep`, which then stops it.
+ * Runs the CDK CLI that is installed with Skep, and never downloads it. The CDK gets its own process group,
+ * so Ctrl-C reaches only `skep`, which then stops the CDK.
  */
 import { spawn } from 'node:child_process';
 import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
@@ -38,7 +38,7 @@ export async function runCdk(args: readonly string[], options: CdkOptions): Prom
   const { program, appDirectory } = findCdk();
   mkdirSync(dirname(options.logFile), { recursive: true, mode: 0o700 });
   const log = openSync(options.logFile, 'w', 0o600);
-  // The app's folder may be read-only, or in use by another command.
+  // Use a temporary output folder, because the app's folder may be read-only or used by another command.
   const assembly = mkdtempSync(join(tmpdir(), 'skep-assembly-'));
   try {
     const child = spawn(process.execPath, [program, ...args, ...flagsOf(options), '--output', assembly], {
@@ -94,7 +94,7 @@ function environment({ region }: CdkOptions): NodeJS.ProcessEnv {
 /** Finds the CDK CLI and the folder with cdk.json. Throws a `CliError` that says what to install. */
 export function findCdk(): { program: string; appDirectory: string } {
   const folderOf = (file: string) => dirname(createRequire(import.meta.url).resolve(file));
-  // In the repository, this code runs from a .ts source or an .mjs bundle.
+  // Only an installed package has .js files. In the repository, this is a .ts source or an .mjs bundle.
   const isInstalled = import.meta.url.endsWith('.js');
   try {
     return {

@@ -72,9 +72,9 @@ describe('costOf', () => {
       'public IPv4 addresses': 0.1,
       secrets: 0.01,
       'private hosted zone': 0.01,
-      // 360 heartbeats and 720 leases of three writes each; 1,800 reads.
+      // Per hour: 360 heartbeat writes, 3 renewal writes in each of 720 lease periods, and 1,800 reads.
       'DynamoDB requests': 0.027,
-      // 72 calls of half a second with half a GB.
+      // Per hour: 72 Lambda calls, each taking 0.5 s with 0.5 GB of memory.
       'watchdog and reaper': 0.018072,
     });
   });

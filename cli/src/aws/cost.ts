@@ -69,7 +69,10 @@ const secrets = 2;
 const heartbeatsPerHour = 360;
 const pollsPerHour = 1_800;
 const renewalsPerLease = 3;
-/** The watchdog runs every minute, the reaper every five. An idle call takes about 0.5 s with 512 MB. */
+/**
+ * The watchdog Lambda runs every minute. The reaper Lambda, which deletes expired resources, runs every five
+ * minutes. An idle call takes about 0.5 s with 512 MB.
+ */
 const callsPerHour = 60 + 12;
 const secondsPerCall = 0.5;
 const memoryGB = 0.5;

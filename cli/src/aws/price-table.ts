@@ -28,7 +28,7 @@ const PriceTable = z.strictObject({
   ),
   everywhere: z.strictObject({
     publicIpv4PerHour: price,
-    /** Both directions together. */
+    /** Sum of the sender's and the receiver's charges for one GB. */
     betweenZonesPerGB: price,
     secretPerMonth: price,
     hostedZonePerMonth: price,

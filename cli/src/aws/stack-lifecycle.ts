@@ -16,7 +16,7 @@ import { type StackOutputs, stackOutputs } from './stack-outputs.ts';
 export interface DeployOptions {
   readonly deployment: TargetDeployment;
   readonly account: string;
-  /** ISO 8601 time after which the reaper terminates the instances. */
+  /** ISO 8601 time after which the reaper Lambda terminates the instances. */
   readonly expiresAt: string;
   /** Extra context values for the CDK app. */
   readonly context: AppContext;

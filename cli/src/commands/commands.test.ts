@@ -339,7 +339,7 @@ describe('seed and get', () => {
       join(directory, 'x'),
       '--json',
     );
-    // Names, links, executable bits and bytes all go into the infohash.
+    // An equal infohash proves that names, links, executable bits and bytes were all preserved.
     expect(JSON.parse(again.stdout).infoHash).toBe(ready.infoHash);
   });
 
@@ -382,7 +382,7 @@ describe('seed and get', () => {
     },
   );
 
-  it('resume after kill -9 without downloading verified pieces again', async () => {
+  it('resume after kill -9 and download less than 1.5 times the content', async () => {
     const length = 4_000_000;
     const content = makeContent('big.bin', length);
     const seed = start('seed', content, ...local, '--upload-limit', '1500K', '--json');
@@ -398,7 +398,7 @@ describe('seed and get', () => {
     const second = await run(...args);
     expect({ code: second.code, stderr: second.stderr }).toMatchObject({ code: 0 });
     expect(readFileSync(file).equals(readFileSync(content))).toBe(true);
-    // Only pieces that were in flight may be downloaded twice.
+    // The margin allows for pieces that were in flight at the kill, which are downloaded twice.
     expect(JSON.parse(second.stdout).downloadedBytes).toBeLessThan(length * 1.5);
   });
 

@@ -86,7 +86,7 @@ function rowOf(view: FaultView, nowMs: number): string[] {
   return [view.id, describe(view), state, `${formatDuration(Math.max(0, nowMs - view.injectedAtMs))} ago`];
 }
 
-/** `pause of peer-1, peer-2` */
+/** Formats a fault, for example `pause of peer-1, peer-2`. */
 function describe({ fault: { kind, nodes } }: FaultView): string {
   const more = nodes.length > maxShownNodes ? ` and ${nodes.length - maxShownNodes} more` : '';
   return printable(`${kind} of ${nodes.slice(0, maxShownNodes).join(', ')}${more}`);

@@ -115,7 +115,10 @@ async function get(context: Context, text: string, flags: GetFlags): Promise<num
   }
 }
 
-/** Complete files that existed before keep their permissions, and some file systems have no executable bit. */
+/**
+ * Warns about files that should be executable but are not. This happens if a complete file already existed
+ * with other permissions, or if the file system has no executable bit.
+ */
 async function modeWarnings(host: Host, folder: string, { info }: Torrent): Promise<string[]> {
   const paths: string[] = [];
   for (const { path, isExecutable } of info?.files ?? [])
@@ -127,7 +130,7 @@ async function modeWarnings(host: Host, folder: string, { info }: Torrent): Prom
 }
 
 function noFolder(text: string): never {
-  // `get magnet:?xt=…&dn=… -o DIR` without quotes: the shell ends the command at the first '&'.
+  // The user may have passed -o after an unquoted magnet link. The shell ends the command at the first '&'.
   const hint = /^magnet:/i.test(text)
     ? ' Put the magnet link in quotes, because the shell cuts it at "&".'
     : '';

@@ -90,7 +90,7 @@ function rowOf(view: RedeploymentView, nowMs: number): string[] {
   ];
 }
 
-/** `accepted 0 ms, gone 12 ms, launched 630 ms, …, complete 1.21 s` */
+/** Formats each step with its time since the request, for example `accepted 0 ms, …, complete 1.21 s`. */
 function timeline({ askedMs, ...times }: RedeploymentTimes): string {
   return Object.entries(times)
     .sort(([, one], [, other]) => one - other)

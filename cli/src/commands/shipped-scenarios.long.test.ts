@@ -1,4 +1,4 @@
-/** Checks that the example scenarios in the docs pass. */
+/** Checks that two of the example scenarios pass. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -51,7 +51,7 @@ function describeCluster(
   ];
 }
 
-/** `5: 3 serving, 1 launching, 1 silent` */
+/** Formats the total and the count per state, for example `5: 3 serving, 1 launching, 1 silent`. */
 function byState(nodes: readonly NodeView[]): string {
   const counts = new Map<string, number>();
   for (const node of nodes) {

@@ -58,7 +58,7 @@ function idleProblem(state: 'metadata' | 'downloading', { useful }: TorrentStatu
 
 /** Groups trackers with the same message, because a magnet link may list dozens. */
 function trackerProblems(trackers: readonly TrackerStatus[]): Problem[] {
-  // While one tracker works, Skep does not ask the others.
+  // While one tracker works, Skep does not ask the others, so their silence is not a problem.
   const isAnswered = trackers.some(({ state }) => state === 'working');
   const silence = isAnswered ? '' : 'No response yet.';
   const byMessage = Map.groupBy(

@@ -148,7 +148,10 @@ async function createNew(host: Host, file: string, bytes: Uint8Array): Promise<v
   }
 }
 
-/** Without --torrent, `skep seed` would create a different torrent that includes the .torrent file. */
+/**
+ * Warns if the .torrent file is inside the shared folder. Without --torrent, `skep seed` would include that
+ * file and create a different torrent.
+ */
 function warnIfInside(file: string, folder: string): string[] {
   if (!file.startsWith(`${folder}/`)) return [];
   const name = basename(file);
@@ -223,7 +226,7 @@ function summaryOf({ info, trackers, nodes, comment, createdBy, createdAtMs, war
   };
 }
 
-/** A torrent's creation date may be outside the range of `Date`. */
+/** Returns `no date` if the creation date in the .torrent file is outside the range of `Date`. */
 function dateText(ms: number): string {
   const date = new Date(ms);
   return Number.isNaN(date.getTime()) ? 'no date' : date.toISOString();

@@ -28,7 +28,7 @@ import { type BoardRow, createBoard } from '../terminal/board.ts';
 import { countOf } from '../terminal/format.ts';
 import { until } from '../timing.ts';
 
-/** How long the removal of an interrupted cluster may take. */
+/** Timeout for deleting the cluster if the user presses Ctrl-C during its creation. */
 const removalMs = 30_000;
 
 interface UpFlags extends ApiFlags, RunnerFlags {
@@ -112,7 +112,7 @@ async function create(
       const { clock } = host;
       const limits = { clock, signal: interrupts.hurry, timeoutMs: removalMs };
       await deleteCluster(cleanupApi, spec.name, limits).catch((failure) => {
-        // The request to create it may not have arrived.
+        // Ignore a 404: the request to create the cluster may never have arrived.
         if (failure instanceof ApiError && failure.status === 404) return;
         output.note(`skep: ${spec.name} still exists. Remove it with \`skep down ${spec.name}\`.`);
       });

@@ -98,7 +98,7 @@ export async function pageAddress(
   cluster: string | undefined,
 ): Promise<string> {
   const { token } = await api.getViewerToken({}).catch((error) => {
-    // Viewers may not request the viewer token, but they already have it.
+    // Only admins may request the viewer token. A 403 means that our own token is the viewer token.
     if (error instanceof ApiError && error.status === 403) return { token: own };
     throw error;
   });

@@ -102,7 +102,7 @@ async function startDaemon(directory: string, runner: RunnerChoice): Promise<Dae
   const token = ensureToken(directory);
   const api = await startControlApi({
     stateDirectory: join(directory, 'control-api'),
-    // If clusters exist, the control API reuses its previous port, because their agents know that address.
+    // 0 picks a free port. But if clusters exist, the control API reuses the port that their agents know.
     port: 0,
     adminTokenFile: tokenFile(directory),
     logFile: logFile(directory),
@@ -131,7 +131,7 @@ function supervise(directory: string): void {
     stdio: ['ignore', 'ignore', log],
   });
   closeSync(log);
-  // The supervisor is optional: the next command also restarts the daemon.
+  // Ignore a failed start. Without the supervisor, the next command restarts a crashed daemon.
   child.on('error', () => undefined);
   child.unref();
   const identity = child.pid === undefined ? undefined : identifyProcess(child.pid);

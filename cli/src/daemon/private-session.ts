@@ -58,7 +58,7 @@ export class PrivateSession {
     this.directory = mkdtempSync(join(tmpdir(), `skep-${options.cluster}-`));
     this.contentDirectory = join(this.directory, 'content');
     mkdirSync(this.contentDirectory, { mode: 0o755 });
-    // Agents that lose the control API read this file to check whether the directory is still in use.
+    // Agents that cannot reach the control API read owner.json to check whether this command still runs.
     writePrivately(join(this.directory, 'owner.json'), JSON.stringify(identifyProcess(process.pid)));
     writePrivately(this.#adminTokenFile, this.#adminToken);
     writePrivately(this.#viewerTokenFile, this.viewerToken);

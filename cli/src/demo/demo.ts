@@ -135,7 +135,7 @@ export class Demo {
         after: 0,
         onEvent: (event) => this.#onEvent(event),
       });
-      // If the event stream fails, the step that waits for events times out.
+      // Ignore errors here. If the event stream fails, the step that waits for events times out.
       events.catch(() => undefined);
       await this.#awaitServing();
       await this.#spread();
@@ -155,7 +155,7 @@ export class Demo {
       onProgress: () => undefined,
     });
     const { info } = content.metainfo;
-    // One copy per leech, including the leech that joins later.
+    // One copy per leech: `peers - 1` initial leeches, plus the leech that joins later.
     this.#offered = await this.#stage.offer(content, this.#options.peers);
     this.result.bytes = info.length;
     this.#print(

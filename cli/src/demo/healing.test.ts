@@ -56,7 +56,7 @@ describe('advanceHealing', () => {
     }
   });
 
-  it('accepts the watchdog as the leader', () => {
+  it('records the watchdog as the leader if it takes the lease', () => {
     const healing = replay([event(20_000, 'lease-granted', { data: { term: 4, holder: 'watchdog' } })]);
     expect(healing.leader).toBe('watchdog');
   });

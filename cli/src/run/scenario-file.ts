@@ -68,7 +68,7 @@ function offsetOf(document: Document, path: readonly (string | number)[]): numbe
   return offset;
 }
 
-/** `timeline[2].fault.nodes` */
+/** Formats a field's path, for example `timeline[2].fault.nodes`. */
 function dotted(path: readonly (string | number)[]): string {
   return path
     .map((part, index) => (typeof part === 'number' ? `[${part}]` : `${index > 0 ? '.' : ''}${part}`))

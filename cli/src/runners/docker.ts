@@ -19,7 +19,8 @@ export const dockerRunner = localRunner({
 const ownerPattern = /^command\.(\d+)\.(\d+)\.[0-9a-f]+$/;
 
 /**
- * Labels containers with this process's identity, so that a later command can remove them if it is killed.
+ * Labels containers with this process's identity. If this process is killed, a later command uses the labels
+ * to remove them.
  */
 class OwnContainers implements OwnMachines {
   readonly #owner: string;
@@ -40,7 +41,7 @@ class OwnContainers implements OwnMachines {
     });
   }
 
-  /** Not needed, because containers are found by their labels. */
+  /** Does nothing. `endAll` finds the containers by their labels, so it needs no list of nodes. */
   remember(): void {}
 
   endAll(): Promise<void> {

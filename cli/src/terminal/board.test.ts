@@ -92,7 +92,7 @@ describe('the board without a terminal', () => {
 });
 
 describe('rows', () => {
-  it('never exceed the width, and align', () => {
+  it('never exceed the width, and still show the bar', () => {
     const rows = [...half, { label: 'bootstrap-1', fraction: undefined, detail: 'x'.repeat(200) }];
     for (const width of [40, 60, 120]) {
       const lines = renderRows(rows, width, false);

@@ -6,7 +6,7 @@ test.each([
   ['a file', undefined, {}, false],
   ['NO_COLOR', true, { NO_COLOR: '1' }, false],
   ['a simple terminal', true, { TERM: 'dumb' }, false],
-])('colour on %s', (_, isTTY, env, colour) => {
+])('decides whether to use colour for %s', (_, isTTY, env, colour) => {
   const sink = { write: () => true, isTTY };
   expect(createOutput({ stdout: sink, stderr: sink }, { json: false, env }).colour).toBe(colour);
 });

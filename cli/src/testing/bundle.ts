@@ -1,4 +1,4 @@
-/** Vitest calls this before all tests. */
+/** Builds the CLI bundle once before all tests, so that no test has to wait for the build. */
 import { bundledCommandLine } from '../bundle.ts';
 
 export default async function setUp(): Promise<void> {

@@ -47,7 +47,10 @@ export class DhtBootstrapService implements Service {
     this.#timer?.cancel();
   }
 
-  /** The routing table fills within milliseconds. Polling is simpler than a callback through all layers. */
+  /**
+   * Polls until the node is ready, which usually takes milliseconds. This is simpler than passing a callback
+   * down to the DHT's routing table.
+   */
   #pollUntilServing(): void {
     this.#timer?.cancel();
     this.#context.checkReady();

@@ -96,8 +96,8 @@ export class RingService implements Service {
     const { configuration, ageMs, leaseMs } = command;
     const keys = new Map(Object.entries(command.keys).map(([slot, key]) => [slot, fromHex(key)!]));
     if (this.#ring !== undefined) return this.#adopt(this.#ring, configuration, keys);
-    // This listener lets other members treat a refused connection as evidence that the process has died. It
-    // may already exist if an earlier attempt failed in createRing.
+    // Listen on TCP while the process lives, so that other members can treat a refused connection as evidence
+    // of its death. The listener already exists if an earlier attempt failed in createRing.
     this.#beacon ??= await host.net.listenTcp(this.#options.local, (connection) => {
       connection.destroy();
       return { onBytes: (view) => view.length, onClose: () => undefined };
@@ -132,8 +132,8 @@ export class RingService implements Service {
   }
 
   /**
-   * Passes bootstrap deaths to the failure detector, and all deaths to the redeployment logic. The latter
-   * includes bootstrap nodes because one that left the ring before it exited also needs a replacement.
+   * Passes deaths of bootstrap nodes to the failure detector, and all deaths to the redeployment logic.
+   * Bootstrap nodes go to both, because a node that left the ring before it exited also needs a replacement.
    */
   #applyDeaths(command: ApplyDeaths): void {
     const deaths: SlotDeath[] = [];

@@ -15,7 +15,7 @@ const diskTestBytes = 256 * 1_024;
 /** With less free space, a node cannot store useful content and may fail to restart. */
 const minFreeBytes = 64 * mebibyte;
 const clockSamples = 3;
-/** Well above the error of NTP, but still harmless to Skep. */
+/** Max clock difference that passes. It is well above the error of NTP, but still harmless to Skep. */
 const maxSkewMs = 2_000;
 
 /** Checks that every other ring member responds to a ping. */

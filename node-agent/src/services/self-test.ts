@@ -128,7 +128,7 @@ class Run {
   start(before: Promise<void>): void {
     this.#running = before
       .then(() => this.#perform())
-      // Only a cancelled run rejects.
+      // Ignore the error: `#perform` rejects only if the run was cancelled.
       .catch(() => undefined);
   }
 

@@ -92,7 +92,7 @@ export class TorrentService implements Service {
     return { torrents: [...held, ...fetching].slice(0, maxReported) };
   }
 
-  /** Cancels HTTP downloads and retries. The node closes the torrents itself. */
+  /** Cancels HTTP downloads and pending retries. The node closes the torrents itself. */
   close(): void {
     this.#end.abort();
     for (const { end } of this.#fetching.values()) end.abort(new Error('the node is shutting down'));

@@ -22,7 +22,7 @@ export function effectsAreStampedAfterTheirCauses(): Invariant {
       const before = log.newest.get(origin);
       log.newest.set(origin, event);
       const pairs = log.causes.add(event);
-      // Two control API processes share one origin, but their Lamport clocks are independent.
+      // Skip the previous event if two control APIs have run. They share an origin, but not a Lamport clock.
       const hasOneClock = origin !== controlApiNode || !world.control.hadSecond;
       if (before !== undefined && hasOneClock) pairs.push({ cause: before, effect: event });
       const wrong = pairs.find(({ cause, effect }) => cause.lamport >= effect.lamport);

@@ -29,7 +29,7 @@ export interface ClusterWorldOptions {
   /** Called for each trace entry. */
   readonly onTrace?: (entry: TraceEntry) => void;
   readonly invariants?: readonly Invariant[];
-  /** Creates the hooks. The world is still under construction: use it only inside them. */
+  /** Creates the hooks. `world` is still under construction, so do not use it until a hook runs. */
   readonly hooks?: (world: ClusterWorld) => WorldHooks;
 }
 
@@ -162,7 +162,8 @@ export class ClusterWorld {
 
   /**
    * Returns the reason why the cluster is not healed, or undefined if it is. In a healed cluster, every slot
-   * has exactly one serving machine, no effects are pending, and a ring member holds the lease.
+   * has exactly one serving machine, no effects (launcher calls) are pending, and a ring member holds the
+   * lease.
    */
   unhealed(): string | undefined {
     const living = this.fleet.living();

@@ -87,7 +87,10 @@ export class ControlPlane {
     });
   }
 
-  /** Runs a second control API on the same store, as an overlapping update would. No agent reports to it. */
+  /**
+   * Runs a second control API on the same store, as when the old and new versions overlap during an update.
+   * No agent reports to it.
+   */
   runSecond(forMs: number): void {
     if (this.#second?.state === 'running') return;
     const { world } = this.#components;
@@ -105,7 +108,7 @@ export class ControlPlane {
     });
   }
 
-  /** Retries, because the store may be down. */
+  /** Starts the control API. Retries until it succeeds, because the store may be down. */
   async #supervise(host: SimHost): Promise<void> {
     for (;;) {
       try {

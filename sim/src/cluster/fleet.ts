@@ -92,7 +92,7 @@ export class Fleet {
   readonly #world: SimWorld;
   readonly #options: FleetOptions;
   readonly random: RandomStream;
-  /** Machines by launch token. `called-off` marks a token that was cancelled before its launch. */
+  /** Machines by launch token. `called-off` marks a launch that was cancelled before it began. */
   readonly #byToken = new Map<string, Entry | 'called-off'>();
   /** The latest host at each address. The next machine at that address inherits its disk. */
   readonly #hosts = new Map<string, SimHost>();

@@ -3,7 +3,9 @@ import type { Host } from '@skep/p2p-core/host';
 import type { FleetMachine } from './fleet.ts';
 import type { Layer } from './wire.ts';
 
-/** Wrappers that observe or change what passes between the parts of a world. They apply to each new process. */
+/**
+ * Wrappers that observe or change the calls between components. They are applied whenever a process starts.
+ */
 export interface WorldHooks {
   /** Wraps the control API's request handler. Invariants still see the original requests. */
   readonly layer?: Layer;

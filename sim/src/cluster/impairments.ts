@@ -3,7 +3,10 @@
  * whether the ring had a good reason to declare a machine dead.
  */
 
-/** Periods at most this far apart count as one, because the node may send nothing in the gap. */
+/**
+ * Merge periods that are at most this far apart. In such a short gap the node may send nothing, so other
+ * nodes see one long silence.
+ */
 const mergeGapMs = 2_000;
 
 interface Period {

@@ -166,7 +166,7 @@ export class Injection {
     impairments.begin(target);
     world.at(world.nowMs + forMs, () => {
       impairments.end(target);
-      // This resumes only the paused process. If it was replaced, its successor is already running.
+      // If the paused process was killed in the meantime, this has no effect.
       host.resume();
     });
   }

@@ -45,7 +45,8 @@ export class SimLauncher implements Launcher {
       if (network > 255) throw new LaunchError('no-free-address', 'the simulated network is full');
       const host = `${slotNetwork}.${network}.${machine}`;
       if (used.has(host)) continue;
-      // A stray still runs at this address. Skip it only sometimes, so that address reuse is tested too.
+      // A stray (see `Fleet.stray`) may still run at this address. Skip the address only sometimes, so that
+      // reusing it is tested too.
       if (this.#fleet.isRunningAt(host) && this.#fleet.random.chance(skipStrayRate)) continue;
       addresses.push({
         listen: { host, port: ports.listen },

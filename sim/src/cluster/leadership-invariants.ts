@@ -3,7 +3,7 @@ import { formatMachineId, type MachineId } from '@skep/contract';
 import { formatActor } from '@skep/control-api';
 import type { Invariant } from './invariants.ts';
 
-/** A machine remains the same voter after a reboot. */
+/** Identifies voters by slot and generation, so a second vote after a reboot is also a violation. */
 export function oneVotePerTerm(): Invariant {
   const votes = new Map<string, string>();
   return {
@@ -25,8 +25,8 @@ export function oneVotePerTerm(): Invariant {
 }
 
 /**
- * Uses each member's first `admittedAtTerm`. Resizing the ring raises that value, and a valid earlier vote
- * may be reported after the resize.
+ * A member may vote only in terms after its `admittedAtTerm`. This check uses each member's first value.
+ * Resizing the ring raises the value, and a valid earlier vote may be reported after the resize.
  */
 export function votesAreAboveAdmission(): Invariant {
   const admitted = new Map<string, number>();
@@ -100,12 +100,15 @@ export function leadersActWithinTheirLease(): Invariant {
   };
 }
 
-/** Tolerance for relayed leases: each hop extends the apparent expiry by its latency. */
+/**
+ * Tolerance for relayed leases. Datagrams carry the remaining lease time, so each hop adds its latency to the
+ * expiry that the receiver computes.
+ */
 const relaySlackMs = 2_000;
 
 /**
- * Nodes wait for a known lease to expire before they elect a leader. If relaying extended it, they could wait
- * forever.
+ * Nodes relay the leader's remaining lease time to each other, and start no election until it has passed. If
+ * relaying extended the lease, they could wait forever.
  */
 export function relayingNeverExtendsLeases(): Invariant {
   /** Expiry of each lease as announced by its holder, on the simulator's clock. */

@@ -78,7 +78,7 @@ export class Ledger {
     return this.machine(slot.slot, slot.generation);
   }
 
-  /** Whether a machine row or a pending effect tracks this machine. */
+  /** Whether a machine row or a pending effect (a launcher call) tracks this machine. */
   knows({ clusterUid, slot, generation, attempt }: MachineRef): boolean {
     const { machines, effects } = this.#clusters.get(clusterUid) ?? noRows();
     const row = machines.get(`${slot}@${generation}`);

@@ -198,8 +198,8 @@ export function onlyTheDeadAreCalledDead(): Invariant {
 }
 
 /**
- * A leftover machine of a deleted cluster can have the same cluster name, slot and generation as a current
- * one.
+ * Checks the cluster uid, because a leftover machine of a deleted cluster can have the same cluster name,
+ * slot and generation as a current machine.
  */
 export function oldClustersAreRefused(): Invariant {
   return {

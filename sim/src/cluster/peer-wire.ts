@@ -50,7 +50,7 @@ export function observePeerMessages(
   };
   const onBytes = handler.onBytes.bind(handler);
   handler.onBytes = (bytes) => {
-    // Copy the bytes, because the buffer is borrowed. Report only the messages that the handler consumed.
+    // Copy the bytes, because the Host reuses the buffer. Report only messages that the handler consumed.
     const seen = bytes.slice();
     const consumed = onBytes(bytes);
     parse(seen.subarray(0, consumed), false);

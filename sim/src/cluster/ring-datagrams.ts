@@ -1,4 +1,7 @@
-/** Reads the ring's datagrams, which are not encrypted. It avoids the ring's codec, which is under test. */
+/**
+ * Reads the ring's unencrypted datagrams with regular expressions. It does not use the ring's codec, so a bug
+ * in the codec cannot hide a violation.
+ */
 
 export const keyNameBytes = 6;
 export const tagBytes = 16;

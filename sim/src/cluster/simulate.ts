@@ -133,7 +133,7 @@ export class Simulation {
     }
   }
 
-  /** Waits until every slot has a serving machine, no effects are pending and the ring has a leader. */
+  /** Waits until every slot has a serving machine, no launcher call is pending and the ring has a leader. */
   async healed(options: WaitOptions = {}): Promise<void> {
     let missing: string | undefined;
     const isHealed = () => {

@@ -7,7 +7,7 @@ const slotsOf = (members: RingConfiguration['members']) => new Set(members.map((
 const differing = (one: ReadonlySet<string>, other: ReadonlySet<string>) =>
   [...one].filter((slot) => !other.has(slot)).length + [...other].filter((slot) => !one.has(slot)).length;
 
-/** If two configurations differ by only one voter, their majorities always overlap. */
+/** Allows one voter to change per version, so that the old and new majorities always overlap. */
 export function theRingChangesStepByStep(): Invariant {
   return {
     id: 'the ring changes one slot at a time',

@@ -67,7 +67,7 @@ export class Wire {
     this.#dropUntilMs.set(slot, this.#options.now() + forMs);
   }
 
-  /** Calls `onArrival` for each agent request. It may return a callback that receives the response. */
+  /** Calls `onArrival` for each agent request. `onArrival` may return a callback for the response. */
   layer(onArrival: (request: AgentRequest) => ((exchange: Exchange) => void) | undefined): Layer {
     return (handler) => async (request, remote) => {
       const parsed = await this.read(request, remote);

@@ -67,7 +67,8 @@ export class Chunk extends SimEvent {
 
   /** Appends a slice. The caller must update `lengthBytes`. */
   add(slice: Slice): void {
-    // Most chunks hold one slice, and pushing to an empty array would allocate space for many.
+    // Start with an array literal to save memory. Most chunks hold one slice, but `push` on an empty array
+    // would allocate space for many.
     if (this.slices === EMPTY) this.slices = [slice];
     else this.slices.push(slice);
   }

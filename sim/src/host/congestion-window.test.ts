@@ -34,7 +34,7 @@ test('losses in one window halve it once, and it then grows by one segment per r
   expect(window.bytes).toBe((before / 2 + SEGMENT_BYTES) / 2);
 });
 
-test('a timeout resets the window to one segment, and slow start stops near half the old size', () => {
+test('a timeout resets the window to one segment, and it regains half its size in 7 round trips', () => {
   const window = new CongestionWindow(MAX_BYTES);
   for (let round = 0; round < 4; round++) roundTrip(window);
   const before = window.bytes;

@@ -80,7 +80,8 @@ export class SimContent implements Content {
       this.#requireInside(offset, length);
       const read = () => {
         const extent = this.#read(offset, length);
-        // Plain bytes have a different digest, so the receiver would reject every piece as corrupt.
+        // A plain copy of synthetic content does not match its modelled digest (see digests.ts). Fail here,
+        // or the receiver would reject every piece as corrupt.
         if (this.#disk.digests.isModelled(extent))
           throw new HostError(
             'io',

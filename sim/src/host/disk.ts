@@ -56,7 +56,10 @@ export interface Access {
   /** The file being accessed. An access without a file always needs a seek. */
   readonly file?: DiskFile | undefined;
   readonly offset?: number;
-  /** Whether a crash can leave a partial write. If so, a crash calls `work` with a `torn` random stream. */
+  /**
+   * Whether a crash can leave a partial write. If so, a crash still calls the operation's `work` function
+   * (see `submit`). The `torn` argument is a random stream for choosing the parts to write.
+   */
   readonly isTearable?: boolean;
 }
 

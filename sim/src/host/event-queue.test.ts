@@ -73,7 +73,7 @@ test('an event may be scheduled again once it has fired', () => {
   expect([fired, queue.size]).toEqual([[0, 1], 0]);
 });
 
-test('an event scheduled at infinity never fires', () => {
+test('an event scheduled at infinity can be removed, and the queue stays empty', () => {
   const queue = new EventQueue();
   queue.remove(queue.add(Number.POSITIVE_INFINITY, () => {}));
   expect([queue.pop(), queue.nextTimeMs()]).toEqual([undefined, Number.POSITIVE_INFINITY]);

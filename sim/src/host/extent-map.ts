@@ -126,7 +126,8 @@ export class ExtentMap {
       after!.offset = offset;
       after!.extent = withAfter;
     } else if (this.#placed.length === 0) {
-      // Most maps hold one extent, and pushing to an empty array would allocate space for many.
+      // Start with an array literal to save memory. Most maps hold one extent, but growing an empty array
+      // would allocate space for many.
       this.#placed = [{ offset, extent: run }];
     } else {
       this.#placed.splice(at, 0, { offset, extent: run });

@@ -75,7 +75,8 @@ describe('synthetic content', () => {
     for (const offset of [0, 2 ** 34, 2 ** 45]) {
       const counts = new Float64Array(256);
       for (const byte of SYNTHETIC.bytes(offset, 2 ** 18)) counts[byte]!++;
-      // Chi-squared with 255 degrees of freedom exceeds 390 with a probability of about 1e-7.
+      // The limits are wide: for uniform bytes, chi-squared (255 degrees of freedom) exceeds 390 with a
+      // probability of about 1e-7.
       const chiSquared = counts.reduce((sum, count) => sum + (count - 1_024) ** 2 / 1_024, 0);
       expect(chiSquared).toBeGreaterThan(140);
       expect(chiSquared).toBeLessThan(390);

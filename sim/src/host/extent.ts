@@ -3,10 +3,10 @@
  * connections and pieces all hold extents, so blocks move between machines without being copied.
  *
  * A real extent is a view of bytes in memory. A synthetic extent only describes bytes that can be generated
- * from a seed, so even a 4 GiB file is one small object.
+ * from a random seed, so even a 4 GiB file is one small object.
  *
- * Modelled hashing uses these descriptions (see digests.ts), so payload must stay in extents from end to end.
- * Copying the bytes of a synthetic extent into a real extent changes their digest.
+ * By default, the simulator hashes this description instead of the bytes (see digests.ts). Synthetic content
+ * must therefore travel from disk to disk as extents. A copy made with `bytes()` has a different digest.
  */
 import type { DigestTable } from './digests.ts';
 

@@ -258,7 +258,7 @@ describe('pause', () => {
     await world.run({ untilMs: startMs + 60_000 });
     expect([order, accepted.length, accepted[0]!.handler.bytes]).toEqual([[], 1, 0]);
     expect(late.opened).toBe(true);
-    // The receiver's kernel buffers one window. The rest stays queued at the sender.
+    // Of the 3 MiB, the receiver's kernel buffers one window (1 MiB). The rest stays at the sender.
     expect(connection.queuedBytes).toBe(2 * 2 ** 20);
     b.resume();
     cancelled.cancel();

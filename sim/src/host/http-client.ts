@@ -34,7 +34,7 @@ export class HttpExchange implements TcpHandler {
     this.#settle = settle;
   }
 
-  /** Connects to `host`, the server's resolved address, and sends the request. */
+  /** Connects to `host`, which is the server's resolved address, and sends the request. */
   start(net: SimNetwork, host: string): void {
     if (this.#phase === 'done') return;
     const { protocol, port, pathname, search, host: authority } = this.#url;

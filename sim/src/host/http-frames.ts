@@ -25,7 +25,7 @@ const BODY = 2;
 const END = 3;
 const PREFIX_BYTES = 5;
 const MAX_BODY_FRAME_BYTES = 64 * 1024;
-/** The simulator writes both ends' frames, so a larger frame means that the peer uses another protocol. */
+/** Simulated HTTP sends much smaller frames, so a larger one means that the peer uses another protocol. */
 const MAX_FRAME_BYTES = 2 ** 20;
 
 export function encodeHead(head: RequestHead | ResponseHead): Uint8Array {

@@ -22,7 +22,7 @@ class Clock {
   }
 }
 
-/** A bulk flow that sends indivisible runs of a fixed length. */
+/** A bulk flow that sends its data in runs: units of `runBytes` that cannot be split. */
 class Bulk implements LinkFlow {
   readonly turns = new TurnState();
   readonly #runBytes: number;
@@ -113,7 +113,7 @@ describe('passThrough', () => {
     const clock = new Clock();
     const link = new Link(clock, 4_000_000);
     clock.nowMs = 50;
-    // Four senders each send at 1 MB/s from 0 to 50 ms.
+    // Four senders each send at 1 MB/s from 0 to 50 ms, which exactly fills the 4 MB/s link.
     for (let sender = 0; sender < 4; sender++) expect(link.passThrough(0, 50_000)).toBeLessThanOrEqual(50);
     expect(link.passThrough(0, 50_000)).toBeCloseTo(62.5);
     expect(link.passThrough(0, 50_000)).toBeUndefined();

@@ -41,7 +41,10 @@ const MIN_TURN_BYTES = 1_500;
 const MAX_TURN_BYTES = 256 * 1024;
 /** Size of a 16 KiB block on the wire, including segment headers. */
 const BLOCK_BYTES = 17_000;
-/** A flow may always queue this many turns of data, so that it misses no turn after its window is halved. */
+/**
+ * A flow with at most this many turns of data queued never counts as congested. Congestion halves its window,
+ * which could leave it with nothing to send in its next turn.
+ */
 const MIN_QUEUED_TURNS = 3;
 /** Default queue size, as transmission time. A full queue slows streams down and drops datagrams. */
 const DEFAULT_QUEUE_MS = 250;

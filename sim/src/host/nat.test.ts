@@ -59,7 +59,7 @@ describe('inbound filtering', () => {
     test.each([
       ['full-cone', fullCone],
       ['restricted', restricted],
-    ] as const)(`${what}: %s %s`, (kind, expected) => {
+    ] as const)(`${what}: accepted by a %s NAT: %s`, (kind, expected) => {
       const nat = new Nat({ kind, forwardedPorts: [80] });
       prepare(nat);
       expect(nat.mayReach('udp', port, from, 1_000)).toBe(expected);

@@ -24,7 +24,7 @@ type Protocol = 'udp' | 'tcp';
 
 const DEFAULT_TIMEOUTS_MS = { udp: 120_000, tcp: 7_440_000 };
 const MIN_SWEEP = 64;
-/** Wildcard ordinal that matches every machine. */
+/** Used instead of a machine's ordinal (its number in order of creation) to match every machine. */
 const ANYONE = 2 ** 32 - 1;
 
 export class Nat {

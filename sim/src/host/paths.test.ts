@@ -165,7 +165,7 @@ test('a link sends datagrams at its rate and drops them when its queue is full',
   const startMs = world.nowMs;
   for (let sent = 0; sent < 1_000; sent++) socket.send(new Uint8Array(972), { host: b.address, port: 1 });
   await world.run({ untilMs: startMs + 111 });
-  // Each datagram is 1,000 bytes including headers.
+  // Each datagram is 1,000 bytes with headers and takes 10 ms. With 10 ms of latency, ten have arrived.
   expect(received).toBe(10);
   await world.run();
   expect(received).toBeGreaterThan(60);

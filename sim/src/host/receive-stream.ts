@@ -58,9 +58,9 @@ export class ReceiveStream {
     return this.#waitingBytes === this.#seenBytes && !this.#shouldRedeliver;
   }
 
-  /** Marks the unconsumed bytes for another delivery. Used when held input resumes. */
+  /** Marks the unconsumed bytes for another delivery. Called when `holdInput(false)` resumes input. */
   redeliver(): void {
-    // During a handler call, we do not know yet whether any bytes will be left.
+    // During a handler call, assume that bytes will be left. `#deliverBytes` clears the flag if none are.
     this.#shouldRedeliver = this.#isInHandler || this.#seenBytes > 0;
   }
 
@@ -195,7 +195,7 @@ export class ReceiveStream {
   }
 }
 
-/** The receiver may treat data as payload even if it was sent as plain bytes. */
+/** Wraps plain bytes in an extent, because the receiver may treat any data as payload. */
 function extentOf(slice: Slice, from: number, to: number): Extent {
   return slice instanceof Uint8Array ? RealExtent.of(slice.subarray(from, to)) : slice.sub(from, to);
 }

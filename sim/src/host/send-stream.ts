@@ -348,7 +348,8 @@ export class SendStream implements LinkFlow {
   }
 
   /**
-   * Bytes that the windows allow now. Waits for a full segment of congestion window unless less is queued.
+   * Bytes that both windows allow now. To avoid tiny segments, returns 0 until the congestion window has room
+   * for a full segment or for all the ready data.
    */
   get #sendableBytes(): number {
     const bytes = this.window.bytes - this.flightBytes;

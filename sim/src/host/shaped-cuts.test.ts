@@ -17,7 +17,7 @@ describe('cuts', () => {
       expect([server.bytes, client.bytes]).toEqual([0, 0]);
       a.setConditions({});
       await server.until(() => server.bytes === 3);
-      // Retries come 200, 600, 1,400 ms after the first loss.
+      // Retries come at 200, 600 and 1,400 ms. The cut heals at 1,000 ms, so the third retry succeeds.
       expect(now() - startMs).toBeCloseTo(1_400 + latencyMs, 3);
       await client.until(() => client.bytes === 2);
       expect([...server.received, ...client.received]).toEqual([1, 2, 3, 4, 5]);
@@ -89,7 +89,7 @@ describe('cuts', () => {
       await pause(1_500);
       a.setConditions({});
       await early.until(() => early.opened);
-      // SYNs at 0, 1 and 3 s.
+      // SYNs are sent at 0, 1 and 3 s. The cut heals at 1.5 s, so the third SYN succeeds.
       expect(now() - againMs).toBeCloseTo(3_000 + 2 * latencyMs, 3);
       await server.until(() => server.bytes === 1);
       expect([...server.received]).toEqual([7]);

@@ -36,7 +36,7 @@ describe('links', () => {
       expect(total / 20e6).toBeGreaterThan(0.99);
       expect(total / 20e6).toBeLessThan(1.01);
       for (const share of shares) expect(share / total).toBeCloseTo(0.25, 1);
-      // The streams differ by at most one 10 ms turn.
+      // The streams differ by at most one 10 ms turn on the link, which is about 40,000 bytes.
       for (const share of shares.slice(0, 3)) expect(Math.abs(share - shares[0]!)).toBeLessThan(42_500);
     }));
 
@@ -134,7 +134,7 @@ describe('paths', () => {
       const startMs = now();
       client.connection.send(new Uint8Array(40 * 2 ** 20));
       await server.until(() => server.bytes === 40 * 2 ** 20);
-      // Half the window (2 MiB) every 100 ms equals 4 MiB per 200 ms round trip.
+      // One 4 MiB window per 200 ms round trip means that 40 MiB take about 2 s.
       expect(now() - startMs).toBeGreaterThan(1_900);
       expect(now() - startMs).toBeLessThan(2_200);
     }));
@@ -159,7 +159,7 @@ describe('paths', () => {
         return got;
       };
       const lost = 10_000 - (await run({ paths: [{ with: 'any', lossRate: 0.2 }] })).length;
-      // Five standard deviations of a binomial: 5 · √(10,000 · 0.2 · 0.8) = 200.
+      // Allow five standard deviations of the number of losses: 5 · √(10,000 · 0.2 · 0.8) = 200.
       expect(Math.abs(lost - 2_000)).toBeLessThan(200);
       const doubled = (await run({ paths: [{ with: 'any', duplicateRate: 0.1 }] })).length - 10_000;
       expect(Math.abs(doubled - 1_000)).toBeLessThan(150);

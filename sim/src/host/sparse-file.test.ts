@@ -121,7 +121,7 @@ describe('power loss', () => {
         const bytes = bytesOf(file);
         const outcomes = new Set<string>();
         for (let from = 0; from < file.length; from += SECTOR) {
-          // There is no old data beyond the synced length.
+          // Bytes beyond the synced length have no old version, so compare them only with the new data.
           const to = Math.min(from + SECTOR, file.length);
           const old = Math.min(to, Math.max(from, model.syncedLength));
           const isNew = same(bytes.subarray(from, old), model.bytes.subarray(from, old));

@@ -107,7 +107,8 @@ describe('throughput', () => {
     expect((far.bytes - before) / (20 * 2 ** 20)).toBeCloseTo(1, 1);
   });
 
-  // Mathis, Semke, Mahdavi and Ott 1997: MSS / RTT * sqrt(3/2) / sqrt(p).
+  // The formula is throughput = segment size / round-trip time * sqrt(1.5 / loss rate).
+  // Source: Mathis, Semke, Mahdavi and Ott 1997.
   test.each([0.001, 0.003, 0.01, 0.03])(
     'throughput at a loss rate of %f is close to the Mathis formula',
     async (lossRate) => {
@@ -349,7 +350,7 @@ describe('reliability', () => {
             if (server.closed === 'end' && client.closed === 'end')
               expect(whole.length).toBe(all.length - left(whole, all));
           }
-          // Under heavy loss, one end may time out and its reset may be lost too.
+          // Expect a clean close, except under heavy loss. Then an end may time out or its reset may be lost.
           if (lossRate < 0.3) expect([server.closed, client.closed]).toEqual(['end', 'end']);
         },
       ),
@@ -357,6 +358,6 @@ describe('reliability', () => {
     );
   }, 60_000);
 
-  /** A Collector never consumes its five leftover bytes unless more data follows. */
+  /** Bytes that may be missing at the end. A Collector leaves five unconsumed unless more data follows. */
   const left = (whole: Uint8Array, all: Uint8Array) => (whole.length < all.length ? 5 : 0);
 });

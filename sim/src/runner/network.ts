@@ -3,7 +3,7 @@ import { type FaultNode, latencyBetweenMs, linkOf, type NetworkSpec, type Role }
 import type { FleetOptions } from '../cluster/index.ts';
 import type { FabricOptions } from '../host/index.ts';
 
-/** Even loopback traffic has some latency. */
+/** Lower limit for all latencies. It equals the simulator's loopback latency. */
 const minLatencyMs = 0.05;
 
 /** `nodeAt` returns the node at an address, or undefined for an address outside the cluster. */

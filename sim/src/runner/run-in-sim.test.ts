@@ -89,7 +89,7 @@ describe('a run in the simulator', () => {
         expect: expected,
       });
       const [{ boundMs = 0, lastMs = 0 } = {}] = record.downloads;
-      // The seed must upload 2 MiB at least once, at 250,000 bytes per second.
+      // The seed must upload 2 MiB at least once. At 250,000 bytes per second, that takes 8,389 ms.
       expect(boundMs).toBe(8_389);
       expect(lastMs).toBeGreaterThan(boundMs);
       expect(record.verdict).toBe('passed');
@@ -98,7 +98,7 @@ describe('a run in the simulator', () => {
   );
 
   it(
-    'selects random fault targets according to the seed',
+    'selects fault targets that depend only on the random seed',
     async () => {
       const timeline = [{ at: '1s', fault: { kind: 'crash', nodes: { some: 2, of: 'peer' } } }];
       const scenario = { cluster: { ...cluster, peers: 8 }, timeline, expect: { healed: { within: '60s' } } };
