@@ -116,7 +116,7 @@ function utf8LengthAt(bytes: Uint8Array, at: number): number {
 /** Decodes base64. Throws DOMException if the text is invalid. */
 export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
   const characters = atob(text);
-  // `Uint8Array.from` takes a hundred times as long.
+  // Copy with a plain loop, because `Uint8Array.from` takes a hundred times as long.
   const bytes = new Uint8Array(characters.length);
   for (let index = 0; index < bytes.length; index++) bytes[index] = characters.charCodeAt(index);
   return bytes;

@@ -311,7 +311,7 @@ test('contacts one tracker per tier, and every tracker from the user', async () 
   ]);
 });
 
-test('unsupported trackers do not displace supported ones', async () => {
+test('contacts the supported trackers after 60 unsupported ones', async () => {
   const udp = Array.from({ length: 60 }, (_, index) => [`udp://t${index}`]);
   expect(await trackersAsked([...udp, ['http://last']], ['http://mine'], 2)).toEqual(['last', 'mine']);
 });

@@ -149,7 +149,10 @@ export interface TcpHandler {
 export interface TcpConnection {
   readonly remote: Address;
   readonly local: Address;
-  /** Bytes from `send` and `sendBlocks` that are still waiting to be sent. Tiny blocks may count as more. */
+  /**
+   * Bytes from `send` and `sendBlocks` that are still waiting to be sent. A tiny block may count as more than
+   * its length, because it needs a whole buffer.
+   */
   readonly queuedBytes: number;
   /** Back-pressure threshold. When `queuedBytes` exceeds it, stop sending and wait for `onDrain`. */
   readonly highWaterBytes: number;
@@ -311,7 +314,7 @@ export interface FileStat {
    * the fingerprint can miss a change.
    */
   readonly identity: string;
-  /** Writes through a memory mapping may leave `identity` unchanged. @default false */
+  /** True if writes through a memory mapping may leave `identity` unchanged. @default false */
   readonly hidesWrites?: true;
 }
 

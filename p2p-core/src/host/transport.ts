@@ -17,7 +17,9 @@ import type {
   TcpListener,
 } from './host.ts';
 
-/** A reliable, ordered stream with the guarantees of `TcpConnection`. Every TCP connection is one. */
+/**
+ * A reliable, ordered stream with the guarantees of `TcpConnection`. Every TCP connection is a ByteStream.
+ */
 export type ByteStream = Omit<TcpConnection, 'sendBlocks' | 'receivePayload'>;
 export type StreamHandler = Required<Omit<TcpHandler, 'onPayload' | 'onReadError'>>;
 
@@ -55,7 +57,7 @@ export function withTransport(host: Host, transport: Transport): Host {
 
 const READ_BYTES = 256 * 2 ** 10;
 
-/** Neighbouring blocks, which take one read. */
+/** Adjacent blocks that are read from disk together. */
 interface BlockRun {
   readonly content: Content;
   readonly blocks: OutgoingBlock[];
@@ -196,7 +198,8 @@ class StreamConnection implements TcpConnection, StreamHandler {
 
   #flush(): void {
     this.#needsDrain ||= this.queuedBytes >= this.highWaterBytes;
-    // Closing ignores back-pressure: only a closed stream times out on a peer that does not read.
+    // When closing, ignore back-pressure so that `close` is reached. Only `close` starts the timeout for a
+    // peer that does not read.
     const isClosing = this.#state === 'closing';
     while (!this.#isReading && (isClosing || this.#stream.queuedBytes <= this.highWaterBytes)) {
       const next = this.#queue.shift();
@@ -234,7 +237,7 @@ class StreamConnection implements TcpConnection, StreamHandler {
     );
   }
 
-  /** Calls the handler from a timer: it is never re-entered, and the Host reports its exceptions. */
+  /** Calls the handler from a timer, so that its calls never nest and the Host reports its exceptions. */
   #later(callback: () => void): void {
     this.#host.clock.setTimer(0, () => {
       try {

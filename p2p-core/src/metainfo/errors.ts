@@ -36,5 +36,5 @@ export function listed(names: readonly string[]): string {
   return shown.join(', ') + more;
 }
 
-/** A warning about a torrent or magnet without trackers. */
+/** The warning for a torrent or magnet link that has web seeds but no trackers. */
 export const WEB_SEEDS_ONLY = 'The torrent lists web seeds but no tracker. Skep cannot use web seeds yet.';

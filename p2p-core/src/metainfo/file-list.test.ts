@@ -96,7 +96,7 @@ describe('links', () => {
     expect(info.warnings).toEqual([expect.stringMatching(/^Links .* were left out: set\/l(, set\/m)?\.$/)]);
   });
 
-  test('a chain of 40 links resolves, and a much longer one is handled safely', () => {
+  test('a chain of 40 links resolves, and a chain of 50,000 loses links with a short warning', () => {
     const chain = (length: number) =>
       Array.from({ length }, (_, index) =>
         link(`l${index}`, index === 0 ? 'a' : `l${index - 1}`),

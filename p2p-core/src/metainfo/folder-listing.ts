@@ -118,7 +118,8 @@ function targetOf(link: string, texts: ReadonlyMap<string, string>): string | un
       if (name === '..') path.pop();
       else path.push(name);
       if (path.length === 0) return undefined;
-      // A later `..` goes up from the link's target, not from the link.
+      // Follow a link here only if `..` comes later, because `..` goes up from the link's target, not from
+      // the link.
       if (rest.includes('..')) text = texts.get(path.join('/'));
     }
   }

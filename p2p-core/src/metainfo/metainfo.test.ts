@@ -129,7 +129,7 @@ describe('info dictionary', () => {
       },
       'invalid',
     ],
-  ])('%s: %s', (_, fields, code) => {
+  ])('$0: $2', (_, fields, code) => {
     expect(codeOf(() => parseInfo(compute, encodeBencode({ ...single, ...fields })))).toBe(code);
   });
 
@@ -147,7 +147,7 @@ describe('info dictionary', () => {
   });
 });
 
-describe('torrent file', () => {
+describe('.torrent file', () => {
   test('hashes the original bytes, including unsorted and unknown keys', () => {
     const hash20 = `20:${'h'.repeat(20)}`;
     const infoText = `d4:name1:a6:pieces${hash20}1:zi7e6:lengthi5e12:piece lengthi16384ee`;
@@ -253,7 +253,7 @@ describe('torrent file', () => {
     [2, true, 1],
     ['0', true, 1],
     [[], true, 1],
-  ])('private: %j', (flag, isPrivate, warnings) => {
+  ])('a private field of %j is read as %s', (flag, isPrivate, warnings) => {
     const metainfo = parseMetainfo(compute, torrent({ ...single, private: flag }));
     expect(metainfo.info.private).toBe(isPrivate);
     expect(metainfo.warnings).toHaveLength(warnings);

@@ -152,7 +152,7 @@ test.each(['linux', 'macos', 'windows'] as const)(
   },
 );
 
-test('numbers 50,000 equal names in linear time', () => {
+test('numbers 50,000 equal names without timing out', () => {
   const safe = safePaths(
     'r',
     Array.from({ length: 50_000 }, () => ['same']),

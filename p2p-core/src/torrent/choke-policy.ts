@@ -13,7 +13,10 @@ export interface RankedPeer {
   uploadRate(nowMs: number): number;
 }
 
-/** A peer is `waiting` while choked. Its turn is `running` for a minute after that, and then `over`. */
+/**
+ * A peer's turn is `waiting` while it is choked, `running` for the first minute after an unchoke, and then
+ * `over`.
+ */
 export type Turn = 'running' | 'waiting' | 'over';
 
 export interface ChokeRound<P> {

@@ -110,7 +110,7 @@ export class Choker<P extends ChokerPeer> {
       lastServedMs: (peer) => this.#waitingSince(peer),
     });
     const chosen = new Set(ranked.slice(0, this.#slots));
-    // A peer that keeps its slot after its turn begins a new one.
+    // A peer that keeps its slot after its turn is over starts a new turn.
     for (const peer of chosen)
       if (isSeeding && this.#turnOf(peer, nowMs) === 'over') this.#unchoked.set(peer, nowMs);
 
@@ -133,7 +133,7 @@ export class Choker<P extends ChokerPeer> {
   #turnOf(peer: P, nowMs: number): Turn {
     const sinceMs = this.#unchoked.get(peer);
     if (sinceMs === undefined) return 'waiting';
-    // The optimistic slot is not a turn, or its peer would move on to a regular slot.
+    // The optimistic peer's turn counts as `over`. As `running`, it would rank first and take a regular slot.
     return peer !== this.#optimistic && nowMs - sinceMs < SEED_TURN_MS ? 'running' : 'over';
   }
 

@@ -12,7 +12,10 @@ const MAX_DROPPED_BYTES = 64 * 1024 * 1024;
 /** Max number of allowed-fast pieces kept per peer. BEP 6 suggests sending ten. */
 export const MAX_ALLOWED_FAST = 128;
 
-/** Read-only, except for two events that can come before the transfer begins. */
+/**
+ * The part of `DownloadState` for code outside `Downloads`. Only its two methods change the state; they may
+ * be called before the transfer begins.
+ */
 export interface DownloadView<P> {
   /** Undefined until the peer joins the transfer. */
   readonly picks: Readonly<Pick<PickerPeer<P>, 'has' | 'interesting'>> | undefined;

@@ -40,7 +40,7 @@ export interface DownloadComponents {
   readonly events: DownloadEvents;
 }
 
-/** Only this file gets the writable state behind the view. */
+/** `Peer` exposes only a `DownloadView`. This cast gives this file, and no other, write access. */
 const stateOf = (peer: Peer) => peer.download as DownloadState<Peer>;
 const picksOf = (peer: Peer) => stateOf(peer).picks!;
 
@@ -84,7 +84,10 @@ export class Downloads {
 
   // -------------------------------------------------------------- the peer's pieces
 
-  /** Adds to earlier claims, because aria2 sends another bitfield instead of many haves. */
+  /**
+   * Handles a bitfield, `have-all` (true) or `have-none` (false). Adds to the peer's known pieces, because
+   * aria2 sends another bitfield instead of many `have` messages.
+   */
   onClaim(peer: Peer, claim: boolean | Uint8Array): void {
     const has = claimed(claim, picksOf(peer).has.size);
     if (has === undefined) throw new WireError('bad-field', 'The peer sent a bitfield of the wrong size.');
@@ -183,7 +186,7 @@ export class Downloads {
 
   /** Releases our requests to a peer that choked us. Some peers still send those blocks. */
   #choked(peer: Peer): void {
-    // With the fast extension each request is still answered, by a block or a reject (BEP 6).
+    // Keep the requests if the peer has the fast extension: it answers each with a block or a reject (BEP 6).
     if (peer.connection.isFast) return;
     this.#parts.picker.releaseAll(picksOf(peer));
     this.#hasFreedBlocks = true;

@@ -127,7 +127,7 @@ test.each([
 test.each([
   ['a link', (path: string) => symlink('/etc/hostname', path)],
   ['a pipe', async (path: string) => void execFileSync('mkfifo', [path])],
-])('the next run does not touch %s that replaced a file', async (_, make) => {
+])('the next run does not touch %s at the path of a file', async (_, make) => {
   const { again } = await runOnFailingDisk();
   const path = join(copy(), 'content/a.bin');
   await rm(path);

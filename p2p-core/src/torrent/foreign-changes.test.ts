@@ -205,13 +205,13 @@ test('an existing complete file keeps its permissions', async () => {
   expect(modes.map(({ mode }) => mode & 0o700)).toEqual([0o600, 0o700]);
 });
 
-test('a complete copy may be read-only', async () => {
+test('a complete read-only copy is accepted and not modified', async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 200_000 });
   await mkdir(copy('content'), { recursive: true });
   await copyFile(original('content/a.bin'), copy('content/a.bin'));
   const host = swarm.makeHost();
   const { payload } = host;
-  // Tests may run as root, who may write anything.
+  // A write would still succeed if the test runs as root, so the test also compares modification times.
   const openContent: typeof payload.openContent = async (layout) => {
     await chmod(copy('content/a.bin'), 0o444);
     return payload.openContent(layout);
@@ -222,7 +222,7 @@ test('a complete copy may be read-only', async () => {
   expect((await stat(copy('content/a.bin'))).mtimeMs).toBe(before.mtimeMs);
 });
 
-test('an unreadable file is reported as unreadable, not as different', async () => {
+test('a link out of the download folder fails with "unsafe-path", not with "content-exists"', async () => {
   const metainfo = await swarm.makeContent({ 'a.bin': 200_000 });
   await mkdir(copy('content'), { recursive: true });
   await symlink(original('content/a.bin'), copy('content/a.bin'));
@@ -392,7 +392,7 @@ test.each([
   ['before the first piece', 600_000],
   ['after some pieces', 4],
   ['after some pieces', 600_000],
-])('a user’s file that replaces a torrent file %s is kept (%i bytes)', async (moment, length) => {
+])('a user’s file that replaces one of the torrent’s files %s is kept (%i bytes)', async (moment, length) => {
   const mine = randomBytes(length);
   const metainfo = await swarm.makeContent({ 'a.bin': 600_000, 'b.bin': 600_000 });
   const seeder = await swarm.makeNode();
@@ -545,7 +545,7 @@ test.each([0, 5])('a user’s edit to a stopped download with %i pieces is kept'
     [await partialPeer(metainfo, pieces)],
     (status) => status.state === 'downloading' && status.pieces.have >= pieces,
   );
-  // The user has the file from elsewhere and has changed its end.
+  // The user copies in the complete file, with 100 bytes changed.
   const mine = await readFile(original('content/a.bin'));
   mine.fill(7, 500_000, 500_100);
   await writeFile(copy('content/a.bin'), mine, { flag: 'r+' });
@@ -597,7 +597,7 @@ async function nodeWithHook(metainfo: Metainfo, onLast: () => Promise<void>): Pr
 }
 
 test.each([0, 100])(
-  'a user’s file that appears just after the last piece is kept (torrent file of %i bytes)',
+  'a user’s file that replaces one of the torrent’s files (%i bytes) just after the last piece is kept',
   async (length) => {
     const mine = randomBytes(5_000);
     const metainfo = await swarm.makeContent({ 'a.bin': 600_000, 'b.bin': length });

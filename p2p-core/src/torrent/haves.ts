@@ -25,7 +25,7 @@ export class Haves {
   readonly #parts: HavesComponents;
   /** Pieces stored during this transfer, in order. */
   readonly #log: number[] = [];
-  /** The number of log entries that each peer knows. */
+  /** The number of log entries that each peer has been notified of. */
   readonly #known = new WeakMap<Peer, number>();
   #nextBatchMs: number;
   #notifiedMs = Number.NEGATIVE_INFINITY;

@@ -144,7 +144,7 @@ describe('existing files', () => {
     const listed = (b: string) => ['a:1', 'none1', 'missing', b];
     expect(classify(file(20, 'b:1'), [0], listed('b:1'))).toEqual([[], []]);
     expect(classify(file(20, 'c:1'), [0, 3], listed('b:1'), [3])).toEqual([[], [], 'b']);
-    // The inode is unchanged. The first case had no complete piece before, and the second had one.
+    // A file with the same inode belongs to Skep, whether or not the resume state recorded a piece of it.
     expect(classify(file(20, 'b:2'), [0], listed('b:1'))).toEqual([[], [], 'b']);
     expect(classify(file(20, 'b:2'), [0], listed('b:1'), [3])).toEqual([[], [], 'b']);
     for (const [size, identity, before] of [

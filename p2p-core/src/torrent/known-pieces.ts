@@ -10,7 +10,10 @@ import { Bitfield } from './bitfield.ts';
 import type { FilePlace } from './file-places.ts';
 import type { ResumeSnapshot } from './resume.ts';
 
-/** Skep creates files at their full length. A power loss can truncate them, but only at a block boundary. */
+/**
+ * Block size of the file system. Skep creates files at their full length, and a power loss can truncate them
+ * only to a multiple of this size. Any other length suggests that another program changed the file.
+ */
 const BLOCK_BYTES = 4_096;
 
 /** The part of `ResumeSnapshot` that describes the files. */
@@ -67,7 +70,7 @@ export function knownPieces(
     if (changed.has(piece)) {
       if (!missing.has(piece)) unverified.push(piece);
     } else if (recorded?.have.has(piece)) known.push(piece);
-    // A piece that contains only padding needs no file.
+    // A piece that contains only padding needs no file, so it can always be hashed.
     else if (!inFiles.has(piece)) unverified.push(piece);
   }
   return { known, unverified };
@@ -138,7 +141,7 @@ export function classifyFiles(
     }
     // After a power loss or a stop during the first piece, only the inode identifies our file.
     const isSameFile = inodeOf(now.identity) === inodeOf(identity ?? '');
-    // Skep never makes a file longer than the torrent says.
+    // A file that is too long is not ours, because Skep never exceeds the length in the torrent.
     const mayBeCut = now.sizeBytes === length || now.sizeBytes % BLOCK_BYTES === 0;
     const isOwn = identity !== undefined && now.sizeBytes <= length && (mayBeCut || matchingBytes > 0);
     if (isOwn && (isSameFile || matchingBytes > 0)) changed.push(place);

@@ -146,7 +146,7 @@ export class LocalContent {
   /** Prepares the files for the transfer. Starts over if another program changes one in the meantime. */
   async #prepare(info: TorrentInfo, store: PieceStore, extras: () => SnapshotExtras): Promise<void> {
     const { contentRoot, mode } = this.#options;
-    // Without valid pieces, a change cannot invalidate anything.
+    // Scan only if there are valid pieces. Otherwise a change has nothing to invalidate.
     const hasChanged = async () =>
       store.have.count > 0 && (await store.scan({ checkMissing: true })) !== undefined;
     do {

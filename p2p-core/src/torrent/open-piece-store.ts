@@ -27,7 +27,7 @@ export async function openPieceStore(
   const recorded = isUsable ? recordedFiles(have, snapshot) : undefined;
   const files = await statFiles(host, contentRoot, places);
   const found = knownPieces(places, files, info, recorded);
-  // The previous run was killed after the last piece but before the final check.
+  // True if the previous run was killed after the last piece but before the final check.
   const isUnchecked = found.known.length === info.pieceCount && snapshot?.isVerified === false;
   const isDoubtful = isUnchecked || snapshot?.hasDiskFailed === true;
   const { known, unverified } = isDoubtful

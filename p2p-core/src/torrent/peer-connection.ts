@@ -44,7 +44,7 @@ const STATE_MESSAGES: ReadonlySet<string> = new Set([
   'have-none',
   'allowed-fast',
   'port',
-  // Metadata has at most about 600 pieces, so it fits within the limit.
+  // A metadata transfer needs at most about 600 of these messages, which is below `MAX_STATE_MESSAGES`.
   'extended',
 ]);
 const KEEP_ALIVE_MS = 100_000;
@@ -242,7 +242,8 @@ export class PeerConnection implements TcpHandler {
   #readHandshake(view: Uint8Array): boolean {
     const handshake = decodeHandshake(view);
     const asked = this.#options.infoHash;
-    // Some old clients send their peer id only after they have ours.
+    // Respond as soon as the infohash has arrived. Some old clients send their peer id only after they have
+    // ours.
     if (asked === undefined && !this.#hasAnswered && view.length >= INFO_HASH_END)
       this.#answer(view.slice(INFO_HASH_END - 20, INFO_HASH_END));
     if (handshake === undefined) return false;

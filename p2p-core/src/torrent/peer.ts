@@ -112,7 +112,7 @@ export class Peer implements PeerSession, ChokerPeer, ExtensionPeer {
     this.#swarm.ban(this, reason);
   }
 
-  /** Hands the peer's early claims to the transfer. */
+  /** Adds the peer to the transfer, with the pieces that it has announced so far. */
   join({ downloads, info }: Transfer): void {
     const early = this.#early!;
     const has = early.resolve(info.pieceCount);
@@ -222,7 +222,7 @@ export class Peer implements PeerSession, ChokerPeer, ExtensionPeer {
 
   #onExtensionHandshake(bytes: Uint8Array): void {
     const handshake = decodeExtensionHandshake(bytes);
-    // A peer with a broken handshake can still exchange pieces, as it can with other clients.
+    // Ignore an invalid extension handshake, as other clients do. The peer can still exchange pieces.
     if (handshake === undefined) return;
     const { requestQueue, listenPort } = handshake;
     if (requestQueue !== undefined) this.download.limitRequests(requestQueue);

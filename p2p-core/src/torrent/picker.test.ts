@@ -121,7 +121,7 @@ describe('piece selection', () => {
     expect(world.ask(seed, 3).map(({ index }) => index)).toEqual([suggested, suggested, begun!.index]);
   });
 
-  test('picks for an exhausted peer again when a block becomes free', () => {
+  test('picks again for a peer that had nothing left to request when a block becomes free', () => {
     const world = new World({ pieces: 1, blocks: 2 });
     const [a, b] = [world.peer('a', 'all'), world.peer('b', 'all')];
     world.ask(a, 2);
@@ -263,7 +263,7 @@ describe('failures', () => {
       'truncates',
       (world: World, peer: P, block: Block) => world.picker.arriving(peer, { ...block, length: 5 }),
     ],
-  ])('a piece reserved for a peer that %s it goes to another, if there is one', (_, fail) => {
+  ])('a piece reserved for a peer that %s it goes to another peer, if one is available', (_, fail) => {
     const world = new World({ pieces: 1, blocks: 2 });
     const [a, b] = [world.peer('a', 'all'), world.peer('b', 'all')];
     world.deliver(a, world.ask(a, 1)[0]!);
@@ -276,7 +276,7 @@ describe('failures', () => {
     expect(world.picker.isReplaceable(a)).toBe(true);
   });
 
-  test('a piece reserved for a peer that leaves goes to another', () => {
+  test('a piece reserved for a peer that leaves goes to another peer', () => {
     const world = new World({ pieces: 1, blocks: 2 });
     const [a, b] = [world.peer('a', 'all'), world.peer('b', 'all')];
     world.deliver(a, world.ask(a, 1)[0]!);

@@ -24,7 +24,7 @@ export interface PickerPeer<Owner> {
   readonly asked: Set<number>;
   /** Keys of blocks whose requests we released or cancelled. They are accepted if we still need them. */
   late: Set<number> | undefined;
-  /** Reserved pieces that the peer failed to deliver. */
+  /** Pieces that were reserved for this peer (see `PartialPiece.solo`) and that it failed to deliver. */
   declined: Set<number> | undefined;
   /**
    * The value of `BlockLedger.freed` when the picker last found nothing to request from this peer. The picker
@@ -57,7 +57,9 @@ export interface PartialPiece<Owner> {
   freeCount: number;
   doneCount: number;
   readonly contributors: Set<PickerPeer<Owner>>;
-  /** The only peer that may contribute. */
+  /**
+   * Reserves the piece for one peer. Set after a wrong hash, so that another failure identifies the sender.
+   */
   readonly solo: PickerPeer<Owner> | undefined;
 }
 

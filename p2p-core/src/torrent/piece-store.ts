@@ -301,7 +301,7 @@ export class PieceStore {
       for (const file of others) this.#foreign.add(file.index);
       throw contentDiffers(others);
     } finally {
-      // A scan may have reset the set during the write.
+      // Add the piece again, because a scan may have reset the set during the write.
       this.#written.add(index);
       this.#isSaved = false;
     }
@@ -437,7 +437,7 @@ export class PieceStore {
     { checkMissing, isLast }: { readonly checkMissing: boolean; readonly isLast: boolean },
   ): Promise<ContentChange | undefined> {
     const isChanged = !this.#isSaved;
-    // Pieces stored from here on belong to the next call.
+    // Set this first: a piece that is stored during this call clears it, and the next call saves again.
     this.#isSaved = true;
     try {
       const have = Bitfield.from(this.have.toBytes(), this.have.size)!;
@@ -478,7 +478,7 @@ export class PieceStore {
     } catch (error) {
       if (error instanceof HostError && error.code === 'not-found') return false;
       this.#failed = 'flush';
-      // If the resume state cannot be written either, the next run reports that.
+      // Ignore errors here. If the resume state is not writable, the next run reports that.
       await this.#resume?.recordFailure().catch(() => undefined);
       throw diskError(error as HostError);
     }

@@ -171,7 +171,9 @@ export function contentDiffers(files: readonly { readonly path: string }[]): Tor
   return new TorrentError('content-exists', `${names} already ${differsOf(files)} from the torrent.`);
 }
 
-/** Files that share a piece have one hash, so it is not known which of them differs. */
+/**
+ * Says "at least one", because files that share a piece have one hash, which cannot show which file differs.
+ */
 function differsOf({ length }: readonly unknown[]): string {
   return length === 1 ? 'exists and differs' : 'exist, and at least one of them differs';
 }

@@ -38,7 +38,7 @@ describe('Suggestions', () => {
     expect(suggestions.advise('b', 1)).toEqual([0]);
   });
 
-  test('suggests a piece that has become unavailable after renew', () => {
+  test('after `renew`, suggests a piece that no leech has any more', () => {
     const { had, suggestions } = seedOf(2);
     had.fill(1);
     expect(suggestions.advise('a', 1)).toEqual([]);

@@ -59,7 +59,7 @@ export class Torrent implements PeerSwarm {
   #nextCheckMs = 0;
   /** Set once the torrent starts to fetch metadata or transfer pieces. */
   #acceptsPeers = false;
-  /** Never rejects. */
+  /** The startup work that `stop` waits for. Never rejects. */
   #starting: Promise<void> | undefined;
   #stopping: Promise<void> | undefined;
 
@@ -243,7 +243,7 @@ export class Torrent implements PeerSwarm {
     this.#transfer?.close();
     await this.#starting;
     await this.#transfer?.downloads.close();
-    // `remove` needs this too, because it flushes the content to disk.
+    // Save even if `remove` deletes the state next, because saving also flushes the content to disk.
     if (this.#transfer !== undefined) await this.#checkpoints.saveLast();
     await this.#content.close();
     await this.#checkpoints.settled();
@@ -306,7 +306,7 @@ export class Torrent implements PeerSwarm {
       for (const peer of this.#swarm.peers) peer.connection.tick(nowMs);
       if (this.#state === 'seeding') {
         this.#disconnectSeeds();
-        // A checkpoint also scans for changed files.
+        // Request a checkpoint, because it also scans for changed files.
         this.#checkpoints.changed();
       }
     }
@@ -435,7 +435,8 @@ export class Torrent implements PeerSwarm {
     } else {
       const { have } = this.#transfer!.store;
       this.#error = have.isFull ? undefined : contentLost(files, have);
-      // The protocol cannot withdraw a `have`. Peers get the new bitfield when they reconnect.
+      // Disconnect, because the protocol cannot withdraw a `have`. Peers get the new bitfield on
+      // reconnecting.
       for (const peer of this.#swarm.peers) peer.connection.close('Some of the content changed.');
     }
     this.#waiters.notify();
@@ -454,7 +455,7 @@ export class Torrent implements PeerSwarm {
   /** Handles a failed read for an upload. Either the disk failed, or the data is missing, perhaps briefly. */
   async #onReadError(error: HostError): Promise<void> {
     this.#onChange(await this.#transfer!.store.scan({}));
-    // If a loss is already reported, this error may come from a request made before it.
+    // Ignore the error if lost pieces are already reported: the read may have been for one of them.
     if (this.#error === undefined && this.#stopping === undefined && error.code !== 'not-found')
       throw readFailure(error);
   }
@@ -475,7 +476,7 @@ export class Torrent implements PeerSwarm {
     await this.#createFiles();
   }
 
-  /** Restores names and lengths of files that another program removed or changed. */
+  /** Recreates removed files and links, and restores file lengths that another program changed. */
   async #createFiles(): Promise<void> {
     const { downloads, store } = this.#transfer!;
     downloads.pause();

@@ -99,7 +99,7 @@ export class Transfer {
     });
   }
 
-  /** Adds a peer and applies its early claims. Send it our pieces before this call. */
+  /** Adds a peer with the pieces that it has announced so far. Announce our pieces to it before this call. */
   join(peer: Peer): void {
     this.#haves.introduced(peer);
     peer.join(this);

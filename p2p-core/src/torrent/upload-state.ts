@@ -57,7 +57,8 @@ export class UploadState implements UploadView {
 
   trackReads(queuedBytes: number, nowMs: number): void {
     const readBytes = this.meter.total - queuedBytes;
-    // The peer has nothing to read while it is choked, or while the upload limit delays its requests.
+    // A peer is not idle if it has nothing to read because it is choked or the upload limit delays its
+    // requests.
     const isWaiting = queuedBytes === 0 && (this.amChoking || this.hasRequests);
     if (readBytes > this.#readBytes || isWaiting) this.#readMs = nowMs;
     this.#readBytes = readBytes;

@@ -30,7 +30,7 @@ export interface UploadComponents {
   readonly suggests: boolean;
 }
 
-/** Only this file gets the writable state behind the view. */
+/** `Peer` exposes only an `UploadView`. This cast gives this file, and no other, write access. */
 const stateOf = (peer: Peer) => peer.upload as UploadState;
 
 export class Uploads {
@@ -55,7 +55,7 @@ export class Uploads {
     this.drop(peer);
   }
 
-  /** The peer must be choked. */
+  /** Call this only for a peer that is currently choked. */
   unchoke(peer: Peer): void {
     this.#suggest(peer);
     stateOf(peer).unchoke(this.#parts.clock.now());
@@ -81,7 +81,8 @@ export class Uploads {
       !state.amChoking && store.serves(block.index) && state.requests.length < MAX_QUEUED_REQUESTS;
     if (!isServed) {
       const isRehashing = store.have.has(block.index) && !store.serves(block.index);
-      // Without the fast extension there is no reject message, so the peer would not retry.
+      // Postpone the request if the peer lacks the fast extension. It gets no reject message, so it would not
+      // retry.
       if (isRehashing && !peer.connection.isFast && this.#postponed.length < MAX_QUEUED_REQUESTS)
         this.#postponed.push([peer, block]);
       else peer.reject([block]);

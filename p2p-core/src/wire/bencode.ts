@@ -3,7 +3,7 @@
  *
  * The decoder handles untrusted input. It makes one pass without recursion, enforces limits, and throws only
  * BencodeError. By default it rejects ambiguous input: leading zeros, -0, duplicate keys and trailing bytes.
- * Torrent files are read with `tolerant`, because other clients accept such flaws in them.
+ * Skep reads .torrent files with `tolerant`, because other clients accept such flaws in them.
  *
  * The decoder accepts unsorted keys, which BEP 3 forbids but real torrents contain. This is safe because the
  * infohash is computed from the original bytes (`ranges`).
@@ -222,7 +222,7 @@ class Decoder implements DecodedBencode {
     const length = this.#readLength();
     const start = this.end;
     this.end += length;
-    // `subarray` would return a Buffer if the input is a Buffer.
+    // Avoid `subarray`. For a Buffer it returns another Buffer, whose `slice` would not give callers a copy.
     return new Uint8Array(this.#bytes.buffer, this.#bytes.byteOffset + start, length);
   }
 
@@ -375,7 +375,8 @@ function keyForEncoder(key: string): string | Uint8Array {
     if (code > 0x7f) ascii = false;
   }
   if (ascii) return key;
-  // npm `bencode` writes string keys as UTF-8 and byte keys unchanged. It sorts keys by `toString()`.
+  // Pass the key as bytes, because npm `bencode` would write a string as UTF-8. Override `toString`, which it
+  // uses to sort keys.
   const bytes = Uint8Array.from(key, (character) => character.charCodeAt(0));
   return Object.assign(bytes, { toString: () => key });
 }

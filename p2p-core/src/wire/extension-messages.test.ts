@@ -32,7 +32,7 @@ describe('the extension handshake', () => {
     );
   });
 
-  test.each(['rejects %j', 'i1e', 'le', 'd1:m', 'd'.repeat(500)])('%j is none', (payload) => {
+  test.each(['', 'i1e', 'le', 'd1:m', 'd'.repeat(500)])('rejects %j', (payload) => {
     expect(decodeExtensionHandshake(ascii(payload))).toBeUndefined();
   });
 });

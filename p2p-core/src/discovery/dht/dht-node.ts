@@ -215,7 +215,10 @@ export class DhtNode implements RpcOwner {
   }
 }
 
-/** Addresses with a pending ping. There are few, so an array is faster than a Set. */
+/**
+ * Addresses with a pending ping that verifies a node is alive. There are few, so an array is faster than a
+ * Set.
+ */
 class Verifications implements ResponseHandler<Address> {
   readonly #addresses: Address[] = [];
 

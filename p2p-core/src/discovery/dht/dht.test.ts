@@ -76,7 +76,7 @@ describe('a node in a small cluster', () => {
     for (const node of nodes) expect(search(world, node)).toEqual(['10.0.0.3:4000']);
   });
 
-  it('reports the result of a ping unless it is cancelled', async () => {
+  it('reports the result of a ping unless the ping is cancelled', async () => {
     const { world, nodes } = await cluster(2);
     world.run(100);
     const reported: [number, boolean][] = [];
@@ -265,7 +265,7 @@ describe('200 nodes', () => {
 });
 
 describe('hostile datagrams', () => {
-  it('cause no exceptions and leave no state behind', async () => {
+  it('cause no exceptions and leave no extra nodes, peers or pending queries behind', async () => {
     const { world, nodes } = await cluster(3);
     world.run(1_000);
     const before = nodes[0]!.stats();

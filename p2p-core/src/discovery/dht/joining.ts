@@ -53,7 +53,7 @@ export class Joining {
     this.#attempt();
   }
 
-  /** Adds addresses to join through. If the table already has enough nodes, it only pings them. */
+  /** Adds addresses to join through. If the table already has enough nodes, only pings the addresses. */
   addHints(addresses: readonly Address[]): void {
     for (const address of addresses) this.#hints[this.#nextHint++ % MAX_HINTS] = address;
     if (this.#needsNodes()) this.start();
@@ -112,8 +112,8 @@ export class Joining {
   }
 
   /**
-   * Runs once, after the lookup of our own id has filled the near buckets (Kademlia, section 2.3). Without
-   * it, the node could reach distant ids only through the bootstrap nodes.
+   * Looks up random ids in the far buckets (Kademlia, section 2.3). Runs once, after the lookup of our own id
+   * has filled the near buckets. Otherwise we could reach distant ids only through the bootstrap nodes.
    */
   #fillFarBuckets(): void {
     if (this.#hasStartedFill || this.#components.node.table.bucketCount < 2) return;
@@ -141,7 +141,7 @@ export class Joining {
     });
   }
 
-  /** Cancels the previous attempt. Nodes that respond to it late still enter the table. */
+  /** Starts a join attempt and cancels the previous one. Nodes that respond late still enter the table. */
   #attempt(): void {
     const { node, clock } = this.#components;
     this.#cancelLookup?.();

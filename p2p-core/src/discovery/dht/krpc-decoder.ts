@@ -29,7 +29,10 @@ const CHAR_MINUS = 0x2d;
 const CHAR_0 = 0x30;
 const CHAR_9 = 0x39;
 
-/** The fields of all message kinds. All are initialized, so that V8 sees a single object shape. */
+/**
+ * The fields of all message kinds. Every field is initialized, because V8 is faster when all objects have the
+ * same properties.
+ */
 class Fields {
   t: Uint8Array | undefined;
   /** Character code of the message type: q, r or e. */
@@ -50,7 +53,9 @@ class Fields {
   errorMessage: Uint8Array | undefined;
 }
 
-/** Never escapes this file. It is created once, so that malformed input does not cost a stack trace. */
+/**
+ * Only `decodeKrpc` catches this error. It is reused, so that malformed input does not cost a stack trace.
+ */
 const MALFORMED = new Error('malformed KRPC datagram');
 
 // Decoding is synchronous, so module-level state is safe. It saves an allocation per datagram.

@@ -100,7 +100,7 @@ describe('KRPC', () => {
     expect(written.get('v')).toEqual(latin1('SK01'));
     written.delete('v');
     const body = expected.get('a');
-    // The port is ignored when implied_port is set.
+    // With implied_port, our messages hold port 0 instead of the port in the example.
     if (body instanceof Map && body.has('implied_port')) body.set('port', 0);
     expect(written).toEqual(expected);
   });

@@ -91,7 +91,7 @@ export const KRPC_METHOD_UNKNOWN = 204;
 export const NODE_INFO_LENGTH = 26;
 export const NODE_INFO6_LENGTH = 38;
 
-/** We must echo transaction ids and tokens, so their length is limited. */
+/** We send other nodes' transaction ids and tokens back to them. These limits keep our messages small. */
 export const MAX_TRANSACTION_ID_LENGTH = 32;
 export const MAX_TOKEN_LENGTH = 64;
 export const MAX_VALUES = 256;

@@ -218,7 +218,9 @@ export class Lookup {
     return slow;
   }
 
-  /** Also marks the row as failed if its address was already queried under another id. */
+  /**
+   * Whether the row is still to be queried. Marks it as failed if its address was queried under another id.
+   */
   #isQueryable(row: number): boolean {
     const words = this.#words;
     if (words[row + STATE] !== FRESH) return false;

@@ -52,7 +52,7 @@ class Swarm {
     this.announcedAtMs[index] = nowMs;
   }
 
-  /** Moves the last peer into the gap. */
+  /** Removes a peer and moves the last peer into the gap. */
   remove(index: number): void {
     const last = --this.count;
     this.announcedAtMs[index] = this.announcedAtMs[last]!;

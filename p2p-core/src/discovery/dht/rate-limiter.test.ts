@@ -28,7 +28,7 @@ describe('the rate limiter', () => {
   it('limits the queries from one IP address across all ports', () => {
     const limiter = make();
     const count = allowed(limiter, 5_000, (index) => ({ host: '10.0.0.1', port: index + 1 }));
-    // The hash of the address may collide with that of one or two ports.
+    // The burst allows 100 queries. A few are lost if a port hashes to the same cell as the IP address.
     expect(count).toBeGreaterThanOrEqual(90);
     expect(count).toBeLessThanOrEqual(100);
   });

@@ -13,7 +13,10 @@ import type { Address, Random } from '../../host/host.ts';
 import { ipOf } from './endpoint.ts';
 
 const CELLS = 256;
-/** Many nodes may join at once behind one address. */
+/**
+ * A burst of responses may use this much of the byte allowance, because many nodes behind one address may
+ * join at once.
+ */
 const ANSWER_BURST_MS = 8_000;
 /** First octet of loopback addresses. */
 const LOOPBACK = 127;

@@ -75,7 +75,9 @@ export class Responder {
   }
 }
 
-/** Builds every response with the same object shape as the decoder, so that V8 can optimize its users. */
+/**
+ * Gives every response the same properties as the decoder does, because V8 is faster with uniform objects.
+ */
 function responseOf(
   transactionId: Uint8Array,
   id: Uint8Array,

@@ -428,7 +428,7 @@ export class RoutingTable {
     this.#removeEntry(entry);
   }
 
-  /** Fills the gap with the newest replacement if the entry was in use, or else with the last of its half. */
+  /** Fills the gap with the newest replacement if the entry was in use, or else with the last entry. */
   #removeEntry(entry: number): void {
     const words = this.#words;
     const bucket = bucketHolding(entry);

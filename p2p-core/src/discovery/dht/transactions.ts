@@ -16,7 +16,9 @@ const INITIAL_SLOW_AFTER_MS = 500;
 const MIN_SLOW_AFTER_MS = 50;
 const MAX_SLOW_AFTER_MS = 2_000;
 
-/** Normal lookups never need this many pending queries. The limit prevents abuse as a traffic source. */
+/**
+ * Normal lookups never need this many pending queries. The limit keeps attackers from making us flood others.
+ */
 export const MAX_OUTSTANDING = 512;
 
 /** Number of random transaction ids to generate per call to the Host. */
@@ -153,7 +155,10 @@ export class Transactions<T> {
       newId[index] = this.#drawn[this.#nextDrawn++]!;
   }
 
-  /** RFC 6298, section 2. MIN_SLOW_AFTER_MS replaces the term for clock granularity. */
+  /**
+   * Updates the threshold for slow queries (RFC 6298, section 2). MIN_SLOW_AFTER_MS replaces the RFC's clock
+   * granularity.
+   */
   #measure(roundTripMs: number): void {
     if (this.#smoothedMs === 0) {
       this.#smoothedMs = roundTripMs;

@@ -29,7 +29,7 @@ export class LocalDiscovery implements PeerSourceKind {
 
   /** Joins the multicast groups for the listen address. Resolves with an error if every join fails. */
   async open(listen: Address): Promise<Error | undefined> {
-    // A listener at `::` accepts IPv4 too.
+    // A listener at `::` accepts IPv4 too, so join the groups of both families.
     const localHosts = listen.host === '::' ? ['0.0.0.0', '::'] : [listen.host];
     const joined = localHosts.map(async (localHost) => {
       const group = GROUPS[addressFamily(localHost) ?? 4];

@@ -117,7 +117,7 @@ export class AnnounceSchedule {
     const minIntervalMs = bounded(response.minIntervalMs ?? shortestIntervalMs, shortestIntervalMs);
     const intervalMs = bounded(response.intervalMs ?? defaultIntervalMs, minIntervalMs);
     this.#notBefore = now + minIntervalMs;
-    // The download may have finished while `started` was in flight.
+    // Send `completed` at once if the download finished while this announce was in flight.
     this.#dueAt = tracker.needsCompleted ? now : now + intervalMs;
   }
 
@@ -143,7 +143,8 @@ export class AnnounceSchedule {
   completed(now: number): void {
     let isNeeded = false;
     for (const tracker of this.#order()) {
-      // The other trackers will see from left=0 that we are a seed.
+      // Trackers that have not received `started` need no `completed`: they will see from left=0 that we are
+      // a seed.
       tracker.needsCompleted = tracker.started || this.#inFlight?.tracker === tracker;
       isNeeded ||= tracker.needsCompleted;
     }

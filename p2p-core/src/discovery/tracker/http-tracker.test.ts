@@ -150,7 +150,7 @@ describe('response', () => {
     [{ 'failure reason': 'go away', peers: '' }, 'refused', /go away/],
     [{ 'failure reason': 5 }, 'refused', /no reason/],
     [[], 'malformed', /dictionary/],
-  ])('%j is %s', (response, code, message) => {
+  ])('rejects %j with the code %s', (response, code, message) => {
     expect(() => parse(response)).toThrow(
       expect.objectContaining({ code, message: expect.stringMatching(message) }),
     );

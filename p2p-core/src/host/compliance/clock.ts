@@ -97,7 +97,8 @@ export function describeClock(test: WorldTest): void {
       const { random } = world.machines[0].host;
       const floats = Array.from({ length: 1000 }, () => random.float());
       expect(floats.every((value) => value >= 0 && value < 1)).toBe(true);
-      // Each tenth expects 100 of the 1,000 values, so this practically never fails at random.
+      // Each tenth of the range expects 100 of the 1,000 values, so a correct generator practically always
+      // exceeds 30.
       for (let tenth = 0; tenth < 10; tenth++)
         expect(floats.filter((value) => Math.floor(value * 10) === tenth).length).toBeGreaterThan(30);
     });

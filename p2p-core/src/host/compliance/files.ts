@@ -29,7 +29,7 @@ export function describeFiles(test: WorldTest): void {
       expect(await host.files.list(scratch)).toHaveLength(1);
     });
 
-    test('a failed writeAtomic keeps the old content and leaves no temporary file', async (world) => {
+    test('writeAtomic on a directory fails and leaves no temporary file', async (world) => {
       const { host, scratch } = world.machines[0];
       await host.files.makeDirectory(`${scratch}/taken/inner`);
       expect(await codeOf(host.files.writeAtomic(`${scratch}/taken`, bytes('no')))).not.toBe('no error');
@@ -96,7 +96,8 @@ export function describeFiles(test: WorldTest): void {
         files: [{ path: 'file', length: 11 }],
       });
       const piece = host.payload.allocatePiece(1);
-      // A new buffer may hold any byte, so try every digest. Only the matching one writes.
+      // Change the file in place. `storePiece` needs the digest of the piece's one byte, which is unknown in
+      // a new buffer. So try all 256 digests; only the matching one causes a write.
       for (let byte = 0; byte < 256; byte++)
         await content.storePiece(piece, 0, 'sha1', host.compute.hash('sha1', Uint8Array.of(byte)));
       expect(await identity()).not.toBe(second);

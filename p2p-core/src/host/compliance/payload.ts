@@ -245,7 +245,7 @@ export function describeDataPath(stream: string, test: WorldTest): void {
       await content.close();
     });
 
-    test('a sender above the high-water mark waits while the receiver holds its input', async (world) => {
+    test('blocks above the high-water mark arrive in order after the receiver resumes its input', async (world) => {
       const from = await seed(world.machines[0], pattern(LENGTH));
       const { client, server } = await connectPair(world);
       const rounds = Math.ceil((3 * server.connection.highWaterBytes) / LENGTH);

@@ -26,7 +26,8 @@ export class Probe implements TcpHandler {
   }
 
   onBytes(view: Uint8Array): number {
-    // `Buffer.slice` shares memory, but protocol code relies on `slice` to copy.
+    // Reject a Buffer. Protocol code calls `view.slice()` to make a copy, but `slice` on a Buffer shares
+    // memory.
     if (Object.getPrototypeOf(view) !== Uint8Array.prototype)
       throw new TypeError('the view is not a plain Uint8Array');
     const consumed = this.consume(view);

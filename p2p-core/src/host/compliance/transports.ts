@@ -69,7 +69,9 @@ export function pipeTransports(): (host: Host) => Transport {
   });
 }
 
-/** Splits the header of the second block. */
+/**
+ * 3 bytes more than one block with its header, so that a packet ends inside the header of the second block.
+ */
 const PACKET_BYTES = 16_400;
 
 class PipeEnd implements ByteStream {

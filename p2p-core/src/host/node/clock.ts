@@ -24,7 +24,7 @@ export class NodeClock implements Clock {
   }
 
   setTimer(delayMs: number, callback: () => void): Timer {
-    // Node's timers can fire up to 1 ms early, which the Clock interface forbids.
+    // Add 1 ms, because Node's timers can fire up to 1 ms early, which the Clock interface forbids.
     let leftMs = delayMs > 0 ? Math.ceil(delayMs) + 1 : 0;
     let timeout: NodeJS.Timeout;
     const arm = (): void => {

@@ -84,7 +84,7 @@ describe('links', () => {
     const layout = { root: join(directory, 'root'), files: [{ path: 'file', length: 6 }] };
     expect(await codeOf(store(new NodeContent(context, layout), pattern(6), 0))).toBe('unsafe-path');
     expect(await codeOf(new NodeContent(context, layout).hashRange(0, 6, 'sha1'))).toBe('unsafe-path');
-    // Users may share files from any location.
+    // A seed opens its content read-only, and its user may link to files in any location.
     const shared = new NodeContent(context, { ...layout, readOnly: true });
     expect(await codeOf(shared.hashRange(0, 6, 'sha1'))).toBe('no error');
     expect(readFileSync(join(directory, 'secret'), 'utf8')).toBe('hidden');
@@ -127,7 +127,8 @@ test('stores and reads a file 1,500 folders deep without excessive CPU time', as
   const before = process.cpuUsage();
   expect(await store(content, pattern(5), 0)).toBe('stored');
   expect(await content.hashRange(0, 5, 'sha1')).toEqual(new Uint8Array(sha1(pattern(5))));
-  // It takes 0.2 s of CPU time. Resolving the path again at each folder took more than a minute.
+  // This normally takes 0.2 s of CPU time. The limit detects code that resolves the whole path again at each
+  // folder, which takes more than a minute.
   const { user, system } = process.cpuUsage(before);
   expect((user + system) / 1_000).toBeLessThan(15_000);
   await content.close();
@@ -279,7 +280,7 @@ test('the memory of a released piece is not reused until its job finishes', asyn
   for (const used of [other, again]) used.release();
 });
 
-/** Simulates a full disk with a file size limit (EFBIG), because tests may not be allowed to mount one. */
+/** Simulates a full disk with a file size limit (EFBIG), because mounting a small disk needs privileges. */
 test('a full disk fails with "disk-full", and pieces that fit are still stored', async () => {
   const script = `
     import { createNodeHost } from ${JSON.stringify(new URL('./index.ts', import.meta.url).href)};

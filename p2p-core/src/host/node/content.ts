@@ -255,7 +255,7 @@ export class NodeContent implements Content {
         await truncate(range!.fd, file.length).catch((error: unknown) => {
           throw hostErrorFrom(error, `making room for ${file.path}`);
         });
-      // We own the file, so a failure means that the file system has no executable bit.
+      // Ignore errors: we own the file, so they mean that the file system has no executable bit.
       if (file.isExecutable) await changeMode(range!.fd, executable(mode) & 0o7777).catch(() => undefined);
       // Other files are marked for sync when a piece is written to them.
       if (file.length === 0 || file.isExecutable) this.#unsynced.add(file);
@@ -266,7 +266,8 @@ export class NodeContent implements Content {
     return this.#run(async () => {
       const written = this.#unsynced;
       this.#unsynced = new Set();
-      // Complete files may be read-only, but Windows can flush only files opened for writing.
+      // Use read mode for files that we did not write, which may be read-only. Windows needs write mode to
+      // flush.
       const modeOf = (file: LayoutFile): Mode =>
         written.has(file) || process.platform === 'win32' ? 'write' : 'read';
       const files = new Set([...written, ...others.map((index) => this.#files[index]!)]);

@@ -225,7 +225,8 @@ const OWNER_EXECUTES = 0o100n;
 function statOf(stats: BigIntStats, id: string): FileStat {
   const { mode, size, mtimeNs, ctimeNs } = stats;
   let identity = `${id}:${size}:${mtimeNs}:${ctimeNs}`;
-  // With timestamps in whole seconds, another change could go unnoticed. Treat recent files as changed.
+  // With timestamps in whole seconds, a second change within the same second would go unnoticed. So a
+  // recently changed file gets a different identity in every call.
   const ageMs = Date.now() - Number(ctimeNs / 1_000_000n);
   if (ctimeNs % NS_PER_SECOND === 0n && ageMs < 2_000) identity += `:${process.hrtime.bigint()}`;
   return {

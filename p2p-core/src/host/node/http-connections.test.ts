@@ -74,7 +74,7 @@ test('unread responses stay within the total memory limit', async () => {
   const connected = () =>
     new Promise<number>((resolve) => server.getConnections((_, count) => resolve(count)));
   while ((await connected()) !== 12) await new Promise((resolve) => setTimeout(resolve, 10));
-  // The responses total 240 MB, and the limit is 128 MiB.
+  // Each response has 20 MB, so at most 6 of the 12 fit into the limit of 128 MiB.
   while ((await connected()) > 6) await new Promise((resolve) => setTimeout(resolve, 10));
   expect(await connected()).toBeGreaterThan(3);
   server.closeAllConnections();

@@ -58,7 +58,8 @@ export class HttpConnections {
    * `serve` has closed the connection. Call this after the server has added its own listeners.
    */
   parseInParts(socket: Socket): void {
-    // Without a listener, Node's parser reads from the system directly, and not through `push`.
+    // This empty listener makes the data go through `push`. Without it, Node's parser reads the socket
+    // directly.
     socket.on('data', () => {});
     const push = socket.push.bind(socket);
     socket.push = (chunk: unknown, encoding) => {
@@ -110,7 +111,7 @@ export class HttpConnections {
     this.#waiting.set(client, ofClient.set(keyOf(socket), socket));
   }
 
-  /** Looks up by address, so it accepts either a TLS socket or its underlying TCP socket. */
+  /** Removes a connection from the idle list. Accepts either a TLS socket or its underlying TCP socket. */
   #forget(socket: Ends): void {
     const client = clientOf(socket);
     const ofClient = this.#waiting.get(client);

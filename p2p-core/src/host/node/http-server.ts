@@ -22,7 +22,8 @@ export async function serveHttp(
   report: (error: unknown) => void,
   { tls }: HttpServerOptions = {},
 ): Promise<HttpServer> {
-  // One request starts per turn of the event loop, so that a burst of them cannot hold up timers and the ring.
+  // Start one request per turn of the event loop, so that a burst of requests cannot delay timers, such as
+  // those of the ring's failure detector.
   let turn = Promise.resolve();
   const onRequest = (request: IncomingMessage, response: ServerResponse): void => {
     if (!connections.serve(request, response)) return;
@@ -36,9 +37,11 @@ export async function serveHttp(
       await new Promise(setImmediate);
     });
   };
-  // Importing the HTTP modules would also load Node's fetch, which would dominate the startup time.
+  // Load the HTTP modules with `getBuiltinModule`. An `import` would also load Node's fetch, which slows
+  // startup.
   const { getBuiltinModule } = process;
-  // Node would itself answer requests without `Host` or with an unknown `Expect`, outside the limits of `connections`.
+  // Node would itself answer requests without `Host` or with an unknown `Expect`, outside the limits of
+  // `connections`. This option and the 'checkExpectation' listener pass them to `onRequest` instead.
   const options = { requireHostHeader: false };
   const server =
     tls === undefined
@@ -80,7 +83,7 @@ async function answer(
 ): Promise<void> {
   const gone = new AbortController();
   outgoing.on('close', () => gone.abort());
-  // The 'close' listener already handles broken connections.
+  // Ignore errors, because the 'close' listener already handles broken connections.
   incoming.on('error', () => {});
   outgoing.on('error', () => {});
   const body = new RequestBody(incoming);

@@ -110,7 +110,7 @@ export class Inbox {
   #takePayload(view: Uint8Array, at: number): number {
     const length = Math.min(this.#payloadLeft, view.length - at);
     if (this.#target !== undefined && !this.#target.released && length > 0)
-      // Twice as fast as `set`, which copies into shared memory with atomic operations.
+      // `Buffer.copy` is twice as fast as `Uint8Array.set`, which uses atomic operations on shared memory.
       Buffer.prototype.copy.call(view, this.#target.bytes, this.#payloadAt, at, at + length);
     this.#payloadAt += length;
     this.#payloadLeft -= length;

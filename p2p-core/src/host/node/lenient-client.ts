@@ -133,14 +133,15 @@ async function decompress(body: Buffer<ArrayBuffer>): Promise<Buffer<ArrayBuffer
   const isGzip = body[0] === 0x1f && body[1] === 0x8b;
   const isDeflate = body[0] === 0x78 && body.length > 1 && body.readUInt16BE(0) % 31 === 0;
   if (!isGzip && !isDeflate) return body;
-  // Unlike gunzip, raw inflation ignores bytes after the data. The flush accepts input that ends early.
+  // Skip the header and use `inflateRaw`, which unlike gunzip ignores bytes after the data. Z_SYNC_FLUSH
+  // accepts truncated input.
   return inflated(body.subarray(isGzip ? gzipHeaderLength(body) : 2), {
     maxOutputLength: MAX_BODY_BYTES,
     finishFlush: constants.Z_SYNC_FLUSH,
   });
 }
 
-/** RFC 1952, section 2.3. */
+/** Length of the gzip header, including its optional fields (RFC 1952, section 2.3). */
 function gzipHeaderLength(body: Buffer): number {
   const [hasCrc, hasExtra, hasName, hasComment] = [2, 4, 8, 16].map((flag) => ((body[3] ?? 0) & flag) !== 0);
   let length = hasExtra && body.length >= 12 ? 12 + body.readUInt16LE(10) : 10;

@@ -25,7 +25,7 @@ export function sendFromEach(socket: Socket, scope: MulticastScope, send: () => 
 
 /** Lists interfaces in `node:dgram` notation: an address for IPv4, a scope for IPv6. */
 function interfacesOf({ host, onlyLoopback }: MulticastScope): string[] {
-  // The loopback interface lists only 127.0.0.1, but has all of 127.0.0.0/8.
+  // Skip the search below: the loopback interface lists only 127.0.0.1, but has all of 127.0.0.0/8.
   if (host.startsWith('127.')) return [host];
   const family = host.includes(':') ? 'IPv6' : 'IPv4';
   const isAny = host === '0.0.0.0' || host === '::';

@@ -35,7 +35,8 @@ export class NodeNetwork implements Network {
   async joinMulticast(group: Address, host: string, onMessage: OnMessage): Promise<UdpSocket> {
     const onlyLoopback = this.#context.blockList !== undefined || isLoopback(host);
     const local = { host: addressFamily(group.host) === 6 ? '::' : '0.0.0.0', port: group.port };
-    // The socket also receives traffic from interfaces on which other programs joined the group.
+    // Filter by sender, because the socket also receives traffic from interfaces on which other programs
+    // joined the group.
     const filter: OnMessage = (message, from) => {
       if (!onlyLoopback || isLoopback(from.host)) onMessage(message, from);
     };
@@ -80,7 +81,8 @@ export class NodeNetwork implements Network {
     socket.on('error', () => {});
     socket.on('message', (message, from) =>
       this.#context.guard(() =>
-        // Pass a plain Uint8Array, because `Buffer.slice` shares memory instead of copying.
+        // Convert the Buffer to a plain Uint8Array. Handlers call `message.slice()` to keep a copy, but
+        // `slice` on a Buffer shares memory.
         onMessage(
           new Uint8Array(message.buffer, message.byteOffset, message.length),
           plainAddress(from.address, from.port),

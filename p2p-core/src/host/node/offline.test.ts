@@ -16,7 +16,7 @@ test.each([
   ...['100.64.0.1', '192.0.2.1', '198.18.0.1', '198.51.100.1', '203.0.113.1', '240.0.0.1'],
   ...['2001:db8::1', '3fff::1', 'fec0::1', '::8.8.8.8'],
   ...['2606:4700::1111', '2001:4860::8888', '::ffff:8.8.8.8', '64:ff9b::808:808', '2002:808:808::1'],
-])('%s is public', (address) => {
+])('offline mode blocks %s', (address) => {
   expect(publicAddresses.check(address, address.includes(':') ? 'ipv6' : 'ipv4')).toBe(true);
 });
 
@@ -25,7 +25,7 @@ test.each([
   ...['192.168.0.1', '224.0.0.1', '239.192.152.143'],
   ...['255.255.255.255', '::', '::1', 'fd00::1', 'fe80::1', 'ff15::efc0:988f'],
   '::ffff:10.0.0.1',
-])('%s is allowed', (address) => {
+])('offline mode allows %s', (address) => {
   expect(publicAddresses.check(address, address.includes(':') ? 'ipv6' : 'ipv4')).toBe(false);
 });
 

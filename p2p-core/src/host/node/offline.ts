@@ -19,7 +19,7 @@ const PUBLIC_RANGES = [
   ['192.169.0.0', '223.255.255.255'],
   ['240.0.0.0', '255.255.255.254'],
   ['::2', '::fffe:ffff:ffff'],
-  // IPv4 addresses inside IPv6 (::ffff:0:0/96) follow the rules of IPv4.
+  // The gap here is ::ffff:0:0/96, the IPv4-mapped addresses. The IPv4 ranges above apply to them.
   ['::1:0:0:0', 'fbff:ffff:ffff:ffff:ffff:ffff:ffff:ffff'],
   ['fe00::', 'fe7f:ffff:ffff:ffff:ffff:ffff:ffff:ffff'],
   ['fec0::', 'feff:ffff:ffff:ffff:ffff:ffff:ffff:ffff'],
@@ -55,7 +55,8 @@ export async function refusePublicHost(host: string, signal: AbortSignal): Promi
   signal.throwIfAborted();
   const literal = host.replace(/^\[|\]$/g, '');
   refusePublicLookup(literal);
-  // The lookup cannot be cancelled and may outlast the request's timeout.
+  // The lookup cannot be cancelled and may outlast the request's timeout, so stop waiting when `signal`
+  // aborts.
   const aborted = new Promise<never>((_, reject) => {
     signal.addEventListener('abort', () => reject(signal.reason), { once: true });
   });

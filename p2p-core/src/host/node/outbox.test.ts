@@ -30,7 +30,7 @@ test('merges small messages for a stalled peer and keeps their order', () => {
   expect(writes.length).toBeLessThan(200);
 });
 
-test('one-byte blocks reach the high-water mark before their buffers exceed it', () => {
+test('one-byte blocks fill the queue before their buffers use more than twice the high-water mark', () => {
   let bufferBytes = 0;
   const content = {
     checkRange() {},

@@ -13,7 +13,10 @@ import type { NodeContent } from './content.ts';
 export const HIGH_WATER_BYTES = 2 ** 20;
 /** Writing pauses once the socket's own queue holds this many bytes. */
 const WINDOW_BYTES = 512 * 2 ** 10;
-/** Maximum pending socket writes. The overhead of a write exceeds the size of a small message. */
+/**
+ * Maximum pending socket writes. The byte limit is not enough, because each write needs more memory than a
+ * small message.
+ */
 const MAX_WRITES = 64;
 /** Queued small messages are merged up to this size. */
 const JOINED_BYTES = 4096;
@@ -51,7 +54,7 @@ interface Segment {
   readonly content: NodeContent;
   readonly blocks: OutgoingBlock[];
   length: number;
-  /** Its share of `queuedBytes`. */
+  /** The amount that this segment adds to `queuedBytes`. */
   costBytes: number;
   buffer: Uint8Array<ArrayBuffer> | undefined;
   ready: boolean;

@@ -20,7 +20,7 @@ test('creates no file outside the root if a link replaces a checked folder', asy
   await rm(scratch, { recursive: true });
 });
 
-test('refuses a link that a linked folder would redirect', async () => {
+test('refuses to create a link whose `..` would lead to the wrong place because of a linked folder', async () => {
   const root = await mkdtemp(join(tmpdir(), 'skep-paths-'));
   await mkdir(join(root, 'set/x'), { recursive: true });
   await symlink('..', join(root, 'set/x/y'));

@@ -71,7 +71,7 @@ export async function openBelow(
     try {
       return await openInside(root, path, mode, checked);
     } catch (error) {
-      // The folder may have been removed since it was checked.
+      // The folder may have been removed since it was checked, so retry without the cached result.
       if (!wasChecked || hostErrorFrom(error, '').code !== 'not-found') throw error;
       checked.delete(folderOf(path));
       return await openInside(root, path, mode, checked);
@@ -213,7 +213,8 @@ export async function linkBelow(
     const directory = await enterParent(root, path, 'write', new Map());
     const link = join(directory, path.slice(path.lastIndexOf('/') + 1));
     const text = relativeTarget({ path, target });
-    // Below a linked folder, `..` leads to another place than the path suggests.
+    // Below a linked folder, `..` leads to another place than the path suggests. Reject the new link in that
+    // case, because it would point to the wrong target.
     const up = text.split('/').filter((name) => name === '..');
     if (join(directory, ...up) !== (await fs.realpath(join(root, folderOf(path), ...up))))
       throw new HostError(

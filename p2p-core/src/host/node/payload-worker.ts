@@ -126,7 +126,7 @@ function writeRange({ fd, position }: FileRange, bytes: Uint8Array): void {
 
 /** The buffer passed to `take` is reused, so `take` must copy any bytes that it keeps. */
 function readRanges({ reads, isFromDisk }: Reads, take: (bytes: Uint8Array) => void): void {
-  // A resizable ArrayBuffer is page-aligned, as O_DIRECT requires.
+  // `maxByteLength` makes the ArrayBuffer resizable. Such a buffer is page-aligned, as O_DIRECT requires.
   readBuffer ??= new Uint8Array(new ArrayBuffer(READ_BYTES, { maxByteLength: READ_BYTES }));
   for (const [range, { fd, position, length }] of reads.entries()) {
     const file = new RangeReader(fd, isFromDisk && fd !== PADDING_FD);

@@ -43,7 +43,8 @@ export class ReadTurns {
     if (last === undefined) return;
     this.#lastReader = undefined;
     for (const reader of this.#readers) if (reader !== last) reader.resumeReading();
-    // It skips one turn. Otherwise the system would report it first again, and it could starve the others.
+    // The reader that used up this turn skips the next turn. Otherwise the operating system would report its
+    // socket first again, and it could starve the other readers.
     setImmediate(() => last.resumeReading());
   }
 }

@@ -162,7 +162,7 @@ test('plainAddress returns the canonical form', () => {
   expect(plainAddress('0:0:0:0:0:0:0:1', 5)).toEqual({ host: '::1', port: 5 });
 });
 
-test('accepted connections work even if their handle cannot be adopted', async () => {
+test('accepted connections work on a Node version without `useUserBuffer`', async () => {
   const sent = pattern(2 ** 20, 3);
   const server = new Probe();
   const listener = await host.net.listenTcp({ host: LOOPBACK, port: 0 }, (connection) => {
@@ -170,7 +170,8 @@ test('accepted connections work even if their handle cannot be adopted', async (
     return server;
   });
   const client = connect({ host: LOOPBACK, port: listener.local.port });
-  // Simulate a Node version without `useUserBuffer`. The server accepts in a later event loop turn.
+  // Hide `useUserBuffer` from all socket handles. This is early enough, because the server accepts the
+  // connection in a later turn of the event loop.
   const methods = Object.getPrototypeOf((client as unknown as { _handle: object })._handle);
   Object.defineProperty(methods, 'useUserBuffer', { value: undefined, configurable: true });
   try {

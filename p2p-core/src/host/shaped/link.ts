@@ -1,5 +1,6 @@
 /**
- * A rate-limited link that carries all traffic of a machine in one direction.
+ * A rate-limited link that carries all traffic of a machine in one direction. A chunk "crosses" the link by
+ * waiting for its transfer time.
  *
  * Flows take turns to send one chunk each, so they share the link fairly. Each chunk starts at the calculated
  * end time of the previous one, even if the timer fires late. This keeps the average rate exact with coarse

@@ -71,7 +71,8 @@ test.each(['up', 'down'] as const)(
     await server.until(() => server.closed);
     expect(sameBytes(server.received, sent)).toBe(true);
     expect(server.closeError).toBeUndefined();
-    // The first 16 KiB may be delivered before their transfer time has passed.
+    // 100,000 bytes take 200 ms at this rate. Allow 35 ms less, because 16 KiB may be delivered before their
+    // transfer time has passed.
     expect(near.clock.now() - startMs).toBeGreaterThan(165);
   },
 );

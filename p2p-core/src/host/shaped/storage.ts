@@ -170,7 +170,10 @@ export class ShapedContent implements Content {
     return this.#reading(length, () => this.inner.hashRange(...range));
   }
 
-  /** `read` returns `length` bytes of the content, or their digest. A corrupt read changes either. */
+  /**
+   * Applies disk conditions to `read`, which returns `length` bytes of content or their digest. A corrupt
+   * read inverts the first byte of the result.
+   */
   async #reading(length: number, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
     if (this.#disk.isPlain) return read();
     const error = this.#disk.drawReadError(`the content in ${this.root}`);

@@ -306,7 +306,8 @@ export class StreamSender implements Flow {
     }
     const roundTripMs = Math.max(1, 2 * path.delayMs);
     if (atMs >= this.#recoversAtMs) {
-      // Halve the data in flight. The delay line covers one direction, so it holds half of that data.
+      // Set the window to half the data in flight. That half is `#lineBytes`, because the delay line covers
+      // only one direction of the round trip.
       this.#windowBytes = Math.max(MIN_WINDOW_BYTES, Math.min(this.#windowBytes / 2, this.#lineBytes));
       this.#recoversAtMs = atMs + roundTripMs;
     }

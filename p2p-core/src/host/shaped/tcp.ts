@@ -19,7 +19,8 @@ import { StreamSender } from './stream-sender.ts';
 
 const HIGH_WATER_BYTES = 2 ** 20;
 /**
- * Polling interval for the inner queue, which calls `onDrain` only if it exceeded its own high-water mark.
+ * Interval for polling the inner connection's queue. Polling is needed because that connection calls
+ * `onDrain` only if it exceeded its own high-water mark.
  */
 const DRAIN_POLL_MS = 5;
 /** Linux's default backlog of a listener. */
@@ -147,7 +148,7 @@ export class ShapedTcp implements TcpConnection, TcpHandler {
     const end = this.#innerEnd;
     if (end !== undefined && !this.#isClosed && !this.#path.isCutIn)
       return void shape.clock.setTimer(0, () => this.#notifyClose(end.error));
-    // The handler may be waiting for the inner queue to drain. This class must now report that.
+    // The handler may be waiting for `onDrain`. Without pass-through, `#checkDrain` must make that call.
     if (this.#inner !== undefined && this.#inner.queuedBytes > this.highWaterBytes / 2)
       this.#aboveHighWater = true;
     this.#sender.refresh();

@@ -46,7 +46,7 @@ test('two nodes use an extension under different ids, next to the metadata excha
   await torrent.waitFor(isDone);
   await torrent.stop();
   await expect.poll(() => ofSeed.log.slice(0, 2), pollOptions).toEqual(['got 6', 'left']);
-  // The leech repeats its handshake once it has the metadata.
+  // The seed answers twice, because the leech repeats its handshake once it has the metadata.
   await expect.poll(() => ofLeech.log.slice(0, 3), pollOptions).toEqual(['got 10', 'got 10', 'left']);
   expect(new Set(unshared.log)).toEqual(new Set(['left']));
 });
@@ -58,7 +58,7 @@ test('a WireError from an extension disconnects the peer', async () => {
   expect(torrent.status().state).toBe('metadata');
 });
 
-test('a node rejects two extensions with one name', async () => {
+test('a node rejects two extensions with the same name', async () => {
   await expect(swarm.makeNode({ extensions: [doubler('ut_metadata', 1)] })).rejects.toMatchObject({
     code: 'bad-options',
   });

@@ -21,9 +21,9 @@ export interface Extension {
 export interface ExtensionSession {
   /** Entries to add to our handshake. It is sent when a peer connects, and again when a transfer begins. */
   handshakeFields?(): BencodeDict;
-  /** The peer sent a handshake that offers this extension. It may do so several times. */
+  /** Called each time the peer sends a handshake that offers this extension. */
   onHandshake?(peer: ExtensionPeer, fields: BencodeDict): void;
-  /** A message for this extension. A peer may send one without a handshake. */
+  /** Receives a message for this extension. It may arrive without an earlier `onHandshake`. */
   onMessage(peer: ExtensionPeer, payload: Uint8Array): void;
   onPeerLeft?(peer: ExtensionPeer): void;
   /** Called every second until the torrent stops, so a session needs no timers and no clean-up. */

@@ -2,9 +2,9 @@
  * Fetches a magnet's info dictionary from peers (BEP 9). It does no I/O: the caller reports peers and
  * responses, and sends the requests that this class returns.
  *
- * Peers can lie about the size, so each claimed size has its own assembly, and a piece takes memory only when
- * it arrives. If the hash is wrong and one peer sent every piece, that peer is blamed. After a wrong hash,
- * the next attempt uses a single peer.
+ * Peers can lie about the size, so each claimed size has its own set of received pieces, called an assembly.
+ * A piece takes memory only when it arrives. If the hash is wrong and one peer sent every piece, that peer is
+ * blamed. After a wrong hash, the next attempt uses a single peer.
  */
 import { equalBytes } from '../../bytes.ts';
 import type { Compute } from '../../host/host.ts';

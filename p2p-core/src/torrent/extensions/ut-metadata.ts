@@ -12,7 +12,9 @@ export const utMetadata: Extension = {
 class MetadataSession implements ExtensionSession {
   readonly #context: ExtensionContext;
   readonly #exchange: MetadataExchange<ExtensionPeer>;
-  /** Kept even if the torrent cannot use it, because fetching it again would not help. */
+  /**
+   * The fetched info dictionary. Kept even if it is invalid, because a new fetch would return the same bytes.
+   */
   #fetched: Uint8Array | undefined;
 
   constructor(context: ExtensionContext) {
