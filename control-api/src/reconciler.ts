@@ -107,7 +107,9 @@ export class Reconciler {
     for (const { machine } of living) {
       const record = clusters.all().find(({ uid }) => uid === machine.clusterUid);
       if (record !== undefined && isWanted(record, machine)) continue;
-      this.#options.onError(`stopping ${machine.slot}@${machine.generation}, which belongs to no cluster`);
+      this.#options.onError(
+        `stopping ${machine.slot}@${machine.generation}, which the store does not list as a live machine`,
+      );
       this.#work(`unwanted/${machine.token}`, () => this.#limited(() => this.#stopMachine(machine)));
     }
     for (const record of clusters.all()) {

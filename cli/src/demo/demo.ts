@@ -191,7 +191,7 @@ export class Demo {
     this.#print(`Live page:   ${session.url}/#token=${session.viewerToken}&cluster=${cluster}`);
     const indexing = index === 0 ? '' : `, ${index} index ${index === 1 ? 'node' : 'nodes'}`;
     this.#print(
-      `Starting ${bootstrap} bootstrap nodes${indexing}, 1 seed and ${peers - 1} leeches; each node is ${nodeIs}`,
+      `Starting ${bootstrap} bootstrap nodes${indexing}, 1 seed and ${peers - 1} ${peers === 2 ? 'leech' : 'leeches'}; each node is ${nodeIs}`,
     );
   }
 
