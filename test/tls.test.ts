@@ -4,6 +4,7 @@
  */
 import { once } from 'node:events';
 import { connect } from 'node:net';
+import { connect as connectTls } from 'node:tls';
 import { serverIdentity } from '@skep/control-api/certificate';
 import type { HttpServer, ServerIdentity } from '@skep/p2p-core/host';
 import { createNodeHost } from '@skep/p2p-core/host/node';
@@ -49,4 +50,10 @@ it('aborts a pending handshake when the server closes', async () => {
   socket.on('error', () => undefined);
   await server.close();
   await ended;
+});
+
+it('rejects a key exchange that costs the server much CPU time', async () => {
+  const server = await serve(trusted);
+  const socket = connectTls({ ...server.local, ecdhCurve: 'P-521' });
+  await expect(once(socket, 'secureConnect')).rejects.toThrow(/handshake failure/);
 });

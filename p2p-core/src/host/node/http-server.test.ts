@@ -167,3 +167,20 @@ test('aborts the request signal when the client disconnects', async () => {
   await gone.promise;
   await ended;
 });
+
+test('closes a connection that sends tiny chunks, even if the handler has not read any', async () => {
+  const server = await serve(() => new Promise(() => {}));
+  const head = 'POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n';
+  expect(await exchange(server, head + '1\r\nx\r\n'.repeat(1_000))).toBe('');
+});
+
+test('drops pipelined requests instead of building a long queue', async () => {
+  let handled = 0;
+  const server = await serve(() => new Response(String(++handled)));
+  const head = 'GET / HTTP/1.1\r\nHost: h\r\n';
+  const burst = `${`${head}\r\n`.repeat(7)}${head}Connection: close\r\n\r\n`;
+  await Promise.all(Array.from({ length: 100 }, () => exchange(server, burst)));
+  expect(handled).toBeLessThan(400);
+  const single = Array.from({ length: 100 }, () => exchange(server, `${head}Connection: close\r\n\r\n`));
+  for (const response of await Promise.all(single)) expect(response).toContain('200 OK');
+});

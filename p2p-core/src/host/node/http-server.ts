@@ -12,6 +12,10 @@ const DISCARD_BYTES = 16 * 2 ** 20;
 /** Tiny chunks are expensive to parse. After this many, their average size must reach `MIN_CHUNK_BYTES`. */
 const FREE_CHUNKS = 100;
 const MIN_CHUNK_BYTES = 64;
+/** While this many requests wait for their turn, each connection may add only one. */
+const BUSY_QUEUE_LENGTH = 64;
+/** Other curves cost up to 5 ms per handshake, and a client can replay its first message for free. */
+const CHEAP_CURVES = 'X25519:P-256';
 /** Allows only short ASCII hosts, because a long international name takes milliseconds to parse. */
 const PLAIN_ORIGIN = /^https?:\/\/[\w.:[\]-]{1,260}(\/|$)/i;
 
@@ -25,10 +29,17 @@ export async function serveHttp(
   // Start one request per turn of the event loop, so that a burst of requests cannot delay timers, such as
   // those of the ring's failure detector.
   let turn = Promise.resolve();
+  let queued = 0;
   const onRequest = (request: IncomingMessage, response: ServerResponse): void => {
     if (!connections.serve(request, response)) return;
+    // A response has no socket while an earlier request on the same connection is still open.
+    const isPipelined = response.socket === null;
+    if (isPipelined && queued >= BUSY_QUEUE_LENGTH) return void request.socket.destroy();
+    limitTinyChunks(request);
+    queued++;
     const serving = { handler, report, scheme: tls === undefined ? 'http' : 'https' };
     turn = turn.then(async () => {
+      queued--;
       if (request.destroyed || request.socket.destroyed) return;
       answer(request, response, serving).catch((error: unknown) => {
         report(error);
@@ -47,7 +58,7 @@ export async function serveHttp(
     tls === undefined
       ? getBuiltinModule('node:http').createServer(options, onRequest)
       : getBuiltinModule('node:https').createServer(
-          { ...options, key: tls.key, cert: tls.certificate, minVersion: 'TLSv1.3' },
+          { ...options, key: tls.key, cert: tls.certificate, minVersion: 'TLSv1.3', ecdhCurve: CHEAP_CURVES },
           onRequest,
         );
   server.on('checkExpectation', onRequest);
@@ -68,6 +79,19 @@ export async function serveHttp(
     return closed;
   };
   return { local: plainAddress(address, port), close };
+}
+
+/** Counts chunks as Node parses them, because Node buffers them until the handler reads the body. */
+function limitTinyChunks(request: IncomingMessage): void {
+  const push = request.push.bind(request);
+  let chunks = 0;
+  let bytes = 0;
+  request.push = (chunk: Uint8Array | null) => {
+    bytes += chunk?.length ?? 0;
+    if (chunk === null || ++chunks <= FREE_CHUNKS || bytes >= chunks * MIN_CHUNK_BYTES) return push(chunk);
+    request.destroy();
+    return false;
+  };
 }
 
 interface Serving {
@@ -113,8 +137,6 @@ class RequestBody {
   readonly #incoming: IncomingMessage;
   #isWanted = true;
   #droppedBytes = 0;
-  #chunks = 0;
-  #bytes = 0;
 
   constructor(incoming: IncomingMessage) {
     this.#incoming = incoming;
@@ -139,9 +161,6 @@ class RequestBody {
   #feed(controller: ReadableStreamDefaultController<Uint8Array>): void {
     const incoming = this.#incoming;
     incoming.on('data', (chunk: Uint8Array) => {
-      this.#bytes += chunk.length;
-      if (++this.#chunks > FREE_CHUNKS && this.#bytes < this.#chunks * MIN_CHUNK_BYTES)
-        return void incoming.destroy();
       if (this.#isWanted) {
         incoming.pause();
         controller.enqueue(chunk);
