@@ -176,7 +176,7 @@ class Experiment {
     this.#zeroMs = clock.now();
     this.#zeroWallMs = clock.wallTime();
     await this.#readEvents();
-    this.#emit('cluster-serves', { nodes: this.#view!.nodes.length });
+    this.#emit('cluster-serving', { nodes: this.#view!.nodes.length });
   }
 
   /** Runs until all actions are done and all expectations are decided, or until the time limit. */

@@ -10,7 +10,7 @@ import { outcomeOf, type SeedOutcome, type SeedRequest } from './seeds.ts';
 const seedsPath = join(import.meta.dirname, 'seeds.ts');
 const foundPath = join(import.meta.dirname, '../safety/found-seeds.json');
 /** Default first seed. It is above the range that safety.test.ts covers. */
-const firstUntested = 201;
+const firstUntested = 51;
 const progressMs = 60_000;
 
 /** Returns the exit code: 0 for success, 1 for violations, 2 for invalid options. */

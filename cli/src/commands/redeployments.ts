@@ -67,7 +67,7 @@ export function redeployNodeCommand(perform: Perform): Command {
         const view = await connection.api.redeployNode({ params: { cluster, slot } });
         context.output.result(view);
         context.output.line(
-          `Redeployment ${view.id} is ${view.state}. Check its progress with \`skep redeployments\`.`,
+          `Redeployment ${view.id} has started (step: ${view.state}). Check its progress with \`skep redeployments\`.`,
         );
         return undefined;
       }),

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { Fault } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from '../cluster-record.ts';
@@ -229,9 +230,9 @@ describe('a restart', () => {
 });
 
 describe('the set-conditions command', () => {
-  it('lists the active faults with their current age', () => {
+  it('lists the active faults with their current age, which does not change the revision', () => {
     const state = serving(shaped);
-    const hash = (text: string) => text;
+    const hash = (text: string) => createHash('sha256').update(text).digest('hex');
     expect(conditionsCommand(state, 'peer-1', t0)).toBeUndefined();
     inject(state, partition, t0);
     const first = conditionsCommand(state, 'peer-1', t0 + 10)!;

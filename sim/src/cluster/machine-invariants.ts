@@ -93,8 +93,8 @@ export function budgetsAreKept(): Invariant {
         return undefined;
       const { uid } = change;
       const { slot, times, askedBy } = change.after;
-      // An operator's redeployments do not count against the budget.
-      if (askedBy.kind === 'operator') return undefined;
+      // Redeployments by an operator or a restart fault do not count against the budget.
+      if (askedBy.kind === 'operator' || askedBy.kind === 'fault') return undefined;
       begun.push({ uid, slot, atMs: times.acceptedMs });
       const recent = begun.filter((one) => one.uid === uid && one.atMs > times.acceptedMs - budgetWindowMs);
       const ofSlot = recent.filter((one) => one.slot === slot).length;

@@ -43,7 +43,7 @@ describe('a run in the simulator', () => {
       const { record, events, samples } = await run({ cluster, content, timeline, expect: { downloads } });
       expect(record).toMatchObject({ verdict: 'passed', downloads: [{ leeches: 4, complete: 4 }] });
       expect(runnerEvents(events)).toEqual([
-        ['cluster-serves', 0],
+        ['cluster-serving', 0],
         ['content-added', 2],
         ['peers-added', 6],
       ]);
