@@ -8,14 +8,12 @@ const names = z.array(z.string().min(1).max(64)).min(1).max(8);
 
 export const Placement = z
   .strictObject({
-    instanceTypes: names
-      .optional()
-      .describe("Instance types, in order of preference. Launches try them in the slot's own zone first."),
+    instanceTypes: names.optional().describe('Instance types, in order of preference.'),
     zones: names
       .optional()
       .describe(
-        'Zones that the slots are assigned to in turn. A slot uses another zone only if launches in its ' +
-          'own zone fail.',
+        'Zones that the slots are assigned to in turn. On AWS, a slot cannot move to another zone ' +
+          'later, because it keeps its address.',
       ),
   })
   .meta({ id: 'Placement' });

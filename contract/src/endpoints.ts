@@ -35,7 +35,7 @@ export const endpoints = {
     path: '/v1/viewer-token',
     access: 'admin',
     summary:
-      'Returns the read-only token, if there is one. You can share it or put it in the web page’s URL.',
+      'Returns the viewer token (read-only), if there is one. You can share it or put it in the live page’s URL.',
     status: 200,
     response: z.object({ token: z.string().optional() }),
   }),
@@ -70,7 +70,7 @@ export const endpoints = {
     path: '/v1/clusters/{cluster}',
     access: 'admin',
     summary:
-      'Stops all nodes and deletes the cluster. Deletion is complete when getCluster returns not-found.',
+      'Stops all nodes and deletes the cluster. Deletion is complete when a GET of the cluster returns not-found.',
     params: cluster,
     status: 202,
     response: z.object({ name: ClusterName }),
@@ -149,7 +149,7 @@ export const endpoints = {
     path: '/v1/clusters/{cluster}/redeployments/{redeployment}',
     access: 'admin',
     summary:
-      'Cancels a redeployment and stops its new machine. The slot stays empty until you call redeployNode. Has no effect on a finished redeployment.',
+      'Cancels a redeployment and stops its new machine. The slot stays empty until you redeploy it. Has no effect on a finished redeployment.',
     params: clusterRedeployment,
     status: 202,
     response: RedeploymentView,

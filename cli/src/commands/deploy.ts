@@ -1,4 +1,4 @@
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { absolutePath, parseTimeToLive } from '../arguments.ts';
 import { type AppContext, costSettings, parseContext } from '../aws/app-context.ts';
 import { findCdk } from '../aws/cdk.ts';
@@ -28,11 +28,10 @@ export function deployCommand(perform: Perform): Command {
   return withStackOptions(new Command('deploy'))
     .description('Deploy a cluster to AWS, after you confirm the estimated cost')
     .argument('[spec]', 'cluster spec (YAML file)', absolutePath)
-    .option(
-      '--ttl <time>',
-      'time to live, such as 30m, 8h or 2d; then all instances are terminated (default: 8h)',
-      parseTimeToLive,
-      deploymentDefaults.hours,
+    .addOption(
+      new Option('--ttl <time>', 'time to live, such as 30m, 8h or 2d; then all instances are terminated')
+        .argParser(parseTimeToLive)
+        .default(deploymentDefaults.hours, `${deploymentDefaults.hours}h`),
     )
     .option('--control-instance-type <type>', 'EC2 instance type of the control API')
     .option('--context <key=value>', 'CDK context value, such as spot=true; repeatable', parseContext)
