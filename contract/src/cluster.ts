@@ -118,7 +118,13 @@ export const ClusterSpec = z
       'Instance types and zones. By default, the runner chooses. Runners without instance types or ' +
         'zones ignore this field.',
     ),
-    ephemeral: z.boolean().default(false).describe('If true, machines delete their data when they exit.'),
+    ephemeral: z
+      .boolean()
+      .default(false)
+      .describe(
+        'If true, the control API deletes the cluster when it shuts down. An agent that exits after ' +
+          '`orphanMs` deletes its own data (except on AWS).',
+      ),
   })
   .meta({ id: 'ClusterSpec', description: 'The desired state of a cluster.' });
 export type ClusterSpec = z.infer<typeof ClusterSpec>;

@@ -105,7 +105,10 @@ export const TimelineEntry = z.strictObject({
   atMs: TimeMs.describe('When to perform the action, measured from when the cluster is ready.'),
   fault: FaultPlans.optional().describe('A fault to inject.'),
   addPeers: z.int().min(1).max(10_000).optional().describe('Number of peers to add.'),
-  addContent: ContentName.optional().describe('Name of a file in `content` to add at this time.'),
+  addContent: ContentName.optional().describe(
+    'Name of a file in `content` to add at this time instead of at the start. ' +
+      'Omit `at` in its `content` entry.',
+  ),
 });
 export type TimelineEntry = z.infer<typeof TimelineEntry>;
 
@@ -146,8 +149,8 @@ export const Expectations = z.strictObject({
     .boolean()
     .optional()
     .describe(
-      'Expects no safety invariant to be violated. Only the simulator can check invariants, and it ' +
-        'always does.',
+      'If true, expects no safety invariant to be violated. The simulator checks invariants even without ' +
+        'this field. Other runners cannot check them and report `not-judged`.',
     ),
 });
 export type Expectations = z.infer<typeof Expectations>;

@@ -50,7 +50,7 @@ export interface ExperimentOptions {
   readonly version: string;
   /** Name of the cluster, which must not exist. */
   readonly cluster: string;
-  /** If true, machines delete their data when they exit. */
+  /** See `ClusterSpec.ephemeral`. */
   readonly ephemeral: boolean;
   /** Aborts the run, which then rejects with the signal's reason. The cluster is not deleted. */
   readonly signal: AbortSignal;

@@ -19,8 +19,8 @@ export function createServices(context: ServiceContext): Services {
   const selfTest = createSelfTestService(context, { dht, ring });
   // Conditions come first, so that they affect everything the other services send.
   const all = [conditions, dht, ring, createTorrentService(context), selfTest];
-  // `dht` and `conditions` only cancel timers, so they close first. The self-test uses the ring, so it closes
-  // before the ring. The rest close in list order.
+  // `dht` and `conditions` close first, so that their timers do not fire while the other services close.
+  // The self-test uses the ring, so it closes before the ring. The rest close in list order.
   const closeOrder = [...new Set([dht, conditions, selfTest, ...all])];
   return {
     all: all.filter((service) => service !== undefined),

@@ -118,8 +118,8 @@ export class Swarm {
   /**
    * Returns whether a new peer from `host` fits. At the limit, the candidate for eviction is the longest-idle
    * peer of the host with the most connections. It is evicted if it has been idle for `IDLE_MS`, or if its
-   * host has at least two more connections than `host`. So many peers can share a host, but cannot lock out
-   * other hosts.
+   * host has at least two more connections than `host`. One host can therefore have many peers, but it cannot
+   * lock out other hosts.
    */
   #makeRoom(host: string): boolean {
     if (this.peers.size < this.#options.maxPeers) return true;

@@ -156,8 +156,8 @@ export class Transactions<T> {
   }
 
   /**
-   * Updates the threshold for slow queries (RFC 6298, section 2). MIN_SLOW_AFTER_MS replaces the RFC's clock
-   * granularity.
+   * Updates the threshold for slow queries (RFC 6298, section 2). MIN_SLOW_AFTER_MS replaces the RFC's
+   * minimum of one second.
    */
   #measure(roundTripMs: number): void {
     if (this.#smoothedMs === 0) {
