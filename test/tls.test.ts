@@ -4,6 +4,7 @@
  */
 import { once } from 'node:events';
 import { connect } from 'node:net';
+import { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import { serverIdentity } from '@skep/control-api/certificate';
 import type { HttpServer, ServerIdentity } from '@skep/p2p-core/host';
@@ -56,4 +57,20 @@ it('rejects a key exchange that costs the server much CPU time', async () => {
   const server = await serve(trusted);
   const socket = connectTls({ ...server.local, ecdhCurve: 'P-521' });
   await expect(once(socket, 'secureConnect')).rejects.toThrow(/handshake failure/);
+});
+
+it('closes a connection that sends invalid HTTP and then invalid TLS', async () => {
+  const server = await serve(trusted);
+  const raw = connect({ ...server.local, allowHalfOpen: true }).on('error', () => undefined);
+  // A separate stream for TLS, so that the test can still write to the socket directly.
+  const stream = new Duplex({ read() {}, write: (chunk, _, done) => void raw.write(chunk, done) });
+  raw.on('data', (chunk) => stream.push(chunk));
+  const socket = connectTls({ socket: stream, host: loopback }).on('error', () => undefined);
+  socket.write('nonsense\r\n\r\n');
+  await once(socket, 'readable');
+  let sentMiB = 0;
+  while (!raw.destroyed && ++sentMiB < 200)
+    await new Promise((done) => raw.write(new Uint8Array(2 ** 20), done));
+  raw.destroy();
+  expect(sentMiB).toBeLessThan(200);
 });

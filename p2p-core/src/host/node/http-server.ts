@@ -5,6 +5,7 @@ import type { Duplex } from 'node:stream';
 import { formatAddress } from '../address.ts';
 import type { Address, HttpHandler, HttpServer, HttpServerOptions } from '../host.ts';
 import { HttpConnections, hasBody } from './http-connections.ts';
+import { RequestQueue } from './request-queue.ts';
 import { listening, plainAddress } from './tcp.ts';
 
 /** Maximum bytes of an unread request body to drain, so that the client can still receive the response. */
@@ -12,8 +13,6 @@ const DISCARD_BYTES = 16 * 2 ** 20;
 /** Tiny chunks are expensive to parse. After this many, their average size must reach `MIN_CHUNK_BYTES`. */
 const FREE_CHUNKS = 100;
 const MIN_CHUNK_BYTES = 64;
-/** While this many requests wait for their turn, each connection may add only one. */
-const BUSY_QUEUE_LENGTH = 64;
 /** Other curves cost up to 5 ms per handshake, and a client can replay its first message for free. */
 const CHEAP_CURVES = 'X25519:P-256';
 /** Allows only short ASCII hosts, because a long international name takes milliseconds to parse. */
@@ -26,27 +25,22 @@ export async function serveHttp(
   report: (error: unknown) => void,
   { tls }: HttpServerOptions = {},
 ): Promise<HttpServer> {
-  // Start one request per turn of the event loop, so that a burst of requests cannot delay timers, such as
-  // those of the ring's failure detector.
-  let turn = Promise.resolve();
-  let queued = 0;
+  const queue = new RequestQueue();
   const onRequest = (request: IncomingMessage, response: ServerResponse): void => {
     if (!connections.serve(request, response)) return;
     // A response has no socket while an earlier request on the same connection is still open.
     const isPipelined = response.socket === null;
-    if (isPipelined && queued >= BUSY_QUEUE_LENGTH) return void request.socket.destroy();
+    if (isPipelined && queue.isOverloaded) return void request.socket.destroy();
     limitTinyChunks(request);
-    queued++;
     const serving = { handler, report, scheme: tls === undefined ? 'http' : 'https' };
-    turn = turn.then(async () => {
-      queued--;
+    const remove = queue.add(() => {
       if (request.destroyed || request.socket.destroyed) return;
       answer(request, response, serving).catch((error: unknown) => {
         report(error);
         response.destroy();
       });
-      await new Promise(setImmediate);
     });
+    request.once('close', remove);
   };
   // Load the HTTP modules with `getBuiltinModule`. An `import` would also load Node's fetch, which slows
   // startup.
@@ -293,7 +287,9 @@ function handleClientError(error: Error & { code?: string }, socket: Duplex): vo
         : ([400, 'the request is not HTTP/1.1'] as const);
   const text = problemText(status, detail);
   const head = Object.entries(problemHeaders).map(([name, value]) => `${name}: ${value}\r\n`);
-  socket.end(
+  socket.write(
     `HTTP/1.1 ${status} ${refusals[status][1]}\r\n${head.join('')}content-length: ${text.length}\r\n\r\n${text}`,
   );
+  // After `end`, a TLS socket would buffer everything that the client still sends.
+  socket.destroy();
 }
