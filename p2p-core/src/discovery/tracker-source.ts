@@ -82,5 +82,9 @@ function redactMessage(url: string, message: string): string {
   if (parsed === null) return message;
   const keys = `${parsed.pathname}${parsed.search}`.split(/[/?&=]/).filter((part) => part.length >= 16);
   const secrets = [parsed.username, parsed.password, ...keys].filter((part) => part !== '');
-  return secrets.reduce((text, secret) => text.replaceAll(secret, '…'), message);
+  // A short user name may also be part of an ordinary word, so it must match a whole word.
+  const patterns = secrets.map((secret) =>
+    /^\w{1,3}$/.test(secret) ? new RegExp(`\\b${secret}\\b`, 'g') : secret,
+  );
+  return patterns.reduce<string>((text, pattern) => text.replaceAll(pattern, '…'), message);
 }

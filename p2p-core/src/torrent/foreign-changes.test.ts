@@ -791,3 +791,21 @@ test('a link with .. after a linked folder resolves to the same file after downl
   await (await download(await swarm.makeNode(), metainfo, { peers: [seeder.listen] })).waitFor(isDone);
   expect(await readFile(copy('content/up'))).toEqual(await readFile(original('content/up')));
 });
+
+test('an edit that a finished download detected is still kept by the next run', async () => {
+  const metainfo = await swarm.makeContent({ 'a.bin': 200_000 });
+  const seeder = await swarm.makeNode();
+  await swarm.seed(seeder, metainfo);
+  const dataDirectory = join(swarm.scratch, 'state');
+  const node = await swarm.makeNode({ dataDirectory });
+  const first = await download(node, metainfo, { peers: [seeder.listen] });
+  await first.waitFor(isDone);
+  await writeFile(copy('content/a.bin'), 'edited', { flag: 'r+' });
+  await first.waitFor(({ error }) => error !== undefined);
+  await node.close();
+  const second = await download(await swarm.makeNode({ dataDirectory }), metainfo, {
+    peers: [seeder.listen],
+  });
+  await expect(second.waitFor(isDone)).rejects.toMatchObject({ code: 'content-exists' });
+  expect(await readFile(copy('content/a.bin'), 'latin1')).toMatch(/^edited/);
+});

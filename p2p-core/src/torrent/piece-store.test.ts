@@ -71,7 +71,8 @@ test('the last checkpoint does not record an edited piece as valid', async () =>
   expect(await first.store.checkpoint(extras, whenLast)).toMatchObject({ lost: [0] });
   await first.store.close();
   const second = await open();
-  expect(second.unverified).toEqual([]);
+  // The file still counts as changed, so that the next run protects the edit.
+  expect(second.unverified).toEqual([0, 1, 2]);
   expect([...second.store.have]).toEqual([1, 2, 3, 4]);
   await second.store.close();
 });

@@ -61,8 +61,8 @@ export class PieceStore {
   /** Indices of files that are protected with `Content.protect`. */
   readonly #protected = new Set<number>();
   /**
-   * Files that changed since the last run, with their recorded identities. They may contain user data, so
-   * `store` overwrites only zeros in them. The resume state keeps the old identity until they are complete.
+   * Files that may contain user edits, with their earlier identities. The resume state keeps that identity
+   * until the file is complete, so the next run sees a change and overwrites only zeros.
    */
   readonly #changedBefore = new Map<FilePlace, string>();
   /** Inode of `contentRoot` at startup, to detect a replaced folder. */
@@ -283,9 +283,7 @@ export class PieceStore {
     return this.have.has(index) && !this.#rehashing.has(index);
   }
 
-  /**
-   * Writes a piece if its hash matches. Rejects with HostError on disk errors. The caller owns the buffer.
-   */
+  /** Writes a piece if its hash matches. Disk errors reject with HostError. The caller owns the buffer. */
   async store(index: number, buffer: PieceBuffer): Promise<'stored' | 'corrupt'> {
     const offset = index * this.#options.info.pieceLength;
     this.#written.add(index);
@@ -320,11 +318,8 @@ export class PieceStore {
 
   /**
    * Finds files that another program changed, hashes their pieces again, and updates `have`. Resolves with
-   * undefined if there was nothing to check. A file can change again during hashing; the next scan detects
-   * that.
-   *
-   * Skep's own writes hide other edits to the same file. Use `checkWritten` and `checkExisting` to find
-   * those.
+   * undefined if there was nothing to check. The next scan detects changes that happen during hashing.
+   * Skep's own writes hide other edits to the same file; `checkWritten` and `checkExisting` find those.
    */
   scan(options: ScanOptions): Promise<ContentChange | undefined> {
     return this.#inOrder(() => this.#scan(options));
@@ -357,6 +352,11 @@ export class PieceStore {
         if (written.has(piece) || this.#written.has(piece)) return false;
       return true;
     });
+    for (const file of changed) {
+      const old = this.#changedBefore.get(file) ?? before[file.index]?.identity;
+      if (old === undefined || files[file.index] === undefined) this.#changedBefore.delete(file);
+      else this.#changedBefore.set(file, old);
+    }
     const suspects = new Set(checkWritten ? this.#stored : NONE);
     const old = checkExisting
       ? [this.#trusted, piecesBesideWritten(this.#places, this.have, this.#stored)]
@@ -386,9 +386,7 @@ export class PieceStore {
     };
   }
 
-  /**
-   * Rejects with TorrentError if an unfinished download's folder is gone or replaced, as after an unmount.
-   */
+  /** Rejects with TorrentError if an unfinished download's folder is gone, replaced or unmounted. */
   async #requireRoot(): Promise<void> {
     if (this.#options.readOnly || this.have.isFull) return;
     const root = await this.#host.files.stat(this.#options.contentRoot);

@@ -31,3 +31,12 @@ test('refuses to create a link whose `..` would lead to the wrong place because 
   expect((await readdir(join(root, 'set'))).sort()).toEqual(['beside', 'x']);
   await rm(root, { recursive: true });
 });
+
+test("creates no file through a link that leaves the torrent's folder but stays in the root", async () => {
+  const root = await mkdtemp(join(tmpdir(), 'skep-paths-'));
+  for (const name of ['set', 'mine']) await mkdir(join(root, name));
+  await symlink('../mine', join(root, 'set/d'));
+  await expect(openBelow(root, 'set/d/a', 'create')).rejects.toMatchObject({ code: 'unsafe-path' });
+  expect(await readdir(join(root, 'mine'))).toEqual([]);
+  await rm(root, { recursive: true });
+});

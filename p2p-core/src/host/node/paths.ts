@@ -148,7 +148,8 @@ async function enterParent(
   const known = checked.get(folder);
   if (known !== undefined && Date.now() - known.checkedMs < CHECK_MS) return known.directory;
   const realRoot = await fs.realpath(root);
-  const prefix = prefixOf(realRoot);
+  // The first name is the torrent's own folder. Links below it must stay inside that folder.
+  let top: string | undefined;
   let directory = realRoot;
   for (const name of folder === '' ? [] : folder.split('/')) {
     const next = join(directory, name);
@@ -156,11 +157,12 @@ async function enterParent(
     const isPlain = (makesFolders && (await makeDirectory(next))) || (await fs.lstat(next)).isDirectory();
     // Resolve only links: `realpath` walks the whole path, and a torrent may nest 2,000 folders.
     directory = isPlain ? next : await fs.realpath(next);
-    if (!directory.startsWith(prefix))
+    if (directory !== top && !directory.startsWith(prefixOf(top ?? realRoot)))
       throw new HostError(
         'unsafe-path',
-        `${next} is a link that leads out of ${root}. Remove it, or choose the folder where it leads.`,
+        `${next} is a link that leads out of ${top ?? root}. Remove it, or choose the folder where it leads.`,
       );
+    top ??= directory;
   }
   checked.set(folder, { directory, checkedMs: Date.now() });
   return directory;
