@@ -123,3 +123,13 @@ test('a single-file torrent may have a `files` field that is not a list', () => 
   const fields = { name: 'a', length: 5, files: '', 'piece length': 16_384, pieces: new Uint8Array(20) };
   expect(parseInfo(compute, encodeBencode(fields)).files).toEqual([{ path: 'a', length: 5 }]);
 });
+
+test.each([[[]], [['']]])('ignores the empty path.utf-8 %j', (path) => {
+  expect(infoOf([{ ...file('a'), 'path.utf-8': path }]).files[0]!.path).toBe('set/a');
+});
+
+test('ignores attribute letters that are not UTF-8', () => {
+  expect(infoOf([file('a'), { ...file('b'), attr: Buffer.from('p\xff', 'latin1') }]).files[1]).toMatchObject({
+    isPadding: true,
+  });
+});

@@ -146,7 +146,7 @@ function readEntries(files: BencodeValue): Entry[] {
 
 /** One letter for each attribute; empty if the field is missing or invalid. */
 function attributesOf(dict: BencodeDict): string {
-  return textOf(dict.get('attr')) ?? '';
+  return fileNameOf(dict.get('attr')) ?? '';
 }
 
 function fileLengthOf(dict: BencodeDict, what: string): number {
@@ -156,7 +156,8 @@ function fileLengthOf(dict: BencodeDict, what: string): number {
 }
 
 function pathOf(file: BencodeDict, index: number): string[] {
-  const path = textsOf(file, 'path.utf-8', true) ?? textsOf(file, 'path', false);
+  const utf8 = textsOf(file, 'path.utf-8', true);
+  const path = utf8?.some((name) => name !== '') ? utf8 : textsOf(file, 'path', false);
   if (path === undefined || path.length === 0)
     throw invalidInfo(`'path' of file ${index} is not a list of names`);
   let pathBytes = 0;
@@ -183,7 +184,7 @@ function textsOf(file: BencodeDict, key: string, strict: boolean): string[] | un
  * Prefers `name.utf-8`, which old clients add when `name` has another encoding. Empty if both are missing.
  */
 function nameOf(info: BencodeDict): string {
-  return textOf(info.get('name.utf-8')) ?? fileNameOf(info.get('name')) ?? '';
+  return textOf(info.get('name.utf-8')) || fileNameOf(info.get('name')) || '';
 }
 
 /** Decodes a file name, truncated to MAX_PATH_BYTES. */

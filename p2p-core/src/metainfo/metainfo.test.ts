@@ -305,3 +305,15 @@ test.each([
   const { warnings } = parseMetainfo(compute, torrent(single, { [key]: value, announce }));
   expect(warnings.filter((warning) => warning.includes('web seeds'))).toHaveLength(count);
 });
+
+test('uses announce if announce-list contains no URL', () => {
+  const bytes = torrent(single, { announce: 'http://a', 'announce-list': [['garbage']] });
+  expect(parseMetainfo(compute, bytes).trackers).toEqual([['http://a']]);
+});
+
+test('warns about trackers beyond the limit', () => {
+  const list = Array.from({ length: 201 }, (_, index) => [`udp://t${index}`]);
+  expect(parseMetainfo(compute, torrent(single, { 'announce-list': list })).warnings).toEqual([
+    expect.stringContaining('200'),
+  ]);
+});

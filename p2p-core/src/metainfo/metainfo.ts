@@ -156,10 +156,12 @@ function readTrackers(outer: BencodeDict, warnings: string[]): string[][] {
       const tier: string[] = [];
       for (const entry of asList(tierValue)) {
         const url = textOf(entry)?.trim();
-        if (url === undefined || url.length > MAX_URL_LENGTH) hasInvalid = true;
-        else if (url !== '' && !seen.has(url) && seen.size < MAX_TRACKERS) {
+        if (url === '') continue;
+        if (!url?.includes('://') || url.length > MAX_URL_LENGTH) hasInvalid = true;
+        else if (!seen.has(url) && seen.size <= MAX_TRACKERS) {
           seen.add(url);
-          tier.push(url);
+          if (seen.size <= MAX_TRACKERS) tier.push(url);
+          else warnings.push(`Skep uses only the first ${MAX_TRACKERS} trackers. Add others with --tracker.`);
         }
       }
       if (tier.length > 0) tiers.push(tier);
