@@ -437,6 +437,8 @@ describe('seed and get', () => {
     expect(got.stdout + got.stderr).not.toMatch(/alice|secret|passkey/);
     expect(JSON.parse(got.stdout)).toMatchObject({
       error: { code: 'timeout' },
+      corruptBytes: 0,
+      downloadedBytesThisRun: 0,
       trackers: [{ url: `http://${address}`, state: 'refused', message }],
     });
   });

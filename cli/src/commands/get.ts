@@ -201,6 +201,7 @@ function detailOf(status: TorrentStatus): string {
 }
 
 function timeoutError(status: TorrentStatus, problems: readonly string[], timeoutSeconds: number): CliError {
+  const { trackers, corruptBytes, downloadedBytesThisRun } = status;
   const { known, connected } = status.peers;
   const begun = { metadata: 'no metadata', checking: 'still checking the files' } as const;
   const state = status.state === 'downloading' && status.progress === 1 ? 'checking' : status.state;
@@ -210,7 +211,7 @@ function timeoutError(status: TorrentStatus, problems: readonly string[], timeou
     'timeout',
     exitCodes.timeout,
     `Not complete after ${timeoutSeconds} s: ${have}, ${countOf(known, 'peer')} known, ${connected} connected.${reasons.join('')} Run the same command again to continue.`,
-    { details: { trackers: status.trackers } },
+    { details: { trackers, corruptBytes, downloadedBytesThisRun } },
   );
 }
 

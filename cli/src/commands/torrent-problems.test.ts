@@ -177,3 +177,17 @@ test('prints the remaining tracker messages when a download completes', () => {
   ).reportAtEnd(statusOf('seeding', {}, trackers), (line) => lines.push(line));
   expect(lines).toEqual(['skep: http://a: The tracker refused: No', 'skep: udp://c: Odd.']);
 });
+
+test('mentions corrupt data while other peers are connected', () => {
+  const status = { ...statusOf('downloading', { connected: 1 }), corruptBytes: 16_384 };
+  expect(problemsOf(status, free).at(-1)!.text).toContain('16.0 KiB of corrupt data');
+});
+
+test('says that it left out tracker messages', () => {
+  const trackers = [...'abcdef'].map(
+    (message): TrackerStatus => ({ url: 'http://t', state: 'refused', message }),
+  );
+  expect(problemsOf(statusOf('seeding', {}, trackers), free).at(-1)!.text).toContain(
+    '2 more tracker messages',
+  );
+});

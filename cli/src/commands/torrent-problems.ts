@@ -1,6 +1,6 @@
 /** Explains why a torrent makes no progress, and what the user can do. */
 import type { TorrentStatus, TrackerStatus } from '@skep/p2p-core';
-import { printable } from '../terminal/format.ts';
+import { countOf, formatBytes, printable } from '../terminal/format.ts';
 
 export interface Problem {
   /** Identifies the problem, so that it is printed only once even if its text changes. */
@@ -42,6 +42,10 @@ export function problemsOf(status: TorrentStatus, limits: SearchLimits, isStalle
   } else if (state === 'metadata' || isStuck) {
     problems.push(peers.connected > 0 ? idleProblem(state, peers) : peerProblem(status, limits));
   }
+  if (status.corruptBytes > 0 && progress < 1) {
+    const text = `Skep discarded ${formatBytes(status.corruptBytes)} of corrupt data from peers.`;
+    problems.push({ reason: 'corrupt', text, isFromTracker: false });
+  }
   return problems;
 }
 
@@ -71,9 +75,10 @@ function trackerProblems(trackers: readonly TrackerStatus[]): Problem[] {
     const isFromTracker = first!.state === 'refused' || first!.state === 'working';
     return { reason: message, text: printable(`${first!.url}${more}: ${message}`), isFromTracker };
   });
-  return problems
-    .sort((a, b) => Number(b.isFromTracker) - Number(a.isFromTracker))
-    .slice(0, MAX_TRACKER_PROBLEMS);
+  problems.sort((a, b) => Number(b.isFromTracker) - Number(a.isFromTracker));
+  const { length: hidden } = problems.splice(MAX_TRACKER_PROBLEMS);
+  const text = `Not shown: ${countOf(hidden, 'more tracker message')}. \`skep get --json\` lists all.`;
+  return hidden === 0 ? problems : [...problems, { reason: 'more-trackers', text, isFromTracker: false }];
 }
 
 function peerProblem({ peers, trackers }: TorrentStatus, limits: SearchLimits): Problem {

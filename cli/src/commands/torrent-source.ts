@@ -78,6 +78,6 @@ export function checkNames(
 ): void {
   for (const { host: name } of addresses)
     host.net.resolve(name).catch(() => {
-      output.note(`skep: Cannot resolve ${name}. Check the value of ${option} and your network connection.`);
+      output.note(`skep: Cannot resolve ${name}. Check ${option}, your network connection and SKEP_OFFLINE.`);
     });
 }
