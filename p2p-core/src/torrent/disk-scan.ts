@@ -1,17 +1,26 @@
 /** Inspects the files and symbolic links of a torrent on disk. */
 import { forEachLimit } from '../host/for-each-limit.ts';
 import type { FileStat, Host } from '../host/host.ts';
-import { relativeTarget } from '../host/relative-target.ts';
+import { isTextOf } from '../host/relative-target.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import type { FilePlace } from './file-places.ts';
 import type { FileStats, ForeignFile } from './known-pieces.ts';
 
 const STAT_CONCURRENCY = 16;
 
-export async function statFiles(host: Host, root: string, places: readonly FilePlace[]): Promise<FileStats> {
+/** With `ignoreErrors`, an inaccessible file counts as missing. Otherwise it rejects with HostError. */
+export async function statFiles(
+  host: Host,
+  root: string,
+  places: readonly FilePlace[],
+  ignoreErrors = false,
+): Promise<FileStats> {
   const files: (FileStat | undefined)[] = [];
   await forEachLimit(places, STAT_CONCURRENCY, async ({ index, path }) => {
-    const stat = await host.files.stat(`${root}/${path}`);
+    const stat = await host.files.stat(`${root}/${path}`).catch((error: unknown) => {
+      if (!ignoreErrors) throw error;
+      return undefined;
+    });
     files[index] = stat?.kind === 'file' ? stat : undefined;
   });
   return files;
@@ -28,7 +37,7 @@ export async function checkLinks(
   for (const link of links) {
     const place = `${root}/${link.path}`;
     const target = await files.readLink(place).catch(() => undefined);
-    const isOther = target !== undefined && target !== relativeTarget(link);
+    const isOther = target !== undefined && !isTextOf(link, target);
     const isFile = target === undefined && (await files.stat(place))?.kind === 'file';
     if (isOther || isFile) obstacles.push({ path: link.path, length: 0, sizeBytes: 0, matchingBytes: 0 });
     else if (target === undefined) missing.push(link.path);

@@ -809,3 +809,19 @@ test('an edit that a finished download detected is still kept by the next run', 
   await expect(second.waitFor(isDone)).rejects.toMatchObject({ code: 'content-exists' });
   expect(await readFile(copy('content/a.bin'), 'latin1')).toMatch(/^edited/);
 });
+
+test('a seed offers the other files if the path of one becomes inaccessible', async () => {
+  const metainfo = await swarm.makeContent({ 'a.bin': 65_536, 'b.bin': 65_536 });
+  const torrent = await swarm.seed(await swarm.makeNode(), metainfo);
+  await symlink('a.bin', original('content/loop'));
+  await rename(original('content/loop'), original('content/a.bin'));
+  expect(await torrent.waitFor(({ error }) => error !== undefined)).toMatchObject({ pieces: { have: 1 } });
+});
+
+test('a complete copy may spell its links with `./` and a trailing slash', async () => {
+  await swarm.makeContent({ 'd/a': 10 });
+  await symlink('./d/', original('content/link'));
+  const metainfo = await createMetainfo(swarm.makeHost(), original('content'));
+  await (await download(await swarm.makeNode(), metainfo, { contentRoot: original('') })).waitFor(isDone);
+  expect(await readlink(original('content/link'))).toBe('./d/');
+});

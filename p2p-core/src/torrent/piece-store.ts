@@ -492,6 +492,6 @@ export class PieceStore {
   }
 
   #statFiles(): Promise<FileStats> {
-    return statFiles(this.#host, this.#options.contentRoot, this.#places);
+    return statFiles(this.#host, this.#options.contentRoot, this.#places, this.#options.readOnly);
   }
 }

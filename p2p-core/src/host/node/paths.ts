@@ -7,7 +7,7 @@ import { close, closeSync, constants, fstatSync, open, readlinkSync, rmSync } fr
 import { join, sep } from 'node:path';
 import { encodeFileName } from '../../bytes.ts';
 import { HostError } from '../host.ts';
-import { relativeTarget } from '../relative-target.ts';
+import { isTextOf, relativeTarget } from '../relative-target.ts';
 import { copyData } from './copy-data.ts';
 import { hostErrorFrom } from './errors.ts';
 import * as fs from './fs.ts';
@@ -223,7 +223,8 @@ export async function linkBelow(
         'unsafe-path',
         `Cannot create the link ${path}, because a folder above it is a link. Remove that link, or choose another folder.`,
       );
-    if ((await fs.readlink(link).catch(() => undefined)) !== text) await fs.symlink(text, link);
+    const existing = await fs.readlink(link).catch(() => undefined);
+    if (existing === undefined || !isTextOf({ path, target }, existing)) await fs.symlink(text, link);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'EEXIST')
