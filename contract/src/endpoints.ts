@@ -272,7 +272,7 @@ export const endpoints = {
     path: '/v1/clusters/{cluster}/events/stream',
     access: 'viewer',
     summary:
-      'Streams server-sent events: `event` (a ClusterEvent) and `nodes` (the changed node list, at most four per second). To resume, pass an event’s id as Last-Event-ID or `after`.',
+      'Streams server-sent events: `event` (a ClusterEvent) and `nodes` (the full node list when it changes, at most four times per second). To resume, pass an event’s id as Last-Event-ID or `after`.',
     params: cluster,
     query: z.object({ after: z.coerce.number().int().min(0).optional() }),
     status: 200,

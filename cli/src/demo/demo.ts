@@ -62,6 +62,7 @@ export interface DemoSession {
   readonly api: ApiClient;
   readonly isEphemeral: boolean;
   start(): Promise<void>;
+  /** Call this before creating the cluster, so that cleanup deletes it even if the response was lost. */
   expectCluster(): void;
   nodes(): Promise<NodeView[]>;
 }

@@ -121,6 +121,8 @@ describe('ProcessLauncher', () => {
     const world = await createWorld();
     try {
       const machine = machineRef(world.compute, name);
+      // An agent claims its launch token by creating machine.json. An upload rate of 2 tells the fake agent
+      // to exit before it does so.
       const request = { machine, config: { ...config, uploadBytesPerSecond: 2 }, ephemeral: false };
       await expect(world.launcher.launch(request)).rejects.toMatchObject({ code: 'not-launched' });
       await expect(world.launcher.launch(request)).rejects.toMatchObject({ code: 'not-launched' });
