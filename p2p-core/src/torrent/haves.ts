@@ -77,9 +77,10 @@ export class Haves {
     this.#timer = undefined;
     this.#notifiedMs = this.#parts.clock.now();
     this.#notifiedCount = this.#log.length;
-    const hasRoom = this.#parts.hasRoom();
+    let room: boolean | undefined;
+    const hasRoom = () => (room ??= this.#parts.hasRoom());
     this.#flush(this.#parts.peers, (peer) => {
-      const mayAsk = !peer.upload.amChoking || (hasRoom && !peer.isInterested);
+      const mayAsk = !peer.upload.amChoking || (!peer.isInterested && hasRoom());
       return mayAsk && newPieces.some((index) => !peer.hasPiece(index));
     });
   }

@@ -30,12 +30,17 @@ export class TorrentStats {
     this.#options = options;
   }
 
-  status(state: TorrentState, error: TorrentStatus['error']): TorrentStatus {
-    const { clock, content, swarm } = this.#parts;
+  /**
+   * `peers` is a getter, because waiters check the status after every piece and few of them need it. Copy the
+   * result to keep it.
+   */
+  lazyStatus(state: TorrentState, error: TorrentStatus['error']): TorrentStatus {
+    const { clock, content } = this.#parts;
     const { info, store, haveBytes, earlier } = content;
     const transfer = this.#parts.transfer();
     const nowMs = clock.now();
     const totals = this.totals();
+    const countPeers = () => this.#peerCounts(nowMs);
     return {
       infoHash: toHex(this.#options.infoHash),
       name: info?.name ?? this.#options.displayName,
@@ -55,14 +60,8 @@ export class TorrentStats {
       corruptBytes: transfer?.downloads.corruptBytes ?? 0,
       downloadBytesPerSecond: transfer?.downloads.meter.bytesPerSecond(nowMs) ?? 0,
       uploadBytesPerSecond: transfer?.uploads.meter.bytesPerSecond(nowMs) ?? 0,
-      peers: {
-        connected: swarm.peers.size,
-        seeds: this.#countPeers((peer) => peer.isSeed),
-        useful: this.#countPeers((peer) => (peer.download.picks?.interesting ?? 0) > 0),
-        unchoked: this.#countPeers((peer) => !peer.upload.amChoking),
-        known: swarm.book.size,
-        failed: swarm.book.countFailed(),
-        banned: swarm.book.countBanned(nowMs),
+      get peers() {
+        return countPeers();
       },
       trackers: this.#parts.sources().flatMap((source) => source.trackers?.() ?? []),
     };
@@ -86,6 +85,19 @@ export class TorrentStats {
       uploadedBytes: content.earlier.uploadedBytes + totals.uploadedBytes,
       downloadedBytes: content.earlier.downloadedBytes + totals.downloadedBytes,
       peers: swarm.book.addressesToSave(MAX_SAVED_PEERS),
+    };
+  }
+
+  #peerCounts(nowMs: number): TorrentStatus['peers'] {
+    const { swarm } = this.#parts;
+    return {
+      connected: swarm.peers.size,
+      seeds: this.#countPeers((peer) => peer.isSeed),
+      useful: this.#countPeers((peer) => (peer.download.picks?.interesting ?? 0) > 0),
+      unchoked: this.#countPeers((peer) => !peer.upload.amChoking),
+      known: swarm.book.size,
+      failed: swarm.book.countFailed(),
+      banned: swarm.book.countBanned(nowMs),
     };
   }
 

@@ -49,7 +49,7 @@ export class Torrent implements PeerSwarm {
   readonly #checkpoints: Checkpoints;
   readonly #uploadLimit: RateLimit;
   readonly #downloadLimit: RateLimit;
-  readonly #waiters = new Waiters(() => this.status());
+  readonly #waiters = new Waiters(() => this.#stats.lazyStatus(this.#state, this.#error));
   #state: TorrentState = 'checking';
   #error: TorrentStatus['error'];
   #transfer: Transfer | undefined;
@@ -119,7 +119,7 @@ export class Torrent implements PeerSwarm {
   }
 
   status(): TorrentStatus {
-    return this.#stats.status(this.#state, this.#error);
+    return { ...this.#stats.lazyStatus(this.#state, this.#error) };
   }
 
   /**

@@ -28,7 +28,7 @@ export class Waiters {
     const status = this.#status();
     const hasStopped = status.state === 'error' || status.state === 'stopped';
     for (const waiter of this.#waiting) {
-      if (waiter.condition(status)) waiter.resolve(status);
+      if (waiter.condition(status)) waiter.resolve({ ...status });
       else if (hasStopped) {
         const { code, message } = status.error ?? { code: 'stopped', message: 'The torrent was stopped.' };
         waiter.reject(new TorrentError(code, message));
