@@ -135,13 +135,13 @@ async function run(args: readonly string[]): Promise<number> {
         version: version(),
         seconds: medianSeconds,
         rateMegabytes,
-        skepSpeedup: medianSeconds / ours,
+        skepToIt: medianSeconds / ours,
       };
     });
     if (values.json) console.log(JSON.stringify({ lengthBytes, rounds, sides: result }));
-    for (const { name, version, seconds: medianSeconds, skepSpeedup } of result)
+    for (const { name, version, seconds: medianSeconds, skepToIt } of result)
       log(
-        `median   ${row(name, medianSeconds, lengthBytes)}  ${name === skep.name ? '' : `skep is ${skepSpeedup.toFixed(2)} times as fast`}  (${version})`,
+        `median   ${row(name, medianSeconds, lengthBytes)}  ${name === skep.name ? '' : `skep is ${skepToIt.toFixed(2)} times as fast`}  (${version})`,
       );
     return 0;
   } finally {
