@@ -135,7 +135,7 @@ function keyOf({ remoteAddress, remotePort, localAddress }: Ends): string {
 }
 
 /** All loopback addresses count as one client, because any local program can use any of them. */
-function clientOf({ remoteAddress = '' }: Ends): string {
+export function clientOf({ remoteAddress = '' }: Ends): string {
   return isLoopback(remoteAddress) ? 'this machine' : remoteAddress;
 }
 

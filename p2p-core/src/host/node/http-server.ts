@@ -1,20 +1,21 @@
-/** Adapts node:http and node:https to Fetch API handlers. Request and response bodies are streamed. */
+/** Adapts node:http to Fetch API handlers. Request and response bodies are streamed. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { formatAddress } from '../address.ts';
 import type { Address, HttpHandler, HttpServer, HttpServerOptions } from '../host.ts';
-import { HttpConnections, hasBody } from './http-connections.ts';
-import { RequestQueue } from './request-queue.ts';
+import { FairQueue } from './fair-queue.ts';
+import { clientOf, HttpConnections, hasBody } from './http-connections.ts';
 import { listening, plainAddress } from './tcp.ts';
+import { TlsGate } from './tls-gate.ts';
 
 /** Maximum bytes of an unread request body to drain, so that the client can still receive the response. */
 const DISCARD_BYTES = 16 * 2 ** 20;
 /** Tiny chunks are expensive to parse. After this many, their average size must reach `MIN_CHUNK_BYTES`. */
 const FREE_CHUNKS = 100;
 const MIN_CHUNK_BYTES = 64;
-/** Other curves cost up to 5 ms per handshake, and a client can replay its first message for free. */
-const CHEAP_CURVES = 'X25519:P-256';
+/** A client cannot get more turns than this by inventing tokens. */
+const LANES_PER_CLIENT = 64;
 /** Allows only short ASCII hosts, because a long international name takes milliseconds to parse. */
 const PLAIN_ORIGIN = /^https?:\/\/[\w.:[\]-]{1,260}(\/|$)/i;
 
@@ -25,7 +26,7 @@ export async function serveHttp(
   report: (error: unknown) => void,
   { tls }: HttpServerOptions = {},
 ): Promise<HttpServer> {
-  const queue = new RequestQueue();
+  const queue = new FairQueue();
   const onRequest = (request: IncomingMessage, response: ServerResponse): void => {
     if (!connections.serve(request, response)) return;
     // A response has no socket while an earlier request on the same connection is still open.
@@ -33,7 +34,7 @@ export async function serveHttp(
     if (isPipelined && queue.isOverloaded) return void request.socket.destroy();
     limitTinyChunks(request);
     const serving = { handler, report, scheme: tls === undefined ? 'http' : 'https' };
-    const remove = queue.add(() => {
+    const remove = queue.add(laneOf(request), () => {
       if (request.destroyed || request.socket.destroyed) return;
       answer(request, response, serving).catch((error: unknown) => {
         report(error);
@@ -42,24 +43,27 @@ export async function serveHttp(
     });
     request.once('close', remove);
   };
-  // Load the HTTP modules with `getBuiltinModule`. An `import` would also load Node's fetch, which slows
+  // Load the HTTP module with `getBuiltinModule`. An `import` would also load Node's fetch, which slows
   // startup.
   const { getBuiltinModule } = process;
   // Node would itself answer requests without `Host` or with an unknown `Expect`, outside the limits of
   // `connections`. This option and the 'checkExpectation' listener pass them to `onRequest` instead.
   const options = { requireHostHeader: false };
-  const server =
-    tls === undefined
-      ? getBuiltinModule('node:http').createServer(options, onRequest)
-      : getBuiltinModule('node:https').createServer(
-          { ...options, key: tls.key, cert: tls.certificate, minVersion: 'TLSv1.3', ecdhCurve: CHEAP_CURVES },
-          onRequest,
-        );
+  const server = getBuiltinModule('node:http').createServer(options, onRequest);
   server.on('checkExpectation', onRequest);
   const connections = new HttpConnections();
-  server.on('connection', (socket: Socket) => connections.add(socket));
-  const parsed = tls === undefined ? 'connection' : 'secureConnection';
-  server.on(parsed, (socket: Socket) => connections.parseInParts(socket));
+  // Node's own listener starts the HTTP parser, which has to wait for the TLS handshake.
+  const parsers = server.listeners('connection');
+  const parse = (socket: Socket): void => {
+    for (const parser of parsers) parser.call(server, socket);
+    connections.parseInParts(socket);
+  };
+  const gate = tls && new TlsGate(tls);
+  server.removeAllListeners('connection').on('connection', (socket: Socket) => {
+    connections.add(socket);
+    if (gate === undefined) parse(socket);
+    else gate.accept(socket, parse);
+  });
   await listening(server, local);
   server.on('error', report);
   server.on('clientError', handleClientError);
@@ -73,6 +77,12 @@ export async function serveHttp(
     return closed;
   };
   return { local: plainAddress(address, port), close };
+}
+
+/** Tells callers apart by address and token, because the nodes of a local cluster share one address. */
+function laneOf({ socket, headers }: IncomingMessage): string {
+  const hash = process.getBuiltinModule('node:zlib').crc32(headers.authorization ?? '');
+  return `${clientOf(socket)} ${hash % LANES_PER_CLIENT}`;
 }
 
 /** Counts chunks as Node parses them, because Node buffers them until the handler reads the body. */
