@@ -80,18 +80,15 @@ test('adds up to 25 % jitter to retries in either direction', () => {
   }
 });
 
-test('clamps intervals, and respects the min interval when more peers are wanted', () => {
+test('clamps intervals, and respects the min interval', () => {
   const schedule = scheduleOf(['a']);
   step(schedule, 0, { intervalMs: 1 });
   expect(schedule.dueAt).toBe(30_000);
   step(schedule, 30_000, { intervalMs: 2 ** 40 });
   expect(schedule.dueAt).toBe(30_000 + 24 * 60 * MINUTE);
-  schedule.wantPeers(31_000);
-  expect(step(schedule, 60_000, { intervalMs: 20 * MINUTE, minIntervalMs: 5 * MINUTE })).toBe('a');
-  schedule.wantPeers(61_000);
-  expect(step(schedule, 60_000 + 5 * MINUTE, 'fails')).toBe('a');
-  schedule.wantPeers(60_001 + 5 * MINUTE);
-  expect(schedule.dueAt).toBe(75_000 + 5 * MINUTE);
+  const now = schedule.dueAt;
+  step(schedule, now, { intervalMs: MINUTE, minIntervalMs: 5 * MINUTE });
+  expect(schedule.dueAt).toBe(now + 5 * MINUTE);
 });
 
 test('sends completed next if the download finishes while started is in flight', () => {
@@ -132,7 +129,7 @@ test('always sends started first, and sends stopped only to trackers that receiv
       ok: fc.boolean(),
       intervalMs: fc.integer({ min: -5, max: 9e6 }),
     }),
-    fc.constantFrom({ kind: 'completed' as const }, { kind: 'wantPeers' as const }),
+    fc.constant({ kind: 'completed' as const }),
   );
   fc.assert(
     fc.property(fc.array(action, { maxLength: 40 }), fc.nat(), (actions, seed) => {

@@ -47,8 +47,6 @@ export class AnnounceSchedule {
   #cursor = 0;
   #failedRounds = 0;
   #dueAt: number;
-  /** Earliest time at which `wantPeers` may schedule an announce. */
-  #notBefore: number;
   #inFlight: { readonly announce: Announce; readonly tracker: Tracker } | undefined;
   /** The announces that remain after `stop`. Undefined until then. */
   #finalAnnounces: { readonly tracker: Tracker; readonly event: AnnounceEvent }[] | undefined;
@@ -72,7 +70,6 @@ export class AnnounceSchedule {
       maxRetryMs: options.maxRetryMs ?? 30 * 60_000,
     };
     this.#dueAt = now;
-    this.#notBefore = now;
   }
 
   /** Time of the next announce. Infinity while one is in flight or if none remain. */
@@ -116,7 +113,6 @@ export class AnnounceSchedule {
     const { defaultIntervalMs, shortestIntervalMs } = this.#options;
     const minIntervalMs = bounded(response.minIntervalMs ?? shortestIntervalMs, shortestIntervalMs);
     const intervalMs = bounded(response.intervalMs ?? defaultIntervalMs, minIntervalMs);
-    this.#notBefore = now + minIntervalMs;
     // Send `completed` at once if the download finished while this announce was in flight.
     this.#dueAt = tracker.needsCompleted ? now : now + intervalMs;
   }
@@ -133,7 +129,6 @@ export class AnnounceSchedule {
     this.#cursor = 0;
     this.#failedRounds++;
     this.#dueAt = now + pauseMs * (0.75 + this.#random.float() / 2);
-    this.#notBefore = this.#dueAt;
   }
 
   /**
@@ -149,11 +144,6 @@ export class AnnounceSchedule {
       isNeeded ||= tracker.needsCompleted;
     }
     if (isNeeded && this.#failedRounds === 0) this.#dueAt = Math.min(this.#dueAt, now);
-  }
-
-  /** Schedules an announce as soon as the tracker's min interval allows. */
-  wantPeers(now: number): void {
-    this.#dueAt = Math.min(this.#dueAt, Math.max(now, this.#notBefore));
   }
 
   /** Queues `stopped` for each tracker that may have received `started`, after any pending `completed`. */

@@ -114,7 +114,6 @@ test('sends completed immediately and only once', async () => {
   const { announcer, complete } = announcerOn(fake, [['http://a/announce']]);
   await fake.runTo(10_000);
   complete();
-  announcer.wantPeers();
   await fake.runTo(20_000);
   expect(fake.transcript).toEqual([
     '0 a event=started left=100 numwant=80',

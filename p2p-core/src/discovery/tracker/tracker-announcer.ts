@@ -65,12 +65,6 @@ export class TrackerAnnouncer {
     this.#arm();
   }
 
-  /** Requests more peers as soon as the tracker's min interval allows. */
-  wantPeers(): void {
-    this.#schedule.wantPeers(this.#host.clock.now());
-    this.#arm();
-  }
-
   /** Aborts any pending announce and sends `stopped`. Waits for responses or timeouts. Never rejects. */
   stop(): Promise<void> {
     this.#stopped ??= this.#leave();
