@@ -34,6 +34,7 @@ const online = { isOffline: false, outgoingHost: undefined };
 const get = (url: string, timeoutMs = 10_000) => fetchUrl(url, { isLenient: true, timeoutMs }, online);
 
 test.each<[string, RawResponse]>([
+  ['70 kB of headers', `HTTP/1.1 200 OK\r\nA: ${'b'.repeat(70_000)}\r\n\r\ngood`],
   ['bare line feeds', 'HTTP/1.1 200 OK\nContent-Length: 4\n\ngood'],
   ['blank lines before the status', '\r\n\r\nHTTP/1.1 200 OK\r\n\r\ngood'],
   ['no reason after the status', 'HTTP/1.1 200\r\n\r\ngood'],
@@ -167,7 +168,7 @@ test.each<[string, RawResponse, string]>([
   ['an empty response', '', 'reset'],
   ['an endless redirect', 'HTTP/1.1 302 F\r\nLocation: /announce\r\n\r\n', 'unreachable'],
   ['a redirect to a file', 'HTTP/1.1 302 F\r\nLocation: file:///etc/passwd\r\n\r\n', 'unreachable'],
-  ['endless headers', `HTTP/1.1 200 OK\r\n${'A: b\r\n'.repeat(20_000)}`, 'too-large'],
+  ['endless headers', `HTTP/1.1 200 OK\r\n${`A: ${'b'.repeat(100)}\r\n`.repeat(20_000)}`, 'too-large'],
   [
     'a gzip bomb',
     Buffer.concat([Buffer.from('HTTP/1.1 200 OK\r\n\r\n'), gzipSync(Buffer.alloc(3_000_000))]),
@@ -206,3 +207,24 @@ test('uses outgoingHost as the source address', async () => {
   const response = await fetchUrl(url, { isLenient: true }, { ...online, outgoingHost: '127.0.0.2' });
   expect(await response.text()).toBe('127.0.0.2');
 });
+
+test.each(['/announce/a\\b', '/announce/%2e/%5C%255C?a=\\%25'])(
+  'sends the path %s unchanged',
+  async (path) => {
+    const address = await serve((request) =>
+      request.startsWith('GET /announce ')
+        ? `HTTP/1.1 302 F\r\nLocation: ${path}\r\n\r\n`
+        : `HTTP/1.1 200 OK\r\n\r\n${request.split(' ')[1]}`,
+    );
+    for (const first of [path, '/announce'])
+      expect(await (await get(`http://${address}${first}`)).text()).toBe(path);
+  },
+);
+
+test.each(['/../', '/%2e%2E/', '\\..\\', '%2f.%2e%2f'])(
+  'blocks the local path /announce%sadmin',
+  async (up) => {
+    const address = await serve('HTTP/1.1 200 OK\r\n\r\ngood');
+    await expect(get(`http://${address}/announce${up}admin`)).rejects.toMatchObject({ code: 'permission' });
+  },
+);

@@ -21,7 +21,7 @@ export interface HttpClientOptions {
 const MAX_REDIRECTS = 10;
 const MAX_BODY_BYTES = 2 * 1024 * 1024;
 const NO_LOCAL_REQUEST =
-  'blocked to protect local programs: the path of a tracker on this computer must begin with /announce';
+  'blocked to protect local programs: the path of a tracker on this computer must begin with /announce and contain no ".."';
 
 /** Sends a GET request and follows redirects. Rejects with the abort reason if `signal` aborts. */
 export async function fetchLeniently(
@@ -30,7 +30,7 @@ export async function fetchLeniently(
   signal: AbortSignal,
   { isOffline, outgoingHost }: HttpClientOptions,
 ): Promise<Response> {
-  let target = new URL(url);
+  let target = new URL(escapePath(url));
   for (let redirects = 0; redirects <= MAX_REDIRECTS; redirects++) {
     if (isOffline) await refusePublicHost(target.hostname, signal);
     signal.throwIfAborted();
@@ -47,6 +47,23 @@ export async function fetchLeniently(
     target = redirect(target, location);
   }
   throw new HostError('unreachable', `the server redirects more than ${MAX_REDIRECTS} times`);
+}
+
+/** Hides `\` and `%2e` in the path from `URL`, which reads them as `/` and `.`. `pathOf` restores them. */
+function escapePath(url: string): string {
+  return url.replace(
+    /^((?:https?:)?\/{2,}[^/\\?#]*[/\\]?)?([^?#]*)/i,
+    (_, origin = '', path: string) => origin + path.replace(/[%\\]/g, encodeURIComponent),
+  );
+}
+
+function pathOf(url: URL): string {
+  return url.pathname.replace(/%25|%5C/g, decodeURIComponent);
+}
+
+/** Rejects `..` in any spelling, because the server may resolve it and leave /announce. */
+function isAnnouncePath(path: string): boolean {
+  return path.startsWith('/announce') && !/(\.|%2e){2}/i.test(path);
 }
 
 function openSocket(url: URL, outgoingHost: string | undefined): Socket {
@@ -98,7 +115,7 @@ function exchange(
       else reject(failure);
     });
     socket.once('connect', () => {
-      if (isLoopback(socket.remoteAddress ?? '') && !url.pathname.startsWith('/announce'))
+      if (isLoopback(socket.remoteAddress ?? '') && !isAnnouncePath(pathOf(url)))
         socket.destroy(new HostError('permission', NO_LOCAL_REQUEST));
       else socket.write(requestHead(url, init));
     });
@@ -114,11 +131,11 @@ function requestHead(url: URL, init: HttpInit): string {
     headers.Authorization = `Basic ${btoa(credentials)}`;
   }
   const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
-  return `GET ${url.pathname}${url.search} HTTP/1.1\r\n${lines.join('')}\r\n`;
+  return `GET ${pathOf(url)}${url.search} HTTP/1.1\r\n${lines.join('')}\r\n`;
 }
 
 function redirect(from: URL, location: string): URL {
-  const to = URL.parse(location, from.href);
+  const to = URL.parse(escapePath(location), from.href);
   if (to?.protocol !== 'http:' && to?.protocol !== 'https:')
     throw new HostError('unreachable', 'the server redirects to a URL that is neither http nor https');
   if (to.origin === from.origin) {

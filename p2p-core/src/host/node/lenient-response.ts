@@ -5,7 +5,7 @@
 import { HostError } from '../host.ts';
 
 const MAX_BYTES = 2 * 1024 * 1024;
-const MAX_HEAD_BYTES = 64 * 1024;
+const MAX_HEAD_BYTES = 1024 * 1024;
 const LINE_FEED = 0x0a;
 
 export class LenientResponse {
