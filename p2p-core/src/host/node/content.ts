@@ -31,10 +31,11 @@ import {
 import { readFully, splitViews } from './file-reads.ts';
 import * as fs from './fs.ts';
 import type { OpenFile, OpenFiles } from './open-files.ts';
-import { type CheckedFolders, linkBelow, type OpenMode, openBelow, replaceByCopy } from './paths.ts';
+import { type CheckedFolders, linkBelow, type OpenMode, openBelow } from './paths.ts';
 import { type Checksum, type FileRange, type JobFailure, PADDING_FD } from './payload-worker.ts';
 import type { Semaphore } from './semaphore.ts';
 import { syncDirectories } from './sync-directories.ts';
+import { removeStaleCopies, replaceByCopy } from './temporary-copies.ts';
 import type { WorkerPool } from './worker-pool.ts';
 
 const closeNow = promisify(close);
@@ -192,6 +193,7 @@ export class NodeContent implements Content {
   createFiles({ except, onCreated }: CreateOptions = {}): Promise<void> {
     return this.#run(async () => {
       this.#checkWritable();
+      await removeStaleCopies(this.#root, this.#files);
       const created = new Set<number>();
       const unfinished: LayoutFile[] = [];
       await forEachLimit(this.#files.entries(), FILE_TASKS, async ([index, file]) => {
@@ -290,6 +292,7 @@ export class NodeContent implements Content {
 
   rewrite(files: readonly number[]): Promise<void> {
     return this.#run(async () => {
+      await removeStaleCopies(this.#root, this.#files);
       const copied: LayoutFile[] = [];
       for (const index of files) {
         const file = this.#files[index]!;

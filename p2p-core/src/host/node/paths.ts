@@ -2,13 +2,11 @@
  * Confines file access to a root directory. File names come from untrusted torrents, and the directory may
  * already contain symbolic links.
  */
-import { randomBytes } from 'node:crypto';
 import { close, closeSync, constants, fstatSync, open, readlinkSync, rmSync } from 'node:fs';
 import { join, sep } from 'node:path';
 import { encodeFileName } from '../../bytes.ts';
 import { HostError } from '../host.ts';
 import { isTextOf, relativeTarget } from '../relative-target.ts';
-import { copyData } from './copy-data.ts';
 import { hostErrorFrom } from './errors.ts';
 import * as fs from './fs.ts';
 
@@ -133,12 +131,13 @@ function verifyLocation(fd: number, file: string, mode: OpenMode): void {
   throw new HostError('not-found', `the folder of ${file} was removed or replaced meanwhile; try again`);
 }
 
-const folderOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf('/')));
+/** The folder part of a relative path. Empty for a file in the root. */
+export const folderOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf('/')));
 
 const prefixOf = (root: string): string => (root.endsWith(sep) ? root : root + sep);
 
 /** Returns the real path of the parent folder. Checks that each component is inside the root. */
-async function enterParent(
+export async function enterParent(
   root: string,
   path: string,
   mode: OpenMode,
@@ -238,28 +237,5 @@ export async function linkBelow(
         `The file system of ${root} cannot store the link ${path}. Choose another folder.`,
       );
     throw hostErrorFrom(error, `creating the link ${path} in ${root}`);
-  }
-}
-
-/**
- * Replaces a file with a copy, which detaches it from other hard links. Keeps the original if `sync` fails
- * for the copy.
- */
-export async function replaceByCopy(
-  root: string,
-  path: string,
-  sync?: (fd: number) => Promise<void>,
-): Promise<void> {
-  let copy: string | undefined;
-  try {
-    const directory = await enterParent(root, path, 'read', new Map());
-    const file = join(directory, path.slice(path.lastIndexOf('/') + 1));
-    copy = join(directory, `.skep-${process.pid}-${randomBytes(8).toString('hex')}`);
-    if (sync === undefined) await fs.copyFile(file, copy);
-    else await copyData(file, copy, sync);
-    await fs.rename(copy, file);
-  } catch (error) {
-    if (copy !== undefined) await fs.rm(copy).catch(() => undefined);
-    throw hostErrorFrom(error, `copying ${path} in ${root}`);
   }
 }
