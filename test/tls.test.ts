@@ -33,7 +33,7 @@ it('fetches from a server with a trusted certificate', async () => {
 it.each([
   ['has an untrusted certificate', untrusted, 'https', 'untrusted', /certificate is not trusted/],
   ['has a certificate for another name', otherName, 'https', 'untrusted', /for another name/],
-  ['does not speak TLS', undefined, 'https', 'refused', /does not use TLS/],
+  ['does not speak TLS', undefined, 'https', 'unreachable', /does not use TLS/],
   ['speaks TLS only', trusted, 'http', 'reset', /dropped the connection/],
 ] as const)('fails to fetch from a server that %s', async (_, tls, scheme, code, message) => {
   const server = await serve(tls);

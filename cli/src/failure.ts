@@ -45,6 +45,7 @@ const hostExitCodes: Record<HostErrorCode, ExitCode> = {
   refused: exitCodes.unreachable,
   timeout: exitCodes.timeout,
   reset: exitCodes.unreachable,
+  blocked: exitCodes.unreachable,
   unreachable: exitCodes.unreachable,
   closed: exitCodes.failed,
   'address-in-use': exitCodes.machine,

@@ -320,3 +320,20 @@ test('contacts every tracker in a long list', async () => {
   const tiers = Array.from({ length: 60 }, (_, index) => [`http://t${index}`]);
   expect(await trackersAsked(tiers, [], 60)).toHaveLength(60);
 });
+
+test('connects to the second address of a peer name if the first is dead', async () => {
+  const metainfo = await makeContent({ a: 100 });
+  const seeder = await makeNode();
+  await seed(seeder, metainfo);
+  const host = swarm.makeHost();
+  vi.spyOn(host.net, 'resolve').mockResolvedValue(['127.0.0.2', '127.0.0.1']);
+  const leech = await makeNode({}, host);
+  const peers = [{ host: 'twice.invalid', port: seeder.listen.port }];
+  const torrent = await leech.add({
+    metainfo,
+    contentRoot: join(swarm.scratch, 'leech'),
+    mode: 'download',
+    peers,
+  });
+  expect((await torrent.waitFor(isDone)).downloadedBytes).toBe(100);
+});

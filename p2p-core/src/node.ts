@@ -14,6 +14,7 @@ import { concatBytes, toHex } from './bytes.ts';
 import { createDht, type Dht } from './discovery/dht/index.ts';
 import { dhtSource } from './discovery/dht-source.ts';
 import { LocalDiscovery } from './discovery/local/index.ts';
+import { resolvePeer } from './discovery/resolve-peer.ts';
 import { trackerSource } from './discovery/tracker-source.ts';
 import { addressFamily } from './host/address.ts';
 import {
@@ -197,7 +198,7 @@ class TorrentNode implements Node {
     }
     this.#resolveNames(
       given.filter((address) => !isLiteral(address)),
-      (address) => this.#dht?.addNodes([address]),
+      (found) => this.#dht?.addNodes(found),
     );
     this.localDiscoveryError = await this.#localDiscovery?.open(this.listen);
   }
@@ -208,14 +209,14 @@ class TorrentNode implements Node {
    */
   #resolveNames(
     addresses: readonly Address[],
-    onFound: (address: Address) => void,
+    onFound: (found: readonly Address[]) => void,
     isCancelled = () => false,
   ): void {
-    for (const { host: name, port } of addresses) {
+    for (const address of addresses) {
       const lookUp = async (): Promise<void> => {
-        const [host] = await this.#host.net.resolve(name).catch(() => []);
+        const found = await resolvePeer(this.#host, address);
         if (this.#closing !== undefined || isCancelled()) return;
-        if (host !== undefined) return onFound({ host, port });
+        if (found.length > 0) return onFound(found);
         const timer = this.#host.clock.setTimer(LOOK_UP_RETRY_MS, () => {
           this.#lookUpTimers.delete(timer);
           void lookUp();
@@ -285,8 +286,8 @@ class TorrentNode implements Node {
     torrent.start();
     const isCancelled = () => this.torrents.get(key) !== torrent;
     const namedPeers = peers.filter((peer) => !isLiteral(peer));
-    this.#resolveNames(namedPeers, (address) => torrent.addPeers([address]), isCancelled);
-    this.#resolveNames(metainfo?.nodes ?? [], (address) => dht?.addNodes([address]), isCancelled);
+    this.#resolveNames(namedPeers, (found) => torrent.addPeers(found), isCancelled);
+    this.#resolveNames(metainfo?.nodes ?? [], (found) => dht?.addNodes(found), isCancelled);
     return torrent;
   }
 

@@ -74,7 +74,7 @@ async function get(context: Context, text: string, flags: GetFlags): Promise<num
       trackers: flags.tracker ?? [],
       peers: flags.peer ?? [],
     });
-    const problems = reporterFor(context, torrent);
+    const problems = reporterFor(context, node, torrent, flags);
     const status = await download(context, torrent, flags, problems);
     isComplete = true;
     const later = (torrent.info?.warnings ?? []).filter((warning) => !warnings.includes(warning));

@@ -1,5 +1,5 @@
 import { basename, dirname } from 'node:path';
-import { type Torrent, TorrentError, type TorrentStatus } from '@skep/p2p-core';
+import { type Node, type Torrent, TorrentError, type TorrentStatus } from '@skep/p2p-core';
 import { toHex } from '@skep/p2p-core/bytes';
 import { formatAddress, sleep } from '@skep/p2p-core/host';
 import { isOffline } from '@skep/p2p-core/host/node';
@@ -13,7 +13,7 @@ import { createBoard } from '../terminal/board.ts';
 import { countOf, formatBytes, formatRate, printable } from '../terminal/format.ts';
 import { aborted } from '../timing.ts';
 import { createWithProgress } from './torrent.ts';
-import { type NodeFlags, openNode, withNodeOptions } from './torrent-options.ts';
+import { bootstrapNodes, type NodeFlags, openNode, withNodeOptions } from './torrent-options.ts';
 import { ProblemReporter } from './torrent-problems.ts';
 import { noteWarnings, readTorrentFile } from './torrent-source.ts';
 
@@ -60,7 +60,7 @@ async function seed(context: Context, path: string, flags: SeedFlags): Promise<n
     await Promise.race([torrent.waitFor((status) => status.state === 'seeding'), aborted(interrupts.signal)]);
     interrupts.signal.throwIfAborted();
     announceReady(context, metainfo, flags, node.listen);
-    return await showUntilEnd(context, torrent, reporterFor(context, torrent));
+    return await showUntilEnd(context, torrent, reporterFor(context, node, torrent, flags));
   } finally {
     await node.close();
     if (interrupts.signal.aborted && !output.json) output.note('Stopped.');
@@ -97,20 +97,26 @@ function announceReady(
     output.note('skep: Other clients cannot find this seed by themselves. Give them its address as a peer.');
 }
 
-export function reporterFor({ host, env }: Context, torrent: Torrent): ProblemReporter {
+export function reporterFor(
+  { host, env }: Context,
+  { dht }: Node,
+  torrent: Torrent,
+  flags: NodeFlags,
+): ProblemReporter {
   return new ProblemReporter(
     () => host.clock.now(),
-    () => ({ isOffline: isOffline(env), isPrivate: torrent.info?.private === true }),
+    () => ({
+      isOffline: isOffline(env),
+      isPrivate: torrent.info?.private === true,
+      silentDhtNodes: dht?.stats().nodes === 0 ? bootstrapNodes(env, flags).map(formatAddress) : [],
+    }),
   );
 }
 
 /** Removes credentials from a tracker URL, because the magnet link will be shared. */
 function withoutPassword(tracker: string): string {
-  const url = URL.parse(tracker);
-  if (!url?.username && !url?.password) return tracker;
-  url.username = '';
-  url.password = '';
-  return url.href;
+  // `URL` would also rewrite the path.
+  return tracker.replace(/^([^/\\]*[/\\]+)[^/\\?#]*@/, '$1');
 }
 
 /**
@@ -126,10 +132,19 @@ export async function showUntilEnd(
   const isLive = output.progress.isTTY === true && !output.json;
   const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
   let lastError: string | undefined;
+  let lastWarning: string | undefined;
+  const warn = ({ warning }: TorrentStatus): void => {
+    if (warning !== undefined && warning !== lastWarning) {
+      board.settle();
+      noteWarnings(output, [warning]);
+    }
+    lastWarning = warning;
+  };
   while (!signal.aborted) {
     const status = torrent.status();
     if (status.state === 'error') throw torrentFailure(status);
     problems.report(status, board.print);
+    warn(status);
     if (status.error?.message !== lastError) {
       lastError = status.error?.message;
       board.settle();
@@ -147,6 +162,7 @@ export async function showUntilEnd(
   board.settle();
   // Stopping checks the files once more, which can reveal a new error.
   await torrent.stop();
+  warn(torrent.status());
   const { error } = torrent.status();
   if (error !== undefined && error.message !== lastError) output.note(`skep: ${printable(error.message)}`);
   return error === undefined ? exitCodes.ok : exitCodes.failed;

@@ -55,17 +55,21 @@ export function withNodeOptions(command: Command): Command {
     .option('--json', 'print the result as JSON');
 }
 
+/** The nodes through which Skep joins the DHT. */
+export function bootstrapNodes(env: Context['env'], flags: NodeFlags): readonly HostAndPort[] {
+  return flags.dhtBootstrap ?? (isOffline(env) ? [] : publicRouters);
+}
+
 /** Starts the node. A private torrent disables the DHT and local discovery (BEP 27). */
 export async function openNode(
   { host, env, output }: Pick<Context, 'host' | 'env' | 'output'>,
   flags: NodeFlags,
   isPrivate: boolean,
 ): Promise<Node> {
-  const routers = isOffline(env) ? [] : publicRouters;
   const isAnyHost = flags.host === '0.0.0.0' || flags.host === '::';
   // Connect from --host, because trackers record the source address of an announce.
   const own = isAnyHost ? host : createNodeHost({ outgoingHost: flags.host });
-  const bootstrap = flags.dhtBootstrap ?? routers;
+  const bootstrap = bootstrapNodes(env, flags);
   checkNames({ host, output }, flags.dhtBootstrap, '--dht-bootstrap');
   checkNames({ host, output }, flags.peer, '--peer');
   const node = await createNode(

@@ -113,7 +113,7 @@ test('explains when SKEP_OFFLINE or a private torrent limits peer discovery', ()
   expect(texts(statusOf('metadata', {}, [working]))).toEqual([
     expect.stringContaining('the tracker knows none'),
   ]);
-  expect(texts(statusOf('downloading', { known: 1, failed: { unreachable: 1 } }), offline)).toEqual([
+  expect(texts(statusOf('downloading', { known: 1, failed: { blocked: 1 } }), offline)).toEqual([
     expect.stringContaining('SKEP_OFFLINE blocks public addresses'),
   ]);
   for (const state of ['downloading', 'seeding'] as const)
@@ -190,4 +190,24 @@ test('says that it left out tracker messages', () => {
   expect(problemsOf(statusOf('seeding', {}, trackers), free).at(-1)!.text).toContain(
     '2 more tracker messages',
   );
+});
+
+test('does not blame SKEP_OFFLINE for a peer without a route', () => {
+  const status = statusOf('metadata', { known: 1, failed: { unreachable: 1 } });
+  expect(problemsOf(status, { ...free, isOffline: true })[0]!.text).toBe(
+    unreachable('1 could not be reached'),
+  );
+});
+
+test('tracker warnings do not hide a refusal', () => {
+  const trackers = [...[...'abcd'].map((message) => ({ ...warning, message })), refusing];
+  expect(problemsOf(statusOf('seeding', {}, trackers), free)[0]!.text).toContain('refused: No');
+});
+
+test.each(['metadata', 'downloading', 'seeding'] as const)('names a silent DHT node in state %s', (state) => {
+  const limits = { ...free, silentDhtNodes: ['router:1'] };
+  expect(problemsOf(statusOf(state, {}), limits).at(-1)?.text).toMatch(/router:1.*--dht-bootstrap/);
+  expect(problemsOf(statusOf(state, {}), { ...limits, isPrivate: true })).toMatchObject([
+    { reason: 'private' },
+  ]);
 });

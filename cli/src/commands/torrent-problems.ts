@@ -11,6 +11,8 @@ export interface Problem {
 }
 
 const MAX_TRACKER_PROBLEMS = 4;
+/** Refusals come first, so that warnings cannot push them off the list. */
+const TRACKER_RANK = { refused: 0, working: 1, failed: 2, unsupported: 2, waiting: 2 } as const;
 const QUIET_MS = 4_000;
 /** Time without progress after which a download counts as stalled. It allows for verifying received data. */
 const STALLED_MS = 10_000;
@@ -21,6 +23,8 @@ export interface SearchLimits {
   readonly isOffline: boolean;
   /** Peers may come from trackers and the user only (BEP 27). */
   readonly isPrivate: boolean;
+  /** The DHT bootstrap addresses, while no DHT node responds. */
+  readonly silentDhtNodes?: readonly string[];
 }
 
 /**
@@ -41,6 +45,11 @@ export function problemsOf(status: TorrentStatus, limits: SearchLimits, isStalle
     problems.push({ reason: 'slow-disk', text, isFromTracker: false });
   } else if (state === 'metadata' || isStuck) {
     problems.push(peers.connected > 0 ? idleProblem(state, peers) : peerProblem(status, limits));
+  }
+  const needsPeers = state === 'metadata' || isStuck || (state === 'seeding' && peers.connected === 0);
+  if (needsPeers && !limits.isPrivate && limits.silentDhtNodes?.length) {
+    const text = `No DHT node has answered (tried ${limits.silentDhtNodes.join(', ')}). Check that UDP is allowed, or choose another with --dht-bootstrap.`;
+    problems.push({ reason: 'silent-dht', text, isFromTracker: false });
   }
   if (status.corruptBytes > 0 && progress < 1) {
     const text = `Skep discarded ${formatBytes(status.corruptBytes)} of corrupt data from peers.`;
@@ -66,7 +75,7 @@ function trackerProblems(trackers: readonly TrackerStatus[]): Problem[] {
   const isAnswered = trackers.some(({ state }) => state === 'working');
   const silence = isAnswered ? '' : 'No response yet.';
   const byMessage = Map.groupBy(
-    trackers,
+    trackers.toSorted((a, b) => TRACKER_RANK[a.state] - TRACKER_RANK[b.state]),
     ({ state, message }) => message ?? (state === 'waiting' ? silence : ''),
   );
   byMessage.delete('');
@@ -75,7 +84,6 @@ function trackerProblems(trackers: readonly TrackerStatus[]): Problem[] {
     const isFromTracker = first!.state === 'refused' || first!.state === 'working';
     return { reason: message, text: printable(`${first!.url}${more}: ${message}`), isFromTracker };
   });
-  problems.sort((a, b) => Number(b.isFromTracker) - Number(a.isFromTracker));
   const { length: hidden } = problems.splice(MAX_TRACKER_PROBLEMS);
   const text = `Not shown: ${countOf(hidden, 'more tracker message')}. \`skep get --json\` lists all.`;
   return hidden === 0 ? problems : [...problems, { reason: 'more-trackers', text, isFromTracker: false }];
@@ -84,7 +92,7 @@ function trackerProblems(trackers: readonly TrackerStatus[]): Problem[] {
 function peerProblem({ peers, trackers }: TorrentStatus, limits: SearchLimits): Problem {
   const { isOffline, isPrivate } = limits;
   const { known, failed, banned } = peers;
-  const { refused = 0, timeout = 0, closed = 0, reset = 0, protocol = 0, ...others } = failed;
+  const { refused = 0, timeout = 0, closed = 0, reset = 0, protocol = 0, blocked = 0, ...others } = failed;
   const otherCount = Object.values(others).reduce((sum, count) => sum + count, 0);
   const counts: [number, string][] = [
     [banned, 'sent damaged data (Skep will retry later)'],
@@ -95,10 +103,8 @@ function peerProblem({ peers, trackers }: TorrentStatus, limits: SearchLimits): 
       'closed the connection (some accept only encrypted connections, which Skep does not support yet)',
     ],
     [protocol, 'violated the protocol or did not have this torrent'],
-    [
-      otherCount,
-      isOffline ? 'could not be reached (SKEP_OFFLINE blocks public addresses)' : 'could not be reached',
-    ],
+    [blocked, 'could not be reached (SKEP_OFFLINE blocks public addresses)'],
+    [otherCount, 'could not be reached'],
   ];
   const reasons = counts.filter(([count]) => count > 0).map(([count, what]) => `${count} ${what}`);
   if (banned > 0 && banned === known) {

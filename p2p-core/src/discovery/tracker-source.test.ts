@@ -1,4 +1,7 @@
-import { expect, test } from 'vitest';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, test, vi } from 'vitest';
 import { type Address, type Host, HostError } from '../host/host.ts';
 import { createNodeHost } from '../host/node/index.ts';
 import { type EncodableValue, encodeBencode } from '../wire/bencode.ts';
@@ -29,16 +32,20 @@ function start(host: Host, tiers: string[][], onPeers: (peers: readonly Address[
 test('resolves peer host names from a tracker', async () => {
   const peers = [
     { ip: '10.0.0.1', port: 1 },
-    { ip: 'localhost', port: 2 },
+    { ip: 'twice.invalid', port: 2 },
     { ip: 'no-such-host.invalid', port: 3 },
   ];
   const host = { ...createNodeHost(), http: { fetch: async () => response({ peers }) } } as unknown as Host;
+  vi.spyOn(host.net, 'resolve')
+    .mockResolvedValueOnce(['10.0.0.2', '10.0.0.3'])
+    .mockRejectedValue(new HostError('name-not-found', ''));
   const found: Address[] = [];
   const source = start(host, [['http://a/announce']], (some) => void found.push(...some));
-  await expect.poll(() => found.length).toBe(2);
+  await expect.poll(() => found.length).toBe(3);
   expect(found).toEqual([
     { host: '10.0.0.1', port: 1 },
-    { host: expect.stringMatching(/^(127\.0\.0\.1|::1)$/), port: 2 },
+    { host: '10.0.0.2', port: 2 },
+    { host: '10.0.0.3', port: 2 },
   ]);
   await source.stop();
 });
@@ -73,5 +80,16 @@ test('reports the state of each tracker without revealing secrets in its URL', a
     { url: 'https://chatty', state: 'working', peers: 0, message: 'The tracker warns: Update your client' },
     { url: 'http://last', state: 'waiting' },
   ]);
+  await source.stop();
+});
+
+test('says that an https tracker does not use TLS', async ({ onTestFinished }) => {
+  const server = createServer().listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const source = start(createNodeHost(), [
+    [`https://127.0.0.1:${(server.address() as AddressInfo).port}/announce`],
+  ]);
+  await expect.poll(() => source.trackers?.()[0]?.message, { timeout: 10_000 }).toContain('does not use TLS');
   await source.stop();
 });

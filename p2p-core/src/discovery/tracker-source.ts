@@ -3,6 +3,7 @@ import { addressFamily } from '../host/address.ts';
 import type { Address, Host } from '../host/host.ts';
 import type { PeerSourceKind } from '../torrent/peer-source.ts';
 import type { TrackerStatus } from '../torrent/status.ts';
+import { resolvePeer } from './resolve-peer.ts';
 import {
   type AnnounceResponse,
   isHttpTracker,
@@ -32,11 +33,8 @@ export function trackerSource(host: Host, tiers: readonly (readonly string[])[])
         onPeers: (peers) => {
           const isName = ({ host: name }: Address) => addressFamily(name) === undefined;
           feed.onPeers(peers.filter((peer) => !isName(peer)));
-          for (const { host: name, port } of peers.filter(isName))
-            host.net.resolve(name).then(
-              ([literal]) => feed.onPeers([{ host: literal!, port }]),
-              () => undefined,
-            );
+          for (const peer of peers.filter(isName))
+            void resolvePeer(host, peer).then((found) => feed.onPeers(found));
         },
         onOutcome: (url, outcome) => states.set(url, stateAfter(url, outcome)),
       });

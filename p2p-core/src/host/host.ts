@@ -27,6 +27,7 @@ export type HostErrorCode =
   | 'timeout'
   | 'reset'
   | 'unreachable'
+  | 'blocked'
   | 'closed'
   | 'address-in-use'
   | 'address-unavailable'

@@ -825,3 +825,19 @@ test('a complete copy may spell its links with `./` and a trailing slash', async
   await (await download(await swarm.makeNode(), metainfo, { contentRoot: original('') })).waitFor(isDone);
   expect(await readlink(original('content/link'))).toBe('./d/');
 });
+
+test.each([
+  ['content/a', (path: string) => appendFile(path, 'more')],
+  ['content/link', (path: string) => rm(path)],
+])('a seed warns about a change to %s that damages no piece', async (path, change) => {
+  await swarm.makeContent({ a: 100 });
+  await symlink('a', original('content/link'));
+  const torrent = await swarm.seed(await swarm.makeNode(), await swarm.makeContent({}));
+  await change(original(path));
+  await torrent.stop();
+  expect(torrent.status()).toMatchObject({
+    warning: expect.stringContaining(`at ${path}.`),
+    error: undefined,
+    progress: 1,
+  });
+});

@@ -7,7 +7,7 @@ import { openPieceStore } from './open-piece-store.ts';
 import type { PieceStore } from './piece-store.ts';
 import type { ContentChange, SnapshotExtras } from './piece-store-types.ts';
 import { ResumeFiles } from './resume.ts';
-import { contentExists, contentIncomplete, TorrentError } from './status.ts';
+import { contentExists, contentIncomplete, layoutWarning, TorrentError } from './status.ts';
 import type { TorrentOptions } from './torrent-options.ts';
 
 export interface OpenHooks {
@@ -27,6 +27,7 @@ export class LocalContent {
   #info: TorrentInfo | undefined;
   #store: PieceStore | undefined;
   readonly #locks = new Map<string, FileLock>();
+  #warning: string | undefined;
   #checked = { done: 0, total: 0 };
   #earlier = { uploadedBytes: 0, downloadedBytes: 0 };
 
@@ -46,6 +47,11 @@ export class LocalContent {
   /** Undefined until `open` has opened the files. */
   get store(): PieceStore | undefined {
     return this.#store;
+  }
+
+  /** See `TorrentStatus.warning`. */
+  get warning(): string | undefined {
+    return this.#warning;
   }
 
   /** Payload totals of earlier runs. */
@@ -169,7 +175,13 @@ export class LocalContent {
     extras: () => SnapshotExtras,
     options: { readonly checkMissing: boolean; readonly isLast: boolean },
   ): Promise<ContentChange | undefined> {
-    return this.#store?.checkpoint(extras, options);
+    const store = this.#store;
+    const change = await store?.checkpoint(extras, options);
+    // A link that cannot be checked must not stop the seed.
+    const paths =
+      options.checkMissing && store?.have.isFull ? await store.pathsToRepair().catch(() => []) : [];
+    this.#warning = paths.length === 0 ? undefined : layoutWarning(paths);
+    return change;
   }
 
   async close(): Promise<void> {

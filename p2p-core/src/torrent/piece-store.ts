@@ -419,11 +419,11 @@ export class PieceStore {
     return { lost, restored };
   }
 
-  /** Whether a link is missing or replaced, or a file has the wrong length. */
-  async needsRepair(): Promise<boolean> {
-    if (this.#places.some(({ index, length }) => this.#files[index]?.sizeBytes !== length)) return true;
+  /** Paths of missing or replaced links, and of files with the wrong length. */
+  async pathsToRepair(): Promise<string[]> {
+    const resized = this.#places.filter(({ index, length }) => this.#files[index]?.sizeBytes !== length);
     const { missing, obstacles } = await this.#checkLinks();
-    return missing.length + obstacles.length > 0;
+    return [...resized, ...obstacles].map(({ path }) => path).concat(missing);
   }
 
   /**

@@ -46,6 +46,7 @@ export class TorrentStats {
       name: info?.name ?? this.#options.displayName,
       state,
       error,
+      warning: content.warning,
       progress: state === 'checking' ? content.checkProgress : haveBytes / Math.max(1, info?.length ?? 1),
       pieces: {
         have: store?.have.count ?? 0,

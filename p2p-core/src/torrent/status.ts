@@ -31,6 +31,8 @@ export interface TorrentStatus {
   readonly state: TorrentState;
   /** The problem and how to fix it. In state `seeding`, it describes content that is no longer served. */
   readonly error: { readonly code: string; readonly message: string } | undefined;
+  /** Describes a seed's files that differ from the torrent although every piece is intact. */
+  readonly warning?: string | undefined;
   /**
    * Fraction of the content that is stored and verified, in [0, 1]. While `checking`, the fraction checked.
    */
@@ -137,6 +139,11 @@ export function contentLost(
     'content-incomplete',
     `Another program changed or removed ${nameFiles(files)}. ${what} offered until the original is restored.`,
   );
+}
+
+/** A seed has every piece, but a file is too long, or a link or an empty file is missing or replaced. */
+export function layoutWarning(paths: readonly string[]): string {
+  return `The content differs from the torrent at ${nameFiles(paths)}. Peers still get the original. To share the change, create a new torrent.`;
 }
 
 /** Another program changed or removed files during the download. */

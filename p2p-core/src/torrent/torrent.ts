@@ -386,10 +386,10 @@ export class Torrent implements PeerSwarm {
     // Read the written pieces back only if that adds less than 10 % to the download time.
     const tookMs = this.#parts.host.clock.now() - this.#transferSinceMs;
     let change = await store.scan({ checkWritten: store.rereadMs < tookMs / 10, checkExisting: true });
-    while (change !== undefined || (await store.needsRepair())) {
+    while (change !== undefined || (await store.pathsToRepair()).length > 0) {
       this.#onChange(change);
       if (!this.#isDownloaded) return;
-      if (await store.needsRepair()) await this.#createFiles();
+      if ((await store.pathsToRepair()).length > 0) await this.#createFiles();
       if (!this.#isDownloaded) return;
       change = await store.scan({});
     }

@@ -2,6 +2,11 @@
 import type { HostErrorCode } from '../host.ts';
 import { HostError } from '../host.ts';
 
+const NO_TLS = [
+  'unreachable',
+  'the server does not use TLS on this port; check the scheme and port',
+] as const;
+
 const CODES: Readonly<Record<string, readonly [HostErrorCode, string]>> = {
   ECONNREFUSED: ['refused', 'connection refused; check the address and that the server is running'],
   ETIMEDOUT: ['timeout', 'timed out; check that the machine is up and reachable'],
@@ -14,7 +19,7 @@ const CODES: Readonly<Record<string, readonly [HostErrorCode, string]>> = {
   UND_ERR_SOCKET: ['reset', 'the other side dropped the connection; try again'],
   EHOSTUNREACH: ['unreachable', 'no route to the host; check the network'],
   ENETUNREACH: ['unreachable', 'no route to the host; check the network'],
-  ERR_IP_BLOCKED: ['unreachable', 'SKEP_OFFLINE blocks public addresses; unset it to connect'],
+  ERR_IP_BLOCKED: ['blocked', 'SKEP_OFFLINE blocks public addresses; unset it to connect'],
   ENETDOWN: ['unreachable', 'the network is down'],
   EADDRINUSE: ['address-in-use', 'the port is in use; choose another, or 0 for a free one'],
   EADDRNOTAVAIL: ['address-unavailable', 'this machine does not have that address'],
@@ -47,11 +52,10 @@ const CODES: Readonly<Record<string, readonly [HostErrorCode, string]>> = {
     'CERT_HAS_EXPIRED',
     'CERT_NOT_YET_VALID',
   ),
-  ERR_SSL_WRONG_VERSION_NUMBER: [
-    'refused',
-    'the server does not use TLS on this port; check the scheme and port',
-  ],
-  EPROTO: ['refused', 'the server does not use TLS on this port; check the scheme and port'],
+  ERR_SSL_WRONG_VERSION_NUMBER: NO_TLS,
+  ERR_SSL_PACKET_LENGTH_TOO_LONG: NO_TLS,
+  EPROTO: NO_TLS,
+  ENAMETOOLONG: ['io', 'the name or path is too long for the file system; use a shorter one'],
   ELOOP: ['unsafe-path', 'a symbolic link is in the way; remove it'],
   EIO: ['io', 'the disk failed'],
   EBADMSG: ['io', 'the file system is damaged; repair it, for instance with fsck'],

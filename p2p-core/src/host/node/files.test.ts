@@ -33,3 +33,9 @@ describe('makeDirectory', () => {
     await expect(host.files.makeDirectory('/proc/skep/below')).rejects.toMatchObject({ name: 'HostError' });
   });
 });
+
+it('explains a name that is too long', async () => {
+  await expect(
+    host.files.createExclusive(join(directory, 'a'.repeat(300)), new Uint8Array()),
+  ).rejects.toThrow('use a shorter one');
+});

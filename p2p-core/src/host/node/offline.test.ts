@@ -43,7 +43,7 @@ test('a TCP connection to a public address fails', async () => {
   const error = await new Promise<HostError | undefined>((resolve) => {
     host.net.connectTcp({ host: '11.0.0.1', port: 6881 }, { onBytes: () => 0, onClose: resolve });
   });
-  expect(error).toMatchObject({ code: 'unreachable', message: expect.stringContaining('SKEP_OFFLINE') });
+  expect(error).toMatchObject({ code: 'blocked', message: expect.stringContaining('SKEP_OFFLINE') });
 });
 
 describe('an HTTP request', () => {
@@ -51,7 +51,7 @@ describe('an HTTP request', () => {
     'to %s fails',
     async (url) => {
       await expect(host.http.fetch(url)).rejects.toMatchObject({
-        code: 'unreachable',
+        code: 'blocked',
         message: expect.stringContaining('SKEP_OFFLINE'),
       });
     },

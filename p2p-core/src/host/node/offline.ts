@@ -65,7 +65,7 @@ export async function refusePublicHost(host: string, signal: AbortSignal): Promi
   });
   const found = await Promise.race([lookedUp, aborted]);
   if (!found.some(({ address }) => isPublic(address))) return;
-  throw new HostError('unreachable', `SKEP_OFFLINE blocks ${host}, a public address. Unset it to connect.`);
+  throw new HostError('blocked', `SKEP_OFFLINE blocks ${host}, a public address. Unset it to connect.`);
 }
 
 /** Like `fetch`, but rejects public addresses, including redirect targets. */
