@@ -16,7 +16,7 @@ network:
 content:
   - name: image.bin
     bytes: 64 MiB
-    seeds: 1
+    seeders: 1
 
 expect:
   downloads: { within: 5m }

@@ -10,7 +10,7 @@ export const exitCodes = {
   badTorrent: 6,
   machine: 7,
   timeout: 8,
-  broken: 9,
+  inconclusive: 9,
 } as const;
 
 export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes];
@@ -26,7 +26,7 @@ Exit status:
   6   bad torrent: the .torrent file or magnet link is damaged, unsafe or unsupported
   7   local error: for example disk full, port in use or permission denied
   8   timed out
-  9   broken: the run could not be completed, so its result is inconclusive
+  9   inconclusive: the run could not be completed
   128+n  interrupted by signal n: 130 for Ctrl-C, 143 for SIGTERM, 129 for SIGHUP
 
 Set SKEP_DEBUG=1 to print stack traces.`;

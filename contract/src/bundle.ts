@@ -89,8 +89,8 @@ export const ExpectationOutcome = z.strictObject({
 });
 export type ExpectationOutcome = z.infer<typeof ExpectationOutcome>;
 
-/** `failed`: an expectation was not met. `broken`: the run could not be completed and is inconclusive. */
-export const Verdict = z.enum(['passed', 'failed', 'broken']);
+/** `failed`: an expectation was not met. `inconclusive`: the run could not be completed. */
+export const Verdict = z.enum(['passed', 'failed', 'inconclusive']);
 export type Verdict = z.infer<typeof Verdict>;
 
 export const RunRecord = z
@@ -101,7 +101,7 @@ export const RunRecord = z
     runner: RunnerName,
     versions: z.strictObject({ skep: z.string() }),
     verdict: Verdict,
-    /** The reason for a `broken` verdict. */
+    /** The reason for an `inconclusive` verdict. */
     problem: z.string().optional(),
     expectations: z.array(ExpectationOutcome),
     /** Time from the start of the run until the cluster was ready. */

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { ClusterSpec } from './cluster.ts';
 import { fileField, formatTime } from './file-form.ts';
 import { Duration, Rate, Size } from './quantities.ts';
-import { Scenario, scenarioJsonSchema } from './scenario.ts';
+import { Scenario, scenarioJsonSchema } from './scenario-checks.ts';
 import { scenarioIssues } from './scenario-issues.ts';
 
 const minimal = {
@@ -79,7 +79,7 @@ describe('a scenario', () => {
         graceMs: 6_000,
         heal: ['bootstrap', 'index', 'peer'],
       }),
-      content: [{ name: 'a.bin', bytes: 1_048_576, seeds: 1, leeches: 'all', atMs: 0 }],
+      content: [{ name: 'a.bin', bytes: 1_048_576, seeders: 1, leeches: 'all', atMs: 0 }],
       timeline: [],
       expect: { downloads: { withinMs: 60_000, share: 1 } },
       forMs: 0,
@@ -157,15 +157,15 @@ describe('a scenario', () => {
     ],
     ['an invalid latency', { network: { latency: 'far' } }, 'network.latency', /Write a time/],
     [
-      'more seeds than peers',
-      { content: [{ ...minimal.content[0], seeds: 6 }] },
-      'content[0].seeds',
+      'more seeders than peers',
+      { content: [{ ...minimal.content[0], seeders: 6 }] },
+      'content[0].seeders',
       /5 peers/,
     ],
     [
       'a seed that does not exist at the start',
-      { content: [{ ...minimal.content[0], seeds: ['peer-6'] }] },
-      'content[0].seeds',
+      { content: [{ ...minimal.content[0], seeders: ['peer-6'] }] },
+      'content[0].seeders',
       /peer-6/,
     ],
     [
@@ -175,14 +175,14 @@ describe('a scenario', () => {
       /peer-9/,
     ],
     [
-      'more seeds and leeches than peers',
-      { content: [{ ...minimal.content[0], seeds: 2, leeches: 4 }], timeline: [{ at: '1s', addPeers: 1 }] },
+      'more seeders and leeches than peers',
+      { content: [{ ...minimal.content[0], seeders: 2, leeches: 4 }], timeline: [{ at: '1s', addPeers: 1 }] },
       'content[0].leeches',
-      /^Only 3 peers are not seeds/,
+      /^Only 3 peers are not seeders/,
     ],
     [
       'content without leeches',
-      { content: [{ ...minimal.content[0], seeds: 5 }] },
+      { content: [{ ...minimal.content[0], seeders: 5 }] },
       'content[0].leeches',
       /^No peer downloads this file/,
     ],

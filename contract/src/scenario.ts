@@ -5,9 +5,8 @@
  */
 import * as z from 'zod';
 import { ClusterSpec } from './cluster.ts';
-import { controlApiNode, Fault } from './fault.ts';
-import { fileField, fileForm, withFileFieldNames } from './file-form.ts';
-import { Role, SlotName } from './identity.ts';
+import { SlotName } from './identity.ts';
+import { FaultPlans } from './scenario-selectors.ts';
 
 /** The command line checks the name against its registry of runners. */
 export const RunnerName = z.string().regex(/^[a-z][a-z0-9-]{0,31}$/, 'the name of a runner, such as sim');
@@ -16,64 +15,6 @@ export type RunnerName = z.infer<typeof RunnerName>;
 const maxDurationMs = 30 * 86_400_000;
 const TimeMs = z.number().min(0).max(maxDurationMs);
 const Share = z.number().min(0).max(1);
-
-const nodeHint = 'Name a slot such as peer-3, or use bootstrap, index, peer, leader or control-api.';
-
-/** A slot, a role (all its slots), the current leader, or the control API. */
-const NodeWord = z
-  .string()
-  .regex(new RegExp(`^((${Role.options.join('|')})(-[1-9][0-9]{0,5})?|leader|control-api)$`), nodeHint);
-
-const SomeNodes = z.strictObject({
-  some: z
-    .int()
-    .min(1)
-    .max(10_000)
-    .describe("Number of nodes to choose at random. The run's seed determines the choice."),
-  of: Role.describe('The role to choose from.'),
-});
-
-/** Selects a fault's nodes. It is resolved at injection time because the leader can change. */
-export const NodeSelector = z
-  .union(
-    [
-      NodeWord,
-      SomeNodes,
-      z
-        .array(z.union([NodeWord, SomeNodes]))
-        .min(1)
-        .max(1_000),
-    ],
-    { error: `${nodeHint} For random nodes, write {some: 3, of: peer}.` },
-  )
-  .describe(
-    'Use a slot, a role, `leader`, `control-api`, a random choice such as `{some: 3, of: peer}`, or a list of these.',
-  );
-export type NodeSelector = z.infer<typeof NodeSelector>;
-export type NodeChoice = z.infer<typeof NodeWord> | z.infer<typeof SomeNodes>;
-
-const selectorFields = { nodes: NodeSelector, from: NodeSelector.optional(), with: NodeSelector.optional() };
-type WithSelectors<F> = F extends unknown
-  ? { readonly [K in keyof F]: K extends keyof typeof selectorFields ? NodeSelector : F[K] }
-  : never;
-
-/** A fault whose node selectors are not resolved yet. */
-export type FaultPlan = WithSelectors<Fault>;
-
-const FaultPlans = z.discriminatedUnion(
-  'kind',
-  Fault.options.map((option) => {
-    const shape = Object.entries(option.shape as Record<string, z.ZodType>).map(([key, field]) => [
-      key,
-      Object.hasOwn(selectorFields, key)
-        ? selectorFields[key as keyof typeof selectorFields].describe(
-            `${field.description} ${NodeSelector.description}`,
-          )
-        : field,
-    ]);
-    return z.strictObject(Object.fromEntries(shape));
-  }) as unknown as [z.ZodObject],
-) as unknown as z.ZodDiscriminatedUnion<[z.ZodObject<Record<never, never>>]> & z.ZodType<FaultPlan>;
 
 const ContentName = z
   .string()
@@ -86,7 +27,7 @@ export const ContentPlan = z.strictObject({
     .min(1)
     .max(2 ** 43)
     .describe('Size of the file.'),
-  seeds: z
+  seeders: z
     .union([z.int().min(1).max(10_000), z.array(SlotName).min(1)])
     .default(1)
     .describe('Peers that start with the file: a list of slots, or a number N for the first N peers.'),
@@ -95,7 +36,7 @@ export const ContentPlan = z.strictObject({
     .default('all')
     .describe(
       'Peers that download the file: a number, a list of slots, or `all`. `all` means every peer that ' +
-        'is not a seed, including peers added later.',
+        'is not a seeder, including peers added later.',
     ),
   atMs: TimeMs.default(0).describe('When to add the file, measured from when the cluster is ready.'),
 });
@@ -166,7 +107,7 @@ export const SimulationPlan = z.strictObject({
 });
 
 /** The parsed form of a scenario. The file form is derived from it. */
-const ScenarioForm = z.strictObject({
+export const ScenarioForm = z.strictObject({
   name: z
     .string()
     .regex(
@@ -174,6 +115,11 @@ const ScenarioForm = z.strictObject({
       'use 2 to 60 lower-case letters, digits and dashes, starting with a letter',
     )
     .describe('Name of the scenario, also used in the name of each bundle.'),
+  question: z
+    .string()
+    .max(300)
+    .optional()
+    .describe('The question that the scenario answers. It is the title of the report.'),
   description: z.string().max(10_000).optional().describe('Free text that explains the scenario.'),
   runners: z
     .array(RunnerName)
@@ -208,199 +154,3 @@ const ScenarioForm = z.strictObject({
   sim: SimulationPlan.optional().describe('Settings that only the simulator uses.'),
 });
 export type ScenarioPlan = z.infer<typeof ScenarioForm>;
-
-/** Parses the content of a scenario file into a plan and fills in the defaults. */
-export const Scenario = fileForm(ScenarioForm).superRefine((plan, context) => {
-  for (const { path, message } of contradictions(plan)) context.addIssue({ code: 'custom', path, message });
-});
-
-/** The JSON Schema (2020-12) of scenario files, for editors and the reference docs. */
-export function scenarioJsonSchema(): object {
-  const { $schema, ...schema } = z.toJSONSchema(Scenario, { io: 'input' });
-  return {
-    $schema,
-    title: 'Skep scenario',
-    description: 'The actions and expectations of a run.',
-    ...schema,
-  };
-}
-
-export interface Contradiction {
-  /** The field's path, using the names in the file. */
-  readonly path: (string | number)[];
-  readonly message: string;
-}
-
-/** Finds errors that involve more than one field. */
-function contradictions(plan: ScenarioPlan): Contradiction[] {
-  return [
-    ...expectationProblems(plan),
-    ...contentProblems(plan),
-    ...plan.timeline.flatMap((entry, index) =>
-      entryProblems(plan, entry).map(({ path, message }) => ({
-        path: ['timeline', index, ...path],
-        message,
-      })),
-    ),
-  ];
-}
-
-function expectationProblems({
-  expect,
-  content,
-  timeline,
-  network,
-  limitMs,
-  forMs,
-}: ScenarioPlan): Contradiction[] {
-  const found: Contradiction[] = [];
-  const problem = (path: (string | number)[], message: string) => found.push({ path, message });
-  if (Object.values(expect).every((value) => value === undefined || value === false)) {
-    problem(
-      ['expect'],
-      'a scenario without expectations cannot fail: add downloads, healed, lastFinisher or invariants',
-    );
-  }
-  for (const key of ['downloads', 'lastFinisher'] as const) {
-    if (expect[key] !== undefined && content.length === 0) {
-      problem(['expect', key], 'there is nothing to download: add content');
-    }
-  }
-  if (expect.healed !== undefined && !timeline.some(({ fault }) => fault !== undefined)) {
-    problem(['expect', 'healed'], 'there is no fault to heal from: add one to the timeline');
-  }
-  if (expect.lastFinisher !== undefined && network?.links === undefined) {
-    problem(['expect', 'lastFinisher'], 'this expectation needs limited link rates: set network.links');
-  }
-  if (forMs > limitMs) problem(['for'], 'this is longer than the run’s limit: increase limit');
-  return found;
-}
-
-function contentProblems({ content, cluster, timeline, limitMs, expect }: ScenarioPlan): Contradiction[] {
-  const isDownloadExpected = expect.downloads !== undefined || expect.lastFinisher !== undefined;
-  return content.flatMap(({ name, seeds, leeches, atMs }, index) => {
-    const found: Contradiction[] = [];
-    const problem = (key: string, message: string) => found.push({ path: ['content', index, key], message });
-    if (content.findIndex((other) => other.name === name) !== index)
-      problem('name', 'another file has this name');
-    if (atMs > limitMs) problem('at', 'the run ends before this time: increase limit');
-    if (typeof seeds === 'number' && seeds > cluster.peers) {
-      problem(
-        'seeds',
-        `the cluster has only ${cluster.peers} peers: increase cluster.peers or use fewer seeds`,
-      );
-    }
-    if (Array.isArray(seeds)) {
-      const unknown = seeds.find((slot) => !isPeerUpTo(slot, cluster.peers));
-      if (unknown !== undefined) problem('seeds', `${unknown} is not one of the initial peers`);
-    }
-    const peers = cluster.peers + peersAdded(timeline);
-    const seedCount = typeof seeds === 'number' ? seeds : seeds.length;
-    const left = Math.max(0, peersBefore(name, cluster.peers, timeline) - seedCount);
-    if (typeof leeches === 'number' && leeches > left) {
-      problem('leeches', `only ${left} peers are not seeds: increase cluster.peers or use fewer leeches`);
-    }
-    if (isDownloadExpected && content.every((plan) => countLeeches(plan, peers) === 0))
-      problem('leeches', 'no peer downloads this file: increase cluster.peers or use fewer seeds');
-    if (Array.isArray(leeches)) {
-      const unknown = leeches.find((slot) => !isPeerUpTo(slot, peers));
-      if (unknown !== undefined) problem('leeches', `${unknown} is not a peer in this scenario`);
-    }
-    const added = timeline.filter(({ addContent }) => addContent === name).length;
-    if (added > 1 || (added === 1 && atMs > 0)) problem('at', 'the file is added more than once');
-    return found;
-  });
-}
-
-function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[] {
-  const { atMs, fault, addPeers, addContent } = entry;
-  const actions = [fault, addPeers, addContent].filter((action) => action !== undefined).length;
-  if (actions !== 1)
-    return [{ path: [], message: 'an entry needs exactly one action: set fault, addPeers or addContent' }];
-  const endMs = atMs + (fault !== undefined && 'forMs' in fault ? fault.forMs : 0);
-  if (endMs > plan.limitMs)
-    return [{ path: ['at'], message: 'the run ends before this action finishes: increase limit' }];
-  if (addContent !== undefined && !plan.content.some(({ name }) => name === addContent)) {
-    return [{ path: ['addContent'], message: `there is no content named ${addContent}` }];
-  }
-  return fault === undefined
-    ? []
-    : faultProblems(plan, fault).map(({ path, message }) => ({ path: ['fault', ...path], message }));
-}
-
-function faultProblems({ cluster, network, timeline }: ScenarioPlan, fault: FaultPlan): Contradiction[] {
-  const found: Contradiction[] = [];
-  const counts = {
-    bootstrap: cluster.bootstrap,
-    index: cluster.index,
-    peer: cluster.peers + peersAdded(timeline),
-  };
-  for (const key of Object.keys(selectorFields) as (keyof typeof selectorFields)[]) {
-    const selector = (fault as Partial<Record<keyof typeof selectorFields, NodeSelector>>)[key];
-    if (selector === undefined) continue;
-    for (const choice of choicesOf(selector)) {
-      const problem = choiceProblem(choice, counts);
-      if (problem !== undefined) found.push({ path: [key], message: problem });
-    }
-  }
-  const needsNetwork = !['crash', 'pause', 'restart'].includes(fault.kind);
-  if (needsNetwork && network === undefined) {
-    found.push({
-      path: ['kind'],
-      message: 'this fault needs a separate address for each machine: add `network: {}` to the scenario',
-    });
-  }
-  // Check the rules that span several fields of the fault, using placeholder nodes.
-  const whole = Fault.safeParse({
-    ...fault,
-    nodes: ['peer-1'],
-    ...('from' in fault ? { from: ['peer-2'] } : {}),
-    ...('with' in fault ? { with: ['peer-2'] } : {}),
-  });
-  for (const issue of whole.error?.issues ?? []) {
-    found.push({
-      path: issue.path.map((part) => fileField(String(part)).name),
-      message: withFileFieldNames(issue.message),
-    });
-  }
-  return found;
-}
-
-function choiceProblem(choice: NodeChoice, counts: Readonly<Record<Role, number>>): string | undefined {
-  if (typeof choice === 'object') {
-    if (choice.some <= counts[choice.of]) return undefined;
-    return `there are only ${counts[choice.of]} ${choice.of} nodes`;
-  }
-  const [role, ordinal] = choice.split('-');
-  if (ordinal === undefined || choice === controlApiNode) return undefined;
-  return Number(ordinal) <= counts[role as Role] ? undefined : `there is no ${choice} in this scenario`;
-}
-
-export function choicesOf(selector: NodeSelector): readonly NodeChoice[] {
-  return Array.isArray(selector) ? selector : [selector];
-}
-
-function peersAdded(timeline: readonly TimelineEntry[]): number {
-  return timeline.reduce((sum, { addPeers = 0 }) => sum + addPeers, 0);
-}
-
-/** The number of peers at the time when the file is added. */
-function peersBefore(content: string, peers: number, timeline: readonly TimelineEntry[]): number {
-  const added = timeline.findIndex(({ addContent }) => addContent === content);
-  if (added < 0) return peers;
-  const { atMs } = timeline[added]!;
-  const isBefore = (entry: TimelineEntry, index: number) =>
-    entry.atMs < atMs || (entry.atMs === atMs && index < added);
-  return peers + peersAdded(timeline.filter(isBefore));
-}
-
-/** `peers` includes the peers that the timeline adds. */
-function countLeeches({ seeds, leeches }: ContentPlan, peers: number): number {
-  if (leeches === 'all') return Math.max(0, peers - (typeof seeds === 'number' ? seeds : seeds.length));
-  return typeof leeches === 'number' ? leeches : leeches.length;
-}
-
-function isPeerUpTo(slot: string, peers: number): boolean {
-  const [role, ordinal] = slot.split('-');
-  return role === 'peer' && Number(ordinal) <= peers;
-}

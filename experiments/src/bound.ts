@@ -1,6 +1,6 @@
 /**
  * The theoretical minimum time to distribute a file of F bytes to N leeches. It is the largest of:
- * - F / the seeds' total upload rate, because the seeds must send each byte once.
+ * - F / the seeders' total upload rate, because the seeders must send each byte once.
  * - F / the slowest leech's download rate.
  * - N·F / the total upload rate of all peers, because N copies must be sent.
  *
@@ -9,7 +9,7 @@
 import { linkOf, type NetworkSpec, type Role, type ScenarioPlan } from '@skep/contract';
 
 export interface SwarmRates {
-  /** Total for all seeds. Infinity if unlimited. */
+  /** Total for all seeders. Infinity if unlimited. */
   readonly seedUpBytesPerSecond: number;
   readonly leeches: readonly { readonly upBytesPerSecond: number; readonly downBytesPerSecond: number }[];
 }

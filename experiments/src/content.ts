@@ -15,10 +15,10 @@ export interface ExperimentContent {
   readonly contentRoot: string;
 }
 
-/** Each runner implements this to put content on the seeds' machines. */
+/** Each runner implements this to put content on the seeders' machines. */
 export interface ContentPort {
-  /** Creates the file on each of the slots in `seeds`. The run's random seed determines its bytes. */
-  make(plan: ContentPlan, seeds: readonly string[]): Promise<ExperimentContent>;
+  /** Creates the file on each of the slots in `seeders`. The run's random seed determines its bytes. */
+  make(plan: ContentPlan, seeders: readonly string[]): Promise<ExperimentContent>;
 }
 
 /** Creates a torrent for a file in `contentRoot`. Rejects with MetainfoError or HostError. */

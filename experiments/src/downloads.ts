@@ -15,8 +15,8 @@ interface Leech {
 export interface DownloadStart {
   readonly plan: ContentPlan;
   readonly content: ExperimentContent;
-  readonly seeds: readonly string[];
-  /** `all`: every peer that is not a seed, including peers added later. */
+  readonly seeders: readonly string[];
+  /** `all`: every peer that is not a seeder, including peers added later. */
   readonly leeches: 'all' | readonly string[];
   readonly addedAtMs: number;
   /** The theoretical minimum distribution time. Undefined if the rates are unlimited. */
@@ -110,8 +110,8 @@ export class DownloadTracker {
   }
 
   #isLeech({ role, slot }: NodeView): boolean {
-    const { seeds, leeches } = this.start;
-    if (role !== 'peer' || seeds.includes(slot)) return false;
+    const { seeders, leeches } = this.start;
+    if (role !== 'peer' || seeders.includes(slot)) return false;
     return leeches === 'all' || leeches.includes(slot);
   }
 

@@ -48,7 +48,7 @@ export function outcomeOf(expectation: Expectation, observations: Observations):
 export function verdictOf(outcomes: readonly ExpectationOutcome[]): Verdict {
   if (outcomes.some(({ outcome }) => outcome === 'failed')) return 'failed';
   // A run in which nothing could be evaluated is inconclusive.
-  return outcomes.some(({ outcome }) => outcome === 'passed') ? 'passed' : 'broken';
+  return outcomes.some(({ outcome }) => outcome === 'passed') ? 'passed' : 'inconclusive';
 }
 
 function downloadsComplete({ withinMs, share }: { withinMs: number; share: number }): Expectation {

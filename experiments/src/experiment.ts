@@ -24,7 +24,7 @@ import { type Expectation, expectationsOf, type Observations, outcomeOf, verdict
 import { HealingWatch } from './healing-watch.ts';
 import { samplesOf } from './samples.ts';
 import { drawBySeed, leaderSlot, needsLeader, resolveFault } from './selectors.ts';
-import { BrokenRun, messageOf, Subject } from './subject.ts';
+import { InconclusiveRun, messageOf, Subject } from './subject.ts';
 
 export interface Violation {
   readonly invariant: string;
@@ -87,7 +87,7 @@ const maxOutageMs = 60_000;
 /** Max time that a fault which selects `leader` waits for an election. */
 const leaderTimeoutMs = 60_000;
 
-/** Rejects only if the signal aborts. Any other error produces the verdict `broken`. */
+/** Rejects only if the signal aborts. Any other error produces the verdict `inconclusive`. */
 export async function runExperiment(
   plan: ScenarioPlan,
   components: ExperimentComponents,
@@ -144,7 +144,9 @@ class Experiment {
     } catch (error) {
       signal.throwIfAborted();
       problem =
-        error instanceof BrokenRun ? error.message : `Unexpected error during the run: ${messageOf(error)}`;
+        error instanceof InconclusiveRun
+          ? error.message
+          : `Unexpected error during the run: ${messageOf(error)}`;
     }
     return this.#record(observations, problem);
   }
@@ -167,7 +169,7 @@ class Experiment {
       this.#reportProgress('starting');
       if (unhealthyReason === undefined) break;
       if (clock.now() - this.#startedAtMs > startupTimeoutMs) {
-        throw new BrokenRun(
+        throw new InconclusiveRun(
           `The cluster did not come up: ${unhealthyReason} after ${startupTimeoutMs / 1_000} s.`,
         );
       }
@@ -241,24 +243,24 @@ class Experiment {
 
   async #addContent(plan: ContentPlan): Promise<void> {
     const peers = this.#view!.nodes.filter(({ role }) => role === 'peer').map(({ slot }) => slot);
-    const seeds = typeof plan.seeds === 'number' ? peers.slice(0, plan.seeds) : plan.seeds;
-    const others = peers.filter((slot) => !seeds.includes(slot));
+    const seeders = typeof plan.seeders === 'number' ? peers.slice(0, plan.seeders) : plan.seeders;
+    const others = peers.filter((slot) => !seeders.includes(slot));
     const leeches = typeof plan.leeches === 'number' ? others.slice(0, plan.leeches) : plan.leeches;
-    const content = await this.#parts.content.make(plan, seeds);
+    const content = await this.#parts.content.make(plan, seeders);
     const addedAtMs = this.#now();
-    await this.#subject.addTorrent(content, seeds, leeches);
+    await this.#subject.addTorrent(content, seeders, leeches);
     const rates = (slot: string) => slotRates(slot, this.#plan);
     const boundMs = minimumDistributionMs(content.lengthBytes, {
-      seedUpBytesPerSecond: seeds.reduce((sum, slot) => sum + rates(slot).upBytesPerSecond, 0),
+      seedUpBytesPerSecond: seeders.reduce((sum, slot) => sum + rates(slot).upBytesPerSecond, 0),
       leeches: (leeches === 'all' ? others : leeches).map(rates),
     });
-    const tracker = new DownloadTracker({ plan, content, seeds, leeches, addedAtMs, boundMs });
+    const tracker = new DownloadTracker({ plan, content, seeders, leeches, addedAtMs, boundMs });
     tracker.observe(this.#view!.nodes, addedAtMs);
     this.#downloads.push(tracker);
     const { infoHash, lengthBytes } = content;
     this.#emit(
       'content-added',
-      { content: plan.name, infoHash, lengthBytes, seeds: seeds.join(' ') },
+      { content: plan.name, infoHash, lengthBytes, seeders: seeders.join(' ') },
       addedAtMs,
     );
   }
@@ -268,7 +270,9 @@ class Experiment {
     const giveUpAtMs = this.#now() + leaderTimeoutMs;
     while (needsLeader(plan) && leaderSlot(this.#view!) === undefined) {
       if (this.#now() > giveUpAtMs)
-        throw new BrokenRun('Cannot inject a fault into the leader: the ring had no leader for a minute.');
+        throw new InconclusiveRun(
+          'Cannot inject a fault into the leader: the ring had no leader for a minute.',
+        );
       await this.#sleep(pollIntervalMs);
       await this.#poll();
     }
@@ -292,7 +296,7 @@ class Experiment {
     const nowMs = this.#parts.clock.now();
     if (view === undefined) {
       if (nowMs - this.#seenAtMs > maxOutageMs) {
-        throw new BrokenRun(`The control API did not respond for ${maxOutageMs / 1_000} s.`);
+        throw new InconclusiveRun(`The control API did not respond for ${maxOutageMs / 1_000} s.`);
       }
       return;
     }
@@ -351,7 +355,7 @@ class Experiment {
       seed,
       runner,
       versions: { skep: version },
-      verdict: problem === undefined ? verdictOf(expectations) : 'broken',
+      verdict: problem === undefined ? verdictOf(expectations) : 'inconclusive',
       ...(problem === undefined ? {} : { problem }),
       expectations,
       ...(this.#zeroMs === undefined ? {} : { startupMs: Math.round(this.#zeroMs - this.#startedAtMs) }),

@@ -136,9 +136,9 @@ describe('choosing nodes', () => {
 
 function trackerOf(leeches: 'all' | string[] = 'all'): DownloadTracker {
   return new DownloadTracker({
-    plan: { name: 'a.bin', bytes: 100, seeds: 1, leeches: 'all', atMs: 0 },
+    plan: { name: 'a.bin', bytes: 100, seeders: 1, leeches: 'all', atMs: 0 },
     content: { infoHash, lengthBytes: 100, metainfo: '', sha256, contentRoot: '/' },
-    seeds: ['peer-1'],
+    seeders: ['peer-1'],
     leeches,
     addedAtMs: 1_000,
     boundMs: 2_000,
@@ -211,13 +211,13 @@ describe('healing', () => {
     ['a node that is silent', view([node('bootstrap-1', { heardAgoMs: 4_500 })]), 'bootstrap-1 is silent'],
     ['a missing leader', view([node('bootstrap-1')], ''), 'the ring has no leader'],
     ['a lease held by the watchdog', view([node('bootstrap-1')], 'watchdog'), 'the ring has no leader'],
-  ])('%s restarts the wait', (_what, broken, unhealthyReason) => {
+  ])('%s restarts the wait', (_what, inconclusive, unhealthyReason) => {
     const watch = new HealingWatch(spec);
     watch.observe(view([node('bootstrap-1')]), 0);
     watch.injected({ kind: 'pause', nodes: ['bootstrap-1'], forMs: 2_000 }, [node('bootstrap-1')], 0);
     watch.observe(view([node('bootstrap-1')]), 1_000);
-    watch.observe(broken, 5_000);
-    expect(watch.unhealthyReason(broken)).toBe(unhealthyReason);
+    watch.observe(inconclusive, 5_000);
+    expect(watch.unhealthyReason(inconclusive)).toBe(unhealthyReason);
     watch.observe(view([node('bootstrap-1')]), 6_000);
     expect(watch.healedAfterMs(9_000)).toBeUndefined();
     expect(watch.healedAfterMs(10_000)).toBe(4_000);
@@ -327,8 +327,8 @@ describe('expectations', () => {
   it.each([
     [['passed', 'not-judged'], 'passed'],
     [['passed', 'failed'], 'failed'],
-    [['not-judged'], 'broken'],
-    [[], 'broken'],
+    [['not-judged'], 'inconclusive'],
+    [[], 'inconclusive'],
   ] as const)('the outcomes %j produce the verdict %s', (outcomes, verdict) => {
     const list = outcomes.map((outcome) => ({ expectation: 'healed' as const, outcome, detail: '' }));
     expect(verdictOf(list)).toBe(verdict);

@@ -9,3 +9,4 @@ export {
   runExperiment,
   type Violation,
 } from './experiment.ts';
+export type { StudyResults, VariantResults } from './study/results.ts';

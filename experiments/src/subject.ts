@@ -1,6 +1,6 @@
 /**
  * The cluster under test, accessed through the control API. Retries requests that are safe to repeat, and
- * throws BrokenRun if they keep failing.
+ * throws InconclusiveRun if they keep failing.
  */
 import {
   type ApiClient,
@@ -14,8 +14,8 @@ import { type Clock, sleep } from '@skep/p2p-core/host';
 import type { ExperimentContent } from './content.ts';
 
 /** The run could not be completed, so its result is inconclusive. */
-export class BrokenRun extends Error {
-  override readonly name = 'BrokenRun';
+export class InconclusiveRun extends Error {
+  override readonly name = 'InconclusiveRun';
 }
 
 const retryMs = 250;
@@ -54,20 +54,21 @@ export class Subject {
       return await api.getCluster({ params: this.#params });
     } catch (error) {
       signal.throwIfAborted();
-      if (isPermanent(error)) throw new BrokenRun(`Cannot read the cluster’s state: ${messageOf(error)}`);
+      if (isPermanent(error))
+        throw new InconclusiveRun(`Cannot read the cluster’s state: ${messageOf(error)}`);
       return undefined;
     }
   }
 
   async addTorrent(
     content: ExperimentContent,
-    seeds: readonly string[],
+    seeders: readonly string[],
     leeches: 'all' | readonly string[],
   ): Promise<void> {
     const { metainfo, contentRoot } = content;
     const body = {
       metainfo,
-      seeds: seeds.map((slot) => ({ slot, contentRoot })),
+      seeds: seeders.map((slot) => ({ slot, contentRoot })),
       leeches: leeches === 'all' ? leeches : [...leeches],
     };
     await this.#retry('add the content', async () => {
@@ -92,7 +93,7 @@ export class Subject {
       await this.#parts.api.injectFault({ params: this.#params, body: fault });
     } catch (error) {
       this.#parts.signal.throwIfAborted();
-      throw new BrokenRun(`The fault ${fault.kind} could not be injected: ${messageOf(error)}`);
+      throw new InconclusiveRun(`The fault ${fault.kind} could not be injected: ${messageOf(error)}`);
     }
   }
 
@@ -104,7 +105,7 @@ export class Subject {
         .listEvents({ params: this.#params, query: { after: this.#eventsRead, limit: eventPage } })
         .catch((error) => {
           this.#parts.signal.throwIfAborted();
-          if (isPermanent(error)) throw new BrokenRun(`The events cannot be read: ${messageOf(error)}`);
+          if (isPermanent(error)) throw new InconclusiveRun(`The events cannot be read: ${messageOf(error)}`);
           return [];
         });
       for (const { sequence, atMs, kind, slot, generation, data } of page) {
@@ -136,7 +137,7 @@ export class Subject {
       );
       if (isGone) return;
       if (clock.now() >= giveUpAtMs)
-        throw new BrokenRun('The cluster still exists one minute after the request to delete it.');
+        throw new InconclusiveRun('The cluster still exists one minute after the request to delete it.');
       await sleep(clock, retryMs, signal);
     }
   }
@@ -154,7 +155,7 @@ export class Subject {
       } catch (error) {
         signal.throwIfAborted();
         if (isPermanent(error) || clock.now() >= giveUpAtMs) {
-          throw new BrokenRun(`The control API did not ${what}: ${messageOf(error)}`);
+          throw new InconclusiveRun(`The control API did not ${what}: ${messageOf(error)}`);
         }
       }
       await sleep(clock, retryMs, signal);

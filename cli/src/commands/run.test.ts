@@ -106,13 +106,13 @@ describe('in the simulator', { timeout: 120_000 }, () => {
     expectWholeBundle(join(directory, 'small-1-sim'), small);
   });
 
-  it('the verdict is "broken" if the cluster does not start', async () => {
+  it('the verdict is "inconclusive" if the cluster does not start', async () => {
     const never = 'sim: { launchFailureRate: 1 }\n';
     const path = scenario(`${small}${never}`);
     const { code, stdout } = await run('run', path, '--out', directory, '--json');
     expect(code).toBe(9);
     expect(JSON.parse(stdout)).toMatchObject({
-      verdict: 'broken',
+      verdict: 'inconclusive',
       problem: expect.stringContaining('did not come up'),
     });
   });

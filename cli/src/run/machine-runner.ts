@@ -42,7 +42,7 @@ export async function runOnMachines(
       },
       { seed, runner: runner.name, version, cluster: 'run', ephemeral: true, signal },
     );
-    if (record.verdict === 'broken') note(`The logs are in ${await session.saveLogs()}`);
+    if (record.verdict === 'inconclusive') note(`The logs are in ${await session.saveLogs()}`);
     return record;
   } finally {
     await session.end(interrupts.hurry);
@@ -55,7 +55,7 @@ function spaceFor({ content, cluster, timeline }: ScenarioPlan): number {
   return content.reduce((sum, { bytes }) => sum + bytes * (peers + 1), 0);
 }
 
-/** All seeds run on this computer, so they can share one file. */
+/** All seeders run on this computer, so they can share one file. */
 function contentIn(host: Host, contentRoot: string, seed: string, signal: AbortSignal): ContentPort {
   return {
     async make({ name, bytes }) {

@@ -119,10 +119,10 @@ function openWorld(plan: ScenarioPlan, options: SimRunOptions, outbox: Outbox): 
 /** Generates content from the random seed and puts it on the disks of the seeding nodes. */
 function contentIn(cluster: ClusterWorld, seed: string): ContentPort {
   return {
-    async make({ name, bytes }, seeds) {
-      const hosts = seeds.map((slot) => cluster.machineIn(slot)?.host);
+    async make({ name, bytes }, seeders) {
+      const hosts = seeders.map((slot) => cluster.machineIn(slot)?.host);
       const [first] = hosts;
-      if (first === undefined) throw new Error(`Cannot seed ${name}: ${seeds[0]} has no running machine.`);
+      if (first === undefined) throw new Error(`Cannot seed ${name}: ${seeders[0]} has no running machine.`);
       for (const host of hosts) {
         host?.disk.putSynthetic(`${contentRoot}/${name}`, { seed: `${seed}/${name}`, length: bytes });
       }
