@@ -68,8 +68,11 @@ export const DownloadSummary = z.strictObject({
   content: z.string(),
   infoHash: InfoHash,
   lengthBytes: z.number(),
+  /** When the file was added. */
+  addedAtMs: RunTimeMs.optional(),
   leeches: z.int(),
   complete: z.int(),
+  /** Percentiles of all leeches. A percentile that falls on an unfinished download is absent. */
   medianMs: z.number().optional(),
   p95Ms: z.number().optional(),
   lastMs: z.number().optional(),
@@ -80,8 +83,42 @@ export const DownloadSummary = z.strictObject({
 });
 export type DownloadSummary = z.infer<typeof DownloadSummary>;
 
+/** A fault that the run injected. `forMs` is 0 for a crash or a restart. */
+export const FaultRecord = z.strictObject({
+  atMs: RunTimeMs,
+  kind: z.string(),
+  nodes: z.array(z.string()),
+  forMs: z.number(),
+});
+export type FaultRecord = z.infer<typeof FaultRecord>;
+
+/** The replacement of one machine. The steps follow each other from `atMs`. Unfinished steps are absent. */
+export const RedeploymentRecord = z.strictObject({
+  slot: SlotName,
+  /** Generation of the new machine. */
+  generation: Generation,
+  /** When the fault hit the old machine. Without a fault, when its death was detected. */
+  atMs: RunTimeMs,
+  detectMs: z.number(),
+  electMs: z.number(),
+  replaceMs: z.number().optional(),
+  joinMs: z.number().optional(),
+});
+export type RedeploymentRecord = z.infer<typeof RedeploymentRecord>;
+
+/** The payload of one peer slot, summed over its machines and files. */
+export const PeerRecord = z.strictObject({
+  slot: SlotName,
+  /** True if the peer started with a file. */
+  seeder: z.boolean(),
+  uploadedBytes: z.number(),
+  downloadedBytes: z.number(),
+});
+export type PeerRecord = z.infer<typeof PeerRecord>;
+
 export const ExpectationOutcome = z.strictObject({
-  expectation: z.enum(['downloads', 'healed', 'lastFinisher', 'invariants']),
+  /** A key of `expect`, such as `downloads`, or the name of a metric or a timeline entry. */
+  expectation: z.string(),
   /** `not-judged`: the run could not evaluate this expectation. */
   outcome: z.enum(['passed', 'failed', 'not-judged']),
   /** The measurement, as text for the user. */
@@ -108,7 +145,12 @@ export const RunRecord = z
     startupMs: z.number().optional(),
     /** Time from when the cluster was ready until the end of the run. */
     durationMs: z.number().optional(),
+    /** Values by the names in `runMetrics`. A metric without a value is absent. */
+    metrics: z.record(z.string(), z.number()),
     downloads: z.array(DownloadSummary),
+    peers: z.array(PeerRecord),
+    faults: z.array(FaultRecord),
+    redeployments: z.array(RedeploymentRecord),
     healing: z
       .strictObject({
         faults: z.int(),

@@ -18,6 +18,7 @@ export * from './ipv4.ts';
 export * from './lambdas.ts';
 export * from './lamport.ts';
 export * from './merged-order.ts';
+export * from './metrics.ts';
 export * from './network.ts';
 export * from './openapi.ts';
 export * from './problem.ts';

@@ -360,6 +360,10 @@ class Experiment {
       expectations,
       ...(this.#zeroMs === undefined ? {} : { startupMs: Math.round(this.#zeroMs - this.#startedAtMs) }),
       ...(this.#endedAtMs === undefined ? {} : { durationMs: Math.round(this.#endedAtMs) }),
+      metrics: {},
+      peers: [],
+      faults: [],
+      redeployments: [],
       downloads: this.#downloads.map((tracker) => tracker.summary()),
       ...(lastEndMs === undefined
         ? {}

@@ -1,0 +1,161 @@
+/** The catalogue of metrics. Scenarios, run records, reports and the reference docs all use these names. */
+
+/** A `share` ranges from 0 to 1. A `ratio` is a multiple of another quantity. */
+export type MetricUnit = 'ms' | 'bytes' | 'bytesPerSecond' | 'share' | 'ratio' | 'count';
+
+export interface Metric {
+  /** A short name for tables and axes. */
+  readonly label: string;
+  readonly unit: MetricUnit;
+  readonly better: 'lower' | 'higher' | 'neither';
+  readonly description: string;
+}
+
+function metric(label: string, unit: MetricUnit, better: Metric['better'], description: string): Metric {
+  return { label, unit, better, description };
+}
+
+/** Metrics that have a value at each sample, for the whole cluster or for some of its nodes. */
+export const sampledMetrics = {
+  progress: metric('Progress', 'share', 'higher', 'Share of their files that the leeches have, on average.'),
+  complete: metric(
+    'Downloads complete',
+    'share',
+    'higher',
+    'Share of the downloads that are complete and verified.',
+  ),
+  leeches: metric('Leeches', 'count', 'neither', 'Live peers that are still downloading a file.'),
+  seeders: metric('Seeders', 'count', 'neither', 'Live peers that seed a file, including finished leeches.'),
+  serving: metric('Nodes serving', 'count', 'higher', 'Number of live nodes.'),
+  leaders: metric('Leaders', 'count', 'neither', 'Live nodes that report that they lead the newest term.'),
+  term: metric('Term', 'count', 'neither', 'The highest term that a live bootstrap node reports.'),
+  dhtNodes: metric('DHT contacts', 'count', 'higher', 'Mean size of the DHT routing tables of live nodes.'),
+  connections: metric(
+    'Connections',
+    'count',
+    'neither',
+    'Mean number of BitTorrent connections of live peers.',
+  ),
+  downloadRate: metric(
+    'Download rate',
+    'bytesPerSecond',
+    'higher',
+    'Total payload rate that live nodes receive.',
+  ),
+  uploadRate: metric('Upload rate', 'bytesPerSecond', 'neither', 'Total payload rate that live nodes send.'),
+  downloaded: metric(
+    'Downloaded',
+    'bytes',
+    'neither',
+    'Payload received so far, including by machines that are gone.',
+  ),
+  uploaded: metric(
+    'Uploaded',
+    'bytes',
+    'neither',
+    'Payload sent so far, including by machines that are gone.',
+  ),
+} as const;
+export type SampledMetricName = keyof typeof sampledMetrics;
+
+/**
+ * Metrics that have one value for a whole run. A metric without a value is absent from the run's record.
+ * Unfinished downloads count as the slowest, so a percentile that falls on one has no value.
+ */
+export const runMetrics = {
+  downloadMedian: metric(
+    'Median download time',
+    'ms',
+    'lower',
+    'Time in which half of all downloads finished.',
+  ),
+  downloadP95: metric('Download time, p95', 'ms', 'lower', 'Time in which 95 % of all downloads finished.'),
+  downloadP99: metric('Download time, p99', 'ms', 'lower', 'Time in which 99 % of all downloads finished.'),
+  downloadLast: metric('Slowest download', 'ms', 'lower', 'Time in which all downloads finished.'),
+  shareComplete: metric('Downloads complete', 'share', 'higher', 'Share of all downloads that finished.'),
+  lastOverBound: metric(
+    'Slowest download / bound',
+    'ratio',
+    'lower',
+    'Slowest download divided by the minimum that the links allow.',
+  ),
+  seederUpload: metric('Seeder upload', 'bytes', 'lower', 'Payload that the original seeders sent.'),
+  wasted: metric(
+    'Wasted download',
+    'bytes',
+    'lower',
+    'Duplicate or unneeded payload that the peers received.',
+  ),
+  meanLeeches: metric('Mean leeches', 'count', 'neither', 'Mean of `leeches` over a run with churn.'),
+  meanSeeders: metric('Mean seeders', 'count', 'neither', 'Mean of `seeders` over a run with churn.'),
+  healingTime: metric(
+    'Healing time',
+    'ms',
+    'lower',
+    'Time from the end of the last fault until the cluster was healthy.',
+  ),
+  healDetect: metric(
+    'Healing: detect',
+    'ms',
+    'lower',
+    'Median time from a fault until the machine was known to be dead.',
+  ),
+  healElect: metric(
+    'Healing: elect',
+    'ms',
+    'lower',
+    'Median time from the detection until a leader could act.',
+  ),
+  healReplace: metric(
+    'Healing: replace',
+    'ms',
+    'lower',
+    'Median time to request, launch and boot the new machine.',
+  ),
+  healJoin: metric(
+    'Healing: join',
+    'ms',
+    'lower',
+    'Median time from the new agent’s first request until it served.',
+  ),
+  redeployments: metric(
+    'Redeployments',
+    'count',
+    'lower',
+    'Number of replacements that the control API accepted.',
+  ),
+  elections: metric('Elections', 'count', 'lower', 'Number of new leases after the cluster was ready.'),
+} as const;
+export type RunMetricName = keyof typeof runMetrics;
+
+export type MetricName = SampledMetricName | RunMetricName;
+export const metrics: Readonly<Record<MetricName, Metric>> = { ...sampledMetrics, ...runMetrics };
+
+export const sampledMetricNames = Object.keys(sampledMetrics) as SampledMetricName[];
+export const runMetricNames = Object.keys(runMetrics) as RunMetricName[];
+
+export function isRunMetric(name: string): name is RunMetricName {
+  return Object.hasOwn(runMetrics, name);
+}
+
+/** Formats a value for people, with its unit: `12.3 s`, `4.5 MiB`, `90 %`. */
+export function formatMetric(value: number, unit: MetricUnit): string {
+  const short = (number: number) =>
+    String(Math.abs(number) < 1_000 ? Number(number.toPrecision(3)) : Math.round(number));
+  switch (unit) {
+    case 'ms':
+      return Math.abs(value) < 1_000 ? `${short(value)} ms` : `${short(value / 1_000)} s`;
+    case 'bytes': {
+      const power = Math.min(4, Math.floor(Math.log2(Math.max(1, Math.abs(value))) / 10));
+      return `${short(value / 1_024 ** power)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
+    }
+    case 'bytesPerSecond':
+      return `${formatMetric(value, 'bytes')}/s`;
+    case 'share':
+      return `${short(value * 100)} %`;
+    case 'ratio':
+      return `${short(value)}×`;
+    case 'count':
+      return short(value);
+  }
+}
