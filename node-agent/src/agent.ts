@@ -11,6 +11,7 @@ import { ControlLink } from './control-link.ts';
 import { EventOutbox } from './event-outbox.ts';
 import { serveHealth } from './health.ts';
 import type { Log } from './log.ts';
+import type { Programs } from './programs/programs.ts';
 import { createServices, type Services } from './services/index.ts';
 import { combinedReport, type EventData, type EventStamp } from './services/service.ts';
 
@@ -30,11 +31,17 @@ export interface Agent {
   stop(): void;
 }
 
+export interface AgentComponents {
+  readonly host: Host;
+  readonly log: Log;
+  readonly programs?: Programs;
+}
+
 const finalReportTimeoutMs = 1_000;
 
 /** Starts an agent. Rejects with HostError if it cannot bind its ports. */
-export async function startAgent(components: { host: Host; log: Log }, config: AgentConfig): Promise<Agent> {
-  const machine = new Machine(components.host, components.log, config);
+export async function startAgent(components: AgentComponents, config: AgentConfig): Promise<Agent> {
+  const machine = new Machine(components, config);
   await machine.start();
   return machine;
 }
@@ -45,6 +52,7 @@ class Machine implements Agent {
   /** The Host without injected faults, so that health checks always work. */
   readonly #healthHost: Host;
   readonly #log: Log;
+  readonly #programs: Programs | undefined;
   readonly #config: AgentConfig;
   readonly #lamport = new LamportClock();
   readonly #outbox = new EventOutbox();
@@ -55,12 +63,13 @@ class Machine implements Agent {
   #health!: HttpServer;
   #state: Report['state'] = 'joined';
 
-  constructor(host: Host, log: Log, config: AgentConfig) {
+  constructor({ host, log, programs }: AgentComponents, config: AgentConfig) {
     this.#healthHost = host;
     // Injected faults affect all traffic except health checks, including calls to the control API.
     if (config.shaped === true) host = new ShapedHost(host);
     this.#host = host;
     this.#log = log;
+    this.#programs = programs;
     this.#config = config;
     this.ended = new Promise((resolve) => {
       this.#resolveEnded = resolve;
@@ -100,6 +109,7 @@ class Machine implements Agent {
       config,
       host,
       node: this.#node,
+      programs: this.#programs,
       lamport: this.#lamport,
       client: () => this.#link.client,
       state: () => this.#state,

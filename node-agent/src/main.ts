@@ -23,6 +23,7 @@ import { startAgent } from './agent.ts';
 import { awaitConfig } from './await-config.ts';
 import { createLog } from './log.ts';
 import { removeEphemeralData } from './orphan.ts';
+import { nodePrograms } from './programs/node-programs.ts';
 
 const alreadyClaimedExitCode = 17;
 
@@ -76,7 +77,7 @@ async function main(): Promise<void> {
     ...(config.shaped === true ? { outgoingHost: config.listen.host } : {}),
   });
   await claim(host.files, configPath);
-  const agent = await startAgent({ host, log }, config);
+  const agent = await startAgent({ host, log, programs: nodePrograms }, config);
   for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => agent.stop());
   // Write the compile cache now, so that later machines start faster. Node normally writes it on exit, but
   // not if the process is killed.

@@ -20,7 +20,7 @@ export const testCode = '\\.test\\.ts$|compliance|/(testing|testdata|fixtures|sc
 /** Matches the files that may do I/O directly: Host implementations, adapters and entry points. */
 export const directIo = [
   '^p2p-core/src/host/node/',
-  '^node-agent/src/(main|orphan|health-check)\\.ts$',
+  '^node-agent/src/(main|orphan|health-check|programs/node-programs)\\.ts$',
   '^control-api/src/main[./]',
   '^control-api/src/stores/sqlite',
   '^control-api/src/launchers/(process|docker-engine)',

@@ -4,6 +4,7 @@ import type { AgentClient } from '@skep/contract/agent-endpoints';
 import type { Node } from '@skep/p2p-core';
 import type { Host } from '@skep/p2p-core/host';
 import type { LamportClock } from '@skep/p2p-core/ring';
+import type { Programs } from '../programs/programs.ts';
 
 /** One capability of a node. */
 export interface Service {
@@ -27,6 +28,8 @@ export interface ServiceContext {
   readonly config: AgentConfig;
   readonly host: Host;
   readonly node: Node;
+  /** Absent in the simulator, which cannot start programs. */
+  readonly programs?: Programs | undefined;
   readonly lamport: LamportClock;
   readonly client: () => AgentClient;
   readonly state: () => Report['state'];

@@ -1,0 +1,41 @@
+/** The port through which services start other programs. `node-programs.ts` implements it. */
+
+export interface Programs {
+  /** Rejects with `ProgramNotFound` if the command is not installed, or with the system's error. */
+  start(spec: ProgramSpec): Promise<Program>;
+}
+
+export interface ProgramSpec {
+  /** A path, or a name on the agent's PATH. `node` is always the Node that runs the agent. */
+  readonly command: string;
+  /** Other users can see the arguments, so they must not contain secrets. */
+  readonly args: readonly string[];
+  /** Working directory, also used as HOME and TMPDIR. It is created if it is missing. */
+  readonly directory: string;
+  /** The program inherits only PATH from the agent. */
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+/** A running program. Its descendants end with it, and it ends with the agent, even after SIGKILL. */
+export interface Program {
+  /** Resolves when the program has exited and its descendants have been killed. Never rejects. */
+  readonly exited: Promise<ProgramExit>;
+  /** The last `maxOutputBytes` of stdout and stderr, in order of arrival. */
+  output(): string;
+  /** Kills the program and its descendants. With `graceMs`, first sends SIGTERM and waits up to that long. */
+  stop(graceMs?: number): Promise<ProgramExit>;
+}
+
+/** Exactly one of the fields is null. */
+export interface ProgramExit {
+  readonly code: number | null;
+  readonly signal: string | null;
+}
+
+export const maxOutputBytes = 16_384;
+
+export class ProgramNotFound extends Error {
+  constructor(command: string) {
+    super(`${command} is not installed on this node. Install it, or use an image that has it.`);
+  }
+}
