@@ -7,6 +7,7 @@ import type {
   HashAlgorithm,
   PieceBuffer,
   Protection,
+  RandomStream,
 } from '@skep/p2p-core/host';
 import { HostError, relativeTarget } from '@skep/p2p-core/host';
 import type { Access, Outcome, SimDisk } from './disk.ts';
@@ -15,7 +16,6 @@ import type { DiskDirectory, DiskFile } from './disk-tree.ts';
 import type { Extent } from './extent.ts';
 import { joinExtents, Zeros } from './extent.ts';
 import { SimPiece } from './piece.ts';
-import type { RandomStream } from './random-stream.ts';
 import type { SimProcess } from './sim-process.ts';
 
 const EMPTY = joinExtents([]);

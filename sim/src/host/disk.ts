@@ -6,12 +6,13 @@
  *
  * A crash leaves a running write torn (partly written) and discards writes that have not started.
  */
+
+import type { RandomStream } from '@skep/p2p-core/host';
 import { HostError } from '@skep/p2p-core/host';
 import type { Digests } from './digests.ts';
 import { DiskFile, DiskTree } from './disk-tree.ts';
 import type { Extent, SyntheticSources } from './extent.ts';
 import { SyntheticExtent } from './extent.ts';
-import type { RandomStream } from './random-stream.ts';
 import type { SimProcess } from './sim-process.ts';
 
 /** Properties of a healthy disk. Use ShapedHost to inject disk faults. */

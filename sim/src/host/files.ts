@@ -1,11 +1,10 @@
 /** Implements `Files` on a simulated disk. Intended for small files that are read whole. */
-import type { FileEntry, FileLock, FileStat, Files, NameRules } from '@skep/p2p-core/host';
+import type { FileEntry, FileLock, FileStat, Files, NameRules, RandomStream } from '@skep/p2p-core/host';
 import { HostError } from '@skep/p2p-core/host';
 import type { Access, SimDisk } from './disk.ts';
 import { notFound } from './disk.ts';
 import { DiskFile } from './disk-tree.ts';
 import { RealExtent } from './extent.ts';
-import type { RandomStream } from './random-stream.ts';
 import type { SimProcess } from './sim-process.ts';
 
 const NO_DATA: Access = { lengthBytes: 0 };

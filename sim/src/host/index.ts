@@ -1,3 +1,4 @@
+export { RandomStream } from '@skep/p2p-core/host';
 export type { Hashing } from './digests.ts';
 export type { DiskOptions, SimDisk } from './disk.ts';
 export { HARD_DISK, SOLID_STATE_DISK } from './disk.ts';
@@ -5,7 +6,6 @@ export type { RunOptions, RunResult } from './driver.ts';
 export type { FabricOptions } from './fabric.ts';
 export type { NatKind, NatOptions } from './nat.ts';
 export type { Latency } from './paths.ts';
-export { RandomStream } from './random-stream.ts';
 export { RealWorldAccess } from './real-world-trap.ts';
 export type { CrashOptions, SimHost } from './sim-host.ts';
 export type { SimHostOptions, SimWorldOptions } from './sim-world.ts';

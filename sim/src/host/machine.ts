@@ -2,13 +2,14 @@
  * A simulated machine holds the state that outlives a process: address, disk, clock skew and links. It also
  * holds the kernel's socket tables, which are cleared when the process exits.
  */
+
+import type { RandomStream } from '@skep/p2p-core/host';
 import { HostError } from '@skep/p2p-core/host';
 import type { Datagram } from './datagrams.ts';
 import type { SimDisk } from './disk.ts';
 import type { FabricNode } from './fabric.ts';
 import { Link, type LinkClock } from './links.ts';
 import type { Nat } from './nat.ts';
-import type { RandomStream } from './random-stream.ts';
 import type { TcpEndpoint } from './tcp.ts';
 import type { TracedMachine } from './trace.ts';
 

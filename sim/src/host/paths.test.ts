@@ -1,8 +1,9 @@
 /** Tests the latency, loss and cuts of paths. Random behaviour is checked statistically, with fixed seeds. */
+
+import { RandomStream } from '@skep/p2p-core/host';
 import { describe, expect, test } from 'vitest';
 import type { PathEnd, PathOptions } from './paths.ts';
 import { Paths } from './paths.ts';
-import { RandomStream } from './random-stream.ts';
 import { SimWorld } from './sim-world.ts';
 
 const SAMPLES = 20_000;

@@ -3,9 +3,10 @@
  * segments in flight, fast retransmit repairs a loss in one round trip. Otherwise the sender waits for a
  * timeout and restarts slow start.
  */
+
+import type { RandomStream } from '@skep/p2p-core/host';
 import type { Chunk } from './chunk.ts';
 import { SEGMENT_BYTES } from './chunk.ts';
-import type { RandomStream } from './random-stream.ts';
 import type { SendStream } from './send-stream.ts';
 
 /** Min bytes in flight for a fast retransmit (RFC 5681, 3.2). */

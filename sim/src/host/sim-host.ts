@@ -3,14 +3,24 @@
  * also crash, pause, resume and restart it, access its disk and change its link rates.
  */
 import { hash } from 'node:crypto';
-import type { Clock, Compute, Files, Host, Http, Network, Payload, Random, Timer } from '@skep/p2p-core/host';
+import type {
+  Clock,
+  Compute,
+  Files,
+  Host,
+  Http,
+  Network,
+  Payload,
+  Random,
+  RandomStream,
+  Timer,
+} from '@skep/p2p-core/host';
 import type { SimDisk } from './disk.ts';
 import type { Fabric } from './fabric.ts';
 import { SimFiles } from './files.ts';
 import { SimHttp } from './http.ts';
 import type { Machine } from './machine.ts';
 import { SimPayload } from './payload.ts';
-import type { RandomStream } from './random-stream.ts';
 import type { SimProcess } from './sim-process.ts';
 import type { NetworkWorld } from './sockets.ts';
 import { SimNetwork } from './sockets.ts';

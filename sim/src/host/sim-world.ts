@@ -2,7 +2,7 @@
  * SimWorld holds the state that simulated machines share: the event queue, the virtual clock, the random seed
  * and the network. The same seed always produces the same run. Compare `traceHash` values to verify this.
  */
-import { addressFamily, HostError } from '@skep/p2p-core/host';
+import { addressFamily, HostError, RandomStream } from '@skep/p2p-core/host';
 import { Datagrams } from './datagrams.ts';
 import type { Hashing } from './digests.ts';
 import { Digests } from './digests.ts';
@@ -18,7 +18,6 @@ import type { LinkClock } from './links.ts';
 import { isLoopback, Machine } from './machine.ts';
 import type { NatKind, NatOptions } from './nat.ts';
 import { natOf } from './nat.ts';
-import { RandomStream } from './random-stream.ts';
 import type { HostWorld } from './sim-host.ts';
 import { SimHost } from './sim-host.ts';
 import type { ProcessWorld } from './sim-process.ts';

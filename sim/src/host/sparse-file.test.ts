@@ -1,11 +1,12 @@
 /**
  * Compares SparseFile with a simple model: one byte array for the current data and one for the synced data.
  */
+
+import { RandomStream } from '@skep/p2p-core/host';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Extent } from './extent.ts';
 import { joinExtents, RealExtent, SyntheticExtent, SyntheticSource, Zeros } from './extent.ts';
-import { RandomStream } from './random-stream.ts';
 import { SparseFile } from './sparse-file.ts';
 
 const SECTOR = 4_096;

@@ -2,10 +2,11 @@
  * The data of one simulated file. Tracks unsynced writes so that a power loss can revert them. Ranges that
  * were never written (holes) read as zeros and use no space.
  */
+
+import type { RandomStream } from '@skep/p2p-core/host';
 import type { Extent } from './extent.ts';
 import { joinExtents, partsOf, Zeros } from './extent.ts';
 import { ExtentMap } from './extent-map.ts';
-import type { RandomStream } from './random-stream.ts';
 
 /** The unit that a disk writes atomically. */
 const SECTOR_BYTES = 4_096;

@@ -2,7 +2,7 @@
  * Seeded random numbers. Each consumer has its own labelled stream, so an extra draw in one place does not
  * affect the others. The generator is sfc32 (Chris Doty-Humphrey, PractRand), seeded by splitmix32.
  */
-import type { Random } from '@skep/p2p-core/host';
+import type { Random } from './host.ts';
 
 const TWO_TO_MINUS_53 = 2 ** -53;
 const WARM_UP_DRAWS = 15;

@@ -1,0 +1,75 @@
+import { RandomStream } from '@skep/p2p-core/host';
+import { describe, expect, test } from 'vitest';
+import { difference, type Estimate, estimate, quantile, ratio } from './bootstrap.ts';
+import { normalTail, studentT975 } from './distributions.ts';
+import { holm, pGreater, smallestP } from './rank-test.ts';
+
+// The mouse data of Efron and Tibshirani, "An Introduction to the Bootstrap" (1993), table 2.1.
+const treated = [94, 197, 16, 38, 99, 141, 23];
+const control = [52, 104, 146, 10, 51, 30, 40, 27, 46];
+const many = Array.from({ length: 60 }, (_, index) => (index * index * 7) % 101);
+const others = Array.from({ length: 60 }, (_, index) => (index * index * 11) % 83);
+
+describe('results equal those of SciPy 1.17', () => {
+  test('t.ppf, norm.sf and quantile', () => {
+    expect(studentT975(4)).toBeCloseTo(2.77645, 2);
+    expect(studentT975(9)).toBeCloseTo(2.26216, 4);
+    expect(normalTail(-1)).toBeCloseTo(0.8413447, 6);
+    expect(normalTail(1.96)).toBeCloseTo(0.0249979, 6);
+    expect(quantile(control, 0.25)).toBe(30);
+    expect(quantile(control, 0.9)).toBeCloseTo(112.4);
+  });
+
+  test("bootstrap with method='percentile' at the expanded level", () => {
+    expect(estimate(treated)).toEqual({ value: 94, interval: [16, 197] });
+    expect(estimate(control)).toEqual({ value: 46, interval: [27, 104] });
+    expect(difference(treated, control).value).toBe(48);
+    const error = ({ interval }: Estimate, low: number, high: number) =>
+      Math.max(Math.abs(interval![0] - low), Math.abs(interval![1] - high));
+    // SciPy draws other resamples.
+    expect(error(estimate(many), 35, 59)).toBeLessThanOrEqual(1);
+    expect(error(estimate(many, 0.9), 72.1, 94)).toBeLessThanOrEqual(1);
+    expect(error(difference(many, others), -4.5, 25.5)).toBeLessThanOrEqual(1);
+  });
+
+  test('mannwhitneyu: exact, exact with ties, and asymptotic', () => {
+    expect(pGreater(treated, control)).toBeCloseTo(0.3402972028, 9);
+    expect(pGreater([2, 3, 3, 5, 5], [1, 2, 2, 3, 4, 1])).toBeCloseTo(0.0519480519, 9);
+    expect(pGreater(many, others)).toBeCloseTo(0.0538145, 6);
+  });
+});
+
+test('separate samples give the smallest p-value', () => {
+  expect(pGreater([4, 5, Infinity], [0, 1, 2, 3])).toBeCloseTo(1 / 35);
+  expect(smallestP(3, 4)).toBeCloseTo(1 / 35);
+});
+
+test("Holm's correction keeps the order of the p-values", () => {
+  expect(holm([0.01, 0.04, 0.03, 0.005])).toEqual([0.03, 0.06, 0.06, 0.02]);
+});
+
+test.each([5, 7, 10, 30])('intervals from %i skewed values contain the true value', (runs) => {
+  const random = new RandomStream(runs, 'coverage');
+  const draw = (median: number) =>
+    Array.from({ length: runs }, () => -median * Math.log2(1 - random.float()));
+  const coverage = (truth: number, make: () => Estimate) =>
+    Array.from({ length: 300 }, () => make().interval!).filter(([low, high]) => low <= truth && truth <= high)
+      .length / 300;
+  const ofMedian = coverage(10, () => estimate(draw(10)));
+  expect(ofMedian).toBeGreaterThan(0.91);
+  expect(ofMedian).toBeLessThan(1);
+  expect(coverage(5, () => difference(draw(15), draw(10)))).toBeGreaterThan(0.93);
+});
+
+test('too few runs give no interval', () => {
+  expect(estimate([1, 2, 3, 4])).toEqual({ value: 2.5 });
+  expect(estimate(control, 0.9).interval).toBeUndefined();
+  expect(difference([1], control).interval).toBeUndefined();
+});
+
+test('unfinished runs count as the slowest', () => {
+  expect(estimate([1, 2, 3, Infinity, Infinity])).toEqual({ value: 3, interval: [1, Infinity] });
+  const stuck = [1, 2, Infinity, Infinity, Infinity];
+  expect(estimate(stuck).value).toBe(Infinity);
+  expect(ratio(stuck, stuck)).toEqual({ value: Number.NaN, interval: [-Infinity, Infinity] });
+});
