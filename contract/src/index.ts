@@ -30,6 +30,7 @@ export * from './scenario.ts';
 export * from './scenario-checks.ts';
 export * from './scenario-issues.ts';
 export * from './scenario-selectors.ts';
+export * from './scenario-vary.ts';
 export * from './self-test.ts';
 export * from './study.ts';
 export * from './subnet.ts';

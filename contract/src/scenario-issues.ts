@@ -59,6 +59,9 @@ function limitMessage(issue: Extract<Issue, { code: 'too_small' | 'too_big' }>):
 }
 
 function unknownField(key: string): string {
+  if (key === 'seeds') {
+    return 'There is no field seeds. Write seeders for the peers that start with a file, or repeats for several random seeds.';
+  }
   const { name } = fileField(key);
   return name === key
     ? `There is no field ${key} here.`

@@ -7,6 +7,7 @@ import * as z from 'zod';
 import { ClusterSpec } from './cluster.ts';
 import { SlotName } from './identity.ts';
 import { FaultPlans } from './scenario-selectors.ts';
+import { studyFields } from './scenario-vary.ts';
 
 /** The command line checks the name against its registry of runners. */
 export const RunnerName = z.string().regex(/^[a-z][a-z0-9-]{0,31}$/, 'the name of a runner, such as sim');
@@ -121,6 +122,7 @@ export const ScenarioForm = z.strictObject({
     .optional()
     .describe('The question that the scenario answers. It is the title of the report.'),
   description: z.string().max(10_000).optional().describe('Free text that explains the scenario.'),
+  ...studyFields,
   runners: z
     .array(RunnerName)
     .min(1)

@@ -9,4 +9,17 @@ export {
   runExperiment,
   type Violation,
 } from './experiment.ts';
-export type { StudyResults, VariantResults } from './study/results.ts';
+export {
+  commandOf,
+  type PlannedRun,
+  type PlannedVariant,
+  parseScenario,
+  planOfManifest,
+  planStudy,
+  type StudyOptions,
+  type StudyPlan,
+} from './study/plan.ts';
+export { resultsOfRun, resultsOfStudy, type StudyResults, type VariantResults } from './study/results.ts';
+export { describeMistake, type Mistake, maxScenarioBytes, ScenarioError } from './study/scenario-source.ts';
+export { type FinishedRun, type Row, rowsOf, toCsv } from './study/table.ts';
+export { matchesVariant } from './study/variants.ts';

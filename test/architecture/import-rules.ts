@@ -24,6 +24,7 @@ export const directIo = [
   '^control-api/src/main[./]',
   '^control-api/src/stores/sqlite',
   '^control-api/src/launchers/(process|docker-engine)',
+  '^experiments/src/node/',
   '^sim/src/host/(real-world|real-world-trap|sim-host|digests)\\.ts$',
   '^lambdas/src/[a-z-]+/handler\\.ts$',
   '^(infra|cli)/',

@@ -1,15 +1,14 @@
 import { join } from 'node:path';
 import { bundleName, type RunRecord, type ScenarioPlan } from '@skep/contract';
+import { BundleWriter, LineFile } from '@skep/experiments/node';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { absolutePath } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
 import { exitCodeHelp, exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
-import { readInputFile } from '../input-file.ts';
-import { BundleWriter, LineFile } from '../run/bundle-writer.ts';
 import { RunBoard } from '../run/run-board.ts';
 import type { RunListener } from '../run/run-options.ts';
-import { maxScenarioBytes, parseScenario } from '../run/scenario-file.ts';
+import { loadStudy } from '../run/scenario-file.ts';
 import { summaryLines } from '../run/summary.ts';
 import { chosenRunner, type RunnerFlags, withRunnerOptions } from '../runners/registry.ts';
 import { createBoard } from '../terminal/board.ts';
@@ -43,8 +42,13 @@ export function runCommand(perform: Perform): Command {
     )
     .action((path: string, flags: RunFlags) =>
       perform(flags, async (context) => {
-        const scenario = await readInputFile(context.host, path, maxScenarioBytes);
-        const plan = parseScenario(path, scenario);
+        const runner = chosenRunner('run', flags);
+        const study = await loadStudy(context, path, {
+          seed: flags.seed,
+          runner: runner.name,
+          check: (plan) => runner.check?.(plan, context) ?? [],
+        });
+        const { plan, scenario } = study.variants[0]!;
         requireRunnable(path, plan, flags);
         const record = await run(context, plan, scenario, flags);
         return record.verdict === 'passed' ? undefined : exitCodes[record.verdict];
@@ -73,7 +77,7 @@ function requireRunnable(path: string, { runners }: ScenarioPlan, flags: RunFlag
 async function run(
   context: Context,
   plan: ScenarioPlan,
-  scenario: Uint8Array,
+  scenario: string,
   flags: RunFlags,
 ): Promise<RunRecord> {
   const { host, output } = context;
@@ -96,8 +100,9 @@ async function run(
   };
   try {
     const note = (text: string) => terminal.print(text);
-    const record = await runner.run(context, plan, { seed, flags, listener, note });
-    const place = bundle.finish(record);
+    const { record, path: place } = bundle.finish(
+      await runner.run(context, plan, { seed, scenario, flags, listener, note }),
+    );
     board.settle();
     for (const line of summaryLines(record)) output.line(line);
     output.line(`  bundle        ${place}`);

@@ -1,12 +1,21 @@
 import type { RunEvent, RunSample } from '@skep/contract';
-import type { ExperimentProgress } from '@skep/experiments';
+import type { ExperimentProgress, PlannedRun } from '@skep/experiments';
+import type { SavedRun } from '@skep/experiments/node';
 
 /** The options that `skep run` passes to a runner. */
 export interface RunOptions {
   readonly seed: string;
+  /** The text of a scenario file that gives the plan. */
+  readonly scenario: string;
   readonly flags: { readonly image?: string };
   readonly listener: RunListener;
   readonly note: (text: string) => void;
+}
+
+/** The options for a runner that takes a whole study. */
+export interface StudyRunOptions extends Pick<RunOptions, 'flags' | 'note'> {
+  onStart(run: PlannedRun): void;
+  onFinish(run: PlannedRun, saved: SavedRun): void;
 }
 
 export interface RunListener {

@@ -1,7 +1,9 @@
-import type { RunRecord, ScenarioPlan } from '@skep/contract';
+import type { RunRecord, ScenarioIssue, ScenarioPlan } from '@skep/contract';
+import type { PlannedRun } from '@skep/experiments';
+import type { StudyFolder } from '@skep/experiments/node';
 import type { Context } from '../context.ts';
 import type { Staged, StageOptions } from '../demo/stages.ts';
-import type { RunOptions } from '../run/run-options.ts';
+import type { RunOptions, StudyRunOptions } from '../run/run-options.ts';
 import type { RunnerChoice } from './choice.ts';
 
 /**
@@ -16,8 +18,17 @@ export interface Runner {
   readonly hasTrace?: boolean;
   /** Whether the runner accepts --image. */
   readonly usesImage?: boolean;
+  /** Returns the parts of a scenario that the runner cannot do. `skep run` then refuses to start. */
+  check?(plan: ScenarioPlan, context: Context): readonly ScenarioIssue[];
   /** Runs a scenario for `skep run`. */
   run?(context: Context, plan: ScenarioPlan, options: RunOptions): Promise<RunRecord>;
+  /** Takes all `runs` of a study at once, in place of a call of `run` for each. Saves them with `folder.begin`. */
+  runStudy?(
+    context: Context,
+    folder: StudyFolder,
+    runs: readonly PlannedRun[],
+    options: StudyRunOptions,
+  ): Promise<void>;
   /** Prepares the stage for `skep demo`. Rejects with CliError if the demo cannot run there. */
   demo?(context: Context, options: StageOptions): Promise<Staged>;
   /** Returns the settings of the control API that `skep up` starts. Nodes may read the paths in `content`. */

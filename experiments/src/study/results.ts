@@ -1,4 +1,6 @@
 import type { RunRecord, ScenarioPlan, Variant } from '@skep/contract';
+import { commandOf, planStudy, type StudyPlan } from './plan.ts';
+import type { FinishedRun } from './table.ts';
 
 /** The input of statistics and reports. A single run is a study with one variant and one repeat. */
 export interface StudyResults {
@@ -15,4 +17,27 @@ export interface VariantResults extends Variant {
   readonly plan: ScenarioPlan;
   /** The finished runs, ordered by seed. */
   readonly runs: readonly RunRecord[];
+}
+
+/** Groups the finished runs by variant. */
+export function resultsOfStudy(
+  { variants, manifest }: StudyPlan,
+  finished: readonly FinishedRun[],
+): StudyResults {
+  const byVariant = Map.groupBy(finished, ({ run }) => run.variant.name);
+  return {
+    variants: variants.map(({ scenario: _, ...variant }) => ({
+      ...variant,
+      runs: (byVariant.get(variant.name) ?? []).map(({ record }) => record),
+    })),
+    repeats: manifest.repeats,
+    command: commandOf(manifest),
+  };
+}
+
+/** The results of one run. `scenario` is the text in its bundle. Throws `ScenarioError`. */
+export function resultsOfRun(scenario: string, record: RunRecord): StudyResults {
+  const { seed, runner, versions } = record;
+  const study = planStudy(scenario, { seed, runner, version: versions.skep });
+  return resultsOfStudy(study, [{ run: study.runs[0]!, record }]);
 }

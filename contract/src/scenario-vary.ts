@@ -1,0 +1,36 @@
+/** The fields that turn a scenario into a study. */
+import * as z from 'zod';
+
+/** Values by field path, such as `content.0.seeders`. */
+const Settings = z.record(z.string(), z.unknown());
+
+/** Each parameter is a field path with a list of values, or a name with named steps. */
+export const VaryParameters = z.record(
+  z.string(),
+  z.union([z.array(z.unknown()).min(1), z.record(z.string(), Settings)]),
+);
+export type VaryParameters = z.infer<typeof VaryParameters>;
+
+const ListedVariant = z.strictObject({
+  name: z.string().min(1).max(100).optional().describe('Name of the variant. By default, its values.'),
+  set: Settings.default({}).describe('Values by field path, such as `content.0.seeders: 2`.'),
+});
+
+export const Vary = z.union([VaryParameters, z.array(ListedVariant).min(1)]);
+export type Vary = z.infer<typeof Vary>;
+
+export const maxRepeats = 10_000;
+
+export const studyFields = {
+  vary: Vary.optional().describe(
+    'Variants to compare. A map such as `{ content.0.seeders: [1, 2, 4] }` gives all combinations of its ' +
+      'parameters. A parameter can also have named steps that each set several fields. A list gives one ' +
+      'variant per entry. The first variant is the baseline.',
+  ),
+  repeats: z
+    .int()
+    .min(1)
+    .max(maxRepeats)
+    .optional()
+    .describe('Number of runs of each variant, each with another random seed. By default, 1.'),
+};

@@ -1,0 +1,121 @@
+/** Writes a run's bundle to a temporary folder and then renames it, so readers never see half a bundle. */
+import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { bundleFiles, type RunEvent, type RunRecord, type RunSample } from '@skep/contract';
+import { messageOf } from '../subject.ts';
+import { draftOf, jsonText, LineFile, moveIfFree, numbered, remove } from './files.ts';
+
+export interface SavedRun {
+  /** Inconclusive if any result could not be written. */
+  readonly record: RunRecord;
+  /** The bundle's folder. Absent if the results could not be written. */
+  readonly path?: string;
+}
+
+/** No method throws. `finish` reports the first write error, such as a full disk, in the verdict. */
+export class BundleWriter {
+  /** The temporary folder. */
+  readonly draft: string;
+  readonly #scenario: string;
+  readonly #place: (draft: string) => string;
+  #events: LineFile | undefined;
+  #samples: LineFile | undefined;
+  #failure: string | undefined;
+
+  /** `directory` is the path of the finished bundle. `place` moves the draft there and returns its path. */
+  constructor(directory: string, scenario: string, place = (draft: string) => placeBundle(draft, directory)) {
+    this.draft = draftOf(directory);
+    this.#scenario = scenario;
+    this.#place = place;
+    this.#attempt(() => {
+      mkdirSync(this.draft, { recursive: true });
+      this.#write('scenario', this.#scenario);
+      this.#events = new LineFile(join(this.draft, bundleFiles.events));
+      this.#samples = new LineFile(join(this.draft, bundleFiles.samples));
+    });
+  }
+
+  /** The first write error, as a message for the user. */
+  get failure(): string | undefined {
+    return this.#failure;
+  }
+
+  event(event: RunEvent): void {
+    this.#attempt(() => this.#events?.add(JSON.stringify(event)));
+  }
+
+  sample(sample: RunSample): void {
+    this.#attempt(() => this.#samples?.add(JSON.stringify(sample)));
+  }
+
+  finish(record: RunRecord): SavedRun {
+    const path = this.#attempt(() => {
+      this.#events?.close();
+      this.#samples?.close();
+      // A network file system may report a full disk only when the data is flushed.
+      for (const file of [bundleFiles.events, bundleFiles.samples]) {
+        appendFileSync(join(this.draft, file), '', { flush: true });
+      }
+      this.#write('run', jsonText(record));
+      return this.#place(this.draft);
+    });
+    this.discard();
+    if (path !== undefined) return { record, path };
+    return { record: { ...record, verdict: 'inconclusive', problem: this.#failure } };
+  }
+
+  /** Removes the temporary folder. Safe to call after `finish`. */
+  discard(): void {
+    for (const step of [
+      () => this.#events?.close(),
+      () => this.#samples?.close(),
+      () => remove(this.draft),
+    ]) {
+      try {
+        step();
+      } catch {
+        // Nothing reads a discarded draft.
+      }
+    }
+  }
+
+  #write(file: keyof typeof bundleFiles, text: string): void {
+    writeFileSync(join(this.draft, bundleFiles[file]), text, { flush: true });
+  }
+
+  #attempt<T>(write: () => T): T | undefined {
+    try {
+      return this.#failure === undefined ? write() : undefined;
+    } catch (error) {
+      this.#failure = writeFailure(error);
+      return undefined;
+    }
+  }
+}
+
+/** Describes an error of the file system for the user. */
+export function writeFailure(error: unknown): string {
+  return `Could not save the results (${messageOf(error)}). Free some space or choose another folder.`;
+}
+
+/**
+ * Moves a bundle to `directory` and returns its path. If a different bundle has that name, adds a number to
+ * the name. If an identical bundle is there, only one copy remains.
+ */
+export function placeBundle(bundle: string, directory: string): string {
+  for (let number = 1; ; number++) {
+    const place = numbered(directory, number);
+    if (moveIfFree(bundle, place) || isSameBundle(bundle, place)) {
+      remove(bundle);
+      return place;
+    }
+  }
+}
+
+/** Whether both bundles are complete and have the same bytes. */
+export function isSameBundle(one: string, other: string): boolean {
+  return Object.values(bundleFiles).every((file) => {
+    const [a, b] = [join(one, file), join(other, file)];
+    return existsSync(a) && existsSync(b) && readFileSync(a).equals(readFileSync(b));
+  });
+}

@@ -1,0 +1,104 @@
+/** File operations that stay safe after a crash, and when several computers share the folder. */
+import { randomBytes } from 'node:crypto';
+import {
+  appendFileSync,
+  closeSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import type * as z from 'zod';
+
+/** Results are missing or damaged, or belong to another study. */
+export class ResultsError extends Error {
+  readonly code: 'not-found' | 'damaged' | 'different-studies';
+
+  constructor(code: ResultsError['code'], message: string) {
+    super(message);
+    this.name = 'ResultsError';
+    this.code = code;
+  }
+}
+
+export const draftPrefix = (path: string): string => `.${basename(path)}.partial-`;
+
+/** A hidden name next to `path`. It is random, because process ids repeat across computers. */
+export function draftOf(path: string): string {
+  return join(dirname(path), draftPrefix(path) + randomBytes(6).toString('hex'));
+}
+
+export const numbered = (path: string, number: number): string => (number === 1 ? path : `${path}-${number}`);
+export const jsonText = (value: unknown): string => `${JSON.stringify(value, undefined, 2)}\n`;
+export const remove = (path: string): void => rmSync(path, { recursive: true, force: true });
+export const hasCode = (error: unknown, ...codes: string[]): boolean =>
+  codes.includes((error as NodeJS.ErrnoException).code ?? '');
+
+/** Readers see the old content or the new one, never a part. */
+export function replaceFile(path: string, text: string): void {
+  const draft = draftOf(path);
+  try {
+    writeFileSync(draft, text, { flush: true });
+    renameSync(draft, path);
+  } finally {
+    remove(draft);
+  }
+}
+
+/** Moves a folder, and returns false if the name is taken. Of several processes, only one succeeds. */
+export function moveIfFree(from: string, to: string): boolean {
+  try {
+    renameSync(from, to);
+    return true;
+  } catch (error) {
+    if (hasCode(error, 'ENOTEMPTY', 'EEXIST', 'ENOTDIR')) return false;
+    throw error;
+  }
+}
+
+/** Returns undefined if the file is missing or does not match the schema. */
+export function readJson<T>(path: string, schema: z.ZodType<T>): T | undefined {
+  try {
+    return schema.safeParse(JSON.parse(readFileSync(path, 'utf8'))).data;
+  } catch (error) {
+    if (error instanceof SyntaxError || hasCode(error, 'ENOENT', 'ENOTDIR')) return undefined;
+    throw error;
+  }
+}
+
+const flushChars = 65_536;
+
+/** A buffered writer for lines of text. */
+export class LineFile {
+  #file: number | undefined;
+  #text = '';
+
+  constructor(path: string) {
+    this.#file = openSync(path, 'w');
+  }
+
+  add(line: string): void {
+    this.#text += `${line}\n`;
+    if (this.#text.length >= flushChars) this.#flush();
+  }
+
+  /** Safe to call twice. */
+  close(): void {
+    if (this.#file === undefined) return;
+    try {
+      this.#flush();
+    } finally {
+      const file = this.#file;
+      this.#file = undefined;
+      closeSync(file);
+    }
+  }
+
+  #flush(): void {
+    const text = this.#text;
+    this.#text = '';
+    if (this.#file !== undefined) appendFileSync(this.#file, text);
+  }
+}

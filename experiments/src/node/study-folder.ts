@@ -1,0 +1,212 @@
+/**
+ * The folder of a study. The manifest and the bundles are the data; tables and reports are made from them.
+ * Every change is one rename, so shards can share a folder without locks, and a crash damages nothing.
+ */
+import { cpSync, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { bundleFiles, RunRecord, StudyManifest, studyFiles } from '@skep/contract';
+import { type PlannedRun, planOfManifest, type StudyPlan } from '../study/plan.ts';
+import { resultsOfRun, resultsOfStudy, type StudyResults } from '../study/results.ts';
+import { type FinishedRun, rowsOf, toCsv } from '../study/table.ts';
+import { BundleWriter, isSameBundle, placeBundle } from './bundle-writer.ts';
+import {
+  draftOf,
+  jsonText,
+  moveIfFree,
+  numbered,
+  ResultsError,
+  readJson,
+  remove,
+  replaceFile,
+} from './files.ts';
+
+/** Methods throw the system's error if the disk fails. */
+export class StudyFolder {
+  readonly path: string;
+  readonly study: StudyPlan;
+
+  private constructor(path: string, study: StudyPlan) {
+    this.path = path;
+    this.study = study;
+  }
+
+  /** Reads an existing folder. Throws `ResultsError` or `ScenarioError`. */
+  static read(path: string): StudyFolder {
+    const manifest = manifestIn(path);
+    if (manifest === undefined) throw unreadable(path, studyFiles.manifest);
+    return new StudyFolder(path, planOfManifest(manifest));
+  }
+
+  /** Returns the last of the folders `path`, `path-2`, … that holds this study. Changes nothing. */
+  static find(path: string, study: StudyPlan): StudyFolder | undefined {
+    const found = numbersAt(path).findLast((number) => holds(numbered(path, number), study));
+    return found === undefined ? undefined : new StudyFolder(numbered(path, found), study);
+  }
+
+  /**
+   * Continues the study in the folder that `find` returns, or creates the next numbered folder. The number
+   * of repeats may differ from the last time. With `fresh`, always creates a folder.
+   */
+  static open(path: string, study: StudyPlan, { fresh = false } = {}): StudyFolder {
+    for (;;) {
+      // Choose the name before the search. If another shard then creates the folder, the move fails.
+      const next = numbered(path, (numbersAt(path).at(-1) ?? 0) + 1);
+      const found = fresh ? undefined : StudyFolder.find(path, study);
+      if (found !== undefined) return found.#updateRepeats();
+      if (create(next, study.manifest)) return new StudyFolder(next, study);
+    }
+  }
+
+  #updateRepeats(): this {
+    const { manifest, table, rows, summary, report } = studyFiles;
+    if (manifestIn(this.path)?.repeats === this.study.manifest.repeats) return this;
+    for (const outdated of [summary, report, table, rows]) remove(join(this.path, outdated));
+    replaceFile(join(this.path, manifest), jsonText(this.study.manifest));
+    return this;
+  }
+
+  bundleOf(run: PlannedRun): string {
+    return join(this.path, studyFiles.bundles, run.name);
+  }
+
+  /** Returns undefined if the run's bundle is missing, incomplete or damaged. */
+  recordOf(run: PlannedRun): RunRecord | undefined {
+    const bundle = this.bundleOf(run);
+    if (!Object.values(bundleFiles).every((file) => existsSync(join(bundle, file)))) return undefined;
+    const record = readJson(join(bundle, bundleFiles.run), RunRecord);
+    return record?.seed === run.seed ? record : undefined;
+  }
+
+  /** Whether the run passed or failed. Any other run needs another attempt. */
+  isDecided(run: PlannedRun): boolean {
+    return (this.recordOf(run)?.verdict ?? 'inconclusive') !== 'inconclusive';
+  }
+
+  /** The runs that have a bundle, including the inconclusive ones. */
+  finished(): FinishedRun[] {
+    return this.study.runs.flatMap((run) => {
+      const record = this.recordOf(run);
+      return record === undefined ? [] : [{ run, record }];
+    });
+  }
+
+  results(): StudyResults {
+    return resultsOfStudy(this.study, this.finished());
+  }
+
+  /** Starts the bundle of a run. */
+  begin(run: PlannedRun): BundleWriter {
+    return new BundleWriter(this.bundleOf(run), run.variant.scenario, (draft) => this.#place(run, draft));
+  }
+
+  /** Copies the bundles from another folder of the same study. Throws `ResultsError` for another study. */
+  copyFrom(other: StudyFolder): void {
+    this.requireSameStudy(other);
+    for (const { run } of other.finished()) {
+      if (isSameBundle(other.bundleOf(run), this.bundleOf(run))) continue;
+      const draft = draftOf(this.bundleOf(run));
+      try {
+        cpSync(other.bundleOf(run), draft, { recursive: true });
+        this.#place(run, draft);
+      } finally {
+        remove(draft);
+      }
+    }
+  }
+
+  /** Throws `ResultsError` if the studies differ in more than the number of repeats. */
+  requireSameStudy(other: StudyFolder): void {
+    const fields = differences(this.study.manifest, other.study.manifest);
+    if (fields.length === 0) return;
+    throw new ResultsError(
+      'different-studies',
+      `${this.path} and ${other.path} hold different studies: they differ in ${fields.join(' and ')}. ` +
+        'Merge only the parts of one study, or use skep compare.',
+    );
+  }
+
+  /** Writes the tables, the summary and the report for the runs so far. */
+  publish(): StudyResults {
+    const write = (file: string, text: string) => replaceFile(join(this.path, file), text);
+    for (;;) {
+      const finished = this.finished();
+      const rows = rowsOf(finished);
+      const table = toCsv(rows);
+      const results = resultsOfStudy(this.study, finished);
+      write(studyFiles.table, table);
+      write(studyFiles.rows, rows.map((row) => `${JSON.stringify(row)}\n`).join(''));
+      // Another shard may have published more runs meanwhile, and these files replaced its files.
+      if (toCsv(rowsOf(this.finished())) === table) return results;
+    }
+  }
+
+  /** The first attempt that passed or failed counts. Every other attempt moves to the folder of attempts. */
+  #place(run: PlannedRun, draft: string): string {
+    const bundle = this.bundleOf(run);
+    const attempt = join(this.path, studyFiles.attempts, run.name);
+    while (!moveIfFree(draft, bundle)) {
+      if (isSameBundle(draft, bundle)) return bundle;
+      mkdirSync(dirname(attempt), { recursive: true });
+      if (this.isDecided(run)) return placeBundle(draft, attempt);
+      placeBundle(bundle, attempt);
+    }
+    return bundle;
+  }
+}
+
+/** Reads the folder of a study, or the bundle of one run. Throws `ResultsError` or `ScenarioError`. */
+export function readResults(path: string): StudyResults {
+  if (existsSync(join(path, studyFiles.manifest))) return StudyFolder.read(path).results();
+  const { scenario, record } = readBundle(path);
+  return resultsOfRun(scenario, record);
+}
+
+/** Throws `ResultsError` if the folder is not a bundle. */
+export function readBundle(path: string): { scenario: string; record: RunRecord } {
+  const record = readJson(join(path, bundleFiles.run), RunRecord);
+  if (record === undefined) throw unreadable(path, bundleFiles.run);
+  if (!existsSync(join(path, bundleFiles.scenario))) throw unreadable(path, bundleFiles.scenario);
+  return { scenario: readFileSync(join(path, bundleFiles.scenario), 'utf8'), record };
+}
+
+function unreadable(path: string, file: string): ResultsError {
+  return existsSync(join(path, file))
+    ? new ResultsError('damaged', `${join(path, file)} is damaged, or another version of Skep wrote it.`)
+    : new ResultsError('not-found', `${path} has no ${file}. Name a folder that skep run wrote.`);
+}
+
+const manifestIn = (path: string) => readJson(join(path, studyFiles.manifest), StudyManifest);
+
+function holds(path: string, study: StudyPlan): boolean {
+  const manifest = manifestIn(path);
+  return manifest !== undefined && differences(manifest, study.manifest).length === 0;
+}
+
+/** Ignores `repeats`, and also `vary`, whose effect is in `variants`. */
+function differences(one: StudyManifest, other: StudyManifest): string[] {
+  const [a, b] = [StudyManifest.parse(one), StudyManifest.parse(other)];
+  const fields = StudyManifest.omit({ repeats: true, vary: true }).keyof().options;
+  return fields.filter((field) => JSON.stringify(a[field]) !== JSON.stringify(b[field]));
+}
+
+/** The numbers of the existing `path`, `path-2`, …, in ascending order. */
+function numbersAt(path: string): number[] {
+  if (!existsSync(dirname(path))) return [];
+  const suffixes = readdirSync(dirname(path)).map((name) => Number(/-(\d{1,9})$/.exec(name)?.[1] ?? 1));
+  return [...new Set([1, ...suffixes])]
+    .filter((number) => lstatSync(numbered(path, number), { throwIfNoEntry: false }))
+    .sort((a, b) => a - b);
+}
+
+/** Returns false if the name is taken. */
+function create(path: string, manifest: StudyManifest): boolean {
+  const draft = draftOf(path);
+  try {
+    mkdirSync(join(draft, studyFiles.bundles), { recursive: true });
+    replaceFile(join(draft, studyFiles.manifest), jsonText(manifest));
+    replaceFile(join(draft, bundleFiles.scenario), manifest.scenario);
+    return moveIfFree(draft, path);
+  } finally {
+    remove(draft);
+  }
+}

@@ -1,0 +1,52 @@
+/** The table of a study: one row per run, and one column per parameter and metric. */
+import { type RunRecord, studyFiles } from '@skep/contract';
+import type { PlannedRun } from './plan.ts';
+
+export interface FinishedRun {
+  readonly run: PlannedRun;
+  readonly record: RunRecord;
+}
+
+type Cell = string | number | boolean | null;
+export type Row = Readonly<Record<string, Cell>>;
+
+/** All rows have the same columns. A missing value is `null`, and so is any metric of an inconclusive run. */
+export function rowsOf(finished: readonly FinishedRun[]): Row[] {
+  const parametersOf = ({ variant }: PlannedRun) => ({ ...variant.steps, ...variant.values });
+  const parameters = new Set(finished.flatMap(({ run }) => Object.keys(parametersOf(run))));
+  const metrics = new Set(finished.flatMap(({ record }) => Object.keys(record.metrics)));
+  return finished.map(({ run, record }) => {
+    const measured: Record<string, unknown> = record.verdict === 'inconclusive' ? {} : record.metrics;
+    const head = { run: run.number, variant: run.variant.name };
+    const tail = {
+      repeat: run.repeat,
+      seed: run.seed,
+      runner: record.runner,
+      verdict: record.verdict,
+      ...Object.fromEntries([...metrics].map((name) => [name, cellOf(measured[name])])),
+      problem: record.problem ?? null,
+      bundle: `${studyFiles.bundles}/${run.name}`,
+    };
+    const values = parametersOf(run);
+    const columns = [...parameters].map((name) => [
+      name in head || name in tail ? `vary.${name}` : name,
+      cellOf(values[name]),
+    ]);
+    return { ...head, ...Object.fromEntries(columns), ...tail };
+  });
+}
+
+function cellOf(value: unknown): Cell {
+  if (value === undefined || value === null) return null;
+  return typeof value === 'object' ? JSON.stringify(value) : (value as Cell);
+}
+
+/** Formats rows as CSV with a header line. Quotes follow RFC 4180. */
+export function toCsv(rows: readonly Row[]): string {
+  const field = (cell: Cell) => {
+    const text = String(cell ?? '');
+    return /[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+  };
+  const lines = [Object.keys(rows[0] ?? { run: null }), ...rows.map((row) => Object.values(row))];
+  return lines.map((cells) => `${cells.map(field).join(',')}\n`).join('');
+}
