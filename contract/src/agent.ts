@@ -14,6 +14,7 @@ import {
   SlotName,
 } from './identity.ts';
 import { RingConfiguration } from './ring.ts';
+import { Script, scriptLimits } from './script.ts';
 import { SelfTestId, SelfTestReport } from './self-test.ts';
 import { TorrentHolding } from './torrent-holding.ts';
 
@@ -117,6 +118,11 @@ export const Report = z
     torrents: z.array(TorrentHolding).max(1_000),
     /** Result of the finished self-test. Every report repeats it until the command is withdrawn. */
     selfTest: SelfTestReport.optional(),
+    /** Results of finished scripts, repeated in the same way. */
+    scripts: z
+      .array(SelfTestReport)
+      .max(2 * scriptLimits.concurrent)
+      .optional(),
     events: z.array(AgentEvent).max(100),
   })
   .meta({ id: 'Report' });
@@ -189,6 +195,8 @@ export const Command = z
       id: SelfTestId,
       partner: z.object({ machine: MachineId, address: Address }).optional(),
     }),
+    /** Run the script of a self-test run, at most once. Other nodes reach this node at `address`. */
+    z.object({ kind: z.literal('run-script'), id: SelfTestId, script: Script, address: Address }),
     /** `over`: a newer generation has replaced this machine. `drained`: shut down gracefully. */
     z.object({ kind: z.literal('stop'), reason: z.enum(['over', 'drained']) }),
   ])

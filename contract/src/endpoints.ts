@@ -19,6 +19,7 @@ import { Fault, FaultView } from './fault.ts';
 import { FaultId } from './fault-id.ts';
 import { ClusterName, InfoHash, SlotName } from './identity.ts';
 import { RedeploymentId, RedeploymentView } from './redeployment.ts';
+import { Script } from './script.ts';
 import { SelfTestId, SelfTestRun } from './self-test.ts';
 
 const cluster = z.object({ cluster: ClusterName });
@@ -228,6 +229,17 @@ export const endpoints = {
     summary:
       'Runs self-tests (ring, DHT, transfer, disk, clock) on every serving node. If a run is in progress, returns that one.',
     params: cluster,
+    status: 202,
+    response: SelfTestRun,
+  }),
+  runScript: endpoint({
+    method: 'PUT',
+    path: '/v1/clusters/{cluster}/tests/{test}',
+    access: 'admin',
+    summary:
+      'Runs a test script on every serving node. You choose the id (16 hex digits), so a retry is safe.',
+    params: clusterTest,
+    body: Script,
     status: 202,
     response: SelfTestRun,
   }),

@@ -31,6 +31,7 @@ export * from './scenario-checks.ts';
 export * from './scenario-issues.ts';
 export * from './scenario-selectors.ts';
 export * from './scenario-vary.ts';
+export * from './script.ts';
 export * from './self-test.ts';
 export * from './study.ts';
 export * from './subnet.ts';

@@ -13,7 +13,8 @@ import * as z from 'zod';
 import { AgentConfig } from './agent.ts';
 import { ClusterSpec, MachinePlacement, NodeState } from './cluster.ts';
 import { ClusterName, ClusterUid, Generation, SlotName } from './identity.ts';
-import { SelfTestResult } from './self-test.ts';
+import { Script } from './script.ts';
+import { SelfTestId, SelfTestResult } from './self-test.ts';
 
 /** Tag keys used to find resources. The value of `expiresAt` is an ISO 8601 time. */
 export const tagKeys = {
@@ -187,6 +188,9 @@ export type BuildAnswer = z.infer<typeof BuildAnswer>;
 
 export const RunTestsRequest = z.strictObject({
   cluster: ClusterName,
+  /** Runs instead of the built-in checks. */
+  script: Script.optional(),
+  /** How long to wait for the results, in addition to the script's time limit. */
   waitMs: z.int().min(0).max(840_000).default(120_000),
 });
 export type RunTestsRequest = z.infer<typeof RunTestsRequest>;
@@ -252,12 +256,14 @@ export const Order = z.object({
     /** Resizes the cluster if it exists. Fails if the existing spec differs in anything but size. */
     z.object({ kind: z.literal('create-cluster'), spec: ClusterSpec }),
     z.object({ kind: z.literal('run-tests'), cluster: ClusterName }),
+    /** `test` is the id of the run, so a control API that resumes the order does not run the script again. */
+    z.object({ kind: z.literal('run-script'), cluster: ClusterName, test: SelfTestId, script: Script }),
   ]),
   askedAtMs: z.number(),
   state: z.enum(['asked', 'working', 'done', 'failed']),
   /** The result of `create-cluster`. */
   clusterUid: ClusterUid.optional(),
-  /** The result of `run-tests`. */
+  /** The result of `run-tests` and `run-script`. */
   results: z.array(SelfTestResult).optional(),
   message: z.string().optional(),
 });

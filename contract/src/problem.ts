@@ -23,6 +23,7 @@ export const ProblemCode = z.enum([
   'held',
   'ring-changing',
   'ring-size',
+  'test-conflict',
   'no-free-address',
   'too-large',
   'too-many-requests',

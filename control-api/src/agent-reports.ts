@@ -76,6 +76,7 @@ export class AgentReports {
     const { clusters, liveness, selfTests, wakeups } = this.#components;
     const eventsTaken = await this.#take(record, report);
     if (report.selfTest !== undefined) await selfTests.take(record, report.machine, report.selfTest);
+    for (const script of report.scripts ?? []) await selfTests.take(record, report.machine, script);
     // Check again: the machine may have been replaced during the commits above.
     this.#machine(record, report);
     liveness.record(record.uid, report, clusters.now());

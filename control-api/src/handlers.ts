@@ -343,6 +343,11 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
       return selfTestRun(record, await selfTests.run(record));
     },
 
+    async runScript({ params, body }) {
+      const record = find(params.cluster);
+      return selfTestRun(record, await selfTests.runScript(record, params.test, body));
+    },
+
     async getTests({ params }) {
       const record = find(params.cluster);
       return selfTestRun(record, selfTests.get(record, params.test));

@@ -105,7 +105,7 @@ export class Orders {
 
   async #outcomeOf(ask: Order['ask']): Promise<Outcome> {
     try {
-      return await (ask.kind === 'create-cluster' ? this.#create(ask.spec) : this.#test(ask.cluster));
+      return await (ask.kind === 'create-cluster' ? this.#create(ask.spec) : this.#test(ask));
     } catch (error) {
       if (!(error instanceof ApiError) || error.problem?.code === 'store-unavailable') throw error;
       return { state: 'failed', message: error.message };
@@ -144,9 +144,12 @@ export class Orders {
     }
   }
 
-  async #test(cluster: string): Promise<Outcome> {
+  async #test(ask: Exclude<Order['ask'], { kind: 'create-cluster' }>): Promise<Outcome> {
     const { client, clock } = this.#components;
-    const begun = await client.runTests({ params: { cluster } });
+    const { cluster } = ask;
+    const begun = await (ask.kind === 'run-script'
+      ? client.runScript({ params: { cluster, test: ask.test }, body: ask.script })
+      : client.runTests({ params: { cluster } }));
     for (;;) {
       const run = await client.getTests({ params: { cluster, test: begun.id } });
       if (run.state === 'done') return { state: 'done', ...truncateResults(run.results) };
@@ -179,7 +182,8 @@ function sizeStep(
 /** Truncates the results to fit in a row. Drops passed results before failures. */
 function truncateResults(results: readonly SelfTestResult[]): Pick<Order, 'results' | 'message'> {
   const failuresFirst = [
-    ...results.filter(({ outcome }) => outcome !== 'passed'),
+    ...results.filter(({ outcome }) => outcome === 'failed'),
+    ...results.filter(({ outcome }) => outcome !== 'failed' && outcome !== 'passed'),
     ...results.filter(({ outcome }) => outcome === 'passed'),
   ];
   let characters = 0;

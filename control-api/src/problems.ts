@@ -22,6 +22,7 @@ const titles: Record<ProblemCode, readonly [status: number, title: string]> = {
   held: [409, 'An operator holds this slot'],
   'ring-changing': [409, 'The ring cannot change now'],
   'ring-size': [409, 'The ring cannot have this size'],
+  'test-conflict': [409, 'The test conflicts with other tests'],
   'generation-over': [410, 'The machine has been replaced'],
   'too-large': [413, 'The request is too large'],
   'too-many-requests': [429, 'Too many requests'],

@@ -54,6 +54,53 @@ describe('self-tests through the API', () => {
     expect(await world.kinds('bees')).toEqual(expect.arrayContaining(['tests-started', 'tests-done']));
   });
 
+  describe('with a script', () => {
+    const script = { file: 'a.sh', source: 'echo private', limitMs: 1_000 };
+    const idOf = (number: number) => String(number).padStart(16, '0');
+    const submit = (number: number, body = script, token = adminToken) =>
+      world.client(token).runScript({ params: { ...params, test: idOf(number) }, body });
+    const commandsOf = async (agent: FakeAgent) => {
+      agent.revision = '';
+      return (await agent.report()).commands?.filter(({ kind }) => kind === 'run-script');
+    };
+
+    it('send it to each node until the node answers, and list silent nodes', async () => {
+      const { id } = await submit(1);
+      await submit(1);
+      expect(await commandsOf(agents[0]!)).toMatchObject([{ id, script }]);
+      const check = { name: 'script', outcome: 'inconclusive', detail: 'No bash.', tookMs: 1 } as const;
+      await agents[0]!.report('serving', { scripts: [{ id, checks: [check] }] });
+      expect(await commandsOf(agents[0]!)).toEqual([]);
+      await world.advance(32_000);
+      expect(await submit(1)).toMatchObject({
+        state: 'done',
+        results: [{ outcome: 'inconclusive' }, { outcome: 'missing' }],
+      });
+      expect(JSON.stringify(await getRun(id))).not.toContain('private');
+    });
+
+    it('refuse viewers, invalid scripts and a used id', async () => {
+      await expect(submit(1, script, viewerToken)).rejects.toMatchObject({ status: 403 });
+      for (const change of [
+        { file: 'a.rb' },
+        { source: ' ' },
+        { source: 'é'.repeat(40_000) },
+        { limitMs: 1e6 },
+      ])
+        await expect(submit(1, { ...script, ...change })).rejects.toMatchObject({ status: 400 });
+      await submit(1);
+      await expect(submit(1, { ...script, source: 'false' })).rejects.toMatchObject({ status: 409 });
+    });
+
+    it('run eight at a time next to the built-in checks, and keep all their results', async () => {
+      for (let number = 0; number < 8; number++) await submit(number);
+      await expect(submit(8)).rejects.toMatchObject({ status: 409 });
+      expect((await run()).script).toBeUndefined();
+      await world.advance(40_000);
+      for (let number = 0; number < 8; number++) expect((await getRun(idOf(number))).state).toBe('done');
+    });
+  });
+
   it('reject a result without checks', async () => {
     const { id } = await run();
     await expect(runCommand(agents[0]!, [])).rejects.toMatchObject({ status: 400 });

@@ -1,11 +1,12 @@
 /** Starts self-test runs, collects their results from reports, and enforces their timeout. */
-import type { MachineId, SelfTestReport } from '@skep/contract';
+import type { MachineId, Script, SelfTestReport } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Host, Timer } from '@skep/p2p-core/host';
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Clusters } from './clusters.ts';
 import type { TestRow } from './decisions/rows.ts';
 import {
+  decideRunScript,
   decideRunTests,
   decideTestReported,
   decideTestsStep,
@@ -50,6 +51,13 @@ export class SelfTests {
   run(record: ClusterRecord): Promise<TestRow> {
     const id = toHex(this.#components.host.random.bytes(idBytes));
     return this.#components.clusters.transact(record, (state, now) => decideRunTests(state, id, now));
+  }
+
+  /** Starts a script run or returns the one with this id. Rejects with ProblemError if it is refused. */
+  runScript(record: ClusterRecord, id: string, script: Script): Promise<TestRow> {
+    return this.#components.clusters.transact(record, (state, now) =>
+      decideRunScript(state, id, script, now),
+    );
   }
 
   /** Throws ProblemError `not-found` for an unknown id. */

@@ -114,6 +114,11 @@ export function faultView({ machines: _, left: _1, ...view }: FaultRow): FaultVi
 }
 
 export function selfTestRun(state: ClusterState, row: TestRow): SelfTestRun {
-  const { machines, ...view } = row;
-  return { ...view, nodes: machines.length, results: resultsOf(state, row) };
+  const { machines, script, ...view } = row;
+  return {
+    ...view,
+    ...(script && { script: script.file }),
+    nodes: machines.length,
+    results: resultsOf(state, row),
+  };
 }

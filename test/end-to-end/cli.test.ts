@@ -241,6 +241,14 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
           /\npeer-1 +1( +ok [\d.]+ m?s){4} +FAILED\npeer-1@1 clock failed: The wall clock is \d+ ms behind .*\n1 of 4 nodes did not pass \(/,
         ),
       });
+      const script = join(directory, 'check.sh');
+      writeFileSync(script, 'echo "I am $SKEP_SLOT"; [ "$SKEP_ROLE" != index ]');
+      expect(await run('test', '--script', script)).toMatchObject({
+        code: 1,
+        stdout: expect.stringMatching(
+          /index-1 +1 +FAILED.*index-1 \| I am index-1\n.*1 of 4 nodes did not pass/s,
+        ),
+      });
       const events = (await run('events')).stdout;
       expect(events).toMatch(/tests-done .*passed=4 failed=0 missing=0/);
       expect(events).toMatch(/tests-done .*passed=3 failed=1 missing=0/);

@@ -1,5 +1,5 @@
 /** Runs self-tests through a deployment's run-tests Lambda function, which needs no tunnel. */
-import { RunTestsAnswer, type RunTestsRequest } from '@skep/contract';
+import { RunTestsAnswer, type RunTestsRequest, type Script } from '@skep/contract';
 import type * as z from 'zod';
 import type { TargetDeployment } from './deployment.ts';
 
@@ -13,15 +13,17 @@ export async function runRemoteTests(
   { account, stack }: TargetDeployment,
   cluster: string | undefined,
   timeoutMs: number,
+  script?: Script,
 ): Promise<z.infer<typeof RunTestsAnswer> & { cluster: string }> {
   const { RunTestsFunction } = await account.outputs(stack);
   const request: RunTestsRequest = {
     cluster: cluster ?? stack.toLowerCase(),
+    ...(script && { script }),
     waitMs: Math.min(timeoutMs, maxWaitMs),
   };
   const answer = await account.invoke(RunTestsFunction, request, {
     answer: RunTestsAnswer,
-    timeoutMs: request.waitMs + marginMs,
+    timeoutMs: request.waitMs + (script?.limitMs ?? 0) + marginMs,
   });
   return { cluster: request.cluster, ...answer };
 }

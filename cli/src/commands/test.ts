@@ -1,4 +1,13 @@
-import { hasPassed, type SelfTestCheck, type SelfTestResult, type SelfTestRun } from '@skep/contract';
+import {
+  combinedOutcome,
+  hasPassed,
+  type Script,
+  type SelfTestCheck,
+  type SelfTestResult,
+  type SelfTestRun,
+  scriptLimits,
+} from '@skep/contract';
+import { toHex } from '@skep/p2p-core/bytes';
 import { Command } from 'commander';
 import { parseInteger } from '../arguments.ts';
 import { resolveDeployment } from '../aws/deployment.ts';
@@ -17,12 +26,15 @@ import { isTransient } from '../failure.ts';
 import { createBoard } from '../terminal/board.ts';
 import { formatDuration, formatTable, printable } from '../terminal/format.ts';
 import { until } from '../timing.ts';
+import { readScript, scriptHelp, scriptLines } from './test-script.ts';
 
 interface TestFlags extends ClusterFlags, AwsFlags {
   /** Runs the tests through this AWS stack's Lambda function, without `skep connect`. */
   readonly stack?: string;
   readonly json?: boolean;
   readonly timeout: number;
+  readonly script?: string;
+  readonly limit: number;
 }
 
 const checkNames = ['ring', 'dht', 'transfer', 'disk', 'clock'] as const satisfies SelfTestCheck['name'][];
@@ -30,19 +42,39 @@ const header = ['NODE', 'GEN', ...checkNames.map((name) => name.toUpperCase())];
 
 export function testCommand(perform: Perform): Command {
   return withOptionalStack(withClusterOptions(new Command('test')))
-    .description('Run self-tests on every node: ring, DHT, transfer, disk and clock')
-    .option('--timeout <seconds>', 'maximum time to wait for all results', parseInteger(1, 86_400), 120)
-    .addHelpText('after', checkHelp + exitCodeHelp)
+    .description('Run self-tests on every node: ring, DHT, transfer, disk and clock, or your own script')
+    .option('--script <file>', 'run this .sh, .py or .ts file instead of the built-in checks')
+    .option(
+      '--limit <seconds>',
+      'time limit of the script on each node',
+      parseInteger(1, scriptLimits.maxMs / 1_000),
+      scriptLimits.defaultMs / 1_000,
+    )
+    .option(
+      '--timeout <seconds>',
+      'maximum time to wait for all results, beyond the time limit of a script',
+      parseInteger(1, 86_400),
+      120,
+    )
+    .addHelpText('after', checkHelp + scriptHelp + exitCodeHelp)
     .action((flags: TestFlags) =>
       perform(flags, async (context) => {
         const { output } = context;
         const startedMs = context.host.clock.now();
-        const { ok, results } = await runSelfTests(context, flags);
+        const script =
+          flags.script === undefined
+            ? undefined
+            : await readScript(context.host.files, flags.script, flags.limit * 1_000);
+        const { ok, results } = await runSelfTests(context, flags, script);
         const tookMs = context.host.clock.now() - startedMs;
-        for (const line of tableOf(results)) output.line(line);
-        for (const line of remarksOn(results)) output.line(line);
+        const lines = script ? scriptLines(results) : [...tableOf(results), ...remarksOn(results)];
+        for (const line of lines) output.line(line);
         output.line(`${verdictOn(results)} (${formatDuration(tookMs)})`);
-        return ok ? undefined : exitCodes.failed;
+        if (ok) return undefined;
+        // A silent node fails the built-in checks, which test the node itself.
+        return script && combinedOutcome(results) === 'inconclusive'
+          ? exitCodes.inconclusive
+          : exitCodes.failed;
       }),
     );
 }
@@ -63,17 +95,17 @@ interface TestOutcome {
 }
 
 /** Runs the tests through the control API, or through Lambda with --stack. Prints the JSON result. */
-async function runSelfTests(context: Context, flags: TestFlags): Promise<TestOutcome> {
+async function runSelfTests(context: Context, flags: TestFlags, script?: Script): Promise<TestOutcome> {
   const timeoutMs = flags.timeout * 1_000;
   if (flags.stack !== undefined) {
     const deployment = await resolveDeployment(context, { ...flags, stack: flags.stack });
-    const answer = await runRemoteTests(deployment, flags.cluster, timeoutMs);
+    const answer = await runRemoteTests(deployment, flags.cluster, timeoutMs, script);
     context.output.result(answer);
     return answer;
   }
   const connection = await connect(context, flags);
   const { name } = await chooseCluster(connection, flags.cluster);
-  const run = await runThroughApi(context, connection, name, timeoutMs);
+  const run = await runThroughApi(context, connection, name, timeoutMs, script);
   const ok = hasPassed(run);
   context.output.result({ ok, ...run });
   return { ok, results: run.results };
@@ -84,8 +116,11 @@ async function runThroughApi(
   { api }: Connection,
   cluster: string,
   timeoutMs: number,
+  script?: Script,
 ): Promise<SelfTestRun> {
-  const begun = await api.runTests({ params: { cluster } });
+  const begun = await (script
+    ? api.runScript({ params: { cluster, test: toHex(host.random.bytes(8)) }, body: script })
+    : api.runTests({ params: { cluster } }));
   const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
   let reported = 0;
   try {
@@ -93,7 +128,7 @@ async function runThroughApi(
       {
         clock: host.clock,
         signal: interrupts.signal,
-        timeoutMs,
+        timeoutMs: timeoutMs + (script?.limitMs ?? 0),
         everyMs: 250,
         awaited: () => `test results from ${begun.nodes - reported} of ${begun.nodes} nodes`,
       },

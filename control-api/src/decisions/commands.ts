@@ -7,7 +7,7 @@ import { baseConditions, faultConditions, type NetworkContext } from './conditio
 import type { ClusterState } from './decision.ts';
 import { metainfoOf } from './metainfo-parts.ts';
 import { type MachineRow, machineKey, type SlotRow, type TorrentRow } from './rows.ts';
-import { selfTestCommand } from './self-tests.ts';
+import { scriptCommands, selfTestCommand } from './self-tests.ts';
 
 /** A command without its secrets. `AgentReports` adds them when it sends the command. */
 export type PublicCommand =
@@ -41,6 +41,7 @@ export function commandsFor(
     { kind: 'bootstrap-from', addresses: bootstrapAddresses(state, slot) },
     ...conditionsCommand(state, slot, networkContext, now),
     ...selfTestCommands(state, machine),
+    ...scriptCommands(state, slot, machine),
   ];
   if (slot.role === 'bootstrap') {
     const { createdAtMs, spec } = state.about;

@@ -7,6 +7,7 @@ import type {
   RedeploymentView,
   RingConfiguration,
   Role,
+  Script,
   Seed,
   SelfTestResult,
 } from '@skep/contract';
@@ -114,6 +115,8 @@ export interface TestRow {
   readonly state: 'running' | 'done';
   readonly startedAtMs: number;
   readonly untilMs: number;
+  /** Runs instead of the built-in checks. */
+  readonly script?: Script;
   /** Keys of the tested machines, by role and ordinal. Keys are short, so 10,000 fit in one stored row. */
   readonly machines: readonly string[];
 }

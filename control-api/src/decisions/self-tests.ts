@@ -1,15 +1,19 @@
 /**
- * Decisions about self-test runs.
+ * Decisions about self-test runs. A run executes either the built-in checks or a script. The built-in checks
+ * have one run at a time. Scripts may overlap, so that a timeline can start each on time.
  *
  * A run fixes its list of machines at the start, so a machine that dies during the run shows as missing.
  * There can be 10,000 results, so each has its own row and old runs are deleted in batches.
  */
 import {
   type Command,
+  combinedOutcome,
   type MachineId,
   parseMachineId,
+  type Script,
   type SelfTestReport,
   type SelfTestResult,
+  scriptLimits,
 } from '@skep/contract';
 import {
   type Change,
@@ -21,12 +25,21 @@ import {
   refuse,
   remove,
 } from './decision.ts';
-import { type MachineRow, machineKey, type TestResultRow, type TestRow, testResultKey } from './rows.ts';
+import {
+  type MachineRow,
+  machineKey,
+  type SlotRow,
+  type TestResultRow,
+  type TestRow,
+  testResultKey,
+} from './rows.ts';
 
 /** Timeout of a run. Longer than the timeouts of a node's checks. */
 const runLimitMs = 60_000;
 /** Number of recent runs to keep. */
 const rememberedRuns = 5;
+/** Script runs are also kept this long after their timeout, because many can finish before a caller polls. */
+const scriptKeptMs = 120_000;
 /** Max result rows removed per commit. */
 const maxPruned = 50;
 
@@ -34,33 +47,63 @@ const nothing: Decided<undefined> = { answer: undefined };
 
 /** Starts a run with a unique `id`, or returns the run in progress. */
 export function decideRunTests(state: ClusterState, id: string, now: number): Decision<TestRow> {
+  const inProgress = runningChecks(state);
+  if (inProgress !== undefined) return { answer: inProgress };
+  return startRun(state, { id, startedAtMs: now, untilMs: now + runLimitMs });
+}
+
+/** Starts a run of `script`. A repeated request returns the existing run. */
+export function decideRunScript(
+  state: ClusterState,
+  id: string,
+  script: Script,
+  now: number,
+): Decision<TestRow> {
+  const known = state.tests.get(id);
+  if (known !== undefined) {
+    const isSame = (['file', 'source', 'limitMs'] as const).every(
+      (key) => known.script?.[key] === script[key],
+    );
+    return isSame
+      ? { answer: known }
+      : refuse('test-conflict', `Another test has the id ${id}. Choose a new id.`);
+  }
+  const { concurrent, reportMs } = scriptLimits;
+  if (runningTests(state).filter((row) => row.script !== undefined).length >= concurrent) {
+    return refuse('test-conflict', `${concurrent} scripts are already running. Wait for one to finish.`);
+  }
+  return startRun(state, { id, script, startedAtMs: now, untilMs: now + script.limitMs + reportMs });
+}
+
+function startRun(state: ClusterState, run: Omit<TestRow, 'state' | 'machines'>): Decision<TestRow> {
   const { about } = state;
   if (about.state === 'deleting') {
     return refuse('cluster-deleting', `${about.name} is being deleted and cannot be tested`);
   }
-  const inProgress = runningTest(state);
-  if (inProgress !== undefined) return { answer: inProgress };
   const machines = servingMachines(state);
   if (machines.length === 0) {
     return refuse('node-not-found', `No node of ${about.name} is serving. Wait for the nodes to start.`);
   }
   const row: TestRow = {
-    id,
+    ...run,
     state: 'running',
-    startedAtMs: now,
-    untilMs: now + runLimitMs,
     machines: machines.map(({ slot, generation }) => machineKey(slot, generation)),
   };
   return {
     answer: row,
     changes: [put.test(row)],
     guards: ['about'],
-    events: [{ kind: 'tests-started', data: { test: id, nodes: machines.length } }],
+    events: [
+      {
+        kind: 'tests-started',
+        data: { test: run.id, nodes: machines.length, ...(run.script && { script: run.script.file }) },
+      },
+    ],
   };
 }
 
 /** Whether the run is still waiting for this machine's result. */
-export function isAwaited(state: ClusterState, machine: MachineId, { id }: SelfTestReport): boolean {
+export function isAwaited(state: ClusterState, machine: MachineId, { id }: Pick<TestRow, 'id'>): boolean {
   const row = state.tests.get(id);
   const name = machineKey(machine.slot, machine.generation);
   return (
@@ -77,7 +120,7 @@ export function decideTestReported(
   if (!isAwaited(state, machine, report)) return nothing;
   const { slot, generation } = machine;
   const { id: test, checks } = report;
-  const outcome = checks.some((check) => check.outcome === 'failed') ? 'failed' : 'passed';
+  const outcome = combinedOutcome(checks);
   return {
     answer: undefined,
     changes: [put.testResult({ test, slot, generation, outcome, checks })],
@@ -86,15 +129,15 @@ export function decideTestReported(
 
 /** Whether `decideTestsStep` may have anything to do. */
 export function isTesting(state: ClusterState): boolean {
-  return state.tests.size > rememberedRuns || runningTest(state) !== undefined;
+  return state.tests.size > rememberedRuns || runningTests(state).length > 0;
 }
 
-/** Finishes the current run when all nodes have reported or it times out. Between runs, prunes old ones. */
+/** Finishes a run when all nodes have reported or it times out. Otherwise prunes old ones. */
 export function decideTestsStep(state: ClusterState, now: number): Decided<undefined> {
-  const row = runningTest(state);
-  if (row === undefined) return pruneRuns(state);
-  const results = resultsOf(state, row);
-  if (results.length < row.machines.length && now < row.untilMs) return nothing;
+  const row = runningTests(state).find(
+    (run) => now >= run.untilMs || resultsOf(state, run).length === run.machines.length,
+  );
+  if (row === undefined) return pruneRuns(state, now);
   const stored = { ...row, state: 'done' as const };
   const count = (outcome: SelfTestResult['outcome']) =>
     resultsOf(state, stored).filter((result) => result.outcome === outcome).length;
@@ -109,6 +152,7 @@ export function decideTestsStep(state: ClusterState, now: number): Decided<undef
           passed: count('passed'),
           failed: count('failed'),
           missing: count('missing'),
+          inconclusive: count('inconclusive'),
           tookMs: Math.max(0, now - row.startedAtMs),
         },
       },
@@ -134,7 +178,7 @@ export function selfTestCommand(
   state: ClusterState,
   { slot, generation }: MachineRow,
 ): Extract<Command, { kind: 'self-test' }> | undefined {
-  const row = runningTest(state);
+  const row = runningChecks(state);
   if (row === undefined) return undefined;
   const place = placeOf(row, machineKey(slot, generation));
   if (place < 0) return undefined;
@@ -146,9 +190,21 @@ export function selfTestCommand(
   return { kind: 'self-test', id, partner: { machine, address } };
 }
 
-function runningTest({ tests }: ClusterState): TestRow | undefined {
-  for (const row of tests.values()) if (row.state === 'running') return row;
-  return undefined;
+/** A command for each script whose result from this machine is still awaited. */
+export function scriptCommands(state: ClusterState, { addresses }: SlotRow, machine: MachineId): Command[] {
+  return runningTests(state).flatMap(({ id, script }) =>
+    script !== undefined && isAwaited(state, machine, { id })
+      ? [{ kind: 'run-script', id, script, address: addresses.listen }]
+      : [],
+  );
+}
+
+function runningTests({ tests }: ClusterState): TestRow[] {
+  return [...tests.values()].filter((row) => row.state === 'running');
+}
+
+function runningChecks(state: ClusterState): TestRow | undefined {
+  return runningTests(state).find((row) => row.script === undefined);
 }
 
 /** Sorted by role and ordinal. */
@@ -175,10 +231,12 @@ function placeOf({ machines }: TestRow, name: string): number {
   return known.get(name) ?? -1;
 }
 
-function pruneRuns(state: ClusterState): Decided<undefined> {
+function pruneRuns(state: ClusterState, now: number): Decided<undefined> {
   const [oldest] = [...state.tests.values()]
+    .filter((row) => row.script === undefined || now >= row.untilMs + scriptKeptMs)
     .sort((one, other) => other.startedAtMs - one.startedAtMs)
-    .slice(rememberedRuns);
+    .slice(rememberedRuns)
+    .filter((row) => row.state === 'done');
   if (oldest === undefined) return nothing;
   const rows = [...state.testResults.values()].filter(({ test }) => test === oldest.id);
   const changes: Change[] = rows.slice(0, maxPruned).map((row) => remove('testResults', resultKeyOf(row)));

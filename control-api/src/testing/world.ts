@@ -149,6 +149,7 @@ export class FakeAgent {
       ringVersion?: number;
       dead?: MachineId[];
       selfTest?: SelfTestReport;
+      scripts?: SelfTestReport[];
     } = {},
   ) {
     const { cluster, attempt } = this.launched.config;
@@ -165,6 +166,7 @@ export class FakeAgent {
         torrents: [],
         events: options.events ?? [],
         ...(options.selfTest === undefined ? {} : { selfTest: options.selfTest }),
+        ...(options.scripts && { scripts: options.scripts }),
         ...(options.term === undefined
           ? {}
           : {

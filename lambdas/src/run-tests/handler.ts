@@ -18,6 +18,7 @@ export async function handler(
   context: LambdaContext,
 ): Promise<z.infer<typeof RunTestsAnswer>> {
   const request = readRequest(RunTestsRequest, event);
-  const answer = await runTests(components(), { ...request, waitMs: waitWithin(context, request.waitMs) });
+  const waitMs = waitWithin(context, request.waitMs + (request.script?.limitMs ?? 0));
+  const answer = await runTests(components(), { ...request, waitMs });
   return RunTestsAnswer.parse(answer);
 }

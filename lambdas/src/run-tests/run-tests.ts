@@ -1,13 +1,18 @@
-/** Runs the self-tests on every node of a cluster and returns the results. */
-import type { RunTestsAnswer, RunTestsRequest } from '@skep/contract';
+/** Runs the self-tests or a script on every node of a cluster and returns the results. */
+import { combinedOutcome, type Order, type RunTestsAnswer, type RunTestsRequest } from '@skep/contract';
+import { toHex } from '@skep/p2p-core/bytes';
 import type * as z from 'zod';
 import { type OrderComponents, placeOrder } from '../orders.ts';
 
-/** Throws `OrderError`, for example if the cluster does not exist. */
+/** Waits up to `waitMs` in total. Throws `OrderError`, for example if the cluster does not exist. */
 export async function runTests(
   components: OrderComponents,
-  { cluster, waitMs }: RunTestsRequest,
+  { cluster, script, waitMs }: RunTestsRequest,
 ): Promise<z.infer<typeof RunTestsAnswer>> {
-  const { results = [] } = await placeOrder(components, { kind: 'run-tests', cluster }, waitMs);
-  return { ok: results.length > 0 && results.every(({ outcome }) => outcome === 'passed'), results };
+  const ask: Order['ask'] =
+    script === undefined
+      ? { kind: 'run-tests', cluster }
+      : { kind: 'run-script', cluster, script, test: toHex(components.random.bytes(8)) };
+  const { results = [] } = await placeOrder(components, ask, waitMs);
+  return { ok: combinedOutcome(results) === 'passed', results };
 }

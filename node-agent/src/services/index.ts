@@ -3,6 +3,7 @@ import { DhtBootstrapService } from './dht-bootstrap.ts';
 import { createNetworkConditionsService } from './network-conditions.ts';
 import { createRingService } from './ring.ts';
 import { createSelfTestService } from './self-test.ts';
+import { ScriptService } from './self-test-scripts.ts';
 import type { Service, ServiceContext } from './service.ts';
 import { createTorrentService } from './torrents.ts';
 
@@ -18,7 +19,7 @@ export function createServices(context: ServiceContext): Services {
   const ring = createRingService(context);
   const selfTest = createSelfTestService(context, { dht, ring });
   // Conditions come first, so that they affect everything the other services send.
-  const all = [conditions, dht, ring, createTorrentService(context), selfTest];
+  const all = [conditions, dht, ring, createTorrentService(context), selfTest, new ScriptService(context)];
   // `dht` and `conditions` close first, so that their timers do not fire while the other services close.
   // The self-test uses the ring, so it closes before the ring. The rest close in list order.
   const closeOrder = [...new Set([dht, conditions, selfTest, ...all])];

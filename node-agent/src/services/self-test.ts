@@ -34,15 +34,17 @@ export interface SelfTestOptions {
   readonly onDone: () => void;
 }
 
+type BuiltInCheck = Exclude<SelfTestCheck['name'], 'script'>;
+
 /** Timeout of each check. The whole test must finish before the control API stops waiting for it. */
-const limitsMs: Readonly<Record<SelfTestCheck['name'], number>> = {
+const limitsMs: Readonly<Record<BuiltInCheck, number>> = {
   ring: 8_000,
   dht: 15_000,
   transfer: 20_000,
   disk: 15_000,
   clock: 10_000,
 };
-const maxDetailLength = 400;
+export const maxDetailLength = 400;
 
 export function createSelfTestService(
   { host, node, config, client, reportNow }: ServiceContext,
@@ -212,7 +214,7 @@ class Run {
     return partner;
   }
 
-  async #check(name: SelfTestCheck['name'], work: (trial: Trial) => Promise<string>): Promise<SelfTestCheck> {
+  async #check(name: BuiltInCheck, work: (trial: Trial) => Promise<string>): Promise<SelfTestCheck> {
     const { clock } = this.#components.host;
     const sinceMs = clock.now();
     const { outcome, detail } = await tryWithin(clock, limitsMs[name], this.#abort.signal, work).then(

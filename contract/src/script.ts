@@ -1,0 +1,54 @@
+/** Test scripts: programs that every node runs as a self-test. A script passes if it exits with 0. */
+import * as z from 'zod';
+
+export const scriptLimits = {
+  /** Size of the source as a JSON string. The source shares a stored row with the run's list of machines. */
+  sourceBytes: 65_536,
+  /** A result keeps this much of the end of the output. */
+  outputCharacters: 2_000,
+  defaultMs: 30_000,
+  /** A run must fit into one call of a Lambda function. */
+  maxMs: 600_000,
+  /** How long the control API waits for results after the script's time limit. */
+  reportMs: 30_000,
+  /** Scripts that a cluster runs at the same time. */
+  concurrent: 8,
+} as const;
+
+const languages = new Map([
+  ['sh', 'shell'],
+  ['py', 'python'],
+  ['ts', 'typescript'],
+] as const);
+export type ScriptLanguage = 'shell' | 'python' | 'typescript';
+
+/** The language that a file's extension stands for, if any. */
+export function scriptLanguage(file: string): ScriptLanguage | undefined {
+  return [...languages].find(([extension]) => file.endsWith(`.${extension}`))?.[1];
+}
+
+export const Script = z
+  .strictObject({
+    file: z
+      .string()
+      .max(200)
+      .refine((file) => !/\p{C}/u.test(file), 'Remove the control characters from the name.')
+      .refine(scriptLanguage, 'Use a script whose name ends in .sh, .py or .ts.')
+      .describe('The name of the script. Its extension (.sh, .py or .ts) selects the language.'),
+    source: z
+      .string()
+      .regex(/\S/, 'The script is empty. Add the commands to run.')
+      .refine(
+        (source) => new TextEncoder().encode(JSON.stringify(source)).length <= scriptLimits.sourceBytes,
+        'The script is too long. Keep it under 64 KiB.',
+      )
+      .describe('The text of the script.'),
+    limitMs: z
+      .int()
+      .min(1, 'Use a time limit above 0.')
+      .max(scriptLimits.maxMs, 'Use a time limit of at most 10 minutes.')
+      .default(scriptLimits.defaultMs)
+      .describe('After this time, the node kills the script and its child processes. The script then fails.'),
+  })
+  .meta({ id: 'Script' });
+export type Script = z.infer<typeof Script>;

@@ -1,0 +1,132 @@
+/** Runs the scripts of self-test runs in the background. Each run's script starts at most once. */
+import type { AgentConfig, Command, SelfTestCheck } from '@skep/contract';
+import { type ScriptLanguage, scriptLanguage, scriptLimits } from '@skep/contract/script';
+import { HostError } from '@skep/p2p-core/host';
+import type { Program } from '../programs/programs.ts';
+import { maxDetailLength } from './self-test.ts';
+import type { Service, ServiceContext, ServiceReport } from './service.ts';
+import { tryWithin } from './trial.ts';
+
+export type ScriptCommand = Extract<Command, { kind: 'run-script' }>;
+
+export interface ScriptContext extends Pick<ServiceContext, 'host' | 'programs' | 'reportNow'> {
+  readonly config: Pick<
+    AgentConfig,
+    'cluster' | 'slot' | 'role' | 'generation' | 'dataDirectory' | 'healthPort'
+  >;
+}
+
+type Ending = Pick<SelfTestCheck, 'outcome' | 'detail' | 'output'>;
+
+interface Run {
+  readonly abort: AbortController;
+  readonly finished: Promise<void>;
+  check?: SelfTestCheck;
+}
+
+const interpreters: Record<ScriptLanguage, { command: string; flags: string[]; file: string }> = {
+  shell: { command: 'bash', flags: [], file: 'script.sh' },
+  // Without -u, a script that is killed at its time limit loses its buffered output.
+  python: { command: 'python3', flags: ['-u'], file: 'script.py' },
+  typescript: { command: 'node', flags: [], file: 'script.mts' },
+};
+
+export class ScriptService implements Service {
+  readonly #context: ScriptContext;
+  readonly #runs = new Map<string, Run>();
+
+  constructor(context: ScriptContext) {
+    this.#context = context;
+  }
+
+  /** Starts the scripts of new commands, and kills those whose command was withdrawn. */
+  async apply(commands: readonly Command[]): Promise<void> {
+    const wanted = commands.filter((command) => command.kind === 'run-script');
+    for (const command of wanted) if (!this.#runs.has(command.id)) this.#start(command);
+    for (const [id, run] of this.#runs) {
+      if (wanted.some((command) => command.id === id)) continue;
+      run.abort.abort();
+      await run.finished;
+      this.#runs.delete(id);
+    }
+  }
+
+  report(): Pick<ServiceReport, 'scripts'> {
+    const scripts = [...this.#runs].flatMap(([id, { check }]) => (check ? [{ id, checks: [check] }] : []));
+    return scripts.length === 0 ? {} : { scripts };
+  }
+
+  close(): Promise<void> {
+    return this.apply([]);
+  }
+
+  #start(command: ScriptCommand): void {
+    const { host, reportNow } = this.#context;
+    const sinceMs = host.clock.now();
+    const abort = new AbortController();
+    const finished = this.#execute(command, abort.signal).then((ending) => {
+      if (abort.signal.aborted) return;
+      run.check = { name: 'script', ...ending, tookMs: Math.round(host.clock.now() - sinceMs) };
+      reportNow();
+    });
+    const run: Run = { abort, finished };
+    this.#runs.set(command.id, run);
+  }
+
+  /** Never rejects. A script that cannot start is inconclusive, because it has not tested anything. */
+  async #execute(command: ScriptCommand, signal: AbortSignal): Promise<Ending> {
+    const { host, config } = this.#context;
+    const directory = `${config.dataDirectory}/scripts/${command.id}`;
+    try {
+      const program = await this.#launch(command, directory);
+      const ending = await this.#awaitExit(program, command.script.limitMs, signal);
+      return { ...ending, output: program.output().slice(-scriptLimits.outputCharacters) };
+    } catch (error) {
+      const message = error instanceof Error ? error.message : String(error);
+      return { outcome: 'inconclusive', detail: message.slice(0, maxDetailLength) };
+    } finally {
+      await host.files.remove(directory).catch(() => undefined);
+    }
+  }
+
+  async #launch({ script, address }: ScriptCommand, directory: string): Promise<Program> {
+    const { host, config, programs } = this.#context;
+    if (programs === undefined) throw new Error('A simulated node cannot run scripts. Use another runner.');
+    const { command, flags, file } = interpreters[scriptLanguage(script.file)!];
+    await host.files.writeAtomic(`${directory}/${file}`, new TextEncoder().encode(script.source));
+    // The marker is on disk because a restarted agent receives the same command again.
+    await host.files.createExclusive(`${directory}.started`, new Uint8Array()).catch((error) => {
+      if (!(error instanceof HostError) || error.code !== 'exists') throw error;
+      throw new Error(
+        'The script has already started on this node, and its result is lost. Start a new test.',
+      );
+    });
+    const env = {
+      SKEP_CLUSTER: config.cluster,
+      SKEP_SLOT: config.slot,
+      SKEP_ROLE: config.role,
+      SKEP_GENERATION: String(config.generation),
+      SKEP_DATA: config.dataDirectory,
+      SKEP_ADDRESS: address.host,
+      SKEP_PORT: String(address.port),
+      SKEP_HEALTH_URL: `http://127.0.0.1:${config.healthPort}`,
+    };
+    return programs.start({ command, args: [...flags, file], directory, env });
+  }
+
+  async #awaitExit(program: Program, limitMs: number, cancelled: AbortSignal): Promise<Ending> {
+    try {
+      const { code, signal } = await tryWithin(
+        this.#context.host.clock,
+        limitMs,
+        cancelled,
+        () => program.exited,
+      );
+      const detail = code === null ? `Killed by ${signal}.` : `Exited with status ${code}.`;
+      return { outcome: code === 0 ? 'passed' : 'failed', detail };
+    } catch {
+      await program.stop();
+      return { outcome: 'failed', detail: `Killed at the time limit of ${limitMs / 1_000} s.` };
+    }
+  }
+}
