@@ -39,6 +39,9 @@ RUN mkdir -m 700 /data && mkdir -m 777 compiled \
   && chmod -R u=rwX,go=rX compiled
 
 FROM ${BASE_IMAGE}
+# Test scripts need Python. The base image already has bash and Node.
+RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends python3 >/dev/null \
+  && apt-get clean && rm -rf /var/lib/apt/lists/*
 COPY --from=build /usr/bin/tini-static /usr/bin/tini
 COPY --from=build --chown=10001:10001 /data /data
 COPY --from=build --chown=0:0 /skep /skep

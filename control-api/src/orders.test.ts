@@ -164,6 +164,21 @@ describe('an order to run the tests', () => {
     });
   });
 
+  it('does not run a script again when another control API resumes the order', async () => {
+    await submit('a', create);
+    await outcome('a');
+    const agent = await (await world.agent('peer-1')).serve();
+    const id = 'a'.repeat(16);
+    const script = { file: 'a.sh', source: 'true', limitMs: 1_000 };
+    await submit('b', { kind: 'run-script', cluster: 'bees', test: id, script });
+    await world.until(async () => (await world.kinds('bees')).includes('tests-started'));
+    orders.stop();
+    await agent.report('serving', { scripts: [{ id, checks: [{ ...check, name: 'script' }] }] });
+    await world.advance(1_000);
+    orders = startOrders();
+    expect(await outcome('b')).toMatchObject({ results: [{ slot: 'peer-1', outcome: 'passed' }] });
+  });
+
   it('fails if there is no such cluster', async () => {
     await submit('a', test);
     expect(await outcome('a')).toMatchObject({ state: 'failed', message: expect.stringContaining('bees') });

@@ -124,6 +124,21 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
       stepMs,
     );
 
+    it.each([
+      ['slot.sh', 'echo $SKEP_SLOT'],
+      ['slot.py', 'import os; print(os.environ["SKEP_SLOT"])'],
+      ['slot.ts', 'console.log(process.env.SKEP_SLOT as string)'],
+    ])(
+      'runs the script %s on every node through the run-tests function',
+      async (file, source) => {
+        const request = { cluster: cluster.name, script: { file, source } };
+        const answer = await cluster.invoke(deployment.outputs.RunTestsFunction!, request, RunTestsAnswer);
+        expect(answer).toMatchObject({ ok: true });
+        for (const { slot, checks } of answer.results) expect(checks[0]?.output).toBe(`${slot}\n`);
+      },
+      stepMs,
+    );
+
     it(
       'replaces a killed bootstrap node in the same zone and at the same address',
       async () => {
