@@ -42,6 +42,12 @@ FROM ${BASE_IMAGE}
 # Test scripts need Python. The base image already has bash and Node.
 RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends python3 >/dev/null \
   && apt-get clean && rm -rf /var/lib/apt/lists/*
+# `--build-arg CLIENTS=1` adds the other BitTorrent clients. See docs/how-to/compare-clients.md.
+ARG CLIENTS=
+RUN [ -z "$CLIENTS" ] || { apt-get update -qq \
+  && apt-get install -y -qq --no-install-recommends \
+    transmission-daemon qbittorrent-nox aria2 python3-libtorrent >/dev/null \
+  && apt-get clean && rm -r /var/lib/apt/lists/*; }
 COPY --from=build /usr/bin/tini-static /usr/bin/tini
 COPY --from=build --chown=10001:10001 /data /data
 COPY --from=build --chown=0:0 /skep /skep

@@ -1,5 +1,7 @@
 /** An agent's configuration, its reports, and the commands that it receives in response. */
+
 import * as z from 'zod';
+import { ClientName, RunningClient } from './clients.ts';
 import { Conditions } from './conditions.ts';
 import { FaultId, maxFaults } from './fault-id.ts';
 import {
@@ -49,6 +51,11 @@ export const AgentConfig = z
     downloadBytesPerSecond: z.int().min(0),
     /** If true, the agent wraps its Host in a ShapedHost and connects from its listen address. */
     shaped: z.boolean().optional(),
+    /**
+     * Set if the cluster runs a mix of clients. A peer then waits for `run-client`. A bootstrap node serves a
+     * tracker on its listen host, with the port number of `healthPort`.
+     */
+    hasClients: z.boolean().optional(),
     /**
      * Set in ephemeral clusters. The agent removes this directory when it is orphaned, which means that the
      * control API has not responded for `orphanMs`.
@@ -115,6 +122,7 @@ export const Report = z
         dead: z.array(MachineId).max(128),
       })
       .optional(),
+    client: RunningClient.optional(),
     torrents: z.array(TorrentHolding).max(1_000),
     /** Result of the finished self-test. Every report repeats it until the command is withdrawn. */
     selfTest: SelfTestReport.optional(),
@@ -147,6 +155,19 @@ const SetConditions = z.object({
     .max(maxFaults),
 });
 export type SetConditions = z.infer<typeof SetConditions>;
+
+/** Start this client and give it the node's torrents. A rate limit of 0 means unlimited. */
+const RunClient = z.object({
+  kind: z.literal('run-client'),
+  client: ClientName,
+  /** The shell command of a `custom` client. */
+  command: z.string().optional(),
+  listen: Address,
+  tracker: Address,
+  upBytesPerSecond: z.int().min(0),
+  downBytesPerSecond: z.int().min(0),
+});
+export type RunClient = z.infer<typeof RunClient>;
 
 export const Command = z
   .discriminatedUnion('kind', [
@@ -182,10 +203,13 @@ export const Command = z
        * The .torrent file, sent only to seeds. A seed reads `contentRoot` or first downloads `contentUrl`.
        */
       metainfo: z.base64().optional(),
+      /** The .torrent file for a leech in a mix of clients, which uses it instead of the magnet link. */
+      leechMetainfo: z.base64().optional(),
       contentRoot: z.string().optional(),
       contentUrl: z.string().optional(),
     }),
     SetConditions,
+    RunClient,
     /**
      * Run the self-test once per id and report the result. The node seeds a small test torrent and downloads
      * the one that `partner` seeds. There is no partner if only one node is tested.

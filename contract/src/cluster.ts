@@ -1,5 +1,7 @@
 /** The desired state of a cluster (its spec) and its current state (the views). */
+
 import * as z from 'zod';
+import { ClientMix, RunningClient, Shaping } from './clients.ts';
 import { Address, ClusterName, ClusterUid, Generation, Role, SlotName } from './identity.ts';
 import { NetworkSpec } from './network.ts';
 import { TorrentHolding } from './torrent-holding.ts';
@@ -49,6 +51,13 @@ export const ClusterSpec = z
       .max(10_000)
       .default(5)
       .describe('Number of peers. Peers seed and download content.'),
+    clients: ClientMix.optional().describe(
+      'BitTorrent clients that the peers run. They take turns in the slots, and further peers repeat the pattern.',
+    ),
+    shaping: Shaping.optional().describe(
+      "Limits the links of a mix of clients with `tc` (`kernel`) or with each client's own rate limits " +
+        '(`client`). By default, `kernel` where the runner supports it.',
+    ),
     heal: z
       .array(Role)
       .default(['bootstrap', 'index', 'peer'])
@@ -175,6 +184,7 @@ export const NodeView = z
     dhtNodes: z.int().optional(),
     ringRole: z.enum(['follower', 'candidate', 'leader']).optional(),
     term: z.int().optional(),
+    client: RunningClient.optional(),
     torrents: z.array(TorrentHolding),
   })
   .meta({ id: 'Node', description: 'A slot and its current machine.' });

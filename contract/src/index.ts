@@ -4,6 +4,8 @@ export * from './api-client.ts';
 export * from './api-error.ts';
 export * from './bundle.ts';
 export * from './client.ts';
+export * from './client-support.ts';
+export * from './clients.ts';
 export * from './cluster.ts';
 export * from './combine-conditions.ts';
 export * from './conditions.ts';

@@ -3,7 +3,13 @@ import * as z from 'zod';
 import { controlApiNode, Fault } from './fault.ts';
 import { fileField, fileForm, withFileFieldNames } from './file-form.ts';
 import type { Role } from './identity.ts';
-import { type ContentPlan, ScenarioForm, type ScenarioPlan, type TimelineEntry } from './scenario.ts';
+import {
+  type ContentPlan,
+  countPeers,
+  ScenarioForm,
+  type ScenarioPlan,
+  type TimelineEntry,
+} from './scenario.ts';
 import {
   choicesOf,
   type FaultPlan,
@@ -13,9 +19,11 @@ import {
 } from './scenario-selectors.ts';
 
 /** Parses the content of a scenario file into a plan and fills in the defaults. */
-export const Scenario = fileForm(ScenarioForm).superRefine((plan, context) => {
-  for (const { path, message } of contradictions(plan)) context.addIssue({ code: 'custom', path, message });
-});
+export const Scenario = fileForm(ScenarioForm)
+  .transform(countPeers)
+  .superRefine((plan, context) => {
+    for (const { path, message } of contradictions(plan)) context.addIssue({ code: 'custom', path, message });
+  });
 
 /** The JSON Schema (2020-12) of scenario files, for editors and the reference docs. */
 export function scenarioJsonSchema(): object {

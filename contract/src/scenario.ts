@@ -3,7 +3,9 @@
  * file form, whose values have units (see file-form.ts). The result is a `ScenarioPlan`, which uses
  * milliseconds, bytes and bytes per second.
  */
+
 import * as z from 'zod';
+import { ClientMix, clientTurns } from './clients.ts';
 import { ClusterSpec } from './cluster.ts';
 import { SlotName } from './identity.ts';
 import { FaultPlans } from './scenario-selectors.ts';
@@ -128,7 +130,13 @@ export const ScenarioForm = z.strictObject({
     .min(1)
     .optional()
     .describe('Runners that can run the scenario. By default, all runners.'),
-  cluster: ClusterSpec.omit({ name: true, network: true, ephemeral: true })
+  cluster: ClusterSpec.omit({ name: true, network: true, ephemeral: true, clients: true })
+    .extend({
+      peers: z
+        .union([ClusterSpec.shape.peers.unwrap(), ClientMix])
+        .default(ClusterSpec.shape.peers.parse(undefined))
+        .describe('Number of peers, or a mix of clients such as `{ skep: 10, aria2: 5 }`.'),
+    })
     .prefault({})
     .describe('Size and settings of the cluster.'),
   network: ClusterSpec.shape.network,
@@ -155,4 +163,16 @@ export const ScenarioForm = z.strictObject({
     .describe("Interval between samples of the nodes' state."),
   sim: SimulationPlan.optional().describe('Settings that only the simulator uses.'),
 });
-export type ScenarioPlan = z.infer<typeof ScenarioForm>;
+type ScenarioForm = z.infer<typeof ScenarioForm>;
+
+export type ScenarioPlan = Omit<ScenarioForm, 'cluster'> & {
+  cluster: Omit<ClusterSpec, 'name' | 'network' | 'ephemeral'>;
+};
+
+/** Splits a mix of clients in `cluster.peers` into the number of peers and `cluster.clients`. */
+export function countPeers(form: ScenarioForm): ScenarioPlan {
+  const { peers } = form.cluster;
+  const counted =
+    typeof peers === 'number' ? { peers } : { peers: clientTurns(peers).length, clients: peers };
+  return { ...form, cluster: { ...form.cluster, ...counted } };
+}

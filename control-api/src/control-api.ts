@@ -239,6 +239,6 @@ function configFor(host: Host, options: ControlApiOptions, state: ClusterState, 
     orphanMs: spec.orphanMs,
     uploadBytesPerSecond: spec.uploadBytesPerSecond,
     downloadBytesPerSecond: spec.downloadBytesPerSecond,
-    ...(spec.network === undefined ? {} : { shaped: true }),
+    ...(spec.clients ? { hasClients: true } : spec.network && { shaped: true }),
   };
 }

@@ -1,6 +1,8 @@
 /** The endpoint handlers. `routes.ts` validates and authorises each request before it calls them. */
 import {
   type ClusterSpec,
+  chooseShaping,
+  clientRefusal,
   type EndpointName,
   type Endpoints,
   formatMachineId,
@@ -121,7 +123,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
       .all()
       .flatMap((record) => [...record.slots.values()].map((slot) => slot.addresses));
     try {
-      const ownHosts = spec.network !== undefined;
+      const ownHosts = spec.network !== undefined || spec.clients !== undefined;
       return await launcher.allocate(zones.length, taken, { clusterUid, ownHosts, zones });
     } catch (error) {
       if (!(error instanceof LaunchError)) throw error;
@@ -156,7 +158,14 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
     },
 
     async createCluster({ body }) {
-      const spec = options.alwaysShaped ? { network: { latencyMs: 0 }, ...body } : body;
+      const support = body.clients && (await launcher.clientSupport?.());
+      const refusal = clientRefusal(body, support);
+      if (refusal !== undefined) throw new ProblemError({ code: 'bad-request', detail: refusal });
+      const spec = {
+        ...(options.alwaysShaped && { network: { latencyMs: 0 } }),
+        ...body,
+        ...(body.clients && { shaping: chooseShaping(body, support) }),
+      };
       const known = clusters.byName(spec.name);
       if (known !== undefined) {
         const deleting = known.about.state === 'deleting' ? ' and is being deleted. Wait' : '. Delete it';

@@ -3,9 +3,11 @@
  * and records their completion. Every step is idempotent, so a crash cannot lose or duplicate a machine. One
  * slot's effects run in order; different slots run concurrently.
  */
+
 import type { Clock, Random, Timer } from '@skep/p2p-core/host';
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Clusters } from './clusters.ts';
+import { kernelLinkOf } from './decisions/clients.ts';
 import { type ClusterState, currentMachine, type Decision } from './decisions/decision.ts';
 import { decideDelete, isEnded } from './decisions/deletion.ts';
 import { decideDone } from './decisions/faults.ts';
@@ -177,6 +179,7 @@ export class Reconciler {
           machine,
           config: this.#options.configFor(record, machine),
           ephemeral: record.about.spec.ephemeral,
+          link: kernelLinkOf(record.about.spec, record.slots.get(effect.slot)!),
           ...(emptyDisk ? { emptyDisk } : {}),
           ...(placement === undefined ? {} : { placement }),
         }),

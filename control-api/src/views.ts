@@ -58,6 +58,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     ...(report?.ring === undefined || slot.role !== 'bootstrap'
       ? {}
       : { ringRole: report.ring.role, term: report.ring.term }),
+    ...(report?.client && { client: report.client }),
     torrents: report?.torrents ?? [],
   };
 }

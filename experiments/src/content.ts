@@ -1,6 +1,6 @@
 /** The content of an experiment, and the interface through which runners create it. */
 import type { ContentPlan } from '@skep/contract';
-import { toHex } from '@skep/p2p-core/bytes';
+import { toBase64, toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
 
@@ -41,14 +41,4 @@ export async function describeContent(
   } finally {
     await content.close();
   }
-}
-
-const base64Stride = 0x6000;
-
-function toBase64(bytes: Uint8Array): string {
-  let text = '';
-  for (let at = 0; at < bytes.length; at += base64Stride) {
-    text += btoa(String.fromCharCode(...bytes.subarray(at, at + base64Stride)));
-  }
-  return text;
 }

@@ -22,8 +22,9 @@ import { combinedReport, type EventData, type EventStamp } from './services/serv
  * - `over`: the machine was replaced or its cluster was deleted.
  * - `orphaned`: the control API did not respond for `orphanMs`.
  * - `refused`: the control API denied it access.
+ * - `failed`: a service could not go on.
  */
-export type AgentEnd = 'stopped' | 'drained' | 'over' | 'orphaned' | 'refused';
+export type AgentEnd = 'stopped' | 'drained' | 'over' | 'orphaned' | 'refused' | 'failed';
 
 export interface Agent {
   readonly ended: Promise<AgentEnd>;
@@ -117,6 +118,7 @@ class Machine implements Agent {
       reportNow: () => this.#link.reportNow(),
       checkReady: () => this.#serveIfReady(),
       onReplaced: () => this.#end('over', 'replaced by a newer generation'),
+      onFailed: (why) => this.#end('failed', why),
     });
     this.#health = await serveHealth(
       this.#healthHost,
@@ -189,7 +191,7 @@ class Machine implements Agent {
     if (this.#state === 'stopping') return;
     this.#state = 'stopping';
     this.#log.info('shutting down', { reason: end, why });
-    this.#shutDown(end === 'stopped' || end === 'drained')
+    this.#shutDown(end === 'stopped' || end === 'drained' || end === 'failed')
       .catch((error) => this.#log.warn('shutdown failed', { error: String(error) }))
       .then(() => this.#resolveEnded(end));
   }

@@ -73,8 +73,8 @@ async function main(): Promise<void> {
   const host = createNodeHost({
     onUncaught: (error) => fail('uncaught error in a Host callback', error),
     ...(config.apiCertificate === undefined ? {} : { trustedCertificates: [config.apiCertificate] }),
-    // Network conditions apply by address, so connect from the address that this machine listens on.
-    ...(config.shaped === true ? { outgoingHost: config.listen.host } : {}),
+    // Network conditions and the tracker know a machine by its listen address, so connect from there.
+    ...(config.shaped || config.hasClients ? { outgoingHost: config.listen.host } : {}),
   });
   await claim(host.files, configPath);
   const agent = await startAgent({ host, log, programs: nodePrograms }, config);
@@ -86,7 +86,7 @@ async function main(): Promise<void> {
   log.info('ended', { reason: end });
   if (end === 'orphaned') removeEphemeralData(config);
   await host.close();
-  process.exit(end === 'refused' ? 1 : 0);
+  process.exit(end === 'refused' || end === 'failed' ? 1 : 0);
 }
 
 process.on('uncaughtException', (error) => fail('uncaught exception', error));

@@ -121,3 +121,14 @@ export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
   for (let index = 0; index < bytes.length; index++) bytes[index] = characters.charCodeAt(index);
   return bytes;
 }
+
+const base64Stride = 0x6000;
+
+/** Encodes bytes as base64, with padding. */
+export function toBase64(bytes: Uint8Array): string {
+  let text = '';
+  for (let at = 0; at < bytes.length; at += base64Stride) {
+    text += btoa(String.fromCharCode(...bytes.subarray(at, at + base64Stride)));
+  }
+  return text;
+}

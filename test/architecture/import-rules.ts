@@ -21,10 +21,11 @@ export const testCode = '\\.test\\.ts$|compliance|/(testing|testdata|fixtures|sc
 export const directIo = [
   '^p2p-core/src/host/node/',
   '^node-agent/src/(main|orphan|health-check|programs/node-programs)\\.ts$',
+  '^node-agent/src/clients/qbittorrent\\.ts$',
   '^control-api/src/main[./]',
   '^control-api/src/stores/sqlite',
-  '^control-api/src/launchers/(process|docker-engine)',
   '^experiments/src/node/',
+  '^control-api/src/launchers/(process|docker-engine|traffic-control)',
   '^sim/src/host/(real-world|real-world-trap|sim-host|digests)\\.ts$',
   '^lambdas/src/[a-z-]+/handler\\.ts$',
   '^(infra|cli)/',

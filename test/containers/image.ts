@@ -3,7 +3,8 @@
  * imitates `node:24-slim` with Debian packages and the current Node binary. The Skep image is built on it
  * from the real Dockerfile whenever its sources change.
  *
- * Run this file as a script to build the image and print its name.
+ * Run this file as a script to build the image and print its name. The argument `clients` adds the other
+ * BitTorrent clients.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash, randomInt } from 'node:crypto';
@@ -42,6 +43,8 @@ const unneededPaths = [
 const sources = ['package.json', 'package-lock.json', '.dockerignore', 'node-agent/Dockerfile'];
 const workspaces = ['p2p-core', 'contract', 'node-agent', 'control-api'];
 
+type Flavor = 'plain' | 'clients';
+
 /** Whether a Docker engine is available. */
 export function hasEngine(): boolean {
   return spawnSync('docker', ['version'], { stdio: 'ignore' }).status === 0;
@@ -67,9 +70,9 @@ export function freeSubnet(): { subnet: string; rest: string } {
  * Returns the name of the Skep image for the current sources, building it if needed. The first build takes a
  * minute or two. Callers in other processes wait for the same build.
  */
-export function productImage(): string {
-  const image = `${productRepository}:${sourceHash()}`;
-  if (!imageExists(image)) runLocked(fileURLToPath(import.meta.url));
+export function productImage(flavor: Flavor = 'plain'): string {
+  const image = imageName(flavor);
+  if (!imageExists(image)) runLocked(fileURLToPath(import.meta.url), flavor);
   return image;
 }
 
@@ -89,6 +92,10 @@ export function fixtureImage(): string {
   const build = ['build', '--quiet', '--file', '-', '--tag', image, join(root, fixture)];
   run('docker', build, dockerfile.join('\n'));
   return image;
+}
+
+function imageName(flavor: Flavor): string {
+  return `${productRepository}:${sourceHash()}${flavor === 'clients' ? '-clients' : ''}`;
 }
 
 function imageExists(image: string): boolean {
@@ -113,16 +120,23 @@ function sourceHash(): string {
 }
 
 /** Runs a script under a lock that all processes on this computer share. */
-function runLocked(program: string): void {
+function runLocked(program: string, argument: string): void {
   const lock = join(tmpdir(), 'skep-test-image.lock');
-  execFileSync('flock', [lock, process.execPath, program], { stdio: ['ignore', 'ignore', 'inherit'] });
+  execFileSync('flock', [lock, process.execPath, program, argument], {
+    stdio: ['ignore', 'ignore', 'inherit'],
+  });
 }
 
-function build(): string {
-  const image = `${productRepository}:${sourceHash()}`;
+function build(flavor: Flavor): string {
+  const image = imageName(flavor);
   if (imageExists(image)) return image;
   if (!imageExists(baseImage)) buildBase();
-  const buildArguments = { BASE_IMAGE: baseImage, VERSION: 'test', REVISION: 'test' };
+  const buildArguments = {
+    BASE_IMAGE: baseImage,
+    VERSION: 'test',
+    REVISION: 'test',
+    CLIENTS: flavor === 'clients' ? '1' : '',
+  };
   const given = Object.entries(buildArguments).flatMap(([name, value]) => [
     '--build-arg',
     `${name}=${value}`,
@@ -178,4 +192,5 @@ function run(program: string, args: readonly string[], input = ''): void {
     throw new Error(`${program} ${args[0]} failed: ${error?.message ?? `${stdout}${stderr}`}`);
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) console.log(build());
+if (process.argv[1] === fileURLToPath(import.meta.url))
+  console.log(build(process.argv[2] === 'clients' ? 'clients' : 'plain'));

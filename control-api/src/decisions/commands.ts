@@ -2,7 +2,9 @@
  * Derives a machine's commands from the cluster's rows. Commands describe the desired state, so an agent that
  * misses a response gets the same commands with its next report.
  */
+
 import type { Command, MachineId } from '@skep/contract';
+import { clientCommands } from './clients.ts';
 import { baseConditions, faultConditions, type NetworkContext } from './conditions.ts';
 import type { ClusterState } from './decision.ts';
 import { metainfoOf } from './metainfo-parts.ts';
@@ -49,6 +51,7 @@ export function commandsFor(
     commands.push({ kind: 'form-ring', configuration: state.ring, ageMs, leaseMs: spec.leaseMs });
     commands.push({ kind: 'apply-deaths', deaths: knownDeaths(state), ...silences(silent, now) });
   } else if (slot.role === 'peer') {
+    commands.push(...clientCommands(state, slot, machine));
     for (const torrent of state.torrents.values()) {
       const command = holdTorrent(state, torrent, slot.slot);
       if (command !== undefined) commands.push(command);
@@ -58,12 +61,13 @@ export function commandsFor(
 }
 
 /**
- * Fields left out of the revision hash. `ageMs` and `silentMs` change constantly. The other three can be
+ * Fields left out of the revision hash. `ageMs` and `silentMs` change constantly. The others can be
  * large, and a small hashed field identifies each: the infohash for `metainfo`, the fault id for `conditions`
  * and the ring version for `members`.
  */
 const unhashedFields: ReadonlySet<string> = new Set([
   'metainfo',
+  'leechMetainfo',
   'conditions',
   'members',
   'ageMs',
@@ -106,8 +110,8 @@ function conditionsCommand(
   networkContext: NetworkContext,
   now: number,
 ): Command[] {
-  const { network } = about.spec;
-  if (network === undefined) return [];
+  const { network, clients } = about.spec;
+  if (network === undefined || clients !== undefined) return [];
   const base = baseConditions(network, slots, slot, networkContext);
   const active = [...faults.values()].flatMap(({ id, fault, state, injectedAtMs, untilMs }) => {
     if (state !== 'active') return [];
@@ -153,7 +157,8 @@ function holdTorrent(state: ClusterState, torrent: TorrentRow, slot: string): Co
     return { kind: 'hold-torrent', infoHash, magnet, metainfo: metainfoOf(state, torrent), ...content };
   }
   if (torrent.leeches === 'all' || torrent.leeches.includes(slot)) {
-    return { kind: 'hold-torrent', infoHash, magnet };
+    const file = state.about.spec.clients && { leechMetainfo: metainfoOf(state, torrent) };
+    return { kind: 'hold-torrent', infoHash, magnet, ...file };
   }
   return undefined;
 }

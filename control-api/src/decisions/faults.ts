@@ -3,7 +3,7 @@
  * add a row, from which commands are derived. The row stores the expiry time, so faults still expire after
  * the control API restarts.
  */
-import { controlApiNode, type Fault, type FaultNode, maxFaults } from '@skep/contract';
+import { clientFaultRefusal, controlApiNode, type Fault, type FaultNode, maxFaults } from '@skep/contract';
 import {
   type Change,
   type ClusterState,
@@ -164,6 +164,7 @@ function refusalOf(state: ClusterState, input: FaultInput): Refused | undefined 
       }
       return undefined;
     default:
+      if (about.spec.clients !== undefined) return impossible(clientFaultRefusal(fault.kind)!);
       if (about.spec.network === undefined) {
         return impossible(
           `${about.name} has no network shaping. Create the cluster with a network field; {} is enough.`,

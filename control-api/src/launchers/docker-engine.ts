@@ -20,6 +20,8 @@ export interface EngineContainer {
 export type ContainerState = 'created' | 'running' | 'paused' | 'restarting' | 'removing' | 'exited' | 'dead';
 
 export interface ContainerDetails extends EngineContainer {
+  /** The main process on the engine's computer, or 0 if the container is not running. */
+  readonly pid: number;
   readonly exitCode: number;
   /** Whether the kernel killed the container for exceeding its memory limit. */
   readonly outOfMemory: boolean;
@@ -87,6 +89,7 @@ export class DockerEngine {
       addresses: addressesOf(found.NetworkSettings.Networks),
       startedAt: found.State.StartedAt,
       finishedAt: found.State.FinishedAt,
+      pid: found.State.Pid,
       exitCode: found.State.ExitCode,
       outOfMemory: found.State.OOMKilled,
       memoryBytes: found.HostConfig.Memory ?? 0,

@@ -6,6 +6,7 @@
  * - Each slot has a volume, which it keeps across generations.
  * - Each cluster has a network, in which each slot has a fixed address.
  */
+import type { ClientSupport } from '@skep/contract';
 import type { Host } from '@skep/p2p-core/host';
 import { KeyedQueue } from '../keyed-queue.ts';
 import {
@@ -32,6 +33,7 @@ import { type ContainerDetails, type DockerEngine, isAlive } from './docker-engi
 import { asLaunch, EngineError } from './docker-engine-error.ts';
 import { containerName, type Labels, labels, machineOf, networkName } from './docker-naming.ts';
 import { removeLabelled } from './docker-remains.ts';
+import { probeKernel, shapeLink } from './traffic-control.ts';
 import { WatchedMachines } from './watched-machines.ts';
 
 export interface DockerLauncherOptions {
@@ -134,12 +136,17 @@ export class DockerLauncher implements Launcher {
     return this.#addresses.allocate(count, taken, clusterUid);
   }
 
+  async clientSupport(): Promise<ClientSupport> {
+    return { loopback: false, kernel: await probeKernel() };
+  }
+
   launch(request: LaunchRequest): Promise<LaunchedMachine> {
     return this.#queue.run(request.machine.token, () => asLaunch(() => this.#launch(request)));
   }
 
   async #launch(request: LaunchRequest): Promise<LaunchedMachine> {
-    const { machine } = request;
+    const { machine, link } = request;
+    const { listen, hasClients } = request.config;
     for (;;) {
       const found = await this.#engine.find(containerName(machine));
       if (found?.labels[labels.calledOff] !== undefined) {
@@ -148,8 +155,11 @@ export class DockerLauncher implements Launcher {
           `${machine.slot}@${machine.generation} was stopped before it was launched`,
         );
       }
-      if (found !== undefined && found.state !== 'created') return this.#adopt(machine, found);
-      const served = await this.#network(machine.clusterUid, request.config.listen.host);
+      if (found !== undefined && found.state !== 'created') {
+        if (link !== undefined && isAlive(found.state)) await shapeLink(found.pid, listen.host, link);
+        return this.#adopt(machine, found);
+      }
+      const served = await this.#network(machine.clusterUid, listen.host, hasClients);
       // An interrupted launch can leave a container that never started. Reuse it and write its configuration
       // again.
       const id = found?.id ?? (await this.#create(request));
@@ -280,20 +290,28 @@ export class DockerLauncher implements Launcher {
     return (await this.#engine.networks(this.#ownerLabels(clusterUid)))[0];
   }
 
-  /** Creates the network that contains `address` and makes the control API listen in it, once per cluster. */
-  #network(clusterUid: string, address: string): Promise<ServedAt | undefined> {
-    const known = this.#networks.get(clusterUid) ?? this.#openNetwork(clusterUid, address);
+  /**
+   * Creates the network that contains `address` and makes the control API listen in it, once per cluster.
+   * An internal network has no route to other computers.
+   */
+  #network(clusterUid: string, address: string, isInternal = false): Promise<ServedAt | undefined> {
+    const known = this.#networks.get(clusterUid) ?? this.#openNetwork(clusterUid, address, isInternal);
     this.#networks.set(clusterUid, known);
     known.catch(() => this.#networks.delete(clusterUid));
     return known;
   }
 
-  async #openNetwork(clusterUid: string, address: string): Promise<ServedAt | undefined> {
+  async #openNetwork(
+    clusterUid: string,
+    address: string,
+    isInternal: boolean,
+  ): Promise<ServedAt | undefined> {
     const { cidr, gateway, dynamicRange } = subnetOf(address);
     if ((await this.#networkOf(clusterUid)) === undefined) {
       await this.#engine.createNetwork({
         Name: networkName(clusterUid),
         Driver: 'bridge',
+        Internal: isInternal,
         Labels: this.#ownerLabels(clusterUid),
         IPAM: { Driver: 'default', Config: [{ Subnet: cidr, Gateway: gateway, IPRange: dynamicRange }] },
       });

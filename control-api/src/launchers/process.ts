@@ -6,10 +6,11 @@
  * `machine.json`, and exits with code 17 if the file exists. To cancel a launch, the launcher creates the
  * file itself. A machine is identified by pid and start time, because the system reuses pids.
  */
+
 import { spawn } from 'node:child_process';
 import { closeSync, fstatSync, openSync, readFileSync, readSync, writeFileSync } from 'node:fs';
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
-import type { AgentConfig } from '@skep/contract';
+import type { AgentConfig, ClientSupport } from '@skep/contract';
 import type { Host, Timer } from '@skep/p2p-core/host';
 import {
   identifyProcess,
@@ -32,6 +33,7 @@ import { ProcessAddresses } from './process-addresses.ts';
 import { type MachineName, ProcessDirectories } from './process-directories.ts';
 import { isStartedWith } from './process-environments.ts';
 import { rotateLog } from './process-logs.ts';
+import { signalDescendants } from './process-tree.ts';
 import { WatchedMachines } from './watched-machines.ts';
 
 export interface ProcessLauncherOptions {
@@ -130,6 +132,11 @@ export class ProcessLauncher implements Launcher {
     });
   }
 
+  /** Processes share this computer's loopback interface, which Skep must not shape. */
+  async clientSupport(): Promise<ClientSupport> {
+    return { loopback: true, kernel: 'none' };
+  }
+
   /** Ignores `power`, because killing a process does not lose unsynced writes. */
   async kill(machine: MachineRef): Promise<void> {
     this.#signal(machine, 'SIGKILL');
@@ -180,7 +187,8 @@ export class ProcessLauncher implements Launcher {
 
   #signal(machine: MachineRef, signal: NodeJS.Signals): void {
     const claim = this.#claim(machine);
-    if (typeof claim === 'object') signalProcess(claim, signal);
+    if (typeof claim !== 'object' || !signalProcess(claim, signal)) return;
+    if (signal === 'SIGSTOP' || signal === 'SIGCONT') signalDescendants(claim.pid, signal);
   }
 
   /** Creates the machine's directories and configuration file. Idempotent. */

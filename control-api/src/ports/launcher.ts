@@ -3,7 +3,14 @@
  * no longer start. A machine is identified by its token, a hash of the cluster UID, slot, generation and
  * attempt. At most one machine ever exists per token, even if several callers launch it or a caller retries.
  */
-import type { Address, AgentConfig, MachinePlacement } from '@skep/contract';
+import type {
+  Address,
+  AgentConfig,
+  ClientSupport,
+  LinkConditions,
+  MachinePlacement,
+  PathConditions,
+} from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Compute } from '@skep/p2p-core/host';
 
@@ -24,6 +31,9 @@ export interface SlotAddresses {
   readonly healthPort: number;
 }
 
+/** The rates of a machine's link, and the impairments of the packets that it receives. */
+export type KernelLink = LinkConditions & Pick<PathConditions, 'delayMs' | 'jitterMs' | 'lossRate'>;
+
 export interface LaunchRequest {
   readonly machine: MachineRef;
   /** The agent's configuration. The launcher adds the directories. */
@@ -32,6 +42,8 @@ export interface LaunchRequest {
   readonly ephemeral: boolean;
   /** Whether the machine starts with an empty disk instead of the slot's existing data. */
   readonly emptyDisk?: boolean;
+  /** Conditions that must apply before the launch resolves. Set only if `clientSupport` offers them. */
+  readonly link?: KernelLink;
   /** Instance type and zone. Runners without these concepts ignore it. */
   readonly placement?: MachinePlacement;
 }
@@ -72,6 +84,8 @@ export interface Launcher {
    * Whether the runner applies the cluster's network conditions, so that nodes need not shape their traffic.
    */
   readonly modelsNetwork?: boolean;
+  /** Implemented by launchers whose machines can run other BitTorrent clients. */
+  clientSupport?(): Promise<ClientSupport>;
   /** Max number of concurrent launches and stops. @default 32 */
   readonly maxConcurrency?: number;
   /**

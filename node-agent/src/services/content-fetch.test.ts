@@ -1,4 +1,5 @@
 /** Tests downloading from unreliable web servers, and seeding the result. */
+
 import type { TorrentHolding } from '@skep/contract';
 import { createNode } from '@skep/p2p-core';
 import { toHex } from '@skep/p2p-core/bytes';
@@ -7,6 +8,7 @@ import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
 import { SimWorld } from '@skep/sim';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { fetchContent } from './content-fetch.ts';
+import { nodeHolder } from './node-holder.ts';
 import { TorrentService } from './torrents.ts';
 
 const content = Uint8Array.from({ length: 100_000 }, (_, index) => (index * 7 + (index >> 8)) & 0xff);
@@ -107,7 +109,10 @@ describe('a seed with a content URL', () => {
     const metainfo = await world.complete(createMetainfo(maker, '/made/bees.bin', {}));
     const options = { listen: { host: '10.0.0.1', port: 6881 }, dht: false as const, dataDirectory: '/data' };
     const node = await world.complete(createNode({ host }, options));
-    const holdings = new TorrentService({ host, node }, { dataDirectory: '/data', onEvent: () => undefined });
+    const holdings = new TorrentService(
+      { host, holder: nodeHolder({ host, node }) },
+      { dataDirectory: '/data', onEvent: () => undefined },
+    );
     const infoHash = toHex(metainfo.info.infoHash);
     const encoded = Buffer.from(encodeMetainfo(metainfo)).toString('base64');
     const command = {

@@ -1,11 +1,14 @@
 /** The list of a node's services. To add one, implement `Service` in this folder and list it here. */
+import { ClientService } from './client.ts';
 import { DhtBootstrapService } from './dht-bootstrap.ts';
 import { createNetworkConditionsService } from './network-conditions.ts';
+import { nodeHolder } from './node-holder.ts';
 import { createRingService } from './ring.ts';
 import { createSelfTestService } from './self-test.ts';
 import { ScriptService } from './self-test-scripts.ts';
 import type { Service, ServiceContext } from './service.ts';
 import { createTorrentService } from './torrents.ts';
+import { createTrackerService } from './tracker.ts';
 
 export interface Services {
   /** In the order in which they apply commands. */
@@ -18,8 +21,20 @@ export function createServices(context: ServiceContext): Services {
   const dht = new DhtBootstrapService(context);
   const ring = createRingService(context);
   const selfTest = createSelfTestService(context, { dht, ring });
+  const runsClient = context.config.hasClients && context.config.role === 'peer';
+  const torrents = runsClient
+    ? new ClientService(context)
+    : createTorrentService(context, nodeHolder(context));
   // Conditions come first, so that they affect everything the other services send.
-  const all = [conditions, dht, ring, createTorrentService(context), selfTest, new ScriptService(context)];
+  const all = [
+    conditions,
+    dht,
+    ring,
+    createTrackerService(context),
+    torrents,
+    selfTest,
+    new ScriptService(context),
+  ];
   // `dht` and `conditions` close first, so that their timers do not fire while the other services close.
   // The self-test uses the ring, so it closes before the ring. The rest close in list order.
   const closeOrder = [...new Set([dht, conditions, selfTest, ...all])];

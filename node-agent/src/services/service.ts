@@ -41,6 +41,8 @@ export interface ServiceContext {
   readonly checkReady: () => void;
   /** Stops the agent because a newer generation has replaced it. */
   readonly onReplaced: () => void;
+  /** Stops the agent because a service cannot go on. */
+  readonly onFailed: (why: string) => void;
 }
 
 export type EventData = AgentEvent['data'];

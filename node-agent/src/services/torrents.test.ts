@@ -1,7 +1,9 @@
 /** Tests TorrentService with a fake node. */
+
 import type { AddOptions, Node, Torrent } from '@skep/p2p-core';
 import { SimWorld } from '@skep/sim';
 import { expect, it } from 'vitest';
+import { nodeHolder } from './node-holder.ts';
 import { TorrentService } from './torrents.ts';
 
 function holdings(refused: (magnet: string) => boolean) {
@@ -13,7 +15,10 @@ function holdings(refused: (magnet: string) => boolean) {
   };
   const host = new SimWorld({ seed: 1 }).createHost({ address: '10.0.0.1' });
   const node = { add } as unknown as Node;
-  return new TorrentService({ host, node }, { dataDirectory: '/data', onEvent: () => undefined });
+  return new TorrentService(
+    { host, holder: nodeHolder({ host, node }) },
+    { dataDirectory: '/data', onEvent: () => undefined },
+  );
 }
 
 const command = (index: number) => ({

@@ -1,8 +1,8 @@
-/** Adds and removes torrents as commanded, reports their state, and hashes completed content. */
+/** Adds and removes torrents as commanded, and reports their state. */
 import type { Command, TorrentHolding } from '@skep/contract';
-import type { AddOptions, Node, Torrent } from '@skep/p2p-core';
-import { fromBase64, toHex } from '@skep/p2p-core/bytes';
-import { type Host, sleep } from '@skep/p2p-core/host';
+import type { AddOptions } from '@skep/p2p-core';
+import { fromBase64 } from '@skep/p2p-core/bytes';
+import type { Host } from '@skep/p2p-core/host';
 import { type Metainfo, parseMetainfo } from '@skep/p2p-core/metainfo';
 import { fetchContent } from './content-fetch.ts';
 import type { EventData, Service, ServiceContext } from './service.ts';
@@ -10,17 +10,20 @@ import type { EventData, Service, ServiceContext } from './service.ts';
 export type HoldTorrent = Extract<Command, { kind: 'hold-torrent' }>;
 
 const maxReported = 1_000;
-/** Delay before the first retry of a failed torrent. It doubles with each retry. */
-const firstRetryMs = 2_000;
-const maxRetryMs = 60_000;
 
-interface Holding {
-  readonly torrent: Torrent;
-  readonly contentRoot: string;
-  readonly sinceMs: number;
-  firstPeerMs?: number;
-  seconds?: number;
-  sha256?: string;
+/** Gives a torrent to a BitTorrent client. Calls `onComplete` when the files are complete and hashed. */
+export type Holder = (
+  infoHash: string,
+  options: AddOptions,
+  onComplete: (result: { seconds: number; sha256: string }) => void,
+) => Promise<Holding>;
+
+export interface Holding {
+  report(): TorrentHolding;
+  /** Removes the torrent from the client. */
+  remove(): Promise<void>;
+  /** Cancels timers. The client closes the torrent itself. */
+  close(): void;
 }
 
 /** Content that is being downloaded over HTTP before it is seeded. */
@@ -36,27 +39,29 @@ export interface TorrentServiceOptions {
   readonly onEvent: (kind: string, data: EventData) => void;
 }
 
-export function createTorrentService(context: ServiceContext): Service {
-  return new TorrentService(context, {
-    dataDirectory: context.config.dataDirectory,
-    onEvent: (kind, data) => {
-      context.emit(kind, data);
-      context.reportNow();
+export function createTorrentService(context: ServiceContext, holder: Holder): Service {
+  return new TorrentService(
+    { host: context.host, holder },
+    {
+      dataDirectory: context.config.dataDirectory,
+      onEvent: (kind, data) => {
+        context.emit(kind, data);
+        context.reportNow();
+      },
     },
-  });
+  );
 }
 
 export class TorrentService implements Service {
   readonly #host: Host;
-  readonly #node: Node;
+  readonly #holder: Holder;
   readonly #options: TorrentServiceOptions;
   readonly #held = new Map<string, Holding>();
   readonly #fetching = new Map<string, Fetching>();
-  readonly #end = new AbortController();
 
-  constructor(components: { host: Host; node: Node }, options: TorrentServiceOptions) {
+  constructor(components: { host: Host; holder: Holder }, options: TorrentServiceOptions) {
     this.#host = components.host;
-    this.#node = components.node;
+    this.#holder = components.holder;
     this.#options = options;
   }
 
@@ -70,7 +75,7 @@ export class TorrentService implements Service {
     for (const [infoHash, holding] of [...this.#held]) {
       if (names.has(infoHash)) continue;
       this.#held.delete(infoHash);
-      await this.#node.remove(holding.torrent);
+      await holding.remove();
     }
     for (const [infoHash, { end }] of [...this.#fetching]) {
       if (names.has(infoHash)) continue;
@@ -87,14 +92,14 @@ export class TorrentService implements Service {
 
   /** Includes only the first 1,000 torrents, which is the limit for a report. */
   report(): { torrents: TorrentHolding[] } {
-    const held = [...this.#held.values()].map((holding) => holdingOf(holding));
+    const held = [...this.#held.values()].map((holding) => holding.report());
     const fetching = [...this.#fetching].map(([infoHash, each]) => fetchingOf(infoHash, each));
     return { torrents: [...held, ...fetching].slice(0, maxReported) };
   }
 
-  /** Cancels HTTP downloads and pending retries. The node closes the torrents itself. */
+  /** Cancels HTTP downloads and pending retries. */
   close(): void {
-    this.#end.abort();
+    for (const holding of this.#held.values()) holding.close();
     for (const { end } of this.#fetching.values()) end.abort(new Error('the node is shutting down'));
     this.#fetching.clear();
   }
@@ -104,7 +109,9 @@ export class TorrentService implements Service {
     if (command.metainfo === undefined) {
       // Overwriting is safe: any files in this directory come from the agent or an earlier generation.
       return this.#add(infoHash, {
-        magnet,
+        ...(command.leechMetainfo === undefined
+          ? { magnet }
+          : { metainfo: parseMetainfo(this.#host.compute, fromBase64(command.leechMetainfo)) }),
         contentRoot: this.#contentRoot,
         mode: 'download',
         overwrite: true,
@@ -152,75 +159,11 @@ export class TorrentService implements Service {
   }
 
   async #add(infoHash: string, options: AddOptions): Promise<void> {
-    const sinceMs = this.#host.clock.now();
-    const { contentRoot } = options;
-    const torrent = await this.#node.add(options);
-    const holding: Holding = { torrent, contentRoot, sinceMs };
+    const holding = await this.#holder(infoHash, options, (result) =>
+      this.#options.onEvent('content-complete', { infoHash, ...result }),
+    );
     this.#held.set(infoHash, holding);
-    void this.#followWithRetries(infoHash, holding).catch(() => undefined);
   }
-
-  /**
-   * Retries after disk errors, which may be temporary. Does not retry after content errors, because wrong
-   * content stays wrong and is slow to hash.
-   */
-  async #followWithRetries(infoHash: string, holding: Holding): Promise<void> {
-    const { torrent } = holding;
-    for (let waitMs = firstRetryMs; ; waitMs = Math.min(2 * waitMs, maxRetryMs)) {
-      const isDone = await this.#follow(infoHash, holding).then(
-        () => true,
-        () => false,
-      );
-      if (isDone || torrent.status().error?.code.startsWith('content-')) return;
-      await sleep(this.#host.clock, waitMs, this.#end.signal);
-      if (this.#held.get(infoHash) !== holding) return;
-      torrent.resume();
-    }
-  }
-
-  /** Records the time to the first peer, the time to completion, and the content's SHA-256. */
-  async #follow(infoHash: string, holding: Holding): Promise<void> {
-    const { torrent } = holding;
-    const elapsedMs = () => this.#host.clock.now() - holding.sinceMs;
-    await torrent.waitFor(({ state, peers }) => peers.known > 0 || state === 'seeding');
-    holding.firstPeerMs ??= Math.round(elapsedMs());
-    await torrent.waitFor(({ state }) => state === 'seeding');
-    holding.seconds = Math.round(elapsedMs()) / 1_000;
-    holding.sha256 = await this.#sha256(holding);
-    this.#options.onEvent('content-complete', { infoHash, seconds: holding.seconds, sha256: holding.sha256 });
-  }
-
-  /** Hashes the files on disk, as a check that is independent of piece verification. */
-  async #sha256({ torrent, contentRoot }: Holding): Promise<string> {
-    const { files, length } = torrent.info!;
-    const content = await this.#host.payload.openContent({ root: contentRoot, files, readOnly: true });
-    try {
-      return toHex(await content.hashRange(0, length, 'sha256'));
-    } finally {
-      await content.close();
-    }
-  }
-}
-
-function holdingOf({ torrent, firstPeerMs, seconds, sha256 }: Holding): TorrentHolding {
-  const status = torrent.status();
-  return {
-    infoHash: status.infoHash,
-    state: status.state,
-    ...(status.name === undefined ? {} : { name: status.name }),
-    ...(status.error === undefined ? {} : { message: status.error.message }),
-    lengthBytes: status.bytes.total,
-    haveBytes: status.bytes.have,
-    downloadRate: status.downloadBytesPerSecond,
-    uploadRate: status.uploadBytesPerSecond,
-    downloadedBytes: status.downloadedBytes,
-    uploadedBytes: status.uploadedBytes,
-    wastedBytes: status.wastedBytes,
-    peers: status.peers.connected,
-    ...(firstPeerMs === undefined ? {} : { firstPeerMs }),
-    ...(seconds === undefined ? {} : { seconds }),
-    ...(sha256 === undefined ? {} : { sha256 }),
-  };
 }
 
 function fetchingOf(infoHash: string, { metainfo, haveBytes, failure }: Fetching): TorrentHolding {

@@ -1,0 +1,112 @@
+/** One torrent in a client. The agent times and verifies it from the outside, in the same way for all clients. */
+import type { TorrentHolding } from '@skep/contract';
+import { type Address, type Host, sleep } from '@skep/p2p-core/host';
+import { encodeMetainfo } from '@skep/p2p-core/metainfo';
+import type { Client, Counters, Job, Transfer } from './client.ts';
+import { DiskCheck } from './disk-check.ts';
+import { announceUrl, awaitSwarm } from './tracker.ts';
+
+/** The resolution of download times. */
+const diskPollMs = 200;
+const countersPollMs = 1_000;
+const noCounters = {
+  downloadRate: 0,
+  uploadRate: 0,
+  downloadedBytes: 0,
+  uploadedBytes: 0,
+  wastedBytes: 0,
+  peers: 0,
+};
+
+export interface ClientTorrentComponents {
+  readonly host: Host;
+  readonly client: Client;
+  readonly tracker: Address;
+  readonly onComplete: (result: { seconds: number; sha256: string }) => void;
+}
+
+export class ClientTorrent {
+  readonly #components: ClientTorrentComponents;
+  readonly #job: Job;
+  readonly #disk: DiskCheck;
+  readonly #end = new AbortController();
+  readonly #running: Promise<void>;
+  #transfer: Transfer | undefined;
+  #counters: Counters = {};
+  #result: { seconds: number; sha256: string } | undefined;
+  #failure: string | undefined;
+
+  /** Starts the job. The client sees only the cluster's tracker, not the hosts that the torrent names. */
+  constructor(components: ClientTorrentComponents, job: Job) {
+    this.#components = components;
+    const trackers = [[announceUrl(components.tracker)]];
+    this.#job = { ...job, metainfo: { ...job.metainfo, trackers, nodes: [] } };
+    this.#disk = new DiskCheck(components.host, job.metainfo.info, job.folder);
+    this.#running = this.#run().catch((error) => {
+      this.#failure = error instanceof Error ? error.message : String(error);
+    });
+  }
+
+  report(): TorrentHolding {
+    const { name, length } = this.#job.metainfo.info;
+    const message = this.#failure ?? this.#counters.message;
+    const activity = this.#result ? 'seeding' : this.#transfer ? 'downloading' : 'checking';
+    return {
+      ...noCounters,
+      ...this.#counters,
+      ...this.#result,
+      infoHash: this.#job.infoHash,
+      name,
+      state: message === undefined ? activity : 'error',
+      message,
+      lengthBytes: length,
+      haveBytes: Math.max(this.#counters.haveBytes ?? 0, this.#disk.verifiedBytes),
+    };
+  }
+
+  /** Stops watching the client. */
+  close(): void {
+    this.#end.abort();
+  }
+
+  async remove(): Promise<void> {
+    this.close();
+    await this.#running;
+    await this.#transfer?.remove();
+  }
+
+  async #run(): Promise<void> {
+    const { host, client, tracker, onComplete } = this.#components;
+    const { infoHash, metainfo, torrentPath, folder, mode } = this.#job;
+    const { signal } = this.#end;
+    await host.files.writeAtomic(torrentPath, encodeMetainfo(metainfo));
+    if (mode === 'download') {
+      await host.files.makeDirectory(folder);
+      // A client that announces before the seeder would wait for its next announce, which may take minutes.
+      await awaitSwarm(host, tracker, infoHash, signal);
+    } else if (!(await this.#disk.isComplete())) {
+      // A client would overwrite the user's files.
+      throw new Error(`The files in ${folder} do not match the torrent. Create the torrent again.`);
+    }
+    const startedAtMs = host.clock.now();
+    this.#transfer = await client.add(this.#job);
+    void this.#pollCounters(this.#transfer).catch(() => undefined);
+    let checkedAtMs: number;
+    do {
+      await sleep(host.clock, diskPollMs, signal);
+      checkedAtMs = host.clock.now();
+    } while (!(await this.#disk.isComplete()));
+    const seconds = Math.round(checkedAtMs - startedAtMs) / 1_000;
+    this.#result = { seconds, sha256: await this.#disk.sha256() };
+    onComplete(this.#result);
+  }
+
+  async #pollCounters(transfer: Transfer): Promise<never> {
+    for (;;) {
+      this.#counters = await transfer
+        .counters()
+        .catch((error) => ({ ...this.#counters, message: String(error) }));
+      await sleep(this.#components.host.clock, countersPollMs, this.#end.signal);
+    }
+  }
+}

@@ -1,0 +1,58 @@
+/** The interface between the agent and a BitTorrent client. `index.ts` lists the adapters. */
+import type { RunClient, TorrentHolding } from '@skep/contract';
+import type { Host } from '@skep/p2p-core/host';
+import type { Metainfo } from '@skep/p2p-core/metainfo';
+import type { Programs } from '../programs/programs.ts';
+
+/**
+ * Starts a client and resolves when it can take torrents. All clients must play by the same rules: plain TCP,
+ * no DHT, no local discovery, no port mapping, and seeding without end. Other settings keep their defaults.
+ */
+export type ClientAdapter = (setup: ClientSetup) => Promise<Client>;
+
+export interface ClientSetup extends Omit<RunClient, 'kind' | 'client' | 'tracker'> {
+  readonly host: Host;
+  readonly programs: Programs;
+  /** An empty directory for the client's settings. Other users cannot read it. */
+  readonly directory: string;
+  /** Aborts when the client must stop. */
+  readonly signal: AbortSignal;
+  /** Reports that the client has died. */
+  readonly onFailure: (error: Error) => void;
+}
+
+export interface Client {
+  readonly version?: string;
+  /** Checks the files that are already in the folder, downloads the rest, and seeds. */
+  add(job: Job): Promise<Transfer>;
+}
+
+export interface Job {
+  readonly infoHash: string;
+  readonly metainfo: Metainfo;
+  /** Path of a .torrent file with that metainfo. */
+  readonly torrentPath: string;
+  readonly folder: string;
+  readonly mode: 'seed' | 'download';
+}
+
+export interface Transfer {
+  counters(): Promise<Counters>;
+  /** Stops the transfer. The files stay. */
+  remove(): Promise<unknown>;
+}
+
+/** The figures that a client reports. `message` describes an error that stopped the transfer. */
+export type Counters = Partial<
+  Pick<
+    TorrentHolding,
+    | 'haveBytes'
+    | 'downloadRate'
+    | 'uploadRate'
+    | 'downloadedBytes'
+    | 'uploadedBytes'
+    | 'wastedBytes'
+    | 'peers'
+    | 'message'
+  >
+>;

@@ -1,0 +1,78 @@
+/** Runs a peer's client in a cluster with a mix of clients, and gives it the peer's torrents. */
+import type { Command, RunClient, RunningClient } from '@skep/contract';
+import { ClientTorrent } from '../clients/client-torrent.ts';
+import { adapters } from '../clients/index.ts';
+import type { Service, ServiceContext } from './service.ts';
+import { createTorrentService } from './torrents.ts';
+
+export class ClientService implements Service {
+  readonly #context: ServiceContext;
+  readonly #end = new AbortController();
+  #commands: readonly Command[] = [];
+  #starting: Promise<void> | undefined;
+  #client: RunningClient | undefined;
+  #torrents: Service | undefined;
+
+  constructor(context: ServiceContext) {
+    this.#context = context;
+  }
+
+  /** The client starts in the background, so that the agent keeps reporting. */
+  async apply(commands: readonly Command[]): Promise<void> {
+    this.#commands = commands;
+    const command = commands.find((each) => each.kind === 'run-client');
+    if (command !== undefined) this.#starting ??= this.#start(command).catch((error) => this.#fail(error));
+    await this.#torrents?.apply(commands);
+  }
+
+  isReady(): boolean {
+    return this.#client !== undefined;
+  }
+
+  report() {
+    return { client: this.#client, ...this.#torrents?.report?.() };
+  }
+
+  async close(options: { graceful: boolean }): Promise<void> {
+    await this.#torrents?.close(options);
+    this.#end.abort();
+  }
+
+  async #start(command: RunClient): Promise<void> {
+    const { host, programs, config } = this.#context;
+    if (programs === undefined) throw new Error('This machine cannot start programs.');
+    const directory = `${config.dataDirectory}/client`;
+    // Each generation starts without saved state, so every client resumes by checking its files.
+    await host.files.remove(directory);
+    const { signal } = this.#end;
+    const onFailure = (error: Error) => this.#fail(error);
+    const client = await adapters[command.client]({
+      ...command,
+      host,
+      programs,
+      directory,
+      signal,
+      onFailure,
+    });
+    signal.throwIfAborted();
+    this.#client = { name: command.client, version: client.version };
+    this.#torrents = createTorrentService(
+      this.#context,
+      async (infoHash, { metainfo, contentRoot, mode }, onComplete) => {
+        const torrentPath = `${directory}/${infoHash}.torrent`;
+        const job = { infoHash, metainfo: metainfo!, torrentPath, folder: contentRoot, mode };
+        return new ClientTorrent({ host, client, tracker: command.tracker, onComplete }, job);
+      },
+    );
+    await this.#torrents.apply(this.#commands);
+    this.#context.checkReady();
+  }
+
+  /** A machine without its client is dead, so the agent exits and the cluster replaces it. */
+  #fail(error: unknown): void {
+    if (this.#end.signal.aborted) return;
+    const message = (error instanceof Error ? error.message : String(error)).slice(0, 400);
+    this.#context.emit('client-failed', { message });
+    this.#context.onFailed(message);
+  }
+}
