@@ -30,6 +30,7 @@ export const eventKinds = [
   'torrent-removed',
   'fault-injected',
   'fault-ended',
+  'events-lost',
   'tests-started',
   'tests-done',
 ] as const;

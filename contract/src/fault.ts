@@ -140,6 +140,14 @@ export const FaultView = z
   .meta({ id: 'FaultView', description: 'An injected fault and its state.' });
 export type FaultView = z.infer<typeof FaultView>;
 
+/**
+ * The time until a cluster can begin to recover from a fault. It is 0 for a crash, a restart, and a clock
+ * that stays wrong.
+ */
+export function faultDurationMs({ kind, forMs = 0 }: { kind: Fault['kind']; forMs?: number }): number {
+  return kind === 'clock' && forMs === maxDurationMs ? 0 : forMs;
+}
+
 function hasAny(fields: object): boolean {
   return Object.values(fields).some((value) => value !== undefined);
 }

@@ -20,7 +20,7 @@ interface FileField {
 
 /** A field's name and quantity in files. For example, `graceMs` is named `grace` and takes a Duration. */
 export function fileField(name: string): FileField {
-  if (name === 'bytes') return { name, quantity: Size };
+  if (name === 'bytes' || name === 'pieceSize') return { name, quantity: Size };
   if (name === 'skewMs') return { name: 'skew', quantity: SignedDuration };
   for (const [suffix, quantity] of suffixes) {
     if (name === suffix) return { name: 'rate', quantity };

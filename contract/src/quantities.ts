@@ -50,6 +50,17 @@ export const SignedDuration = z
   .union([z.literal(0), amount(timeUnits, timeHint, '-?')], { error: timeHint })
   .describe('A positive or negative time, with its unit: 30s, -2m.');
 
+const shareHint = 'Write a share such as 90% or 0.9.';
+const Percentage = z
+  .string()
+  .regex(/^\d{1,3}(\.\d{1,6})? ?%$/, shareHint)
+  .transform((text) => Number.parseFloat(text) / 100);
+
+/** A share from 0 to 1: `90%` or `0.9`. */
+export const Share = z
+  .union([z.number(), Percentage], { error: shareHint })
+  .refine((share) => share >= 0 && share <= 1, shareHint);
+
 /** A schema that parses a number with a unit and rounds it to a whole number of base units. */
 function amount(units: Readonly<Record<string, number>>, hint: string, sign = '') {
   const names = Object.keys(units).join('|');

@@ -1,15 +1,11 @@
 /** Parses scenarios, and finds the mistakes that involve more than one field. */
 import * as z from 'zod';
-import { controlApiNode, Fault } from './fault.ts';
+import { controlApiNode, Fault, faultDurationMs } from './fault.ts';
 import { fileField, fileForm, withFileFieldNames } from './file-form.ts';
 import type { Role } from './identity.ts';
-import {
-  type ContentPlan,
-  countPeers,
-  ScenarioForm,
-  type ScenarioPlan,
-  type TimelineEntry,
-} from './scenario.ts';
+import { isRunMetric, metrics } from './metrics.ts';
+import { type ContentPlan, countPeers, ScenarioForm, type ScenarioPlan } from './scenario.ts';
+import { boundSchemas, type MetricExpectation } from './scenario-conditions.ts';
 import {
   choicesOf,
   type FaultPlan,
@@ -17,6 +13,13 @@ import {
   type NodeSelector,
   selectorFields,
 } from './scenario-selectors.ts';
+import {
+  actionNames,
+  countActions,
+  firstTimeMs,
+  peersAdded,
+  type TimelineEntry,
+} from './scenario-timeline.ts';
 
 /** Parses the content of a scenario file into a plan and fills in the defaults. */
 export const Scenario = fileForm(ScenarioForm)
@@ -47,13 +50,22 @@ function contradictions(plan: ScenarioPlan): Contradiction[] {
   return [
     ...expectationProblems(plan),
     ...contentProblems(plan),
-    ...plan.timeline.flatMap((entry, index) =>
-      entryProblems(plan, entry).map(({ path, message }) => ({
-        path: ['timeline', index, ...path],
-        message,
-      })),
+    ...plan.timeline.flatMap((entry, index) => below(['timeline', index], entryProblems(plan, entry))),
+    ...(plan.expect.metrics ?? []).flatMap((each, index) =>
+      below(['expect', 'metrics', index], [...conditionProblems(plan, each), ...windowProblems(plan, each)]),
     ),
   ];
+}
+
+function below(parent: Contradiction['path'], found: readonly Contradiction[]): Contradiction[] {
+  return found.map(({ path, message }) => ({ path: [...parent, ...path], message }));
+}
+
+/** The problems of the rules that are broken. An empty field name means the whole object. */
+function broken(...rules: (readonly [isBroken: boolean, field: string, message: string])[]): Contradiction[] {
+  return rules.flatMap(([isBroken, field, message]) =>
+    isBroken ? { path: field ? [field] : [], message } : [],
+  );
 }
 
 function expectationProblems({
@@ -69,7 +81,7 @@ function expectationProblems({
   if (Object.values(expect).every((value) => value === undefined || value === false)) {
     problem(
       ['expect'],
-      'a scenario without expectations cannot fail: add downloads, healed, lastFinisher or invariants',
+      'a scenario without expectations cannot fail: add downloads, healed, lastFinisher, metrics or invariants',
     );
   }
   for (const key of ['downloads', 'lastFinisher'] as const) {
@@ -107,7 +119,7 @@ function contentProblems({ content, cluster, timeline, limitMs, expect }: Scenar
     }
     const peers = cluster.peers + peersAdded(timeline);
     const seederCount = typeof seeders === 'number' ? seeders : seeders.length;
-    const left = Math.max(0, peersBefore(name, cluster.peers, timeline) - seederCount);
+    const left = Math.max(0, cluster.peers + peersAddedBefore(name, atMs, timeline) - seederCount);
     if (typeof leeches === 'number' && leeches > left) {
       problem('leeches', `only ${left} peers are not seeders: increase cluster.peers or use fewer leeches`);
     }
@@ -123,29 +135,101 @@ function contentProblems({ content, cluster, timeline, limitMs, expect }: Scenar
   });
 }
 
+/** Max executions of one entry, and max peers that it adds. */
+const maxPerEntry = 10_000;
+
 function entryProblems(plan: ScenarioPlan, entry: TimelineEntry): Contradiction[] {
-  const { atMs, fault, addPeers, addContent } = entry;
-  const actions = [fault, addPeers, addContent].filter((action) => action !== undefined).length;
-  if (actions !== 1)
-    return [{ path: [], message: 'an entry needs exactly one action: set fault, addPeers or addContent' }];
-  const endMs = atMs + (fault !== undefined && 'forMs' in fault ? fault.forMs : 0);
-  if (endMs > plan.limitMs)
-    return [{ path: ['at'], message: 'the run ends before this action finishes: increase limit' }];
-  if (addContent !== undefined && !plan.content.some(({ name }) => name === addContent)) {
-    return [{ path: ['addContent'], message: `there is no content named ${addContent}` }];
-  }
-  return fault === undefined
-    ? []
-    : faultProblems(plan, fault).map(({ path, message }) => ({ path: ['fault', ...path], message }));
+  const { atMs, everyMs, untilMs, afterMs, when, fault, addContent, churn } = entry;
+  const actions = actionNames.filter((name) => entry[name] !== undefined).length;
+  const repeats = everyMs !== undefined;
+  const count = countActions(entry);
+  const lastMs = firstTimeMs(entry) + (count - 1) * (everyMs ?? 0);
+  const endMs = lastMs + (fault === undefined ? (churn?.forMs ?? 0) : faultDurationMs(fault));
+  const isKnownContent = addContent === undefined || plan.content.some(({ name }) => name === addContent);
+  return [
+    ...broken(
+      [actions !== 1, '', `an entry needs exactly one action: set one of ${actionNames.join(', ')}`],
+      [atMs === undefined && !repeats && !when, '', 'an entry needs a trigger: set at, every or when'],
+      [repeats && when !== undefined, 'every', 'an entry with when acts only once: remove every or when'],
+      [repeats && untilMs === undefined, 'every', 'the action would repeat forever: add until'],
+      [repeats && addContent !== undefined, 'every', 'a file can be added only once: use at or when'],
+      [!repeats && untilMs !== undefined, 'until', 'this entry does not repeat: add every'],
+      [!when && afterMs !== undefined, 'after', 'this delay follows a condition: add when, or use at'],
+      [count === 0, 'until', 'this is before the first action: increase until'],
+      [count > maxPerEntry, 'every', `an entry can act at most ${maxPerEntry} times: increase every`],
+      [peersAdded([entry]) > maxPerEntry, '', `an entry can add at most ${maxPerEntry} peers`],
+      [
+        endMs >= plan.limitMs,
+        repeats ? 'until' : 'at',
+        'the run ends before this action finishes: increase limit',
+      ],
+      [!isKnownContent, 'addContent', `there is no content named ${addContent}`],
+    ),
+    ...(when === undefined ? [] : below(['when'], conditionProblems(plan, when))),
+    ...(fault === undefined ? [] : below(['fault'], faultProblems(plan, fault))),
+  ];
 }
 
-function faultProblems({ cluster, network, timeline }: ScenarioPlan, fault: FaultPlan): Contradiction[] {
+function conditionProblems(plan: ScenarioPlan, condition: MetricExpectation): Contradiction[] {
   const found: Contradiction[] = [];
-  const counts = {
-    bootstrap: cluster.bootstrap,
-    index: cluster.index,
-    peer: cluster.peers + peersAdded(timeline),
-  };
+  const [low = -Infinity, high = Infinity] = (['atLeast', 'atMost'] as const).map((key) => {
+    const { data, error } = boundSchemas[metrics[condition.metric].unit].optional().safeParse(condition[key]);
+    if (error !== undefined) found.push({ path: [key], message: error.issues[0]!.message });
+    return data;
+  });
+  for (const choice of choicesOf(condition.of ?? [])) {
+    const isMeasurable = typeof choice === 'string' && choice !== controlApiNode;
+    const message = isMeasurable ? choiceProblem(choice, countNodes(plan)) : 'name a slot, a role or leader';
+    if (message !== undefined) found.push({ path: ['of'], message });
+  }
+  return found.concat(
+    broken(
+      [
+        (condition.atLeast ?? condition.atMost) === undefined,
+        '',
+        'a bound is missing: set atLeast or atMost',
+      ],
+      [low > high, 'atLeast', 'this is more than atMost, so no value fits'],
+    ),
+  );
+}
+
+function windowProblems({ limitMs }: ScenarioPlan, expectation: MetricExpectation): Contradiction[] {
+  const { metric, holds, withinMs, fromMs = 0, untilMs } = expectation;
+  if (isRunMetric(metric)) {
+    return (['of', 'holds', 'withinMs', 'fromMs', 'untilMs'] as const)
+      .filter((key) => expectation[key] !== undefined)
+      .map((key) => ({
+        path: [fileField(key).name],
+        message: `the metric ${metric} has one value for the whole run: remove this field`,
+      }));
+  }
+  return broken(
+    [
+      withinMs !== undefined && (holds ?? untilMs) !== undefined,
+      'within',
+      'use within without holds and until',
+    ],
+    [untilMs !== undefined && untilMs <= fromMs, 'until', 'the time window is empty: increase until'],
+    [
+      (untilMs ?? fromMs + (withinMs ?? 0)) > limitMs,
+      '',
+      'the run ends before this time window: increase limit',
+    ],
+  );
+}
+
+function countNodes({ cluster, timeline }: ScenarioPlan): Record<Role, number> {
+  return { bootstrap: cluster.bootstrap, index: cluster.index, peer: cluster.peers + peersAdded(timeline) };
+}
+
+function faultProblems(plan: ScenarioPlan, fault: FaultPlan): Contradiction[] {
+  const counts = countNodes(plan);
+  const found = broken([
+    choicesOf(fault.nodes).includes(controlApiNode) && fault.kind !== 'partition' && fault.kind !== 'degrade',
+    'nodes',
+    `a ${fault.kind} fault cannot affect the control API: use a partition to take it away`,
+  ]);
   for (const key of Object.keys(selectorFields) as (keyof typeof selectorFields)[]) {
     const selector = (fault as Partial<Record<keyof typeof selectorFields, NodeSelector>>)[key];
     if (selector === undefined) continue;
@@ -155,7 +239,7 @@ function faultProblems({ cluster, network, timeline }: ScenarioPlan, fault: Faul
     }
   }
   const needsNetwork = !['crash', 'pause', 'restart'].includes(fault.kind);
-  if (needsNetwork && network === undefined) {
+  if (needsNetwork && plan.network === undefined) {
     found.push({
       path: ['kind'],
       message: 'this fault needs a separate address for each machine: add `network: {}` to the scenario',
@@ -187,18 +271,15 @@ function choiceProblem(choice: NodeChoice, counts: Readonly<Record<Role, number>
   return Number(ordinal) <= counts[role as Role] ? undefined : `there is no ${choice} in this scenario`;
 }
 
-function peersAdded(timeline: readonly TimelineEntry[]): number {
-  return timeline.reduce((sum, { addPeers = 0 }) => sum + addPeers, 0);
-}
-
-/** The number of peers at the time when the file is added. */
-function peersBefore(content: string, peers: number, timeline: readonly TimelineEntry[]): number {
-  const added = timeline.findIndex(({ addContent }) => addContent === content);
-  if (added < 0) return peers;
-  const { atMs } = timeline[added]!;
-  const isBefore = (entry: TimelineEntry, index: number) =>
-    entry.atMs < atMs || (entry.atMs === atMs && index < added);
-  return peers + peersAdded(timeline.filter(isBefore));
+/** The number of peers that the timeline has certainly added when it adds a file. */
+function peersAddedBefore(name: string, atMs: number, timeline: readonly TimelineEntry[]): number {
+  const position = timeline.findIndex(({ addContent }) => addContent === name);
+  const addedAtMs = position < 0 ? atMs : firstTimeMs(timeline[position]!);
+  return timeline.reduce((sum, entry, index) => {
+    if (entry.addPeers === undefined || entry.when !== undefined) return sum;
+    // Actions with the same time keep their order, and `content` comes before `timeline`.
+    return sum + entry.addPeers * countActions(entry, index < position ? addedAtMs : addedAtMs - 1);
+  }, 0);
 }
 
 /** `peers` includes the peers that the timeline adds. */

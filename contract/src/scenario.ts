@@ -8,20 +8,15 @@ import * as z from 'zod';
 import { ClientMix, clientTurns } from './clients.ts';
 import { ClusterSpec } from './cluster.ts';
 import { SlotName } from './identity.ts';
-import { FaultPlans } from './scenario-selectors.ts';
+import { MetricExpectation, TimeMs } from './scenario-conditions.ts';
+import { ContentName, TimelineEntry } from './scenario-timeline.ts';
 import { studyFields } from './scenario-vary.ts';
 
 /** The command line checks the name against its registry of runners. */
 export const RunnerName = z.string().regex(/^[a-z][a-z0-9-]{0,31}$/, 'the name of a runner, such as sim');
 export type RunnerName = z.infer<typeof RunnerName>;
 
-const maxDurationMs = 30 * 86_400_000;
-const TimeMs = z.number().min(0).max(maxDurationMs);
 const Share = z.number().min(0).max(1);
-
-const ContentName = z
-  .string()
-  .regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$/, 'use 1 to 100 letters, digits, dots and dashes');
 
 export const ContentPlan = z.strictObject({
   name: ContentName.describe('Name of the file.'),
@@ -30,6 +25,13 @@ export const ContentPlan = z.strictObject({
     .min(1)
     .max(2 ** 43)
     .describe('Size of the file.'),
+  pieceSize: z
+    .int()
+    .min(2 ** 14)
+    .max(2 ** 28)
+    .refine((bytes) => Number.isInteger(Math.log2(bytes)), 'use a power of two, such as 256 KiB')
+    .optional()
+    .describe('Size of a piece: a power of two from 16 KiB. By default, it depends on the size of the file.'),
   seeders: z
     .union([z.int().min(1).max(10_000), z.array(SlotName).min(1)])
     .default(1)
@@ -44,17 +46,6 @@ export const ContentPlan = z.strictObject({
   atMs: TimeMs.default(0).describe('When to add the file, measured from when the cluster is ready.'),
 });
 export type ContentPlan = z.infer<typeof ContentPlan>;
-
-export const TimelineEntry = z.strictObject({
-  atMs: TimeMs.describe('When to perform the action, measured from when the cluster is ready.'),
-  fault: FaultPlans.optional().describe('A fault to inject.'),
-  addPeers: z.int().min(1).max(10_000).optional().describe('Number of peers to add.'),
-  addContent: ContentName.optional().describe(
-    'Name of a file in `content` to add at this time instead of at the start. ' +
-      'Omit `at` in its `content` entry.',
-  ),
-});
-export type TimelineEntry = z.infer<typeof TimelineEntry>;
 
 export const Expectations = z.strictObject({
   downloads: z
@@ -89,6 +80,12 @@ export const Expectations = z.strictObject({
       'Expects the slowest download to be close to the minimum time that the link rates allow. Requires ' +
         '`network.links`.',
     ),
+  metrics: z
+    .array(MetricExpectation)
+    .min(1)
+    .max(100)
+    .optional()
+    .describe('Expects metrics to be inside bounds.'),
   invariants: z
     .boolean()
     .optional()
@@ -149,7 +146,7 @@ export const ScenarioForm = z.strictObject({
     .array(TimelineEntry)
     .max(1_000)
     .default([])
-    .describe('Timed actions. Each entry has exactly one of `fault`, `addPeers` and `addContent`.'),
+    .describe('Actions. Each entry has a trigger (`at`, `every` or `when`) and exactly one action.'),
   expect: Expectations.describe('Expectations that the run must meet to pass. At least one is required.'),
   forMs: TimeMs.default(0).describe('Min duration of the run, even if all expectations are met earlier.'),
   limitMs: TimeMs.min(1_000)

@@ -24,9 +24,12 @@ export interface ContentPort {
 /** Creates a torrent for a file in `contentRoot`. Rejects with MetainfoError or HostError. */
 export async function describeContent(
   host: Host,
-  { contentRoot, name }: { contentRoot: string; name: string },
+  { contentRoot, name, pieceSize }: { contentRoot: string } & Pick<ContentPlan, 'name' | 'pieceSize'>,
 ): Promise<ExperimentContent> {
-  const metainfo = await createMetainfo(host, `${contentRoot}/${name}`, { createdBy: 'Skep' });
+  const metainfo = await createMetainfo(host, `${contentRoot}/${name}`, {
+    createdBy: 'Skep',
+    ...(pieceSize === undefined ? {} : { pieceLength: pieceSize }),
+  });
   const { files, length, infoHash } = metainfo.info;
   const content = await host.payload.openContent({ root: contentRoot, files, readOnly: true });
   try {

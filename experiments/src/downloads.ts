@@ -10,6 +10,8 @@ interface Leech {
   readonly sinceMs: number;
   finished: { readonly generation: number; readonly tookMs: number } | undefined;
   isCorrupt: boolean;
+  /** Share of the file in the leech's latest report, from 0 to 1. */
+  progress: number;
 }
 
 export interface DownloadStart {
@@ -31,17 +33,17 @@ export class DownloadTracker {
     this.start = start;
   }
 
+  /** The first call must have the time `addedAtMs`. */
   observe(nodes: readonly NodeView[], nowMs: number): void {
-    const isFirst = this.#leeches.size === 0;
     for (const node of nodes) {
       if (!this.#isLeech(node)) continue;
       let leech = this.#leeches.get(node.slot);
       if (leech === undefined) {
-        const sinceMs = isFirst ? this.start.addedAtMs : nowMs;
         leech = {
           slot: node.slot,
           generation: node.generation,
-          sinceMs,
+          sinceMs: nowMs,
+          progress: 0,
           finished: undefined,
           isCorrupt: false,
         };
@@ -55,6 +57,10 @@ export class DownloadTracker {
     return [...this.#leeches.values()];
   }
 
+  leech(slot: string): Readonly<Leech> | undefined {
+    return this.#leeches.get(slot);
+  }
+
   get isComplete(): boolean {
     return this.#leeches.size > 0 && this.leeches.every(({ finished }) => finished !== undefined);
   }
@@ -64,49 +70,31 @@ export class DownloadTracker {
     const finished = this.leeches
       .flatMap(({ slot, finished }) => (finished === undefined ? [] : [{ slot, ...finished }]))
       .sort((one, other) => one.tookMs - other.tookMs || (one.slot < other.slot ? -1 : 1));
-    const times = finished.map(({ tookMs }) => tookMs);
-    const some = (share: number) => (times.length === 0 ? undefined : quantile(times, share));
+    const times = this.leeches.map((leech) => leech.finished?.tookMs);
     return withoutUndefined({
       content: plan.name,
       infoHash: content.infoHash,
       lengthBytes: content.lengthBytes,
+      addedAtMs: Math.round(this.start.addedAtMs),
       leeches: this.#leeches.size,
       complete: finished.length,
-      medianMs: some(0.5),
-      p95Ms: some(0.95),
-      lastMs: times.at(-1),
+      medianMs: timeQuantile(times, 0.5),
+      p95Ms: timeQuantile(times, 0.95),
+      lastMs: timeQuantile(times, 1),
       boundMs: boundMs === undefined ? undefined : Math.round(boundMs),
       finished,
     });
   }
 
   /** The combined progress of all leeches. */
-  progress(nodes: readonly NodeView[]): {
-    content: string;
-    leeches: number;
-    complete: number;
-    fraction: number;
-  } {
-    const { plan, content } = this.start;
-    let haveBytes = 0;
-    let complete = 0;
-    for (const leech of this.#leeches.values()) {
-      if (leech.finished === undefined) haveBytes += this.#haveBytes(leech.slot, nodes);
-      else complete += 1;
-    }
-    const leeches = this.#leeches.size;
-    const fraction = leeches === 0 ? 0 : (complete + haveBytes / content.lengthBytes) / leeches;
-    return { content: plan.name, leeches, complete, fraction };
-  }
-
-  #haveBytes(slot: string, nodes: readonly NodeView[]): number {
-    const node = nodes.find((candidate) => candidate.slot === slot);
-    return this.#holdingOf(node)?.haveBytes ?? 0;
-  }
-
-  #holdingOf(node: NodeView | undefined): NodeView['torrents'][number] | undefined {
-    const { infoHash } = this.start.content;
-    return node?.torrents.find((torrent) => torrent.infoHash === infoHash);
+  progress(): { content: string; leeches: number; complete: number; fraction: number } {
+    const { leeches } = this;
+    return {
+      content: this.start.plan.name,
+      leeches: leeches.length,
+      complete: leeches.filter(({ finished }) => finished !== undefined).length,
+      fraction: leeches.reduce((sum, { progress }) => sum + progress, 0) / Math.max(1, leeches.length),
+    };
   }
 
   #isLeech({ role, slot }: NodeView): boolean {
@@ -117,8 +105,9 @@ export class DownloadTracker {
 
   #observeOne(leech: Leech, node: NodeView, nowMs: number): void {
     if (leech.finished !== undefined) return;
-    const { sha256 } = this.start.content;
-    const holding = this.#holdingOf(node);
+    const { sha256, infoHash, lengthBytes } = this.start.content;
+    const holding = node.torrents.find((torrent) => torrent.infoHash === infoHash);
+    if (holding !== undefined) leech.progress = holding.haveBytes / lengthBytes;
     if (holding?.sha256 === undefined || holding.seconds === undefined) return;
     if (holding.sha256 !== sha256) {
       leech.isCorrupt = true;
@@ -131,11 +120,17 @@ export class DownloadTracker {
   }
 }
 
-/** The nearest-rank quantile of sorted values. `share` ranges from 0 to 1. */
-export function quantile(sorted: readonly number[], share: number): number {
-  return sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)]!;
+/**
+ * The nearest-rank quantile of times. `share` ranges from 0 to 1. A missing time means "never finished" and
+ * ranks last. The result is undefined if the quantile falls on such a time.
+ */
+export function timeQuantile(times: readonly (number | undefined)[], share: number): number | undefined {
+  const known = times
+    .filter((time): time is number => Number.isFinite(time))
+    .sort((one, other) => one - other);
+  return known[Math.max(0, Math.ceil(share * times.length) - 1)];
 }
 
-function withoutUndefined<T extends object>(fields: T): { [K in keyof T]: Exclude<T[K], undefined> } {
+export function withoutUndefined<T extends object>(fields: T): { [K in keyof T]: Exclude<T[K], undefined> } {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as never;
 }

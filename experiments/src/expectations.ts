@@ -2,15 +2,26 @@
  * Evaluates a scenario's expectations against the observations so far. An `undecided` expectation can still
  * pass or fail.
  */
-import type { ExpectationOutcome, Expectations, RunnerName, Verdict } from '@skep/contract';
+import type {
+  Condition,
+  ExpectationOutcome,
+  Expectations,
+  RunnerName,
+  RunRecord,
+  Verdict,
+} from '@skep/contract';
 import { formatTime } from '@skep/contract';
 import type { DownloadTracker } from './downloads.ts';
 import type { HealingWatch } from './healing-watch.ts';
+import { metricExpectation } from './metric-expectations.ts';
 
 export interface Observations {
   readonly nowMs: number;
-  /** True once all timeline actions have been performed. */
+  /** True once the timeline will perform no more actions. */
   readonly timelineDone: boolean;
+  /** True if the timeline, the downloads and the healing are all over, or the run has reached its limit. */
+  readonly isSettled: boolean;
+  readonly runMetrics: () => RunRecord['metrics'];
   readonly downloads: readonly DownloadTracker[];
   readonly healing: HealingWatch;
   /** The reason why the cluster is unhealthy, or undefined if it is healthy. */
@@ -25,6 +36,8 @@ export interface Finding {
 
 export interface Expectation {
   readonly name: ExpectationOutcome['expectation'];
+  /** Called once for each sample. `measure` returns the current value of a metric. */
+  sample?(atMs: number, measure: (condition: Condition) => number | undefined): void;
   evaluate(observations: Observations): Finding;
 }
 
@@ -34,6 +47,7 @@ export function expectationsOf(expect: Expectations, runner: RunnerName): Expect
   if (expect.downloads !== undefined) list.push(downloadsComplete(expect.downloads));
   if (expect.healed !== undefined) list.push(clusterHealed(expect.healed));
   if (expect.lastFinisher !== undefined) list.push(lastFinisherNearBound(expect.lastFinisher));
+  list.push(...(expect.metrics ?? []).map(metricExpectation));
   if (runner === 'sim') list.push(invariantsHold());
   else if (expect.invariants) list.push(notJudged('invariants', 'only the simulator can check invariants'));
   return list;
@@ -47,8 +61,13 @@ export function outcomeOf(expectation: Expectation, observations: Observations):
 
 export function verdictOf(outcomes: readonly ExpectationOutcome[]): Verdict {
   if (outcomes.some(({ outcome }) => outcome === 'failed')) return 'failed';
-  // A run in which nothing could be evaluated is inconclusive.
-  return outcomes.some(({ outcome }) => outcome === 'passed') ? 'passed' : 'inconclusive';
+  // Only the invariants may stay unjudged, so that one file works on all runners.
+  const required = outcomes.filter(
+    ({ expectation, outcome }) => expectation !== 'invariants' || outcome === 'passed',
+  );
+  return required.length > 0 && required.every(({ outcome }) => outcome === 'passed')
+    ? 'passed'
+    : 'inconclusive';
 }
 
 function downloadsComplete({ withinMs, share }: { withinMs: number; share: number }): Expectation {

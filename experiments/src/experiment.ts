@@ -7,24 +7,21 @@ import {
   type ApiClient,
   bundleFormat,
   type ClusterView,
-  type ContentPlan,
+  type ExpectationOutcome,
   type Fault,
-  type RunEvent,
   type RunnerName,
   type RunRecord,
-  type RunSample,
   type ScenarioPlan,
-  type TimelineEntry,
 } from '@skep/contract';
 import { type Clock, type Compute, sleep } from '@skep/p2p-core/host';
-import { minimumDistributionMs, slotRates } from './bound.ts';
 import type { ContentPort } from './content.ts';
-import { DownloadTracker } from './downloads.ts';
-import { type Expectation, expectationsOf, type Observations, outcomeOf, verdictOf } from './expectations.ts';
-import { HealingWatch } from './healing-watch.ts';
-import { samplesOf } from './samples.ts';
-import { drawBySeed, leaderSlot, needsLeader, resolveFault } from './selectors.ts';
+import { expectationsOf, type Observations, outcomeOf, verdictOf } from './expectations.ts';
+import { machineTimeoutMs } from './observe/audit.ts';
+import { measurementsOf, noMeasurements, runMetricsOf } from './observe/measurements.ts';
+import { type Collector, Observer } from './observe/observer.ts';
+import { drawBySeed, leaderSlot } from './selectors.ts';
 import { InconclusiveRun, messageOf, Subject } from './subject.ts';
+import { Timeline } from './timeline/timeline.ts';
 
 export interface Violation {
   readonly invariant: string;
@@ -72,20 +69,11 @@ export interface ExperimentProgress {
   }[];
 }
 
-/** Callbacks are called in time order. They must return quickly and must not throw. */
-export interface ExperimentListener {
-  onEvent(event: RunEvent): void;
-  onSample(sample: RunSample): void;
+export interface ExperimentListener extends Collector {
   onProgress(progress: ExperimentProgress): void;
 }
 
-/** Max time until all nodes are serving and the ring has a leader. */
-const startupTimeoutMs = 300_000;
 const pollIntervalMs = 200;
-/** Max time that the control API may be unreachable during a run. */
-const maxOutageMs = 60_000;
-/** Max time that a fault which selects `leader` waits for an election. */
-const leaderTimeoutMs = 60_000;
 
 /** Rejects only if the signal aborts. Any other error produces the verdict `inconclusive`. */
 export async function runExperiment(
@@ -96,28 +84,14 @@ export async function runExperiment(
   return new Experiment(plan, components, options).run();
 }
 
-interface Action {
-  readonly atMs: number;
-  readonly act: () => Promise<void>;
-}
-
 class Experiment {
   readonly #plan: ScenarioPlan;
   readonly #parts: ExperimentComponents;
   readonly #options: ExperimentOptions;
   readonly #subject: Subject;
-  readonly #expectations: readonly Expectation[];
-  readonly #healing: HealingWatch;
-  readonly #downloads: DownloadTracker[] = [];
-  readonly #startedAtMs: number;
-  #view: ClusterView | undefined;
-  #seenAtMs: number;
-  /** When the cluster became ready, in monotonic and wall time. The run's times are relative to this. */
-  #zeroMs: number | undefined;
-  #zeroWallMs = 0;
-  #endedAtMs: number | undefined;
-  #actionsLeft = 0;
-  #redeployments = 0;
+  #startupMs: number | undefined;
+  #outcomes: ExpectationOutcome[] = [];
+  #measurements = noMeasurements();
 
   constructor(plan: ScenarioPlan, components: ExperimentComponents, options: ExperimentOptions) {
     const { clock, api } = components;
@@ -125,284 +99,153 @@ class Experiment {
     this.#parts = components;
     this.#options = options;
     this.#subject = new Subject({ api, clock, signal: options.signal }, options.cluster);
-    this.#expectations = expectationsOf(plan.expect, options.runner);
-    this.#healing = new HealingWatch(plan.cluster);
-    this.#startedAtMs = clock.now();
-    this.#seenAtMs = this.#startedAtMs;
   }
 
   async run(): Promise<RunRecord> {
-    const { signal } = this.#options;
-    let problem: string | undefined;
-    let observations: Observations | undefined;
     try {
-      await this.#start();
-      await this.#proceed();
-      this.#endedAtMs = this.#now();
-      observations = this.#observations();
-      await this.#end();
+      await this.#proceed(await this.#start());
+      await this.#subject.remove();
+      return this.#record(undefined);
     } catch (error) {
-      signal.throwIfAborted();
-      problem =
+      // The cluster stays, so that the runner can save its logs before it cleans up.
+      this.#options.signal.throwIfAborted();
+      return this.#record(
         error instanceof InconclusiveRun
           ? error.message
-          : `Unexpected error during the run: ${messageOf(error)}`;
+          : `Unexpected error during the run: ${messageOf(error)}`,
+      );
     }
-    return this.#record(observations, problem);
   }
 
-  // ---- Phases
-
-  async #start(): Promise<void> {
+  /** Creates the cluster, and waits until all nodes serve and the ring has a leader. */
+  async #start(): Promise<ClusterView> {
     const { cluster, network } = this.#plan;
     const { clock } = this.#parts;
-    const spec = {
+    const startedAtMs = clock.now();
+    await this.#subject.create({
       ...cluster,
       ephemeral: this.#options.ephemeral,
       ...(network === undefined ? {} : { network }),
-    };
-    await this.#subject.create(spec);
-    for (;;) {
-      await this.#poll();
-      const unhealthyReason =
-        this.#view === undefined ? 'the control API does not respond' : notServing(this.#view);
-      this.#reportProgress('starting');
-      if (unhealthyReason === undefined) break;
-      if (clock.now() - this.#startedAtMs > startupTimeoutMs) {
-        throw new InconclusiveRun(
-          `The cluster did not come up: ${unhealthyReason} after ${startupTimeoutMs / 1_000} s.`,
-        );
-      }
-      await this.#sleep(pollIntervalMs);
-    }
-    this.#zeroMs = clock.now();
-    this.#zeroWallMs = clock.wallTime();
-    await this.#readEvents();
-    this.#emit('cluster-serving', { nodes: this.#view!.nodes.length });
-  }
-
-  /** Runs until all actions are done and all expectations are decided, or until the time limit. */
-  async #proceed(): Promise<void> {
-    const { forMs, limitMs, sampleIntervalMs } = this.#plan;
-    const actions = this.#actions();
-    this.#actionsLeft = actions.length;
-    let nextSampleMs = 0;
-    for (;;) {
-      while (actions[0] !== undefined && actions[0].atMs <= this.#now()) {
-        await actions.shift()!.act();
-        this.#actionsLeft = actions.length;
-      }
-      if (this.#now() >= nextSampleMs) {
-        await this.#poll();
-        await this.#readEvents();
-        this.#takeSamples();
-        this.#reportProgress('running');
-        // Skip the samples that were missed during a slow poll.
-        nextSampleMs = Math.max(nextSampleMs + sampleIntervalMs, this.#now());
-        if (this.#now() >= limitMs) return;
-        if (this.#now() >= forMs && actions.length === 0 && this.#isDecided()) return;
-      }
-      const nextMs = Math.min(nextSampleMs, actions[0]?.atMs ?? Infinity);
-      // Round up, because a tiny floating-point remainder may not advance the clock.
-      await this.#sleep(Math.max(1, Math.ceil(nextMs - this.#now())));
-    }
-  }
-
-  async #end(): Promise<void> {
-    this.#reportProgress('ending');
-    await this.#readEvents();
-    await this.#subject.remove();
-  }
-
-  // ---- Actions
-
-  #actions(): Action[] {
-    const { content, timeline } = this.#plan;
-    const onTimeline = new Set(timeline.map(({ addContent }) => addContent));
-    const actions: Action[] = content
-      .filter(({ name }) => !onTimeline.has(name))
-      .map((plan) => ({ atMs: plan.atMs, act: () => this.#addContent(plan) }));
-    for (const [index, entry] of timeline.entries()) {
-      actions.push({ atMs: entry.atMs, act: () => this.#doEntry(entry, index) });
-    }
-    // The sort is stable, so actions with the same time keep their order in the file.
-    return actions.sort((one, other) => one.atMs - other.atMs);
-  }
-
-  async #doEntry({ fault, addPeers, addContent }: TimelineEntry, index: number): Promise<void> {
-    if (addContent !== undefined)
-      await this.#addContent(this.#plan.content.find(({ name }) => name === addContent)!);
-    if (addPeers !== undefined) {
-      const peers = this.#view!.nodes.filter(({ role }) => role === 'peer').length;
-      this.#emit('peers-added', { count: addPeers });
-      await this.#subject.addPeersUpTo(peers + addPeers);
-      await this.#poll();
-    }
-    if (fault !== undefined) await this.#injectFault(fault, index);
-  }
-
-  async #addContent(plan: ContentPlan): Promise<void> {
-    const peers = this.#view!.nodes.filter(({ role }) => role === 'peer').map(({ slot }) => slot);
-    const seeders = typeof plan.seeders === 'number' ? peers.slice(0, plan.seeders) : plan.seeders;
-    const others = peers.filter((slot) => !seeders.includes(slot));
-    const leeches = typeof plan.leeches === 'number' ? others.slice(0, plan.leeches) : plan.leeches;
-    const content = await this.#parts.content.make(plan, seeders);
-    const addedAtMs = this.#now();
-    await this.#subject.addTorrent(content, seeders, leeches);
-    const rates = (slot: string) => slotRates(slot, this.#plan);
-    const boundMs = minimumDistributionMs(content.lengthBytes, {
-      seedUpBytesPerSecond: seeders.reduce((sum, slot) => sum + rates(slot).upBytesPerSecond, 0),
-      leeches: (leeches === 'all' ? others : leeches).map(rates),
     });
-    const tracker = new DownloadTracker({ plan, content, seeders, leeches, addedAtMs, boundMs });
-    tracker.observe(this.#view!.nodes, addedAtMs);
-    this.#downloads.push(tracker);
-    const { infoHash, lengthBytes } = content;
-    this.#emit(
-      'content-added',
-      { content: plan.name, infoHash, lengthBytes, seeders: seeders.join(' ') },
-      addedAtMs,
-    );
-  }
-
-  async #injectFault(plan: NonNullable<TimelineEntry['fault']>, index: number): Promise<void> {
-    await this.#poll();
-    const giveUpAtMs = this.#now() + leaderTimeoutMs;
-    while (needsLeader(plan) && leaderSlot(this.#view!) === undefined) {
-      if (this.#now() > giveUpAtMs)
-        throw new InconclusiveRun(
-          'Cannot inject a fault into the leader: the ring had no leader for a minute.',
-        );
-      await this.#sleep(pollIntervalMs);
-      await this.#poll();
-    }
-    const { compute } = this.#parts;
-    const fault = resolveFault(
-      plan,
-      this.#view!,
-      drawBySeed(compute, this.#options.seed),
-      `timeline/${index}`,
-    );
-    this.#healing.injected(fault, this.#view!.nodes, this.#now());
-    this.#emit('fault', eventDataOf(fault));
-    this.#parts.onFault?.(fault);
-    await this.#subject.inject(fault);
-  }
-
-  // ---- Observations
-
-  async #poll(): Promise<void> {
-    const view = await this.#subject.poll();
-    const nowMs = this.#parts.clock.now();
-    if (view === undefined) {
-      if (nowMs - this.#seenAtMs > maxOutageMs) {
-        throw new InconclusiveRun(`The control API did not respond for ${maxOutageMs / 1_000} s.`);
+    for (;;) {
+      const view = await this.#subject.view();
+      const elapsedMs = clock.now() - startedAtMs;
+      this.#reportProgress('starting', elapsedMs, { view, downloads: [] });
+      const reason = notServing(view);
+      if (reason === undefined) {
+        this.#startupMs = Math.round(elapsedMs);
+        return view;
       }
-      return;
-    }
-    this.#view = view;
-    this.#seenAtMs = nowMs;
-    if (this.#zeroMs === undefined) return;
-    const atMs = this.#now();
-    for (const tracker of this.#downloads) tracker.observe(view.nodes, atMs);
-    this.#healing.observe(view, atMs);
-  }
-
-  #takeSamples(): void {
-    if (this.#view === undefined || this.#seenAtMs < this.#zeroMs!) return;
-    const atMs = Math.round(this.#seenAtMs - this.#zeroMs!);
-    for (const sample of samplesOf(this.#view.nodes, atMs)) this.#parts.listener.onSample(sample);
-  }
-
-  async #readEvents(): Promise<void> {
-    for (const event of await this.#subject.newEvents()) {
-      if (event.kind === 'redeployment-accepted') this.#redeployments += 1;
-      const atMs = Math.round(event.atMs - this.#zeroWallMs);
-      this.#parts.listener.onEvent({ ...event, atMs, source: 'cluster' });
+      if (elapsedMs > machineTimeoutMs) {
+        throw new InconclusiveRun(
+          `The cluster did not come up: ${reason} after ${machineTimeoutMs / 1_000} s.`,
+        );
+      }
+      await this.#sleep(pollIntervalMs);
     }
   }
 
-  #observations(): Observations {
+  async #proceed(view: ClusterView): Promise<void> {
+    const { clock, compute, content, listener, onFault } = this.#parts;
+    const [plan, subject] = [this.#plan, this.#subject];
+    const observer = new Observer(plan, { subject, clock, collector: listener }, view);
+    const draw = drawBySeed(compute, this.#options.seed);
+    const timeline = new Timeline({ plan, subject, observer, content, draw, onFault }, clock);
+    try {
+      await observer.readEvents();
+      observer.emit('cluster-serving', { nodes: view.nodes.length });
+      timeline.start();
+      this.#outcomes = await this.#watch(observer, timeline);
+    } finally {
+      this.#measurements = measurementsOf(observer);
+      await timeline.stop();
+    }
+    this.#reportProgress('ending', observer.now(), observer);
+  }
+
+  /** Takes samples until the timeline is done and all expectations are decided, or until the time limit. */
+  async #watch(observer: Observer, timeline: Timeline): Promise<ExpectationOutcome[]> {
+    const { expect, forMs, limitMs, sampleIntervalMs } = this.#plan;
+    const expectations = expectationsOf(expect, this.#options.runner);
+    for (let dueMs = 0; ; ) {
+      await this.#sleep(dueMs - observer.now());
+      // Only a sample that began after the last action can show its result.
+      const timelineDone = timeline.isDone;
+      const nowMs = await observer.sample();
+      if (nowMs === undefined) {
+        dueMs = observer.now() + pollIntervalMs;
+        continue;
+      }
+      // Skip the samples that were missed during a slow poll.
+      dueMs = Math.min(limitMs, Math.max(dueMs + sampleIntervalMs, nowMs));
+      for (const each of expectations) each.sample?.(nowMs, (condition) => observer.measure(condition));
+      timeline.advance();
+      this.#reportProgress('running', nowMs, observer);
+
+      const observations = this.#observations(observer, nowMs, timelineDone);
+      const { doubt } = observer.audit;
+      const isDecided = () =>
+        expectations.every((each) => each.evaluate(observations).outcome !== 'undecided');
+      if (nowMs >= limitMs || (nowMs >= forMs && timelineDone && doubt === undefined && isDecided())) {
+        if (doubt !== undefined) throw new InconclusiveRun(doubt);
+        return [...expectations.map((each) => outcomeOf(each, observations)), ...timeline.outcomes()];
+      }
+    }
+  }
+
+  #observations(observer: Observer, nowMs: number, timelineDone: boolean): Observations {
+    const { downloads, healing, view } = observer;
+    const isOver = nowMs >= this.#plan.limitMs;
     return {
-      nowMs: this.#now(),
-      timelineDone: this.#actionsLeft === 0,
-      downloads: this.#downloads,
-      healing: this.#healing,
-      unhealthyReason:
-        this.#view === undefined
-          ? 'the cluster’s state is unknown'
-          : this.#healing.unhealthyReason(this.#view),
+      nowMs,
+      timelineDone: timelineDone || isOver,
+      isSettled: isOver || (timelineDone && observer.isAtRest),
+      downloads,
+      healing,
+      unhealthyReason: healing.unhealthyReason(view),
       violations: this.#parts.violations?.() ?? [],
+      runMetrics: () => runMetricsOf(observer),
     };
   }
 
-  #isDecided(): boolean {
-    const observations = this.#observations();
-    return this.#expectations.every(
-      (expectation) => expectation.evaluate(observations).outcome !== 'undecided',
-    );
-  }
-
-  #record(observations: Observations | undefined, problem: string | undefined): RunRecord {
+  #record(platformProblem: string | undefined): RunRecord {
     const { seed, runner, version } = this.#options;
-    const expectations =
-      observations === undefined ? [] : this.#expectations.map((each) => outcomeOf(each, observations));
-    const lastEndMs = this.#healing.lastEndMs;
-    const healedAfterMs = this.#healing.healedAfterMs(this.#endedAtMs ?? 0);
+    const violations = [...(this.#parts.violations?.() ?? [])];
+    const judged = platformProblem === undefined ? verdictOf(this.#outcomes) : 'inconclusive';
+    const problem = platformProblem ?? 'An expectation could not be judged. See its detail.';
     return {
       format: bundleFormat,
       scenario: this.#plan.name,
       seed,
       runner,
       versions: { skep: version },
-      verdict: problem === undefined ? verdictOf(expectations) : 'inconclusive',
-      ...(problem === undefined ? {} : { problem }),
-      expectations,
-      ...(this.#zeroMs === undefined ? {} : { startupMs: Math.round(this.#zeroMs - this.#startedAtMs) }),
-      ...(this.#endedAtMs === undefined ? {} : { durationMs: Math.round(this.#endedAtMs) }),
-      metrics: {},
-      peers: [],
-      faults: [],
-      redeployments: [],
-      downloads: this.#downloads.map((tracker) => tracker.summary()),
-      ...(lastEndMs === undefined
-        ? {}
-        : {
-            healing: {
-              faults: this.#healing.faults,
-              lastFaultEndedMs: Math.round(lastEndMs),
-              ...(healedAfterMs === undefined ? {} : { healedAfterMs: Math.round(healedAfterMs) }),
-              redeployments: this.#redeployments,
-            },
-          }),
-      violations: [...(this.#parts.violations?.() ?? [])],
+      // A violated invariant is a finding, even if it also broke the run.
+      verdict: violations.length > 0 ? 'failed' : judged,
+      ...(judged === 'inconclusive' ? { problem } : {}),
+      expectations: this.#outcomes,
+      ...(this.#startupMs === undefined ? {} : { startupMs: this.#startupMs }),
+      ...this.#measurements,
+      violations,
     };
   }
 
-  // ---- Reporting
-
-  #emit(kind: string, data: RunEvent['data'], atMs = this.#now()): void {
-    this.#parts.listener.onEvent({ atMs: Math.round(atMs), source: 'run', kind, data });
-  }
-
-  #reportProgress(phase: ExperimentProgress['phase']): void {
-    const nodes = this.#view?.nodes ?? [];
+  #reportProgress(
+    phase: ExperimentProgress['phase'],
+    atMs: number,
+    { view: { nodes }, downloads }: Pick<Observer, 'view' | 'downloads'>,
+  ): void {
     this.#parts.listener.onProgress({
       phase,
-      atMs: this.#zeroMs === undefined ? this.#parts.clock.now() - this.#startedAtMs : this.#now(),
+      atMs,
       nodes: nodes.length,
       serving: nodes.filter(({ state }) => state === 'serving').length,
-      downloads: this.#downloads.map((tracker) => tracker.progress(nodes)),
+      downloads: downloads.map((tracker) => tracker.progress()),
     });
   }
 
-  /** Milliseconds since the cluster became ready. */
-  #now(): number {
-    return this.#parts.clock.now() - this.#zeroMs!;
-  }
-
   #sleep(ms: number): Promise<void> {
-    return sleep(this.#parts.clock, ms, this.#options.signal);
+    // Round up, because a tiny floating-point remainder may not advance the clock.
+    return sleep(this.#parts.clock, Math.max(1, Math.ceil(ms)), this.#options.signal);
   }
 }
 
@@ -415,13 +258,4 @@ function notServing(view: ClusterView): string | undefined {
     return `${shown.join(', ')}${waiting.length > shown.length ? ` and ${waiting.length - shown.length} more` : ''}`;
   }
   return leaderSlot(view) === undefined ? 'the ring has no leader' : undefined;
-}
-
-/** Flattens a fault into event data. */
-function eventDataOf(fault: object): RunEvent['data'] {
-  const facts = Object.entries(fault).map(([key, value]) => [
-    key,
-    Array.isArray(value) ? value.join(' ') : value,
-  ]);
-  return Object.fromEntries(facts);
 }

@@ -2,7 +2,7 @@
 import { ClusterSpec, type ClusterView, type NodeView, type ScenarioPlan } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import { minimumDistributionMs, slotRates } from './bound.ts';
-import { DownloadTracker, quantile } from './downloads.ts';
+import { DownloadTracker, timeQuantile } from './downloads.ts';
 import { expectationsOf, type Observations, outcomeOf, verdictOf } from './expectations.ts';
 import { HealingWatch } from './healing-watch.ts';
 import { type Draw, needsLeader, resolveFault } from './selectors.ts';
@@ -174,6 +174,18 @@ describe('downloads', () => {
     expect(tracker.isComplete).toBe(true);
   });
 
+  it('times the first leech from its arrival if the swarm began without leeches', () => {
+    const tracker = trackerOf();
+    tracker.observe([node('peer-1')], 1_000);
+    tracker.observe([node('peer-2')], 9_000);
+    expect(tracker.leech('peer-2')?.sinceMs).toBe(9_000);
+  });
+
+  it('ranks unfinished downloads last, so they never improve a time', () => {
+    const times = [undefined, 30, 10, undefined, 20];
+    expect([timeQuantile(times, 0.5), timeQuantile(times, 0.95)]).toEqual([30, undefined]);
+  });
+
   it('ignores unverified downloads and peers that are not leeches', () => {
     const tracker = trackerOf(['peer-2']);
     tracker.observe([node('peer-1'), node('peer-2'), node('peer-3', { torrents: [done(1)] })], 1_000);
@@ -187,7 +199,7 @@ describe('downloads', () => {
     [0, 1],
     [1, 4],
   ])('quantile %d', (share, value) => {
-    expect(quantile([1, 2, 3, 4], share)).toBe(value);
+    expect(timeQuantile([1, 2, 3, 4], share)).toBe(value);
   });
 });
 
@@ -241,6 +253,8 @@ describe('expectations', () => {
   const observations = (fields: Partial<Observations> = {}): Observations => ({
     nowMs: 10_000,
     timelineDone: true,
+    isSettled: true,
+    runMetrics: () => ({}),
     downloads: [],
     healing: new HealingWatch(spec),
     unhealthyReason: undefined,
@@ -326,11 +340,16 @@ describe('expectations', () => {
 
   it.each([
     [['passed', 'not-judged'], 'passed'],
+    [['not-judged', 'passed'], 'inconclusive'],
     [['passed', 'failed'], 'failed'],
     [['not-judged'], 'inconclusive'],
     [[], 'inconclusive'],
   ] as const)('the outcomes %j produce the verdict %s', (outcomes, verdict) => {
-    const list = outcomes.map((outcome) => ({ expectation: 'healed' as const, outcome, detail: '' }));
+    const list = outcomes.map((outcome, index) => ({
+      expectation: ['healed', 'invariants'][index]!,
+      outcome,
+      detail: '',
+    }));
     expect(verdictOf(list)).toBe(verdict);
   });
 });

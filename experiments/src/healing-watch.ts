@@ -5,8 +5,14 @@
  * - Every node is serving and has reported recently.
  * - The ring has a leader.
  */
-import type { ClusterView, Fault, NodeView, ScenarioPlan } from '@skep/contract';
-import { faultDurationMs, leaderSlot, slotsKilled } from './selectors.ts';
+import {
+  type ClusterView,
+  type Fault,
+  faultDurationMs,
+  type NodeView,
+  type ScenarioPlan,
+} from '@skep/contract';
+import { leaderSlot, slotsKilled } from './selectors.ts';
 
 /** Report intervals before a node counts as silent. Allows for one lost and one delayed report. */
 const reportsMissed = 3;
@@ -17,7 +23,6 @@ export class HealingWatch {
   readonly #awaited = new Map<string, number>();
   /** Slots that have served at least once. New slots are ignored until then. */
   readonly #hasServed = new Set<string>();
-  #faults = 0;
   #lastEndMs: number | undefined;
   #healthySinceMs: number | undefined;
 
@@ -27,7 +32,6 @@ export class HealingWatch {
 
   /** Records a fault. `nodes` is the state just before the injection. */
   injected(fault: Fault, nodes: readonly NodeView[], nowMs: number): void {
-    this.#faults += 1;
     this.#lastEndMs = Math.max(this.#lastEndMs ?? 0, nowMs + faultDurationMs(fault));
     this.#healthySinceMs = undefined;
     for (const slot of slotsKilled(fault)) {
@@ -42,10 +46,6 @@ export class HealingWatch {
     for (const { slot, state } of view.nodes) if (state === 'serving') this.#hasServed.add(slot);
     if (this.unhealthyReason(view) !== undefined) this.#healthySinceMs = undefined;
     else this.#healthySinceMs ??= nowMs;
-  }
-
-  get faults(): number {
-    return this.#faults;
   }
 
   /** When the last fault ends. Undefined if there was no fault. */
@@ -72,7 +72,7 @@ export class HealingWatch {
       const { slot, generation, state } = node;
       const isHealed = this.#spec.heal.includes(node.role) || this.#awaited.has(slot);
       if (!isHealed && (state === 'dead' || state === 'failed')) continue;
-      if (!this.#hasServed.has(slot)) continue;
+      if (!this.#hasServed.has(slot) || node.moving === 'leaving') continue;
       if (state !== 'serving') return `${slot} is ${state}`;
       if (generation < (this.#awaited.get(slot) ?? 0)) return `${slot} is not replaced`;
       if ((node.heardAgoMs ?? Infinity) > silenceMs) return `${slot} is silent`;

@@ -9,6 +9,7 @@ export {
   runExperiment,
   type Violation,
 } from './experiment.ts';
+export { collectorProblem } from './observe/observer.ts';
 export {
   commandOf,
   type PlannedRun,

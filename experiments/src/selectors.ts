@@ -7,6 +7,7 @@ import {
   type FaultPlan,
   type NodeChoice,
   type NodeSelector,
+  type NodeView,
   parseMachineId,
   Role,
 } from '@skep/contract';
@@ -19,6 +20,17 @@ export type Draw = (label: string) => string;
 export function drawBySeed(compute: Pick<Compute, 'hash'>, seed: string): Draw {
   const encoder = new TextEncoder();
   return (label) => toHex(compute.hash('sha256', encoder.encode(`${seed}/${label}`)));
+}
+
+/** Draws from the exponential distribution with the given mean, by inverting its distribution function. */
+export function drawExponential(draw: Draw, label: string, mean: number): number {
+  const uniform = Number.parseInt(draw(label).slice(0, 12), 16) / 2 ** 48;
+  return -mean * Math.log1p(-uniform);
+}
+
+/** True if the slot has a machine that has started, and is neither known to be dead nor leaving. */
+export function isRunning({ state, moving }: NodeView): boolean {
+  return (state === 'joined' || state === 'serving') && moving !== 'leaving';
 }
 
 /** The slot of the lease holder, or undefined if no ring member holds the lease. */
@@ -55,9 +67,11 @@ function resolve(selector: NodeSelector, view: ClusterView, draw: Draw, label: s
 
 function nodesOf(choice: NodeChoice, view: ClusterView, draw: Draw, label: string): string[] {
   if (typeof choice === 'object') {
-    const drawn = slotsOf(view, choice.of).map((slot) => ({ slot, number: draw(`${label}/${slot}`) }));
-    return drawn
-      .sort((one, other) => (one.number < other.number ? -1 : 1))
+    // Running nodes come first, so that a repeated fault does not hit the dead again.
+    const running = new Set(view.nodes.filter(isRunning).map(({ slot }) => slot));
+    return slotsOf(view, choice.of)
+      .map((slot) => ({ slot, key: `${running.has(slot) ? 0 : 1}${draw(`${label}/${slot}`)}` }))
+      .sort((one, other) => (one.key < other.key ? -1 : 1))
       .slice(0, choice.some)
       .map(({ slot }) => slot);
   }
@@ -71,8 +85,11 @@ function isRole(choice: string): choice is Role {
   return Role.safeParse(choice).success;
 }
 
-function slotsOf(view: ClusterView, role: Role): string[] {
-  return view.nodes.filter((node) => node.role === role).map((node) => node.slot);
+/** The slots of a role, except those that are leaving. */
+export function slotsOf(view: ClusterView, role: Role): string[] {
+  return view.nodes
+    .filter((node) => node.role === role && node.moving !== 'leaving')
+    .map((node) => node.slot);
 }
 
 function selectorsOf(plan: FaultPlan): NodeSelector[] {
@@ -83,11 +100,6 @@ function selectorsOf(plan: FaultPlan): NodeSelector[] {
 
 function isSelectorField(key: string): boolean {
   return key === 'nodes' || key === 'from' || key === 'with';
-}
-
-/** The duration of a fault. 0 for a crash or restart. */
-export function faultDurationMs(fault: Fault): number {
-  return 'forMs' in fault ? fault.forMs : 0;
 }
 
 /** The slots whose machines the fault kills. */

@@ -5,10 +5,10 @@
 import {
   type ApiClient,
   ApiError,
+  type ClusterEvent,
   type ClusterSpec,
   type ClusterView,
   type Fault,
-  type RunEvent,
 } from '@skep/contract';
 import { type Clock, sleep } from '@skep/p2p-core/host';
 import type { ExperimentContent } from './content.ts';
@@ -33,6 +33,8 @@ export class Subject {
   readonly #parts: SubjectComponents;
   readonly #cluster: string;
   #eventsRead = 0;
+  /** The number of the newest peer slot, once all requested peers are added. */
+  #lastPeer = Promise.resolve(0);
 
   constructor(components: SubjectComponents, cluster: string) {
     this.#parts = components;
@@ -40,11 +42,17 @@ export class Subject {
   }
 
   async create(spec: Omit<ClusterSpec, 'name'>): Promise<void> {
+    this.#lastPeer = Promise.resolve(spec.peers);
     await this.#retry('create the cluster', async () => {
       await this.#parts.api
         .createCluster({ body: { name: this.#cluster, ...spec } })
         .catch(ignoreCodes('cluster-exists'));
     });
+  }
+
+  /** Returns the cluster's state, and waits for the control API if necessary. */
+  view(): Promise<ClusterView> {
+    return this.#retry('respond', () => this.#parts.api.getCluster({ params: this.#params }));
   }
 
   /** Returns the cluster's state, or undefined if the control API is temporarily unavailable. */
@@ -76,15 +84,26 @@ export class Subject {
     });
   }
 
-  /** Adds peers until there are `total`. Each retry counts them again, so it never adds too many. */
-  async addPeersUpTo(total: number): Promise<void> {
+  /** Adds a peer and returns its slot. Calls take turns, so a retry knows which slot to look for. */
+  async addPeer(): Promise<string> {
     const { api } = this.#parts;
-    await this.#retry('add peers', async () => {
-      const nodes = await api.listNodes({ params: this.#params });
-      for (let peers = nodes.filter(({ role }) => role === 'peer').length; peers < total; peers++) {
-        await api.addNode({ params: this.#params, body: {} });
-      }
+    const params = this.#params;
+    this.#lastPeer = this.#lastPeer.then(async (last) => {
+      let attempts = 0;
+      await this.#retry('add a peer', async () => {
+        const nodes = attempts++ === 0 ? [] : await api.listNodes({ params });
+        if (!nodes.some(({ slot }) => slot === `peer-${last + 1}`)) await api.addNode({ params, body: {} });
+      });
+      return last + 1;
     });
+    return `peer-${await this.#lastPeer}`;
+  }
+
+  /** Stops a peer gracefully and removes its slot. */
+  async removePeer(slot: string): Promise<void> {
+    await this.#retry(`remove ${slot}`, () =>
+      this.#parts.api.removeNode({ params: { ...this.#params, slot } }).catch(ignoreCodes('node-not-found')),
+    );
   }
 
   /** Does not retry, because injection is not idempotent. */
@@ -97,28 +116,31 @@ export class Subject {
     }
   }
 
-  /** Returns the journal's events since the last call. Their times use the control API's wall clock. */
-  async newEvents(): Promise<Omit<RunEvent, 'source'>[]> {
-    const events: Omit<RunEvent, 'source'>[] = [];
+  /**
+   * Passes the journal's new events to `take`. Returns false if the control API is temporarily unavailable.
+   * Throws InconclusiveRun if the journal or a node has lost events.
+   */
+  async readEvents(take: (event: ClusterEvent) => void): Promise<boolean> {
     for (;;) {
       const page = await this.#parts.api
         .listEvents({ params: this.#params, query: { after: this.#eventsRead, limit: eventPage } })
         .catch((error) => {
           this.#parts.signal.throwIfAborted();
           if (isPermanent(error)) throw new InconclusiveRun(`The events cannot be read: ${messageOf(error)}`);
-          return [];
+          return undefined;
         });
-      for (const { sequence, atMs, kind, slot, generation, data } of page) {
-        this.#eventsRead = sequence;
-        events.push({
-          atMs,
-          kind,
-          ...(slot === undefined ? {} : { slot }),
-          ...(generation === undefined ? {} : { generation }),
-          data,
-        });
+      if (page === undefined) return false;
+      for (const event of page) {
+        take(event);
+        if (event.kind === 'events-lost')
+          throw new InconclusiveRun(
+            `${event.slot} lost ${event.data.count} events before it could report them.`,
+          );
+        this.#eventsRead += 1;
+        if (event.sequence !== this.#eventsRead)
+          throw new InconclusiveRun(`The cluster’s journal lost event ${this.#eventsRead}.`);
       }
-      if (page.length < eventPage) return events;
+      if (page.length < eventPage) return true;
     }
   }
 
@@ -146,7 +168,7 @@ export class Subject {
     return { cluster: this.#cluster };
   }
 
-  async #retry(what: string, work: () => Promise<void>): Promise<void> {
+  async #retry<T>(what: string, work: () => Promise<T>): Promise<T> {
     const { clock, signal } = this.#parts;
     const giveUpAtMs = clock.now() + timeoutMs;
     for (;;) {

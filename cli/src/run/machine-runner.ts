@@ -2,7 +2,7 @@
 import { createCipheriv, createHash } from 'node:crypto';
 import { closeSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import type { RunRecord, ScenarioPlan } from '@skep/contract';
+import { peersAdded, type RunRecord, type ScenarioPlan } from '@skep/contract';
 import { type ContentPort, describeContent, runExperiment } from '@skep/experiments';
 import { type Host, sleep } from '@skep/p2p-core/host';
 import type { Context } from '../context.ts';
@@ -51,18 +51,18 @@ export async function runOnMachines(
 
 /** Bytes needed for the original and one copy per peer, including peers that the timeline adds. */
 function spaceFor({ content, cluster, timeline }: ScenarioPlan): number {
-  const peers = cluster.peers + timeline.reduce((sum, { addPeers = 0 }) => sum + addPeers, 0);
+  const peers = cluster.peers + peersAdded(timeline);
   return content.reduce((sum, { bytes }) => sum + bytes * (peers + 1), 0);
 }
 
 /** All seeders run on this computer, so they can share one file. */
 function contentIn(host: Host, contentRoot: string, seed: string, signal: AbortSignal): ContentPort {
   return {
-    async make({ name, bytes }) {
+    async make({ name, bytes, pieceSize }) {
       await writeContent(join(contentRoot, name), bytes, `${seed}/${name}`, () =>
         sleep(host.clock, 0, signal),
       );
-      return describeContent(host, { contentRoot, name });
+      return describeContent(host, { contentRoot, name, pieceSize });
     },
   };
 }

@@ -93,6 +93,9 @@ export function decideReport(
     ...(ageMs === undefined ? {} : { ageMs }),
     data,
   }));
+  // An agent drops its oldest events when its outbox is full.
+  const lost = eventsTaken - machine.eventsTaken - fresh.length;
+  if (lost > 0) events.push({ kind: 'events-lost', slot, generation, data: { count: lost } });
   const changes: Change[] = [put.machine({ ...machine, state: becomes, eventsTaken })];
   if (becomes === 'serving' && machine.state !== 'serving') {
     events.push({ kind: 'node-serving', slot, generation });

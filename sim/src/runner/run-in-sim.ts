@@ -4,6 +4,7 @@
  * same run.
  */
 import {
+  type ApiClient,
   controlApiNode,
   type Fault,
   type RunEvent,
@@ -11,7 +12,13 @@ import {
   type RunSample,
   type ScenarioPlan,
 } from '@skep/contract';
-import { type ContentPort, describeContent, type ExperimentProgress, runExperiment } from '@skep/experiments';
+import {
+  type ContentPort,
+  collectorProblem,
+  describeContent,
+  type ExperimentProgress,
+  runExperiment,
+} from '@skep/experiments';
 import { controlAddress } from '../cluster/control-plane.ts';
 import { ClusterWorld, safetyInvariants } from '../cluster/index.ts';
 import type { TraceEntry } from '../host/index.ts';
@@ -28,6 +35,8 @@ export interface SimRunOptions {
   readonly onProgress: (progress: SimProgress) => void;
   /** Receives all network traffic, process starts and process exits. */
   readonly onTrace?: (entry: TraceEntry) => void;
+  /** Returns the experiment's client of the control API. Tests use it to sabotage the platform. */
+  readonly connect?: (cluster: ClusterWorld) => ApiClient;
 }
 
 export interface SimProgress extends Partial<ExperimentProgress> {
@@ -54,7 +63,7 @@ export async function runInSim(plan: ScenarioPlan, options: SimRunOptions): Prom
   const experiment = runExperiment(
     plan,
     {
-      api: cluster.client,
+      api: options.connect?.(cluster) ?? cluster.client,
       clock: cluster.control.adminHost.clock,
       compute: cluster.control.adminHost.compute,
       content: contentIn(cluster, options.seed),
@@ -86,7 +95,12 @@ export async function runInSim(plan: ScenarioPlan, options: SimRunOptions): Prom
       throw new Error(`The simulation ran out of events at ${world.nowMs} ms, before the run finished.`);
     }
   }
-  return { ...(await experiment), traceHash: world.traceHash() };
+  const record = { ...(await experiment), traceHash: world.traceHash() };
+  // The last batch reaches the collector after the experiment has given its verdict.
+  const { failure } = outbox;
+  return failure === undefined
+    ? record
+    : { ...record, verdict: 'inconclusive', problem: collectorProblem(failure.error) };
 }
 
 function openWorld(plan: ScenarioPlan, options: SimRunOptions, outbox: Outbox): Promise<ClusterWorld> {
@@ -119,14 +133,14 @@ function openWorld(plan: ScenarioPlan, options: SimRunOptions, outbox: Outbox): 
 /** Generates content from the random seed and puts it on the disks of the seeding nodes. */
 function contentIn(cluster: ClusterWorld, seed: string): ContentPort {
   return {
-    async make({ name, bytes }, seeders) {
+    async make({ name, bytes, pieceSize }, seeders) {
       const hosts = seeders.map((slot) => cluster.machineIn(slot)?.host);
       const [first] = hosts;
       if (first === undefined) throw new Error(`Cannot seed ${name}: ${seeders[0]} has no running machine.`);
       for (const host of hosts) {
         host?.disk.putSynthetic(`${contentRoot}/${name}`, { seed: `${seed}/${name}`, length: bytes });
       }
-      return describeContent(first, { contentRoot, name });
+      return describeContent(first, { contentRoot, name, pieceSize });
     },
   };
 }
@@ -144,6 +158,8 @@ function noteImpaired(cluster: ClusterWorld, fault: Fault): void {
 
 /** Queues callbacks until the simulation pauses, because simulated code must not do real I/O. */
 class Outbox {
+  /** The first error that a callback threw. */
+  failure: { readonly error: unknown } | undefined;
   readonly #options: SimRunOptions;
   #entries: (() => void)[] = [];
   #progress: ExperimentProgress | undefined;
@@ -157,6 +173,7 @@ class Outbox {
   }
 
   onSample(sample: RunSample): void {
+    if (this.failure !== undefined) throw this.failure.error;
     this.#entries.push(() => this.#options.onSample(sample));
   }
 
@@ -171,7 +188,11 @@ class Outbox {
   deliver(virtualMs: number, events: number): void {
     const entries = this.#entries;
     this.#entries = [];
-    for (const entry of entries) entry();
+    try {
+      for (const entry of entries) entry();
+    } catch (error) {
+      this.failure ??= { error };
+    }
     this.#options.onProgress({ ...this.#progress, virtualMs, events });
   }
 }

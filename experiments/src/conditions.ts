@@ -1,0 +1,21 @@
+/** Compares the values of metrics with the bounds in a scenario. */
+import { boundSchemas, choicesOf, type MetricExpectation, metrics } from '@skep/contract';
+
+/** True if `value` is inside the bounds. A missing value never meets a condition. */
+export function isMet({ metric, atLeast, atMost }: MetricExpectation, value: number | undefined): boolean {
+  if (value === undefined) return false;
+  const bound = boundSchemas[metrics[metric].unit];
+  return (
+    (atLeast === undefined || value >= bound.parse(atLeast)) &&
+    (atMost === undefined || value <= bound.parse(atMost))
+  );
+}
+
+/** For example, `progress of peer-2 at least 50%`. */
+export function describeCondition({ metric, of, atLeast, atMost }: MetricExpectation): string {
+  const subject = of === undefined ? metric : `${metric} of ${choicesOf(of).join(', ')}`;
+  if (atMost === undefined) return `${subject} at least ${atLeast}`;
+  return atLeast === undefined
+    ? `${subject} at most ${atMost}`
+    : `${subject} between ${atLeast} and ${atMost}`;
+}

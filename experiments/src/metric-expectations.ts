@@ -1,0 +1,90 @@
+/** Judges the entries of `expect.metrics`. A metric without a value never passes. */
+import {
+  type Condition,
+  formatMetric,
+  formatTime,
+  isRunMetric,
+  type MetricExpectation,
+  metrics,
+  type RunMetricName,
+} from '@skep/contract';
+import { describeCondition, isMet } from './conditions.ts';
+import type { Expectation, Finding } from './expectations.ts';
+
+interface Point {
+  readonly atMs: number;
+  readonly value: number;
+}
+
+export function metricExpectation(plan: MetricExpectation): Expectation {
+  const { metric } = plan;
+  return isRunMetric(metric) ? ofWholeRun(plan, metric) : overTime({ ...plan, metric });
+}
+
+function ofWholeRun(plan: MetricExpectation, metric: RunMetricName): Expectation {
+  return {
+    name: metric,
+    evaluate({ isSettled, runMetrics }) {
+      if (!isSettled) return { outcome: 'undecided', detail: 'the run has not finished' };
+      const value = runMetrics()[metric];
+      return {
+        outcome: isMet(plan, value) ? 'passed' : 'failed',
+        detail: `${show(plan, value)}, expected ${describeCondition(plan)}`,
+      };
+    },
+  };
+}
+
+function overTime(plan: MetricExpectation & Condition): Expectation {
+  const { fromMs = 0, withinMs } = plan;
+  const untilMs = withinMs === undefined ? plan.untilMs : fromMs + withinMs;
+  const mode = withinMs === undefined ? (plan.holds ?? 'atEnd') : 'within';
+  let [count, sum] = [0, 0];
+  let last: number | undefined;
+  let firstInside: Point | undefined;
+  let firstOutside: Point | undefined;
+
+  const finding = (outcome: Finding['outcome'], measured: string): Finding => ({
+    outcome,
+    detail: `${measured}, expected ${describeCondition(plan)} ${describeTimes(plan)}`,
+  });
+  const at = ({ atMs, value }: Point) => `${show(plan, value)} at ${formatMetric(atMs, 'ms')}`;
+  const compare = (value: number | undefined) =>
+    finding(isMet(plan, value) ? 'passed' : 'failed', show(plan, value));
+
+  return {
+    name: plan.metric,
+    sample(atMs, measure) {
+      if (atMs < fromMs || atMs > (untilMs ?? Infinity)) return;
+      last = measure(plan);
+      if (last === undefined) return;
+      count += 1;
+      sum += last;
+      if (isMet(plan, last)) firstInside ??= { atMs, value: last };
+      else firstOutside ??= { atMs, value: last };
+    },
+    evaluate({ nowMs, isSettled }) {
+      if (mode === 'within' && firstInside) return finding('passed', at(firstInside));
+      if (mode === 'never' && firstInside) return finding('failed', at(firstInside));
+      if (mode === 'always' && firstOutside) return finding('failed', at(firstOutside));
+      const isClosed = untilMs === undefined ? isSettled && nowMs >= fromMs : nowMs >= untilMs;
+      if (!isClosed) return finding('undecided', 'the time window is still open');
+      if (count === 0) return finding('not-judged', 'no sample had a value');
+      if (mode === 'always' || mode === 'never') return finding('passed', `true in ${count} samples`);
+      return compare(mode === 'onAverage' ? sum / count : last);
+    },
+  };
+}
+
+function show({ metric }: MetricExpectation, value: number | undefined): string {
+  return value === undefined ? 'no value' : formatMetric(value, metrics[metric].unit);
+}
+
+const phrases = { always: 'at all times', never: 'at no time', atEnd: 'at the end', onAverage: 'on average' };
+
+function describeTimes({ withinMs, holds = 'atEnd', fromMs, untilMs }: MetricExpectation): string {
+  const words = [withinMs === undefined ? phrases[holds] : `within ${formatTime(withinMs)}`];
+  if (fromMs !== undefined) words.push(`from ${formatTime(fromMs)}`);
+  if (untilMs !== undefined) words.push(`until ${formatTime(untilMs)}`);
+  return words.join(' ');
+}

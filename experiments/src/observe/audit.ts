@@ -1,0 +1,175 @@
+/**
+ * Checks that the platform carries out the scenario: nodes report unless a fault explains their silence, and
+ * faults take effect. Otherwise the run measures something that the scenario did not ask for.
+ */
+import {
+  controlApiNode,
+  type Fault,
+  faultDurationMs,
+  formatMetric,
+  type NodeView,
+  type ScenarioPlan,
+} from '@skep/contract';
+import { isRunning } from '../selectors.ts';
+import { InconclusiveRun } from '../subject.ts';
+
+/** Max time for a machine to start or to be killed. */
+export const machineTimeoutMs = 300_000;
+/** Extra time for a report or a fault to arrive on a busy computer. */
+const slackMs = 10_000;
+
+interface Watched {
+  readonly sinceMs: number;
+  generation: number;
+  /** Time of the last report. Undefined until the slot serves. */
+  heardAtMs?: number;
+  /** Set while a fault excuses the slot. The excuse ends when it serves and reports after this time. */
+  excusedUntilMs?: number | undefined;
+}
+
+/** The sign that a fault has reached one node. */
+interface Effect {
+  readonly slot: string;
+  readonly kind: string;
+  readonly deadlineMs: number;
+  readonly isSeen: (node: NodeView) => boolean;
+}
+
+export class Audit {
+  readonly #plan: ScenarioPlan;
+  /** A node whose last report is older than this is silent. Allows for one lost and one delayed report. */
+  readonly #silenceMs: number;
+  readonly #slots = new Map<string, Watched>();
+  readonly #departed = new Set<string>();
+  #faults: { readonly fault: Fault; readonly untilMs: number }[] = [];
+  #effects: Effect[] = [];
+  #nodeDoubt: string | undefined;
+
+  constructor(plan: ScenarioPlan) {
+    this.#plan = plan;
+    this.#silenceMs = 3 * plan.cluster.reportIntervalMs + 1_000;
+  }
+
+  /** A problem that time may still solve. The run waits for that, and is inconclusive if it cannot. */
+  get doubt(): string | undefined {
+    const [effect] = this.#effects;
+    return effect === undefined ? this.#nodeDoubt : noEffect(effect);
+  }
+
+  expectDeparture(slot: string): void {
+    this.#departed.add(slot);
+    this.#slots.delete(slot);
+  }
+
+  /** `nodes` is the state just before the injection. Throws InconclusiveRun if the fault has no target. */
+  expectFault(fault: Fault, nodes: readonly NodeView[], nowMs: number): void {
+    const needsMachine = fault.kind === 'crash' || fault.kind === 'pause';
+    if (needsMachine && !nodes.some((node) => fault.nodes.includes(node.slot) && isRunning(node))) {
+      throw new InconclusiveRun(
+        `The ${fault.kind} fault found no running machine in ${fault.nodes.join(', ')}. Change its time or nodes.`,
+      );
+    }
+    const forMs = faultDurationMs(fault);
+    this.#faults.push({ fault, untilMs: nowMs + forMs + this.#plan.cluster.graceMs + this.#silenceMs });
+    for (const node of nodes) {
+      const isSeen = this.#signOf(fault, node);
+      const deadlineMs = nowMs + (forMs || machineTimeoutMs);
+      if (isSeen !== undefined) this.#effects.push({ slot: node.slot, kind: fault.kind, deadlineMs, isSeen });
+    }
+  }
+
+  /** Throws InconclusiveRun as soon as a problem is certain. */
+  observe(nodes: readonly NodeView[], nowMs: number): void {
+    const present = new Map(
+      nodes.filter(({ slot }) => !this.#departed.has(slot)).map((node) => [node.slot, node]),
+    );
+    const missing = [...this.#slots.keys()].find((slot) => !present.has(slot));
+    if (missing !== undefined) throw new InconclusiveRun(unplanned(`${missing} left the cluster`));
+    this.#nodeDoubt = undefined;
+    for (const node of present.values()) this.#checkNode(node, nowMs);
+    this.#faults = this.#faults.filter(({ untilMs }) => untilMs >= nowMs);
+    this.#effects = this.#effects.filter(
+      ({ slot, isSeen }) => present.has(slot) && !isSeen(present.get(slot)!),
+    );
+    const late = this.#effects.find(({ deadlineMs }) => nowMs > deadlineMs);
+    if (late !== undefined) throw new InconclusiveRun(noEffect(late));
+  }
+
+  #checkNode(node: NodeView, nowMs: number): void {
+    const { slot, generation, state, heardAgoMs } = node;
+    const watched = this.#slots.get(slot) ?? { sinceMs: nowMs, generation };
+    this.#slots.set(slot, watched);
+    if (state === 'serving' && heardAgoMs !== undefined) watched.heardAtMs = nowMs - heardAgoMs;
+    if (this.#updateExcuse(node, watched)) return;
+    if (state === 'dead' || generation !== watched.generation) {
+      throw new InconclusiveRun(unplanned(`${slot} ${state === 'dead' ? 'died' : 'was replaced'}`));
+    }
+    if (watched.heardAtMs === undefined) {
+      this.#nodeDoubt = `${slot} never reported that it serves. Check its log.`;
+      if (nowMs - watched.sinceMs > machineTimeoutMs) throw new InconclusiveRun(this.#nodeDoubt);
+    } else if (nowMs - watched.heardAtMs > this.#silenceMs) {
+      this.#nodeDoubt = unplanned(`${slot} stopped reporting at ${formatMetric(watched.heardAtMs, 'ms')}`);
+      const patienceMs = Math.max(this.#plan.cluster.graceMs, this.#silenceMs) + slackMs;
+      if (nowMs - watched.heardAtMs > patienceMs) throw new InconclusiveRun(this.#nodeDoubt);
+    }
+  }
+
+  /** Returns true if a fault can explain the node's state. A node that never recovers is a finding. */
+  #updateExcuse(node: NodeView, watched: Watched): boolean {
+    for (const { fault, untilMs } of this.#faults) {
+      if (disturbs(fault, node)) watched.excusedUntilMs = Math.max(watched.excusedUntilMs ?? 0, untilMs);
+    }
+    if (watched.excusedUntilMs === undefined) return false;
+    watched.generation = node.generation;
+    const isBack =
+      node.state === 'serving' && !this.#isSilent(node) && (watched.heardAtMs ?? 0) > watched.excusedUntilMs;
+    if (isBack && !this.#effects.some(({ slot }) => slot === node.slot)) watched.excusedUntilMs = undefined;
+    return true;
+  }
+
+  /** How the fault shows in a node's state. Undefined if samples cannot show it. */
+  #signOf(fault: Fault, before: NodeView): Effect['isSeen'] | undefined {
+    const isNamed = fault.nodes.includes(before.slot);
+    const isReplaced = (node: NodeView) =>
+      node.generation > before.generation || node.attempt > before.attempt;
+    const isAway = (node: NodeView) => isReplaced(node) || !isRunning(node) || this.#isSilent(node);
+    if (fault.kind === 'restart') return isNamed ? isReplaced : undefined;
+    if (fault.kind === 'crash') return isNamed ? isAway : undefined;
+    if (fault.forMs < this.#silenceMs + this.#plan.sampleIntervalMs + slackMs) return undefined;
+    if (blocksReports(fault, before.slot)) return isAway;
+    // Agents apply the other faults themselves, so a node that stays cut off never learns of them.
+    const isCutOff = isNamed && isRunning(before) && this.#isSilent(before);
+    return isCutOff ? (node) => !isRunning(node) || !this.#isSilent(node) : undefined;
+  }
+
+  #isSilent({ heardAgoMs = Infinity }: NodeView): boolean {
+    return heardAgoMs > this.#silenceMs;
+  }
+}
+
+/** True if the fault can silence the node or cause its replacement. */
+function disturbs(fault: Fault, { slot, role }: NodeView): boolean {
+  if (fault.nodes.includes(slot)) return true;
+  if (fault.kind !== 'partition' && fault.kind !== 'degrade') return false;
+  const others = fault.kind === 'partition' ? fault.from : fault.with;
+  // Ring members judge each other, so both sides of a cut can lose one.
+  return (others?.includes(slot) ?? true) && (role === 'bootstrap' || fault.nodes.includes(controlApiNode));
+}
+
+function blocksReports(fault: Fault, slot: string): boolean {
+  if (fault.kind !== 'partition') return fault.kind === 'pause' && fault.nodes.includes(slot);
+  const separates = (inside: string, outside: string) =>
+    fault.nodes.includes(inside) && !fault.nodes.includes(outside) && (fault.from?.includes(outside) ?? true);
+  return (
+    (fault.way !== 'in' && separates(slot, controlApiNode)) ||
+    (fault.way !== 'out' && separates(controlApiNode, slot))
+  );
+}
+
+function noEffect({ kind, slot }: Effect): string {
+  return `The ${kind} fault did not take effect on ${slot}. Check the events of the run.`;
+}
+
+function unplanned(what: string): string {
+  return `${what}, and no fault explains it. Check its log and the load of its computer.`;
+}

@@ -1,0 +1,82 @@
+/** Turns the observations of a run into the figures of its record. */
+import type { RunMetricName, RunRecord } from '@skep/contract';
+import { timeQuantile, withoutUndefined } from '../downloads.ts';
+import type { Observer } from './observer.ts';
+import { mean } from './sampled-metrics.ts';
+
+export type Measurements = Pick<
+  RunRecord,
+  'durationMs' | 'metrics' | 'downloads' | 'peers' | 'faults' | 'redeployments' | 'healing'
+>;
+
+/** The figures of a run that never started. */
+export function noMeasurements(): Measurements {
+  return { metrics: {}, downloads: [], peers: [], faults: [], redeployments: [] };
+}
+
+/** The figures of a run that ends now. */
+export function measurementsOf(observer: Observer): Measurements {
+  const { downloads, traffic, faults, healing } = observer;
+  const durationMs = Math.round(observer.now());
+  const metrics = runMetricsOf(observer);
+  const redeployments = observer.redeployments.records(faults);
+  return withoutUndefined({
+    durationMs,
+    metrics,
+    downloads: downloads.map((tracker) => tracker.summary()),
+    peers: traffic.slots.map((slot) => ({
+      slot,
+      seeder: downloads.some(({ start }) => start.seeders.includes(slot)),
+      uploadedBytes: traffic.total('uploadedBytes', (each) => each === slot),
+      downloadedBytes: traffic.total('downloadedBytes', (each) => each === slot),
+    })),
+    faults: faults.map((fault) => ({ ...fault, forMs: Math.min(fault.forMs, durationMs - fault.atMs) })),
+    redeployments,
+    healing:
+      healing.lastEndMs === undefined
+        ? undefined
+        : withoutUndefined({
+            faults: faults.length,
+            lastFaultEndedMs: Math.round(healing.lastEndMs),
+            healedAfterMs: metrics.healingTime,
+            redeployments: redeployments.length,
+          }),
+  });
+}
+
+/** Computes the run metrics of the catalogue in contract/src/metrics.ts. Omits those without a value. */
+export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
+  const { downloads, traffic, population } = observer;
+  const times = downloads.flatMap(({ leeches }) => leeches.map(({ finished }) => finished?.tookMs));
+  const overBound = downloads
+    .map((tracker) => tracker.summary())
+    .flatMap(({ lastMs = Infinity, boundMs }) => (boundMs === undefined ? [] : lastMs / boundMs));
+  const isSeeder = (slot: string, infoHash: string) =>
+    downloads.some(({ start }) => start.content.infoHash === infoHash && start.seeders.includes(slot));
+  const redeployments = observer.redeployments.records(observer.faults);
+  const medianOf = (step: 'detectMs' | 'electMs' | 'replaceMs' | 'joinMs') =>
+    timeQuantile(
+      redeployments.map((each) => each[step]),
+      0.5,
+    );
+  const healedAfterMs = observer.healing.healedAfterMs(observer.now());
+  return withoutUndefined({
+    downloadMedian: timeQuantile(times, 0.5),
+    downloadP95: timeQuantile(times, 0.95),
+    downloadP99: timeQuantile(times, 0.99),
+    downloadLast: timeQuantile(times, 1),
+    shareComplete: observer.measure({ metric: 'complete' }),
+    lastOverBound: timeQuantile(overBound, 1),
+    seederUpload: downloads.length === 0 ? undefined : traffic.total('uploadedBytes', isSeeder),
+    wasted: downloads.length === 0 ? undefined : traffic.total('wastedBytes'),
+    meanLeeches: mean(population.leeches),
+    meanSeeders: mean(population.seeders),
+    healingTime: healedAfterMs && Math.round(healedAfterMs),
+    healDetect: medianOf('detectMs'),
+    healElect: medianOf('electMs'),
+    healReplace: medianOf('replaceMs'),
+    healJoin: medianOf('joinMs'),
+    redeployments: redeployments.length,
+    elections: observer.redeployments.elections,
+  } satisfies Record<RunMetricName, number | undefined>);
+}

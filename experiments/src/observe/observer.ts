@@ -1,0 +1,176 @@
+/** Watches a running cluster, passes its events and samples on, and keeps the state that metrics need. */
+import {
+  type ClusterView,
+  type Condition,
+  type Fault,
+  type FaultRecord,
+  formatMetric,
+  type RunEvent,
+  type RunSample,
+  type ScenarioPlan,
+} from '@skep/contract';
+import type { Clock } from '@skep/p2p-core/host';
+import { type DownloadStart, DownloadTracker } from '../downloads.ts';
+import { HealingWatch } from '../healing-watch.ts';
+import { samplesOf } from '../samples.ts';
+import { InconclusiveRun, messageOf, type Subject } from '../subject.ts';
+import { Audit } from './audit.ts';
+import { RedeploymentLog } from './redeployments.ts';
+import { measure } from './sampled-metrics.ts';
+import { Traffic } from './traffic.ts';
+
+/** Stores a run's data. The callbacks must return quickly. If one throws, the run is inconclusive. */
+export interface Collector {
+  onEvent(event: RunEvent): void;
+  onSample(sample: RunSample): void;
+}
+
+interface ObserverParts {
+  readonly subject: Subject;
+  readonly clock: Clock;
+  readonly collector: Collector;
+}
+
+/** A sample that is late by more than this counts as missing. */
+const maxSampleDelayMs = 15_000;
+
+/** The `problem` of a run whose collector threw `error`. */
+export function collectorProblem(error: unknown): string {
+  return `The results could not be stored: ${messageOf(error)}`;
+}
+
+export class Observer {
+  readonly downloads: DownloadTracker[] = [];
+  readonly faults: FaultRecord[] = [];
+  readonly traffic = new Traffic();
+  readonly redeployments = new RedeploymentLog();
+  /** The size of the swarm at each sample. Empty in a run without churn. */
+  readonly population = { leeches: [] as number[], seeders: [] as number[] };
+  readonly healing: HealingWatch;
+  readonly audit: Audit;
+  readonly #plan: ScenarioPlan;
+  readonly #parts: ObserverParts;
+  readonly #zeroMs: number;
+  readonly #zeroWallMs: number;
+  #view: ClusterView;
+  #polling: Promise<unknown> = Promise.resolve();
+  #sampledAtMs = 0;
+
+  /** `view` shows the cluster that has just become ready. The run's times count from now. */
+  constructor(plan: ScenarioPlan, parts: ObserverParts, view: ClusterView) {
+    this.#plan = plan;
+    this.#parts = parts;
+    this.#view = view;
+    this.#zeroMs = parts.clock.now();
+    this.#zeroWallMs = parts.clock.wallTime();
+    this.healing = new HealingWatch(plan.cluster);
+    this.audit = new Audit(plan);
+  }
+
+  get view(): ClusterView {
+    return this.#view;
+  }
+
+  /** Milliseconds since the cluster became ready. */
+  now(): number {
+    return this.#parts.clock.now() - this.#zeroMs;
+  }
+
+  /** Updates the view. Returns false if the control API did not answer. Throws InconclusiveRun. */
+  poll(): Promise<boolean> {
+    // Polls take turns, so that an older view never replaces a newer one.
+    const polling = this.#polling.then(async () => {
+      const view = await this.#parts.subject.poll();
+      if (view === undefined) return false;
+      const atMs = this.now();
+      this.#view = view;
+      for (const tracker of this.downloads) tracker.observe(view.nodes, atMs);
+      this.traffic.observe(view.nodes);
+      this.healing.observe(view, atMs);
+      this.audit.observe(view.nodes, atMs);
+      return true;
+    });
+    this.#polling = polling;
+    return polling;
+  }
+
+  /** Takes a sample and returns its time, or undefined if the control API did not answer. */
+  async sample(): Promise<number | undefined> {
+    const isFresh = (await this.readEvents()) && (await this.poll());
+    const atMs = Math.round(this.now());
+    if (atMs - this.#sampledAtMs > this.#plan.sampleIntervalMs + maxSampleDelayMs) {
+      throw new InconclusiveRun(
+        `Samples and events are missing after ${formatMetric(this.#sampledAtMs, 'ms')}, because the control API did not respond in time.`,
+      );
+    }
+    if (!isFresh) return undefined;
+    this.#sampledAtMs = atMs;
+    for (const sample of samplesOf(this.#view.nodes, atMs))
+      this.#store((collector) => collector.onSample(sample));
+    if (this.#plan.timeline.some(({ churn }) => churn !== undefined)) {
+      for (const metric of ['leeches', 'seeders'] as const)
+        this.population[metric].push(this.measure({ metric })!);
+    }
+    return atMs;
+  }
+
+  /** Passes on the journal's new events. Returns false if the control API did not answer. */
+  readEvents(): Promise<boolean> {
+    return this.#parts.subject.readEvents(({ atMs, happenedAtMs = atMs, kind, slot, generation, data }) => {
+      const event: RunEvent = {
+        atMs: Math.round(atMs - this.#zeroWallMs),
+        kind,
+        ...(slot === undefined ? {} : { slot }),
+        ...(generation === undefined ? {} : { generation }),
+        data,
+        source: 'cluster',
+      };
+      this.#store((collector) => collector.onEvent(event));
+      this.redeployments.observe({ ...event, atMs: Math.round(happenedAtMs - this.#zeroWallMs) });
+    });
+  }
+
+  /** Records an action of the run. */
+  emit(kind: string, data: RunEvent['data'], atMs = this.now()): void {
+    this.#store((collector) => collector.onEvent({ atMs: Math.round(atMs), source: 'run', kind, data }));
+  }
+
+  trackDownloads(start: DownloadStart): void {
+    const tracker = new DownloadTracker(start);
+    tracker.observe(this.#view.nodes, start.addedAtMs);
+    this.downloads.push(tracker);
+  }
+
+  /** Call this just before the injection. */
+  trackFault(fault: Fault): void {
+    const atMs = this.now();
+    this.audit.expectFault(fault, this.#view.nodes, atMs);
+    this.healing.injected(fault, this.#view.nodes, atMs);
+    const forMs = 'forMs' in fault ? fault.forMs : 0;
+    this.faults.push({ atMs: Math.floor(atMs), kind: fault.kind, nodes: fault.nodes, forMs });
+  }
+
+  measure(condition: Condition): number | undefined {
+    return measure(condition, this);
+  }
+
+  /** True if the peer has downloads and has finished them all. */
+  hasFinished(slot: string): boolean {
+    const own = this.downloads.flatMap((tracker) => tracker.leech(slot) ?? []);
+    return own.length > 0 && own.every(({ finished }) => finished !== undefined);
+  }
+
+  /** True if the cluster has healed from all faults, and no peer that can still finish is downloading. */
+  get isAtRest(): boolean {
+    if (this.faults.length > 0 && this.healing.healedAfterMs(this.now()) === undefined) return false;
+    return this.measure({ metric: 'leeches' }) === 0;
+  }
+
+  #store(write: (collector: Collector) => void): void {
+    try {
+      write(this.#parts.collector);
+    } catch (error) {
+      throw new InconclusiveRun(collectorProblem(error));
+    }
+  }
+}

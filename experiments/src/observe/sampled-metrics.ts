@@ -1,0 +1,84 @@
+/** Computes the sampled metrics of the catalogue in contract/src/metrics.ts. */
+import {
+  type ClusterView,
+  type Condition,
+  choicesOf,
+  type NodeView,
+  type SampledMetricName,
+} from '@skep/contract';
+import type { DownloadTracker } from '../downloads.ts';
+import { isRunning, leaderSlot } from '../selectors.ts';
+import type { Traffic } from './traffic.ts';
+
+interface Sources {
+  readonly view: ClusterView;
+  readonly downloads: readonly DownloadTracker[];
+  readonly traffic: Traffic;
+}
+
+/** The part of the cluster that a condition selects. */
+interface Scope {
+  readonly includes: (slot: string) => boolean;
+  /** Includes silent nodes, with their last report. */
+  readonly running: readonly NodeView[];
+  /** Nodes that serve and report. */
+  readonly live: readonly NodeView[];
+  readonly leeches: DownloadTracker['leeches'];
+  readonly traffic: Traffic;
+}
+
+const formulas: Record<SampledMetricName, (scope: Scope) => number | undefined> = {
+  progress: ({ leeches }) => mean(leeches.map(({ progress }) => progress)),
+  complete: ({ leeches }) => mean(leeches.map(({ finished }) => (finished === undefined ? 0 : 1))),
+  leeches: ({ running, leeches }) => {
+    const unfinished = new Set(
+      leeches.filter(({ finished }) => finished === undefined).map(({ slot }) => slot),
+    );
+    return running.filter(({ slot }) => unfinished.has(slot)).length;
+  },
+  seeders: ({ running }) =>
+    running.filter(({ torrents }) => torrents.some(({ state }) => state === 'seeding')).length,
+  serving: ({ live }) => live.length,
+  // Reports have different ages, so a deposed leader can appear beside its successor.
+  leaders: ({ live }) =>
+    live.filter(({ ringRole, term }) => ringRole === 'leader' && term === newestTerm(live)).length,
+  term: ({ live }) => newestTerm(live),
+  dhtNodes: ({ live }) => mean(live.flatMap(({ dhtNodes }) => dhtNodes ?? [])),
+  connections: ({ live }) =>
+    mean(live.filter(({ role }) => role === 'peer').map((node) => total([node], 'peers'))),
+  downloadRate: ({ live }) => (live.length === 0 ? undefined : total(live, 'downloadRate')),
+  uploadRate: ({ live }) => (live.length === 0 ? undefined : total(live, 'uploadRate')),
+  downloaded: ({ traffic, includes }) => traffic.total('downloadedBytes', includes),
+  uploaded: ({ traffic, includes }) => traffic.total('uploadedBytes', includes),
+};
+
+/** The current value of a metric. Undefined if it has none, such as the progress before a file is added. */
+export function measure(
+  { metric, of }: Condition,
+  { view, downloads, traffic }: Sources,
+): number | undefined {
+  const names = of && choicesOf(of).map((choice) => (choice === 'leader' ? leaderSlot(view) : choice));
+  const includes = (slot: string) => !names || names.includes(slot) || names.includes(slot.split('-')[0]);
+  const running = view.nodes.filter((node) => includes(node.slot) && isRunning(node));
+  return formulas[metric]({
+    includes,
+    running,
+    live: running.filter(({ state, silent }) => state === 'serving' && !silent),
+    leeches: downloads.flatMap(({ leeches }) => leeches.filter(({ slot }) => includes(slot))),
+    traffic,
+  });
+}
+
+function newestTerm(nodes: readonly NodeView[]): number | undefined {
+  const terms = nodes.flatMap(({ term }) => term ?? []);
+  return terms.length === 0 ? undefined : Math.max(...terms);
+}
+
+function total(nodes: readonly NodeView[], field: 'peers' | 'downloadRate' | 'uploadRate'): number {
+  return nodes.flatMap(({ torrents }) => torrents).reduce((sum, torrent) => sum + torrent[field], 0);
+}
+
+/** Undefined if there are no values. */
+export function mean(values: readonly number[]): number | undefined {
+  return values.length === 0 ? undefined : values.reduce((sum, value) => sum + value, 0) / values.length;
+}

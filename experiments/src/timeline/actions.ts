@@ -1,0 +1,119 @@
+/** The table of the actions that a timeline entry can perform. */
+import type {
+  ActionName,
+  ExpectationOutcome,
+  Fault,
+  FaultPlan,
+  RunEvent,
+  ScenarioPlan,
+  TimelineEntry,
+} from '@skep/contract';
+import { minimumDistributionMs, slotRates } from '../bound.ts';
+import type { ContentPort } from '../content.ts';
+import type { Observer } from '../observe/observer.ts';
+import { type Draw, leaderSlot, needsLeader, resolveFault, slotsOf } from '../selectors.ts';
+import { InconclusiveRun, type Subject } from '../subject.ts';
+import { churn } from './churn.ts';
+
+/** The parts of a run that actions use. */
+export interface RunParts {
+  readonly plan: ScenarioPlan;
+  readonly subject: Subject;
+  readonly observer: Observer;
+  readonly content: ContentPort;
+  readonly draw: Draw;
+  readonly onFault: ((fault: Fault) => void) | undefined;
+}
+
+export interface ActionContext extends RunParts {
+  /** Names this execution of the entry, so that its random draws are independent of all others. */
+  readonly label: string;
+  /** Rejects when the run ends. */
+  sleep(ms: number): Promise<void>;
+  /** Runs slow work without delaying later entries. The run waits for it. An error makes it inconclusive. */
+  background(work: () => Promise<void>): void;
+  /** Adds an outcome to the run's verdict. */
+  judge(outcome: ExpectationOutcome): void;
+}
+
+type Plans = { [Name in ActionName]: NonNullable<TimelineEntry[Name]> };
+
+const actions: { [Name in ActionName]: (plan: Plans[Name], run: ActionContext) => Promise<void> } = {
+  fault: injectFault,
+  addPeers,
+  addContent,
+  churn,
+};
+
+/** Performs an action. Later timed entries wait for the result, so slow work belongs in `run.background`. */
+export function perform<Name extends ActionName>(
+  name: Name,
+  plan: Plans[Name],
+  run: ActionContext,
+): Promise<void> {
+  return actions[name](plan, run);
+}
+
+async function addPeers(count: number, { observer, subject }: ActionContext): Promise<void> {
+  observer.emit('peers-added', { count });
+  for (let added = 0; added < count; added++) await subject.addPeer();
+  await observer.poll();
+}
+
+async function addContent(name: string, run: ActionContext): Promise<void> {
+  const { observer, subject } = run;
+  const plan = run.plan.content.find((each) => each.name === name)!;
+  const peers = slotsOf(observer.view, 'peer');
+  const seeders = typeof plan.seeders === 'number' ? peers.slice(0, plan.seeders) : plan.seeders;
+  const others = peers.filter((slot) => !seeders.includes(slot));
+  const leeches = typeof plan.leeches === 'number' ? others.slice(0, plan.leeches) : plan.leeches;
+  const content = await run.content.make(plan, seeders);
+  const addedAtMs = observer.now();
+  await subject.addTorrent(content, seeders, leeches);
+  const rates = (slot: string) => slotRates(slot, run.plan);
+  const boundMs = minimumDistributionMs(content.lengthBytes, {
+    seedUpBytesPerSecond: seeders.reduce((sum, slot) => sum + rates(slot).upBytesPerSecond, 0),
+    leeches: (leeches === 'all' ? others : leeches).map(rates),
+  });
+  observer.trackDownloads({ plan, content, seeders, leeches, addedAtMs, boundMs });
+  const { infoHash, lengthBytes } = content;
+  observer.emit(
+    'content-added',
+    { content: name, infoHash, lengthBytes, seeders: seeders.join(' ') },
+    addedAtMs,
+  );
+}
+
+/** Max time that a fault which selects `leader` waits for an election. */
+const leaderTimeoutMs = 60_000;
+const leaderPollMs = 200;
+
+async function injectFault(plan: FaultPlan, run: ActionContext): Promise<void> {
+  const { observer } = run;
+  const canResolve = async () => {
+    await observer.poll();
+    return !needsLeader(plan) || leaderSlot(observer.view) !== undefined;
+  };
+  const inject = async () => {
+    const fault = resolveFault(plan, observer.view, run.draw, run.label);
+    observer.trackFault(fault);
+    observer.emit('fault', eventDataOf(fault));
+    run.onFault?.(fault);
+    await run.subject.inject(fault);
+  };
+  if (await canResolve()) return inject();
+  run.background(async () => {
+    const giveUpAtMs = Math.max(observer.now(), observer.healing.lastEndMs ?? 0) + leaderTimeoutMs;
+    while (observer.now() < giveUpAtMs) {
+      await run.sleep(leaderPollMs);
+      if (await canResolve()) return inject();
+    }
+    throw new InconclusiveRun('Cannot inject a fault into the leader: the ring had no leader for a minute.');
+  });
+}
+
+function eventDataOf(fault: object): RunEvent['data'] {
+  return Object.fromEntries(
+    Object.entries(fault).map(([key, value]) => [key, Array.isArray(value) ? value.join(' ') : value]),
+  );
+}

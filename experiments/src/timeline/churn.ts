@@ -1,0 +1,45 @@
+/** Peers that arrive and leave at random. The same seed draws the same times on every runner. */
+import type { ChurnPlan } from '@skep/contract';
+import { drawExponential } from '../selectors.ts';
+import type { ActionContext } from './actions.ts';
+
+/** Starts the arrivals in the background. */
+export async function churn(plan: ChurnPlan, run: ActionContext): Promise<void> {
+  const { observer } = run;
+  const startMs = observer.now();
+  const endMs = startMs + plan.forMs;
+  run.background(async () => {
+    for (let [number, atMs] = [0, startMs]; ; number++) {
+      const label = `${run.label}/${number}`;
+      atMs += drawExponential(run.draw, `${label}/arrival`, plan.arriveEveryMs);
+      await run.sleep(Math.min(atMs, endMs) - observer.now());
+      if (atMs >= endMs) return;
+      run.background(() => visit(plan, endMs, { ...run, label }));
+    }
+  });
+}
+
+/** Adds one peer, and removes it when its time is over, unless the churn ends first. */
+async function visit(plan: ChurnPlan, endMs: number, run: ActionContext): Promise<void> {
+  const { observer, subject } = run;
+  const drawDeadline = (name: string, meanMs: number | undefined) =>
+    meanMs === undefined
+      ? Infinity
+      : observer.now() + drawExponential(run.draw, `${run.label}/${name}`, meanMs);
+  const slot = await subject.addPeer();
+  observer.emit('peer-arrived', { slot });
+  await observer.poll();
+
+  const stayUntilMs = Math.min(endMs, drawDeadline('stay', plan.stayMs));
+  let leaveAtMs = Math.min(stayUntilMs, drawDeadline('abort', plan.abortAfterMs));
+  while (!observer.hasFinished(slot) && observer.now() < leaveAtMs) {
+    await run.sleep(Math.min(run.plan.sampleIntervalMs / 4, leaveAtMs - observer.now()));
+  }
+  const finished = observer.hasFinished(slot);
+  if (finished) leaveAtMs = Math.min(stayUntilMs, drawDeadline('seed', plan.seedForMs));
+  if (leaveAtMs >= endMs) return;
+  await run.sleep(leaveAtMs - observer.now());
+  observer.audit.expectDeparture(slot);
+  observer.emit('peer-left', { slot, finished });
+  await subject.removePeer(slot);
+}
