@@ -50,6 +50,7 @@ function contradictions(plan: ScenarioPlan): Contradiction[] {
   return [
     ...expectationProblems(plan),
     ...contentProblems(plan),
+    ...scriptProblems(plan),
     ...plan.timeline.flatMap((entry, index) => below(['timeline', index], entryProblems(plan, entry))),
     ...(plan.expect.metrics ?? []).flatMap((each, index) =>
       below(['expect', 'metrics', index], [...conditionProblems(plan, each), ...windowProblems(plan, each)]),
@@ -78,7 +79,8 @@ function expectationProblems({
 }: ScenarioPlan): Contradiction[] {
   const found: Contradiction[] = [];
   const problem = (path: (string | number)[], message: string) => found.push({ path, message });
-  if (Object.values(expect).every((value) => value === undefined || value === false)) {
+  const hasScript = timeline.some(({ script }) => script !== undefined);
+  if (!hasScript && Object.values(expect).every((value) => value === undefined || value === false)) {
     problem(
       ['expect'],
       'a scenario without expectations cannot fail: add downloads, healed, lastFinisher, metrics or invariants',
@@ -97,6 +99,15 @@ function expectationProblems({
   }
   if (forMs > limitMs) problem(['for'], 'this is longer than the run’s limit: increase limit');
   return found;
+}
+
+function scriptProblems({ timeline }: ScenarioPlan): Contradiction[] {
+  const message = 'the text of the script is missing: add source, or let skep run read it from the file';
+  return timeline.flatMap(({ script }, index) =>
+    script !== undefined && script.source === undefined
+      ? [{ path: ['timeline', index, 'script'], message }]
+      : [],
+  );
 }
 
 function contentProblems({ content, cluster, timeline, limitMs, expect }: ScenarioPlan): Contradiction[] {

@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import { Condition, TimeMs } from './scenario-conditions.ts';
 import { FaultPlans } from './scenario-selectors.ts';
+import { Script } from './script.ts';
 
 export const ContentName = z
   .string()
@@ -18,6 +19,13 @@ export const ChurnPlan = z.strictObject({
 });
 export type ChurnPlan = z.infer<typeof ChurnPlan>;
 
+/** `source` is optional so that editors accept a file without it. A checked plan always has it. */
+export const ScriptPlan = Script.extend({
+  file: Script.shape.file.describe('Path of a .sh, .py or .ts file, relative to the scenario.'),
+  source: Script.shape.source.optional().describe('The text of the script. By default, `skep` reads `file`.'),
+});
+export type ScriptPlan = z.infer<typeof ScriptPlan>;
+
 /** To add an action, list it here and in experiments/src/timeline/actions.ts. */
 const Actions = z.strictObject({
   fault: FaultPlans.optional().describe('A fault to inject.'),
@@ -29,6 +37,9 @@ const Actions = z.strictObject({
   churn: ChurnPlan.optional().describe(
     'New peers arrive as a Poisson process and leave after exponentially distributed times. ' +
       "The run's seed determines all these times.",
+  ),
+  script: ScriptPlan.optional().describe(
+    'A test script to run on every serving node. The run passes only if it exits with 0 on all of them.',
   ),
 });
 export const actionNames = Actions.keyof().options;

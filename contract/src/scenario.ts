@@ -147,7 +147,9 @@ export const ScenarioForm = z.strictObject({
     .max(1_000)
     .default([])
     .describe('Actions. Each entry has a trigger (`at`, `every` or `when`) and exactly one action.'),
-  expect: Expectations.describe('Expectations that the run must meet to pass. At least one is required.'),
+  expect: Expectations.prefault({}).describe(
+    'Expectations that the run must meet to pass. Required unless the timeline has a script.',
+  ),
   forMs: TimeMs.default(0).describe('Min duration of the run, even if all expectations are met earlier.'),
   limitMs: TimeMs.min(1_000)
     .default(600_000)

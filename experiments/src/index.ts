@@ -10,6 +10,7 @@ export {
   type Violation,
 } from './experiment.ts';
 export { collectorProblem } from './observe/observer.ts';
+export { inlineScripts } from './study/inline-scripts.ts';
 export {
   commandOf,
   type PlannedRun,

@@ -9,6 +9,8 @@ import {
   type ClusterSpec,
   type ClusterView,
   type Fault,
+  type Script,
+  type SelfTestRun,
 } from '@skep/contract';
 import { type Clock, sleep } from '@skep/p2p-core/host';
 import type { ExperimentContent } from './content.ts';
@@ -104,6 +106,18 @@ export class Subject {
     await this.#retry(`remove ${slot}`, () =>
       this.#parts.api.removeNode({ params: { ...this.#params, slot } }).catch(ignoreCodes('node-not-found')),
     );
+  }
+
+  /** Starts a script on every serving node. The id `test` keeps a retry from starting it twice. */
+  runScript(test: string, script: Script): Promise<SelfTestRun> {
+    const params = { ...this.#params, test };
+    return this.#retry(`start ${script.file}`, () => this.#parts.api.runScript({ params, body: script }));
+  }
+
+  /** Returns a script's results so far. */
+  testRun(test: string): Promise<SelfTestRun> {
+    const params = { ...this.#params, test };
+    return this.#retry('return the results of a script', () => this.#parts.api.getTests({ params }));
   }
 
   /** Does not retry, because injection is not idempotent. */

@@ -4,7 +4,8 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { baseImage, hasEngine, productImage } from './image.ts';
 
 const isRequired = process.env.SKEP_TEST_ALL === '1';
-const maxBytesAboveBase = 22_000_000;
+/** Python, for test scripts, takes 39 MB of this. */
+const maxBytesAboveBase = 64_000_000;
 const buildMs = 900_000;
 
 describe.skipIf(!isRequired && !hasEngine())('the image (needs a Docker engine)', () => {

@@ -1,7 +1,9 @@
 /** Reads scenario files for the commands. */
-import type { ScenarioIssue, ScenarioPlan } from '@skep/contract';
+import { dirname, resolve } from 'node:path';
+import { type ScenarioIssue, type ScenarioPlan, scriptLimits } from '@skep/contract';
 import {
   describeMistake,
+  inlineScripts,
   maxScenarioBytes,
   planStudy,
   ScenarioError,
@@ -22,21 +24,26 @@ export type FileOptions = Omit<StudyOptions, 'version'>;
 /** Plans the study in a file. Rejects with `ScenarioError`, or with `HostError` if the file is unreadable. */
 export async function planFile(host: Host, path: string, options: FileOptions): Promise<StudyPlan> {
   const text = decode(await readInputFile(host, path, maxScenarioBytes));
-  return planStudy(text, {
+  const readScript = async (file: string) =>
+    decode(await host.files.read(resolve(dirname(path), file), scriptLimits.sourceBytes));
+  return planStudy(await inlineScripts(text, readScript), {
     ...options,
     version,
     check: (plan, variant) => [...unknownRunners(plan), ...(options.check?.(plan, variant) ?? [])],
   });
 }
 
-/** Like `planFile`, but prints each mistake and rejects with `CliError` (`bad-scenario`). */
+/** Like `planFile`, but warns about scripts, prints each mistake and rejects with `CliError` (`bad-scenario`). */
 export async function loadStudy(
   { host, output }: Context,
   path: string,
   options: FileOptions,
 ): Promise<StudyPlan> {
   try {
-    return await planFile(host, path, options);
+    const study = await planFile(host, path, options);
+    const warning = scriptWarning(study);
+    if (warning !== undefined) output.note(warning);
+    return study;
   } catch (error) {
     if (!(error instanceof ScenarioError)) throw error;
     const { mistakes } = error;
@@ -45,6 +52,15 @@ export async function loadStudy(
     const message = lines.length > 1 ? `${path} has ${countOf(lines.length, 'mistake')}.` : lines[0]!;
     throw new CliError('bad-scenario', exitCodes.usage, message, { details: { mistakes } });
   }
+}
+
+/** Tells the user that the study runs code, if it does. */
+function scriptWarning({ variants }: StudyPlan): string | undefined {
+  const files = new Set(
+    variants.flatMap(({ plan }) => plan.timeline.flatMap(({ script }) => script?.file ?? [])),
+  );
+  if (files.size === 0) return undefined;
+  return `This scenario runs code on every node: ${[...files].join(', ')}. Run it only if you trust it.`;
 }
 
 function decode(bytes: Uint8Array): string {

@@ -5,6 +5,12 @@ export const simRunner: Runner = {
   name: 'sim',
   nodeIs: 'simulated',
   hasTrace: true,
+  check({ timeline }) {
+    const message = 'The simulator cannot run scripts. Use --runner process or --runner docker.';
+    return timeline.flatMap(({ script }, index) =>
+      script ? [{ path: ['timeline', index, 'script'], message }] : [],
+    );
+  },
   async run({ interrupts }, plan, { seed, listener }) {
     const { runInSim } = await import('@skep/sim');
     return runInSim(plan, {

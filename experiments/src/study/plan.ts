@@ -145,6 +145,10 @@ function checkVariant(source: ScenarioSource, choice: Choice, { check }: StudyOp
   const issues: ScenarioIssue[] = [];
   let { value } = source;
   for (const setting of choice.settings) {
+    if (setting.path.join('.').endsWith('.script.file')) {
+      const message = 'This would only rename the script. Vary the whole script, as in { file: other.py }.';
+      issues.push({ path: setting.path, message });
+    }
     try {
       value = withSetting(value, setting);
     } catch (error) {

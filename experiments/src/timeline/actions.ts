@@ -14,6 +14,7 @@ import type { Observer } from '../observe/observer.ts';
 import { type Draw, leaderSlot, needsLeader, resolveFault, slotsOf } from '../selectors.ts';
 import { InconclusiveRun, type Subject } from '../subject.ts';
 import { churn } from './churn.ts';
+import { runScript } from './script.ts';
 
 /** The parts of a run that actions use. */
 export interface RunParts {
@@ -43,6 +44,7 @@ const actions: { [Name in ActionName]: (plan: Plans[Name], run: ActionContext) =
   addPeers,
   addContent,
   churn,
+  script: runScript,
 };
 
 /** Performs an action. Later timed entries wait for the result, so slow work belongs in `run.background`. */

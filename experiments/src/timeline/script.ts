@@ -1,0 +1,51 @@
+/** The timeline action that runs a test script on every serving node. */
+import {
+  combinedOutcome,
+  type ExpectationOutcome,
+  formatTime,
+  Script,
+  type ScriptPlan,
+  type SelfTestResult,
+} from '@skep/contract';
+import type { ActionContext } from './actions.ts';
+
+const pollMs = 250;
+const maxLineLength = 200;
+
+/** Starts the script, and collects its results in the background. Each node's result becomes an event. */
+export async function runScript(plan: ScriptPlan, run: ActionContext): Promise<void> {
+  const { observer, subject } = run;
+  const title = `${plan.file} at ${formatTime(Math.round(observer.now() / 1_000) * 1_000)}`;
+  let test = await subject.runScript(run.draw(run.label).slice(0, 16), Script.parse(plan));
+  run.background(async () => {
+    while (test.state !== 'done') {
+      await run.sleep(pollMs);
+      test = await subject.testRun(test.id);
+    }
+    for (const { slot, outcome, checks } of test.results) {
+      const { detail = '', output = '' } = checks[0] ?? {};
+      observer.emit('script-result', { script: plan.file, test: test.id, slot, outcome, detail, output });
+    }
+    run.judge(scriptOutcome(title, test.results));
+  });
+}
+
+/** Combines the results of all nodes, and quotes the first node that explains a bad outcome. */
+export function scriptOutcome(title: string, results: readonly SelfTestResult[]): ExpectationOutcome {
+  const outcome = combinedOutcome(results);
+  const same = results.filter((result) => combinedOutcome([result]) === outcome);
+  const verb = outcome === 'inconclusive' ? 'has no result' : outcome;
+  const example = outcome === 'passed' || same[0] === undefined ? '' : `. ${explain(same[0])}`;
+  return {
+    expectation: 'script',
+    outcome: outcome === 'inconclusive' ? 'not-judged' : outcome,
+    detail: `${title} ${verb} on ${same.length} of ${results.length} nodes${example}`,
+  };
+}
+
+function explain({ slot, checks: [check] }: SelfTestResult): string {
+  if (check === undefined) return `${slot} did not report in time.`;
+  const lastLine = check.output?.trim().split('\n').at(-1)?.slice(0, maxLineLength);
+  // The text ends up in terminals, so remove control characters.
+  return `${slot}: ${check.detail}${lastLine ? ` Last line: ${lastLine}` : ''}`.replace(/\p{C}/gu, ' ');
+}
