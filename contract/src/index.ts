@@ -29,6 +29,7 @@ export * from './redeployment.ts';
 export * from './region-latencies.ts';
 export * from './ring.ts';
 export * from './scenario.ts';
+export * from './scenario-answers.ts';
 export * from './scenario-checks.ts';
 export * from './scenario-conditions.ts';
 export * from './scenario-issues.ts';

@@ -8,7 +8,9 @@ import * as z from 'zod';
 import { ClientMix, clientTurns } from './clients.ts';
 import { ClusterSpec } from './cluster.ts';
 import { SlotName } from './identity.ts';
+import { Measure, VariantExpectations } from './scenario-answers.ts';
 import { MetricExpectation, TimeMs } from './scenario-conditions.ts';
+import { FaultPlans } from './scenario-selectors.ts';
 import { ContentName, TimelineEntry } from './scenario-timeline.ts';
 import { studyFields } from './scenario-vary.ts';
 
@@ -86,6 +88,7 @@ export const Expectations = z.strictObject({
     .max(100)
     .optional()
     .describe('Expects metrics to be inside bounds.'),
+  variants: VariantExpectations,
   invariants: z
     .boolean()
     .optional()
@@ -121,6 +124,7 @@ export const ScenarioForm = z.strictObject({
     .optional()
     .describe('The question that the scenario answers. It is the title of the report.'),
   description: z.string().max(10_000).optional().describe('Free text that explains the scenario.'),
+  measure: Measure,
   ...studyFields,
   runners: z
     .array(RunnerName)

@@ -10,6 +10,13 @@ export {
   type Violation,
 } from './experiment.ts';
 export { collectorProblem } from './observe/observer.ts';
+export type { Table } from './report/figure.ts';
+export { renderReport } from './report/page.ts';
+export { renderFigures } from './report/standalone.ts';
+export { metricsTable } from './report/tables.ts';
+export { analyse } from './statistics/analyse.ts';
+export { formatEstimate, formatSigned, formatValue } from './statistics/format.ts';
+export type { StudySummary } from './statistics/summary.ts';
 export { inlineScripts } from './study/inline-scripts.ts';
 export {
   commandOf,

@@ -2,7 +2,7 @@
 import type { DownloadSummary, RunRecord } from '@skep/contract';
 import { formatBytes, formatDuration } from '../terminal/format.ts';
 
-const marks = { passed: '✓', failed: '✗', 'not-judged': '–' } as const;
+export const marks = { passed: '✓', failed: '✗', 'not-judged': '–' } as const;
 
 export function summaryLines(record: RunRecord): string[] {
   const { scenario, seed, runner, verdict, problem } = record;

@@ -1,0 +1,61 @@
+/** Lays out figures and tables as HTML. */
+import { type ComponentChild, h } from 'preact';
+import type { Figure, Row, Table } from './figure.ts';
+import { Axis } from './plots/axis.ts';
+import { CompletionPlot, completionPlotHeight } from './plots/completion-plot.ts';
+import { stripHeight } from './plots/strips.ts';
+
+/** A figure with its heading, its legend and its numbers. */
+export function FigureView({ id, title, note, legend, panels, table, numbers }: Figure): ComponentChild {
+  const plots = panels?.map((panel) => {
+    const plot = canvas(panel.title ?? title, completionPlotHeight(panel), h(CompletionPlot, panel));
+    return h('div', null, panel.title && h('h3', null, panel.title), h('div', { class: 'plot' }, plot));
+  });
+  const keys = legend?.map(({ name, colour }) => h('li', null, swatch(colour), name));
+  return h(
+    'section',
+    { id },
+    h('h2', null, title),
+    h('p', { class: 'note' }, note),
+    keys && h('ul', { class: 'legend' }, keys),
+    plots && h('div', { class: 'panels' }, plots),
+    table && h(TableView, table),
+    numbers && h(FoldedTable, { label: 'The numbers behind this plot', table: numbers }),
+  );
+}
+
+/** A table that the reader can open and close. */
+export function FoldedTable(props: { label: string; table: Table; open?: boolean }): ComponentChild {
+  return h('details', { open: props.open }, h('summary', null, props.label), h(TableView, props.table));
+}
+
+function TableView({ headings, rows, scale }: Table): ComponentChild {
+  const head = h(
+    'tr',
+    null,
+    headings.map((heading) => h('th', null, heading)),
+    scale && h('th', { class: 'strip' }, canvas('Plot', 16, h(Axis, { scale, y: 12 }))),
+  );
+  const table = h('table', null, h('thead', null, head), h('tbody', null, rows.map(rowView)));
+  return h('div', scale ? { class: 'rows' } : { class: 'scroll', tabindex: 0 }, table);
+}
+
+function rowView({ name, colour, cells, strip }: Row): ComponentChild {
+  return h(
+    'tr',
+    null,
+    h('th', null, colour && swatch(colour), name),
+    cells.map(({ text, detail, isBad }) =>
+      h('td', isBad ? { class: 'bad' } : null, text, detail && h('small', null, detail)),
+    ),
+    strip && h('td', { class: 'strip', style: { color: colour } }, canvas(name, stripHeight, strip)),
+  );
+}
+
+function canvas(label: string, height: number, plot: ComponentChild): ComponentChild {
+  return h('svg', { width: '100%', height, role: 'img', 'aria-label': label }, plot);
+}
+
+function swatch(background: string): ComponentChild {
+  return h('span', { class: 'swatch', style: { background } });
+}

@@ -1,0 +1,60 @@
+/** A figure says what to show. figure-view.ts lays it out as HTML, and standalone.ts as an SVG file. */
+import type { MetricUnit } from '@skep/contract';
+import type { ComponentChild } from 'preact';
+import type { Estimate } from '../statistics/bootstrap.ts';
+import { formatInterval, formatValue } from '../statistics/format.ts';
+import type { Scale } from './plots/axis.ts';
+import type { CompletionPlotProps } from './plots/completion-plot.ts';
+
+export interface Cell {
+  readonly text: string;
+  /** A second line in smaller type. */
+  readonly detail?: string;
+  readonly isBad?: boolean;
+}
+
+export interface Row {
+  readonly name: string;
+  readonly colour?: string;
+  readonly cells: readonly Cell[];
+  /** A plot from plots/strips.ts. It needs a table with a scale. */
+  readonly strip?: ComponentChild;
+}
+
+export interface Table {
+  /** The first heading is for the names of the rows. */
+  readonly headings: readonly string[];
+  readonly rows: readonly Row[];
+  readonly scale?: Scale;
+}
+
+export interface Figure {
+  /** The name of the figure's file, without the extension. */
+  readonly id: string;
+  readonly title: string;
+  /** Explains how to read the figure. */
+  readonly note: string;
+  readonly legend?: readonly { readonly name: string; readonly colour: string }[];
+  readonly panels?: readonly (CompletionPlotProps & { readonly title?: string })[];
+  readonly table?: Table;
+  /** The numbers behind the plot. */
+  readonly numbers?: Table;
+}
+
+/** A value with its interval below it. */
+export function estimateCell(estimate: Estimate | undefined, unit: MetricUnit, format = formatValue): Cell {
+  const text = format(estimate?.value, unit);
+  const detail = formatInterval(estimate, unit, format);
+  return { text, detail: detail === text ? '' : detail, isBad: estimate?.value === Infinity };
+}
+
+/** A value without an interval. */
+export function valueCell(value: number | undefined, unit: MetricUnit): Cell {
+  return estimateCell(value === undefined ? undefined : { value }, unit);
+}
+
+/** The limits that fit on a plot of these values without squeezing them into a corner. */
+export function nearLimits(limits: readonly (number | undefined)[], values: readonly number[]): number[] {
+  const highest = values.filter(Number.isFinite).reduce((max, value) => Math.max(max, value), 0) || Infinity;
+  return limits.filter((limit) => limit !== undefined).filter((limit) => limit <= highest * 1.5);
+}

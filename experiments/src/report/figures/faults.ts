@@ -1,0 +1,86 @@
+import { formatMetric, type RunRecord } from '@skep/contract';
+import { h } from 'preact';
+import { conclusiveRuns } from '../../statistics/values.ts';
+import type { StudyResults } from '../../study/results.ts';
+import { type Figure, valueCell } from '../figure.ts';
+import { scaleOf } from '../plots/axis.ts';
+import { FaultMarks, type Period, StepBar } from '../plots/strips.ts';
+
+export const faultColour = 'var(--dead)';
+const repairColour = 'var(--faint)';
+/** Keeps the report of a run with thousands of faults small. */
+const maxFaults = 100;
+
+/** The faults of a run, timed from `originMs`. */
+export function faultPeriods(run: RunRecord, originMs = 0): Period[] {
+  return run.faults.slice(0, maxFaults).map(({ atMs, forMs, kind, nodes }) => ({
+    from: atMs - originMs,
+    to: atMs + forMs - originMs,
+    title: `${kind}: ${nodes.length > 3 ? `${nodes.length} nodes` : nodes.join(', ')}`,
+    colour: faultColour,
+  }));
+}
+
+/** The faults and replacements in the first run of each variant. */
+export function faultFigures({ variants, repeats }: StudyResults): Figure[] {
+  const examples = variants.flatMap((variant) =>
+    conclusiveRuns(variant)
+      .slice(0, 1)
+      .map((run) => ({ name: variant.name, run, faults: faultPeriods(run) })),
+  );
+  if (examples.every(({ faults }) => faults.length === 0)) return [];
+  const scale = scaleOf([0, ...examples.map(({ run }) => run.durationMs ?? 0)], 'ms');
+  const rows = examples.map(({ name, run, faults }) => ({
+    name,
+    cells: [
+      {
+        text: String(run.faults.length),
+        detail: [...new Set(run.faults.map(({ kind }) => kind))].join(', '),
+      },
+      valueCell(run.faults[0]?.atMs, 'ms'),
+      valueCell(run.redeployments.length, 'count'),
+    ],
+    strip: [h(StepBar, { scale, steps: backdrop(run) }), h(FaultMarks, { scale, faults })],
+  }));
+  const isCut = examples.some(({ run }) => run.faults.length > maxFaults);
+  return [
+    {
+      id: 'faults',
+      title: 'Faults',
+      note:
+        `By time since the cluster was ready${repeats > 1 ? ', in the first run of each variant' : ''}.` +
+        (isCut ? ` Only the first ${maxFaults} faults are shown.` : ''),
+      legend: [
+        { name: 'fault', colour: faultColour },
+        { name: 'waiting for a replacement', colour: repairColour },
+      ],
+      table: { headings: ['Variant', 'Faults', 'First at', 'Replacements'], rows, scale },
+      numbers: {
+        headings: ['Variant', 'Fault', 'At', 'For'],
+        rows: examples.flatMap(({ name, faults }) =>
+          faults.map(({ title, from, to }) => ({
+            name,
+            cells: [{ text: title }, valueCell(from, 'ms'), valueCell(to - from || undefined, 'ms')],
+          })),
+        ),
+      },
+    },
+  ];
+}
+
+function backdrop({ durationMs = 0, redeployments }: RunRecord): Period[] {
+  return [
+    {
+      from: 0,
+      to: durationMs,
+      title: `The run took ${formatMetric(durationMs, 'ms')}`,
+      colour: 'var(--sunk)',
+    },
+    ...redeployments.slice(0, maxFaults).map(({ slot, atMs, detectMs, electMs, replaceMs = 0, joinMs }) => ({
+      from: atMs,
+      to: joinMs === undefined ? durationMs : atMs + detectMs + electMs + replaceMs + joinMs,
+      title: `Replacement of ${slot}`,
+      colour: repairColour,
+    })),
+  ];
+}

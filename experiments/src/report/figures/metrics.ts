@@ -1,0 +1,92 @@
+import { type RunMetricName, runMetrics, type ScenarioPlan } from '@skep/contract';
+import { h } from 'preact';
+import { formatSigned, formatValue } from '../../statistics/format.ts';
+import type { StudySummary } from '../../statistics/summary.ts';
+import { conclusiveRuns, metricOf, valuesOf } from '../../statistics/values.ts';
+import type { StudyResults, VariantResults } from '../../study/results.ts';
+import { estimateCell, type Figure, nearLimits, valueCell } from '../figure.ts';
+import { scaleOf } from '../plots/axis.ts';
+import { type Dot, DotStrip } from '../plots/strips.ts';
+import { variantColour } from '../styles.ts';
+
+/** For each key metric, a row per variant with a dot per run. */
+export function metricFigures({ variants }: StudyResults, summary: StudySummary): Figure[] {
+  if (summary.runs.planned === 1) return [];
+  return summary.keyMetrics.map((metric) => metricFigure(variants, summary, metric));
+}
+
+function metricFigure(
+  variants: readonly VariantResults[],
+  summary: StudySummary,
+  metric: RunMetricName,
+): Figure {
+  const { label, unit, description } = runMetrics[metric];
+  const values = variants.flatMap((variant) => valuesOf(variant, metric));
+  const limits = variants.map(({ plan }) => limitOf(plan, metric));
+  const shownLimits = nearLimits(limits, values);
+  const scale = scaleOf([...values, ...shownLimits], unit);
+  const isAlone = variants.length === 1;
+  const rows = summary.variants.map(({ name, runs, metrics }, index) => {
+    const { median, p90, difference } = metrics[metric] ?? {};
+    return {
+      name,
+      colour: variantColour(index, variants.length),
+      cells: [
+        estimateCell(median, unit),
+        isAlone ? estimateCell(p90, unit) : estimateCell(difference, unit, formatSigned),
+        { text: `${runs.passed} of ${runs.planned}`, isBad: runs.passed < runs.planned },
+      ],
+      strip: h(DotStrip, { scale, median, dots: dotsOf(variants[index]!, metric), limit: limits[index] }),
+    };
+  });
+  const notes = [
+    `${description} Each dot is a run.`,
+    summary.variants.some(({ metrics }) => metrics[metric]?.median.interval) && 'Ranges are 95 % intervals.',
+    summary.runs.failed > 0 && 'Hollow: a failed run.',
+    values.includes(Infinity) && 'Arrow: unfinished.',
+    shownLimits.length > 0 && 'Dashed: the limit.',
+  ];
+  return {
+    id: metric.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`),
+    title: label,
+    note: notes.filter(Boolean).join(' '),
+    table: {
+      headings: ['Variant', 'Median', isAlone ? '90th percentile' : 'Difference', 'Passed'],
+      rows,
+      scale,
+    },
+    numbers: {
+      headings: ['Variant', 'Runs', 'Unfinished', 'Lowest', 'Median', '90th percentile', 'Highest'],
+      rows: summary.variants.map(({ name, metrics }, index) => {
+        const { n = 0, unfinished, median, p90 } = metrics[metric] ?? {};
+        const sorted = Float64Array.from(valuesOf(variants[index]!, metric)).sort();
+        const cells = [
+          valueCell(n, 'count'),
+          valueCell(unfinished, 'count'),
+          valueCell(sorted[0], unit),
+          estimateCell(median, unit),
+          estimateCell(p90, unit),
+          valueCell(sorted.at(-1), unit),
+        ];
+        return { name, cells };
+      }),
+    },
+  };
+}
+
+function dotsOf(variant: VariantResults, metric: RunMetricName): Dot[] {
+  return conclusiveRuns(variant).flatMap((run) => {
+    const value = metricOf(run, metric);
+    const title = `Seed ${run.seed}: ${formatValue(value, runMetrics[metric].unit)}`;
+    return value === undefined ? [] : [{ value, title, isHollow: run.verdict === 'failed' }];
+  });
+}
+
+function limitOf({ expect }: ScenarioPlan, metric: RunMetricName): number | undefined {
+  const limits: Partial<Record<RunMetricName, number>> = {
+    downloadLast: expect.downloads?.share === 1 ? expect.downloads.withinMs : undefined,
+    healingTime: expect.healed?.withinMs,
+    lastOverBound: expect.lastFinisher?.timesBound,
+  };
+  return limits[metric];
+}

@@ -1,0 +1,145 @@
+import { runMetrics } from '@skep/contract';
+import { type ComponentChild, h } from 'preact';
+import { renderToString } from 'preact-render-to-string';
+import { analyse } from '../statistics/analyse.ts';
+import { formatValue } from '../statistics/format.ts';
+import type { StudySummary } from '../statistics/summary.ts';
+import type { StudyResults } from '../study/results.ts';
+import { FigureView, FoldedTable } from './figure-view.ts';
+import { figuresOf } from './figures/index.ts';
+import { pageStyles } from './styles.ts';
+import { metricsTable, runsTable } from './tables.ts';
+
+interface ReportProps {
+  readonly results: StudyResults;
+  readonly summary: StudySummary;
+}
+
+const policy = "default-src 'none'; style-src 'unsafe-inline'; img-src data:";
+
+/** Renders the report of a run or a study: one HTML file without scripts or external requests. */
+export function renderReport(results: StudyResults, summary = analyse(results)): string {
+  const head = h(
+    'head',
+    null,
+    h('meta', { charset: 'utf-8' }),
+    h('meta', { name: 'viewport', content: 'width=device-width,initial-scale=1' }),
+    h('meta', { 'http-equiv': 'Content-Security-Policy', content: policy }),
+    h('title', null, `${summary.question} · Skep`),
+    h('link', { rel: 'icon', href: 'data:,' }),
+    h('style', { dangerouslySetInnerHTML: { __html: pageStyles } }),
+  );
+  const body = h('body', null, h(Header, results), h(Report, { results, summary }));
+  return `<!doctype html>\n${renderToString(h('html', { lang: 'en' }, head, body))}\n`;
+}
+
+function Header({ variants }: StudyResults): ComponentChild {
+  const runs = variants.flatMap((variant) => variant.runs);
+  const facts = new Set([
+    runs.length === 1 ? `seed ${runs[0]!.seed}` : `${runs.length} runs`,
+    ...runs.map(({ runner }) => runner),
+    ...runs.map(({ versions }) => `Skep ${versions.skep}`),
+  ]);
+  const chip = h('span', { class: 'note' }, [...facts].join(' · '));
+  return h(
+    'header',
+    null,
+    h('div', null, badge('logo', 22), h('b', null, 'Skep'), variants[0]!.plan.name, chip),
+  );
+}
+
+function Report({ results, summary }: ReportProps): ComponentChild {
+  const { question, verdict, headline, sentence, warnings, runs } = summary;
+  const figures = figuresOf(results, summary);
+  const views = figures.map((figure) => h(FigureView, figure));
+  // Only the completion curves are tall enough to stand beside the facts alone.
+  const beside = figures[0]?.panels ? 1 : figures.length;
+  return h(
+    'main',
+    null,
+    h('h1', null, question),
+    h('div', { class: 'answer' }, badge(verdict, 22), h('p', null, h('b', null, headline), ' ', sentence)),
+    h(
+      'ul',
+      { class: 'warnings' },
+      warnings.map((warning) => h('li', null, warning)),
+    ),
+    h(
+      'div',
+      { class: 'top' },
+      h('div', null, runs.planned === 1 && h(Tiles, summary), views.slice(0, beside)),
+      h(Facts, { results, summary }),
+    ),
+    views.slice(beside),
+    h(Appendix, { results, summary }),
+  );
+}
+
+function Tiles({ keyMetrics, variants }: StudySummary): ComponentChild {
+  const tiles = keyMetrics.map((metric) => {
+    const { label, unit } = runMetrics[metric];
+    const value = formatValue(variants[0]!.metrics[metric]?.median.value, unit);
+    return h('li', null, h('small', null, label), h('b', null, value));
+  });
+  return h('ul', { class: 'tiles' }, tiles);
+}
+
+function Facts({ results, summary }: ReportProps): ComponentChild {
+  const expectations = summary.expectations.map(({ expectation, outcome, detail }) =>
+    h(
+      'li',
+      null,
+      badge(outcome === 'not-judged' ? 'inconclusive' : outcome, 16),
+      h('p', null, expectation, h('small', null, detail)),
+    ),
+  );
+  return h(
+    'div',
+    { class: 'facts' },
+    expectations.length > 0 && section('What was expected', h('ul', null, expectations)),
+    section('Run it again', h('pre', null, results.command)),
+  );
+}
+
+const method =
+  'Each value is the median over the runs of a variant, and each difference is from the first variant. ' +
+  'Ranges are 95 % bootstrap intervals from resampling whole runs. They are not adjusted for multiple comparisons.';
+
+function Appendix({ results, summary }: ReportProps): ComponentChild {
+  const { description } = results.variants[0]!.plan;
+  const isStudy = summary.runs.planned > 1;
+  return [
+    description && section('The scenario', h('p', null, description)),
+    section(
+      'All numbers',
+      isStudy && h('p', { class: 'note' }, method),
+      h(FoldedTable, {
+        label: 'Every metric',
+        table: metricsTable(summary),
+        open: results.variants.length <= 4,
+      }),
+      isStudy && h(FoldedTable, { label: 'Every run', table: runsTable(results, summary) }),
+    ),
+  ];
+}
+
+function section(title: string, ...content: ComponentChild[]): ComponentChild {
+  return h('section', null, h('h2', null, title), content);
+}
+
+const badges = {
+  logo: { fill: 'var(--honey)', stroke: 'none', d: '' },
+  passed: { fill: 'var(--honey)', stroke: '#2b1c00', d: 'M6 10l3 3 5-6' },
+  failed: { fill: 'var(--dead)', stroke: 'var(--paper)', d: 'M7 7l6 6m0-6l-6 6' },
+  inconclusive: { fill: 'var(--doubt)', stroke: 'var(--paper)', d: 'M6 10h8' },
+};
+
+function badge(kind: keyof typeof badges, size: number): ComponentChild {
+  const { fill, stroke, d } = badges[kind];
+  return h(
+    'svg',
+    { width: size, height: size, viewBox: '0 0 20 20', role: 'img', 'aria-label': kind },
+    h('path', { d: 'M10 0l9 5v10l-9 5-9-5V5z', style: { fill } }),
+    h('path', { d, fill: 'none', 'stroke-width': 2, 'stroke-linecap': 'round', style: { stroke } }),
+  );
+}

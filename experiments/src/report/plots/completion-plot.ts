@@ -1,0 +1,91 @@
+import { formatMetric } from '@skep/contract';
+import { type ComponentChild, h } from 'preact';
+import type { CompletionPoint } from '../../statistics/completion.ts';
+import { Axis, at, position, Rule, type Scale } from './axis.ts';
+import { FaultMarks, type Period } from './strips.ts';
+
+export interface Curve {
+  readonly name: string;
+  readonly colour: string;
+  readonly points: readonly CompletionPoint[];
+}
+
+export interface CompletionPlotProps {
+  readonly scale: Scale;
+  /** Height in pixels, without the time axis and the faults. */
+  readonly height: number;
+  readonly curves: readonly Curve[];
+  /** Times to mark with a dashed line. */
+  readonly limits: readonly { readonly label: string; readonly value: number }[];
+  /** Rows of faults below the time axis. */
+  readonly faultLanes: readonly (readonly Period[])[];
+}
+
+const axisHeight = 26;
+const laneHeight = 15;
+
+/** The height of the whole plot in pixels. Its labels also need 44 pixels on the left and 20 on the right. */
+export function completionPlotHeight({ height, faultLanes }: CompletionPlotProps): number {
+  return height + axisHeight + faultLanes.length * laneHeight;
+}
+
+/** The share of complete downloads over time, with confidence bands. Draws inside an `svg` element. */
+export function CompletionPlot({
+  scale,
+  height,
+  curves,
+  limits,
+  faultLanes,
+}: CompletionPlotProps): ComponentChild {
+  const laneY = (index: number) => height + axisHeight + (index + 0.5) * laneHeight;
+  return [
+    (height < 200 ? [0, 50, 100] : [0, 25, 50, 75, 100]).map((percent) => {
+      const y = height * (1 - percent / 100);
+      return [
+        h('line', { class: 'grid', x2: '100%', y1: y, y2: y }),
+        h('text', { class: 'end', x: -8, y: y + 4 }, `${percent} %`),
+      ];
+    }),
+    h(Axis, { scale, y: height + 19 }),
+    h(
+      'svg',
+      { width: '100%', height, viewBox: '0 0 100 100', preserveAspectRatio: 'none' },
+      curves.map((curve) => h(Line, { scale, curve })),
+    ),
+    limits.map(({ label, value }, index) => {
+      const isBeyond = value > scale.max;
+      const side = position(scale, value) > 50 ? { class: 'halo end', dx: -6 } : { class: 'halo', dx: 6 };
+      return [
+        !isBeyond && h(Rule, { scale, value, height, kind: 'limit' }),
+        h(
+          'text',
+          { ...side, x: at(scale, value), y: height - 8 - index * 16 },
+          `${label} ${formatMetric(value, 'ms')}${isBeyond ? ' →' : ''}`,
+        ),
+      ];
+    }),
+    faultLanes.length > 0 && h('text', { class: 'end', x: -8, y: laneY(0) + 4 }, 'faults'),
+    faultLanes.map((faults, index) => [
+      h('line', { class: 'grid', x2: '100%', y1: laneY(index), y2: laneY(index) }),
+      h(FaultMarks, { scale, faults, y: laneY(index) }),
+    ]),
+  ];
+}
+
+function Line({ scale, curve: { name, colour, points } }: { scale: Scale; curve: Curve }): ComponentChild {
+  const x = (value: number) => position(scale, value);
+  const y = (share: number) => Math.round(1_000 - share * 1_000) / 10;
+  const line = points
+    .filter(({ value }) => value < Infinity)
+    .map(({ value, share }) => `H${x(value)}V${y(share)}`);
+  const bands = points.flatMap(({ share, interval }) => (interval ? [{ share, interval }] : []));
+  const up = bands.map(({ share, interval }) => `H${x(interval[0])}V${y(share)}`);
+  const down = bands.map(({ share, interval }) => `V${y(share)}H${x(interval[1])}`).reverse();
+  return h(
+    'g',
+    { style: { color: colour } },
+    h('title', null, name),
+    bands.length > 0 && h('path', { class: 'band', d: `M0 100${up.join('')}${down.join('')}V100Z` }),
+    h('path', { class: 'curve', d: `M0 100${line.join('')}H100` }),
+  );
+}

@@ -1,0 +1,84 @@
+/** Plots that fill one row of a table. They draw in the current CSS colour, inside an `svg` element. */
+import { type ComponentChild, h } from 'preact';
+import type { Estimate } from '../../statistics/bootstrap.ts';
+import { at, Rule, type Scale, span } from './axis.ts';
+
+export const stripHeight = 36;
+const middle = stripHeight / 2;
+
+export interface Dot {
+  readonly value: number;
+  readonly title: string;
+  readonly isHollow?: boolean;
+}
+
+export interface DotStripProps {
+  readonly scale: Scale;
+  readonly dots: readonly Dot[];
+  readonly median?: Estimate;
+  readonly limit?: number;
+}
+
+/** A dot per run, over the median and its interval. An infinite value is an arrow after the end of the scale. */
+export function DotStrip({ scale, dots, median, limit = Infinity }: DotStripProps): ComponentChild {
+  return [
+    h('line', { class: 'grid', x2: '100%', y1: middle, y2: middle }),
+    median?.interval &&
+      h('rect', { class: 'band', ...span(scale, ...median.interval), y: 4, height: 28, rx: 3 }),
+    limit >= scale.min &&
+      limit <= scale.max &&
+      h(Rule, { scale, value: limit, height: stripHeight, kind: 'limit' }),
+    dots.map(({ value, title, isHollow }, index) => {
+      // Steps of the golden ratio spread any number of dots evenly.
+      const y = Math.round(middle - 9 + ((0.5 + index * 0.618) % 1) * 18);
+      const tooltip = h('title', null, title);
+      return value === Infinity
+        ? h('text', { class: 'alarm', x: '100%', dx: 5, y: y + 4 }, '→', tooltip)
+        : h('circle', { class: isHollow ? 'hollow' : 'dot', cx: at(scale, value), cy: y, r: 4 }, tooltip);
+    }),
+    median &&
+      Number.isFinite(median.value) &&
+      h('line', { class: 'median', x1: at(scale, median.value), x2: at(scale, median.value), y1: 4, y2: 32 }),
+  ];
+}
+
+export interface Period {
+  readonly from: number;
+  readonly to: number;
+  readonly title: string;
+  /** A CSS colour. */
+  readonly colour: string;
+}
+
+/** A bar for each period, such as a step of a healing. A period without an end is faint. */
+export function StepBar({ scale, steps }: { scale: Scale; steps: readonly Period[] }): ComponentChild {
+  return steps.map(({ from, to, title, colour }) =>
+    h(
+      'rect',
+      {
+        ...span(scale, from, to),
+        y: middle - 7,
+        height: 14,
+        rx: 2,
+        style: { fill: colour, opacity: to === Infinity ? 0.3 : 1 },
+      },
+      h('title', null, title),
+    ),
+  );
+}
+
+/** A cross at the start of each fault, and a band for its duration. */
+export function FaultMarks(props: { scale: Scale; faults: readonly Period[]; y?: number }): ComponentChild {
+  const { scale, faults, y = middle } = props;
+  return faults
+    .filter(({ from, to }) => to >= scale.min && from <= scale.max)
+    .map(({ from, to, title, colour }) =>
+      h(
+        'g',
+        { style: { color: colour } },
+        h('title', null, title),
+        to > from && h('rect', { class: 'band', ...span(scale, from, to), y: y - 6, height: 12, rx: 2 }),
+        h('svg', { x: at(scale, from), y }, h('path', { class: 'curve', d: 'M-4-4l8 8m0-8l-8 8' })),
+      ),
+    );
+}

@@ -1,0 +1,120 @@
+/** Lays out figures as SVG files for documents. SVG cannot wrap text, so this module estimates its width. */
+import { type ComponentChild, h } from 'preact';
+import { renderToString } from 'preact-render-to-string';
+import { analyse } from '../statistics/analyse.ts';
+import type { StudyResults } from '../study/results.ts';
+import type { Figure, Table } from './figure.ts';
+import { figuresOf } from './figures/index.ts';
+import { Axis } from './plots/axis.ts';
+import { CompletionPlot, completionPlotHeight } from './plots/completion-plot.ts';
+import { stripHeight } from './plots/strips.ts';
+import { palette, plotStyles } from './styles.ts';
+
+const width = 920;
+const margin = 20;
+const letterWidth = 7.5;
+const cellWidth = 108;
+
+/** A part of a figure. Blocks stand below each other. */
+type Block = readonly [height: number, content: ComponentChild];
+
+/** Renders each figure of a report as an SVG document in the light theme, by file name. */
+export function renderFigures(results: StudyResults, summary = analyse(results)): Map<string, string> {
+  return new Map(figuresOf(results, summary).map((figure) => [`${figure.id}.svg`, renderFigure(figure)]));
+}
+
+function renderFigure({ title, note, legend = [], panels = [], table }: Figure): string {
+  const blocks: Block[] = [
+    [24, h('text', { class: 'heading', y: 14 }, title)],
+    ...wrap(note, 145).map((line): Block => [17, h('text', { y: 11 }, line)]),
+    ...legendBlocks(legend),
+    ...panelBlocks(panels),
+    ...(table === undefined ? [] : tableBlocks(table)),
+  ];
+  let y = margin;
+  const content = blocks.map(([height, block]) => {
+    y += height;
+    return h('svg', { x: margin, y: y - height, width, height }, block);
+  });
+  const size = { width: width + 2 * margin, height: y + margin };
+  const document = h(
+    'svg',
+    { xmlns: 'http://www.w3.org/2000/svg', ...size, viewBox: `0 0 ${size.width} ${size.height}` },
+    h('title', null, title),
+    h('style', null, plotStyles),
+    h('rect', { ...size, rx: 10, fill: 'var(--paper)' }),
+    content,
+  );
+  // Drawing programs do not know CSS variables, and XML forbids control characters.
+  const text = renderToString(document)
+    .replace(/var\(--(\w+)\)/g, (match, name: string) => palette[name]?.[0] ?? match)
+    .replace(/[\p{Cc}\ufffe\uffff]/gu, ' ');
+  return `${text}\n`;
+}
+
+function legendBlocks(legend: NonNullable<Figure['legend']>): Block[] {
+  const step = Math.min(width, 44 + letterWidth * Math.max(0, ...legend.map(({ name }) => name.length)));
+  return chunks(legend, Math.floor(width / step)).map((line) => [
+    24,
+    line.map(({ name, colour }, index) => [
+      h('rect', { x: index * step, y: 12, width: 14, height: 4, rx: 2, fill: colour }),
+      label(name, { x: index * step + 21, y: 18, room: step - 21 }),
+    ]),
+  ]);
+}
+
+function panelBlocks(panels: NonNullable<Figure['panels']>): Block[] {
+  const [columns, top] = panels.length > 1 ? [3, 44] : [1, 18];
+  const step = Math.floor(width / columns);
+  return chunks(panels, columns).map((line) => [
+    top + Math.max(...line.map(completionPlotHeight)),
+    line.map((panel, index) => [
+      label(panel.title ?? '', { x: index * step, y: 24, room: step - 10 }),
+      h('svg', { x: index * step + 44, y: top, width: step - 68 }, h(CompletionPlot, panel)),
+    ]),
+  ]);
+}
+
+function tableBlocks({ headings, rows, scale }: Table): Block[] {
+  const room = Math.min(220, letterWidth * Math.max(10, ...rows.map(({ name }) => name.length)));
+  const right = (column: number) => room + column * cellWidth;
+  const left = right(headings.length - 1) + 32;
+  const plot = { x: left, y: 4, width: width - left - 20 };
+  const head = [
+    headings.map((heading, index) =>
+      h('text', { y: 24, ...(index > 0 && { class: 'end', x: right(index) }) }, heading),
+    ),
+    scale && h('svg', plot, h(Axis, { scale, y: 20 })),
+  ];
+  const body = rows.map(({ name, colour, cells, strip }) => [
+    h('line', { class: 'grid', x2: width }),
+    label(name, { x: 0, y: 26, room }),
+    cells.map(({ text, detail, isBad }, index) => [
+      h(
+        'text',
+        { class: `label end${isBad ? ' alarm' : ''}`, x: right(index + 1), y: detail ? 19 : 26 },
+        text,
+      ),
+      detail && h('text', { class: 'end', x: right(index + 1), y: 35 }, detail),
+    ]),
+    h('svg', { ...plot, color: colour }, strip),
+  ]);
+  return [[32, head], ...body.map((row): Block => [stripHeight + 8, row])];
+}
+
+/** Text on at most two lines that are `room` pixels wide. */
+function label(text: string, { x, y, room }: { x: number; y: number; room: number }): ComponentChild {
+  const [first, second, third] = wrap(text, Math.floor(room / letterWidth));
+  return [
+    h('text', { class: 'label', x, y: second ? y - 8 : y }, first),
+    second && h('text', { class: 'label', x, y: y + 8 }, second, third && '…'),
+  ];
+}
+
+function wrap(text: string, letters: number): string[] {
+  return text.match(new RegExp(`\\S.{0,${letters - 1}}(?=\\s|$)|\\S{${letters}}`, 'gu')) ?? [];
+}
+
+function chunks<T>(items: readonly T[], size: number): T[][] {
+  return [...Map.groupBy(items, (_, index) => Math.floor(index / size)).values()];
+}

@@ -1,0 +1,49 @@
+/** The tables of all numbers in a study. */
+import { runMetrics } from '@skep/contract';
+import { measuredMetrics } from '../statistics/analyse.ts';
+import { formatSigned } from '../statistics/format.ts';
+import type { StudySummary } from '../statistics/summary.ts';
+import { metricOf } from '../statistics/values.ts';
+import type { StudyResults } from '../study/results.ts';
+import { estimateCell, type Table, valueCell } from './figure.ts';
+
+/** Every metric, with the variants side by side and their differences from the first. */
+export function metricsTable({ variants }: StudySummary): Table {
+  return {
+    headings: [
+      'Metric',
+      ...variants.flatMap(({ name }, index) => (index === 0 ? name : [name, 'Difference'])),
+    ],
+    rows: measuredMetrics(variants).map((metric) => {
+      const { label, unit } = runMetrics[metric];
+      const cells = variants.flatMap(({ metrics, runs }, index) => {
+        const { median, difference, n = runs.planned } = metrics[metric] ?? {};
+        const cell = estimateCell(median, unit);
+        const detail = [cell.detail, n < runs.planned && `n = ${n}`].filter(Boolean).join(', ');
+        return [{ ...cell, detail }, ...(index === 0 ? [] : [estimateCell(difference, unit, formatSigned)])];
+      });
+      return { name: label, cells };
+    }),
+  };
+}
+
+/** The key metrics of every run, and the reason if it did not pass. */
+export function runsTable({ variants }: StudyResults, { keyMetrics }: StudySummary): Table {
+  return {
+    headings: ['Variant', 'Seed', ...keyMetrics.map((metric) => runMetrics[metric].label), 'Verdict'],
+    rows: variants.flatMap(({ name, runs }) =>
+      runs.map((run) => ({
+        name,
+        cells: [
+          { text: run.seed },
+          ...keyMetrics.map((metric) => valueCell(metricOf(run, metric), runMetrics[metric].unit)),
+          {
+            text: run.verdict,
+            isBad: run.verdict !== 'passed',
+            detail: run.problem ?? run.expectations.find(({ outcome }) => outcome === 'failed')?.detail,
+          },
+        ],
+      })),
+    ),
+  };
+}

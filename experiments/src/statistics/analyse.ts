@@ -1,0 +1,112 @@
+import {
+  type ExpectationOutcome,
+  type RunMetricName,
+  runMetricNames,
+  type ScenarioPlan,
+} from '@skep/contract';
+import type { StudyResults, VariantResults } from '../study/results.ts';
+import { answerOf } from './answer.ts';
+import { difference, estimate, minRuns } from './bootstrap.ts';
+import { judgeVariants, tallyExpectations } from './study-expectations.ts';
+import type { MetricSummary, StudySummary, VariantSummary } from './summary.ts';
+import { conclusiveRuns, countRuns, gapsOf, type RunCounts, valuesOf } from './values.ts';
+
+const advisedRuns = 10;
+
+/** Computes a study's verdict and statistics. The same results always give the same summary. */
+export function analyse(results: StudyResults): StudySummary {
+  const baseline = results.variants[0]!;
+  const variants = results.variants.map((variant) => ({
+    name: variant.name,
+    runs: countRuns({ variants: [variant], repeats: results.repeats }),
+    metrics: summariseMetrics(variant, baseline),
+  }));
+  const runs = countRuns(results);
+  const comparisons = judgeVariants(results);
+  const keyMetrics = chooseMetrics(baseline.plan, measuredMetrics(variants));
+  return {
+    question: baseline.plan.question ?? baseline.plan.name,
+    ...verdictOf(runs, comparisons),
+    sentence: answerOf(variants, keyMetrics),
+    runs,
+    keyMetrics,
+    variants,
+    expectations: [...comparisons, ...tallyExpectations(results)],
+    warnings: [...gapsOf(results), ...unfinishedWarning(results), ...fewRunsWarning(variants, keyMetrics)],
+  };
+}
+
+/** The metrics that have a value in any variant, in the order of the catalogue. */
+export function measuredMetrics(variants: readonly VariantSummary[]): RunMetricName[] {
+  return runMetricNames.filter((name) => variants.some(({ metrics }) => name in metrics));
+}
+
+function summariseMetrics(variant: VariantResults, baseline: VariantResults): VariantSummary['metrics'] {
+  const summaries: Partial<Record<RunMetricName, MetricSummary>> = {};
+  for (const metric of runMetricNames) {
+    const values = valuesOf(variant, metric);
+    if (values.length === 0) continue;
+    const others = variant === baseline ? [] : valuesOf(baseline, metric);
+    summaries[metric] = {
+      n: values.length,
+      unfinished: values.filter((value) => value === Infinity).length,
+      median: estimate(values),
+      p90: estimate(values, 0.9),
+      ...(others.length > 0 && { difference: difference(values, others) }),
+    };
+  }
+  return summaries;
+}
+
+function chooseMetrics(
+  { measure, expect }: ScenarioPlan,
+  measured: readonly RunMetricName[],
+): RunMetricName[] {
+  const wanted = measure ?? [
+    ...(expect.variants ?? []).map(({ metric }) => metric),
+    'downloadMedian',
+    'downloadLast',
+    expect.healed && 'healingTime',
+    expect.lastFinisher && 'lastOverBound',
+  ];
+  const chosen = [...new Set(wanted)].flatMap((name) => measured.filter((other) => other === name));
+  return chosen.length > 0 ? chosen : measured.filter((name) => name === 'healingTime');
+}
+
+function verdictOf(
+  { planned, passed, failed }: RunCounts,
+  comparisons: readonly ExpectationOutcome[],
+): Pick<StudySummary, 'verdict' | 'headline'> {
+  const has = (wanted: ExpectationOutcome['outcome']) =>
+    comparisons.some(({ outcome }) => outcome === wanted);
+  const runs = (count: number) =>
+    planned === 1 ? 'The run' : `${count === planned ? 'All' : `${count} of`} ${planned} runs`;
+  if (failed > 0) return { verdict: 'failed', headline: `${runs(failed)} failed.` };
+  if (has('failed')) return { verdict: 'failed', headline: 'A comparison of variants failed.' };
+  if (passed < planned) {
+    return { verdict: 'inconclusive', headline: `Inconclusive. ${runs(planned - passed)} gave no result.` };
+  }
+  if (has('not-judged')) {
+    return { verdict: 'inconclusive', headline: 'All runs passed, but a comparison is inconclusive.' };
+  }
+  return { verdict: 'passed', headline: `${runs(passed)} passed.` };
+}
+
+function unfinishedWarning({ variants }: StudyResults): string[] {
+  const files = variants.flatMap(conclusiveRuns).flatMap(({ downloads }) => downloads);
+  const started = files.reduce((sum, { leeches }) => sum + leeches, 0);
+  const open = started - files.reduce((sum, { complete }) => sum + complete, 0);
+  return open > 0 ? [`${open} of ${started} downloads did not finish. They count as the slowest.`] : [];
+}
+
+function fewRunsWarning(variants: readonly VariantSummary[], keyMetrics: readonly RunMetricName[]): string[] {
+  const fewest = Math.min(
+    ...variants.flatMap(({ metrics }) => keyMetrics.flatMap((key) => metrics[key]?.n ?? [])),
+  );
+  if (fewest >= advisedRuns) return [];
+  const problem =
+    fewest < minRuns
+      ? `${fewest === 1 ? 'One run is' : `${fewest} runs are`} too few for a confidence interval`
+      : `${fewest} runs give only rough confidence intervals`;
+  return [`${problem}. Use --repeats ${advisedRuns} or more.`];
+}

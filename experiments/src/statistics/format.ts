@@ -1,0 +1,40 @@
+/** Formats estimates in the same way for reports and the terminal. */
+import { formatMetric, type MetricUnit } from '@skep/contract';
+import type { Estimate } from './bootstrap.ts';
+
+/** `12.3 s`, `unfinished` for an infinite value, or a dash for none. */
+export function formatValue(value: number | undefined, unit: MetricUnit): string {
+  if (value === undefined || Number.isNaN(value)) return '–';
+  return value === Infinity ? 'unfinished' : formatMetric(value, unit);
+}
+
+/** A difference with its sign: `+1.2 s`. */
+export function formatSigned(value: number | undefined, unit: MetricUnit): string {
+  if (!value) return formatValue(value, unit);
+  return `${value < 0 ? '−' : '+'}${Number.isFinite(value) ? formatMetric(Math.abs(value), unit) : '∞'}`;
+}
+
+/** `11.9 to 13 s`. Empty if the estimate has no interval. */
+export function formatInterval(
+  estimate: Estimate | undefined,
+  unit: MetricUnit,
+  format = formatValue,
+): string {
+  if (estimate?.interval === undefined) return '';
+  if (estimate.interval[0] === -Infinity && estimate.interval[1] === Infinity) return 'unknown';
+  const [low = '', high = ''] = estimate.interval.map((value) => format(value, unit));
+  if (low === high) return low;
+  const [number, suffix] = low.split(' ');
+  return `${high.endsWith(` ${suffix}`) ? number : low} to ${high}`;
+}
+
+/** `12.3 s (11.9 to 13 s)`. Omits an interval that only repeats the value. */
+export function formatEstimate(
+  estimate: Estimate | undefined,
+  unit: MetricUnit,
+  format = formatValue,
+): string {
+  const value = format(estimate?.value, unit);
+  const interval = formatInterval(estimate, unit, format);
+  return interval === '' || interval === value ? value : `${value} (${interval})`;
+}

@@ -1,0 +1,91 @@
+/** Judges a study: it counts the outcomes of the runs, and it compares variants. */
+import {
+  type ExpectationOutcome,
+  formatMetric,
+  runMetrics,
+  type ScenarioPlan,
+  type VariantExpectation,
+} from '@skep/contract';
+import type { StudyResults } from '../study/results.ts';
+import { minRuns, ratio } from './bootstrap.ts';
+import { formatEstimate } from './format.ts';
+import { countRuns, valuesOf } from './values.ts';
+
+/** Judges `expect.variants`. A single run has nothing to compare. */
+export function judgeVariants(results: StudyResults): ExpectationOutcome[] {
+  if (countRuns(results).planned === 1) return [];
+  return (results.variants[0]!.plan.expect.variants ?? []).map((expected) => {
+    const { metric, of, times, atLeast, atMost } = expected;
+    const limits = [atLeast && `at least ${atLeast}`, atMost && `at most ${atMost}`].filter(Boolean);
+    const expectation = `${runMetrics[metric].label} of ${of} is ${limits.join(' and ')} times that of ${times}`;
+    return { expectation, ...judgeRatio(results, expected) };
+  });
+}
+
+function judgeRatio(
+  { variants }: StudyResults,
+  { metric, of, times, atLeast = 0, atMost = Infinity }: VariantExpectation,
+): Omit<ExpectationOutcome, 'expectation'> {
+  const open = (detail: string) => ({ outcome: 'not-judged', detail }) as const;
+  const [values = [], baseline = []] = [of, times].map((name) =>
+    variants.filter((variant) => variant.name === name).flatMap((variant) => valuesOf(variant, metric)),
+  );
+  if (values.length === 0 || baseline.length === 0) {
+    return open(`no run of ${values.length === 0 ? of : times} measured this metric`);
+  }
+  const measured = ratio(values, baseline);
+  const detail = `measured ${formatEstimate(measured, 'ratio')}`;
+  if (measured.interval === undefined) return open(`${detail}; a judgement needs ${minRuns} runs of each`);
+  const [low, high] = measured.interval;
+  // An unfinished time is longer than the others, but nobody knows by what factor.
+  const isOpenEnded = { of: values.includes(Infinity), times: baseline.includes(Infinity) };
+  const lowest = isOpenEnded.of ? ratio(atTheEarliest(values), baseline).interval![0] : low;
+  const highest = isOpenEnded.times ? ratio(values, atTheEarliest(baseline)).interval![1] : high;
+  if (lowest >= atLeast && highest <= atMost) return { outcome: 'passed', detail };
+  if (highest < atLeast || lowest > atMost) return { outcome: 'failed', detail };
+  return isOpenEnded.of || isOpenEnded.times
+    ? open('unfinished runs leave the ratio open: give the runs more time')
+    : open(`${detail}; the interval includes the limit: add repeats`);
+}
+
+/** Replaces each unfinished time by the longest finished one. */
+function atTheEarliest(values: readonly number[]): number[] {
+  const longest = Math.max(0, ...values.filter(Number.isFinite));
+  return values.map((value) => Math.min(value, longest));
+}
+
+/** One outcome for each expectation of the runs. It passes only if it passed in every run. */
+export function tallyExpectations({ variants }: StudyResults): ExpectationOutcome[] {
+  const all = variants.flatMap(({ plan, runs }) =>
+    runs.flatMap(({ expectations, verdict }) =>
+      expectations.map(({ expectation, outcome, detail }, index) => {
+        const namesakes = expectations.slice(0, index).filter((other) => other.expectation === expectation);
+        return {
+          expectation:
+            titleOf(expectation, plan) + (namesakes.length > 0 ? ` (${namesakes.length + 1})` : ''),
+          outcome: verdict === 'inconclusive' ? 'not-judged' : outcome,
+          detail,
+        };
+      }),
+    ),
+  );
+  return [...Map.groupBy(all, ({ expectation }) => expectation).values()].map((group) => {
+    const by = Object.groupBy(group, ({ outcome }) => outcome);
+    const worst = by.failed?.[0] ?? by['not-judged']?.[0] ?? group[0]!;
+    if (group.length === 1) return worst;
+    const example = worst.outcome === 'passed' ? '' : `; in one run, ${worst.detail}`;
+    return { ...worst, detail: `met in ${by.passed?.length ?? 0} of ${group.length} runs${example}` };
+  });
+}
+
+function titleOf(name: string, { expect: { downloads, healed, lastFinisher } }: ScenarioPlan): string {
+  if (name === 'downloads' && downloads) {
+    const share = downloads.share === 1 ? 'All' : `${formatMetric(downloads.share, 'share')} of the`;
+    return `${share} downloads within ${formatMetric(downloads.withinMs, 'ms')}`;
+  }
+  if (name === 'healed' && healed) return `Healed within ${formatMetric(healed.withinMs, 'ms')}`;
+  if (name === 'lastFinisher' && lastFinisher) {
+    return `Slowest download within ${lastFinisher.timesBound} times the bound`;
+  }
+  return name === 'invariants' ? 'No safety invariant violated' : name;
+}

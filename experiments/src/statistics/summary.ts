@@ -1,0 +1,38 @@
+/** The statistics of a study. In JSON, infinite and unknown values become `null`. */
+import type { ExpectationOutcome, RunMetricName, Verdict } from '@skep/contract';
+import type { Estimate } from './bootstrap.ts';
+import type { RunCounts } from './values.ts';
+
+export interface StudySummary {
+  readonly question: string;
+  /** `passed` only if every planned run passed, and every comparison of variants too. */
+  readonly verdict: Verdict;
+  /** The verdict with its reason: "All 30 runs passed." */
+  readonly headline: string;
+  /** The answer to the question, in numbers. */
+  readonly sentence: string;
+  readonly runs: RunCounts;
+  /** The metrics that answer the question, most important first. */
+  readonly keyMetrics: readonly RunMetricName[];
+  readonly variants: readonly VariantSummary[];
+  readonly expectations: readonly ExpectationOutcome[];
+  readonly warnings: readonly string[];
+}
+
+export interface VariantSummary {
+  readonly name: string;
+  readonly runs: RunCounts;
+  readonly metrics: Readonly<Partial<Record<RunMetricName, MetricSummary>>>;
+}
+
+/** One metric over the runs of one variant. */
+export interface MetricSummary {
+  /** The number of runs behind the estimates. */
+  readonly n: number;
+  /** How many of them ended before the metric had a value. They count as infinite. */
+  readonly unfinished: number;
+  readonly median: Estimate;
+  readonly p90: Estimate;
+  /** The median minus that of the first variant. */
+  readonly difference?: Estimate;
+}

@@ -1,0 +1,61 @@
+/** Reads metrics from runs, and says which runs the numbers leave out. */
+import type { RunMetricName, RunRecord } from '@skep/contract';
+import type { StudyResults, VariantResults } from '../study/results.ts';
+
+const hasOpenDownload = ({ downloads }: RunRecord) => downloads.some((file) => file.complete < file.leeches);
+const hasOpenRedeployment = (run: RunRecord) => run.redeployments.some(({ joinMs }) => joinMs === undefined);
+
+/** Tells a metric that is absent because the run ended first from one that does not apply. */
+const isUnfinished: Partial<Record<RunMetricName, (run: RunRecord) => boolean>> = {
+  downloadMedian: hasOpenDownload,
+  downloadP95: hasOpenDownload,
+  downloadP99: hasOpenDownload,
+  downloadLast: hasOpenDownload,
+  lastOverBound: (run) => hasOpenDownload(run) && run.downloads.some(({ boundMs }) => boundMs !== undefined),
+  healingTime: ({ healing }) => healing !== undefined,
+  healReplace: hasOpenRedeployment,
+  healJoin: hasOpenRedeployment,
+};
+
+/** A run's metric: `Infinity` if the run ended before it could be measured, undefined if it does not apply. */
+export function metricOf(run: RunRecord, metric: RunMetricName): number | undefined {
+  return run.metrics[metric] ?? (isUnfinished[metric]?.(run) ? Infinity : undefined);
+}
+
+/** The runs whose measurements can be trusted. They include the failed runs. */
+export function conclusiveRuns({ runs }: VariantResults): RunRecord[] {
+  return runs.filter(({ verdict }) => verdict !== 'inconclusive');
+}
+
+/** One value for each conclusive run to which the metric applies. */
+export function valuesOf(variant: VariantResults, metric: RunMetricName): number[] {
+  return conclusiveRuns(variant).flatMap((run) => metricOf(run, metric) ?? []);
+}
+
+export type RunCounts = Readonly<Record<RunRecord['verdict'] | 'planned' | 'missing', number>>;
+
+/** Counts the planned runs by their verdict. */
+export function countRuns({ variants, repeats }: Pick<StudyResults, 'variants' | 'repeats'>): RunCounts {
+  const counts = { planned: 0, passed: 0, failed: 0, inconclusive: 0, missing: 0 };
+  for (const { runs } of variants) {
+    counts.planned += Math.max(repeats, runs.length);
+    counts.missing += Math.max(0, repeats - runs.length);
+    for (const { verdict } of runs) counts[verdict] += 1;
+  }
+  return counts;
+}
+
+/** Warnings about missing and inconclusive runs. */
+export function gapsOf(results: StudyResults): string[] {
+  const { planned, missing, inconclusive } = countRuns(results);
+  const are = (count: number) =>
+    planned === 1 ? 'The run is' : `${count} of ${planned} runs ${count === 1 ? 'is' : 'are'}`;
+  const gaps: string[] = [];
+  if (missing > 0) gaps.push(`${are(missing)} missing. Continue the study, or merge all of its shards.`);
+  const first = results.variants.flatMap(({ runs }) => runs).find((run) => run.verdict === 'inconclusive');
+  if (first !== undefined) {
+    const reason = first.problem ?? 'no expectation could be judged';
+    gaps.push(`${are(inconclusive)} inconclusive and not in the statistics. Seed ${first.seed}: ${reason}`);
+  }
+  return gaps;
+}
