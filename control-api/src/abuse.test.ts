@@ -143,7 +143,7 @@ it.each([
     headers: { authorization: 'Bearer nobody' },
     body,
     duplex: 'half',
-  });
+  } as RequestInit);
   const response = await world.api.handler(request, { host: '127.0.0.1', port: 1 });
   expect(response.status).toBe(status);
   expect(read).toBeLessThanOrEqual(2 ** 17);
@@ -202,7 +202,7 @@ it('rejects a token whose cluster was replaced while the body arrived', async ()
     headers,
     body,
     duplex: 'half',
-  });
+  } as RequestInit);
   const response = world.api.handler(request, { host: '127.0.0.1', port: 1 });
   const admin = world.client('admin-token-of-the-tests');
   await admin.deleteCluster({ params: { cluster: 'bees' } });

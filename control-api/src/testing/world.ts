@@ -47,7 +47,7 @@ export async function createWorld(seed = 1, options: Partial<ControlApiOptions> 
     /** Sends a request and returns the raw Response. */
     async request(method: string, path: string, options: { token?: string; body?: string } = {}) {
       const { token, body } = options;
-      const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
+      const headers = token === undefined ? undefined : { authorization: `Bearer ${token}` };
       const request = new Request(`http://10.9.9.9${path}`, {
         method,
         headers,

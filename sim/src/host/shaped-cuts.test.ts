@@ -1,4 +1,5 @@
 /** Tests how ShapedHost cuts network paths and applies network conditions to HTTP. */
+import { ReadableStream as NodeStream } from 'node:stream/web';
 import type { Conditions } from '@skep/p2p-core/host';
 import { describe, expect, test } from 'vitest';
 import { A, B, bench, connect, latencyMs, Sink, wireOverhead } from './testing/shaped-bench.ts';
@@ -210,8 +211,8 @@ describe('HTTP', () => {
 
   test('an empty body chunk does not block a rate-limited link', () =>
     bench(async ({ a, b }) => {
-      const parts = [new Uint8Array(0), Uint8Array.of(1)];
-      const server = await b.http.serve({ host: B, port: 0 }, () => new Response(ReadableStream.from(parts)));
+      const body = NodeStream.from([new Uint8Array(0), Uint8Array.of(1)]) as BodyInit;
+      const server = await b.http.serve({ host: B, port: 0 }, () => new Response(body));
       b.setConditions({ link: { upBytesPerSecond: 1e4 } });
       const response = await a.http.fetch(`http://${B}:${server.local.port}/`);
       expect(new Uint8Array(await response.arrayBuffer())).toEqual(Uint8Array.of(1));
