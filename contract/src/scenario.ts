@@ -10,7 +10,6 @@ import { ClusterSpec } from './cluster.ts';
 import { SlotName } from './identity.ts';
 import { Measure, VariantExpectations } from './scenario-answers.ts';
 import { MetricExpectation, TimeMs } from './scenario-conditions.ts';
-import { FaultPlans } from './scenario-selectors.ts';
 import { ContentName, TimelineEntry } from './scenario-timeline.ts';
 import { studyFields } from './scenario-vary.ts';
 
