@@ -93,3 +93,21 @@ test('says that an https tracker does not use TLS', async ({ onTestFinished }) =
   await expect.poll(() => source.trackers?.()[0]?.message, { timeout: 10_000 }).toContain('does not use TLS');
   await source.stop();
 });
+
+test('accepts a backslash in the credentials', async () => {
+  const fetch = vi.fn(async (_url: string) => response({ peers: '' }));
+  const host = { ...createNodeHost(), http: { fetch } } as unknown as Host;
+  const source = start(host, [['http://domain\\user:secret@a/announce']]);
+  await expect.poll(() => source.trackers?.()[0]).toMatchObject({ url: 'http://a', state: 'working' });
+  expect(new URL(fetch.mock.calls[0]![0]).username).toBe('domain%5Cuser');
+  await source.stop();
+});
+
+test('says that no peer name from a tracker resolves', async () => {
+  const peers = [{ ip: 'gone.invalid', port: 1 }];
+  const host = { ...createNodeHost(), http: { fetch: async () => response({ peers }) } } as unknown as Host;
+  vi.spyOn(host.net, 'resolve').mockRejectedValue(new HostError('name-not-found', ''));
+  const source = start(host, [['http://a/announce']]);
+  await expect.poll(() => source.trackers?.()[0]?.message).toContain('gone.invalid');
+  await source.stop();
+});

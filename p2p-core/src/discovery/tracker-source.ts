@@ -1,5 +1,5 @@
 /** Uses a torrent's trackers as a peer source. */
-import { addressFamily } from '../host/address.ts';
+import { addressFamily, escapeCredentials } from '../host/address.ts';
 import type { Address, Host } from '../host/host.ts';
 import type { PeerSourceKind } from '../torrent/peer-source.ts';
 import type { TrackerStatus } from '../torrent/status.ts';
@@ -17,24 +17,31 @@ const UNKNOWN_LEFT_BYTES = 16 * 1024;
 
 /** `tiers` holds groups of tracker URLs in order of priority (BEP 12). */
 export function trackerSource(host: Host, tiers: readonly (readonly string[])[]): PeerSourceKind {
+  const trackers = tiers.map((tier) => tier.map(escapeCredentials));
   return {
     isPublic: false,
     start: (feed) => {
-      const states = new Map(tiers.flat().map((url) => [url, initialState(url)]));
+      const states = new Map(trackers.flat().map((url) => [url, initialState(url)]));
       const announcer = new TrackerAnnouncer(host, {
         infoHash: feed.infoHash,
         peerId: feed.peerId,
         port: feed.listenPort,
-        trackers: tiers,
+        trackers,
         counts: () => {
           const { leftBytes = UNKNOWN_LEFT_BYTES, ...done } = feed.totals();
           return { ...done, leftBytes };
         },
-        onPeers: (peers) => {
+        onPeers: (peers, url) => {
           const isName = ({ host: name }: Address) => addressFamily(name) === undefined;
           feed.onPeers(peers.filter((peer) => !isName(peer)));
+          let unresolved = 0;
           for (const peer of peers.filter(isName))
-            void resolvePeer(host, peer).then((found) => feed.onPeers(found));
+            void resolvePeer(host, peer).then((found) => {
+              feed.onPeers(found);
+              if (found.length > 0 || ++unresolved < peers.length) return;
+              const message = `Cannot resolve the tracker's peers, such as ${peer.host}. Check your DNS settings.`;
+              states.set(url, { message, ...states.get(url)! });
+            });
         },
         onOutcome: (url, outcome) => states.set(url, stateAfter(url, outcome)),
       });

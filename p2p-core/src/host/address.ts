@@ -143,3 +143,8 @@ export function isHostName(text: string): boolean {
 export function isLoopback(ip: string): boolean {
   return /^(::ffff:)?127\./.test(ip) || ip === '::1';
 }
+
+/** Escapes backslashes in a URL's credentials, as in `DOMAIN\user`. `URL` would read them as slashes. */
+export function escapeCredentials(url: string): string {
+  return url.replace(/^[^/]*\/\/[^/?#]*@/, (start) => start.replaceAll('\\', '%5C'));
+}

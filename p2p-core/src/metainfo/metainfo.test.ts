@@ -317,3 +317,8 @@ test('warns about trackers beyond the limit', () => {
     expect.stringContaining('200'),
   ]);
 });
+
+test('keeps a tracker URL with a long token', () => {
+  const announce = `http://a/announce?token=${'a'.repeat(7000)}`;
+  expect(parseMetainfo(compute, torrent(single, { announce })).trackers).toEqual([[announce]]);
+});

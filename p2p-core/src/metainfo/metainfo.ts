@@ -42,7 +42,8 @@ const MISTAKES: readonly (readonly [start: string, advice: string])[] = [
   ['\x1f\x8b', 'It is compressed. Unpack it with gunzip.'],
 ];
 const MAX_TRACKERS = 200;
-const MAX_URL_LENGTH = 2048;
+/** Common web servers accept no longer request line. */
+const MAX_URL_LENGTH = 8192;
 const MAX_NODES = 200;
 const MAX_HOST_LENGTH = 253;
 const DICTIONARY_START = 0x64;

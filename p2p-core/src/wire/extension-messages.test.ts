@@ -26,6 +26,12 @@ describe('the extension handshake', () => {
     expect({ ...decoded, ids: undefined }).toEqual({ fields: new Map([['metadata_size', -1]]) });
   });
 
+  test('may use every id, and may have deeply nested fields', () => {
+    const ids = Array.from({ length: 255 }, (_, index) => `3:${100 + index}i${index + 1}e`).join('');
+    const payload = ascii(`d1:md${ids}e1:x${'l'.repeat(40)}${'e'.repeat(40)}e`);
+    expect(decodeExtensionHandshake(payload)?.ids.size).toBe(255);
+  });
+
   test('never throws while decoding', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => void decodeExtensionHandshake(bytes)),

@@ -15,8 +15,8 @@ export interface ExtensionHandshake {
 }
 
 /** Decoding is tolerant because other clients also accept small flaws, such as leading zeros. */
-const LIMITS = { maxDepth: 16, maxTokens: 4096, allowTrailing: true, tolerant: true };
-const MAX_EXTENSIONS = 64;
+const LIMITS = { maxTokens: 4096, allowTrailing: true, tolerant: true };
+const MAX_EXTENSIONS = 255;
 const COMMON_KEYS = new Set(['m', 'p', 'reqq', 'v']);
 
 export function encodeExtensionHandshake(handshake: ExtensionHandshake): Uint8Array {

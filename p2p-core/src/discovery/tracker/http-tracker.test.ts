@@ -239,3 +239,16 @@ describe('announce', () => {
     expect(sent).toBeLessThan(2 * 1024 * 1024);
   });
 });
+
+test.each(['127.1', '127.000.000.001', '2130706433', '127.0.0.1\0'])('reads the peer address %j', (ip) => {
+  const { peers } = parseAnnounceResponse(encodeBencode({ peers: [{ ip, port: 1 }] }));
+  expect(peers).toEqual([{ host: '127.0.0.1', port: 1 }]);
+});
+
+test.each([
+  ['a failure reason of 0', '14:failure reasoni0e'],
+  ['a deeply nested field', `1:x${'l'.repeat(40)}${'e'.repeat(40)}`],
+])('reads IPv6 peers beside %s', (_, field) => {
+  const body = new TextEncoder().encode(`d${field}6:peers618:${'a'.repeat(18)}e`);
+  expect(parseAnnounceResponse(body).peers).toHaveLength(1);
+});

@@ -71,8 +71,6 @@ export class TrackerError extends Error {
 const MAX_RESPONSE_BYTES = 1024 * 1024;
 const RESPONSE_LIMITS = {
   maxBytes: MAX_RESPONSE_BYTES,
-  maxDepth: 10,
-  maxTokens: 100_000,
   allowTrailing: true,
   tolerant: true,
 };
@@ -175,7 +173,10 @@ export function parseAnnounceResponse(body: Uint8Array): AnnounceResponse {
   if (answer === undefined) throw malformed('it is not a dictionary');
   const failure = answer.get('failure reason');
   // Some trackers send a failure reason of 0 in successful responses.
-  if (bytesOf(failure) !== undefined || (failure !== undefined && !answer.has('peers'))) {
+  if (
+    bytesOf(failure) !== undefined ||
+    (failure !== undefined && !answer.has('peers') && !answer.has('peers6'))
+  ) {
     const reason = readText(answer, 'failure reason') || 'no reason given';
     throw new TrackerError('refused', `The tracker refused: ${reason}`);
   }
@@ -200,7 +201,7 @@ function readPeers(value: BencodeValue | undefined, family: 4 | 6): Address[] {
   let names = 0;
   for (const entry of (listOf(value) ?? []).slice(0, MAX_PEERS)) {
     const peer = dictOf(entry);
-    const host = textOf(peer?.get('ip')) ?? '';
+    const host = readHost(peer?.get('ip'));
     const port = numberOf(peer?.get('port'));
     if (!(port > 0 && port < 65_536)) continue;
     const ip = parseIp(host);
@@ -208,6 +209,12 @@ function readPeers(value: BencodeValue | undefined, family: 4 | 6): Address[] {
     else if (names++ < MAX_NAMES && isHostName(host)) peers.push({ host, port });
   }
   return peers;
+}
+
+/** Reads a host as C programs do: it ends at a zero byte, and `127.1` or `2130706433` is an IPv4 address. */
+function readHost(value: BencodeValue | undefined): string {
+  const [host = ''] = (textOf(value) ?? '').split('\0', 1);
+  return (/^\d[\da-fx.]{0,31}$/i.test(host) && URL.parse(`http://${host}`)?.hostname) || host;
 }
 
 /** Reads an integer, even if it was sent as text. Returns NaN if it is missing or invalid. */

@@ -208,18 +208,20 @@ test('uses outgoingHost as the source address', async () => {
   expect(await response.text()).toBe('127.0.0.2');
 });
 
-test.each(['/announce/a\\b', '/announce/%2e/%5C%255C?a=\\%25'])(
-  'sends the path %s unchanged',
-  async (path) => {
-    const address = await serve((request) =>
-      request.startsWith('GET /announce ')
-        ? `HTTP/1.1 302 F\r\nLocation: ${path}\r\n\r\n`
-        : `HTTP/1.1 200 OK\r\n\r\n${request.split(' ')[1]}`,
-    );
-    for (const first of [path, '/announce'])
-      expect(await (await get(`http://${address}${first}`)).text()).toBe(path);
-  },
-);
+test.each([
+  '/announce/a\\b',
+  '/announce/%2e/%5C%255C?a=\\%25',
+  '/announce/a..b',
+  '/announce/{^`}?a=\'"<>%27',
+])('sends the path %s unchanged', async (path) => {
+  const address = await serve((request) =>
+    request.startsWith('GET /announce ')
+      ? `HTTP/1.1 302 F\r\nLocation: ${path}\r\n\r\n`
+      : `HTTP/1.1 200 OK\r\n\r\n${request.split(' ')[1]}`,
+  );
+  for (const first of [path, '/announce'])
+    expect(await (await get(`http://${address}${first}`)).text()).toBe(path);
+});
 
 test.each(['/../', '/%2e%2E/', '\\..\\', '%2f.%2e%2f'])(
   'blocks the local path /announce%sadmin',
@@ -228,3 +230,15 @@ test.each(['/../', '/%2e%2E/', '\\..\\', '%2f.%2e%2f'])(
     await expect(get(`http://${address}/announce${up}admin`)).rejects.toMatchObject({ code: 'permission' });
   },
 );
+
+test.each([
+  ['/announce/\xe9?a=\xc3\xa0', '/announce/%E9?a=%C3%A0'],
+  ['/announce/first\r\nLocation: /announce/second', '/announce/first'],
+])('follows a redirect to %j', async (location, path) => {
+  const address = await serve((request) =>
+    request.startsWith('GET /announce ')
+      ? Buffer.from(`HTTP/1.1 302 F\r\nLocation: ${location}\r\n\r\n`, 'latin1')
+      : `HTTP/1.1 200 OK\r\n\r\n${request.split(' ')[1]}`,
+  );
+  expect(await (await get(`http://${address}/announce`)).text()).toBe(path);
+});

@@ -49,21 +49,22 @@ export async function fetchLeniently(
   throw new HostError('unreachable', `the server redirects more than ${MAX_REDIRECTS} times`);
 }
 
-/** Hides `\` and `%2e` in the path from `URL`, which reads them as `/` and `.`. `pathOf` restores them. */
+/** Hides `\` and `%2e` from `URL`, which reads them as `/` and `.`. `unescapePath` restores them. */
 function escapePath(url: string): string {
   return url.replace(
-    /^((?:https?:)?\/{2,}[^/\\?#]*[/\\]?)?([^?#]*)/i,
+    /^((?:https?:)?\/{2,}[^/\\?#]*[/\\]?)?([^#]*)/i,
     (_, origin = '', path: string) => origin + path.replace(/[%\\]/g, encodeURIComponent),
   );
 }
 
-function pathOf(url: URL): string {
-  return url.pathname.replace(/%25|%5C/g, decodeURIComponent);
+/** Restores the visible ASCII characters that `escapePath` or `URL` escaped in a path or query. */
+function unescapePath(path: string): string {
+  return path.replace(/%(?!20|7F)[2-7][\dA-F]/g, decodeURIComponent);
 }
 
 /** Rejects `..` in any spelling, because the server may resolve it and leave /announce. */
 function isAnnouncePath(path: string): boolean {
-  return path.startsWith('/announce') && !/(\.|%2e){2}/i.test(path);
+  return path.startsWith('/announce') && !/(\.|%2e){2}(?![\w-])/i.test(path);
 }
 
 function openSocket(url: URL, outgoingHost: string | undefined): Socket {
@@ -115,7 +116,7 @@ function exchange(
       else reject(failure);
     });
     socket.once('connect', () => {
-      if (isLoopback(socket.remoteAddress ?? '') && !isAnnouncePath(pathOf(url)))
+      if (isLoopback(socket.remoteAddress ?? '') && !isAnnouncePath(unescapePath(url.pathname)))
         socket.destroy(new HostError('permission', NO_LOCAL_REQUEST));
       else socket.write(requestHead(url, init));
     });
@@ -131,11 +132,16 @@ function requestHead(url: URL, init: HttpInit): string {
     headers.Authorization = `Basic ${btoa(credentials)}`;
   }
   const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
-  return `GET ${pathOf(url)}${url.search} HTTP/1.1\r\n${lines.join('')}\r\n`;
+  return `GET ${unescapePath(url.pathname + url.search)} HTTP/1.1\r\n${lines.join('')}\r\n`;
 }
 
 function redirect(from: URL, location: string): URL {
-  const to = URL.parse(escapePath(location), from.href);
+  // A header has one character per byte. `URL` would encode each of them as UTF-8.
+  const ascii = escapePath(location).replace(
+    /[\x80-\xff]/g,
+    (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
+  const to = URL.parse(ascii, from.href);
   if (to?.protocol !== 'http:' && to?.protocol !== 'https:')
     throw new HostError('unreachable', 'the server redirects to a URL that is neither http nor https');
   if (to.origin === from.origin) {

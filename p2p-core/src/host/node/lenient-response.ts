@@ -56,8 +56,11 @@ export class LenientResponse {
       this.status = Number(match[1]);
     } else if (line !== '') {
       const colon = line.indexOf(':');
+      const name = line.slice(0, Math.max(0, colon)).trim().toLowerCase();
+      // Other clients follow the first of several redirects.
+      if (name === 'location' && this.headers.has(name)) return;
       try {
-        this.headers.set(line.slice(0, Math.max(0, colon)).trim(), line.slice(colon + 1).trim());
+        this.headers.set(name, line.slice(colon + 1));
       } catch {
         // Ignore invalid header lines.
       }
@@ -97,9 +100,10 @@ export class LenientResponse {
       this.#searched = Math.max(this.#searched, this.#length);
       return undefined;
     }
-    const line = this.#received.toString('latin1', this.#next, end).trim();
+    const line = this.#received.toString('latin1', this.#next, end);
     this.#next = end + 1;
     this.#searched = this.#next;
-    return line;
+    // Keep the end of the line, because `trim` would also cut the byte 0xA0 off a UTF-8 character.
+    return line.trimStart();
   }
 }
