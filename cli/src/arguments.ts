@@ -1,11 +1,9 @@
 /** Parsers of option values for commander. Each throws `InvalidArgumentError` for invalid input. */
-import { realpathSync } from 'node:fs';
 import { isAbsolute, resolve } from 'node:path';
-import { decodeFileName, encodeFileName } from '@skep/p2p-core/bytes';
 import type { Address } from '@skep/p2p-core/host';
-import { parseAddress } from '@skep/p2p-core/host';
+import { escapeCredentials, parseAddress } from '@skep/p2p-core/host';
 import { InvalidArgumentError } from 'commander';
-import { workingFolder } from './exact-names.ts';
+import { realPath, workingFolder } from './exact-names.ts';
 
 const suffixes: Record<string, number> = { '': 1, K: 1024, M: 1024 ** 2, G: 1024 ** 3, T: 1024 ** 4 };
 
@@ -91,7 +89,7 @@ export function parseHttpUrl(text: string): string {
  * because other clients may read the URL from the .torrent file or magnet link.
  */
 export function parseTracker(given: string): string {
-  const text = given.trim();
+  const text = escapeCredentials(given.trim());
   if (!/^[a-z]+:\/\/[^/]/i.test(text) || !URL.canParse(text))
     throw new InvalidArgumentError('Use a URL such as http://HOST/announce.');
   return text;
@@ -106,8 +104,7 @@ export function absolutePath(text: string): string {
   // Let the operating system resolve `..`. After a symbolic link, `resolve` would return the wrong folder.
   const folder = names.slice(0, upTo).join('/');
   try {
-    const real = realpathSync.native(Buffer.from(encodeFileName(folder)), 'buffer');
-    return resolve(decodeFileName(real), ...names.slice(upTo));
+    return resolve(realPath(folder), ...names.slice(upTo));
   } catch {
     throw new InvalidArgumentError(`Cannot open the folder ${folder}. Check the path.`);
   }

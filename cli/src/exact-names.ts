@@ -1,6 +1,6 @@
 /** Recovers file names that are not valid UTF-8. Node replaces such bytes, but Linux keeps them in /proc. */
-import { readFileSync, readlinkSync } from 'node:fs';
-import { decodeFileName } from '@skep/p2p-core/bytes';
+import { readFileSync, readlinkSync, realpathSync } from 'node:fs';
+import { decodeFileName, encodeFileName } from '@skep/p2p-core/bytes';
 
 const lossyUtf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 
@@ -37,4 +37,9 @@ export function workingFolder(): string {
   const folder = process.cwd();
   if (!folder.includes('\ufffd') || process.platform !== 'linux') return folder;
   return decodeFileName(readlinkSync('/proc/self/cwd', 'buffer'));
+}
+
+/** Resolves the symbolic links in a path. Throws if the path does not exist. */
+export function realPath(path: string): string {
+  return decodeFileName(realpathSync.native(Buffer.from(encodeFileName(path)), 'buffer'));
 }

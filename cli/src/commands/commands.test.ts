@@ -138,15 +138,24 @@ describe('torrent create and show', () => {
     const folder = join(directory, 'set');
     mkdirSync(folder);
     writeFileSync(join(folder, 'a'), 'content');
-    const create = async () =>
-      JSON.parse((await run('torrent', 'create', folder, '-o', folder, '--force', '--json')).stdout);
+    const create = async (output = folder) =>
+      JSON.parse((await run('torrent', 'create', folder, '-o', output, '--force', '--json')).stdout);
     const first = await create();
     expect(first).toMatchObject({
       file: join(folder, 'set.torrent'),
       warnings: [expect.stringContaining('skep seed FOLDER --torrent set.torrent')],
     });
     expect((await create()).infoHash).toBe(first.infoHash);
+    symlinkSync(folder, join(directory, 'link'));
+    expect((await create(join(directory, 'link'))).infoHash).toBe(first.infoHash);
     expect(readdirSync(folder)).toEqual(['a', 'set.torrent']);
+  });
+
+  it('create --force does not replace the shared file under another path', async () => {
+    const content = makeContent('data.bin', 100);
+    const link = join(directory, 'link');
+    symlinkSync(content, link);
+    await expectFailure(['torrent', 'create', link, '-o', content, '--force'], 2, /is the file to share/);
   });
 
   it('show lists links, hides padding files, and warns about ignored data', async () => {
@@ -260,6 +269,8 @@ describe('seed and get', () => {
     const { code } = await run('get', torrent, '-o', target, '--overwrite', '--peer', listen, ...local);
     expect(code).toBe(0);
     expect(readFileSync(join(target, 'data.bin')).equals(readFileSync(content))).toBe(true);
+    seeding.child.kill('SIGINT');
+    expect((await seeding.finished).stderr).toContain('checking 100%');
   });
 
   it('warn if a file is executable in the torrent but not on disk', async () => {
@@ -299,6 +310,16 @@ describe('seed and get', () => {
     const ended = await seed.finished;
     expect(ended.code).toBe(0);
     expect(ended.stdout.trim().split('\n')).toHaveLength(1);
+  });
+
+  it('name a peer of a magnet link that does not resolve', async () => {
+    // The label is too long for DNS, so the lookup fails without a query.
+    const magnet = `magnet:?xt=urn:btih:${'a'.repeat(40)}&x.pe=${'b'.repeat(70)}:1`;
+    await expectFailure(
+      ['get', magnet, '-o', directory, ...local, '--timeout', '1'],
+      8,
+      /Cannot resolve bbb/,
+    );
   });
 
   it('find each other with only the magnet link that seed prints', async () => {

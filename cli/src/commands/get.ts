@@ -1,12 +1,12 @@
-import { realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Torrent, TorrentStatus } from '@skep/p2p-core';
-import { decodeFileName, encodeFileName, toHex } from '@skep/p2p-core/bytes';
+import { encodeFileName, toHex } from '@skep/p2p-core/bytes';
 import { type Host, HostError, sleep } from '@skep/p2p-core/host';
 import { listed } from '@skep/p2p-core/metainfo';
 import { Command } from 'commander';
 import { absolutePath, parseInteger } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
+import { realPath } from '../exact-names.ts';
 import { exitCodeHelp, exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 import { stateDirectory } from '../state-directory.ts';
@@ -22,7 +22,7 @@ import {
 import { reporterFor, showUntilEnd, torrentFailure } from './seed.ts';
 import { type NodeFlags, openNode, withNodeOptions } from './torrent-options.ts';
 import type { ProblemReporter } from './torrent-problems.ts';
-import { noteWarnings, readTorrentSource } from './torrent-source.ts';
+import { checkNames, noteWarnings, readTorrentSource } from './torrent-source.ts';
 
 interface GetFlags extends NodeFlags {
   readonly output?: string;
@@ -51,15 +51,11 @@ async function get(context: Context, text: string, flags: GetFlags): Promise<num
   const source = await readTorrentSource(host, text);
   const { warnings } = source.kind === 'magnet' ? source.magnet : source.metainfo;
   noteWarnings(output, warnings);
+  if (source.kind === 'magnet') checkNames(context, source.magnet.peers, 'the magnet link');
   await requireDirectory(host, folder);
   const isPrivate = source.kind === 'metainfo' && source.metainfo.info.private;
   const infoHash = source.kind === 'magnet' ? source.magnet.infoHash : source.metainfo.info.infoHash;
-  const resume = resumeDirectory(
-    host,
-    env,
-    infoHash,
-    decodeFileName(await realpath(Buffer.from(encodeFileName(folder)), 'buffer')),
-  );
+  const resume = resumeDirectory(host, env, infoHash, realPath(folder));
   await requireState(host, resume);
   const node = await openNode(context, flags, isPrivate);
   const started = host.clock.now();

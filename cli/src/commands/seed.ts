@@ -57,14 +57,24 @@ async function seed(context: Context, path: string, flags: SeedFlags): Promise<n
       trackers: flags.tracker ?? [],
       peers: flags.peer ?? [],
     });
-    await Promise.race([torrent.waitFor((status) => status.state === 'seeding'), aborted(interrupts.signal)]);
-    interrupts.signal.throwIfAborted();
+    await showCheck(context, torrent);
     announceReady(context, metainfo, flags, node.listen);
     return await showUntilEnd(context, torrent, reporterFor(context, node, torrent, flags));
   } finally {
     await node.close();
     if (interrupts.signal.aborted && !output.json) output.note('Stopped.');
   }
+}
+
+/** Shows progress until the torrent has checked its files, which takes minutes for large content. */
+async function showCheck({ host, output, interrupts }: Context, torrent: Torrent): Promise<void> {
+  const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
+  const checked = torrent.waitFor(({ state, progress }) => {
+    if (!interrupts.signal.aborted) board.show([{ label: 'checking', fraction: progress, detail: '' }]);
+    return state === 'seeding';
+  });
+  await Promise.race([checked, aborted(interrupts.signal)]).finally(board.settle);
+  interrupts.signal.throwIfAborted();
 }
 
 function announceReady(
@@ -108,6 +118,7 @@ export function reporterFor(
     () => ({
       isOffline: isOffline(env),
       isPrivate: torrent.info?.private === true,
+      hasNamedPeers: flags.peer !== undefined,
       silentDhtNodes: dht?.stats().nodes === 0 ? bootstrapNodes(env, flags).map(formatAddress) : [],
     }),
   );
@@ -116,7 +127,7 @@ export function reporterFor(
 /** Removes credentials from a tracker URL, because the magnet link will be shared. */
 function withoutPassword(tracker: string): string {
   // `URL` would also rewrite the path.
-  return tracker.replace(/^([^/\\]*[/\\]+)[^/\\?#]*@/, '$1');
+  return tracker.replace(/^([^/\\]*[/\\]+)[^/?#]*@/, '$1');
 }
 
 /**

@@ -211,3 +211,43 @@ test.each(['metadata', 'downloading', 'seeding'] as const)('names a silent DHT n
     { reason: 'private' },
   ]);
 });
+
+/** Reports one status per second for two minutes. Returns the printed lines. */
+function linesOf(statusAt: (second: number) => TorrentStatus): string[] {
+  let second = 0;
+  const lines: string[] = [];
+  const problems = new ProblemReporter(
+    () => second * 1000,
+    () => free,
+  );
+  for (; second < 120; second++) problems.report(statusAt(second), (line) => lines.push(line));
+  return lines;
+}
+
+test('uploads do not hide a stalled download', () => {
+  const status = statusOf('downloading', { connected: 1 });
+  expect(linesOf((uploadedBytes) => ({ ...status, uploadedBytes }))).toEqual([
+    expect.stringContaining('missing pieces'),
+  ]);
+});
+
+test('reports corrupt data that keeps arriving', () => {
+  const status = statusOf('downloading', { connected: 1, useful: 1 });
+  expect(linesOf((bytes) => ({ ...status, corruptBytes: bytes, downloadedBytesThisRun: bytes }))).toEqual([
+    expect.stringContaining('corrupt data'),
+  ]);
+});
+
+test('explains a long second stall that has the same reason as the first', () => {
+  const status = statusOf('downloading', { known: 1, failed: { refused: 1 } });
+  expect(linesOf((second) => ({ ...status, progress: second < 10 ? 0 : 0.5 }))).toHaveLength(2);
+  expect(linesOf((second) => ({ ...status, progress: Math.floor(second / 10) / 20 }))).toHaveLength(1);
+});
+
+test('an unused seed reports that it cannot reach the peers that the user named', () => {
+  const status = statusOf('seeding', { known: 1, failed: { refused: 1 } });
+  const limits = { ...free, hasNamedPeers: true };
+  expect(problemsOf(status, limits)).toMatchObject([{ text: unreachable('1 refused the connection') }]);
+  expect(problemsOf({ ...status, uploadedBytes: 1 }, limits)).toEqual([]);
+  expect(problemsOf(status, free)).toEqual([]);
+});

@@ -6,8 +6,8 @@ export interface Problem {
   /** Identifies the problem, so that it is printed only once even if its text changes. */
   readonly reason: string;
   readonly text: string;
-  /** True for a message from a tracker, which is printed even while the download makes progress. */
-  readonly isFromTracker: boolean;
+  /** Whether to print the problem even while data arrives. */
+  readonly isUrgent: boolean;
 }
 
 const MAX_TRACKER_PROBLEMS = 4;
@@ -16,6 +16,8 @@ const TRACKER_RANK = { refused: 0, working: 1, failed: 2, unsupported: 2, waitin
 const QUIET_MS = 4_000;
 /** Time without progress after which a download counts as stalled. It allows for verifying received data. */
 const STALLED_MS = 10_000;
+/** A stall of this length is explained even if an earlier stall had the same reason. */
+const REPEAT_MS = 30_000;
 
 /** Restrictions on peer discovery. */
 export interface SearchLimits {
@@ -23,6 +25,8 @@ export interface SearchLimits {
   readonly isOffline: boolean;
   /** Peers may come from trackers and the user only (BEP 27). */
   readonly isPrivate: boolean;
+  /** The user passed --peer. */
+  readonly hasNamedPeers?: boolean;
   /** The DHT bootstrap addresses, while no DHT node responds. */
   readonly silentDhtNodes?: readonly string[];
 }
@@ -39,34 +43,40 @@ export function problemsOf(status: TorrentStatus, limits: SearchLimits, isStalle
   const problems = trackerProblems(trackers);
   if (limits.isPrivate && trackers.length === 0 && peers.known === 0) {
     const text = 'The torrent is private and has no tracker. Add one with --tracker, or a peer with --peer.';
-    problems.push({ reason: 'private', text, isFromTracker: false });
+    problems.push({ reason: 'private', text, isUrgent: false });
   } else if (isStuck && pieces.storing > 0) {
     const text = 'Writing to the disk has stalled. Wait, or check the disk.';
-    problems.push({ reason: 'slow-disk', text, isFromTracker: false });
+    problems.push({ reason: 'slow-disk', text, isUrgent: false });
   } else if (state === 'metadata' || isStuck) {
     problems.push(peers.connected > 0 ? idleProblem(state, peers) : peerProblem(status, limits));
+  } else if (limits.hasNamedPeers && isUnusedSeed(status) && Object.keys(peers.failed).length > 0) {
+    problems.push(peerProblem(status, limits));
   }
   const needsPeers = state === 'metadata' || isStuck || (state === 'seeding' && peers.connected === 0);
   if (needsPeers && !limits.isPrivate && limits.silentDhtNodes?.length) {
     const text = `No DHT node has answered (tried ${limits.silentDhtNodes.join(', ')}). Check that UDP is allowed, or choose another with --dht-bootstrap.`;
-    problems.push({ reason: 'silent-dht', text, isFromTracker: false });
+    problems.push({ reason: 'silent-dht', text, isUrgent: false });
   }
   if (status.corruptBytes > 0 && progress < 1) {
     const text = `Skep discarded ${formatBytes(status.corruptBytes)} of corrupt data from peers.`;
-    problems.push({ reason: 'corrupt', text, isFromTracker: false });
+    problems.push({ reason: 'corrupt', text, isUrgent: true });
   }
   return problems;
+}
+
+function isUnusedSeed({ state, peers, uploadedBytes, downloadedBytesThisRun }: TorrentStatus): boolean {
+  return state === 'seeding' && peers.connected + uploadedBytes + downloadedBytesThisRun === 0;
 }
 
 function idleProblem(state: 'metadata' | 'downloading', { useful }: TorrentStatus['peers']): Problem {
   if (state === 'downloading' && useful === 0) {
     const text =
       'No connected peer has any of the missing pieces. Wait for a seed, or add another peer with --peer.';
-    return { reason: 'useless-peers', text, isFromTracker: false };
+    return { reason: 'useless-peers', text, isUrgent: false };
   }
   const wanted = state === 'metadata' ? 'metadata' : 'data';
   const text = `The connected peers are sending no ${wanted}. Wait, or add another peer with --peer.`;
-  return { reason: 'idle-peers', text, isFromTracker: false };
+  return { reason: 'idle-peers', text, isUrgent: false };
 }
 
 /** Groups trackers with the same message, because a magnet link may list dozens. */
@@ -81,12 +91,12 @@ function trackerProblems(trackers: readonly TrackerStatus[]): Problem[] {
   byMessage.delete('');
   const problems = [...byMessage].map(([message, [first, ...others]]) => {
     const more = others.length === 0 ? '' : ` and ${others.length} more`;
-    const isFromTracker = first!.state === 'refused' || first!.state === 'working';
-    return { reason: message, text: printable(`${first!.url}${more}: ${message}`), isFromTracker };
+    const isUrgent = first!.state === 'refused' || first!.state === 'working';
+    return { reason: message, text: printable(`${first!.url}${more}: ${message}`), isUrgent };
   });
   const { length: hidden } = problems.splice(MAX_TRACKER_PROBLEMS);
   const text = `Not shown: ${countOf(hidden, 'more tracker message')}. \`skep get --json\` lists all.`;
-  return hidden === 0 ? problems : [...problems, { reason: 'more-trackers', text, isFromTracker: false }];
+  return hidden === 0 ? problems : [...problems, { reason: 'more-trackers', text, isUrgent: false }];
 }
 
 function peerProblem({ peers, trackers }: TorrentStatus, limits: SearchLimits): Problem {
@@ -110,13 +120,13 @@ function peerProblem({ peers, trackers }: TorrentStatus, limits: SearchLimits): 
   if (banned > 0 && banned === known) {
     const text =
       'All known peers sent damaged data, so Skep disconnected and will retry later. Add another peer with --peer.';
-    return { reason: 'banned-peers', text, isFromTracker: false };
+    return { reason: 'banned-peers', text, isUrgent: false };
   }
   if (reasons.length > 0) {
     const text = `No peer is connected: ${reasons.join(', ')}. Check that they are running, or add another with --peer.`;
-    return { reason: 'unreachable-peers', text, isFromTracker: false };
+    return { reason: 'unreachable-peers', text, isUrgent: false };
   }
-  if (known > 0) return { reason: 'no-peers', text: 'No peer is connected.', isFromTracker: false };
+  if (known > 0) return { reason: 'no-peers', text: 'No peer is connected.', isUrgent: false };
   const limit = isPrivate
     ? ' The torrent is private, so Skep asks only its trackers.'
     : isOffline
@@ -125,14 +135,15 @@ function peerProblem({ peers, trackers }: TorrentStatus, limits: SearchLimits): 
   const text = trackers.some(({ state }) => state === 'working')
     ? `No peer was found yet: the tracker knows none.${limit} Wait for one, or add one with --peer.`
     : `No peer was found yet.${limit} Add one with --peer, or a tracker with --tracker.`;
-  return { reason: 'no-peers', text, isFromTracker: false };
+  return { reason: 'no-peers', text, isUrgent: false };
 }
 
-/** Prints each problem of one torrent once. */
+/** Prints each problem of one torrent once, and again if it causes another long stall. */
 export class ProblemReporter {
   readonly #now: () => number;
   readonly #limits: () => SearchLimits;
-  readonly #printed = new Set<string>();
+  /** When each reason was last printed. */
+  readonly #printed = new Map<string, number>();
   #lastProgress = '';
   #quietSince: number;
 
@@ -143,16 +154,18 @@ export class ProblemReporter {
     this.#quietSince = now();
   }
 
-  /** Prints tracker messages immediately, and other problems after a few seconds without progress. */
+  /** Prints urgent problems immediately, and others after a few seconds without progress. */
   report(status: TorrentStatus, print: (line: string) => void): void {
     const { state, progress, downloadedBytesThisRun, uploadedBytes } = status;
-    const reached = [state, progress, downloadedBytesThisRun, uploadedBytes].join();
+    const reached = [state, progress, state === 'seeding' ? uploadedBytes : downloadedBytesThisRun].join();
     if (reached !== this.#lastProgress) this.#quietSince = this.#now();
     this.#lastProgress = reached;
+    if (state !== 'seeding' && this.#isQuietFor(REPEAT_MS))
+      for (const [reason, at] of this.#printed) if (at < this.#quietSince) this.#printed.delete(reason);
     const isQuiet = this.#isQuietFor(QUIET_MS);
     const problems = problemsOf(status, this.#limits(), this.#isQuietFor(STALLED_MS));
     this.#print(
-      problems.filter(({ isFromTracker }) => isFromTracker || isQuiet),
+      problems.filter(({ isUrgent }) => isUrgent || isQuiet),
       print,
     );
   }
@@ -173,8 +186,9 @@ export class ProblemReporter {
 
   #print(problems: readonly Problem[], print: (line: string) => void): void {
     for (const { reason, text } of problems) {
-      if (!this.#printed.has(reason)) print(`skep: ${text}`);
-      this.#printed.add(reason);
+      if (this.#printed.has(reason)) continue;
+      print(`skep: ${text}`);
+      this.#printed.set(reason, this.#now());
     }
   }
 }

@@ -5,6 +5,7 @@ import { createMetainfo, encodeMetainfo, formatMagnet, type Metainfo } from '@sk
 import { Command } from 'commander';
 import { absolutePath, collected, parsePieceLength, parseTracker } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
+import { realPath } from '../exact-names.ts';
 import { exitCodeHelp, exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 import { createBoard } from '../terminal/board.ts';
@@ -59,7 +60,7 @@ export async function createWithProgress(
   { host, output, interrupts }: Context,
   path: string,
   flags: Pick<CreateFlags, 'pieceLength' | 'tracker' | 'private' | 'comment'> & {
-    readonly leaveOut?: string;
+    readonly leaveOut?: string | undefined;
   },
 ): Promise<Metainfo> {
   const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
@@ -97,11 +98,12 @@ async function createTorrent(context: Context, path: string, flags: CreateFlags)
     );
   }
   const file = await prepareOutput(host, path, flags);
-  const metainfo = await createWithProgress(context, path, { ...flags, leaveOut: file });
+  const leaveOut = await pathInside(host, path, file);
+  const metainfo = await createWithProgress(context, path, { ...flags, leaveOut });
   const bytes = encodeMetainfo(metainfo);
   if (flags.force) await host.files.writeAtomic(file, bytes);
   else await createNew(host, file, bytes);
-  const summary = summaryOf({ ...metainfo, warnings: [...metainfo.warnings, ...warnIfInside(file, path)] });
+  const summary = summaryOf({ ...metainfo, warnings: [...metainfo.warnings, ...warnIfInside(leaveOut)] });
   noteWarnings(output, summary.warnings);
   output.result({ file, ...summary });
   output.line(printable(file));
@@ -122,7 +124,8 @@ async function prepareOutput(host: Host, source: string, flags: CreateFlags): Pr
     given.endsWith('/') ||
     (flags.output !== undefined && (await host.files.stat(given))?.kind === 'directory');
   const file = isFolder ? join(given, name) : given;
-  if (file === source)
+  const isExisting = (await host.files.stat(file)) && (await host.files.stat(source));
+  if (isExisting && realPath(file) === realPath(source))
     throw new CliError(
       'usage',
       exitCodes.usage,
@@ -133,6 +136,14 @@ async function prepareOutput(host: Host, source: string, flags: CreateFlags): Pr
   await createNew(host, trial, new Uint8Array());
   await host.files.remove(trial);
   return file;
+}
+
+/** Returns the path of `file` through `folder`, or undefined if it is outside. Both paths may contain links. */
+async function pathInside(host: Host, folder: string, file: string): Promise<string | undefined> {
+  if ((await host.files.stat(folder)) === undefined) return undefined;
+  const root = realPath(folder);
+  const real = join(realPath(dirname(file)), basename(file));
+  return real.startsWith(`${root}/`) ? folder.replace(/\/+$/, '') + real.slice(root.length) : undefined;
 }
 
 async function createNew(host: Host, file: string, bytes: Uint8Array): Promise<void> {
@@ -152,8 +163,8 @@ async function createNew(host: Host, file: string, bytes: Uint8Array): Promise<v
  * Warns if the .torrent file is inside the shared folder. Without --torrent, `skep seed` would include that
  * file and create a different torrent.
  */
-function warnIfInside(file: string, folder: string): string[] {
-  if (!file.startsWith(`${folder}/`)) return [];
+function warnIfInside(file: string | undefined): string[] {
+  if (file === undefined) return [];
   const name = basename(file);
   return [
     `${name} is in the shared folder, but is not part of the torrent. To seed the torrent: skep seed FOLDER --torrent ${name}`,
