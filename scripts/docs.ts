@@ -6,9 +6,12 @@ import {
   type Endpoint,
   endpoints,
   Fault,
+  type Metric,
   NodeSelector,
   ProblemCode,
+  runMetrics,
   Scenario,
+  sampledMetrics,
 } from '@skep/contract';
 import type { Command } from 'commander';
 import * as z from 'zod';
@@ -43,6 +46,16 @@ function endpointItem({ method, path, access, summary, query, body, status }: En
   if (query) facts.push(`Query: ${Object.keys(query.shape).map(code).join(', ')}.`);
   if (body?.meta()?.id) facts.push(`Body: ${code(body.meta()?.id)}.`);
   return `- **${code(`${method} ${path}`)}**\\\n${wrap(summary, '  ')}\\\n  ${facts.join(' ')} Status: ${status}.`;
+}
+
+function metricList(metrics: Readonly<Record<string, Metric>>): string {
+  const items = Object.entries(metrics).map(([name, { unit, better, description }]) =>
+    wrap(
+      `${code(name)} (${unit}${better === 'neither' ? '' : `; ${better} is better`}): ${description}`,
+      '- ',
+    ),
+  );
+  return items.join('\n');
 }
 
 /** A nested list of all fields in a schema. */
@@ -102,6 +115,8 @@ export async function renderReference(): Promise<Map<string, string>> {
     'exit-status': codeBlock(exitCodeHelp),
     endpoints: Object.values(endpoints).map(endpointItem).join('\n'),
     'error-codes': wrap(ProblemCode.options.map(code).join(', ')),
+    'sampled-metrics': metricList(sampledMetrics),
+    'run-metrics': metricList(runMetrics),
     faults: fieldList(Fault),
     'cluster-spec': fieldList(ClusterSpec),
     scenario: fieldList(Scenario),

@@ -124,9 +124,27 @@ describe('a scenario', () => {
     expect(plan.sim).toEqual({ boot: { minMs: 1_000, maxMs: 2_000 }, launchFailureRate: 0.1 });
   });
 
+  const metric = (fields: object) => ({ expect: { metrics: [fields] } });
   const fault = (fields: object) => ({ network: {}, timeline: [{ at: '1s', fault: fields }] });
 
   it.each<[string, object, string, RegExp]>([
+    ['an entry without a trigger', { timeline: [{ addPeers: 1 }] }, 'timeline[0]', /trigger/],
+    ['an endless entry', { timeline: [{ every: '1s', addPeers: 1 }] }, 'timeline[0].every', /until/],
+    [
+      'a crash of the control API',
+      fault({ kind: 'crash', nodes: 'control-api' }),
+      'timeline[0].fault.nodes',
+      /partition/,
+    ],
+    ['a missing bound', metric({ metric: 'leaders' }), 'expect.metrics[0]', /bound is missing/],
+    ['a wrong unit', metric({ metric: 'downloadP99', atMost: '1 MB' }), 'expect.metrics[0].atMost', /a time/],
+    ['a share above 1', metric({ metric: 'progress', atMost: 90 }), 'expect.metrics[0].atMost', /90%/],
+    [
+      'a window for a run metric',
+      metric({ metric: 'elections', atMost: 1, within: '1s' }),
+      'expect.metrics[0].within',
+      /whole run/,
+    ],
     ['an unknown field', { clusters: {} }, 'clusters', /no field clusters here/],
     ['an API field name', { cluster: { graceMs: 4 } }, 'cluster.graceMs', /write grace, and add the unit/],
     ['a value too small', { cluster: { grace: '1ms' } }, 'cluster.grace', /^The minimum is 500ms\.$/],
@@ -262,6 +280,21 @@ describe('a scenario', () => {
       fault: { kind: 'crash', nodes },
     }));
     expect(Scenario.safeParse({ ...minimal, cluster: { index: 2 }, timeline }).success).toBe(true);
+  });
+
+  it('accepts a clock that stays wrong', () => {
+    const wrongClock = fault({ kind: 'clock', nodes: 'peer-1', skew: '1h' });
+    expect(Scenario.safeParse({ ...minimal, ...wrongClock }).error).toBeUndefined();
+  });
+
+  it.each([
+    ['2s', true],
+    ['1s', false],
+  ])('counts the peers that join before a file at %s', (at, isValid) => {
+    const content = [{ ...minimal.content[0], at, leeches: 5 }];
+    expect(Scenario.safeParse({ ...minimal, content, timeline: [{ at: '1s', addPeers: 1 }] }).success).toBe(
+      isValid,
+    );
   });
 
   it('can select peers that are added later', () => {

@@ -1,0 +1,235 @@
+/** Runs the scenario language in the simulator, and sabotages the platform to look for false passes. */
+import { type ApiClient, type NodeView, type RunEvent, RunRecord, Scenario } from '@skep/contract';
+import { describe, expect, it } from 'vitest';
+import type { ClusterWorld } from '../cluster/index.ts';
+import { runInSim, type SimRunOptions } from './run-in-sim.ts';
+
+const cluster = { bootstrap: 1, peers: 2, upload: '32 KiB/s' };
+const base = {
+  name: 'test',
+  cluster,
+  network: {},
+  content: [{ name: 'a.bin', bytes: '320 KiB', pieceSize: '32 KiB' }],
+  expect: { downloads: { within: '90s' } },
+  limit: '90s',
+};
+const slow = { timeout: 120_000 };
+const halfway = { metric: 'progress', of: 'peer-2', atLeast: '50%' };
+
+async function run(fields: object, options: Partial<SimRunOptions> = {}) {
+  const events: RunEvent[] = [];
+  const record = await runInSim(Scenario.parse({ ...base, ...fields }), {
+    seed: '1',
+    version: 'test',
+    signal: new AbortController().signal,
+    onEvent: (event) => events.push(event),
+    onSample: () => {},
+    onProgress: () => {},
+    ...options,
+  });
+  const seconds = (kind: string) =>
+    events.filter((event) => event.kind === kind).map(({ atMs }) => Math.round(atMs / 1_000));
+  return { record: RunRecord.parse(record), events, seconds, verdict: record.problem ?? record.verdict };
+}
+
+describe('a timeline', slow, () => {
+  it('kills the seeder for good, and the run has no download time', async () => {
+    const { record, verdict } = await run({
+      cluster: { ...cluster, heal: ['bootstrap'] },
+      timeline: [{ when: halfway, fault: { kind: 'crash', nodes: 'peer-1' } }],
+      expect: {
+        metrics: [
+          { metric: 'progress', atLeast: '50%', atMost: '80%' },
+          { metric: 'downloadMedian', atMost: '1h' },
+        ],
+      },
+      limit: '20s',
+    });
+    expect(verdict).toBe('failed');
+    expect(record.expectations.map(({ outcome }) => outcome)).toEqual(['passed', 'failed', 'passed']);
+  });
+
+  it.each(['peer-1', 'peer-2'])('kills %s and restarts it later, and the download resumes', async (nodes) => {
+    const { record, seconds, verdict } = await run({
+      cluster: { ...cluster, heal: ['bootstrap'] },
+      timeline: [
+        { when: halfway, fault: { kind: 'crash', nodes } },
+        { when: halfway, after: '5s', fault: { kind: 'restart', nodes, disk: 'keep' } },
+      ],
+    });
+    expect(verdict).toBe('passed');
+    expect(seconds('fault')[1]! - seconds('fault')[0]!).toBe(5);
+    expect(record.metrics.seederUpload).toBeGreaterThan(250 * 1_024);
+    expect(record.metrics.seederUpload).toBeLessThan(440 * 1_024);
+  });
+
+  it.each([
+    ['leader', 1],
+    ['bootstrap', 3],
+  ])('crashes %s and times the steps of the healing', async (nodes, count) => {
+    const { record, seconds, verdict } = await run({
+      cluster: { bootstrap: 3, peers: 0 },
+      content: [],
+      timeline: [{ at: '1s', fault: { kind: 'crash', nodes } }],
+      expect: {
+        metrics: [
+          { metric: 'healingTime', atMost: '1m' },
+          { metric: 'leaders', atMost: 1, holds: 'always' },
+        ],
+      },
+    });
+    expect(verdict).toBe('passed');
+    expect(record.redeployments).toHaveLength(count);
+    expect(record.metrics.healElect).toBeGreaterThan(0);
+    for (const { atMs, detectMs, electMs, replaceMs, joinMs } of record.redeployments) {
+      expect(atMs).toBe(record.faults[0]!.atMs);
+      expect(seconds('redeployment-complete')).toContain(
+        Math.round((atMs + detectMs + electMs + replaceMs! + joinMs!) / 1_000),
+      );
+    }
+  });
+
+  it('keeps its times while the control API is away', async () => {
+    const { seconds, verdict } = await run({
+      timeline: [
+        { at: '2s', fault: { kind: 'partition', nodes: 'control-api', way: 'both', for: '30s' } },
+        { at: '12s', fault: { kind: 'clock', nodes: 'leader', skew: '1m' } },
+        { every: '14s', until: '42s', addPeers: 1 },
+      ],
+    });
+    expect(verdict).toBe('passed');
+    expect(seconds('peers-added')).toEqual([14, 28, 42]);
+  });
+
+  it('fails if a condition never holds', async () => {
+    const { record } = await run({
+      timeline: [{ when: { metric: 'seeders', atLeast: 3 }, addPeers: 1 }],
+      limit: '20s',
+    });
+    expect(record.verdict).toBe('failed');
+    expect(record.expectations.filter(({ outcome }) => outcome === 'failed')).toEqual([
+      { expectation: 'timeline', outcome: 'failed', detail: 'the condition never held: seeders at least 3' },
+    ]);
+  });
+
+  it('repeats its churn with the same seed', async () => {
+    const scenario = {
+      content: [{ name: 'a.bin', bytes: '64 KiB' }],
+      timeline: [{ at: 0, churn: { for: '30s', arriveEvery: '3s', abortAfter: '5s', seedFor: '2s' } }],
+      expect: { metrics: [{ metric: 'shareComplete', atLeast: '10%', atMost: '95%' }] },
+    };
+    const { events, verdict } = await run(scenario);
+    expect(verdict).toBe('passed');
+    const departures = events.filter(({ kind }) => kind === 'peer-left');
+    expect(new Set(departures.map(({ data }) => data.finished))).toEqual(new Set([true, false]));
+    expect((await run(scenario)).events).toEqual(events);
+  });
+});
+
+it('judges metrics over time', slow, async () => {
+  const cases = [
+    ['passed', { metric: 'progress', atLeast: '90%', within: '20s' }],
+    ['failed', { metric: 'progress', atLeast: '90%', within: '3s' }],
+    ['passed', { metric: 'serving', of: 'peer', atLeast: 2, atMost: 2, holds: 'always' }],
+    ['failed', { metric: 'seeders', atMost: 1, holds: 'always' }],
+    ['passed', { metric: 'seeders', atLeast: 2, holds: 'never', until: '3s' }],
+    ['failed', { metric: 'seeders', atLeast: 2, holds: 'never' }],
+    ['passed', { metric: 'leeches', atLeast: 0.3, atMost: 0.7, holds: 'onAverage', until: '20s' }],
+    ['failed', { metric: 'leeches', atLeast: 0.3, holds: 'onAverage', from: '15s', until: '20s' }],
+    ['passed', { metric: 'uploaded', of: 'peer-1', atLeast: '320 KiB' }],
+    ['failed', { metric: 'downloadP99', atMost: '3s' }],
+    ['not-judged', { metric: 'progress', of: 'leader', atLeast: '1%', holds: 'never' }],
+  ] as const;
+  const { record } = await run({ expect: { metrics: cases.map(([, each]) => each) } });
+  expect(record.expectations.slice(0, -1).map(({ outcome }) => outcome)).toEqual(
+    cases.map(([outcome]) => outcome),
+  );
+});
+
+describe('a sabotaged run', slow, () => {
+  const scenario = {
+    content: [],
+    timeline: [
+      { at: '1s', addPeers: 1 },
+      { at: '2s', fault: { kind: 'crash', nodes: 'peer-1' } },
+    ],
+    expect: { metrics: [{ metric: 'leaders', atMost: 1, holds: 'always' }] },
+    limit: '25s',
+  };
+  /** Replaces some calls of the control API, once the timeline has added its peer. */
+  const withApi = (
+    replace: (api: ApiClient, world: ClusterWorld) => Partial<ApiClient>,
+  ): Partial<SimRunOptions> => ({
+    connect(world) {
+      const api: ApiClient = {
+        ...world.client,
+        addNode(input) {
+          Object.assign(api, replace(world.client, world));
+          return world.client.addNode(input);
+        },
+      };
+      return api;
+    },
+  });
+  const withNode = (slot: string, fields: Partial<NodeView>) =>
+    withApi((api) => ({
+      async getCluster(input) {
+        const view = await api.getCluster(input);
+        return {
+          ...view,
+          nodes: view.nodes.map((node) => (node.slot === slot ? { ...node, ...fields } : node)),
+        };
+      },
+    }));
+  const crash = withApi((_, world) => {
+    world.inject({ kind: 'crash', nodes: ['peer-2'] });
+    return {};
+  });
+  const refuse = () => Promise.reject(new Error('no answer'));
+  const fullDisk = () => {
+    throw new Error('disk full');
+  };
+
+  it('passes without the sabotage', async () => {
+    expect(
+      (
+        await run(
+          scenario,
+          withApi(() => ({})),
+        )
+      ).verdict,
+    ).toBe('passed');
+  });
+
+  it.each<[string, Partial<SimRunOptions>, RegExp]>([
+    ['a node never reports', withNode('peer-3', { state: 'launching' }), /peer-3 never reported/],
+    ['samples are stale', withNode('peer-2', { heardAgoMs: 5_000 }), /peer-2 stopped reporting/],
+    ['a node dies without a fault', crash, /peer-2 .* no fault explains/],
+    ['samples are missing', withApi(() => ({ getCluster: refuse })), /are missing/],
+    ['events cannot be read', withApi(() => ({ listEvents: refuse })), /are missing/],
+    [
+      'an event is lost',
+      withApi((api) => ({ listEvents: async (input) => (await api.listEvents(input)).slice(1) })),
+      /lost event/,
+    ],
+    [
+      'a node loses events',
+      withApi((api) => ({
+        listEvents: async (input) =>
+          (await api.listEvents(input)).map((event) => ({ ...event, kind: 'events-lost' })),
+      })),
+      /before it could report/,
+    ],
+    ['a fault is refused', withApi(() => ({ injectFault: refuse })), /could not be injected/],
+    [
+      'a fault has no effect',
+      withApi(() => ({ injectFault: async () => undefined as never })),
+      /did not take effect on peer-1/,
+    ],
+    ['samples cannot be stored', { onSample: fullDisk }, /stored: disk full/],
+    ['events cannot be stored', { onEvent: fullDisk }, /stored: disk full/],
+  ])('is inconclusive if %s', async (_what, options, problem) => {
+    const { record } = await run(scenario, options);
+    expect(record).toMatchObject({ verdict: 'inconclusive', problem: expect.stringMatching(problem) });
+  });
+});
