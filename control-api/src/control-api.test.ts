@@ -226,6 +226,12 @@ describe('reports', () => {
     expect((await peer!.report()).lamport).toBeGreaterThanOrEqual(42);
   });
 
+  it('record in the journal that the agent dropped events', async () => {
+    const { 'peer-1': peer } = await createServing();
+    await peer!.report('serving', { events: [{ sequence: 3, lamport: 1, kind: 'downloaded', data: {} }] });
+    expect(await world.kinds('bees')).toContain('events-lost peer-1@1');
+  });
+
   it('do not revert the machine state when they arrive out of order', async () => {
     const { 'peer-1': peer } = await createServing();
     await peer!.report('joined');

@@ -27,11 +27,10 @@ function downloadLines(download: DownloadSummary): string[] {
   const lines = [
     `  ${content.padEnd(13)} ${formatBytes(lengthBytes)}, ${complete} of ${leeches} leeches complete`,
   ];
-  if (medianMs === undefined || p95Ms === undefined || lastMs === undefined) return lines;
-  lines.push(
-    `    downloads   median ${formatDuration(medianMs)}, 95 % ${formatDuration(p95Ms)}, last ${formatDuration(lastMs)}`,
-  );
-  if (boundMs !== undefined) {
+  if (medianMs === undefined) return lines;
+  const time = (ms: number | undefined) => (ms === undefined ? 'unfinished' : formatDuration(ms));
+  lines.push(`    downloads   median ${formatDuration(medianMs)}, 95 % ${time(p95Ms)}, last ${time(lastMs)}`);
+  if (boundMs !== undefined && lastMs !== undefined) {
     lines.push(
       `    lower bound ${formatDuration(boundMs)}; the last download took ${(lastMs / boundMs).toFixed(2)} times as long`,
     );
