@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../docs/reference/scenario.schema.json
 name: first-swarm
 description: >
   One seed shares a 64 MiB file with twenty leeches over typical home connections. The seed sends each piece

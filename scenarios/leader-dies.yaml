@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../docs/reference/scenario.schema.json
 name: leader-dies
 description: >
   The ring's leader is killed during a download. The other bootstrap nodes elect a new leader, which redeploys

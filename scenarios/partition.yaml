@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../docs/reference/scenario.schema.json
 name: partition
 description: >
   A bootstrap node is cut off from the network for longer than the grace period, so it is replaced.

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../docs/reference/scenario.schema.json
 name: two-hundred-peers
 description: >
   Two hundred peers in five AWS regions download an image from one seed. That would be too many processes

@@ -12,6 +12,7 @@ import {
   runMetrics,
   Scenario,
   sampledMetrics,
+  scenarioJsonSchema,
 } from '@skep/contract';
 import type { Command } from 'commander';
 import * as z from 'zod';
@@ -130,7 +131,11 @@ export async function renderReference(): Promise<Map<string, string>> {
   const paths = readdirSync(folder)
     .filter((name) => name.endsWith('.md'))
     .map((name) => join(folder, name));
-  return new Map(paths.map((path) => [path, readFileSync(path, 'utf8').replace(marked, fill)]));
+  const pages = new Map(paths.map((path) => [path, readFileSync(path, 'utf8').replace(marked, fill)]));
+  return pages.set(
+    join(folder, 'scenario.schema.json'),
+    `${JSON.stringify(scenarioJsonSchema(), undefined, 2)}\n`,
+  );
 }
 
 if (import.meta.main) {

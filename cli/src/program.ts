@@ -31,6 +31,8 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
   },
   'Experiments:': {
     run: async () => (await import('./commands/run.ts')).runCommand,
+    merge: async () => (await import('./commands/merge.ts')).mergeCommand,
+    scenario: async () => (await import('./commands/scenario.ts')).scenarioCommand,
     sim: async () => (await import('./commands/sim.ts')).simCommand,
   },
   'BitTorrent, without a cluster:': {

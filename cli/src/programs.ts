@@ -11,6 +11,8 @@ export const controlApiProgram = (): string =>
   pathOf('control-api.mjs', import.meta.resolve('@skep/control-api/main'));
 export const supervisorProgram = (): string =>
   pathOf('supervisor.mjs', new URL(`./daemon/supervisor${extname(import.meta.url)}`, import.meta.url).href);
+export const simWorkerProgram = (): string =>
+  pathOf('sim-worker.mjs', new URL(`./run/sim-worker-main${extname(import.meta.url)}`, import.meta.url).href);
 
 /** Updates the bundle's modification time, so that it is not deleted while in use. */
 export function keepBundle(now: Date): void {

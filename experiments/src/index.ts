@@ -28,7 +28,14 @@ export {
   type StudyOptions,
   type StudyPlan,
 } from './study/plan.ts';
-export { resultsOfRun, resultsOfStudy, type StudyResults, type VariantResults } from './study/results.ts';
+export {
+  inconclusiveRecord,
+  resultsOfRun,
+  resultsOfStudy,
+  type StudyResults,
+  type VariantResults,
+} from './study/results.ts';
 export { describeMistake, type Mistake, maxScenarioBytes, ScenarioError } from './study/scenario-source.ts';
 export { type FinishedRun, type Row, rowsOf, toCsv } from './study/table.ts';
 export { matchesVariant } from './study/variants.ts';
+export { type Workload, workloadOf } from './study/workload.ts';

@@ -1,6 +1,7 @@
-import type { RunEvent, RunSample } from '@skep/contract';
+import type { RunEvent, RunRecord, RunSample, ScenarioPlan } from '@skep/contract';
 import type { ExperimentProgress, PlannedRun } from '@skep/experiments';
 import type { SavedRun } from '@skep/experiments/node';
+import type { Context } from '../context.ts';
 
 /** The options that `skep run` passes to a runner. */
 export interface RunOptions {
@@ -15,7 +16,15 @@ export interface RunOptions {
 /** The options for a runner that takes a whole study. */
 export interface StudyRunOptions extends Pick<RunOptions, 'flags' | 'note'> {
   onStart(run: PlannedRun): void;
+  onProgress(run: PlannedRun, progress: Partial<ExperimentProgress>): void;
+  /** Throws `CliError` if the run could not be saved. */
   onFinish(run: PlannedRun, saved: SavedRun): void;
+}
+
+/** Performs the runs of a study, one at a time. */
+export interface RunWorker {
+  run(context: Context, plan: ScenarioPlan, options: RunOptions): Promise<RunRecord>;
+  close(): void;
 }
 
 export interface RunListener {

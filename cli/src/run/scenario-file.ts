@@ -16,6 +16,7 @@ import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 import { readInputFile } from '../input-file.ts';
 import { runnersFor } from '../runners/registry.ts';
+import type { Runner } from '../runners/runner.ts';
 import { countOf, printable } from '../terminal/format.ts';
 import { version } from '../version.ts';
 
@@ -61,6 +62,14 @@ function scriptWarning({ variants }: StudyPlan): string | undefined {
   );
   if (files.size === 0) return undefined;
   return `This scenario runs code on every node: ${[...files].join(', ')}. Run it only if you trust it.`;
+}
+
+/** The reasons why a runner cannot run a plan. */
+export function runnerIssues(context: Context, runner: Runner, plan: ScenarioPlan): readonly ScenarioIssue[] {
+  const { runners = [runner.name] } = plan;
+  if (runners.includes(runner.name)) return runner.check?.(plan, context) ?? [];
+  const message = `The scenario runs only on ${runners.join(' and ')}. Use --runner ${runners[0]}.`;
+  return [{ path: ['runners'], message }];
 }
 
 function decode(bytes: Uint8Array): string {

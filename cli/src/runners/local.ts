@@ -1,4 +1,5 @@
 import type { Clock } from '@skep/p2p-core/host';
+import { estimateLocally } from './estimates.ts';
 import type { OwnMachines } from './own-machines.ts';
 import type { Runner } from './runner.ts';
 
@@ -13,6 +14,7 @@ export function localRunner({ name, nodeIs, usesImage, up, ownMachines }: LocalR
     nodeIs,
     usesImage,
     up,
+    estimate: estimateLocally,
     async run(context, plan, options) {
       const { runOnMachines } = await import('../run/machine-runner.ts');
       const runner = up(options.flags, []);

@@ -1,10 +1,12 @@
 import type { RunRecord, ScenarioIssue, ScenarioPlan } from '@skep/contract';
-import type { PlannedRun } from '@skep/experiments';
+import type { PlannedRun, Workload } from '@skep/experiments';
 import type { StudyFolder } from '@skep/experiments/node';
+import type { RegionFlags } from '../aws/flags.ts';
 import type { Context } from '../context.ts';
 import type { Staged, StageOptions } from '../demo/stages.ts';
-import type { RunOptions, StudyRunOptions } from '../run/run-options.ts';
+import type { RunOptions, RunWorker, StudyRunOptions } from '../run/run-options.ts';
 import type { RunnerChoice } from './choice.ts';
+import type { RunEstimate } from './estimates.ts';
 
 /**
  * A place where nodes run. Each command offers the runners that have its method. Commands load all runners
@@ -22,6 +24,12 @@ export interface Runner {
   check?(plan: ScenarioPlan, context: Context): readonly ScenarioIssue[];
   /** Runs a scenario for `skep run`. */
   run?(context: Context, plan: ScenarioPlan, options: RunOptions): Promise<RunRecord>;
+  /** Predicts the cost of one run, for --dry-run and the progress display. */
+  estimate(workload: Workload): RunEstimate;
+  /** US dollars for a run that takes `timeMs`. Absent if runs are free. */
+  price?(context: Context, workload: Workload, timeMs: number, flags: RegionFlags): Promise<number>;
+  /** Creates one of several workers. Only a runner whose runs cannot disturb each other has this method. */
+  worker?(): Promise<RunWorker>;
   /** Takes all `runs` of a study at once, in place of a call of `run` for each. Saves them with `folder.begin`. */
   runStudy?(
     context: Context,

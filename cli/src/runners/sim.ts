@@ -1,4 +1,5 @@
 import { version } from '../version.ts';
+import { estimateInSim } from './estimates.ts';
 import type { Runner } from './runner.ts';
 
 export const simRunner: Runner = {
@@ -11,6 +12,8 @@ export const simRunner: Runner = {
       script ? [{ path: ['timeline', index, 'script'], message }] : [],
     );
   },
+  estimate: estimateInSim,
+  worker: async () => new (await import('../run/sim-worker.ts')).SimWorker(),
   async run({ interrupts }, plan, { seed, listener }) {
     const { runInSim } = await import('@skep/sim');
     return runInSim(plan, {

@@ -1,7 +1,9 @@
 /** Writes a run's bundle to a temporary folder and then renames it, so readers never see half a bundle. */
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { bundleFiles, type RunEvent, type RunRecord, type RunSample } from '@skep/contract';
+import { bundleFiles, type RunEvent, type RunRecord, type RunSample, studyFiles } from '@skep/contract';
+import { renderReport } from '../report/page.ts';
+import { resultsOfRun } from '../study/results.ts';
 import { messageOf } from '../subject.ts';
 import { draftOf, jsonText, LineFile, moveIfFree, numbered, remove } from './files.ts';
 
@@ -29,7 +31,7 @@ export class BundleWriter {
     this.#place = place;
     this.#attempt(() => {
       mkdirSync(this.draft, { recursive: true });
-      this.#write('scenario', this.#scenario);
+      this.#write(bundleFiles.scenario, this.#scenario);
       this.#events = new LineFile(join(this.draft, bundleFiles.events));
       this.#samples = new LineFile(join(this.draft, bundleFiles.samples));
     });
@@ -56,7 +58,8 @@ export class BundleWriter {
       for (const file of [bundleFiles.events, bundleFiles.samples]) {
         appendFileSync(join(this.draft, file), '', { flush: true });
       }
-      this.#write('run', jsonText(record));
+      this.#write(studyFiles.report, renderReport(resultsOfRun(this.#scenario, record)));
+      this.#write(bundleFiles.run, jsonText(record));
       return this.#place(this.draft);
     });
     this.discard();
@@ -79,8 +82,8 @@ export class BundleWriter {
     }
   }
 
-  #write(file: keyof typeof bundleFiles, text: string): void {
-    writeFileSync(join(this.draft, bundleFiles[file]), text, { flush: true });
+  #write(file: string, text: string): void {
+    writeFileSync(join(this.draft, file), text, { flush: true });
   }
 
   #attempt<T>(write: () => T): T | undefined {

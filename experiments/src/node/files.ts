@@ -23,11 +23,12 @@ export class ResultsError extends Error {
   }
 }
 
-export const draftPrefix = (path: string): string => `.${basename(path)}.partial-`;
+/** The name that a draft gets when it is finished, or undefined if `name` is not a draft. */
+export const finalName = (name: string): string | undefined => /^\.(.+)\.partial-\w+$/.exec(name)?.[1];
 
 /** A hidden name next to `path`. It is random, because process ids repeat across computers. */
 export function draftOf(path: string): string {
-  return join(dirname(path), draftPrefix(path) + randomBytes(6).toString('hex'));
+  return join(dirname(path), `.${basename(path)}.partial-${randomBytes(6).toString('hex')}`);
 }
 
 export const numbered = (path: string, number: number): string => (number === 1 ? path : `${path}-${number}`);

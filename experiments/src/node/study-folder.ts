@@ -5,12 +5,15 @@
 import { cpSync, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { bundleFiles, RunRecord, StudyManifest, studyFiles } from '@skep/contract';
+import { renderReport } from '../report/page.ts';
+import { analyse } from '../statistics/analyse.ts';
 import { type PlannedRun, planOfManifest, type StudyPlan } from '../study/plan.ts';
 import { resultsOfRun, resultsOfStudy, type StudyResults } from '../study/results.ts';
 import { type FinishedRun, rowsOf, toCsv } from '../study/table.ts';
 import { BundleWriter, isSameBundle, placeBundle } from './bundle-writer.ts';
 import {
   draftOf,
+  finalName,
   jsonText,
   moveIfFree,
   numbered,
@@ -99,19 +102,24 @@ export class StudyFolder {
     return new BundleWriter(this.bundleOf(run), run.variant.scenario, (draft) => this.#place(run, draft));
   }
 
-  /** Copies the bundles from another folder of the same study. Throws `ResultsError` for another study. */
-  copyFrom(other: StudyFolder): void {
+  /**
+   * Copies the bundles from another folder of the same study. Returns the runs whose copy does not count,
+   * because this folder has another result. Throws `ResultsError` for another study.
+   */
+  copyFrom(other: StudyFolder): PlannedRun[] {
+    const surplus: PlannedRun[] = [];
     this.requireSameStudy(other);
     for (const { run } of other.finished()) {
       if (isSameBundle(other.bundleOf(run), this.bundleOf(run))) continue;
       const draft = draftOf(this.bundleOf(run));
       try {
         cpSync(other.bundleOf(run), draft, { recursive: true });
-        this.#place(run, draft);
+        if (this.#place(run, draft) !== this.bundleOf(run)) surplus.push(run);
       } finally {
         remove(draft);
       }
     }
+    return surplus;
   }
 
   /** Throws `ResultsError` if the studies differ in more than the number of repeats. */
@@ -128,6 +136,7 @@ export class StudyFolder {
   /** Writes the tables, the summary and the report for the runs so far. */
   publish(): StudyResults {
     const write = (file: string, text: string) => replaceFile(join(this.path, file), text);
+    this.#removeStaleDrafts();
     for (;;) {
       const finished = this.finished();
       const rows = rowsOf(finished);
@@ -135,8 +144,20 @@ export class StudyFolder {
       const results = resultsOfStudy(this.study, finished);
       write(studyFiles.table, table);
       write(studyFiles.rows, rows.map((row) => `${JSON.stringify(row)}\n`).join(''));
+      write(studyFiles.summary, jsonText(analyse(results)));
+      write(studyFiles.report, renderReport(results));
       // Another shard may have published more runs meanwhile, and these files replaced its files.
       if (toCsv(rowsOf(this.finished())) === table) return results;
+    }
+  }
+
+  /** A killed process leaves drafts. The draft of an undecided run stays, because a shard may be writing it. */
+  #removeStaleDrafts(): void {
+    const bundles = join(this.path, studyFiles.bundles);
+    const runs = new Map(this.study.runs.map((run) => [run.name, run]));
+    for (const name of existsSync(bundles) ? readdirSync(bundles) : []) {
+      const run = runs.get(finalName(name) ?? '');
+      if (run !== undefined && this.isDecided(run)) remove(join(bundles, name));
     }
   }
 

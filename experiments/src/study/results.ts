@@ -1,5 +1,5 @@
-import type { RunRecord, ScenarioPlan, Variant } from '@skep/contract';
-import { commandOf, planStudy, type StudyPlan } from './plan.ts';
+import { bundleFormat, type RunRecord, type ScenarioPlan, type Variant } from '@skep/contract';
+import { commandOf, type PlannedRun, planStudy, type StudyPlan } from './plan.ts';
 import type { FinishedRun } from './table.ts';
 
 /** The input of statistics and reports. A single run is a study with one variant and one repeat. */
@@ -40,4 +40,20 @@ export function resultsOfRun(scenario: string, record: RunRecord): StudyResults 
   const { seed, runner, versions } = record;
   const study = planStudy(scenario, { seed, runner, version: versions.skep });
   return resultsOfStudy(study, [{ run: study.runs[0]!, record }]);
+}
+
+/** The record of a run that ended without any result, for example because its process crashed. */
+export function inconclusiveRecord(
+  { name, manifest }: StudyPlan,
+  { seed }: PlannedRun,
+  problem: string,
+): RunRecord {
+  const { runner, versions } = manifest;
+  return {
+    ...{ format: bundleFormat, scenario: name, seed, runner, versions },
+    verdict: 'inconclusive',
+    problem,
+    metrics: {},
+    ...{ expectations: [], downloads: [], peers: [], faults: [], redeployments: [], violations: [] },
+  };
 }

@@ -1,0 +1,25 @@
+/** A child process that simulates one run after another for `SimWorker`. */
+import { runInSim } from '@skep/sim';
+import { version } from '../version.ts';
+import type { SimRequest, SimUpdate } from './sim-worker.ts';
+
+// A terminal or a scheduler signals the whole group. If this process ended first, it would look like a crash.
+for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => {});
+process.on('disconnect', () => process.exit());
+
+process.on('message', async ({ plan, seed }: SimRequest) => {
+  let batch: SimUpdate = { events: [], samples: [] };
+  const send = (rest: Partial<SimUpdate>) => {
+    process.send!({ ...batch, ...rest });
+    batch = { events: [], samples: [] };
+  };
+  const record = await runInSim(plan, {
+    seed,
+    version,
+    signal: new AbortController().signal,
+    onEvent: (event) => batch.events.push(event),
+    onSample: (sample) => batch.samples.push(sample),
+    onProgress: (progress) => send({ progress }),
+  });
+  send({ record });
+});

@@ -1,0 +1,61 @@
+/** Predicts the cost of one run on each runner. docs/reference/study.md has the measurements behind it. */
+import type { Workload } from '@skep/experiments';
+import type { RegionFlags } from '../aws/flags.ts';
+import type { Context } from '../context.ts';
+
+export interface RunEstimate {
+  /** Real time, including startup. */
+  readonly timeMs: number;
+  /** Peak memory on this computer. */
+  readonly memoryBytes: number;
+  /** Temporary files on this computer. */
+  readonly scratchBytes: number;
+}
+
+const MiB = 2 ** 20;
+const connectionsPerPeer = 50;
+const simMs = { base: 1_500, perNodeSecond: 1.5, perMiB: 4.5, perConnection: 3.3 };
+const localMs = { base: 3_000, perNode: 400 };
+/** Time to boot and to terminate EC2 instances. This is an assumption, not a measurement. */
+const awsOverheadMs = 240_000;
+
+export function estimateInSim({ nodes, peers, durationMs, transferBytes }: Workload): RunEstimate {
+  const connections = transferBytes === 0 ? 0 : peers * Math.min(peers, connectionsPerPeer);
+  const timeMs =
+    simMs.base +
+    simMs.perNodeSecond * nodes * (durationMs / 1_000) +
+    simMs.perMiB * (transferBytes / MiB) +
+    simMs.perConnection * connections;
+  return { timeMs: Math.round(timeMs), memoryBytes: (230 + 2.5 * nodes) * MiB, scratchBytes: 0 };
+}
+
+export function estimateLocally({ nodes, peers, durationMs, contentBytes }: Workload): RunEstimate {
+  return {
+    timeMs: localMs.base + localMs.perNode * nodes + durationMs,
+    memoryBytes: (200 + 55 * nodes) * MiB,
+    scratchBytes: contentBytes * (peers + 1),
+  };
+}
+
+export function estimateOnAws({ durationMs }: Workload): RunEstimate {
+  return { timeMs: awsOverheadMs + durationMs, memoryBytes: 150 * MiB, scratchBytes: 0 };
+}
+
+/** US dollars for the deployment, the run's nodes and their traffic. Rejects with `CliError` without a price. */
+export async function priceOnAws(
+  context: Context,
+  { plan, peers, contentBytes }: Workload,
+  timeMs: number,
+  flags: RegionFlags,
+): Promise<number> {
+  const { costOf } = await import('../aws/cost.ts');
+  const { deploymentSize } = await import('../aws/deployment-size.ts');
+  const { priceRegion } = await import('../aws/flags.ts');
+  const { priceTable } = await import('../aws/price-table.ts');
+  const spec = { ...plan.cluster, name: plan.name, ephemeral: false, peers };
+  const region = priceRegion(context, flags);
+  const size = deploymentSize(spec, { region, hours: timeMs / 3_600_000, contentBytes });
+  // The deployment has already paid its one-time costs, such as the image build.
+  const paid = costOf(priceTable, { ...size, hours: 0, contentBytes: 0 });
+  return costOf(priceTable, size).untilEnd - paid.untilEnd;
+}

@@ -1,0 +1,121 @@
+/** Decides from the arguments of `skep run` which runs to perform, where, and how many at a time. */
+import { existsSync, statSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
+import { bundleFiles, bundleName, studyFiles, type VaryParameters } from '@skep/contract';
+import {
+  matchesVariant,
+  type PlannedRun,
+  type PlannedVariant,
+  type StudyPlan,
+  workloadOf,
+} from '@skep/experiments';
+import { readBundle, StudyFolder } from '@skep/experiments/node';
+import { absolutePath } from '../arguments.ts';
+import type { Context } from '../context.ts';
+import { exitCodes } from '../exit-codes.ts';
+import { CliError } from '../failure.ts';
+import { loadStudy, runnerIssues } from '../run/scenario-file.ts';
+import type { RunEstimate } from '../runners/estimates.ts';
+import { chosenRunner, type RunnerFlags, type RunnerFor } from '../runners/registry.ts';
+import { runsOfShard, type Shard } from './shard.ts';
+
+export interface RunFlags extends RunnerFlags {
+  readonly seed?: string;
+  readonly out?: string;
+  readonly vary?: VaryParameters;
+  readonly repeats?: number;
+  readonly variant?: readonly string[];
+  readonly shard?: Shard;
+  readonly jobs?: number;
+  readonly fresh?: boolean;
+  readonly dryRun?: boolean;
+  readonly trace?: string;
+  readonly json?: boolean;
+}
+
+export interface Assignment {
+  readonly study: StudyPlan;
+  /** The runs that --variant and --shard select. */
+  readonly runs: readonly PlannedRun[];
+  /** Whether the result is one bundle, without a study's folder. */
+  readonly isSingle: boolean;
+  /** The preferred path of the result. It gets a number if other results are there. */
+  readonly path: string;
+  readonly runner: RunnerFor<'run'>;
+  readonly jobs: number;
+  /** For one run of each selected variant. */
+  readonly estimates: ReadonlyMap<PlannedVariant, RunEstimate>;
+  readonly flags: RunFlags;
+}
+
+const refuse = (message: string) => new CliError('usage', exitCodes.usage, message);
+
+/** `source` is a scenario file, a bundle or a study's folder. Writes nothing. Rejects with `CliError`. */
+export async function assign(context: Context, source: string, given: RunFlags): Promise<Assignment> {
+  const isFolder = existsSync(source) && statSync(source).isDirectory();
+  const isStudy = existsSync(join(source, studyFiles.manifest));
+  const flags = { ...(isStudy ? flagsOfStudy(source) : isFolder && flagsOfBundle(source)), ...given };
+  const file = isFolder ? join(source, bundleFiles.scenario) : source;
+  const { seed = '1', out = absolutePath('runs'), vary, repeats, image, shard, variant: patterns } = flags;
+  const runner = chosenRunner('run', flags);
+  const isPicked = (name: string) => patterns?.some((pattern) => matchesVariant(name, pattern)) ?? true;
+  const study = await loadStudy(context, file, {
+    ...{ seed, vary, repeats, image, runner: runner.name },
+    check: (plan, name) => (isPicked(name) ? runnerIssues(context, runner, plan) : []),
+  });
+  const names = study.variants.map(({ name }) => name);
+  const unknown = patterns?.find((pattern) => !names.some((name) => matchesVariant(name, pattern)));
+  if (unknown !== undefined) throw refuse(`There is no variant ${unknown}. Choose from: ${names.join('; ')}`);
+
+  const picked = study.runs.filter(({ variant }) => isPicked(variant.name));
+  const isSingle = study.runs.length === 1 && !isStudy && shard === undefined;
+  requireCompatible(flags, runner, isSingle);
+  const estimates = new Map<PlannedVariant, RunEstimate>();
+  for (const variant of study.variants.filter(({ name }) => isPicked(name))) {
+    estimates.set(variant, runner.estimate(workloadOf(variant.plan)));
+  }
+  const name = isSingle ? bundleName({ scenario: study.name, seed, runner: runner.name }) : studyName(study);
+  return {
+    ...{ study, isSingle, runner, estimates, flags },
+    runs: shard === undefined ? picked : runsOfShard(picked, shard),
+    path: isStudy && given.out === undefined ? source : join(out, name),
+    jobs: flags.jobs ?? (runner.worker === undefined ? 1 : defaultJobs(context, [...estimates.values()])),
+  };
+}
+
+/** The name of a study's folder. */
+export function studyName({ name, manifest }: StudyPlan): string {
+  return `${name}-study-${manifest.runner}`;
+}
+
+function flagsOfStudy(path: string): RunFlags {
+  const { seed, runner, image, vary, repeats } = StudyFolder.read(path).study.manifest;
+  return { seed, runner, image, vary, repeats };
+}
+
+function flagsOfBundle(path: string): RunFlags {
+  const { seed, runner } = readBundle(path).record;
+  return { seed, runner };
+}
+
+function requireCompatible({ trace, jobs = 1 }: RunFlags, runner: RunnerFor<'run'>, isSingle: boolean): void {
+  if (trace !== undefined && !runner.hasTrace) {
+    throw refuse(`The ${runner.name} runner does not record traces. Remove --trace.`);
+  }
+  if (trace !== undefined && !isSingle) {
+    throw refuse('A trace records only one run. Run the study first, then use skep run BUNDLE --trace FILE.');
+  }
+  if (jobs > 1 && runner.worker === undefined) {
+    throw refuse(`Runs on ${runner.name} would disturb each other's timing. Remove --jobs.`);
+  }
+}
+
+/** One job per core, as far as the memory allows. Slurm does not always hide the cores of other jobs. */
+function defaultJobs({ env }: Context, estimates: readonly RunEstimate[]): number {
+  const fitting = process.availableMemory() / Math.max(...estimates.map(({ memoryBytes }) => memoryBytes));
+  const granted = Number(env.SLURM_CPUS_PER_TASK) || Infinity;
+  // Only Linux counts the file cache as available memory.
+  const byMemory = process.platform === 'linux' ? Math.floor(fitting) : Infinity;
+  return Math.max(1, Math.min(availableParallelism(), granted, byMemory));
+}

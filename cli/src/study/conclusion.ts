@@ -1,0 +1,58 @@
+/** Writes a study's tables and report, and prints its result. */
+import { join } from 'node:path';
+import { studyFiles, type Verdict } from '@skep/contract';
+import { analyse, type PlannedRun } from '@skep/experiments';
+import { type StudyFolder, writeFailure } from '@skep/experiments/node';
+import { exitCodes } from '../exit-codes.ts';
+import { CliError } from '../failure.ts';
+import { studySummaryLines } from '../run/study-summary.ts';
+import { printable } from '../terminal/format.ts';
+import type { Output } from '../terminal/output.ts';
+
+const maxListed = 20;
+
+/** Returns the exit status. If `runs` is only a part of the study, the status is that of those runs. */
+export function concludeStudy(output: Output, folder: StudyFolder, runs: readonly PlannedRun[]): number {
+  const summary = analyse(saving(() => folder.publish()));
+  const { path, study } = folder;
+  const isWhole = runs.length === study.runs.length;
+  const by = Object.groupBy(runs, (run) => folder.recordOf(run)?.verdict ?? 'missing');
+  const hasGaps = (by.inconclusive ?? by.missing) !== undefined;
+  const ownVerdict: Verdict = by.failed ? 'failed' : hasGaps ? 'inconclusive' : 'passed';
+  const verdict = isWhole ? summary.verdict : ownVerdict;
+  const report = join(path, studyFiles.report);
+  const lines = [
+    ...studySummaryLines(summary),
+    ...(['failed', 'inconclusive', 'missing'] as const).flatMap((kind) => listRuns(kind, by[kind] ?? [])),
+    ...(hasGaps ? [`To complete the study, run: skep run ${path}`] : []),
+    isWhole ? verdict : `This part, ${runs.length} of ${study.runs.length} runs: ${verdict}`,
+    `  table         ${join(path, studyFiles.table)}`,
+    `  report        ${report}`,
+  ];
+  for (const line of lines) output.line(line);
+  const missing = (by.missing ?? []).map(({ number, variant, seed }) => ({
+    run: number,
+    variant: variant.name,
+    seed,
+  }));
+  output.result({ verdict, folder: path, report, missing, summary });
+  return verdict === 'passed' ? exitCodes.ok : exitCodes[verdict];
+}
+
+function listRuns(kind: string, runs: readonly PlannedRun[]): string[] {
+  return [...Map.groupBy(runs, ({ variant }) => variant.name)].map(([name, group]) => {
+    const seeds = group.slice(0, maxListed).map(({ seed }) => seed);
+    const more = group.length > maxListed ? ` and ${group.length - maxListed} more` : '';
+    return `  ${kind.padEnd(13)} ${printable(name)} with seed ${seeds.join(', ')}${more}`;
+  });
+}
+
+/** Turns an error of the file system into a `CliError` with the exit status for "inconclusive". */
+export function saving<T>(write: () => T): T {
+  try {
+    return write();
+  } catch (error) {
+    if (!(error instanceof Error && 'syscall' in error)) throw error;
+    throw new CliError('not-saved', exitCodes.inconclusive, writeFailure(error), { cause: error });
+  }
+}

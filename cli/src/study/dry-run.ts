@@ -1,0 +1,69 @@
+/** Prints what `skep run` would do, and what that would cost. */
+
+import { workloadOf } from '@skep/experiments';
+import { StudyFolder } from '@skep/experiments/node';
+import type { Context } from '../context.ts';
+import { countOf, formatBytes, formatDuration, formatTable, printable } from '../terminal/format.ts';
+import type { Assignment } from './assignment.ts';
+
+/** Writes no file and starts nothing. Runs that the study's folder already has cost nothing. */
+export async function printPlan(context: Context, assignment: Assignment): Promise<void> {
+  const { output } = context;
+  const { study, runs, runner, path, flags, estimates } = assignment;
+  const folder = flags.fresh ? undefined : StudyFolder.find(path, study);
+  const todo = runs.filter((run) => !folder?.isDecided(run));
+  const jobs = Math.max(1, Math.min(assignment.jobs, todo.length));
+  const variants = await Promise.all(
+    [...Map.groupBy(todo, ({ variant }) => variant)].map(async ([variant, { length }]) => {
+      const workload = workloadOf(variant.plan);
+      const estimate = estimates.get(variant)!;
+      const price = async (timeMs: number) => (await runner.price?.(context, workload, timeMs, flags)) ?? 0;
+      const perRun = {
+        ...estimate,
+        resultBytes: workload.resultBytes,
+        dollars: await price(estimate.timeMs),
+        dollarsAtLimit: await price(estimate.timeMs - workload.durationMs + variant.plan.limitMs),
+      };
+      return { name: variant.name, runs: length, nodes: workload.nodes, perRun };
+    }),
+  );
+  type Figure = keyof (typeof variants)[number]['perRun'];
+  const total = (key: Figure) => variants.reduce((sum, each) => sum + each.runs * each.perRun[key], 0);
+  const largest = (key: Figure) => Math.max(0, ...variants.map(({ perRun }) => perRun[key]));
+  const cost = {
+    timeMs: Math.round(Math.max(total('timeMs') / jobs, largest('timeMs'))),
+    memoryBytes: Math.round(largest('memoryBytes') * jobs),
+    resultBytes: Math.round(total('resultBytes')),
+    scratchBytes: Math.round(largest('scratchBytes') * jobs),
+    dollars: total('dollars'),
+    dollarsAtLimit: total('dollarsAtLimit'),
+  };
+  const reused = runs.length - todo.length;
+  output.result({
+    scenario: study.name,
+    runner: runner.name,
+    runs: todo.length,
+    reused,
+    jobs,
+    ...cost,
+    variants,
+  });
+
+  const rows = variants.map(({ name, runs, nodes, perRun }) => [
+    ...[printable(name), String(runs), String(nodes)],
+    ...[formatDuration(perRun.timeMs), formatBytes(perRun.memoryBytes)],
+  ]);
+  const scratch = cost.scratchBytes > 0 ? `, and ${formatBytes(cost.scratchBytes)} of temporary files` : '';
+  const money = `about $${cost.dollars.toFixed(2)}, or $${cost.dollarsAtLimit.toFixed(2)} if every run reaches its limit`;
+  const lines = [
+    `${study.name}  ${countOf(todo.length, 'run')} on ${runner.name}, ${jobs} at a time`,
+    ...(reused > 0 ? [`  ${folder?.path} already has ${countOf(reused, 'more run')}.`] : []),
+    ...formatTable(['VARIANT', 'RUNS', 'NODES', 'TIME PER RUN', 'MEMORY'], rows).map((line) => `  ${line}`),
+    `  time          about ${formatDuration(cost.timeMs)}`,
+    `  memory        about ${formatBytes(cost.memoryBytes)} on this computer`,
+    `  disk          about ${formatBytes(cost.resultBytes)} of results${scratch}`,
+    `  money         ${runner.price === undefined ? 'none' : money}`,
+    'These are rough estimates. Remove --dry-run to start.',
+  ];
+  for (const line of lines) output.line(line);
+}

@@ -1,0 +1,56 @@
+/** Performs a single run in this process, and shows its events as they happen. */
+import { join } from 'node:path';
+import { studyFiles } from '@skep/contract';
+import { BundleWriter, LineFile } from '@skep/experiments/node';
+import type { Context } from '../context.ts';
+import { exitCodes } from '../exit-codes.ts';
+import { CliError } from '../failure.ts';
+import { RunBoard } from '../run/run-board.ts';
+import type { RunListener } from '../run/run-options.ts';
+import { summaryLines } from '../run/summary.ts';
+import { createBoard } from '../terminal/board.ts';
+import type { Assignment } from './assignment.ts';
+import { saving } from './conclusion.ts';
+
+/** Returns the exit status. Rejects with `Interrupted` or `CliError`. */
+export async function runSingle(
+  context: Context,
+  { runs, runner, path, flags }: Assignment,
+): Promise<number> {
+  const { host, output } = context;
+  const { seed, variant } = runs[0]!;
+  const { plan, scenario } = variant;
+  const now = () => host.clock.now();
+  const terminal = createBoard({ sink: output.progress, colour: output.colour, now });
+  const board = new RunBoard(terminal, now);
+  const bundle = new BundleWriter(path, scenario);
+  let trace: LineFile | undefined;
+  const listener: RunListener = {
+    onEvent: (event) => {
+      bundle.event(event);
+      board.event(event);
+    },
+    onSample: (sample) => bundle.sample(sample),
+    onProgress: (progress, virtualMs) => board.progress(progress, virtualMs),
+    ...(flags.trace && { onTrace: (entry) => saving(() => trace?.add(JSON.stringify(entry))) }),
+  };
+  try {
+    if (bundle.failure !== undefined) throw new CliError('not-saved', exitCodes.inconclusive, bundle.failure);
+    trace = saving(() => (flags.trace === undefined ? undefined : new LineFile(flags.trace)));
+    const note = (text: string) => terminal.print(text);
+    const measured = await runner.run(context, plan, { seed, scenario, flags, listener, note });
+    const { record, path: place } = bundle.finish(measured);
+    board.settle();
+    for (const line of summaryLines(record)) output.line(line);
+    if (place !== undefined) {
+      output.line(`  bundle        ${place}`);
+      output.line(`  report        ${join(place, studyFiles.report)}`);
+    }
+    output.result({ ...record, bundle: place });
+    return record.verdict === 'passed' ? exitCodes.ok : exitCodes[record.verdict];
+  } finally {
+    board.settle();
+    bundle.discard();
+    saving(() => trace?.close());
+  }
+}

@@ -1,0 +1,125 @@
+/** Performs the runs that a study's folder still lacks. */
+import { setMaxListeners } from 'node:events';
+import { inconclusiveRecord, type PlannedRun } from '@skep/experiments';
+import { type SavedRun, StudyFolder } from '@skep/experiments/node';
+import type { Context } from '../context.ts';
+import { exitCodes } from '../exit-codes.ts';
+import { CliError } from '../failure.ts';
+import type { RunListener, RunWorker, StudyRunOptions } from '../run/run-options.ts';
+import { createBoard } from '../terminal/board.ts';
+import { countOf } from '../terminal/format.ts';
+import type { Assignment } from './assignment.ts';
+import { concludeStudy, saving } from './conclusion.ts';
+import { StudyBoard } from './study-board.ts';
+
+/** Returns the exit status. Rejects with `Interrupted`, or with `CliError` if no further run can succeed. */
+export async function runStudy(context: Context, assignment: Assignment): Promise<number> {
+  const { host, output } = context;
+  const { study, runs, runner, flags, path } = assignment;
+  const before = flags.fresh ? undefined : StudyFolder.find(path, study);
+  const repeatsBefore = before === undefined ? 0 : StudyFolder.read(before.path).study.manifest.repeats;
+  const folder = saving(() => StudyFolder.open(path, study, flags));
+  const todo = runs.filter((run) => !folder.isDecided(run));
+  const reused = runs.length - todo.length;
+  const jobs = Math.max(1, Math.min(assignment.jobs, todo.length));
+  output.note(`${countOf(todo.length, 'run')} to do on ${runner.name}, ${jobs} at a time, in ${folder.path}`);
+  if (reused > 0)
+    output.note(`Reusing ${countOf(reused, 'finished run')}. Add --fresh to run everything again.`);
+  if (repeatsBefore > study.manifest.repeats) {
+    output.note(`The report leaves out the later repeats. --repeats ${repeatsBefore} brings them back.`);
+  }
+
+  const now = () => host.clock.now();
+  const terminal = createBoard({ sink: output.progress, colour: output.colour, now });
+  const board = new StudyBoard({
+    ...{ board: terminal, now, todo, reused, jobs },
+    predictMs: (variant) => assignment.estimates.get(variant)!.timeMs,
+  });
+  const options: StudyRunOptions = {
+    flags,
+    note: (text) => terminal.print(text),
+    onStart: (run) => board.update(run),
+    onProgress: (run, progress) => board.update(run, progress),
+    onFinish: (run, { record, path }) => {
+      board.finish(run, record);
+      if (path === undefined) throw new CliError('not-saved', exitCodes.inconclusive, record.problem!);
+    },
+  };
+  try {
+    if (runner.runStudy === undefined) {
+      const start = async () => runner.worker?.() ?? { run: runner.run, close() {} };
+      await runOnWorkers(
+        context,
+        folder,
+        todo,
+        options,
+        await Promise.all(Array.from({ length: jobs }, start)),
+      );
+    } else if (todo.length > 0) await runner.runStudy(context, folder, todo, options);
+  } catch (error) {
+    terminal.settle();
+    output.note(`The finished runs are saved. To continue, run: skep run ${folder.path}`);
+    saving(() => folder.publish());
+    throw error;
+  }
+  terminal.settle();
+  return concludeStudy(output, folder, runs);
+}
+
+/** Each worker takes the next run when it is free. After an error, the other workers finish their run. */
+async function runOnWorkers(
+  context: Context,
+  folder: StudyFolder,
+  runs: readonly PlannedRun[],
+  options: StudyRunOptions,
+  workers: readonly RunWorker[],
+): Promise<void> {
+  const { signal } = context.interrupts;
+  setMaxListeners(0, signal);
+  const queue = runs.values();
+  const errors: unknown[] = [];
+  const work = async (worker: RunWorker) => {
+    try {
+      for (const run of queue) {
+        signal.throwIfAborted();
+        if (errors.length > 0) return;
+        options.onStart(run);
+        options.onFinish(run, await performRun(context, folder, run, options, worker));
+      }
+    } catch (error) {
+      errors.push(error);
+    } finally {
+      worker.close();
+    }
+  };
+  await Promise.all(workers.map(work));
+  if (errors.length > 0) throw errors[0];
+}
+
+async function performRun(
+  context: Context,
+  folder: StudyFolder,
+  run: PlannedRun,
+  { flags, note, onProgress }: StudyRunOptions,
+  worker: RunWorker,
+): Promise<SavedRun> {
+  const { plan, scenario } = run.variant;
+  const bundle = folder.begin(run);
+  const listener: RunListener = {
+    onEvent: (event) => bundle.event(event),
+    onSample: (sample) => bundle.sample(sample),
+    onProgress: (progress) => onProgress(run, progress),
+  };
+  try {
+    if (bundle.failure !== undefined) throw new Error(bundle.failure);
+    return bundle.finish(
+      await worker.run(context, plan, { seed: run.seed, scenario, flags, listener, note }),
+    );
+  } catch (error) {
+    context.interrupts.signal.throwIfAborted();
+    const problem = error instanceof Error ? error.message : String(error);
+    return bundle.finish(inconclusiveRecord(folder.study, run, problem));
+  } finally {
+    bundle.discard();
+  }
+}
