@@ -163,6 +163,13 @@ describe('the installed packages', { timeout: 180_000 }, () => {
     expect(JSON.parse(await skep('demo', '--exit', '--json'))).toMatchObject({ ok: true });
   });
 
+  it('run a study in worker processes', async () => {
+    const scenario =
+      'name: ab\ncluster: { bootstrap: 1, peers: 1 }\nexpect: { invariants: true }\nrepeats: 2';
+    writeFileSync(join(project, 'study.yaml'), scenario);
+    expect(JSON.parse(await skep('run', 'study.yaml', '--json'))).toMatchObject({ verdict: 'passed' });
+  });
+
   it('run the example from the library’s README', async () => {
     await run('node', ['example.ts']);
     expect(read(project, 'copy/data.bin')).toBe(projectFiles['files/data.bin']);

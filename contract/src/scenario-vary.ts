@@ -7,7 +7,10 @@ const Settings = z.record(z.string(), z.unknown());
 /** Each parameter is a field path with a list of values, or a name with named steps. */
 export const VaryParameters = z.record(
   z.string(),
-  z.union([z.array(z.unknown()).min(1), z.record(z.string(), Settings)]),
+  z.union(
+    [z.array(z.unknown()).min(1), z.record(z.string(), Settings)],
+    'use a list of values, or named steps that each set fields',
+  ),
 );
 export type VaryParameters = z.infer<typeof VaryParameters>;
 

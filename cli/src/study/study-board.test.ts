@@ -1,0 +1,23 @@
+import { inconclusiveRecord, planStudy } from '@skep/experiments';
+import { expect, it, vi } from 'vitest';
+import { formatDuration } from '../terminal/format.ts';
+import { StudyBoard } from './study-board.ts';
+
+it('corrects the prediction for all variants by the time that the first run took', () => {
+  const text = 'name: ab\nexpect: { invariants: true }\nrepeats: 2\nvary: { cluster.peers: [1, 10] }';
+  const study = planStudy(text, { seed: '1', runner: 'sim', version: '1' });
+  const first = study.runs[0]!;
+  const show = vi.fn();
+  let nowMs = 0;
+  const board = new StudyBoard({
+    board: { show, print() {}, settle() {} },
+    ...{ now: () => nowMs, todo: study.runs, reused: 5, jobs: 1 },
+    predictMs: ({ plan }) => plan.cluster.peers * 1_000,
+  });
+  const status = () => show.mock.lastCall![0][0].detail;
+  board.update(first);
+  expect(status()).toBe(`5 done, 1 running, 3 left, ~${formatDuration(22_000)}`);
+  nowMs = 2_000;
+  board.finish(first, inconclusiveRecord(study, first, ''));
+  expect(status()).toBe(`6 done, 0 running, 3 left, ~${formatDuration(42_000)}`);
+});
