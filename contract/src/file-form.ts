@@ -53,7 +53,8 @@ function convert(schema: z.ZodType, quantity: z.ZodType<number> | undefined): z.
     return z.discriminatedUnion(schema.def.discriminator, options as [z.ZodObject, ...z.ZodObject[]]);
   }
   if (schema instanceof z.ZodUnion) {
-    return z.union(schema.options.map((option) => convert(option as z.ZodType, quantity)));
+    const options = schema.options.map((option) => convert(option as z.ZodType, quantity));
+    return z.union(options, { error: schema.def.error as z.core.$ZodErrorMap | undefined });
   }
   return schema;
 }

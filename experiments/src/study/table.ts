@@ -1,5 +1,6 @@
 /** The table of a study: one row per run, and one column per parameter and metric. */
-import { type RunRecord, studyFiles } from '@skep/contract';
+import { type RunRecord, runMetricNames, studyFiles } from '@skep/contract';
+import { metricOf } from '../statistics/values.ts';
 import type { PlannedRun } from './plan.ts';
 
 export interface FinishedRun {
@@ -10,20 +11,25 @@ export interface FinishedRun {
 type Cell = string | number | boolean | null;
 export type Row = Readonly<Record<string, Cell>>;
 
-/** All rows have the same columns. A missing value is `null`, and so is any metric of an inconclusive run. */
+/**
+ * All rows have the same columns. A missing value is `null`, and so is any metric of an inconclusive run. An
+ * unfinished time is `Infinity`, because pandas would skip an empty cell and make the variant look faster.
+ */
 export function rowsOf(finished: readonly FinishedRun[]): Row[] {
   const parametersOf = ({ variant }: PlannedRun) => ({ ...variant.steps, ...variant.values });
   const parameters = new Set(finished.flatMap(({ run }) => Object.keys(parametersOf(run))));
-  const metrics = new Set(finished.flatMap(({ record }) => Object.keys(record.metrics)));
+  const metrics = runMetricNames.filter((name) =>
+    finished.some(({ record }) => metricOf(record, name) !== undefined),
+  );
   return finished.map(({ run, record }) => {
-    const measured: Record<string, unknown> = record.verdict === 'inconclusive' ? {} : record.metrics;
+    const counts = record.verdict !== 'inconclusive';
     const head = { run: run.number, variant: run.variant.name };
     const tail = {
       repeat: run.repeat,
       seed: run.seed,
       runner: record.runner,
       verdict: record.verdict,
-      ...Object.fromEntries([...metrics].map((name) => [name, cellOf(measured[name])])),
+      ...Object.fromEntries(metrics.map((name) => [name, counts ? cellOf(metricOf(record, name)) : null])),
       problem: record.problem ?? null,
       bundle: `${studyFiles.bundles}/${run.name}`,
     };
