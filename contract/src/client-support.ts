@@ -1,5 +1,5 @@
 /** Decides whether a runner can run a cluster with `clients`, and how it shapes that cluster's links. */
-import type { Shaping } from './clients.ts';
+import { customClient, type Shaping } from './clients.ts';
 import type { ClusterSpec } from './cluster.ts';
 import type { Fault } from './fault.ts';
 
@@ -11,7 +11,10 @@ export interface ClientSupport {
   readonly kernel: 'none' | 'rates' | 'netem';
 }
 
-type Spec = Pick<ClusterSpec, 'clients' | 'shaping' | 'network'>;
+type Spec = Pick<
+  ClusterSpec,
+  'clients' | 'shaping' | 'network' | 'uploadBytesPerSecond' | 'downloadBytesPerSecond'
+>;
 
 /** The shaping that the spec asks for, or else the best one available. */
 export function chooseShaping({ shaping }: Spec, support: ClientSupport | undefined): Shaping {
@@ -44,7 +47,24 @@ export function clientRefusal(spec: Spec, support: ClientSupport | undefined): s
       'shaping: the docker runner, as root, on a kernel with sch_netem.'
     );
   }
-  return undefined;
+  return customRefusal(spec, inKernel);
+}
+
+/** A custom command that ignores its limits would have a faster link than the other peers. */
+function customRefusal(spec: Spec, inKernel: boolean): string | undefined {
+  const custom = customClient(spec.clients ?? {});
+  if (!custom?.peers) return undefined;
+  const { byRole, bySlot = {}, default: fallback } = (!inKernel && spec.network?.links) || {};
+  const links = [byRole?.peer ?? fallback, ...Object.values(bySlot)];
+  const limits = {
+    UP_LIMIT: spec.uploadBytesPerSecond || links.some((link) => link?.upBytesPerSecond),
+    DOWN_LIMIT: spec.downloadBytesPerSecond || links.some((link) => link?.downBytesPerSecond),
+  };
+  const ignored = Object.entries(limits).find(([name, isSet]) => isSet && !custom.command.includes(name));
+  return (
+    ignored &&
+    `The custom command must limit its own rate here. Pass $${ignored[0]} to it, or remove the limit.`
+  );
 }
 
 /** Explains why a fault is impossible in a mix of clients. Such faults act inside Skep's own Host. */

@@ -4,7 +4,8 @@ import * as z from 'zod';
 export const ClientName = z.enum(['skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom']);
 export type ClientName = z.infer<typeof ClientName>;
 
-const Count = z.int().min(0).max(10_000);
+const maxPeers = 10_000;
+const Count = z.int().min(0).max(maxPeers);
 const ShellCommand = z.string().min(1).max(4_096);
 
 export const ClientMix = z
@@ -25,7 +26,13 @@ export const ClientMix = z
       .optional()
       .describe('A shell command that downloads `$TORRENT` into `$FOLDER`. By default, one peer runs it.'),
   })
-  .refine((mix) => Object.keys(mix).length > 0, 'name at least one client, such as aria2: 5');
+  .refine(({ custom, ...counts }) => {
+    const total = Object.values(counts).reduce(
+      (sum, count) => sum + count,
+      customClient({ custom })?.peers ?? 0,
+    );
+    return total >= 1 && total <= maxPeers;
+  }, 'a mix needs from 1 to 10,000 peers in total');
 export type ClientMix = z.infer<typeof ClientMix>;
 
 /** `kernel`: `tc` limits each machine's link. `client`: each client's own rate limits apply. */
@@ -35,8 +42,13 @@ export type Shaping = z.infer<typeof Shaping>;
 export const RunningClient = z.object({ name: ClientName, version: z.string().max(100).optional() });
 export type RunningClient = z.infer<typeof RunningClient>;
 
+interface CustomClient {
+  readonly command: string;
+  readonly peers: number;
+}
+
 /** The `custom` entry in its long form. */
-export function customClient({ custom }: ClientMix): { command: string; peers: number } | undefined {
+export function customClient({ custom }: { custom?: string | CustomClient }): CustomClient | undefined {
   return typeof custom === 'string' ? { command: custom, peers: 1 } : custom;
 }
 
@@ -51,10 +63,14 @@ export function clientTurns(mix: ClientMix): ClientName[] {
   }
 }
 
+/** A cache, because the control API looks up a client for every report. */
+const knownTurns = new WeakMap<ClientMix, ClientName[]>();
+
 /** The client of `peer-ORDINAL`. Peers beyond the total of the mix repeat its pattern. */
 export function clientOfPeer(mix: ClientMix, ordinal: number): ClientName {
-  const turns = clientTurns(mix);
-  return turns[(ordinal - 1) % turns.length] ?? 'skep';
+  const turns = knownTurns.get(mix) ?? clientTurns(mix);
+  knownTurns.set(mix, turns);
+  return turns[(ordinal - 1) % turns.length]!;
 }
 
 /** The program that each client needs: a command that succeeds if it is installed, and its Debian package. */

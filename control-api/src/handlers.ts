@@ -158,7 +158,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
     },
 
     async createCluster({ body }) {
-      const support = body.clients && (await launcher.clientSupport?.());
+      const support = body.clients && launcher.clientSupport?.();
       const refusal = clientRefusal(body, support);
       if (refusal !== undefined) throw new ProblemError({ code: 'bad-request', detail: refusal });
       const spec = {

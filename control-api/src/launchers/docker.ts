@@ -136,8 +136,8 @@ export class DockerLauncher implements Launcher {
     return this.#addresses.allocate(count, taken, clusterUid);
   }
 
-  async clientSupport(): Promise<ClientSupport> {
-    return { loopback: false, kernel: await probeKernel() };
+  clientSupport(): ClientSupport {
+    return { loopback: false, kernel: probeKernel() };
   }
 
   launch(request: LaunchRequest): Promise<LaunchedMachine> {

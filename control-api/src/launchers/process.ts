@@ -133,7 +133,7 @@ export class ProcessLauncher implements Launcher {
   }
 
   /** Processes share this computer's loopback interface, which Skep must not shape. */
-  async clientSupport(): Promise<ClientSupport> {
+  clientSupport(): ClientSupport {
     return { loopback: true, kernel: 'none' };
   }
 

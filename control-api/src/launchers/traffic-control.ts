@@ -3,7 +3,7 @@
  * computer's interfaces stay untouched and the settings vanish with the container. The container has no
  * capabilities, so its client cannot lift the limits.
  */
-import { execFile } from 'node:child_process';
+import { execFile, spawnSync } from 'node:child_process';
 import { promisify } from 'node:util';
 import type { ClientSupport } from '@skep/contract';
 import type { KernelLink } from '../ports/launcher.ts';
@@ -14,17 +14,14 @@ const run = promisify(execFile);
 const queueMs = 100;
 
 /** Finds out what the kernel can shape for this user, by trying it in a temporary network namespace. */
-export async function probeKernel(): Promise<ClientSupport['kernel']> {
+export function probeKernel(): ClientSupport['kernel'] {
   const works = (link: KernelLink) => {
     const script = ['ip link add eth0 type veth peer name other', ...shapingCommands(link)].join('\n');
-    return run('unshare', ['--net', 'sh', '-ec', script]).then(
-      () => true,
-      () => false,
-    );
+    return spawnSync('unshare', ['--net', 'sh', '-ec', script]).status === 0;
   };
   const rates = { upBytesPerSecond: 1e6, downBytesPerSecond: 1e6 };
-  if (!(await works(rates))) return 'none';
-  return (await works({ ...rates, delayMs: 1 })) ? 'netem' : 'rates';
+  if (!works(rates)) return 'none';
+  return works({ ...rates, delayMs: 1 }) ? 'netem' : 'rates';
 }
 
 /** Shapes `eth0` in the namespace of a process. Idempotent. Rejects unless that interface has `address`. */

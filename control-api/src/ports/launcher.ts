@@ -85,7 +85,7 @@ export interface Launcher {
    */
   readonly modelsNetwork?: boolean;
   /** Implemented by launchers whose machines can run other BitTorrent clients. */
-  clientSupport?(): Promise<ClientSupport>;
+  clientSupport?(): ClientSupport;
   /** Max number of concurrent launches and stops. @default 32 */
   readonly maxConcurrency?: number;
   /**

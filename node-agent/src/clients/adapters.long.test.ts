@@ -1,0 +1,47 @@
+/** Starts each real client and checks its API. test/containers/clients.long.test.ts runs them in swarms. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createNodeHost } from '@skep/p2p-core/host/node';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { nodePrograms } from '../programs/node-programs.ts';
+import { chooseApi } from './daemon.ts';
+import { adapters } from './index.ts';
+
+it.each(['transmission', 'qbittorrent', 'aria2', 'libtorrent'] as const)(
+  '%s needs its password, gets no secret in its arguments, and is missed when it dies',
+  { timeout: 120_000 },
+  async (name) => {
+    const host = createNodeHost();
+    const directory = mkdtempSync(join(tmpdir(), 'skep-adapter-'));
+    const end = new AbortController();
+    onTestFinished(async () => {
+      end.abort();
+      await host.close();
+      rmSync(directory, { recursive: true });
+    });
+    const requests = vi.spyOn(host.http, 'fetch');
+    const start = vi.fn(nodePrograms.start);
+    const failure = Promise.withResolvers<Error>();
+    const { version } = await adapters[name]({
+      host,
+      directory,
+      programs: { start },
+      listen: { host: '127.0.0.1', port: (await chooseApi(host)).port },
+      upBytesPerSecond: 0,
+      downBytesPerSecond: 0,
+      signal: end.signal,
+      onFailure: failure.resolve,
+    });
+    expect(version).toMatch(/^\d+\.\d+/);
+
+    const secret = /[0-9a-f]{48}/;
+    expect(JSON.stringify(start.mock.calls)).not.toMatch(secret);
+    const [url, request] = requests.mock.lastCall!;
+    const denied = await fetch(url, { method: 'POST', body: String(request!.body).replace(secret, 'guess') });
+    expect(await denied.text()).toMatch(/Unauthorized|Forbidden/);
+
+    await (await start.mock.results[0]!.value).stop();
+    expect((await failure.promise).message).toContain('SIGKILL');
+  },
+);

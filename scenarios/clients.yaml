@@ -1,0 +1,41 @@
+name: clients
+question: Which client finishes first, and which helps the others most?
+description: >
+  One seeder shares a file with twenty leeches over equal links. First each client has the swarm to itself,
+  including the seeder. Then four leeches of each client share one swarm. Its seeder runs libtorrent, so that
+  Skep has no home advantage. The download is short, so a client that starts slowly loses much.
+  Transmission, for example, reviews its peers only every ten seconds.
+
+# The image must contain the clients. See docs/how-to/compare-clients.md.
+runners: [docker]
+
+vary:
+  - { name: skep, set: { cluster.peers: { skep: 21 } } }
+  - { name: transmission, set: { cluster.peers: { transmission: 21 } } }
+  - { name: qbittorrent, set: { cluster.peers: { qbittorrent: 21 } } }
+  - { name: aria2, set: { cluster.peers: { aria2: 21 } } }
+  - { name: libtorrent, set: { cluster.peers: { libtorrent: 21 } } }
+  - name: mixed
+    set:
+      cluster.peers: { skep: 4, transmission: 4, qbittorrent: 4, aria2: 4, libtorrent: 5 }
+      content.0.seeders: [peer-21]
+repeats: 5
+
+cluster:
+  bootstrap: 1
+  # Starting 22 containers at once can stall a small computer.
+  grace: 1m
+
+network:
+  links:
+    byRole:
+      peer: { up: 4 Mbit/s, down: 16 Mbit/s }
+
+content:
+  - name: image.bin
+    bytes: 8 MiB
+
+expect:
+  downloads: { within: 3m }
+
+limit: 4m
