@@ -2,7 +2,9 @@
  * A bundle is the directory of a run's results, `NAME-SEED-RUNNER/`. Simulated runs with the same scenario
  * and seed must produce identical bundles. A bundle therefore omits how long the simulation really took.
  */
+
 import * as z from 'zod';
+import { ClientName, RunningClient, Shaping } from './clients.ts';
 import { Generation, InfoHash, SlotName } from './identity.ts';
 import { RunnerName } from './scenario.ts';
 
@@ -111,6 +113,8 @@ export const PeerRecord = z.strictObject({
   slot: SlotName,
   /** True if the peer started with a file. */
   seeder: z.boolean(),
+  /** Set in a mix of clients. The traffic of a `custom` client is unknown and shown as 0. */
+  client: ClientName.optional(),
   uploadedBytes: z.number(),
   downloadedBytes: z.number(),
 });
@@ -149,6 +153,10 @@ export const RunRecord = z
     metrics: z.record(z.string(), z.number()),
     downloads: z.array(DownloadSummary),
     peers: z.array(PeerRecord),
+    /** The clients of a mix, with the number of downloads that each started. */
+    clients: z.array(RunningClient.extend({ downloads: z.int() })).optional(),
+    /** How the links of a mix of clients were limited. */
+    shaping: Shaping.optional(),
     faults: z.array(FaultRecord),
     redeployments: z.array(RedeploymentRecord),
     healing: z

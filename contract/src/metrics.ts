@@ -1,4 +1,5 @@
 /** The catalogue of metrics. Scenarios, run records, reports and the reference docs all use these names. */
+import { ClientName, clientLabels } from './clients.ts';
 
 /** A `share` ranges from 0 to 1. A `ratio` is a multiple of another quantity. */
 export type MetricUnit = 'ms' | 'bytes' | 'bytesPerSecond' | 'share' | 'ratio' | 'count';
@@ -62,6 +63,30 @@ export const sampledMetrics = {
   ),
 } as const;
 export type SampledMetricName = keyof typeof sampledMetrics;
+
+/** A custom command has no API, so its upload is unknown. */
+export type ClientMetricName = `${ClientName}Download` | `${Exclude<ClientName, 'custom'>}Upload`;
+
+function clientMetrics() {
+  const all = {} as Record<ClientMetricName, Metric>;
+  for (const name of ClientName.options) {
+    const [label, leeches] = [clientLabels[name], `the \`${name}\` leeches in a mix of clients`];
+    all[`${name}Download`] = metric(
+      `${label}: download time`,
+      'ms',
+      'lower',
+      `Median download time of ${leeches}.`,
+    );
+    if (name === 'custom') continue;
+    all[`${name}Upload`] = metric(
+      `${label}: upload per leech`,
+      'bytes',
+      'neither',
+      `Mean upload of ${leeches}.`,
+    );
+  }
+  return all;
+}
 
 /**
  * Metrics that have one value for a whole run. A metric without a value is absent from the run's record.
@@ -130,6 +155,7 @@ export const runMetrics = {
     'Number of replacements that the control API accepted.',
   ),
   elections: metric('Elections', 'count', 'lower', 'Number of new leases after the cluster was ready.'),
+  ...clientMetrics(),
 } as const;
 export type RunMetricName = keyof typeof runMetrics;
 

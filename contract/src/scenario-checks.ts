@@ -1,5 +1,7 @@
 /** Parses scenarios, and finds the mistakes that involve more than one field. */
+
 import * as z from 'zod';
+import { clientFaultRefusal } from './client-support.ts';
 import { controlApiNode, Fault, faultDurationMs } from './fault.ts';
 import { fileField, fileForm, withFileFieldNames } from './file-form.ts';
 import type { Role } from './identity.ts';
@@ -250,7 +252,9 @@ function faultProblems(plan: ScenarioPlan, fault: FaultPlan): Contradiction[] {
     }
   }
   const needsNetwork = !['crash', 'pause', 'restart'].includes(fault.kind);
-  if (needsNetwork && plan.network === undefined) {
+  const refusal = plan.cluster.clients && clientFaultRefusal(fault.kind);
+  if (refusal !== undefined) found.push({ path: ['kind'], message: refusal });
+  else if (needsNetwork && plan.network === undefined) {
     found.push({
       path: ['kind'],
       message: 'this fault needs a separate address for each machine: add `network: {}` to the scenario',

@@ -1,12 +1,22 @@
 /** Turns the observations of a run into the figures of its record. */
+
 import type { RunMetricName, RunRecord } from '@skep/contract';
 import { timeQuantile, withoutUndefined } from '../downloads.ts';
+import { clientMetricsOf, clientOfSlot, clientRecords } from './clients.ts';
 import type { Observer } from './observer.ts';
 import { mean } from './sampled-metrics.ts';
 
 export type Measurements = Pick<
   RunRecord,
-  'durationMs' | 'metrics' | 'downloads' | 'peers' | 'faults' | 'redeployments' | 'healing'
+  | 'durationMs'
+  | 'metrics'
+  | 'downloads'
+  | 'peers'
+  | 'faults'
+  | 'redeployments'
+  | 'healing'
+  | 'clients'
+  | 'shaping'
 >;
 
 /** The figures of a run that never started. */
@@ -26,10 +36,13 @@ export function measurementsOf(observer: Observer): Measurements {
     downloads: downloads.map((tracker) => tracker.summary()),
     peers: traffic.slots.map((slot) => ({
       slot,
+      ...withoutUndefined({ client: clientOfSlot(observer, slot) }),
       seeder: downloads.some(({ start }) => start.seeders.includes(slot)),
       uploadedBytes: traffic.total('uploadedBytes', (each) => each === slot),
       downloadedBytes: traffic.total('downloadedBytes', (each) => each === slot),
     })),
+    clients: clientRecords(observer),
+    shaping: observer.view.spec.shaping,
     faults: faults.map((fault) => ({ ...fault, forMs: Math.min(fault.forMs, durationMs - fault.atMs) })),
     redeployments,
     healing:
@@ -59,6 +72,9 @@ export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
       redeployments.map((each) => each[step]),
       0.5,
     );
+  const hasCustomSeeder = downloads.some(({ start }) =>
+    start.seeders.some((slot) => clientOfSlot(observer, slot) === 'custom'),
+  );
   const healedAfterMs = observer.healing.healedAfterMs(observer.now());
   return withoutUndefined({
     downloadMedian: timeQuantile(times, 0.5),
@@ -67,8 +83,10 @@ export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
     downloadLast: timeQuantile(times, 1),
     shareComplete: observer.measure({ metric: 'complete' }),
     lastOverBound: timeQuantile(overBound, 1),
-    seederUpload: downloads.length === 0 ? undefined : traffic.total('uploadedBytes', isSeeder),
-    wasted: downloads.length === 0 ? undefined : traffic.total('wastedBytes'),
+    seederUpload:
+      downloads.length === 0 || hasCustomSeeder ? undefined : traffic.total('uploadedBytes', isSeeder),
+    // Not every client reports its waste.
+    wasted: downloads.length === 0 || observer.view.spec.clients ? undefined : traffic.total('wastedBytes'),
     meanLeeches: mean(population.leeches),
     meanSeeders: mean(population.seeders),
     healingTime: healedAfterMs && Math.round(healedAfterMs),
@@ -78,5 +96,6 @@ export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
     healJoin: medianOf('joinMs'),
     redeployments: redeployments.length,
     elections: observer.redeployments.elections,
+    ...clientMetricsOf(observer),
   } satisfies Record<RunMetricName, number | undefined>);
 }

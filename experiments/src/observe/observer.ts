@@ -1,5 +1,6 @@
 /** Watches a running cluster, passes its events and samples on, and keeps the state that metrics need. */
 import {
+  type ClientName,
   type ClusterView,
   type Condition,
   type Fault,
@@ -42,6 +43,7 @@ export function collectorProblem(error: unknown): string {
 export class Observer {
   readonly downloads: DownloadTracker[] = [];
   readonly faults: FaultRecord[] = [];
+  readonly clientVersions = new Map<ClientName, string | undefined>();
   readonly traffic = new Traffic();
   readonly redeployments = new RedeploymentLog();
   /** The size of the swarm at each sample. Empty in a run without churn. */
@@ -65,6 +67,7 @@ export class Observer {
     this.#zeroWallMs = parts.clock.wallTime();
     this.healing = new HealingWatch(plan.cluster);
     this.audit = new Audit(plan);
+    for (const { client } of view.nodes) if (client) this.clientVersions.set(client.name, client.version);
   }
 
   get view(): ClusterView {

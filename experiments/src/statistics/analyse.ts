@@ -7,6 +7,7 @@ import {
 import type { StudyResults, VariantResults } from '../study/results.ts';
 import { answerOf } from './answer.ts';
 import { difference, estimate, minRuns } from './bootstrap.ts';
+import { clientSentences } from './clients.ts';
 import { judgeVariants, tallyExpectations } from './study-expectations.ts';
 import type { MetricSummary, StudySummary, VariantSummary } from './summary.ts';
 import { conclusiveRuns, countRuns, gapsOf, type RunCounts, valuesOf } from './values.ts';
@@ -27,7 +28,7 @@ export function analyse(results: StudyResults): StudySummary {
   return {
     question: baseline.plan.question ?? baseline.plan.name,
     ...verdictOf(runs, comparisons),
-    sentence: answerOf(variants, keyMetrics),
+    sentence: [answerOf(variants, keyMetrics), ...clientSentences(variants)].join(' '),
     runs,
     keyMetrics,
     variants,

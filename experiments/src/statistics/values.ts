@@ -1,9 +1,13 @@
 /** Reads metrics from runs, and says which runs the numbers leave out. */
-import type { RunMetricName, RunRecord } from '@skep/contract';
+import { ClientName, type RunMetricName, type RunRecord } from '@skep/contract';
 import type { StudyResults, VariantResults } from '../study/results.ts';
 
 const hasOpenDownload = ({ downloads }: RunRecord) => downloads.some((file) => file.complete < file.leeches);
 const hasOpenRedeployment = (run: RunRecord) => run.redeployments.some(({ joinMs }) => joinMs === undefined);
+const hasDownloadBy =
+  (client: ClientName) =>
+  ({ clients = [] }: RunRecord) =>
+    clients.some(({ name, downloads }) => name === client && downloads > 0);
 
 /** Tells a metric that is absent because the run ended first from one that does not apply. */
 const isUnfinished: Partial<Record<RunMetricName, (run: RunRecord) => boolean>> = {
@@ -15,6 +19,7 @@ const isUnfinished: Partial<Record<RunMetricName, (run: RunRecord) => boolean>> 
   healingTime: ({ healing }) => healing !== undefined,
   healReplace: hasOpenRedeployment,
   healJoin: hasOpenRedeployment,
+  ...Object.fromEntries(ClientName.options.map((name) => [`${name}Download`, hasDownloadBy(name)])),
 };
 
 /** A run's metric: `Infinity` if the run ended before it could be measured, undefined if it does not apply. */

@@ -91,12 +91,8 @@ export class ClientTorrent {
     const startedAtMs = host.clock.now();
     this.#transfer = await client.add(this.#job);
     void this.#pollCounters(this.#transfer).catch(() => undefined);
-    let checkedAtMs: number;
-    do {
-      await sleep(host.clock, diskPollMs, signal);
-      checkedAtMs = host.clock.now();
-    } while (!(await this.#disk.isComplete()));
-    const seconds = Math.round(checkedAtMs - startedAtMs) / 1_000;
+    while (!(await this.#disk.isComplete())) await sleep(host.clock, diskPollMs, signal);
+    const seconds = Math.round(host.clock.now() - startedAtMs) / 1_000;
     this.#result = { seconds, sha256: await this.#disk.sha256() };
     onComplete(this.#result);
   }

@@ -4,6 +4,7 @@ import { type Content, type Host, HostError } from '@skep/p2p-core/host';
 import type { TorrentInfo } from '@skep/p2p-core/metainfo';
 
 const hashBytes = 20;
+const batchSize = 4;
 
 export class DiskCheck {
   /** Size of the pieces found so far. It lags behind the download until that is complete. */
@@ -11,35 +12,42 @@ export class DiskCheck {
   readonly #host: Host;
   readonly #info: TorrentInfo;
   readonly #folder: string;
-  readonly #missing: Set<number>;
+  readonly #missing: number[];
 
   constructor(host: Host, info: TorrentInfo, folder: string) {
     this.#host = host;
     this.#info = info;
     this.#folder = folder;
-    this.#missing = new Set(Array(info.pieceCount).keys());
+    this.#missing = [...Array(info.pieceCount).keys()];
   }
 
-  /** Cheap enough to poll: it skips pieces that it has found, and stops at the first one that is missing. */
+  /**
+   * Looks for missing pieces until a whole batch is absent. That is cheap enough to poll, and it keeps up with
+   * the download, so little is left to hash at the end.
+   */
   isComplete(): Promise<boolean> {
-    const { pieceLength, pieceHashes, length } = this.#info;
     return this.#read(async (content) => {
-      for (const piece of this.#missing) {
-        const bytes = Math.min(pieceLength, length - piece * pieceLength);
-        const hash = await content.hashRange(piece * pieceLength, bytes, 'sha1').catch((error) => {
-          if (error instanceof HostError && error.code === 'not-found') return new Uint8Array();
-          throw error;
-        });
-        this.#missing.delete(piece);
-        if (!equalBytes(hash, pieceHashes.subarray(piece * hashBytes, (piece + 1) * hashBytes))) {
-          // The piece goes to the end, so that the next call tries others first.
-          this.#missing.add(piece);
-          return false;
-        }
-        this.verifiedBytes += bytes;
+      while (this.#missing.length > 0) {
+        const batch = this.#missing.slice(0, batchSize);
+        const found = await Promise.all(batch.map((piece) => this.#verify(content, piece)));
+        this.#missing.splice(0, batchSize);
+        this.#missing.push(...batch.filter((_, at) => !found[at]));
+        if (!found.includes(true)) return false;
       }
       return true;
     });
+  }
+
+  async #verify(content: Content, piece: number): Promise<boolean> {
+    const { pieceLength, pieceHashes, length } = this.#info;
+    const bytes = Math.min(pieceLength, length - piece * pieceLength);
+    const hash = await content.hashRange(piece * pieceLength, bytes, 'sha1').catch((error) => {
+      if (error instanceof HostError && error.code === 'not-found') return new Uint8Array();
+      throw error;
+    });
+    const matches = equalBytes(hash, pieceHashes.subarray(piece * hashBytes, (piece + 1) * hashBytes));
+    if (matches) this.verifiedBytes += bytes;
+    return matches;
   }
 
   /** The SHA-256 of all files, in hex. */

@@ -1,13 +1,14 @@
 import type { StudySummary } from '../../statistics/summary.ts';
 import type { StudyResults } from '../../study/results.ts';
 import type { Figure } from '../figure.ts';
+import { clientFigures } from './clients.ts';
 import { completionFigures } from './completion.ts';
 import { faultFigures } from './faults.ts';
 import { healingFigures } from './healing.ts';
 import { metricFigures } from './metrics.ts';
 
 /** In the order of the report. Each returns no figure if the study has no data for it. */
-const makers = [completionFigures, metricFigures, healingFigures, faultFigures];
+const makers = [completionFigures, clientFigures, metricFigures, healingFigures, faultFigures];
 
 /** All figures of a study. */
 export function figuresOf(results: StudyResults, summary: StudySummary): Figure[] {

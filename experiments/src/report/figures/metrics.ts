@@ -74,7 +74,8 @@ function metricFigure(
   };
 }
 
-function dotsOf(variant: VariantResults, metric: RunMetricName): Dot[] {
+/** A dot for each conclusive run that has the metric. */
+export function dotsOf(variant: VariantResults, metric: RunMetricName): Dot[] {
   return conclusiveRuns(variant).flatMap((run) => {
     const value = metricOf(run, metric);
     const title = `Seed ${run.seed}: ${formatValue(value, runMetrics[metric].unit)}`;

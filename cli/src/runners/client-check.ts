@@ -1,0 +1,50 @@
+/** Checks before a run that a runner can start the scenario's mix of clients. */
+import { spawnSync } from 'node:child_process';
+import {
+  type ClientSupport,
+  clientPrograms,
+  clientRefusal,
+  clientTurns,
+  type ScenarioIssue,
+  type ScenarioPlan,
+} from '@skep/contract';
+
+/** The place where a runner starts other clients. */
+export interface ClientPlace {
+  readonly support: ClientSupport;
+  /** A command line that starts a shell like that of a node. */
+  readonly shell: readonly [string, ...string[]];
+  /** Tells the user how to get these Debian packages. */
+  advice(packages: string): string;
+}
+
+/** Missing packages by shell. A study checks each variant, and a container is slow to start. */
+const knownMissing = new Map<string, string[]>();
+
+/** `findPlace` is called only for a mix of clients. It returns undefined if the runner cannot start any. */
+export function clientIssues(
+  { cluster, network }: ScenarioPlan,
+  findPlace: () => ClientPlace | undefined,
+): ScenarioIssue[] {
+  const path = ['cluster', 'peers'];
+  const place = cluster.clients && findPlace();
+  const refusal = clientRefusal({ ...cluster, network }, place?.support);
+  if (refusal !== undefined) return [{ path, message: refusal }];
+  if (cluster.clients === undefined || place === undefined) return [];
+  const needed = clientTurns(cluster.clients).map((name) => clientPrograms[name]?.debian);
+  const missing = missingPackages(place).filter((name) => needed.includes(name));
+  return missing.length === 0 ? [] : [{ path, message: place.advice(missing.join(' ')) }];
+}
+
+/** Empty if the shell does not start. The runner then reports its missing engine or image itself. */
+function missingPackages({ shell }: ClientPlace): string[] {
+  const key = shell.join(' ');
+  if (!knownMissing.has(key)) {
+    const lines = Object.values(clientPrograms).map(
+      ({ probe, debian }) => `(${probe}) >/dev/null || echo ${debian}`,
+    );
+    const { stdout } = spawnSync(shell[0], [...shell.slice(1), '-c', lines.join('\n')], { encoding: 'utf8' });
+    knownMissing.set(key, stdout?.match(/\S+/g) ?? []);
+  }
+  return knownMissing.get(key)!;
+}
