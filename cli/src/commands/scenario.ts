@@ -15,6 +15,7 @@ export function scenarioCommand(perform: Perform): Command {
     .description('List the mistakes in scenarios and all their variants, with file, line and field')
     .argument('<files...>', 'scenarios (YAML files)')
     .addOption(new Option('--runner <name>', 'also check that this runner can run them').choices(runners))
+    .option('--image <name>', 'with --runner docker, the image that must contain the clients')
     .option('--json', 'print the result as JSON')
     .addHelpText('after', `\nExits with 0 if all files are valid, and 1 if any is not.\n${exitCodeHelp}`)
     .action((paths: string[], flags: RunnerFlags & { json?: boolean }) =>
@@ -47,7 +48,7 @@ async function checkFile(context: Context, file: string, flags: RunnerFlags): Pr
     const { variants, runs } = await planFile(context.host, absolutePath(file), {
       seed: '1',
       runner: runner.name,
-      check: (plan) => (flags.runner === undefined ? [] : runnerIssues(context, runner, plan)),
+      check: (plan) => (flags.runner === undefined ? [] : runnerIssues(context, runner, plan, flags)),
     });
     context.output.line(
       `${printable(file)}: valid, ${countOf(variants.length, 'variant')}, ${countOf(runs.length, 'run')}`,

@@ -1,6 +1,7 @@
 /** Reads scenario files for the commands. */
+
 import { dirname, resolve } from 'node:path';
-import { type ScenarioIssue, type ScenarioPlan, scriptLimits } from '@skep/contract';
+import { customClient, type ScenarioIssue, type ScenarioPlan, scriptLimits } from '@skep/contract';
 import {
   describeMistake,
   inlineScripts,
@@ -15,6 +16,7 @@ import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 import { readInputFile } from '../input-file.ts';
+import { clientIssues } from '../runners/client-check.ts';
 import { runnersFor } from '../runners/registry.ts';
 import type { Runner } from '../runners/runner.ts';
 import { countOf, printable } from '../terminal/format.ts';
@@ -60,14 +62,28 @@ function scriptWarning({ variants }: StudyPlan): string | undefined {
   const files = new Set(
     variants.flatMap(({ plan }) => plan.timeline.flatMap(({ script }) => script?.file ?? [])),
   );
+  for (const { plan } of variants) {
+    const custom = customClient(plan.cluster.clients ?? {});
+    if (custom !== undefined) files.add(`the custom client \`${printable(custom.command.trim())}\``);
+  }
   if (files.size === 0) return undefined;
   return `This scenario runs code on every node: ${[...files].join(', ')}. Run it only if you trust it.`;
 }
 
 /** The reasons why a runner cannot run a plan. */
-export function runnerIssues(context: Context, runner: Runner, plan: ScenarioPlan): readonly ScenarioIssue[] {
+export function runnerIssues(
+  context: Context,
+  runner: Runner,
+  plan: ScenarioPlan,
+  flags: { readonly image?: string },
+): readonly ScenarioIssue[] {
   const { runners = [runner.name] } = plan;
-  if (runners.includes(runner.name)) return runner.check?.(plan, context) ?? [];
+  if (runners.includes(runner.name)) {
+    return [
+      ...(runner.check?.(plan, context) ?? []),
+      ...clientIssues(plan, () => runner.clientPlace?.(flags)),
+    ];
+  }
   const message = `The scenario runs only on ${runners.join(' and ')}. Use --runner ${runners[0]}.`;
   return [{ path: ['runners'], message }];
 }

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { probeKernel } from '@skep/control-api/traffic-control';
 import { identifyProcess, isAlive } from '@skep/p2p-core/process-identity';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
@@ -13,6 +14,13 @@ export const dockerRunner = localRunner({
   nodeIs: 'a container',
   usesImage: true,
   up: ({ image = defaultImage }, content) => ({ name: 'docker', image, content: [...content] }),
+  clientPlace: ({ image = defaultImage }) => ({
+    support: { loopback: false, kernel: probeKernel() },
+    shell: ['docker', 'run', '--rm', '--pull=never', '--network=none', '--', image, 'sh'],
+    advice: (packages) =>
+      `The image ${image} lacks ${packages}. Run \`docker build -f node-agent/Dockerfile ` +
+      '--build-arg CLIENTS=1 -t skep:clients .`, then use --image skep:clients.',
+  }),
   ownMachines: () => new OwnContainers(),
 });
 

@@ -3,17 +3,20 @@ import { estimateLocally } from './estimates.ts';
 import type { OwnMachines } from './own-machines.ts';
 import type { Runner } from './runner.ts';
 
-interface LocalRunner extends Required<Pick<Runner, 'name' | 'nodeIs' | 'up'>>, Pick<Runner, 'usesImage'> {
+interface LocalRunner
+  extends Required<Pick<Runner, 'name' | 'nodeIs' | 'up' | 'clientPlace'>>,
+    Pick<Runner, 'usesImage'> {
   ownMachines(clock: Clock): OwnMachines;
 }
 
 /** Builds a runner whose nodes run on this computer. `run` and `demo` start a private control API. */
-export function localRunner({ name, nodeIs, usesImage, up, ownMachines }: LocalRunner): Runner {
+export function localRunner({ name, nodeIs, usesImage, up, clientPlace, ownMachines }: LocalRunner): Runner {
   return {
     name,
     nodeIs,
     usesImage,
     up,
+    clientPlace,
     estimate: estimateLocally,
     async run(context, plan, options) {
       const { runOnMachines } = await import('../run/machine-runner.ts');

@@ -13,6 +13,11 @@ export const processRunner = localRunner({
   name: 'process',
   nodeIs: 'a process',
   up: () => ({ name: 'process' }),
+  clientPlace: () => ({
+    support: { loopback: true, kernel: 'none' },
+    shell: ['sh'],
+    advice: (packages) => `A client is not installed. On Debian, run \`apt-get install ${packages}\`.`,
+  }),
   ownMachines: (clock) => new OwnProcesses(clock),
 });
 

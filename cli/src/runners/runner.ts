@@ -6,6 +6,7 @@ import type { Context } from '../context.ts';
 import type { Staged, StageOptions } from '../demo/stages.ts';
 import type { RunOptions, RunWorker, StudyRunOptions } from '../run/run-options.ts';
 import type { RunnerChoice } from './choice.ts';
+import type { ClientPlace } from './client-check.ts';
 import type { RunEstimate } from './estimates.ts';
 
 /**
@@ -22,6 +23,8 @@ export interface Runner {
   readonly usesImage?: boolean;
   /** Returns the parts of a scenario that the runner cannot do. `skep run` then refuses to start. */
   check?(plan: ScenarioPlan, context: Context): readonly ScenarioIssue[];
+  /** Implemented by runners whose peers can run other BitTorrent clients. */
+  clientPlace?(flags: { readonly image?: string }): ClientPlace;
   /** Runs a scenario for `skep run`. */
   run?(context: Context, plan: ScenarioPlan, options: RunOptions): Promise<RunRecord>;
   /** Predicts the cost of one run, for --dry-run and the progress display. */
