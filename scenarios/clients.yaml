@@ -29,11 +29,12 @@ cluster:
 network:
   links:
     byRole:
-      peer: { up: 4 Mbit/s, down: 16 Mbit/s }
+      # Slow links keep the processor from being the limit.
+      peer: { up: 2 Mbit/s, down: 8 Mbit/s }
 
 content:
   - name: image.bin
-    bytes: 8 MiB
+    bytes: 3 MiB
 
 expect:
   downloads: { within: 3m }

@@ -1,10 +1,19 @@
 /** Checks a client's files against the piece hashes, so that no result depends on what the client claims. */
 import { equalBytes, toHex } from '@skep/p2p-core/bytes';
 import { type Content, type Host, HostError } from '@skep/p2p-core/host';
-import type { TorrentInfo } from '@skep/p2p-core/metainfo';
+import { createMetainfo, type TorrentInfo } from '@skep/p2p-core/metainfo';
 
 const hashBytes = 20;
 const batchSize = 4;
+
+/** Checks a scratch file, so that the Host's hashing threads do not start during a timed download. */
+export async function warmUpDiskCheck(host: Host, folder: string): Promise<void> {
+  const path = `${folder}/warm-up`;
+  await host.files.writeAtomic(path, new Uint8Array(2 ** 18));
+  const { info } = await createMetainfo(host, path, {});
+  await new DiskCheck(host, info, folder).isComplete();
+  await host.files.remove(path);
+}
 
 export class DiskCheck {
   /** Size of the pieces found so far. It lags behind the download until that is complete. */

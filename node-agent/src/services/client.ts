@@ -1,6 +1,8 @@
 /** Runs a peer's client in a cluster with a mix of clients, and gives it the peer's torrents. */
+
 import type { Command, RunClient, RunningClient } from '@skep/contract';
 import { ClientTorrent } from '../clients/client-torrent.ts';
+import { warmUpDiskCheck } from '../clients/disk-check.ts';
 import { adapters } from '../clients/index.ts';
 import type { Service, ServiceContext } from './service.ts';
 import { createTorrentService } from './torrents.ts';
@@ -44,6 +46,7 @@ export class ClientService implements Service {
     const directory = `${config.dataDirectory}/client`;
     // Each generation starts without saved state, so every client resumes by checking its files.
     await host.files.remove(directory);
+    await warmUpDiskCheck(host, directory);
     const { signal } = this.#end;
     const onFailure = (error: Error) => this.#fail(error);
     const client = await adapters[command.client]({
