@@ -32,7 +32,7 @@ export function estimateInSim({ nodes, peers, durationMs, transferBytes }: Workl
 export function estimateLocally({ nodes, peers, durationMs, contentBytes }: Workload): RunEstimate {
   return {
     timeMs: localMs.base + localMs.perNode * nodes + durationMs,
-    memoryBytes: (200 + 55 * nodes) * MiB,
+    memoryBytes: (200 + 80 * nodes) * MiB,
     scratchBytes: contentBytes * (peers + 1),
   };
 }

@@ -58,7 +58,9 @@ export async function runStudy(context: Context, assignment: Assignment): Promis
     } else if (todo.length > 0) await runner.runStudy(context, folder, todo, options);
   } catch (error) {
     terminal.settle();
-    output.note(`The finished runs are saved. To continue, run: skep run ${folder.path}`);
+    output.note(
+      `The finished runs are saved. Repeat the command${flags.fresh ? ' without --fresh' : ''} to continue.`,
+    );
     saving(() => folder.publish());
     throw error;
   }

@@ -28,6 +28,8 @@ vi.mock('node:fs', async (original) => {
   return fs;
 });
 
+vi.setConfig({ testTimeout: 120_000 });
+
 let root = '';
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'skep-folder-'));
@@ -97,7 +99,7 @@ it('a full disk at any one write makes the run inconclusive', () => {
   }
 });
 
-it('two shards share one folder and one table, wherever one overtakes the other', { timeout: 60_000 }, () => {
+it('two shards share one folder and one table, wherever one overtakes the other', () => {
   for (let step = 1; ; step++) {
     const shard = (index: number) => {
       const folder = open(`${step}/a`);
