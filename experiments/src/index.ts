@@ -29,6 +29,7 @@ export {
   type StudyPlan,
 } from './study/plan.ts';
 export {
+  type FinishedRun,
   inconclusiveRecord,
   resultsOfRun,
   resultsOfStudy,
@@ -36,6 +37,6 @@ export {
   type VariantResults,
 } from './study/results.ts';
 export { describeMistake, type Mistake, maxScenarioBytes, ScenarioError } from './study/scenario-source.ts';
-export { type FinishedRun, type Row, rowsOf, toCsv } from './study/table.ts';
+export { type Row, rowsOf, toCsv } from './study/table.ts';
 export { matchesVariant } from './study/variants.ts';
 export { type Workload, workloadOf } from './study/workload.ts';

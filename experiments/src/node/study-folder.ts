@@ -8,8 +8,8 @@ import { bundleFiles, RunRecord, StudyManifest, studyFiles } from '@skep/contrac
 import { renderReport } from '../report/page.ts';
 import { analyse } from '../statistics/analyse.ts';
 import { type PlannedRun, planOfManifest, type StudyPlan } from '../study/plan.ts';
-import { resultsOfRun, resultsOfStudy, type StudyResults } from '../study/results.ts';
-import { type FinishedRun, rowsOf, toCsv } from '../study/table.ts';
+import { type FinishedRun, resultsOfRun, resultsOfStudy, type StudyResults } from '../study/results.ts';
+import { rowsOf, toCsv } from '../study/table.ts';
 import { BundleWriter, isSameBundle, placeBundle } from './bundle-writer.ts';
 import {
   draftOf,

@@ -1,6 +1,10 @@
 import { bundleFormat, type RunRecord, type ScenarioPlan, type Variant } from '@skep/contract';
 import { commandOf, type PlannedRun, planStudy, type StudyPlan } from './plan.ts';
-import type { FinishedRun } from './table.ts';
+
+export interface FinishedRun {
+  readonly run: PlannedRun;
+  readonly record: RunRecord;
+}
 
 /** The input of statistics and reports. A single run is a study with one variant and one repeat. */
 export interface StudyResults {

@@ -1,12 +1,8 @@
 /** The table of a study: one row per run, and one column per parameter and metric. */
-import { type RunRecord, runMetricNames, studyFiles } from '@skep/contract';
+import { runMetricNames, studyFiles } from '@skep/contract';
 import { metricOf } from '../statistics/values.ts';
 import type { PlannedRun } from './plan.ts';
-
-export interface FinishedRun {
-  readonly run: PlannedRun;
-  readonly record: RunRecord;
-}
+import type { FinishedRun } from './results.ts';
 
 type Cell = string | number | boolean | null;
 export type Row = Readonly<Record<string, Cell>>;
