@@ -13,6 +13,8 @@ import { UnreadResponses } from './unread-responses.ts';
 const MAX_CONNECTIONS = 4_096;
 /** Maximum pending requests per connection. Few clients use pipelining at all. */
 const MAX_PIPELINED = 8;
+/** Maximum connections that use pipelining. Each can hold the memory of `MAX_PIPELINED` requests. */
+const MAX_PIPELINING_CONNECTIONS = 16;
 const PART_BYTES = 1_024;
 
 export class HttpConnections {
@@ -23,6 +25,8 @@ export class HttpConnections {
    * Number of pending requests per socket. For HTTPS, the key is the TLS socket instead of the TCP socket.
    */
   readonly #pending = new WeakMap<Socket, number>();
+  /** Sockets with more than one pending request. */
+  readonly #pipelining = new Set<Socket>();
   /** Idle connections, keyed by client and then by `keyOf`, oldest first. */
   readonly #waiting = new Map<string, Map<string, Socket>>();
 
@@ -78,7 +82,7 @@ export class HttpConnections {
   serve(request: IncomingMessage, response: ServerResponse): boolean {
     const { socket } = request;
     const pending = (this.#pending.get(socket) ?? 0) + 1;
-    if (socket.destroyed || pending > MAX_PIPELINED) {
+    if (socket.destroyed || pending > MAX_PIPELINED || (pending > 1 && !this.#admitPipelining(socket))) {
       socket.destroy();
       return false;
     }
@@ -103,6 +107,13 @@ export class HttpConnections {
   destroy(): void {
     // Unlike `server.closeAllConnections`, this includes sockets that are still in the TLS handshake.
     for (const socket of this.#all.values()) socket.destroy();
+  }
+
+  #admitPipelining(socket: Socket): boolean {
+    for (const other of this.#pipelining)
+      if (other.destroyed || this.#pending.get(other)! <= 1) this.#pipelining.delete(other);
+    if (this.#pipelining.size < MAX_PIPELINING_CONNECTIONS) this.#pipelining.add(socket);
+    return this.#pipelining.has(socket);
   }
 
   #markIdle(socket: Socket): void {

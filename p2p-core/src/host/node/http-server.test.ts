@@ -184,3 +184,30 @@ test('drops pipelined requests instead of building a long queue', async () => {
   const single = Array.from({ length: 100 }, () => exchange(server, `${head}Connection: close\r\n\r\n`));
   for (const response of await Promise.all(single)) expect(response).toContain('200 OK');
 });
+
+test('does not keep hundreds of headers of one request', async () => {
+  let kept = 0;
+  const server = await serve(({ headers }) => {
+    kept = [...headers].length;
+    return new Response();
+  });
+  const headers = Array.from({ length: 900 }, (_, index) => `x${index}: y\r\n`).join('');
+  await exchange(server, `GET / HTTP/1.1\r\nHost: h\r\nConnection: close\r\n${headers}\r\n`);
+  expect(kept).toBeLessThan(100);
+});
+
+test('limits the pipelined requests of all connections together', async () => {
+  let handled = 0;
+  let onHandled = (): void => {};
+  const server = await serve(() => {
+    if (++handled % 8 === 0) onHandled();
+    return new Promise(() => {});
+  });
+  for (let count = 0; count < 40; count++) {
+    await new Promise<unknown>((resolve) => {
+      onHandled = () => resolve(undefined);
+      void exchange(server, 'GET / HTTP/1.1\r\nHost: h\r\n\r\n'.repeat(8)).then(resolve);
+    });
+  }
+  expect(handled).toBeLessThan(200);
+});

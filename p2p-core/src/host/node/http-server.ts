@@ -14,6 +14,8 @@ const DISCARD_BYTES = 16 * 2 ** 20;
 /** Tiny chunks are expensive to parse. After this many, their average size must reach `MIN_CHUNK_BYTES`. */
 const FREE_CHUNKS = 100;
 const MIN_CHUNK_BYTES = 64;
+/** Each header takes about 300 bytes of memory, however short it is. Browsers send about 20. */
+const MAX_HEADERS = 64;
 /** A client cannot get more turns than this by inventing tokens. */
 const LANES_PER_CLIENT = 64;
 /** Allows only short ASCII hosts, because a long international name takes milliseconds to parse. */
@@ -50,6 +52,7 @@ export async function serveHttp(
   // `connections`. This option and the 'checkExpectation' listener pass them to `onRequest` instead.
   const options = { requireHostHeader: false };
   const server = getBuiltinModule('node:http').createServer(options, onRequest);
+  server.maxHeadersCount = MAX_HEADERS;
   server.on('checkExpectation', onRequest);
   const connections = new HttpConnections();
   // Node's own listener starts the HTTP parser, which has to wait for the TLS handshake.
