@@ -10,7 +10,9 @@ const intervalSeconds = 30;
 /** Some clients announce only every five minutes, whatever the interval. */
 const expiryMs = 600_000;
 const maxReturned = 50;
-const maxSwarms = 1_000;
+const maxSwarms = 20_000;
+/** One machine must not fill the tracker with invented infohashes. */
+const maxSwarmsPerCreator = 1_000;
 const pollMs = 100;
 
 export const announceUrl = ({ host, port }: Address): string => `http://${host}:${port}/announce`;
@@ -19,7 +21,22 @@ export const announceUrl = ({ host, port }: Address): string => `http://${host}:
 export function createTracker({ clock, random }: Pick<Host, 'clock' | 'random'>): HttpHandler {
   /** Peers by infohash and address. Each machine has its own address, so it gets one entry. */
   const swarms = new Map<string, Map<string, { compact: number[]; atMs: number }>>();
+  /** Infohashes by the address that announced them first. */
+  const created = new Map<string, Set<string>>();
+  let sweptAtMs = clock.now();
   const refuse = (reason: string) => new Response(encodeBencode({ 'failure reason': reason }).slice());
+
+  function dropExpiredSwarms(): void {
+    sweptAtMs = clock.now();
+    for (const [creator, infoHashes] of created) {
+      for (const infoHash of infoHashes) {
+        if ([...swarms.get(infoHash)!.values()].some(({ atMs }) => sweptAtMs - atMs <= expiryMs)) continue;
+        swarms.delete(infoHash);
+        infoHashes.delete(infoHash);
+      }
+      if (infoHashes.size === 0) created.delete(creator);
+    }
+  }
 
   return (request, remote) => {
     const { pathname, search, searchParams } = new URL(request.url);
@@ -30,7 +47,10 @@ export function createTracker({ clock, random }: Pick<Host, 'clock' | 'random'>)
     const port = Number(searchParams.get('port'));
     if (infoHash.length !== 40 || !(port >= 1 && port <= 0xffff)) return refuse('invalid info_hash or port');
     if (!swarms.has(infoHash)) {
-      if (swarms.size >= maxSwarms) return refuse('too many torrents');
+      if (clock.now() - sweptAtMs > expiryMs) dropExpiredSwarms();
+      const own = created.get(remote.host) ?? new Set();
+      if (swarms.size >= maxSwarms || own.size >= maxSwarmsPerCreator) return refuse('too many torrents');
+      created.set(remote.host, own.add(infoHash));
       swarms.set(infoHash, new Map());
     }
     const swarm = swarms.get(infoHash)!;
