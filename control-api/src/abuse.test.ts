@@ -223,3 +223,25 @@ it('rejects a token whose cluster was replaced while the body arrived', async ()
   await Response.json(report).body!.pipeTo(writable);
   expect((await response).status).toBe(401);
 });
+
+it('limits the unfinished bodies of one machine, even if they arrive slowly', async () => {
+  const senders: ReadableStreamDefaultController[] = [];
+  const statuses: number[] = [];
+  for (let count = 0; count < 20; count++) {
+    const request = new Request('http://10.9.9.9/v1/clusters/bees/reports', {
+      method: 'POST',
+      headers: { authorization: `Bearer ${peer.token}` },
+      body: new ReadableStream({ start: (sender) => void senders.push(sender) }),
+      duplex: 'half',
+    } as RequestInit);
+    senders[count]!.enqueue(new Uint8Array(1_000_000));
+    const response = world.api.handler(request, { host: '127.0.0.1', port: 1 });
+    void Promise.resolve(response).then(({ status }) => statuses.push(status));
+    await world.advance(600);
+  }
+  expect(statuses).toEqual(Array(12).fill(429));
+  await leader.report();
+  for (const sender of senders) sender.error(new Error('disconnected'));
+  await world.advance(600);
+  await peer.report();
+});

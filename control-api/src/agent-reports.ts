@@ -189,10 +189,8 @@ export class AgentReports {
   }
 }
 
-/** Counts only the .torrent files. The other fields are small in comparison. */
-function charactersOf(commands: readonly Command[]): number {
-  const lengths = commands.map((command) =>
-    command.kind === 'hold-torrent' ? (command.metainfo?.length ?? 0) : 0,
-  );
-  return lengths.reduce((sum, length) => sum + length, 0);
+/** Estimates the size as JSON, without copying large texts such as .torrent files and scripts. */
+function charactersOf(value: unknown): number {
+  if (typeof value !== 'object' || value === null) return String(value).length;
+  return Object.entries(value).reduce((sum, [key, inner]) => sum + key.length + charactersOf(inner), 0);
 }

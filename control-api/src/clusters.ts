@@ -154,7 +154,7 @@ export class Clusters {
         if (this.#stale.has(record)) await this.#reload(record);
         if (record.ended) throw gone(record);
         const decision = decide(record, this.now());
-        if ('refusal' in decision && this.#mayBeOutdated(record)) {
+        if ('refusal' in decision && !decision.isFinal && this.#mayBeOutdated(record)) {
           // A refusal usually writes nothing, so compare-and-set cannot detect that it used stale rows.
           await this.#reload(record);
           continue;

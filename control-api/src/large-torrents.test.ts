@@ -64,6 +64,20 @@ it('rate-limits sending the .torrent file while still accepting reports', async 
   expect(await askOften()).toBeGreaterThan(10);
 });
 
+it('also rate-limits the .torrent file of a leech in a mix of clients', async () => {
+  Object.assign(world.launcher, { clientSupport: async () => ({ loopback: true, kernel: 'none' }) });
+  const admin = world.client(adminToken);
+  await admin.createCluster({ body: { name: 'mix', bootstrap: 1, peers: 3, clients: { aria2: 3 } } });
+  const leech = await (await world.agent('peer-3')).serve();
+  await admin.addTorrent({ params: { cluster: 'mix' }, body });
+  let answers = 0;
+  for (let ask = 0; ask < 25; ask++) {
+    leech.revision = '';
+    if ((await leech.report()).commands !== undefined) answers += 1;
+  }
+  expect(answers).toBeLessThan(25);
+});
+
 it.each([
   [1, false],
   [1, true],

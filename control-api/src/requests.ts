@@ -14,6 +14,8 @@ export interface BodyLimits {
   readonly maxBodyBytes: number;
   /** Charges the caller for work, measured in bytes. Throws if the caller has used up its allowance. */
   readonly charge?: ((bytes: number) => void) | undefined;
+  /** Reserves memory for a part of the body. Throws if the caller already holds too much. */
+  readonly hold: (bytes: number) => void;
   /** Max fields per object, and max objects and arrays in the body. @default no limit */
   readonly max?: { readonly fields: number; readonly objects: number } | undefined;
 }
@@ -126,7 +128,7 @@ function hasLargerObject(value: unknown, maxFields: number): boolean {
 /** Counts bytes while reading. Content-Length is untrusted and serves only to reject a request early. */
 async function readBody(
   request: Request,
-  { maxBodyBytes: maxBytes, charge }: BodyLimits,
+  { maxBodyBytes: maxBytes, charge, hold }: BodyLimits,
 ): Promise<Uint8Array> {
   const tooLarge = () =>
     new ProblemError({
@@ -151,6 +153,7 @@ async function readBody(
       await reader.cancel();
       throw tooLarge();
     }
+    hold(value.length);
     chunks.push(value);
   }
   const whole = new Uint8Array(length);

@@ -14,6 +14,7 @@ import {
 import type { Clock, Compute, HttpHandler } from '@skep/p2p-core/host';
 import { Hono } from 'hono';
 import { Allowance } from './allowance.ts';
+import { BodyBuffers } from './body-buffers.ts';
 import type { Clusters } from './clusters.ts';
 import { equalSecrets, hashText } from './credentials.ts';
 import type { MachineRow } from './decisions/rows.ts';
@@ -72,6 +73,7 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
   const failure = createErrorHandler(options.onError);
   const authorise = authoriser(components, options);
   const requests = new Allowance(components.clock, requestAllowance);
+  const buffers = new BodyBuffers();
   const methods = new Map<string, string[]>();
 
   for (const [name, endpoint] of Object.entries(endpoints) as [EndpointName, Endpoint][]) {
@@ -93,7 +95,9 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
         spend(requestCost);
         const maxBodyBytes = bodyBytes[name] ?? defaultBodyBytes;
         const limits = { maxBodyBytes, charge: spend, max: machine && agentBodyLimits };
-        const parsed = await parseRequest(endpoint, request, params, limits);
+        const parsed = await buffers.during(machine, (hold) =>
+          parseRequest(endpoint, request, params, { ...limits, hold }),
+        );
         // Check again: the cluster or the machine may have been replaced while the body arrived.
         const caller = machine && authorise(endpoint.access, request, params.cluster);
         const answer = await handler({ ...parsed, machine: caller, request } as unknown as Call);

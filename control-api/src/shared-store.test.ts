@@ -1,13 +1,15 @@
 /** Two control APIs share a store, as when the watchdog Lambda takes over from an unreachable control API. */
 import { ClusterSpec } from '@skep/contract';
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it, vi } from 'vitest';
 import type { ClusterRecord } from './cluster-record.ts';
 import { Clusters } from './clusters.ts';
 import { decideCreateCluster, slotCount } from './decisions/cluster-creation.ts';
 import { type ClusterState, type Decision, put, refuse } from './decisions/decision.ts';
+import { decideJoin } from './decisions/join.ts';
 import { MemoryStore } from './stores/memory.ts';
 import { MemoryLauncher } from './testing/memory-launcher.ts';
 import { createVirtualHost, type VirtualHost } from './testing/virtual-host.ts';
+import { adminToken, createWorld } from './testing/world.ts';
 
 const spec = ClusterSpec.parse({ name: 'bees', bootstrap: 1, peers: 1 });
 const uid = 'f'.repeat(32);
@@ -103,4 +105,35 @@ it('sees the changes of another control API after a refresh', async () => {
   expect(one.record.slots.get('peer-1')?.generation).toBe(1);
   await one.clusters.refresh();
   expect(one.record.slots.get('peer-1')?.generation).toBe(2);
+});
+
+it.each(['serving', 'replaced', 'removed'])('does not let a %s peer force reloads', async (fate) => {
+  const world = await createWorld(1, { sharesStore: true });
+  const admin = world.client(adminToken);
+  await admin.createCluster({ body: spec });
+  const peer = await (await world.agent('peer-1')).serve();
+  const params = { cluster: spec.name, slot: 'peer-1' };
+  if (fate === 'replaced') await admin.redeployNode({ params });
+  if (fate === 'removed') await admin.removeNode({ params });
+  await world.advance(8_000);
+  const list = vi.spyOn(world.store, 'list');
+  const guess = { attempt: 9, joinSecret: '0'.repeat(64), tokenSha256: '0'.repeat(64) };
+  await expect(peer.client.join({ params, body: { machine: peer.id, ...guess } })).rejects.toThrow();
+  await expect(peer.join('another token')).rejects.toThrow();
+  await expect(peer.acquire(1)).rejects.toThrow();
+  await expect(peer.redeploy('bootstrap-1', 1, 1)).rejects.toThrow();
+  expect(list).not.toHaveBeenCalled();
+});
+
+it.each([
+  ['peer-1', 2, 1],
+  ['peer-1', 1, 2],
+  ['peer-2', 1, 1],
+])('reloads for %s@%i, attempt %i, which another process launched', async (slot, generation, attempt) => {
+  const { clusters, record } = await open(true);
+  await virtual.advance(2_000);
+  const list = vi.spyOn(store, 'list');
+  const request = { machine: { slot, generation }, attempt, joinSecret: '', tokenSha256: '' };
+  await clusters.transact(record, (state, now) => decideJoin(state, request, true, now)).catch(() => {});
+  expect(list).toHaveBeenCalledOnce();
 });

@@ -75,6 +75,11 @@ export interface Decided<A> extends WithEvents {
 
 export interface Refused extends WithEvents {
   readonly refusal: Refusal;
+  /**
+   * Newer rows cannot change this refusal, so a shared store is not read again. Set this if a peer or a stranger
+   * can cause the refusal at will, because lease renewals wait while the rows are read.
+   */
+  readonly isFinal?: boolean;
   /** Changes to commit despite the refusal, such as the time of the request. */
   readonly changes?: readonly Change[];
 }

@@ -2,13 +2,36 @@
  * Authenticates a joining agent. The first join binds the agent's token to the machine. A join with the same
  * token is a retry and succeeds. A different token is rejected, because the join secret may have been stolen.
  */
-import { formatMachineId, type JoinRequest } from '@skep/contract';
+import { formatMachineId, type JoinRequest, type Role } from '@skep/contract';
 import { type ClusterState, type Decision, put, refuse } from './decision.ts';
 import { reached } from './redeployment-progress.ts';
+import { takeOrdinal } from './ring-change.ts';
 import { machineKey } from './rows.ts';
 
 /** `secretMatches`: whether the join secret is valid for this slot, generation and attempt. */
 export function decideJoin(
+  state: ClusterState,
+  request: JoinRequest,
+  secretMatches: boolean,
+  now: number,
+): Decision<undefined> {
+  const decision = admit(state, request, secretMatches, now);
+  if (!('refusal' in decision)) return decision;
+  return { ...decision, isFinal: !secretMatches || !isNewerThanRows(state, request) };
+}
+
+/** Whether another process may have launched the machine after this one read the rows. */
+function isNewerThanRows(state: ClusterState, { machine, attempt }: JoinRequest): boolean {
+  const slot = state.slots.get(machine.slot);
+  if (slot === undefined) {
+    const [role, ordinal] = machine.slot.split('-');
+    return Number(ordinal) >= takeOrdinal(state.about, role as Role).ordinal;
+  }
+  const known = state.machines.get(machineKey(machine.slot, machine.generation));
+  return known === undefined ? machine.generation >= slot.generation : attempt > known.attempt;
+}
+
+function admit(
   state: ClusterState,
   request: JoinRequest,
   secretMatches: boolean,

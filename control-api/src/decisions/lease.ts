@@ -21,7 +21,8 @@ export function decideLease(state: ClusterState, request: LeaseRequest, now: num
   const name = formatMachineId(request.holder);
   const row = state.slots.get(slot);
   if (row?.role !== 'bootstrap') {
-    return refuse('forbidden', `${slot} is not a bootstrap node, so it cannot hold the lease`);
+    const detail = `${slot} is not a bootstrap node, so it cannot hold the lease`;
+    return { ...refuse('forbidden', detail), isFinal: true };
   }
   if (row.generation !== generation) {
     return refuse(

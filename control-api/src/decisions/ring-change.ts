@@ -110,7 +110,10 @@ export function decideAddNode(
 }
 
 /** Returns the next unused ordinal of a role, and the `about` row with its counter advanced. */
-function takeOrdinal(about: AboutRow, role: Role): { readonly ordinal: number; readonly next: AboutRow } {
+export function takeOrdinal(
+  about: AboutRow,
+  role: Role,
+): { readonly ordinal: number; readonly next: AboutRow } {
   const { spec } = about;
   // Clusters stored before the index role existed have no `index` field.
   const { index = 0 } = spec as Partial<ClusterSpec>;

@@ -148,3 +148,8 @@ describe('the diagram', () => {
     await Promise.all([world.api.stop(), world.advance(2_000)]);
   });
 });
+
+it('stays small if a machine fills its events with text', () => {
+  const data = Object.fromEntries(Array.from({ length: 32 }, (_, key) => [key, '&'.repeat(400)]));
+  expect(spaceTimeDiagram(log(['noise', 'peer-1@1', data]), 'bees').length).toBeLessThan(10_000);
+});

@@ -23,6 +23,8 @@ const stampX = 150;
 const firstLaneX = 180;
 const textWidth = 660;
 const maxTextLength = 100;
+/** An event can hold 15,000 characters. Escaping thousands of those would block the control API for seconds. */
+const maxTooltipLength = 600;
 /** Arrows that span more rows than this are drawn faintly. */
 const nearRows = 40;
 
@@ -83,7 +85,7 @@ export function spaceTimeDiagram(events: readonly ClusterEvent[], cluster: strin
       parts.push(`<circle class="about" cx="${laneX(event.slot)}" cy="${y}" r="3.5"/>`);
     }
     parts.push(
-      `<g class="${subjectOf(event)}"><title>${escaped(described(event))}</title>`,
+      `<g class="${subjectOf(event)}"><title>${escaped(shortened(described(event), maxTooltipLength))}</title>`,
       `<circle class="dot" cx="${x}" cy="${y}" r="5"/>`,
       `<text class="soft" x="${timeX}" y="${y + 4}">${timeOf(event)}</text>`,
       `<text class="soft count" x="${stampX}" y="${y + 4}">${event.lamport}</text>`,
@@ -197,8 +199,12 @@ function described(event: ClusterEvent): string {
 function rowText(event: ClusterEvent, x: number, y: number): string {
   const [machine, data] = [machineOf(event), dataOf(event)];
   const room = maxTextLength - machine.length - event.kind.length;
-  const shown = data.length > room ? `${data.slice(0, Math.max(0, room - 1))}…` : data;
+  const shown = shortened(data, room);
   return `<text x="${x}" y="${y}">${escaped(machine)}<tspan class="kind">${escaped(event.kind)}</tspan> <tspan class="soft">${escaped(shown)}</tspan></text>`;
+}
+
+function shortened(text: string, maxLength: number): string {
+  return text.length > maxLength ? `${text.slice(0, Math.max(0, maxLength - 1))}…` : text;
 }
 
 const entities: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;' };
