@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../docs/reference/scenario.schema.json
 name: clients
 question: Which client finishes first, and which helps the others most?
 description: >

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../docs/reference/scenario.schema.json
 name: fluid-model
 question: Does a swarm with churn reach the steady state that Qiu and Srikant's fluid model predicts?
 description: |
