@@ -33,6 +33,9 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
     run: async () => (await import('./commands/run.ts')).runCommand,
     merge: async () => (await import('./commands/merge.ts')).mergeCommand,
     scenario: async () => (await import('./commands/scenario.ts')).scenarioCommand,
+    report: async () => (await import('./commands/report.ts')).reportCommand,
+    compare: async () => (await import('./commands/compare.ts')).compareCommand,
+    fidelity: async () => (await import('./commands/fidelity.ts')).fidelityCommand,
     sim: async () => (await import('./commands/sim.ts')).simCommand,
   },
   'BitTorrent, without a cluster:': {

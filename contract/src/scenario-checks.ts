@@ -82,10 +82,14 @@ function expectationProblems({
   const found: Contradiction[] = [];
   const problem = (path: (string | number)[], message: string) => found.push({ path, message });
   const hasScript = timeline.some(({ script }) => script !== undefined);
-  if (!hasScript && Object.values(expect).every((value) => value === undefined || value === false)) {
+  if (
+    !hasScript &&
+    Object.values({ ...expect, variants: undefined }).every((value) => value === undefined || value === false)
+  ) {
     problem(
       ['expect'],
-      'a scenario without expectations cannot fail: add downloads, healed, lastFinisher, metrics or invariants',
+      `${expect.variants ? 'variants judges only the study, so a run' : 'a scenario without expectations'} ` +
+        'cannot fail: add downloads, healed, lastFinisher, metrics or invariants',
     );
   }
   for (const key of ['downloads', 'lastFinisher'] as const) {

@@ -15,6 +15,7 @@ export { renderReport } from './report/page.ts';
 export { renderFigures } from './report/standalone.ts';
 export { metricsTable } from './report/tables.ts';
 export { analyse } from './statistics/analyse.ts';
+export { type Change, comparableMetrics, compare } from './statistics/compare.ts';
 export { formatEstimate, formatSigned, formatValue } from './statistics/format.ts';
 export type { StudySummary } from './statistics/summary.ts';
 export { inlineScripts } from './study/inline-scripts.ts';
@@ -27,6 +28,7 @@ export {
   planStudy,
   type StudyOptions,
   type StudyPlan,
+  shellCommand,
 } from './study/plan.ts';
 export {
   type FinishedRun,

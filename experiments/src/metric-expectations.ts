@@ -82,7 +82,7 @@ function show({ metric }: MetricExpectation, value: number | undefined): string 
 
 const phrases = { always: 'at all times', never: 'at no time', atEnd: 'at the end', onAverage: 'on average' };
 
-function describeTimes({ withinMs, holds = 'atEnd', fromMs, untilMs }: MetricExpectation): string {
+export function describeTimes({ withinMs, holds = 'atEnd', fromMs, untilMs }: MetricExpectation): string {
   const words = [withinMs === undefined ? phrases[holds] : `within ${formatTime(withinMs)}`];
   if (fromMs !== undefined) words.push(`from ${formatTime(fromMs)}`);
   if (untilMs !== undefined) words.push(`until ${formatTime(untilMs)}`);

@@ -14,6 +14,11 @@ import { StudyBoard } from './study-board.ts';
 
 /** Returns the exit status. Rejects with `Interrupted`, or with `CliError` if no further run can succeed. */
 export async function runStudy(context: Context, assignment: Assignment): Promise<number> {
+  return concludeStudy(context.output, await performStudy(context, assignment), assignment.runs);
+}
+
+/** Like `runStudy`, but leaves the tables, the report and the verdict to the caller. */
+export async function performStudy(context: Context, assignment: Assignment): Promise<StudyFolder> {
   const { host, output } = context;
   const { study, runs, runner, flags, path } = assignment;
   const before = flags.fresh ? undefined : StudyFolder.find(path, study);
@@ -65,7 +70,7 @@ export async function runStudy(context: Context, assignment: Assignment): Promis
     throw error;
   }
   terminal.settle();
-  return concludeStudy(output, folder, runs);
+  return folder;
 }
 
 /** Each worker takes the next run when it is free. After an error, the other workers finish their run. */

@@ -69,6 +69,7 @@ function chooseMetrics(
     'downloadLast',
     expect.healed && 'healingTime',
     expect.lastFinisher && 'lastOverBound',
+    ...(expect.metrics ?? []).map(({ metric }) => metric),
   ];
   const chosen = [...new Set(wanted)].flatMap((name) => measured.filter((other) => other === name));
   return chosen.length > 0 ? chosen : measured.filter((name) => name === 'healingTime');

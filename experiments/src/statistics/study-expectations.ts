@@ -2,18 +2,20 @@
 import {
   type ExpectationOutcome,
   formatMetric,
+  isRunMetric,
   runMetrics,
   type ScenarioPlan,
   type VariantExpectation,
 } from '@skep/contract';
+import { describeCondition } from '../conditions.ts';
+import { describeTimes } from '../metric-expectations.ts';
 import type { StudyResults } from '../study/results.ts';
 import { minRuns, ratio } from './bootstrap.ts';
 import { formatEstimate } from './format.ts';
-import { countRuns, valuesOf } from './values.ts';
+import { valuesOf } from './values.ts';
 
-/** Judges `expect.variants`. A single run has nothing to compare. */
+/** Judges `expect.variants`. */
 export function judgeVariants(results: StudyResults): ExpectationOutcome[] {
-  if (countRuns(results).planned === 1) return [];
   return (results.variants[0]!.plan.expect.variants ?? []).map((expected) => {
     const { metric, of, times, atLeast, atMost } = expected;
     const limits = [atLeast && `at least ${atLeast}`, atMost && `at most ${atMost}`].filter(Boolean);
@@ -61,8 +63,7 @@ export function tallyExpectations({ variants }: StudyResults): ExpectationOutcom
       expectations.map(({ expectation, outcome, detail }, index) => {
         const namesakes = expectations.slice(0, index).filter((other) => other.expectation === expectation);
         return {
-          expectation:
-            titleOf(expectation, plan) + (namesakes.length > 0 ? ` (${namesakes.length + 1})` : ''),
+          expectation: titleOf(expectation, namesakes.length, plan),
           outcome: verdict === 'inconclusive' ? 'not-judged' : outcome,
           detail,
         };
@@ -78,7 +79,13 @@ export function tallyExpectations({ variants }: StudyResults): ExpectationOutcom
   });
 }
 
-function titleOf(name: string, { expect: { downloads, healed, lastFinisher } }: ScenarioPlan): string {
+/** `earlier` counts the expectations with the same name before this one. */
+function titleOf(name: string, earlier: number, { expect }: ScenarioPlan): string {
+  const { downloads, healed, lastFinisher, metrics = [] } = expect;
+  const condition = metrics.filter(({ metric }) => metric === name)[earlier];
+  if (condition && isRunMetric(name)) return describeCondition(condition);
+  if (condition) return `${describeCondition(condition)} ${describeTimes(condition)}`;
+  if (earlier > 0) return `${name} (${earlier + 1})`;
   if (name === 'downloads' && downloads) {
     const share = downloads.share === 1 ? 'All' : `${formatMetric(downloads.share, 'share')} of the`;
     return `${share} downloads within ${formatMetric(downloads.withinMs, 'ms')}`;

@@ -76,7 +76,11 @@ export function planStudy(text: string, options: StudyOptions): StudyPlan {
     const message = `The study is too large. Use fewer variants or repeats, and at most ${maxRuns} runs.`;
     throw new ScenarioError([{ line: source.lineOf(['repeats']), field: 'repeats', message }]);
   }
-  const checked = choices.map((choice) => checkVariant(source, choice, options));
+  const check = (plan: ScenarioPlan, variant: string) => [
+    ...unknownVariants(plan, choices),
+    ...(options.check?.(plan, variant) ?? []),
+  ];
+  const checked = choices.map((choice) => checkVariant(source, choice, { ...options, check }));
   const mistakes = mergeMistakes(checked);
   if (mistakes.length > 0) throw new ScenarioError(mistakes);
 
@@ -118,20 +122,23 @@ export function parseScenario(text: string): ScenarioPlan {
 
 /** The command that runs the study again from the copy of the scenario in its folder. */
 export function commandOf({ vary = {}, repeats, variants, seed, runner, image }: StudyManifest): string {
-  const quoted = (word: string) =>
-    /^[\w.,=%/:-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
   const parameters = Object.entries(vary).flatMap(([key, values]) => {
     const json = JSON.stringify(values);
     return ['--vary', Array.isArray(values) ? `${key}=${json.slice(1, -1)}` : `{"${key}":${json}}`];
   });
-  return [
+  return shellCommand([
     ...['skep', 'run', bundleFiles.scenario, ...parameters],
     ...(repeats * variants.length > 1 ? ['--repeats', String(repeats)] : []),
     ...['--seed', seed, '--runner', runner],
     ...(image === undefined ? [] : ['--image', image]),
-  ]
-    .map(quoted)
-    .join(' ');
+  ]);
+}
+
+/** Joins words into a command line, with quotes where a shell needs them. */
+export function shellCommand(words: readonly string[]): string {
+  const quoted = (word: string) =>
+    /^[\w.,=%/:-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+  return words.map(quoted).join(' ');
 }
 
 interface CheckedVariant {
@@ -159,6 +166,19 @@ function checkVariant(source: ScenarioSource, choice: Choice, { check }: StudyOp
   const { data: plan, error } = Scenario.safeParse(value);
   issues.push(...(error ? scenarioIssues(error) : (check?.(plan, choice.name || plan.name) ?? [])));
   return { name: choice.name, value, plan, mistakes: issues.map((issue) => locate(source, issue, choice)) };
+}
+
+function unknownVariants({ expect }: ScenarioPlan, choices: readonly Choice[]): ScenarioIssue[] {
+  const names = choices.map(({ name }) => name);
+  const advice = names.length > 1 ? `Choose from: ${names.slice(0, 20).join('; ')}` : 'Add it to vary.';
+  return (expect.variants ?? []).flatMap((entry, index) =>
+    (['of', 'times'] as const)
+      .filter((key) => !names.includes(entry[key]))
+      .map((key) => ({
+        path: ['expect', 'variants', index, key],
+        message: `There is no variant ${entry[key]}. ${advice}`,
+      })),
+  );
 }
 
 /** A mistake in a varied field belongs to the line in `vary` that sets it. */
@@ -192,7 +212,7 @@ function textOfOneRun(value: unknown): string {
     ...scenario,
     vary: undefined,
     repeats: undefined,
-    expect: Object.values(expect).some(Boolean) ? expect : scenario.expect,
+    expect,
   };
   return stringify(alone, { aliasDuplicateObjects: false });
 }

@@ -1,4 +1,4 @@
-import { type RunMetricName, runMetrics, type ScenarioPlan } from '@skep/contract';
+import { boundSchemas, type RunMetricName, runMetrics, type ScenarioPlan } from '@skep/contract';
 import { h } from 'preact';
 import { formatSigned, formatValue } from '../../statistics/format.ts';
 import type { StudySummary } from '../../statistics/summary.ts';
@@ -22,8 +22,8 @@ function metricFigure(
 ): Figure {
   const { label, unit, description } = runMetrics[metric];
   const values = variants.flatMap((variant) => valuesOf(variant, metric));
-  const limits = variants.map(({ plan }) => limitOf(plan, metric));
-  const shownLimits = nearLimits(limits, values);
+  const limits = variants.map(({ plan }) => limitsOf(plan, metric));
+  const shownLimits = nearLimits(limits.flat(), values);
   const scale = scaleOf([...values, ...shownLimits], unit);
   const isAlone = variants.length === 1;
   const rows = summary.variants.map(({ name, runs, metrics }, index) => {
@@ -36,7 +36,7 @@ function metricFigure(
         isAlone ? estimateCell(p90, unit) : estimateCell(difference, unit, formatSigned),
         { text: `${runs.passed} of ${runs.planned}`, isBad: runs.passed < runs.planned },
       ],
-      strip: h(DotStrip, { scale, median, dots: dotsOf(variants[index]!, metric), limit: limits[index] }),
+      strip: h(DotStrip, { scale, median, dots: dotsOf(variants[index]!, metric), limits: limits[index] }),
     };
   });
   const notes = [
@@ -83,11 +83,14 @@ export function dotsOf(variant: VariantResults, metric: RunMetricName): Dot[] {
   });
 }
 
-function limitOf({ expect }: ScenarioPlan, metric: RunMetricName): number | undefined {
-  const limits: Partial<Record<RunMetricName, number>> = {
+function limitsOf({ expect }: ScenarioPlan, metric: RunMetricName): number[] {
+  const builtIn: Partial<Record<RunMetricName, number>> = {
     downloadLast: expect.downloads?.share === 1 ? expect.downloads.withinMs : undefined,
     healingTime: expect.healed?.withinMs,
     lastOverBound: expect.lastFinisher?.timesBound,
   };
-  return limits[metric];
+  const bounds = (expect.metrics ?? [])
+    .flatMap((entry) => (entry.metric === metric ? [entry.atLeast, entry.atMost] : []))
+    .map((bound) => boundSchemas[runMetrics[metric].unit].optional().parse(bound));
+  return [builtIn[metric], ...bounds].filter((limit) => limit !== undefined);
 }

@@ -16,18 +16,18 @@ export interface DotStripProps {
   readonly scale: Scale;
   readonly dots: readonly Dot[];
   readonly median?: Estimate;
-  readonly limit?: number;
+  readonly limits?: readonly number[];
 }
 
 /** A dot per run, over the median and its interval. An infinite value is an arrow after the end of the scale. */
-export function DotStrip({ scale, dots, median, limit = Infinity }: DotStripProps): ComponentChild {
+export function DotStrip({ scale, dots, median, limits = [] }: DotStripProps): ComponentChild {
   return [
     h('line', { class: 'grid', x2: '100%', y1: middle, y2: middle }),
     median?.interval &&
       h('rect', { class: 'band', ...span(scale, ...median.interval), y: 4, height: 28, rx: 3 }),
-    limit >= scale.min &&
-      limit <= scale.max &&
-      h(Rule, { scale, value: limit, height: stripHeight, kind: 'limit' }),
+    limits
+      .filter((value) => value >= scale.min && value <= scale.max)
+      .map((value) => h(Rule, { scale, value, height: stripHeight, kind: 'limit' })),
     dots.map(({ value, title, isHollow }, index) => {
       // Steps of the golden ratio spread any number of dots evenly.
       const y = Math.round(middle - 9 + ((0.5 + index * 0.618) % 1) * 18);

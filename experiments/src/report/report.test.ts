@@ -1,0 +1,65 @@
+import { expect, test } from 'vitest';
+import { madeUpRun, madeUpStudy, runsAround } from '../testing/made-up-results.ts';
+import { renderReport } from './page.ts';
+import { renderFigures } from './standalone.ts';
+
+const healing = {
+  faults: [{ atMs: 5_000, kind: 'crash', nodes: ['peer-1'], forMs: 0 }],
+  redeployments: [{ slot: 'peer-1', generation: 2, atMs: 5_000, detectMs: 900, electMs: 0 }],
+};
+
+test('curves, bands, faults, limits and dots are at their times', () => {
+  const figures = renderFigures(
+    madeUpStudy({ a: [10, 15, 20, 25, 30].map((time) => madeUpRun(time, healing)) }),
+  );
+  // The limit of 40 s is the end of the axis.
+  const curves = figures.get('completion.svg');
+  expect(curves).toContain('class="curve" d="M0 100H50V0H100"');
+  expect(curves).toContain('class="band" d="M0 100H25V0V0H75V100Z"');
+  expect(curves).toContain('class="limit" x1="100%"');
+  expect(curves).toContain('<title>crash: peer-1</title><svg x="12.5%"');
+  expect(curves).not.toContain('var(');
+  const dots = figures.get('download-median.svg')!.match(/(?<=cx=")[\d.]+/g);
+  expect(dots).toEqual(['0', '25', '50', '75', '100']);
+});
+
+test('a run without downloads shows only its healing', () => {
+  const study = madeUpStudy({ a: [madeUpRun(1, { ...healing, downloads: [], metrics: {} })] });
+  expect([...renderFigures(study).keys()]).toEqual(['healing-steps.svg', 'faults.svg']);
+});
+
+test('hostile names stay text, and the page loads nothing', () => {
+  const name = '"></title></svg><script>alert(1)</script>';
+  const runs = [
+    madeUpRun(1, { ...healing, seed: name }),
+    madeUpRun(1, { verdict: 'inconclusive', problem: name }),
+  ];
+  const study = {
+    ...madeUpStudy({ [name]: runs, b: runs }, { question: name, description: name }),
+    command: name,
+  };
+  for (const text of [renderReport(study), ...renderFigures(study).values()]) {
+    expect(text).toContain('&lt;/title');
+    expect(text).not.toMatch(/<script|src=|href="(?!data:)|url\(|@import/);
+  }
+});
+
+test.each([
+  ['no runs', []],
+  ['no finished download', runsAround(Infinity)],
+  ['only zeros', runsAround(0)],
+  ['an unfinished healing', [madeUpRun(1, healing)]],
+])('a study with %s has no broken numbers', (_, runs) => {
+  for (const study of [madeUpStudy({ runs }), madeUpStudy({ runs, same: runs, other: runsAround(5) })]) {
+    expect([renderReport(study), ...renderFigures(study).values()].join()).not.toMatch(
+      /NaN|Infinity|undefined/,
+    );
+  }
+});
+
+test('16 variants get a plot each, in a small file', () => {
+  const variants = Array.from({ length: 16 }, (_, index) => [`v${index}`, runsAround(10 + index)]);
+  const html = renderReport(madeUpStudy(Object.fromEntries(variants)));
+  expect(html.match(/<h3>/g)).toHaveLength(16);
+  expect(html.length).toBeLessThan(150_000);
+});

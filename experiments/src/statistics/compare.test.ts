@@ -1,0 +1,56 @@
+import type { RunRecord } from '@skep/contract';
+import { RandomStream } from '@skep/p2p-core/host';
+import { expect, test } from 'vitest';
+import { madeUpRun, madeUpStudy, runsAround } from '../testing/made-up-results.ts';
+import { comparableMetrics, compare } from './compare.ts';
+
+const compared = (a: RunRecord[], b: RunRecord[], tolerance = 0.05) =>
+  compare(madeUpStudy({ a }), madeUpStudy({ b }), { tolerance });
+
+test.each([
+  [36, 0.05, 'worse', 'failed'],
+  [36, 0.3, 'same', 'passed'],
+  [24, 0.05, 'better', 'passed'],
+  [31.5, 0.05, 'unclear', 'passed'],
+  [30, 0, 'same', 'passed'],
+  [Infinity, 0.05, 'worse', 'failed'],
+])('from 30 s to %d s with a tolerance of %d is %s', (seconds, tolerance, outcome, verdict) => {
+  const comparison = compared(runsAround(30), runsAround(seconds), tolerance);
+  expect([comparison.changes[0]!.outcome, comparison.verdict]).toEqual([outcome, verdict]);
+});
+
+test('fewer complete downloads are worse', () => {
+  const runs = (shareComplete: number) => Array(6).fill(madeUpRun(1, { metrics: { shareComplete } }));
+  expect(compared(runs(1), runs(0.5)).verdict).toBe('failed');
+});
+
+test('too few runs are inconclusive, and the advised number is enough', () => {
+  expect(compared(runsAround(30, 3), runsAround(90, 3))).toMatchObject({
+    verdict: 'inconclusive',
+    gaps: [expect.stringContaining('--repeats 5')],
+  });
+  expect(compared(runsAround(30, 5), runsAround(90, 5)).verdict).toBe('failed');
+});
+
+test('a lost run, variant or metric prevents a pass', () => {
+  const runs = runsAround(30);
+  const lossy = [
+    [...runs, madeUpRun(30, { verdict: 'inconclusive' })],
+    runs.map((run) => ({ ...run, metrics: { downloadLast: 30_000 } })),
+  ];
+  for (const b of lossy) expect(compared(runs, b).verdict).toBe('inconclusive');
+  const fewer = compare(madeUpStudy({ x: runs, y: runs }), madeUpStudy({ x: runs }), { tolerance: 0 });
+  expect(fewer).toMatchObject({ verdict: 'inconclusive', gaps: ['B has no variant y.'] });
+});
+
+test('a new failure is a regression even in a single run', () => {
+  expect(compared([madeUpRun(30)], [madeUpRun(30, { verdict: 'failed' })]).verdict).toBe('failed');
+});
+
+test('equal systems rarely raise an alarm, although every metric is noisy', () => {
+  const random = new RandomStream(1, 'A/A');
+  const noise = () => Object.fromEntries(comparableMetrics.map((name) => [name, random.float()]));
+  const runs = () => Array.from({ length: 8 }, () => madeUpRun(1, { metrics: noise() }));
+  const verdicts = Array.from({ length: 100 }, () => compared(runs(), runs(), 0).verdict);
+  expect(verdicts.filter((verdict) => verdict !== 'passed').length).toBeLessThanOrEqual(5);
+});
