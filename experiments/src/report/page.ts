@@ -50,6 +50,7 @@ function Header({ variants }: StudyResults): ComponentChild {
 
 function Report({ results, summary }: ReportProps): ComponentChild {
   const { question, verdict, headline, sentence, warnings, runs } = summary;
+  const answer = sentence.replace(/(?<=\d) (?=%|m?s\b|[KMGT]iB)/g, '\u00a0');
   const figures = figuresOf(results, summary);
   const views = figures.map((figure) => h(FigureView, figure));
   // Only the completion curves are tall enough to stand beside the facts alone.
@@ -58,7 +59,7 @@ function Report({ results, summary }: ReportProps): ComponentChild {
     'main',
     null,
     h('h1', null, question),
-    h('div', { class: 'answer' }, badge(verdict, 22), h('p', null, h('b', null, headline), ' ', sentence)),
+    h('div', { class: 'answer' }, badge(verdict, 22), h('p', null, h('b', null, headline), ' ', answer)),
     h(
       'ul',
       { class: 'warnings' },
@@ -85,6 +86,8 @@ function Tiles({ keyMetrics, variants }: StudySummary): ComponentChild {
 }
 
 function Facts({ results, summary }: ReportProps): ComponentChild {
+  // Lines break between options, not after their dashes.
+  const command = results.command.split(/(?<= )(?=--)/).map((part) => h('span', null, part));
   const expectations = summary.expectations.map(({ expectation, outcome, detail }) =>
     h(
       'li',
@@ -97,7 +100,7 @@ function Facts({ results, summary }: ReportProps): ComponentChild {
     'div',
     { class: 'facts' },
     expectations.length > 0 && section('What was expected', h('ul', null, expectations)),
-    section('Run it again', h('pre', null, results.command)),
+    section('Run it again', h('pre', null, command)),
   );
 }
 

@@ -84,23 +84,26 @@ section, .tiles { margin-top: 28px }
 .facts li svg { margin-top: 2px }
 pre { padding: 10px 12px; border-radius: 8px; background: var(--sunk); white-space: pre-wrap;
   font: 12px/1.6 ui-monospace,monospace; user-select: all }
+pre span { display: inline-block }
 .tiles { display: grid; grid-template-columns: repeat(auto-fit, minmax(150px, 1fr)); gap: 12px }
 .tiles li { padding: 12px 16px; background: var(--card); border: 1px solid var(--line); border-radius: 10px }
 .tiles b { font-size: 22px; letter-spacing: -.02em }
 .legend { display: flex; flex-wrap: wrap; gap: 2px 18px; margin-top: 8px; font-size: 13px }
 .swatch { display: inline-block; width: 14px; height: 4px; margin-right: 8px; border-radius: 2px;
   vertical-align: middle }
-.panels { display: grid; grid-template-columns: repeat(auto-fit, minmax(250px, 1fr)); gap: 12px;
+.panels { display: grid; grid-template-columns: repeat(auto-fit, minmax(198px, 1fr)); gap: 12px 8px;
   margin-top: 10px; align-items: start }
 .plot { padding: 10px 20px 0 44px }
 table { width: 100%; margin-top: 6px; border-collapse: collapse }
 tr { border-bottom: 1px solid var(--line) }
-th, td { padding: 4px 0 4px 18px; text-align: right; font-weight: 400; line-height: 1.3 }
-td { white-space: nowrap }
-th:first-child { padding-left: 0; text-align: left }
-thead th { color: var(--soft); font-size: 12.5px; vertical-align: bottom; overflow-wrap: break-word }
-.rows th:first-child { width: 20% }
-.rows .strip { width: 43%; padding-inline: 36px 24px }
+th, td { padding: 4px 0 4px 10px; text-align: right; font-weight: 400; line-height: 1.3;
+  overflow-wrap: break-word }
+.scroll td { white-space: nowrap }
+th:first-child { padding-left: 0; text-align: left; overflow-wrap: anywhere }
+thead th { color: var(--soft); font-size: 12.5px; vertical-align: bottom }
+.rows th:first-child { width: 18% }
+.rows .strip { width: 40%; padding-inline: 36px 24px }
+@media (min-width: 1100px) { main > section .rows table { table-layout: fixed } }
 .bad { color: var(--dead); font-weight: 650 }
 .scroll { overflow-x: auto; font-size: 13px }
 .scroll th:first-child { min-width: 130px; position: sticky; left: 0; background: var(--paper) }
@@ -109,11 +112,12 @@ summary { width: fit-content; padding: 4px 0; cursor: pointer; color: var(--soft
 @media (max-width: 900px) { .top { display: block } }
 @media screen and (max-width: 680px) {
   header div, main { padding-inline: 16px }
+  header .note { margin: 0; padding: 0; background: none }
   h1 { font-size: 22px }
   .answer { font-size: 15px }
   summary { padding: 11px 0 }
   .rows tr { display: flex; flex-wrap: wrap }
-  .rows :is(th, td) { flex: 1; min-width: 0; padding: 3px 6px 0 0; text-align: left; white-space: normal }
+  .rows :is(th, td) { flex: 1; min-width: 0; padding: 3px 6px 0 0; text-align: left }
   .rows th:first-child { flex: 100%; padding-top: 8px; font-weight: 600 }
   .rows thead th:first-child { display: none }
   .rows .strip { flex: 100%; padding: 4px 24px 4px 10px }

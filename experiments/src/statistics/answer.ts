@@ -1,6 +1,6 @@
 /** Puts the numbers of a study into words. */
 import { type RunMetricName, runMetrics } from '@skep/contract';
-import { formatInterval, formatSigned, formatValue } from './format.ts';
+import { formatInterval, formatValue } from './format.ts';
 import type { VariantSummary } from './summary.ts';
 
 /** With more variants, the answer names only the lowest and the highest. */
@@ -41,6 +41,7 @@ function compareVariants(variants: readonly VariantSummary[], metric: RunMetricN
   if (largest === undefined) return `${values} These runs show no clear difference from ${baseline}.`;
   if (!Number.isFinite(largest.value)) return values;
   const amount = `${formatValue(Math.abs(largest.value), unit)} ${largest.value < 0 ? 'less' : 'more'}`;
-  const interval = formatInterval(largest, unit, formatSigned);
+  const [low, high] = largest.interval;
+  const interval = formatInterval(high < 0 ? { ...largest, interval: [-high, -low] } : largest, unit);
   return `${values} With ${largest.name}, it is ${amount} than with ${baseline} (95 % interval: ${interval}).`;
 }

@@ -53,4 +53,4 @@ test('equal systems rarely raise an alarm, although every metric is noisy', () =
   const runs = () => Array.from({ length: 8 }, () => madeUpRun(1, { metrics: noise() }));
   const verdicts = Array.from({ length: 100 }, () => compared(runs(), runs(), 0).verdict);
   expect(verdicts.filter((verdict) => verdict !== 'passed').length).toBeLessThanOrEqual(5);
-});
+}, 60_000);

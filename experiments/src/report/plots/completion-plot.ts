@@ -37,16 +37,18 @@ export function CompletionPlot({
   limits,
   faultLanes,
 }: CompletionPlotProps): ComponentChild {
+  const isSmall = height < 200;
+  const ticks = scale.ticks.filter((_, index, all) => !isSmall || (all.length - index) % 2 === 1);
   const laneY = (index: number) => height + axisHeight + (index + 0.5) * laneHeight;
   return [
-    (height < 200 ? [0, 50, 100] : [0, 25, 50, 75, 100]).map((percent) => {
+    (isSmall ? [0, 50, 100] : [0, 25, 50, 75, 100]).map((percent) => {
       const y = height * (1 - percent / 100);
       return [
         h('line', { class: 'grid', x2: '100%', y1: y, y2: y }),
         h('text', { class: 'end', x: -8, y: y + 4 }, `${percent} %`),
       ];
     }),
-    h(Axis, { scale, y: height + 19 }),
+    h(Axis, { scale: { ...scale, ticks }, y: height + 19 }),
     h(
       'svg',
       { width: '100%', height, viewBox: '0 0 100 100', preserveAspectRatio: 'none' },
@@ -54,13 +56,13 @@ export function CompletionPlot({
     ),
     limits.map(({ label, value }, index) => {
       const isBeyond = value > scale.max;
-      const side = position(scale, value) > 50 ? { class: 'halo end', dx: -6 } : { class: 'halo', dx: 6 };
+      const side = position(scale, value) > 28 ? { class: 'halo end', dx: -6 } : { class: 'halo', dx: 6 };
       return [
         !isBeyond && h(Rule, { scale, value, height, kind: 'limit' }),
         h(
           'text',
           { ...side, x: at(scale, value), y: height - 8 - index * 16 },
-          `${label} ${formatMetric(value, 'ms')}${isBeyond ? ' →' : ''}`,
+          isSmall && !isBeyond ? label : `${label} ${formatMetric(value, 'ms')}${isBeyond ? ' →' : ''}`,
         ),
       ];
     }),
