@@ -13,7 +13,7 @@ import { palette, plotStyles } from './styles.ts';
 const width = 920;
 const margin = 20;
 const letterWidth = 7.5;
-const cellWidth = 108;
+const cellWidth = 116;
 
 /** A part of a figure. Blocks stand below each other. */
 type Block = readonly [height: number, content: ComponentChild];
