@@ -57,7 +57,8 @@ export class HealingWatch {
   healedAfterMs(nowMs: number): number | undefined {
     if (this.#lastEndMs === undefined || this.#healthySinceMs === undefined) return undefined;
     const healedAtMs = Math.max(this.#healthySinceMs, this.#lastEndMs);
-    return nowMs - healedAtMs >= this.settleMs ? healedAtMs - this.#lastEndMs : undefined;
+    // Samples have rounded times. The record must agree with the sample that confirmed the healing.
+    return Math.round(nowMs) - healedAtMs >= this.settleMs ? healedAtMs - this.#lastEndMs : undefined;
   }
 
   /** How long the cluster must stay healthy to count as healed. */

@@ -2,6 +2,7 @@
 
 import type { RunMetricName, RunRecord } from '@skep/contract';
 import { timeQuantile, withoutUndefined } from '../downloads.ts';
+import { quantile } from '../statistics/bootstrap.ts';
 import { clientMetricsOf, clientOfSlot, clientRecords } from './clients.ts';
 import type { Observer } from './observer.ts';
 import { mean } from './sampled-metrics.ts';
@@ -67,11 +68,14 @@ export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
   const isSeeder = (slot: string, infoHash: string) =>
     downloads.some(({ start }) => start.content.infoHash === infoHash && start.seeders.includes(slot));
   const redeployments = observer.redeployments.records(observer.faults);
-  const medianOf = (step: 'detectMs' | 'electMs' | 'replaceMs' | 'joinMs') =>
-    timeQuantile(
-      redeployments.map((each) => each[step]),
+  const medianOf = (step: 'detectMs' | 'electMs' | 'replaceMs' | 'joinMs') => {
+    // The nearest rank would take the faster of two replacements in every step.
+    const median = quantile(
+      redeployments.map((each) => each[step] ?? Infinity),
       0.5,
     );
+    return Number.isFinite(median) ? median : undefined;
+  };
   const hasCustomSeeder = downloads.some(({ start }) =>
     start.seeders.some((slot) => clientOfSlot(observer, slot) === 'custom'),
   );
