@@ -1,5 +1,7 @@
 /** Starts each real client and checks its API. test/containers/clients.long.test.ts runs them in swarms. */
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createNodeHost } from '@skep/p2p-core/host/node';
@@ -38,6 +40,15 @@ it.each(['transmission', 'qbittorrent', 'aria2', 'libtorrent'] as const)(
     const secret = /[0-9a-f]{48}/;
     expect(JSON.stringify(start.mock.calls)).not.toMatch(secret);
     const [url, request] = requests.mock.lastCall!;
+    // A stranger's unfinished request must not block the API.
+    const stranger = connect(Number(new URL(url).port), '127.0.0.1').on('error', () => {});
+    await once(stranger, 'connect');
+    stranger.write('POST /');
+    const drip = setInterval(() => stranger.write('a'), 500);
+    onTestFinished(() => {
+      clearInterval(drip);
+      stranger.destroy();
+    });
     const denied = await fetch(url, { method: 'POST', body: String(request!.body).replace(secret, 'guess') });
     expect(await denied.text()).toMatch(/Unauthorized|Forbidden/);
 

@@ -6,7 +6,7 @@ import { bodyOf, chooseApi, startDaemon } from './daemon.ts';
 /** The script is a string, because the agent runs as a bundle without other files. */
 const script = `
 import hmac, json
-from http.server import BaseHTTPRequestHandler, HTTPServer
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import libtorrent as lt
 
 config = json.load(open("config.json"))
@@ -57,7 +57,7 @@ class Api(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body)
 
-HTTPServer(("127.0.0.1", config["port"]), Api).serve_forever()
+ThreadingHTTPServer(("127.0.0.1", config["port"]), Api).serve_forever()
 `;
 
 const encryptionDisabled = 2;
