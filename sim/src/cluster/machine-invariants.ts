@@ -167,8 +167,9 @@ export function onlyTheDeadAreReplaced(): Invariant {
         return undefined;
       if (change.after.generation === change.before.generation) return undefined;
       const { slot, generation } = change.before;
-      if (world.ledger.redeployment(slot, change.after.generation)?.askedBy.kind === 'operator')
-        return undefined;
+      // An operator or a restart fault replaces a live machine on purpose.
+      const askedBy = world.ledger.redeployment(slot, change.after.generation)?.askedBy.kind;
+      if (askedBy === 'operator' || askedBy === 'fault') return undefined;
       const machine = world.fleet
         .living()
         .find(({ ref }) => ref.slot === slot && ref.generation === generation);

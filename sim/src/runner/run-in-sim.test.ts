@@ -33,6 +33,12 @@ const runnerEvents = (events: readonly RunEvent[]) =>
   events.filter(({ source }) => source === 'run').map(({ kind, atMs }) => [kind, Math.round(atMs / 1_000)]);
 
 describe('a run in the simulator', () => {
+  it('restarts a live node without violating an invariant', { timeout: timeoutMs }, async () => {
+    const timeline = [{ at: '1s', fault: { kind: 'restart', nodes: 'peer-2', disk: 'keep' } }];
+    const { record } = await run({ cluster, timeline, expect: { healed: { within: '30s' } } });
+    expect(record).toMatchObject({ verdict: 'passed', violations: [], metrics: { redeployments: 1 } });
+  });
+
   it(
     'runs timeline steps in time order, and added peers download the content',
     async () => {
