@@ -1,8 +1,11 @@
 # yaml-language-server: $schema=../docs/reference/scenario.schema.json
 name: first-swarm
+question: How long does one seeder need to serve twenty leeches?
 description: >
-  One seed shares a 64 MiB file with twenty leeches over typical home connections. The seed sends each piece
-  once or twice, and the leeches get the remaining copies from each other.
+  One seeder shares a 64 MiB file with twenty leeches over typical home connections. The seeder sends each
+  piece once or twice, and the leeches get the remaining copies from each other.
+
+  Result: With seed 1, the last leech needs 61 s, or 1.13 times the theoretical minimum.
 
 cluster:
   bootstrap: 3

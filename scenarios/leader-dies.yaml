@@ -1,8 +1,13 @@
 # yaml-language-server: $schema=../docs/reference/scenario.schema.json
 name: leader-dies
+question: What happens when the ring's leader dies during a download?
 description: >
-  The ring's leader is killed during a download. The other bootstrap nodes elect a new leader, which redeploys
-  the dead node. Then a peer is killed, and its replacement finishes its download.
+  The ring's leader is killed during a download. The other bootstrap nodes elect a new leader, which
+  redeploys the dead node. Then a peer is killed, and its replacement finishes its download.
+
+  Result: With seed 1, the cluster is healthy 3 s after the second death. All downloads finish in 29 s.
+
+measure: [healingTime, downloadMedian]
 
 cluster:
   bootstrap: 3

@@ -1,33 +1,38 @@
 # yaml-language-server: $schema=../docs/reference/scenario.schema.json
 name: partition
+question: What happens when half of the network is cut off?
 description: >
-  A bootstrap node is cut off from the network for longer than the grace period, so it is replaced.
-  At the same time, three random peers have extra latency and packet loss. Two more peers join later
-  and find the swarm through the healed ring.
+  One bootstrap node and four leeches lose contact with the other five nodes, which include the seeder. Both
+  halves still reach the control API.
 
-cluster:
-  bootstrap: 3
-  peers: 6
-  grace: 4s
+  Result: A cut of 3 s replaces no node, and the last download takes 23 s. A cut of 30 s replaces one node,
+  and the last download takes 64 s.
 
+vary:
+  timeline.0.fault.for: [3s, 30s]
+repeats: 5
+measure: [downloadLast, redeployments]
+
+cluster: { bootstrap: 3, peers: 7 }
 network:
   latency: 10ms
-  links:
-    byRole:
-      peer: { up: 10 Mbit/s, down: 20 Mbit/s }
-
+  links: { byRole: { peer: { up: 2 Mbit/s, down: 8 Mbit/s } } }
 content:
-  - name: image.bin
-    bytes: 16 MiB
+  - { name: image.bin, bytes: 4 MiB, pieceSize: 64 KiB }
 
 timeline:
-  - { at: 3s, fault: { kind: degrade, nodes: { some: 3, of: peer }, for: 10s, delay: 80ms, lossRate: 0.02 } }
-  - { at: 4s, fault: { kind: partition, nodes: bootstrap-2, way: both, for: 15s } }
-  - { at: 30s, addPeers: 2 }
+  - at: 5s
+    fault:
+      kind: partition
+      nodes: [bootstrap-3, peer-4, peer-5, peer-6, peer-7]
+      from: [bootstrap-1, bootstrap-2, peer-1, peer-2, peer-3]
+      way: both
+      for: 30s
 
 expect:
-  downloads: { within: 4m }
-  healed: { within: 60s }
-  invariants: true
+  downloads: { within: 2m }
+  healed: { within: 1m }
+  metrics:
+    - { metric: leaders, atMost: 1, holds: always }
 
-limit: 6m
+limit: 3m

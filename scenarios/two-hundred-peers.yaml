@@ -1,8 +1,12 @@
 # yaml-language-server: $schema=../docs/reference/scenario.schema.json
 name: two-hundred-peers
+question: How long does an image take to reach 200 machines?
 description: >
-  Two hundred peers in five AWS regions download an image from one seed. That would be too many processes
+  Two hundred peers in five AWS regions download an image from one seeder. That would be too many processes
   for one computer, so this scenario runs only in the simulator.
+
+  Result: With seed 1, the median is 12 s and the last download takes 16 s, although ten peers and the
+  leader die.
 
 runners: [sim]
 

@@ -1,16 +1,25 @@
-/** Checks that two of the example scenarios pass. */
+/** Runs the cheaper shipped scenarios. `npm run results` runs all of them with all their repeats. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { runCli } from '../testing/run-cli.ts';
 
 const scenarios = join(import.meta.dirname, '../../../scenarios');
 
-it.each(['leader-dies', 'partition'])('%s', { timeout: 120_000 }, async (name) => {
+it.each([
+  ['all-bootstraps-die', 1],
+  ['bootstrap-dies', 1],
+  ['distribution-bound', 1],
+  ['kraken', 1],
+  ['leader-dies', 1],
+  // A comparison of variants needs five repeats.
+  ['leech-resumes', 5],
+  ['partition', 1],
+])('%s passes', { timeout: 180_000 }, async (name, repeats) => {
   const directory = mkdtempSync(join(tmpdir(), 'skep-scenarios-'));
-  const args = ['run', join(scenarios, `${name}.yaml`), '--out', directory];
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const args = ['run', join(scenarios, `${name}.yaml`), '--repeats', `${repeats}`, '--out', directory];
   const { code, stdout } = await runCli(args, join(directory, 'state'));
-  expect({ code, stdout }).toMatchObject({ code: 0, stdout: expect.stringMatching(/^passed$/m) });
-  rmSync(directory, { recursive: true });
+  expect(code, stdout).toBe(0);
 });

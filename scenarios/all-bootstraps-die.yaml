@@ -1,0 +1,34 @@
+# yaml-language-server: $schema=../docs/reference/scenario.schema.json
+name: all-bootstraps-die
+question: Does the cluster recover if all bootstrap nodes die?
+description: >
+  All three bootstrap nodes crash or freeze. No leader is left, so the control API's watchdog must replace
+  the ring. Two peers join during the outage.
+
+  Result: The ring returns and all downloads finish. Detection takes 1 s after a crash and 22 s after a
+  freeze.
+
+vary:
+  - { name: crash }
+  - { name: freeze, set: { timeline.0.fault: { kind: pause, nodes: bootstrap, for: 40s } } }
+repeats: 5
+measure: [healDetect, healReplace, downloadLast]
+
+cluster: { bootstrap: 3, peers: 6 }
+network:
+  latency: 10ms
+  links: { byRole: { peer: { up: 2 Mbit/s, down: 8 Mbit/s } } }
+content:
+  - { name: image.bin, bytes: 4 MiB, pieceSize: 64 KiB }
+
+timeline:
+  - { at: 3s, fault: { kind: crash, nodes: bootstrap } }
+  - { at: 5s, addPeers: 2 }
+
+expect:
+  downloads: { within: 2m }
+  healed: { within: 1m }
+  metrics:
+    - { metric: redeployments, atLeast: 3, atMost: 3 }
+
+limit: 3m
