@@ -17,9 +17,11 @@ COPY p2p-core/package.json p2p-core/
 COPY contract/package.json contract/
 COPY node-agent/package.json node-agent/
 COPY control-api/package.json control-api/
+COPY experiments/package.json experiments/
+COPY server/package.json server/
 # Remove files that are not needed at run time: TypeScript, source maps and docs (three quarters of the size),
 # the `bare-` packages for another runtime, and the Swagger UI bundles that we do not serve.
-RUN npm ci --omit=dev --omit=optional --workspace node-agent --workspace control-api \
+RUN npm ci --omit=dev --omit=optional --workspace node-agent --workspace server \
   && rm package-lock.json \
   && find node_modules -type f -regex '.*\.\([cm]?ts\|map\|md\)' -delete \
   && rm -r node_modules/bare-* node_modules/swagger-ui-dist/swagger-ui-es-bundle* \
@@ -28,10 +30,12 @@ COPY p2p-core p2p-core
 COPY contract contract
 COPY node-agent node-agent
 COPY control-api control-api
+COPY experiments experiments
+COPY server server
 # Fill Node's compile cache now, because it is read-only at run time. The cache is per user, so setpriv runs
 # the programs as user 10001. They exit immediately because they have no configuration.
 RUN mkdir -m 700 /data && mkdir -m 777 compiled \
-  && programs="node-agent/src/main.ts node-agent/src/health-check.ts control-api/src/main.ts" \
+  && programs="node-agent/src/main.ts node-agent/src/health-check.ts server/src/main.ts" \
   && chmod +x $programs \
   && for program in $programs; do \
     NODE_COMPILE_CACHE=/skep/compiled setpriv --reuid 10001 --regid 10001 --clear-groups node $program >/dev/null 2>&1 || true; \
@@ -53,7 +57,7 @@ COPY --from=build --chown=10001:10001 /data /data
 COPY --from=build --chown=0:0 /skep /skep
 RUN ln -s /skep/node-agent/src/main.ts /usr/local/bin/agent \
   && ln -s /skep/node-agent/src/health-check.ts /usr/local/bin/health-check \
-  && ln -s /skep/control-api/src/main.ts /usr/local/bin/control-api
+  && ln -s /skep/server/src/main.ts /usr/local/bin/control-api
 ENV NODE_ENV=production NODE_COMPILE_CACHE=/skep/compiled
 USER 10001:10001
 WORKDIR /data

@@ -327,7 +327,7 @@ interface ControlApi {
 }
 
 function startControlApi(state: string, listen: string): ControlApi {
-  const main = fileURLToPath(new URL('./main.ts', import.meta.resolve('@skep/control-api')));
+  const main = fileURLToPath(import.meta.resolve('@skep/server/main'));
   const child = spawn(process.execPath, [main], {
     env: { ...process.env, SKEP_STATE_DIRECTORY: state, SKEP_LISTEN: listen },
     stdio: ['ignore', 'pipe', 'pipe'],

@@ -55,7 +55,7 @@ async function build(): Promise<string> {
   const { metafile } = await esbuild.build({
     entryPoints: {
       skep: join(root, 'cli/src/command-line.ts'),
-      'control-api': join(root, 'control-api/src/main.ts'),
+      'control-api': join(root, 'server/src/main.ts'),
       supervisor: join(root, 'cli/src/daemon/supervisor.ts'),
       'sim-worker': join(root, 'cli/src/run/sim-worker-main.ts'),
       'payload-worker': join(root, 'p2p-core/src/host/node/payload-worker.ts'),

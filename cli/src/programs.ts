@@ -8,7 +8,7 @@ const pathOf = (bundled: string, source: string): string =>
   fileURLToPath(isBundled ? new URL(bundled, import.meta.url) : source);
 
 export const controlApiProgram = (): string =>
-  pathOf('control-api.mjs', import.meta.resolve('@skep/control-api/main'));
+  pathOf('control-api.mjs', import.meta.resolve('@skep/server/main'));
 export const supervisorProgram = (): string =>
   pathOf('supervisor.mjs', new URL(`./daemon/supervisor${extname(import.meta.url)}`, import.meta.url).href);
 export const simWorkerProgram = (): string =>

@@ -200,13 +200,14 @@ export const Command = z
       infoHash: InfoHash,
       magnet: z.string(),
       /**
-       * The .torrent file, sent only to seeds. A seed reads `contentRoot` or first downloads `contentUrl`.
+       * The .torrent file, sent only to seeds. `Seed` describes the three sources of their content.
        */
       metainfo: z.base64().optional(),
       /** The .torrent file for a leech in a mix of clients, which uses it instead of the magnet link. */
       leechMetainfo: z.base64().optional(),
       contentRoot: z.string().optional(),
       contentUrl: z.string().optional(),
+      contentSeed: z.string().optional(),
     }),
     SetConditions,
     RunClient,

@@ -217,12 +217,14 @@ export const NewNode = z
   .meta({ id: 'NewNode' });
 export type NewNode = z.infer<typeof NewNode>;
 
-/** A seed and the source of its content: a directory on its machine, or a URL to download first. */
+/** A seed and the source of its content: a directory on its machine, a URL, or a random seed. */
 export const Seed = z
   .union([
     z.strictObject({ slot: SlotName, contentRoot: z.string().min(1).max(4096) }),
     /** For single-file torrents only. The URL may be signed, so only this machine receives it. */
     z.strictObject({ slot: SlotName, contentUrl: z.url({ protocol: /^https?$/ }).max(4096) }),
+    /** For single-file torrents only. The machine generates the file with p2p-core's `generateFile`. */
+    z.strictObject({ slot: SlotName, contentSeed: z.string().min(1).max(4096) }),
   ])
   .meta({ id: 'Seed' });
 export type Seed = z.infer<typeof Seed>;

@@ -22,7 +22,14 @@ export interface Endpoint {
   readonly body?: z.ZodType;
   readonly status: 200 | 201 | 202 | 204;
   /** The schema of a JSON response, or the media type of any other response. */
-  readonly response: z.ZodType | 'text/plain' | 'text/event-stream' | 'image/svg+xml' | 'none';
+  readonly response:
+    | z.ZodType
+    | 'text/plain'
+    | 'text/html'
+    | 'text/csv'
+    | 'text/event-stream'
+    | 'image/svg+xml'
+    | 'none';
 }
 
 /** Type-checks an entry and preserves its literal types. */

@@ -21,6 +21,7 @@ import { ClusterName, InfoHash, SlotName } from './identity.ts';
 import { RedeploymentId, RedeploymentView } from './redeployment.ts';
 import { Script } from './script.ts';
 import { SelfTestId, SelfTestRun } from './self-test.ts';
+import { studyEndpoints } from './study-endpoints.ts';
 
 const cluster = z.object({ cluster: ClusterName });
 const clusterSlot = z.object({ cluster: ClusterName, slot: SlotName });
@@ -184,6 +185,16 @@ export const endpoints = {
     status: 200,
     response: z.array(TorrentView),
   }),
+  setLeeches: endpoint({
+    method: 'PUT',
+    path: '/v1/clusters/{cluster}/torrents/{infoHash}/leeches',
+    access: 'admin',
+    summary: 'Replaces a torrent’s leeches. Use it to start the downloads once the seeds are ready.',
+    params: clusterTorrent,
+    body: NewTorrent.pick({ leeches: true }),
+    status: 200,
+    response: TorrentView,
+  }),
   removeTorrent: endpoint({
     method: 'DELETE',
     path: '/v1/clusters/{cluster}/torrents/{infoHash}',
@@ -290,6 +301,7 @@ export const endpoints = {
     status: 200,
     response: 'text/event-stream',
   }),
+  ...studyEndpoints,
 } as const;
 
 export type Endpoints = typeof endpoints;

@@ -39,5 +39,6 @@ export * from './scenario-vary.ts';
 export * from './script.ts';
 export * from './self-test.ts';
 export * from './study.ts';
+export * from './study-endpoints.ts';
 export * from './subnet.ts';
 export * from './torrent-holding.ts';

@@ -17,6 +17,7 @@ import type { Pages } from './page/pages.ts';
 import type { Journal } from './ports/journal.ts';
 import { type Launcher, type MachineRef, machineRef } from './ports/launcher.ts';
 import type { Store } from './ports/store.ts';
+import type { Studies } from './ports/studies.ts';
 import { ProblemError } from './problems.ts';
 import { Reconciler } from './reconciler.ts';
 import { RingChanges } from './ring-changes.ts';
@@ -31,6 +32,8 @@ export interface ControlApiComponents {
   readonly journal: Journal;
   readonly launcher: Launcher;
   readonly pages?: Pages;
+  /** The caller starts and stops it. Without it, the control API refuses runs. */
+  readonly studies?: Studies;
 }
 
 export interface ControlApiOptions {
@@ -156,6 +159,7 @@ export async function createControlApi(
       commitAllowance,
       journalAllowance,
       streams,
+      studies: components.studies,
     },
     options,
   );

@@ -27,7 +27,12 @@ import { maxPartsPerCommit, splitMetainfo } from './decisions/metainfo-parts.ts'
 import { decideCancelRedeployment } from './decisions/operator.ts';
 import { decideAddNode } from './decisions/ring-change.ts';
 import type { Attempt, MachineRow, SlotRow, TorrentRow } from './decisions/rows.ts';
-import { decideAddTorrent, decidePutMetainfo, decideRemoveTorrent } from './decisions/torrents.ts';
+import {
+  decideAddTorrent,
+  decidePutMetainfo,
+  decideRemoveTorrent,
+  decideSetLeeches,
+} from './decisions/torrents.ts';
 import { type EventStreamComponents, eventStream } from './event-stream.ts';
 import type { Faults } from './faults.ts';
 import type { Healing } from './healing.ts';
@@ -36,9 +41,11 @@ import { spaceTimeDiagram } from './page/space-time.ts';
 import type { Journal } from './ports/journal.ts';
 import { LaunchError, type Launcher, machineRef, type SlotAddresses } from './ports/launcher.ts';
 import type { Store } from './ports/store.ts';
+import type { Studies } from './ports/studies.ts';
 import { ProblemError, tooMany } from './problems.ts';
 import type { RingChanges } from './ring-changes.ts';
 import type { SelfTests } from './self-tests.ts';
+import { createStudyHandlers } from './study-handlers.ts';
 import {
   clusterView,
   faultView,
@@ -91,6 +98,7 @@ export interface HandlerComponents {
   readonly commitAllowance: Allowance;
   /** Limits how many characters each machine adds to the journal. */
   readonly journalAllowance: Allowance;
+  readonly studies: Studies | undefined;
   readonly streams: EventStreamComponents;
 }
 
@@ -149,6 +157,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
   };
 
   return {
+    ...createStudyHandlers(components.studies),
     async health() {
       await store.get('name/');
       return { ok: true, version: options.version, wallTimeMs: host.clock.wallTime() };
@@ -296,10 +305,10 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
       const record = find(params.cluster);
       const metainfo = readMetainfo(host, body.metainfo);
       const { info, trackers } = metainfo;
-      if (info.files.length > 1 && body.seeds.some((seed) => 'contentUrl' in seed)) {
+      if (info.files.length > 1 && body.seeds.some((seed) => !('contentRoot' in seed))) {
         throw new ProblemError({
           code: 'bad-request',
-          detail: `${info.name} has several files, but contentUrl supports only single-file torrents`,
+          detail: `${info.name} has several files, so its seeds need a contentRoot`,
         });
       }
       const infoHash = toHex(info.infoHash);
@@ -327,6 +336,13 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
 
     async listTorrents({ params }) {
       return [...find(params.cluster).torrents.values()].map(torrentView);
+    },
+
+    async setLeeches({ params, body }) {
+      const row = await clusters.transact(find(params.cluster), (state) =>
+        decideSetLeeches(state, params.infoHash, body.leeches),
+      );
+      return torrentView(row);
     },
 
     async removeTorrent({ params }) {

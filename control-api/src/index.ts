@@ -15,4 +15,5 @@ export { createPages, type Pages } from './page/pages.ts';
 export * from './ports/journal.ts';
 export * from './ports/launcher.ts';
 export * from './ports/store.ts';
+export type { Studies } from './ports/studies.ts';
 export { MemoryStore } from './stores/memory.ts';

@@ -14,7 +14,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 // Each test starts several processes, on a machine that may be busy.
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
-const program = fileURLToPath(new URL('./main.ts', import.meta.url));
+const program = fileURLToPath(import.meta.resolve('@skep/server/main'));
 const agentProgram = fileURLToPath(new URL('./launchers/fixtures/agent.ts', import.meta.url));
 const spec = { name: 'bees', bootstrap: 1, peers: 1 };
 const params = { cluster: 'bees' };

@@ -1,13 +1,12 @@
-#!/usr/bin/env node
 /**
- * Runs the control API as a process, configured by environment variables.
+ * Runs the control API as a process, configured by environment variables. server/src/main.ts calls `serve`.
  *
  * State:
  * - SKEP_STORE: `sqlite` (default) or `dynamodb`. With `dynamodb` it uses the table and secrets of an AWS
  *   deployment (see main/deployment-home.ts), executes orders from its Lambda functions, and serves TLS at
  *   SKEP_LISTEN, where only the health check is public.
- * - SKEP_STATE_DIRECTORY: holds the SQLite store, the tokens and the files of agent processes. Each control
- *   API needs its own directory.
+ * - SKEP_STATE_DIRECTORY: holds the SQLite store, the tokens, the studies and the files of agent processes.
+ *   Each control API needs its own directory.
  * - SKEP_ADMIN_TOKEN_FILE, SKEP_VIEWER_TOKEN_FILE: created if missing. Default: in the state directory.
  *
  * Network:
@@ -51,17 +50,19 @@
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { formatAddress, HostError, type HttpHandler } from '@skep/p2p-core/host';
+import type { ApiClient } from '@skep/contract';
+import { formatAddress, type Host, HostError, type HttpHandler } from '@skep/p2p-core/host';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { createControlApi } from './control-api.ts';
 import { EngineError } from './launchers/docker-engine-error.ts';
 import { DeploymentTasks } from './main/deployment-tasks.ts';
-import { addressIn } from './main/environment.ts';
+import { addressIn, stateDirectoryIn } from './main/environment.ts';
 import { openHome } from './main/home.ts';
 import { inProcessClient } from './main/in-process-client.ts';
 import { Listeners } from './main/listeners.ts';
 import { createRunner } from './main/runner.ts';
 import { createPages } from './page/pages.ts';
+import type { Studies } from './ports/studies.ts';
 
 const { env } = process;
 /** Exit code for a problem with this computer, such as a port in use or a full disk. */
@@ -81,7 +82,20 @@ function readText(path: string): string {
 
 const host = createNodeHost({ onUncaught: (error) => log(`uncaught: ${String(error)}`) });
 
-async function main(): Promise<void> {
+/** Creates the implementation of the `Studies` port. */
+export type CreateStudies = (context: {
+  readonly host: Host;
+  /** A client with the admin token. */
+  readonly api: ApiClient;
+  readonly runner: string;
+  /** Whether machines take minutes to start and stop. */
+  readonly slowMachines: boolean;
+  readonly version: string;
+  readonly stateDirectory: string;
+  readonly onError: (message: string) => void;
+}) => Promise<Studies>;
+
+async function main(createStudies: CreateStudies): Promise<void> {
   const address = addressIn(env, 'SKEP_LISTEN', { host: loopback, port: defaultPort });
   const { version } = JSON.parse(readText('@skep/control-api/package.json')) as { version: string };
   const home = await openHome(host, env, log);
@@ -110,12 +124,26 @@ async function main(): Promise<void> {
   });
   const { launcher } = runner;
   let baseUrl = env.SKEP_PUBLIC_URL ?? '';
+  const client = inProcessClient({ handler: onceStarted('handler') }, adminToken);
+  // A runner that determines the size of its one cluster has no machines for runs.
+  const studies = runner.follow
+    ? undefined
+    : await createStudies({
+        host,
+        api: client,
+        runner: env.SKEP_RUNNER ?? 'process',
+        slowMachines: runner.joinTimeoutMs !== undefined,
+        version,
+        stateDirectory: stateDirectoryIn(env),
+        onError: log,
+      });
   const api = await createControlApi(
     {
       host,
       store,
       journal: store,
       launcher,
+      studies,
       pages: createPages(
         host.compute,
         {
@@ -162,10 +190,11 @@ async function main(): Promise<void> {
   }
   await runner.start();
   await api.start();
+  await studies?.start();
   started.resolve();
   const tasks = new DeploymentTasks({ host, store, api }, { adminToken, version, onError: log });
   if (home.isShared) tasks.start();
-  const following = runner.follow?.(inProcessClient(api, adminToken));
+  const following = runner.follow?.(client);
 
   let isShuttingDown = false;
   const shutDown = async (why: string): Promise<void> => {
@@ -174,6 +203,7 @@ async function main(): Promise<void> {
     log(`shutting down: ${why}`);
     tasks.stop();
     following?.stop();
+    await studies?.stop();
     const left = await api.deleteEphemeralClusters(shutdownTimeoutMs);
     await api.stop();
     await listeners.close();
@@ -206,6 +236,9 @@ function fail(error: unknown): never {
   process.exit(error instanceof HostError || error instanceof EngineError ? machineFailed : 1);
 }
 
-process.on('uncaughtException', (error) => fail(error));
-process.on('unhandledRejection', (error) => fail(error));
-main().catch(fail);
+/** Serves until the process gets a signal. Ends the process after any error. */
+export function serve(createStudies: CreateStudies): void {
+  process.on('uncaughtException', (error) => fail(error));
+  process.on('unhandledRejection', (error) => fail(error));
+  main(createStudies).catch(fail);
+}

@@ -10,6 +10,7 @@ import {
   lamportHeader,
   lamportOf,
   openApiDocument,
+  StudyRefusal,
 } from '@skep/contract';
 import type { Clock, Compute, HttpHandler } from '@skep/p2p-core/host';
 import { Hono } from 'hono';
@@ -175,6 +176,7 @@ function documentsOf(
 function createErrorHandler(onError: (message: string) => void): (error: Error) => Response {
   return (error) => {
     if (error instanceof ProblemError) return problemResponse(error.refusal, error.headers);
+    if (error instanceof StudyRefusal) return problemResponse(error.problem);
     if (error instanceof StoreError) {
       onError(error.message);
       return problemResponse({

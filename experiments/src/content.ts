@@ -1,8 +1,9 @@
 /** The content of an experiment, and the interface through which runners create it. */
-import type { ContentPlan } from '@skep/contract';
+import type { ClusterView, ContentPlan } from '@skep/contract';
 import { toBase64, toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
+import { slotsOf } from './selectors.ts';
 
 export interface ExperimentContent {
   readonly infoHash: string;
@@ -11,14 +12,21 @@ export interface ExperimentContent {
   readonly metainfo: string;
   /** Hex digest of the whole content. */
   readonly sha256: string;
-  /** The directory that holds the content on every seed. */
-  readonly contentRoot: string;
+  /** Where every seeder gets the content. See `Seed`. */
+  readonly source: { readonly contentRoot: string } | { readonly contentSeed: string };
 }
 
 /** Each runner implements this to put content on the seeders' machines. */
 export interface ContentPort {
   /** Creates the file on each of the slots in `seeders`. The run's random seed determines its bytes. */
   make(plan: ContentPlan, seeders: readonly string[]): Promise<ExperimentContent>;
+  /** Does the work of `make` in advance. Absent if that work takes no time. */
+  readonly prepare?: (plan: ContentPlan, seeders: readonly string[]) => Promise<void>;
+}
+
+/** The slots that start with a file. */
+export function seedersOf({ seeders }: ContentPlan, view: ClusterView): readonly string[] {
+  return typeof seeders === 'number' ? slotsOf(view, 'peer').slice(0, seeders) : seeders;
 }
 
 /** Creates a torrent for a file in `contentRoot`. Rejects with MetainfoError or HostError. */
@@ -39,7 +47,7 @@ export async function describeContent(
       lengthBytes: length,
       metainfo: toBase64(encodeMetainfo(metainfo)),
       sha256,
-      contentRoot,
+      source: { contentRoot },
     };
   } finally {
     await content.close();

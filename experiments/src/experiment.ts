@@ -14,7 +14,7 @@ import {
   type ScenarioPlan,
 } from '@skep/contract';
 import { type Clock, type Compute, sleep } from '@skep/p2p-core/host';
-import type { ContentPort } from './content.ts';
+import { type ContentPort, seedersOf } from './content.ts';
 import { expectationsOf, type Observations, outcomeOf, verdictOf } from './expectations.ts';
 import { machineTimeoutMs } from './observe/audit.ts';
 import { measurementsOf, noMeasurements, runMetricsOf } from './observe/measurements.ts';
@@ -49,6 +49,8 @@ export interface ExperimentOptions {
   readonly cluster: string;
   /** See `ClusterSpec.ephemeral`. */
   readonly ephemeral: boolean;
+  /** Allows more time to create and delete the cluster, for machines such as EC2 instances. */
+  readonly slowMachines?: boolean;
   /** Aborts the run, which then rejects with the signal's reason. The cluster is not deleted. */
   readonly signal: AbortSignal;
 }
@@ -74,6 +76,8 @@ export interface ExperimentListener extends Collector {
 }
 
 const pollIntervalMs = 200;
+/** EC2 launches two instances per second, and a launch that fails takes five minutes. */
+const slowClusterMs = 1_200_000;
 
 /** Rejects only if the signal aborts. Any other error produces the verdict `inconclusive`. */
 export async function runExperiment(
@@ -103,8 +107,8 @@ class Experiment {
 
   async run(): Promise<RunRecord> {
     try {
-      await this.#proceed(await this.#start());
-      await this.#subject.remove();
+      await this.#proceed(await this.#prepareContent(await this.#start()));
+      await this.#subject.remove(this.#options.slowMachines ? slowClusterMs : undefined);
       return this.#record(undefined);
     } catch (error) {
       // The cluster stays, so that the runner can save its logs before it cleans up.
@@ -122,6 +126,7 @@ class Experiment {
     const { cluster, network } = this.#plan;
     const { clock } = this.#parts;
     const startedAtMs = clock.now();
+    const timeoutMs = this.#options.slowMachines ? slowClusterMs : machineTimeoutMs;
     await this.#subject.create({
       ...cluster,
       ephemeral: this.#options.ephemeral,
@@ -136,13 +141,23 @@ class Experiment {
         this.#startupMs = Math.round(elapsedMs);
         return view;
       }
-      if (elapsedMs > machineTimeoutMs) {
-        throw new InconclusiveRun(
-          `The cluster did not come up: ${reason} after ${machineTimeoutMs / 1_000} s.`,
-        );
+      if (elapsedMs > timeoutMs) {
+        throw new InconclusiveRun(`The cluster did not come up: ${reason} after ${timeoutMs / 1_000} s.`);
       }
       await this.#sleep(pollIntervalMs);
     }
+  }
+
+  /** Prepares the first files before the run's clock starts, so that they are not late for the timeline. */
+  async #prepareContent(view: ClusterView): Promise<ClusterView> {
+    const { content, timeline } = this.#plan;
+    const { prepare } = this.#parts.content;
+    if (prepare === undefined) return view;
+    for (const file of content) {
+      if (file.atMs > 0 || timeline.some(({ addContent }) => addContent === file.name)) continue;
+      await prepare(file, seedersOf(file, view));
+    }
+    return this.#subject.view();
   }
 
   async #proceed(view: ClusterView): Promise<void> {

@@ -9,6 +9,7 @@ export {
   runExperiment,
   type Violation,
 } from './experiment.ts';
+export { generatedContent } from './generated-content.ts';
 export { collectorProblem } from './observe/observer.ts';
 export type { Table } from './report/figure.ts';
 export { renderReport } from './report/page.ts';
@@ -38,6 +39,7 @@ export {
   type StudyResults,
   type VariantResults,
 } from './study/results.ts';
+export { runnerLimits } from './study/runner-limits.ts';
 export { describeMistake, type Mistake, maxScenarioBytes, ScenarioError } from './study/scenario-source.ts';
 export { type Row, rowsOf, toCsv } from './study/table.ts';
 export { matchesVariant } from './study/variants.ts';

@@ -70,19 +70,23 @@ export class Subject {
     }
   }
 
+  /** Adds the torrent. If the cluster already has it, sets its leeches. */
   async addTorrent(
     content: ExperimentContent,
     seeders: readonly string[],
     leeches: 'all' | readonly string[],
   ): Promise<void> {
-    const { metainfo, contentRoot } = content;
+    const { api } = this.#parts;
+    const { metainfo, infoHash, source } = content;
     const body = {
       metainfo,
-      seeds: seeders.map((slot) => ({ slot, contentRoot })),
+      seeds: seeders.map((slot) => ({ slot, ...source })),
       leeches: leeches === 'all' ? leeches : [...leeches],
     };
     await this.#retry('add the content', async () => {
-      await this.#parts.api.addTorrent({ params: this.#params, body }).catch(ignoreCodes('torrent-exists'));
+      const added = await api.addTorrent({ params: this.#params, body }).catch(ignoreCodes('torrent-exists'));
+      if (added !== undefined) return;
+      await api.setLeeches({ params: { ...this.#params, infoHash }, body: { leeches: body.leeches } });
     });
   }
 
@@ -159,13 +163,13 @@ export class Subject {
   }
 
   /** Deletes the cluster and waits until it is gone. */
-  async remove(): Promise<void> {
+  async remove(waitMs = timeoutMs): Promise<void> {
     const { api, clock, signal } = this.#parts;
     const params = this.#params;
     await this.#retry('delete the cluster', async () => {
       await api.deleteCluster({ params }).catch(ignoreCodes('not-found', 'cluster-deleting'));
     });
-    const giveUpAtMs = clock.now() + timeoutMs;
+    const giveUpAtMs = clock.now() + waitMs;
     for (;;) {
       const isGone = await api.getCluster({ params }).then(
         () => false,
@@ -173,7 +177,9 @@ export class Subject {
       );
       if (isGone) return;
       if (clock.now() >= giveUpAtMs)
-        throw new InconclusiveRun('The cluster still exists one minute after the request to delete it.');
+        throw new InconclusiveRun(
+          `The cluster still exists ${waitMs / 1_000} s after the request to delete it.`,
+        );
       await sleep(clock, retryMs, signal);
     }
   }

@@ -45,6 +45,7 @@ function runControlApi(image: string): string {
 docker rm --force ${container} >/dev/null 2>&1
 exec docker run --pull never --name ${container} --network host \\
   ${boot.containerOptions} \\
+  ${boot.mountDataDirectory} \\
   --env-file ${environmentFile} \\
   '${image}' control-api
 `;
@@ -113,6 +114,7 @@ case "$image" in
   *) rm -f ${boot.dockerConfigDirectory}/config.json ;;
 esac
 retry docker --config ${boot.dockerConfigDirectory} pull --quiet "$image"
+${boot.makeDataDirectory}
 
 ${boot.startUnits(
   `${container}.service skep-health-check.timer`,

@@ -135,6 +135,8 @@ export class ControlPlane extends Construct {
             // Users who connect through the load balancer need the web pages.
             ...(props.domain === undefined ? {} : { SKEP_PAGES_OVER_TLS: '1' }),
             SKEP_HOSTED_ZONE: this.hostedZone.hostedZoneId,
+            SKEP_STATE_DIRECTORY: '/data',
+            SKEP_RESULTS_BUCKET: this.state.bundles.bucketName,
             SKEP_NAME: this.name,
             AWS_REGION: stack.region,
           },
@@ -163,6 +165,8 @@ export class ControlPlane extends Construct {
     // The instance needs its internet route both to start and to shut down cleanly.
     const { internetConnectivityEstablished } = network.vpc.selectSubnets(network.controlSubnets);
     this.group.node.addDependency(internetConnectivityEstablished);
+    // Empty the bucket only after the instance is gone, because the instance writes to it.
+    this.group.node.addDependency(this.state.bundles);
     // Delete the DNS record after the instance, which could otherwise create it again.
     this.group.node.addDependency(this.#privateName(props.lifecycle));
     Validations.of(this.group).acknowledge({

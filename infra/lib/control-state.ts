@@ -5,8 +5,10 @@ import * as iam from 'aws-cdk-lib/aws-iam';
 import * as s3 from 'aws-cdk-lib/aws-s3';
 import * as secretsmanager from 'aws-cdk-lib/aws-secretsmanager';
 import { Construct } from 'constructs';
+import { acknowledgeWildcard } from './acknowledgements.ts';
 
 const secretLength = 64;
+const studyKeys = 'studies/*';
 
 export class ControlState extends Construct {
   readonly table: dynamodb.Table;
@@ -39,18 +41,35 @@ export class ControlState extends Construct {
     Validations.of(this.bundles).acknowledge({
       id: 'AwsSolutions-S1',
       reason:
-        'Only the deploying user writes to this bucket. Access logs would need a bucket that outlives the stack.',
+        'Only the user and the control API write here. Access logs would need a bucket that outlives the stack.',
     });
 
     this.adminToken = this.#secret('AdminToken', 'token', 'Admin token with full access to the control API');
     this.identity = this.#secret('Identity', 'seed', 'Seed for the keys and certificate of the control API');
   }
 
-  /** Allows reading and writing the table, and reading the secrets. Grants no access to the bucket. */
+  /** Allows reading and writing the table, and the studies in the bucket. Allows reading the secrets. */
   grantUse(grantee: iam.IGrantable): void {
     this.grantRows(grantee);
     this.adminToken.grantRead(grantee);
     this.identity.grantRead(grantee);
+    const studies = this.bundles.arnForObjects(studyKeys);
+    acknowledgeWildcard(grantee, studies, 'The control API names the files of each study.');
+    grantee.grantPrincipal.addToPrincipalPolicy(
+      new iam.PolicyStatement({
+        sid: 'ReadAndWriteStudies',
+        actions: ['s3:GetObject', 's3:PutObject'],
+        resources: [studies],
+      }),
+    );
+    grantee.grantPrincipal.addToPrincipalPolicy(
+      new iam.PolicyStatement({
+        sid: 'ListStudies',
+        actions: ['s3:ListBucket'],
+        resources: [this.bundles.bucketArn],
+        conditions: { StringLike: { 's3:prefix': studyKeys } },
+      }),
+    );
   }
 
   /** Allows reading and writing rows in `partitions` (default: all). Does not allow scans. */

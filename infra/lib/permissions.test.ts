@@ -217,6 +217,9 @@ describe('the control API', () => {
     const needed: Request[] = [
       rows('cluster/0123/'),
       rows('order/', 'dynamodb:Query'),
+      { action: 's3:GetObject', resource: `${bucket}/studies/jobs/a.json` },
+      { action: 's3:PutObject', resource: `${bucket}/studies/results/a/study.json` },
+      { action: 's3:ListBucket', resource: bucket, context: { 's3:prefix': 'studies/jobs/' } },
       {
         action: 'secretsmanager:GetSecretValue',
         resource: permissions.named('AWS::SecretsManager::Secret', 'AdminToken'),
@@ -237,7 +240,9 @@ describe('the control API', () => {
   it.each([
     ['invoke reap', invoke('Reap')],
     ['invoke build', invoke('Build')],
-    ['read the bucket', { action: 's3:GetObject', resource: `${bucket}/run/bundle.json` }],
+    ['delete results', { action: 's3:DeleteObject', resource: `${bucket}/studies/jobs/a.json` }],
+    ['list other files', { action: 's3:ListBucket', resource: bucket, context: { 's3:prefix': 'demo/' } }],
+    ['read other files', { action: 's3:GetObject', resource: `${bucket}/run/bundle.json` }],
     ['set another name in its zone', setName('other.bees.internal', 'A')],
     ['set another record type', setName('control.bees.internal', 'TXT')],
     ['delete its DNS record', setName('control.bees.internal', 'A', 'DELETE')],

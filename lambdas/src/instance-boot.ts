@@ -21,6 +21,13 @@ export const containerOptions = `--read-only --cap-drop ALL --security-opt no-ne
   --tmpfs /tmp:rw,noexec,nosuid,nodev,size=64m --pids-limit 1024 \\
   --log-driver local --log-opt max-size=20m`;
 
+/** Must match the user in node-agent/Dockerfile. */
+export const containerUid = 10001;
+const dataDirectory = '/var/lib/skep/data';
+export const makeDataDirectory = `install -d -m 0700 -o ${containerUid} -g ${containerUid} ${dataDirectory}`;
+/** Gives the read-only container a place on the instance's disk. */
+export const mountDataDirectory = `--mount type=bind,source=${dataDirectory},target=/data`;
+
 /** The last lines of a systemd service that runs a container. */
 export const serviceEnd = `KillMode=mixed
 TimeoutStopSec=60

@@ -19,10 +19,7 @@ export interface NodeUserDataOptions {
   readonly config: MachineOrder['config'];
 }
 
-/** Must match the user in node-agent/Dockerfile. */
-const agentUid = 10001;
 const machineDirectory = '/var/lib/skep/machine';
-const dataDirectory = '/var/lib/skep/data';
 const metadataAddress = '169.254.169.254';
 
 const imagePattern = /^(?<registry>[a-z0-9.:-]+)\/[a-z0-9._/-]+@sha256:[0-9a-f]{64}$/;
@@ -72,7 +69,7 @@ function runAgent(image: string): string {
 exec docker run --pull never --name skep-agent --network host \\
   ${boot.containerOptions} \\
   --mount type=bind,source=${machineDirectory},target=/run/skep \\
-  --mount type=bind,source=${dataDirectory},target=/data \\
+  ${boot.mountDataDirectory} \\
   --env SKEP_CONFIG=/run/skep/agent.json \\
   '${image}' agent
 `;
@@ -100,16 +97,16 @@ function setupScript(machine: string, image: string, fromEcr: boolean): string {
   return `#!/bin/bash
 # Sets up ${machine}. Any failure powers the instance off.
 ${boot.start('the agent')}
-chown -R ${agentUid}:${agentUid} ${machineDirectory}
+chown -R ${boot.containerUid}:${boot.containerUid} ${machineDirectory}
 chmod 0700 ${machineDirectory}
-install -d -m 0700 -o ${agentUid} -g ${agentUid} ${dataDirectory}
+${boot.makeDataDirectory}
 
 ${boot.startDocker}
 ${fromEcr ? `${boot.installEcrHelper}\n` : ''}retry docker --config ${boot.dockerConfigDirectory} pull --quiet '${image}'
 
 # The agent uses the host network and talks to untrusted peers. Block its access to the IAM credentials.
 if command -v iptables >/dev/null; then
-  iptables --insert OUTPUT --destination ${metadataAddress} --match owner --uid-owner ${agentUid} --jump REJECT ||
+  iptables --insert OUTPUT --destination ${metadataAddress} --match owner --uid-owner ${boot.containerUid} --jump REJECT ||
     echo 'skep: this kernel cannot block the agent from the instance metadata service' >&2
 fi
 

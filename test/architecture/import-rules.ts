@@ -8,10 +8,11 @@ export const allowedImports: Readonly<Record<string, readonly string[]>> = {
   'node-agent': ['p2p-core', 'contract'],
   'control-api': ['p2p-core', 'contract'],
   experiments: ['p2p-core', 'contract'],
+  server: ['control-api', 'experiments'],
   sim: ['p2p-core', 'contract', 'node-agent', 'control-api', 'experiments'],
   lambdas: ['p2p-core', 'contract', 'control-api'],
   infra: ['lambdas'],
-  cli: ['p2p-core', 'contract', 'node-agent', 'control-api', 'experiments', 'sim'],
+  cli: ['p2p-core', 'contract', 'node-agent', 'control-api', 'experiments', 'server', 'sim'],
 };
 
 /** Matches tests and their helpers, which may import anything. */
@@ -28,7 +29,7 @@ export const directIo = [
   '^control-api/src/launchers/(process|docker-engine|traffic-control)',
   '^sim/src/host/(real-world|real-world-trap|sim-host|digests)\\.ts$',
   '^lambdas/src/[a-z-]+/handler\\.ts$',
-  '^(infra|cli)/',
+  '^(infra|cli|server)/',
 ].join('|');
 
 const inAnyOf = (folders: readonly string[]) => `^(${folders.join('|')})/`;

@@ -1,8 +1,8 @@
 /**
- * Runs `skep deploy`, `demo --runner aws`, `connect`, `test`, `build` and `destroy` against an emulated
- * account. fake-tunnel.js replaces Session Manager.
+ * Runs `skep deploy`, `demo --runner aws`, `run --runner aws`, `connect`, `test`, `build` and `destroy`
+ * against an emulated account. fake-tunnel.js replaces Session Manager.
  */
-import { existsSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Finished, type Running, runCli, startCli } from 'skep/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -14,6 +14,12 @@ const isRequired = process.env.SKEP_TEST_ALL === '1';
 const stack = 'Bees';
 const setUpMs = 600_000;
 const stepMs = 600_000;
+const scenario = `name: small
+cluster: { bootstrap: 1, peers: 2 }
+network: { latency: 5ms }
+content: [{ name: a.bin, bytes: 2 MiB, seeders: 1 }]
+expect: { downloads: { within: 2m } }
+`;
 
 describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
   'the AWS commands (need a Docker engine and test/aws/install-emulators)',
@@ -120,6 +126,58 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
       stepMs,
     );
 
+    /** Starts `skep run`, and waits until the run's three instances exist. */
+    async function startRun(text: string, ...args: string[]): Promise<Running> {
+      const file = join(user.state, 'scenario.yaml');
+      const before = user.machines().length;
+      writeFileSync(file, text);
+      const run = startCli(
+        ['run', file, '--runner', 'aws', '--stack', stack, '--out', user.state, ...args],
+        user.state,
+        user.environment,
+      );
+      running.push(run);
+      await Promise.race([
+        expect.poll(() => user.machines().length, { timeout: stepMs }).toBe(before + 3),
+        run.finished.then(({ stderr }) => expect.fail(stderr)),
+      ]);
+      return run;
+    }
+
+    it(
+      'run collects a study after both the command and the control API’s instance have died',
+      async () => {
+        const { child } = await startRun(scenario, '--repeats', '2');
+        const first = user.machines();
+        child.kill('SIGKILL');
+        await expect
+          .poll(() => user.machines().some((id) => !first.includes(id)), { timeout: stepMs })
+          .toBe(true);
+        await user.terminateControlApi();
+
+        const folder = join(user.state, 'small-study-aws');
+        const { code, stdout, stderr } = await skep('run', folder, '--stack', stack);
+        expect(code, stdout + stderr).toBe(0);
+        expect(stderr.match(/run \d began again/g)).toEqual(['run 2 began again']);
+        const read = (file: string) => readFileSync(join(folder, file), 'utf8');
+        expect(read('runs.csv').match(/,aws,passed,/g)).toHaveLength(2);
+        expect(read('runs/0001-small-seed-1/samples.ndjson')).toContain('"haveBytes":2097152');
+        expect(user.machines()).toEqual([]);
+      },
+      stepMs,
+    );
+
+    it(
+      'run terminates its instances on Ctrl-C',
+      async () => {
+        const { child, finished } = await startRun(`${scenario}for: 4m`);
+        child.kill('SIGINT');
+        expect(await finished).toMatchObject({ code: 130, stderr: expect.stringContaining('Cancelled.') });
+        expect(user.machines()).toEqual([]);
+      },
+      stepMs,
+    );
+
     it(
       'connect, test and build work on the deployed stack',
       async () => {
@@ -144,8 +202,9 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     );
 
     it(
-      'destroy removes the stack and its cluster and finds no leftovers',
+      'destroy removes the stack, its cluster and a study in progress, and finds no leftovers',
       async () => {
+        (await startRun(`${scenario}for: 4m`, '--repeats', '2')).child.kill('SIGKILL');
         expect(await runJson('destroy', '--stack', stack, '--yes')).toMatchObject({ stack, left: [] });
         expect(user.machines()).toEqual([]);
         expect(existsSync(join(user.state, 'deployments', `${stack}.json`))).toBe(false);

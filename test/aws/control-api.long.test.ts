@@ -33,7 +33,7 @@ import { hasMiniStack, startMiniStack } from './ministack.ts';
 import { createTable } from './table.ts';
 
 const mayBeMissing = process.env.SKEP_TEST_ALL !== '1';
-const controlApi = fileURLToPath(new URL('../../control-api/src/main.ts', import.meta.url));
+const controlApi = fileURLToPath(new URL('../../server/src/main.ts', import.meta.url));
 const agent = fileURLToPath(new URL('../../node-agent/src/main.ts', import.meta.url));
 const adminToken = 'a'.repeat(64);
 const seed = 's'.repeat(64);

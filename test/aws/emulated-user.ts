@@ -7,6 +7,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { EC2Client, TerminateInstancesCommand } from '@aws-sdk/client-ec2';
 import { createApiClient, tagKeys } from '@skep/contract';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { until } from '../chaos/waiting.ts';
@@ -28,6 +29,8 @@ export interface EmulatedUser {
   bootstrap(): Promise<void>;
   /** Ids of the nodes' instances that are not terminated. */
   machines(): string[];
+  /** Terminates the control API's instance, and waits until it is gone. */
+  terminateControlApi(): Promise<void>;
   /** Creates a cluster through the control API at `api` and waits until all nodes are serving. */
   createCluster(api: string, spec: { name: string; bootstrap: number; peers: number }): Promise<void>;
   /** Stops the account and returns the Docker resources that leaked. */
@@ -76,6 +79,19 @@ export async function emulatedUser(): Promise<EmulatedUser> {
       });
     },
     machines: () => tagged(tagKeys.token).map(({ instanceId }) => instanceId),
+    async terminateControlApi() {
+      const { instanceId } = tagged(groupTag)[0]!;
+      const credentials = { accessKeyId: 'test', secretAccessKey: 'test' };
+      const ec2 = new EC2Client({
+        endpoint: account.environment.AWS_ENDPOINT_URL,
+        region: account.region,
+        credentials,
+      });
+      await ec2.send(new TerminateInstancesCommand({ InstanceIds: [instanceId] }));
+      await until('the instance to end', () => !living().some((each) => each.instanceId === instanceId), {
+        timeoutMs: servingMs,
+      });
+    },
     async createCluster(baseUrl, spec) {
       const host = createNodeHost({ workers: 1 });
       try {

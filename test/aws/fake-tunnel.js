@@ -15,6 +15,9 @@ if (option('--document-name') !== 'AWS-StartPortForwardingSession') {
   console.error('An error occurred (InvalidDocument) when calling the StartSession operation');
   process.exit(254);
 }
+// A test that kills the command must not leave this process behind.
+const parent = process.ppid;
+setInterval(() => process.ppid === parent || process.exit(), 5_000);
 const { localPortNumber } = JSON.parse(option('--parameters'));
 const [host, port] = process.env.TUNNEL_TARGET.split(':');
 createServer((near) => {

@@ -88,7 +88,7 @@ export class ChaosCluster {
   /** Starts the control API. A restart uses the same state and port. */
   async startApi(): Promise<void> {
     const log = openSync(join(this.scratch, 'control-api.log'), 'a');
-    const program = fileURLToPath(import.meta.resolve('@skep/control-api/main'));
+    const program = fileURLToPath(import.meta.resolve('@skep/server/main'));
     const before = this.#preload === undefined ? [] : ['--import', import.meta.resolve(this.#preload)];
     const child = spawn(process.execPath, [...before, program], {
       stdio: ['pipe', 'pipe', log],

@@ -41,7 +41,8 @@ describe.skipIf(!isRequired && !hasEngine())('the image (needs a Docker engine)'
 
   it('contains the runtime packages but no tests or development tools', () => {
     expect(shell('ls /skep').split(/\s+/)).toEqual([
-      ...['compiled', 'contract', 'control-api', 'node-agent', 'node_modules', 'p2p-core', 'package.json'],
+      ...['compiled', 'contract', 'control-api', 'experiments', 'node-agent', 'node_modules'],
+      ...['p2p-core', 'package.json', 'server'],
     ]);
     const packages = shell('ls /skep/node_modules').split(/\s+/);
     expect(packages).toEqual(expect.arrayContaining(['bencode', 'dockerode', 'hono', 'zod']));

@@ -41,7 +41,7 @@ const unneededPaths = [
 
 /** The files and workspaces that determine the image's content. */
 const sources = ['package.json', 'package-lock.json', '.dockerignore', 'node-agent/Dockerfile'];
-const workspaces = ['p2p-core', 'contract', 'node-agent', 'control-api'];
+const workspaces = ['p2p-core', 'contract', 'node-agent', 'control-api', 'experiments', 'server'];
 
 type Flavor = 'plain' | 'clients';
 

@@ -16,7 +16,7 @@ export interface StackFlags extends AwsFlags {
   readonly stack: string;
 }
 
-const defaultStack = 'Skep';
+export const defaultStack = 'Skep';
 /** Region for cost estimates if none is set. */
 const exampleRegion = 'us-east-1';
 

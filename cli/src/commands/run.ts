@@ -1,6 +1,7 @@
 import { maxRepeats } from '@skep/contract';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { absolutePath, collected, parseInteger } from '../arguments.ts';
+import { withOptionalStack } from '../aws/flags.ts';
 import type { Perform } from '../context.ts';
 import { exitCodeHelp, exitCodes } from '../exit-codes.ts';
 import { withRunnerOptions } from '../runners/registry.ts';
@@ -14,11 +15,12 @@ import { parseVary } from '../study/vary-option.ts';
 const help = `
 One run leaves the bundle NAME-SEED-RUNNER. Several runs are a study, in NAME-study-RUNNER.
 Start a study again to continue it, to retry its inconclusive runs or to add repeats.
+With --runner aws, a deployment performs the runs (default stack: Skep). Ctrl-C cancels them.
 
 Exits with 0 if all expectations are met, 1 if any is not, and 9 if a run could not be completed.`;
 
 export function runCommand(perform: Perform): Command {
-  return withRunnerOptions(new Command('run'), 'run')
+  return withOptionalStack(withRunnerOptions(new Command('run'), 'run'))
     .description('Run a scenario or a study, check its expectations and save the results')
     .argument(
       '<scenario>',

@@ -37,8 +37,6 @@ export interface SessionOptions {
 
 export class PrivateSession {
   readonly directory: string;
-  /** Directory for generated content. All machines can read it. */
-  readonly contentDirectory: string;
   readonly viewerToken = newToken();
   readonly #host: Host;
   readonly #options: SessionOptions;
@@ -56,8 +54,6 @@ export class PrivateSession {
     this.#options = options;
     this.#machines = options.machines;
     this.directory = mkdtempSync(join(tmpdir(), `skep-${options.cluster}-`));
-    this.contentDirectory = join(this.directory, 'content');
-    mkdirSync(this.contentDirectory, { mode: 0o755 });
     // Agents that cannot reach the control API read owner.json to check whether this command still runs.
     writePrivately(join(this.directory, 'owner.json'), JSON.stringify(identifyProcess(process.pid)));
     writePrivately(this.#adminTokenFile, this.#adminToken);
@@ -166,7 +162,7 @@ export class PrivateSession {
       viewerTokenFile: this.#viewerTokenFile,
       logFile: this.logFile,
       exitWithParent: true,
-      runner: { ...this.#runnerEnvironment(), ...this.#machines.environment },
+      runner: { ...runnerEnvironment(this.#options.runner), ...this.#machines.environment },
       ...(this.isEphemeral ? { ephemeralRoot: this.directory } : {}),
     });
     this.#process = started;
@@ -176,12 +172,6 @@ export class PrivateSession {
     });
     if (started.child.exitCode !== null && !this.#ending)
       void this.#restart(`status ${started.child.exitCode}`);
-  }
-
-  #runnerEnvironment() {
-    const { runner } = this.#options;
-    if (runner.content === undefined) return runnerEnvironment(runner);
-    return runnerEnvironment({ ...runner, content: [...runner.content, this.contentDirectory] });
   }
 
   async #restart(how: string): Promise<void> {

@@ -1,10 +1,7 @@
 /** Runs a scenario on local processes or containers, with a temporary control API, and then cleans up. */
-import { createCipheriv, createHash } from 'node:crypto';
-import { closeSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { peersAdded, type RunRecord, type ScenarioPlan } from '@skep/contract';
-import { type ContentPort, describeContent, runExperiment } from '@skep/experiments';
-import { type Host, sleep } from '@skep/p2p-core/host';
+import { generatedContent, runExperiment } from '@skep/experiments';
 import type { Context } from '../context.ts';
 import { PrivateSession, type SessionOptions } from '../daemon/private-session.ts';
 import { requireSpace } from '../demo/content.ts';
@@ -30,7 +27,10 @@ export async function runOnMachines(
         api: session.api,
         clock: host.clock,
         compute: host.compute,
-        content: contentIn(host, session.contentDirectory, seed, signal),
+        content: generatedContent(
+          { host, api: session.api },
+          { cluster: 'run', seed, scratch: join(session.directory, 'content'), signal },
+        ),
         listener: {
           ...listener,
           onProgress: (progress) => {
@@ -49,44 +49,8 @@ export async function runOnMachines(
   }
 }
 
-/** Bytes needed for the original and one copy per peer, including peers that the timeline adds. */
+/** Bytes needed for one copy per peer, including peers that the timeline adds. */
 function spaceFor({ content, cluster, timeline }: ScenarioPlan): number {
   const peers = cluster.peers + peersAdded(timeline);
-  return content.reduce((sum, { bytes }) => sum + bytes * (peers + 1), 0);
-}
-
-/** All seeders run on this computer, so they can share one file. */
-function contentIn(host: Host, contentRoot: string, seed: string, signal: AbortSignal): ContentPort {
-  return {
-    async make({ name, bytes, pieceSize }) {
-      await writeContent(join(contentRoot, name), bytes, `${seed}/${name}`, () =>
-        sleep(host.clock, 0, signal),
-      );
-      return describeContent(host, { contentRoot, name, pieceSize });
-    },
-  };
-}
-
-const chunkBytes = 4 * 1024 * 1024;
-
-/** Writes pseudo-random bytes that depend only on `label`, using AES in counter mode. */
-async function writeContent(
-  path: string,
-  length: number,
-  label: string,
-  yielded: () => Promise<void>,
-): Promise<void> {
-  const key = createHash('sha256').update(label).digest();
-  const cipher = createCipheriv('aes-256-ctr', key, new Uint8Array(16));
-  const file = openSync(path, 'w', 0o644);
-  try {
-    for (let at = 0; at < length; ) {
-      const chunk = cipher.update(new Uint8Array(Math.min(chunkBytes, length - at)));
-      for (let written = 0; written < chunk.length; ) written += writeSync(file, chunk, written);
-      at += chunk.length;
-      await yielded();
-    }
-  } finally {
-    closeSync(file);
-  }
+  return content.reduce((sum, { bytes }) => sum + bytes * peers, 0);
 }

@@ -1,6 +1,7 @@
 import type { RunEvent, RunRecord, RunSample, ScenarioPlan } from '@skep/contract';
 import type { ExperimentProgress, PlannedRun } from '@skep/experiments';
 import type { SavedRun } from '@skep/experiments/node';
+import type { StackFlags } from '../aws/flags.ts';
 import type { Context } from '../context.ts';
 
 /** The options that `skep run` passes to a runner. */
@@ -8,7 +9,7 @@ export interface RunOptions {
   readonly seed: string;
   /** The text of a scenario file that gives the plan. */
   readonly scenario: string;
-  readonly flags: { readonly image?: string };
+  readonly flags: { readonly image?: string } & Partial<StackFlags>;
   readonly listener: RunListener;
   readonly note: (text: string) => void;
 }

@@ -7,6 +7,7 @@ import {
   inlineScripts,
   maxScenarioBytes,
   planStudy,
+  runnerLimits,
   ScenarioError,
   type StudyOptions,
   type StudyPlan,
@@ -77,15 +78,9 @@ export function runnerIssues(
   plan: ScenarioPlan,
   flags: { readonly image?: string },
 ): readonly ScenarioIssue[] {
-  const { runners = [runner.name] } = plan;
-  if (runners.includes(runner.name)) {
-    return [
-      ...(runner.check?.(plan, context) ?? []),
-      ...clientIssues(plan, () => runner.clientPlace?.(flags)),
-    ];
-  }
-  const message = `The scenario runs only on ${runners.join(' and ')}. Use --runner ${runners[0]}.`;
-  return [{ path: ['runners'], message }];
+  const limits = runnerLimits(plan, runner.name);
+  if (limits.length > 0) return limits;
+  return [...(runner.check?.(plan, context) ?? []), ...clientIssues(plan, () => runner.clientPlace?.(flags))];
 }
 
 function decode(bytes: Uint8Array): string {

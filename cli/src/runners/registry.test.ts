@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { chosenRunner, runnersFor } from './registry.ts';
 
 it.each([
-  ['run', 'sim', 'aws'],
+  ['run', 'sim', 'compose'],
   ['demo', 'process', 'sim'],
   ['up', 'process', 'sim'],
 ] as const)('skep %s defaults to %s and does not offer %s', (use, byDefault, unsupported) => {

@@ -21,6 +21,8 @@ export interface Runner {
   readonly hasTrace?: boolean;
   /** Whether the runner accepts --image. */
   readonly usesImage?: boolean;
+  /** Whether the runner accepts --stack, --region and --profile. */
+  readonly usesStack?: boolean;
   /** Returns the parts of a scenario that the runner cannot do. `skep run` then refuses to start. */
   check?(plan: ScenarioPlan, context: Context): readonly ScenarioIssue[];
   /** Implemented by runners whose peers can run other BitTorrent clients. */

@@ -12,6 +12,7 @@ import {
 } from '@skep/experiments';
 import { readBundle, StudyFolder } from '@skep/experiments/node';
 import { absolutePath } from '../arguments.ts';
+import type { StackFlags } from '../aws/flags.ts';
 import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
@@ -20,7 +21,7 @@ import type { RunEstimate } from '../runners/estimates.ts';
 import { chosenRunner, type RunnerFlags, type RunnerFor } from '../runners/registry.ts';
 import { runsOfShard, type Shard } from './shard.ts';
 
-export interface RunFlags extends RunnerFlags {
+export interface RunFlags extends RunnerFlags, Partial<StackFlags> {
   readonly seed?: string;
   readonly out?: string;
   readonly vary?: VaryParameters;
@@ -99,7 +100,14 @@ function flagsOfBundle(path: string): RunFlags {
   return { seed, runner };
 }
 
-function requireCompatible({ trace, jobs = 1 }: RunFlags, runner: RunnerFor<'run'>, isSingle: boolean): void {
+function requireCompatible(
+  { trace, jobs = 1, stack, region, profile }: RunFlags,
+  runner: RunnerFor<'run'>,
+  isSingle: boolean,
+): void {
+  if ((stack ?? region ?? profile) !== undefined && !runner.usesStack) {
+    throw refuse('--stack, --region and --profile require --runner aws.');
+  }
   if (trace !== undefined && !runner.hasTrace) {
     throw refuse(`The ${runner.name} runner does not record traces. Remove --trace.`);
   }

@@ -1,4 +1,4 @@
-/** Decisions that add and remove a cluster's torrents. */
+/** Decisions that add, change and remove a cluster's torrents. */
 import { type ClusterState, type Decision, put, type Refused, refuse, remove } from './decision.ts';
 import { hasAllParts, lengthOfMetainfo, putParts, removeParts } from './metainfo-parts.ts';
 import type { MetainfoPartRow, TorrentRow } from './rows.ts';
@@ -47,17 +47,6 @@ function refusalOf(state: ClusterState, torrent: TorrentRow): Refused | undefine
       `${about.name} already has torrent ${torrent.infoHash}. To change it, remove it first.`,
     );
   }
-  const named = [
-    ...torrent.seeds.map((seed) => seed.slot),
-    ...(torrent.leeches === 'all' ? [] : torrent.leeches),
-  ];
-  const unfit = named.find((slot) => state.slots.get(slot)?.role !== 'peer');
-  if (unfit !== undefined) {
-    return refuse(
-      'node-not-found',
-      `${unfit} is not a peer slot of ${about.name}. Only peers can be seeds or leeches.`,
-    );
-  }
   const full = torrent.seeds.find(({ slot }) => {
     const others = [...state.torrents.values()].filter(({ seeds }) =>
       seeds.some((seed) => seed.slot === slot),
@@ -70,7 +59,35 @@ function refusalOf(state: ClusterState, torrent: TorrentRow): Refused | undefine
       `${full.slot} would have more than ${maxCharactersPerSeed / 1e6} MB of .torrent files. Choose another seed or remove a torrent.`,
     );
   }
+  return refuseNonPeers(state, torrent);
+}
+
+function refuseNonPeers(state: ClusterState, torrent: TorrentRow): Refused | undefined {
+  const named = [
+    ...torrent.seeds.map((seed) => seed.slot),
+    ...(torrent.leeches === 'all' ? [] : torrent.leeches),
+  ];
+  const unfit = named.find((slot) => state.slots.get(slot)?.role !== 'peer');
+  if (unfit !== undefined) {
+    return refuse(
+      'node-not-found',
+      `${unfit} is not a peer slot of ${state.about.name}. Only peers can be seeds or leeches.`,
+    );
+  }
   return undefined;
+}
+
+export function decideSetLeeches(
+  state: ClusterState,
+  infoHash: string,
+  leeches: TorrentRow['leeches'],
+): Decision<TorrentRow> {
+  const known = state.torrents.get(infoHash);
+  if (known === undefined) return refuse('not-found', `${state.about.name} has no torrent ${infoHash}`);
+  const torrent = { ...known, leeches };
+  return (
+    refuseNonPeers(state, torrent) ?? { answer: torrent, changes: [put.torrent(torrent)], guards: ['about'] }
+  );
 }
 
 export function decideRemoveTorrent(state: ClusterState, infoHash: string): Decision<undefined> {

@@ -1,5 +1,5 @@
 /**
- * The state and secrets of a control API on AWS. Nothing is stored on its instance, so the instance can be
+ * The state and secrets of a control API on AWS. Its instance holds only copies, so the instance can be
  * replaced. Environment variables:
  * - SKEP_TABLE: the DynamoDB table.
  * - SKEP_ADMIN_SECRET, SKEP_IDENTITY_SECRET: the names or ARNs of the two secrets.

@@ -10,6 +10,7 @@ import type {
 } from '@skep/contract';
 import { minimumDistributionMs, slotRates } from '../bound.ts';
 import type { ContentPort } from '../content.ts';
+import { seedersOf } from '../content.ts';
 import type { Observer } from '../observe/observer.ts';
 import { type Draw, leaderSlot, needsLeader, resolveFault, slotsOf } from '../selectors.ts';
 import { InconclusiveRun, type Subject } from '../subject.ts';
@@ -66,7 +67,7 @@ async function addContent(name: string, run: ActionContext): Promise<void> {
   const { observer, subject } = run;
   const plan = run.plan.content.find((each) => each.name === name)!;
   const peers = slotsOf(observer.view, 'peer');
-  const seeders = typeof plan.seeders === 'number' ? peers.slice(0, plan.seeders) : plan.seeders;
+  const seeders = seedersOf(plan, observer.view);
   const others = peers.filter((slot) => !seeders.includes(slot));
   const leeches = typeof plan.leeches === 'number' ? others.slice(0, plan.leeches) : plan.leeches;
   const content = await run.content.make(plan, seeders);

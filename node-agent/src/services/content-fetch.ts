@@ -2,7 +2,7 @@
  * Downloads a seed's content over HTTP, resuming from the length of the file on disk. The torrent's piece
  * hashes verify the content afterwards.
  */
-import { type Host, sleep } from '@skep/p2p-core/host';
+import { generateFile, type Host, sleep } from '@skep/p2p-core/host';
 
 export interface ContentFetchOptions {
   readonly url: string;
@@ -11,6 +11,18 @@ export interface ContentFetchOptions {
   /** Receives the number of bytes on disk. */
   readonly onProgress: (haveBytes: number) => void;
   readonly signal: AbortSignal;
+}
+
+/** Writes a seed's file. */
+export type ContentSource = (file: Omit<ContentFetchOptions, 'url'>) => Promise<void>;
+
+/** Returns the source that a command names, or undefined if the content is already on this machine. */
+export function contentSourceOf(
+  host: Host,
+  { contentUrl: url, contentSeed: seed }: { readonly contentUrl?: string; readonly contentSeed?: string },
+): ContentSource | undefined {
+  if (url !== undefined) return (file) => fetchContent(host, { ...file, url });
+  return seed === undefined ? undefined : (file) => generateFile(host, { ...file, seed });
 }
 
 /** Max consecutive failures without progress. */

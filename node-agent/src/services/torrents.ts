@@ -4,7 +4,7 @@ import type { AddOptions } from '@skep/p2p-core';
 import { fromBase64 } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 import { type Metainfo, parseMetainfo } from '@skep/p2p-core/metainfo';
-import { fetchContent } from './content-fetch.ts';
+import { type ContentSource, contentSourceOf } from './content-fetch.ts';
 import type { EventData, Service, ServiceContext } from './service.ts';
 
 export type HoldTorrent = Extract<Command, { kind: 'hold-torrent' }>;
@@ -26,7 +26,7 @@ export interface Holding {
   close(): void;
 }
 
-/** Content that is being downloaded over HTTP before it is seeded. */
+/** Content that is being downloaded over HTTP or generated before it is seeded. */
 interface Fetching {
   readonly metainfo: Metainfo;
   readonly end: AbortController;
@@ -105,7 +105,7 @@ export class TorrentService implements Service {
   }
 
   async #hold(command: HoldTorrent): Promise<void> {
-    const { infoHash, magnet, contentUrl } = command;
+    const { infoHash, magnet } = command;
     if (command.metainfo === undefined) {
       // Overwriting is safe: any files in this directory come from the agent or an earlier generation.
       return this.#add(infoHash, {
@@ -118,7 +118,8 @@ export class TorrentService implements Service {
       });
     }
     const metainfo = parseMetainfo(this.#host.compute, fromBase64(command.metainfo));
-    if (contentUrl === undefined) {
+    const source = contentSourceOf(this.#host, command);
+    if (source === undefined) {
       return this.#add(infoHash, {
         metainfo,
         contentRoot: command.contentRoot ?? this.#contentRoot,
@@ -127,7 +128,7 @@ export class TorrentService implements Service {
     }
     const fetching: Fetching = { metainfo, end: new AbortController(), haveBytes: 0 };
     this.#fetching.set(infoHash, fetching);
-    void this.#fetch(contentUrl, fetching)
+    void this.#fetch(source, fetching)
       .then(async () => {
         if (this.#fetching.get(infoHash) !== fetching) return;
         await this.#add(infoHash, { metainfo, contentRoot: this.#contentRoot, mode: 'seed' });
@@ -142,13 +143,12 @@ export class TorrentService implements Service {
     return `${this.#options.dataDirectory}/content`;
   }
 
-  async #fetch(url: string, fetching: Fetching): Promise<void> {
+  async #fetch(source: ContentSource, fetching: Fetching): Promise<void> {
     const { metainfo, end } = fetching;
     const [file, ...others] = metainfo.info.files;
     if (file === undefined || others.length > 0)
-      throw new Error('a content URL works only for single-file torrents');
-    await fetchContent(this.#host, {
-      url,
+      throw new Error('a torrent with several files needs a contentRoot');
+    await source({
       path: `${this.#contentRoot}/${file.path}`,
       lengthBytes: file.length,
       onProgress: (haveBytes) => {

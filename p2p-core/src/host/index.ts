@@ -1,5 +1,6 @@
 export * from './address.ts';
 export * from './conditions.ts';
+export * from './generate-file.ts';
 export * from './host.ts';
 export * from './random.ts';
 export * from './random-stream.ts';

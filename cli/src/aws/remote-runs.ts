@@ -1,0 +1,116 @@
+/** `skep run --runner aws`: the deployment's control API performs the runs, and this command collects them. */
+import { randomBytes } from 'node:crypto';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { RunRecord } from '@skep/contract';
+import { inconclusiveRecord, type PlannedRun } from '@skep/experiments';
+import type { StudyFolder } from '@skep/experiments/node';
+import type { Context } from '../context.ts';
+import { exitCodes } from '../exit-codes.ts';
+import { CliError } from '../failure.ts';
+import { RemoteStudy, type RunFollower } from '../run/remote-study.ts';
+import type { RunOptions, StudyRunOptions } from '../run/run-options.ts';
+import { AwsSession } from './aws-session.ts';
+import { defaultStack } from './flags.ts';
+
+/** Holds the id of the study on AWS until all its runs are downloaded. */
+const pendingFile = '.pending-study';
+const newId = () => randomBytes(6).toString('hex');
+
+/** See `Runner.run`. */
+export function runOnAws(context: Context, options: RunOptions): Promise<RunRecord> {
+  const { scenario, seed, listener } = options;
+  return withDeployment(context, options, async (open) => {
+    const remote = open(newId());
+    let record: RunRecord | undefined;
+    await remote.create({ scenario, seed, repeats: 1 });
+    await remote.follow({
+      onProgress: ({ progress = {} }) => listener.onProgress(progress),
+      onFinish: async (run) => {
+        record = await remote.download(run, listener);
+      },
+    });
+    if (record !== undefined) return record;
+    throw new CliError('cancelled', exitCodes.inconclusive, 'Another client cancelled the run.');
+  });
+}
+
+/** See `Runner.runStudy`. First collects the runs that an earlier command sent but did not download. */
+export function runStudyOnAws(
+  context: Context,
+  folder: StudyFolder,
+  runs: readonly PlannedRun[],
+  options: StudyRunOptions,
+): Promise<void> {
+  const { scenario, seed, vary, repeats } = folder.study.manifest;
+  const pending = join(folder.path, pendingFile);
+  const missing = new Map(runs.map((run) => [run.number, run]));
+  return withDeployment(context, options, async (open) => {
+    const earlier = existsSync(pending) ? open(readFileSync(pending, 'utf8')) : undefined;
+    if (earlier && (await earlier.exists()))
+      await earlier.follow(collector(earlier, folder, missing, options));
+    if (missing.size > 0) {
+      const id = newId();
+      const remote = open(id);
+      writeFileSync(pending, id, { flush: true });
+      await remote.create({ scenario, seed, vary, repeats, only: [...missing.keys()] });
+      await remote.follow(collector(remote, folder, missing, options));
+    }
+    rmSync(pending, { force: true });
+  });
+}
+
+/** Saves each run in `missing` when it has finished, and removes it from `missing`. */
+function collector(
+  remote: RemoteStudy,
+  folder: StudyFolder,
+  missing: Map<number, PlannedRun>,
+  options: StudyRunOptions,
+): RunFollower {
+  return {
+    onProgress({ number, progress = {} }) {
+      const run = missing.get(number);
+      if (run !== undefined) options.onProgress(run, progress);
+    },
+    async onFinish(view) {
+      const run = missing.get(view.number);
+      if (run === undefined) return;
+      const bundle = folder.begin(run);
+      try {
+        const record = await remote
+          .download(view, { onEvent: (each) => bundle.event(each), onSample: (each) => bundle.sample(each) })
+          .catch((error) => {
+            if (!(error instanceof CliError && error.code === 'no-results')) throw error;
+            return inconclusiveRecord(folder.study, run, error.message);
+          });
+        options.onFinish(run, bundle.finish(record));
+        missing.delete(run.number);
+      } finally {
+        bundle.discard();
+      }
+    },
+  };
+}
+
+async function withDeployment<T>(
+  context: Context,
+  { flags, note }: Pick<RunOptions, 'flags' | 'note'>,
+  work: (open: (id: string) => RemoteStudy) => Promise<T>,
+): Promise<T> {
+  const { host, interrupts } = context;
+  const { stack = defaultStack } = flags;
+  const session = new AwsSession(context, {
+    flags: { ...flags, stack },
+    cluster: 'run',
+    ownStack: stack,
+    context: {},
+    note,
+  });
+  try {
+    note(`Connecting to the control API of ${stack}.`);
+    await session.start();
+    return await work((id) => new RemoteStudy({ api: session.api, clock: host.clock, interrupts, note }, id));
+  } finally {
+    await session.end(interrupts.hurry);
+  }
+}

@@ -1,0 +1,35 @@
+import type {
+  NewRun,
+  NewStudy,
+  Page,
+  PageQuery,
+  RunEvent,
+  RunSample,
+  RunView,
+  StudyView,
+} from '@skep/contract';
+
+/**
+ * Performs studies and keeps their results. `experiments` implements this port, and `server` connects the
+ * two. `studyEndpoints` describes the operations. Each one throws `StudyRefusal` to refuse a request.
+ */
+export interface Studies {
+  /** Loads the studies and continues the unfinished ones. */
+  start(): Promise<void>;
+  /** Interrupts the current run. The next start repeats it. */
+  stop(): Promise<void>;
+  createStudy(request: NewStudy): Promise<StudyView>;
+  createRun(request: NewRun): Promise<RunView>;
+  /** Oldest first. */
+  studies(): StudyView[];
+  /** The runs of one study or of all, oldest first. */
+  runs(study?: string): RunView[];
+  study(id: string): StudyView;
+  run(id: string): Promise<RunView>;
+  cancelStudy(id: string): Promise<StudyView>;
+  cancelRun(id: string): Promise<RunView>;
+  studyFile(id: string, file: 'report' | 'table'): Promise<string>;
+  runReport(id: string): Promise<string>;
+  events(run: string, page: PageQuery): Promise<Page<RunEvent>>;
+  samples(run: string, page: PageQuery): Promise<Page<RunSample>>;
+}

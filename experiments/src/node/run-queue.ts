@@ -1,0 +1,216 @@
+/**
+ * Performs the runs of a control API one at a time, so that they cannot disturb each other. The queue saves
+ * the state `running` before it creates a cluster, and a final state only after the cluster is gone. After a
+ * crash, it therefore knows every cluster that it must delete.
+ */
+import { join } from 'node:path';
+import { type ApiClient, hasEnded, type RunRecord, type RunView } from '@skep/contract';
+import { type Host, sleep } from '@skep/p2p-core/host';
+import { type ExperimentProgress, runExperiment } from '../experiment.ts';
+import { generatedContent } from '../generated-content.ts';
+import { analyse } from '../statistics/analyse.ts';
+import type { PlannedRun } from '../study/plan.ts';
+import { inconclusiveRecord } from '../study/results.ts';
+import { messageOf, Subject } from '../subject.ts';
+import type { StudyFolder } from './study-folder.ts';
+import type { Job, StudyStore } from './study-store.ts';
+
+export interface RunQueueComponents {
+  readonly host: Host;
+  readonly api: ApiClient;
+  readonly store: StudyStore;
+}
+
+export interface RunQueueOptions {
+  readonly runner: string;
+  readonly version: string;
+  /** Holds the results and temporary files. */
+  readonly directory: string;
+  /** See `ExperimentOptions.slowMachines`. */
+  readonly slowMachines?: boolean;
+  readonly onError: (message: string) => void;
+}
+
+/** The run itself may be what crashes the control API, for example by using all memory. */
+const maxAttempts = 3;
+const retryMs = 5_000;
+
+interface Turn {
+  readonly job: Job;
+  readonly run: RunView;
+  readonly cancel: AbortController;
+  progress?: ExperimentProgress;
+}
+
+type Outcome = Pick<RunRecord, 'verdict' | 'problem'>;
+
+export class RunQueue {
+  /** By id, oldest first. Add jobs only inside `change`. */
+  readonly jobs = new Map<string, Job>();
+  readonly #parts: RunQueueComponents;
+  readonly #options: RunQueueOptions;
+  readonly #stop = new AbortController();
+  #changed = Promise.withResolvers<void>();
+  #lastChange: Promise<unknown> = Promise.resolve();
+  #working: Promise<void> | undefined;
+  #turn: Turn | undefined;
+
+  constructor(components: RunQueueComponents, options: RunQueueOptions) {
+    this.#parts = components;
+    this.#options = options;
+  }
+
+  async start(): Promise<void> {
+    for (const job of await this.#parts.store.load(this.#options.onError)) this.jobs.set(job.id, job);
+    this.#working = this.#work().catch((error) => {
+      if (!this.#stop.signal.aborted) throw error;
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.#stop.abort();
+    this.#changed.resolve();
+    await this.#working;
+  }
+
+  /** Applies changes to the jobs one at a time, so that an older state never overwrites a newer one. */
+  change<T>(apply: () => Promise<T>): Promise<T> {
+    const result = this.#lastChange.then(apply).finally(() => this.#changed.resolve());
+    this.#lastChange = result.catch(() => undefined);
+    return result;
+  }
+
+  /** Stops the runs even if it then rejects because the store failed: machines cost money. */
+  cancel(job: Job, runs: readonly RunView[]): Promise<void> {
+    return this.change(() => {
+      for (const run of runs.filter((each) => !hasEnded(each))) {
+        run.state = run.state === 'queued' ? 'cancelled' : 'cancelling';
+        if (this.#turn?.run === run) this.#turn.cancel.abort();
+      }
+      return this.#parts.store.save(job);
+    });
+  }
+
+  progressOf(run: RunView): ExperimentProgress | undefined {
+    return this.#turn?.run === run && !hasEnded(run) ? this.#turn.progress : undefined;
+  }
+
+  async #work(): Promise<void> {
+    while (!this.#stop.signal.aborted) {
+      this.#changed = Promise.withResolvers();
+      const job = [...this.jobs.values()].find(({ runs }) => !runs.every(hasEnded));
+      this.#turn = job && {
+        job,
+        run: job.runs.find((run) => !hasEnded(run))!,
+        cancel: new AbortController(),
+      };
+      await (this.#turn === undefined ? this.#changed.promise : this.#take(this.#turn));
+    }
+  }
+
+  async #take(turn: Turn): Promise<void> {
+    const { job, run } = turn;
+    if (run.attempts > 0) await this.#removeCluster(run);
+    const { verdict, problem } = await this.#produceResults(turn).catch((error): Outcome => {
+      this.#stop.signal.throwIfAborted();
+      job.verdict = 'inconclusive';
+      return { verdict: 'inconclusive', problem: `The run could not be completed: ${messageOf(error)}` };
+    });
+    if (run.attempts > 0) await this.#removeCluster(run);
+    await this.#insist(`save run ${run.id}`, () =>
+      this.#update(turn, () =>
+        isCancelled(run) ? { state: 'cancelled' } : { state: 'finished', verdict, problem },
+      ),
+    );
+  }
+
+  /** Rejects if the run is cancelled, or if its results cannot be saved. */
+  async #produceResults(turn: Turn): Promise<Outcome> {
+    const { job, run } = turn;
+    const { store } = this.#parts;
+    const folder = await store.folder(job.id);
+    const planned = folder.study.runs[run.number - 1]!;
+    // The bundle already exists if the control API stopped just after the run.
+    const record = folder.recordOf(planned) ?? (await this.#attempt(turn, folder, planned));
+    job.verdict = analyse(folder.publish()).verdict;
+    await this.#insist(`archive run ${run.id}`, async () => {
+      await store.archive(folder.bundleOf(planned));
+      await store.archive(folder.path);
+    });
+    return record;
+  }
+
+  async #attempt(turn: Turn, folder: StudyFolder, planned: PlannedRun): Promise<RunRecord> {
+    const { run } = turn;
+    const { host, api } = this.#parts;
+    const { runner, version, directory, slowMachines } = this.#options;
+    const { cluster, seed, attempts } = run;
+    const signal = AbortSignal.any([this.#stop.signal, turn.cancel.signal]);
+    await this.#update(turn, () => {
+      if (isCancelled(run)) throw new Error('it was cancelled');
+      return { state: 'running', attempts: Math.min(attempts + 1, maxAttempts) };
+    });
+    const bundle = folder.begin(planned);
+    const measure = () =>
+      runExperiment(
+        planned.variant.plan,
+        {
+          api,
+          clock: host.clock,
+          compute: host.compute,
+          content: generatedContent(
+            { host, api },
+            { cluster, seed, scratch: join(directory, 'content'), signal },
+          ),
+          listener: {
+            onEvent: (event) => bundle.event(event),
+            onSample: (sample) => bundle.sample(sample),
+            onProgress: (progress) => {
+              turn.progress = progress;
+            },
+          },
+        },
+        { seed, runner, version, cluster, ephemeral: true, slowMachines, signal },
+      );
+    try {
+      if (bundle.failure !== undefined) throw new Error(bundle.failure);
+      const problem = `The control API stopped during all ${maxAttempts} attempts. Check its log and its memory.`;
+      const record =
+        attempts < maxAttempts ? await measure() : inconclusiveRecord(folder.study, planned, problem);
+      if (bundle.finish(record).path === undefined) throw new Error(bundle.failure);
+      return record;
+    } finally {
+      bundle.discard();
+    }
+  }
+
+  /** Clients see the new fields only after they are saved. */
+  #update({ job, run }: Turn, decide: () => Partial<RunView>): Promise<void> {
+    return this.change(async () => {
+      const next = { ...run, ...decide() };
+      await this.#parts.store.save({ ...job, runs: job.runs.with(job.runs.indexOf(run), next) });
+      Object.assign(run, next);
+    });
+  }
+
+  #removeCluster({ cluster }: RunView): Promise<void> {
+    const { host, api } = this.#parts;
+    const subject = new Subject({ api, clock: host.clock, signal: this.#stop.signal }, cluster);
+    return this.#insist(`delete cluster ${cluster}`, () => subject.remove());
+  }
+
+  /** Retries until the step succeeds. Rejects only when the queue stops. */
+  async #insist(what: string, step: () => Promise<void>): Promise<void> {
+    for (;;) {
+      try {
+        return await step();
+      } catch (error) {
+        this.#stop.signal.throwIfAborted();
+        this.#options.onError(`could not ${what} (${messageOf(error)}); will retry`);
+        await sleep(this.#parts.host.clock, retryMs, this.#stop.signal);
+      }
+    }
+  }
+}
+
+const isCancelled = ({ state }: RunView) => state === 'cancelling' || state === 'cancelled';

@@ -1,0 +1,227 @@
+/** Implements the control API's `Studies` port, which documents the methods. */
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import {
+  bundleFiles,
+  hasEnded,
+  type NewRun,
+  type NewStudy,
+  type Page,
+  type PageQuery,
+  type RunEvent,
+  type RunSample,
+  type RunState,
+  type RunView,
+  StudyRefusal,
+  type StudyView,
+  studyFiles,
+} from '@skep/contract';
+import { toHex } from '@skep/p2p-core/bytes';
+import type { Host } from '@skep/p2p-core/host';
+import { planStudy, type StudyOptions, type StudyPlan } from '../study/plan.ts';
+import { describeMistake, ScenarioError } from '../study/scenario-source.ts';
+import { RunQueue, type RunQueueComponents, type RunQueueOptions } from './run-queue.ts';
+import { type Archive, type Job, readPage, StudyStore } from './study-store.ts';
+
+const maxRunsPerStudy = 1_000;
+const maxOpenStudies = 100;
+const maxIssues = 20;
+
+export type StudyServiceOptions = RunQueueOptions & Pick<StudyOptions, 'check'>;
+
+export class StudyService {
+  readonly #host: Host;
+  readonly #options: StudyServiceOptions;
+  readonly #store: StudyStore;
+  readonly #queue: RunQueue;
+
+  constructor(
+    { host, api, archive }: Omit<RunQueueComponents, 'store'> & { readonly archive?: Archive },
+    options: StudyServiceOptions,
+  ) {
+    this.#host = host;
+    this.#options = options;
+    this.#store = new StudyStore(options.directory, archive);
+    this.#queue = new RunQueue({ host, api, store: this.#store }, options);
+  }
+
+  start(): Promise<void> {
+    return this.#queue.start();
+  }
+
+  stop(): Promise<void> {
+    return this.#queue.stop();
+  }
+
+  async createStudy(request: NewStudy): Promise<StudyView> {
+    return viewOf(await this.#accept(request, this.#plan(request)));
+  }
+
+  async createRun(request: NewRun): Promise<RunView> {
+    const once = { ...request, repeats: 1 };
+    const plan = this.#plan(once);
+    if (plan.runs.length > 1) {
+      throw new StudyRefusal('bad-request', 'The scenario has several variants. Send it to /v1/studies.');
+    }
+    return (await this.#accept(once, plan)).runs[0]!;
+  }
+
+  studies(): StudyView[] {
+    return [...this.#queue.jobs.values()].map(viewOf);
+  }
+
+  runs(study?: string): RunView[] {
+    const jobs = study === undefined ? [...this.#queue.jobs.values()] : [this.#job(study)];
+    return jobs.flatMap(({ runs }) => runs).map((run) => ({ ...run, progress: this.#queue.progressOf(run) }));
+  }
+
+  study(id: string): StudyView {
+    return viewOf(this.#job(id));
+  }
+
+  async run(id: string): Promise<RunView> {
+    const run = this.#run(id);
+    if (run.state !== 'finished') return { ...run, progress: this.#queue.progressOf(run) };
+    const folder = await this.#store.folder(run.study);
+    return { ...run, record: folder.recordOf(folder.study.runs[run.number - 1]!) };
+  }
+
+  async cancelStudy(id: string): Promise<StudyView> {
+    const job = this.#job(id);
+    await this.#queue.cancel(job, job.runs);
+    return viewOf(job);
+  }
+
+  async cancelRun(id: string): Promise<RunView> {
+    const run = this.#run(id);
+    await this.#queue.cancel(this.#job(run.study), [run]);
+    return run;
+  }
+
+  async studyFile(id: string, file: 'report' | 'table'): Promise<string> {
+    const path = join((await this.#store.folder(this.#job(id).id)).path, studyFiles[file]);
+    if (existsSync(path)) return readFile(path, 'utf8');
+    throw new StudyRefusal('no-results', `Study ${id} has no results. Wait until a run has finished.`);
+  }
+
+  async runReport(id: string): Promise<string> {
+    return readFile(await this.#bundleFile(id, studyFiles.report), 'utf8');
+  }
+
+  async events(id: string, page: PageQuery): Promise<Page<RunEvent>> {
+    return readPage(await this.#bundleFile(id, bundleFiles.events), page);
+  }
+
+  async samples(id: string, page: PageQuery): Promise<Page<RunSample>> {
+    return readPage(await this.#bundleFile(id, bundleFiles.samples), page);
+  }
+
+  #plan({ scenario, seed, vary, repeats, only }: NewStudy): StudyPlan {
+    const { runner, version, check } = this.#options;
+    const options = { seed, vary, repeats, runner, version };
+    try {
+      if (only === undefined) return planStudy(scenario, { ...options, check });
+      // The runner needs to support only the variants of the chosen runs.
+      const { runs } = planStudy(scenario, options);
+      const chosen = new Set(only.map((number) => runs[number - 1]?.variant.name));
+      if (chosen.has(undefined)) {
+        throw new StudyRefusal(
+          'bad-request',
+          `The study has ${runs.length} runs. Remove higher numbers from \`only\`.`,
+        );
+      }
+      return planStudy(scenario, {
+        ...options,
+        check: (plan, name) => (check && chosen.has(name) ? check(plan, name) : []),
+      });
+    } catch (error) {
+      if (!(error instanceof ScenarioError)) throw error;
+      const issues = error.mistakes
+        .slice(0, maxIssues)
+        .map((mistake) => ({ path: 'body.scenario', message: describeMistake('scenario', mistake) }));
+      throw new StudyRefusal('bad-request', issues[0]!.message, issues);
+    }
+  }
+
+  #accept(request: NewStudy, plan: StudyPlan): Promise<Job> {
+    const { jobs } = this.#queue;
+    const { id = toHex(this.#host.random.bytes(6)) } = request;
+    return this.#queue.change(async () => {
+      const known = jobs.get(id);
+      if (known !== undefined) {
+        if (isDeepStrictEqual(known.request, request)) return known;
+        throw new StudyRefusal('study-exists', `A different study has the id ${id}. Choose another id.`);
+      }
+      if (this.studies().filter((study) => !hasEnded(study)).length >= maxOpenStudies) {
+        throw new StudyRefusal(
+          'too-many-requests',
+          `${maxOpenStudies} studies are waiting. Wait, or cancel one.`,
+        );
+      }
+      const createdAtMs = this.#host.clock.wallTime();
+      const job = { id, name: plan.name, createdAtMs, request, runs: queuedRuns(id, plan, request) };
+      await this.#store.create(job, plan);
+      jobs.set(id, job);
+      return job;
+    });
+  }
+
+  #job(id: string): Job {
+    const job = this.#queue.jobs.get(id);
+    if (job === undefined) throw new StudyRefusal('not-found', `There is no study ${id}. See /v1/studies.`);
+    return job;
+  }
+
+  #run(id: string): RunView {
+    const run = this.#queue.jobs.get(id.split('-')[0]!)?.runs.find((each) => each.id === id);
+    if (run === undefined) throw new StudyRefusal('not-found', `There is no run ${id}. See /v1/runs.`);
+    return run;
+  }
+
+  async #bundleFile(id: string, file: string): Promise<string> {
+    const { study, number, state, problem = 'Only finished runs have them.' } = this.#run(id);
+    const folder = await this.#store.folder(study);
+    const path = join(folder.bundleOf(folder.study.runs[number - 1]!), file);
+    if (existsSync(path)) return path;
+    throw new StudyRefusal('no-results', `Run ${id} is ${state} and has no results. ${problem}`);
+  }
+}
+
+function queuedRuns(study: string, plan: StudyPlan, { only }: NewStudy): RunView[] {
+  const numbers = only && new Set(only);
+  const chosen = plan.runs.filter(({ number }) => numbers?.has(number) ?? true);
+  if (chosen.length > maxRunsPerStudy) {
+    throw new StudyRefusal(
+      'too-large',
+      `The study has ${chosen.length} runs. Send at most ${maxRunsPerStudy}.`,
+    );
+  }
+  return chosen.map(({ number, variant, seed }) => {
+    const id = `${study}-${number}`;
+    return {
+      id,
+      study,
+      number,
+      variant: variant.name,
+      seed,
+      state: 'queued',
+      cluster: `run-${id}`,
+      attempts: 0,
+    };
+  });
+}
+
+function viewOf({ id, name, createdAtMs, verdict, runs: all }: Job): StudyView {
+  const runs = { queued: 0, running: 0, cancelling: 0, finished: 0, cancelled: 0 };
+  for (const { state } of all) runs[state] += 1;
+  const state = stateOf(runs);
+  return { id, name, createdAtMs, state, runs, ...(state === 'finished' && { verdict }) };
+}
+
+function stateOf({ queued, running, cancelling, finished, cancelled }: StudyView['runs']): RunState {
+  if (queued + running > 0) return running + cancelling + finished > 0 ? 'running' : 'queued';
+  if (cancelling > 0) return 'cancelling';
+  return cancelled > 0 ? 'cancelled' : 'finished';
+}

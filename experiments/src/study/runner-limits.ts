@@ -1,0 +1,17 @@
+import { clientRefusal, type ScenarioIssue, type ScenarioPlan } from '@skep/contract';
+
+/** The reasons why a runner cannot run a plan, as far as they do not depend on the computer. */
+export function runnerLimits(plan: ScenarioPlan, runner: string): ScenarioIssue[] {
+  const { runners = [runner] } = plan;
+  if (!runners.includes(runner)) {
+    const message = `The scenario runs only on ${runners.join(' and ')}. Use --runner ${runners[0]}.`;
+    return [{ path: ['runners'], message }];
+  }
+  if (runner !== 'aws') return [];
+  const refusal = clientRefusal(plan.cluster, undefined);
+  if (refusal !== undefined) return [{ path: ['cluster', 'peers'], message: refusal }];
+  const message = 'EC2 cannot pause an instance. Use a partition, or another runner.';
+  return plan.timeline.flatMap(({ fault }, index) =>
+    fault?.kind === 'pause' ? [{ path: ['timeline', index, 'fault'], message }] : [],
+  );
+}

@@ -1,0 +1,152 @@
+/** Runs studies through the real program, with real agents as processes. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { type ApiClient, createApiClient, studyEndpoints } from '@skep/contract';
+import { identifyProcess } from '@skep/p2p-core/process-identity';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+
+vi.setConfig({ testTimeout: 240_000 });
+
+const scenario = `name: small
+cluster: { bootstrap: 1, peers: 2 }
+content: [{ name: a.bin, bytes: 1 MiB, seeders: 1 }]
+expect: { downloads: { within: 1m } }
+`;
+const endless =
+  'name: long\ncluster: { bootstrap: 1, peers: 0 }\nfor: 10m\nlimit: 20m\nexpect: { invariants: true }\n';
+const directory = mkdtempSync(join(tmpdir(), 'skep-server-'));
+const tokenOf = (who: string) => readFileSync(join(directory, `${who}-token`), 'utf8');
+let child: ChildProcess;
+let baseUrl: string;
+let api: ApiClient;
+
+async function start(): Promise<void> {
+  child = spawn(process.execPath, [join(import.meta.dirname, 'main.ts')], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+    env: {
+      ...process.env,
+      SKEP_STATE_DIRECTORY: directory,
+      SKEP_LISTEN: '127.0.0.1:0',
+      SKEP_EXIT_WITH_PARENT: '1',
+    },
+  });
+  baseUrl = JSON.parse((await once(createInterface(child.stdout!), 'line'))[0]).url;
+  api = createApiClient({ baseUrl, token: tokenOf('admin'), fetch });
+}
+
+async function stop(signal: NodeJS.Signals): Promise<void> {
+  child.kill(signal);
+  await once(child, 'exit');
+}
+
+const show = (run: string) => api.getRun({ params: { run } });
+const reaches = (run: string, view: object) =>
+  expect.poll(() => show(run), { timeout: 120_000 }).toMatchObject(view);
+
+/** Waits until the run's cluster has a process for each node, and returns their ids. */
+function processesOf(run: string): Promise<number[]> {
+  return vi.waitFor(async () => {
+    const nodes = await api.listNodes({ params: { cluster: `run-${run}` } });
+    expect(nodes.every(({ machine }) => machine !== undefined)).toBe(true);
+    return nodes.map(({ machine }) => Number(machine));
+  }, 120_000);
+}
+
+async function expectGone(processes: number[]): Promise<void> {
+  expect(await api.listClusters({})).toEqual([]);
+  expect(processes.filter((pid) => identifyProcess(pid) !== undefined)).toEqual([]);
+}
+
+beforeAll(start);
+afterAll(async () => {
+  await stop('SIGTERM');
+  rmSync(directory, { recursive: true });
+});
+
+it('keeps finished runs after kill -9, and repeats the interrupted run on a new cluster', async () => {
+  const body = { id: 'a', scenario, repeats: 2 };
+  await api.createStudy({ body });
+  const processes = await processesOf('a-2');
+  const first = await show('a-1');
+  expect(first).toMatchObject({ state: 'finished', attempts: 1, record: { verdict: 'passed' } });
+  await stop('SIGKILL');
+  await start();
+  await reaches('a-2', { state: 'finished' });
+  expect(await show('a-2')).toMatchObject({ attempts: 2, seed: '2', verdict: 'passed' });
+  expect(await show('a-1')).toEqual(first);
+  await expectGone(processes);
+  expect(await api.createStudy({ body })).toMatchObject({
+    state: 'finished',
+    verdict: 'passed',
+    runs: { finished: 2 },
+  });
+});
+
+it('serves the results in pages', async () => {
+  const params = { run: 'a-1' };
+  for (const list of [api.listRunEvents, api.listRunSamples, api.listRuns]) {
+    const { items } = await list({ params });
+    const first = await list({ params, query: { limit: 1 } });
+    expect(first.items).toEqual([items[0]]);
+    expect(await list({ params, query: { cursor: first.next! } })).toEqual({ items: items.slice(1) });
+  }
+  const study = { params: { study: 'a' } };
+  expect(await (await api.getRunReport({ params })).text()).toContain('</html>');
+  expect(await (await api.getStudyReport(study)).text()).toContain('</html>');
+  expect((await (await api.getStudyTable(study)).text()).trim().split('\n')).toHaveLength(3);
+});
+
+it('deletes the cluster of a cancelled study, and skips its other runs', async () => {
+  await api.createStudy({ body: { id: 'b', scenario: endless, repeats: 3, only: [1, 3] } });
+  const processes = await processesOf('b-1');
+  expect(await api.cancelRun({ params: { run: 'b-3' } })).toMatchObject({ state: 'cancelled' });
+  await api.cancelStudy({ params: { study: 'b' } });
+  await reaches('b-1', { state: 'cancelled' });
+  await expectGone(processes);
+  expect((await api.listRuns({ query: { study: 'b' } })).items).toMatchObject([
+    { attempts: 1 },
+    { attempts: 0 },
+  ]);
+  await expect(api.listRunEvents({ params: { run: 'b-1' } })).rejects.toMatchObject({ status: 409 });
+});
+
+it('gives up on a run after three interruptions', async () => {
+  const { id } = await api.createRun({ body: { scenario: endless } });
+  for (const attempts of [1, 2, 3]) {
+    await reaches(id, { attempts });
+    await stop(attempts === 1 ? 'SIGTERM' : 'SIGKILL');
+    await start();
+  }
+  await reaches(id, {
+    state: 'finished',
+    verdict: 'inconclusive',
+    problem: expect.stringContaining('3 attempts'),
+  });
+  await expectGone([]);
+});
+
+it.each([
+  [{ scenario: `${scenario}colour: red` }, /scenario:5: .*colour/],
+  [{ scenario: `${scenario}runners: [sim]` }, /only on sim/],
+  [{ scenario: '#'.repeat(1_100_000) }, /longer than/],
+  [{ scenario, repeats: 1_001 }, /at most 1000/],
+  [{ scenario, only: [2] }, /has 1 runs/],
+  [{ scenario, id: '../a' }, /letters and digits/],
+  [{ scenario, id: 'a' }, /different study/],
+])('refuses invalid study %#', async (body, message) => {
+  await expect(api.createStudy({ body })).rejects.toThrow(message);
+});
+
+it('lets viewers only read, and refuses all other tokens', async () => {
+  for (const { method, path } of Object.values(studyEndpoints)) {
+    const url = baseUrl + path.replace('{study}', 'a').replace('{run}', 'a-1');
+    const statusFor = async (token: string) =>
+      (await fetch(url, { method, headers: { authorization: `Bearer ${token}` } })).status;
+    expect(await statusFor(tokenOf('viewer')), url).toBe(method === 'GET' ? 200 : 403);
+    expect(await statusFor('other'), url).toBe(401);
+  }
+});
