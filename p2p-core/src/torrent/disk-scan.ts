@@ -1,6 +1,6 @@
 /** Inspects the files and symbolic links of a torrent on disk. */
 import { forEachLimit } from '../host/for-each-limit.ts';
-import type { FileStat, Host } from '../host/host.ts';
+import { type FileStat, type Host, HostError } from '../host/host.ts';
 import { isTextOf } from '../host/relative-target.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import type { FilePlace } from './file-places.ts';
@@ -43,4 +43,22 @@ export async function checkLinks(
     else if (target === undefined) missing.push(link.path);
   }
   return { missing, obstacles };
+}
+
+/** Removes an obstacle. Rejects with `unsafe-path` if it is in a linked folder, which could be anywhere. */
+export async function removeObstacle(
+  { files }: Pick<Host, 'files'>,
+  root: string,
+  path: string,
+): Promise<void> {
+  let folder = root;
+  for (const name of path.split('/').slice(0, -1)) {
+    folder += `/${name}`;
+    if ((await files.readLink(folder).catch(() => undefined)) !== undefined)
+      throw new HostError(
+        'unsafe-path',
+        `Cannot replace ${path}, because ${folder} is a link. Remove that link, or choose another folder.`,
+      );
+  }
+  await files.remove(`${root}/${path}`);
 }

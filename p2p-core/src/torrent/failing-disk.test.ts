@@ -126,6 +126,7 @@ test.each([
 
 test.each([
   ['a link', (path: string) => symlink('/etc/hostname', path)],
+  ['a link to the content', (path: string) => symlink(join(swarm.scratch, 'seed/content/a.bin'), path)],
   ['a pipe', async (path: string) => void execFileSync('mkfifo', [path])],
 ])('the next run does not touch %s at the path of a file', async (_, make) => {
   const { again } = await runOnFailingDisk();

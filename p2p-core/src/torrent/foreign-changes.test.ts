@@ -841,3 +841,33 @@ test.each([
     progress: 1,
   });
 });
+
+describe('overwriting through links', () => {
+  async function expectUnsafe(metainfo: Metainfo) {
+    const node = await swarm.makeNode();
+    const torrent = await download(node, metainfo, { overwrite: true });
+    await expect(torrent.waitFor(({ state }) => state === 'downloading')).rejects.toMatchObject({
+      code: 'unsafe-path',
+    });
+  }
+
+  test('keeps a file outside the folder that is in the place of a link', async () => {
+    await swarm.makeContent({ a: 100 });
+    await mkdir(original('content/sub'));
+    await symlink('../a', original('content/sub/notes'));
+    const metainfo = await createMetainfo(swarm.makeHost(), original('content'), {});
+    await mkdir(copy('content'), { recursive: true });
+    await symlink(swarm.scratch, copy('content/sub'));
+    await writeFile(join(swarm.scratch, 'notes'), 'mine');
+    await expectUnsafe(metainfo);
+    expect(await readFile(join(swarm.scratch, 'notes'), 'utf8')).toBe('mine');
+  });
+
+  test('keeps a complete file that is also in the place of another file', async () => {
+    const metainfo = await swarm.makeContent({ 'a/x': 131_072, 'b/x': 65_536 });
+    await cp(original('content/a'), copy('content/a'), { recursive: true });
+    await symlink('a', copy('content/b'));
+    await expectUnsafe(metainfo);
+    expect((await stat(copy('content/a/x'))).size).toBe(131_072);
+  });
+});

@@ -1,7 +1,7 @@
 /** Tracks and writes a torrent's pieces on disk, and detects when another program changes the files. */
 import { type Content, type Host, HostError, type PieceBuffer, type Protection } from '../host/host.ts';
 import { Bitfield } from './bitfield.ts';
-import { checkLinks, statFiles } from './disk-scan.ts';
+import { checkLinks, removeObstacle, statFiles } from './disk-scan.ts';
 import { editedFiles } from './edited-files.ts';
 import type { FilePlace } from './file-places.ts';
 import {
@@ -205,7 +205,7 @@ export class PieceStore {
   async #createFiles(extras: () => SnapshotExtras): Promise<void> {
     const { obstacles } = await this.#checkLinks();
     if (obstacles.length > 0 && !this.#options.overwrite) throw contentExists(obstacles);
-    for (const { path } of obstacles) await this.#host.files.remove(`${this.#options.contentRoot}/${path}`);
+    for (const { path } of obstacles) await removeObstacle(this.#host, this.#options.contentRoot, path);
     const before = this.#files;
     const hasLength = ({ index, length }: FilePlace) => before[index]?.sizeBytes === length;
     const except = new Set(this.#foreign);
@@ -475,6 +475,7 @@ export class PieceStore {
       return true;
     } catch (error) {
       if (error instanceof HostError && error.code === 'not-found') return false;
+      if (error instanceof HostError && error.code === 'unsafe-path') throw diskError(error);
       this.#failed = 'flush';
       // Ignore errors here. If the resume state is not writable, the next run reports that.
       await this.#resume?.recordFailure().catch(() => undefined);

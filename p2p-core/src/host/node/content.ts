@@ -206,7 +206,7 @@ export class NodeContent implements Content {
         if (wasMissing) created.add(index);
         if (!isReady && mayChange) unfinished.push(file);
       });
-      checkDistinct(this.#files.filter((_, index) => except?.has(index) !== true));
+      checkDistinct(this.#files, except);
       await onCreated?.(created);
       await forEachLimit(unfinished, FILE_TASKS, (file) =>
         this.#finishFile(file).catch(async (error: HostError) => {

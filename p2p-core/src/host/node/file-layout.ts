@@ -100,17 +100,18 @@ export function partsOf(spans: readonly Span[], maxFiles: number, maxBytes: numb
 
 /**
  * Throws if symbolic links make two paths refer to one file, because their writes would overwrite each other.
+ * Allows it if both indices are in `unchanged`.
  */
-export function checkDistinct(files: readonly LayoutFile[]): void {
-  const paths = new Map<string, string>();
-  for (const { path, expectedId = '', hasOneName } of files) {
+export function checkDistinct(files: readonly LayoutFile[], unchanged?: ReadonlySet<number>): void {
+  const indices = new Map<string, number>();
+  for (const [index, { path, expectedId = '', hasOneName }] of files.entries()) {
     if (expectedId === '' || expectedId === NO_FILE || hasOneName !== true) continue;
-    const other = paths.get(expectedId);
-    if (other !== undefined)
+    const other = indices.get(expectedId);
+    if (other !== undefined && !(unchanged?.has(other) && unchanged.has(index)))
       throw new HostError(
         'unsafe-path',
-        `${other} and ${path} are the same file, because one of them, or a folder, is a link. Remove the link.`,
+        `${files[other]!.path} and ${path} are the same file, because one of them, or a folder, is a link. Remove the link.`,
       );
-    paths.set(expectedId, path);
+    indices.set(expectedId, index);
   }
 }

@@ -1,6 +1,7 @@
 /** Replaces files with copies, and cleans up after a process that was killed while copying. */
 import { createHash, randomBytes } from 'node:crypto';
 import { basename, join } from 'node:path';
+import { HostError } from '../host.ts';
 import { copyData } from './copy-data.ts';
 import { hostErrorFrom } from './errors.ts';
 import * as fs from './fs.ts';
@@ -55,6 +56,11 @@ export async function replaceByCopy(
   try {
     const directory = await enterParent(root, path, 'read', new Map());
     const file = join(directory, path.slice(path.lastIndexOf('/') + 1));
+    if (!(await fs.lstat(file)).isFile())
+      throw new HostError(
+        'unsafe-path',
+        `${file} is a link or not a regular file. Move it, or choose another folder.`,
+      );
     copy = join(directory, `${copyPrefix(path)}-${PROCESS_TAG}-${copyCount++}`);
     if (sync === undefined) await fs.copyFile(file, copy);
     else await copyData(file, copy, sync);
