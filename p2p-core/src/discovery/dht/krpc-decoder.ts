@@ -1,8 +1,8 @@
 /**
  * Decodes KRPC datagrams in one pass, without recursion and without building dictionaries.
  *
- * The decoder rejects trailing bytes, leading zeros, and required fields with the wrong type or length. It
- * accepts unsorted and unknown keys, because clients differ in these.
+ * The decoder rejects trailing bytes, and required fields with the wrong type or length. Like other clients, it
+ * accepts leading zeros and unsorted or unknown keys, and ignores invalid optional fields.
  */
 import {
   isId,
@@ -19,6 +19,9 @@ import {
 } from './krpc.ts';
 
 const METHODS: readonly KrpcMethod[] = ['get_peers', 'find_node', 'ping', 'announce_peer'];
+
+/** Enough for 64 bits. Such values lose precision, but no field that Skep uses is that large. */
+const MAX_DIGITS = 20;
 
 const CHAR_D = 0x64;
 const CHAR_E = 0x65;
@@ -213,10 +216,15 @@ function interpretQuery(fields: Fields, transactionId: Uint8Array): KrpcMessage 
 function interpretResponse(fields: Fields, transactionId: Uint8Array): KrpcMessage | undefined {
   const { id, nodes, nodes6, values, token } = fields;
   if (!isId(id)) return undefined;
-  if (nodes !== undefined && nodes.length % NODE_INFO_LENGTH !== 0) return undefined;
-  if (nodes6 !== undefined && nodes6.length % NODE_INFO6_LENGTH !== 0) return undefined;
-  if (token !== undefined && token.length > MAX_TOKEN_LENGTH) return undefined;
-  return { kind: 'response', transactionId, id, nodes, nodes6, values, token };
+  return {
+    kind: 'response',
+    transactionId,
+    id,
+    nodes: nodes && nodes.length % NODE_INFO_LENGTH === 0 ? nodes : undefined,
+    nodes6: nodes6 && nodes6.length % NODE_INFO6_LENGTH === 0 ? nodes6 : undefined,
+    values,
+    token: token && token.length <= MAX_TOKEN_LENGTH ? token : undefined,
+  };
 }
 
 function reject(transactionId: Uint8Array, reason: string): RejectedQuery {
@@ -241,7 +249,7 @@ function readLength(): number {
     byte = input[++at];
   }
   const digits = at - start;
-  if (byte !== CHAR_COLON || digits === 0 || (digits > 1 && input[start] === CHAR_0)) throw MALFORMED;
+  if (byte !== CHAR_COLON || digits === 0) throw MALFORMED;
   at++;
   if (at + size > input.length) throw MALFORMED;
   return size;
@@ -316,8 +324,7 @@ function readInteger(): number {
   let value = 0;
   while (isDigit(input[at])) value = value * 10 + input[at++]! - CHAR_0;
   const digits = at - start;
-  const leadingZero = input[start] === CHAR_0 && (digits > 1 || negative);
-  if (digits === 0 || digits > 15 || leadingZero || input[at] !== CHAR_E) throw MALFORMED;
+  if (digits === 0 || digits > MAX_DIGITS || input[at] !== CHAR_E) throw MALFORMED;
   at++;
   return negative ? -value : value;
 }

@@ -161,8 +161,6 @@ describe('KRPC', () => {
     ['no transaction id', 'd1:rd2:id20:mnopqrstuvwxyz123456e1:y1:re'],
     ['an overlong transaction id', `d1:rd2:id20:mnopqrstuvwxyz123456e1:t33:${'a'.repeat(33)}1:y1:re`],
     ['a response with a short id', 'd1:rd2:id19:mnopqrstuvwxyz12345e1:t2:aa1:y1:re'],
-    ['a nodes field of invalid length', 'd1:rd2:id20:mnopqrstuvwxyz1234565:nodes3:abce1:t2:aa1:y1:re'],
-    ['a length with a leading zero', 'd1:rd2:id020:mnopqrstuvwxyz123456e1:t2:aa1:y1:re'],
     ['a length beyond the end', 'd1:rd2:id20:mnopqrstuvwxyz123456e1:t9:aa1:y1:re'],
     ['an unknown kind', 'd1:rd2:id20:mnopqrstuvwxyz123456e1:t2:aa1:y1:xe'],
     ['a query without arguments', 'd1:q4:ping1:t2:aa1:y1:qe'],
@@ -181,6 +179,18 @@ describe('KRPC', () => {
     ],
   ])('returns an error code for a query with %s', (_, text, code) => {
     expect(decodeKrpc(latin1(text))).toMatchObject({ kind: 'rejected', code, transactionId });
+  });
+
+  it.each([
+    '5:nodes3:abc',
+    '6:nodes63:abc',
+    `5:token65:${'a'.repeat(65)}`,
+    '1:x01:a',
+    '1:xi01e',
+    `1:xi${2n ** 62n}e`,
+  ])('keeps the peers of a response with the odd field %s', (field) => {
+    const text = `d1:rd2:id20:abcdefghij0123456789${field}6:valuesl6:axje.uee1:t2:aa1:y1:re`;
+    expect(decodeKrpc(latin1(text))).toEqual({ ...response, id, values: [latin1('axje.u')] });
   });
 
   it('throws when a message is too large to encode', () => {
