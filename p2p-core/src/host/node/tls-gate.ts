@@ -14,6 +14,7 @@ const MAX_HANDSHAKE_BYTES = 8 * 1024;
 /** OpenSSL can hold over 200 kB for one unfinished handshake. */
 const MAX_UNFINISHED = 512;
 const HANDSHAKE_TIMEOUT_MS = 120_000;
+const WRITE_PART_BYTES = 64 * 1024;
 const EVENT_LOOP_SHARE = 1 / 4;
 /** Other curves cost up to 5 ms per handshake. */
 const CHEAP_CURVES = 'X25519:P-256';
@@ -90,6 +91,7 @@ export class TlsGate {
     // Outside Node's TLS server, a socket reports invalid records only through '_tlsError'.
     for (const event of ['_tlsError', 'error', 'close']) socket.on(event, () => raw.destroy());
     raw.on('close', () => socket.destroy());
+    encryptInParts(socket);
     socket.once('secure', () => onSecure(socket));
     return encrypted;
   }
@@ -99,4 +101,25 @@ export class TlsGate {
 function forward(raw: Socket, encrypted: Duplex): void {
   raw.on('data', (chunk) => encrypted.push(chunk) || raw.pause());
   raw.on('end', () => encrypted.push(null));
+}
+
+/**
+ * Encrypts large writes only as fast as the client reads. Otherwise TLS keeps several copies of an unread
+ * response, and `UnreadResponses` counts only one. Node's HTTP server sends bodies through `_writev`.
+ */
+function encryptInParts(socket: TLSSocket): void {
+  const writev = socket._writev!.bind(socket);
+  socket._writev = (writes, done) => {
+    if (writes.every(({ chunk }) => chunk.length <= WRITE_PART_BYTES)) return writev(writes, done);
+    const left: Buffer[] = writes.map(({ chunk, encoding }) =>
+      typeof chunk === 'string' ? Buffer.from(chunk, encoding) : chunk,
+    );
+    const writeNext = (error?: Error | null): void => {
+      const bytes = left.shift();
+      if (error || bytes === undefined || socket.destroyed) return void done(error);
+      if (bytes.length > WRITE_PART_BYTES) left.unshift(bytes.subarray(WRITE_PART_BYTES));
+      writev([{ chunk: bytes.subarray(0, WRITE_PART_BYTES), encoding: 'binary' }], writeNext);
+    };
+    writeNext();
+  };
 }
