@@ -3,7 +3,7 @@
 import * as z from 'zod';
 import { ClientName, RunningClient } from './clients.ts';
 import { Conditions } from './conditions.ts';
-import { FaultId, maxFaults } from './fault-id.ts';
+import { AppliedFaults, FaultId, maxFaults } from './fault-id.ts';
 import {
   Address,
   ClusterName,
@@ -113,6 +113,7 @@ export const Report = z
     /** Max time that the control API may delay its response while it waits for new commands. */
     waitMs: z.int().min(0).max(60_000),
     dhtNodes: z.int().min(0),
+    appliedFaults: AppliedFaults.optional(),
     ring: z
       .strictObject({
         role: z.enum(['follower', 'candidate', 'leader']),

@@ -2,6 +2,7 @@
 
 import * as z from 'zod';
 import { ClientMix, RunningClient, Shaping } from './clients.ts';
+import { AppliedFaults } from './fault-id.ts';
 import { Address, ClusterName, ClusterUid, Generation, Role, SlotName } from './identity.ts';
 import { NetworkSpec } from './network.ts';
 import { TorrentHolding } from './torrent-holding.ts';
@@ -182,6 +183,7 @@ export const NodeView = z
     silent: z.literal(true).optional(),
     lamport: z.number().optional(),
     dhtNodes: z.int().optional(),
+    appliedFaults: AppliedFaults.optional(),
     ringRole: z.enum(['follower', 'candidate', 'leader']).optional(),
     term: z.int().optional(),
     client: RunningClient.optional(),

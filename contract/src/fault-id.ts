@@ -5,3 +5,6 @@ export const FaultId = z.string().regex(/^[0-9]{1,9}$/);
 
 /** How many faults may be active in a cluster at once. */
 export const maxFaults = 1_000;
+
+/** The latest network, disk and clock faults that a machine has applied, including those that ended. */
+export const AppliedFaults = z.array(FaultId).max(maxFaults);

@@ -124,10 +124,10 @@ export class Subject {
     return this.#retry('return the results of a script', () => this.#parts.api.getTests({ params }));
   }
 
-  /** Does not retry, because injection is not idempotent. */
-  async inject(fault: Fault): Promise<void> {
+  /** Returns the fault's ID. Does not retry, because injection is not idempotent. */
+  async inject(fault: Fault): Promise<string> {
     try {
-      await this.#parts.api.injectFault({ params: this.#params, body: fault });
+      return (await this.#parts.api.injectFault({ params: this.#params, body: fault })).id;
     } catch (error) {
       this.#parts.signal.throwIfAborted();
       throw new InconclusiveRun(`The fault ${fault.kind} could not be injected: ${messageOf(error)}`);

@@ -78,6 +78,23 @@ export class Audit {
     }
   }
 
+  /** Agents apply network, disk and clock faults themselves, and confirm each by its `id` in their reports. */
+  expectConfirmation(fault: Fault, id: string, nodes: readonly NodeView[], nowMs: number): void {
+    if (!('forMs' in fault) || fault.kind === 'pause') return;
+    const deadlineMs = nowMs + fault.forMs + machineTimeoutMs;
+    for (const before of nodes.filter(isRunning)) {
+      const { slot } = before;
+      if (!fault.nodes.includes(slot) && !blocksReports(fault, slot)) continue;
+      // A node that the fault silences or kills cannot confirm it.
+      const isSeen = (node: NodeView) =>
+        node.appliedFaults?.includes(id) ||
+        node.generation > before.generation ||
+        !isRunning(node) ||
+        (this.#isSilent(node) && !this.#isSilent(before));
+      this.#effects.push({ slot, kind: fault.kind, deadlineMs, isSeen });
+    }
+  }
+
   /** Throws InconclusiveRun as soon as a problem is certain. */
   observe(nodes: readonly NodeView[], nowMs: number): void {
     const present = new Map(
@@ -136,10 +153,7 @@ export class Audit {
     if (fault.kind === 'restart') return isNamed ? isReplaced : undefined;
     if (fault.kind === 'crash') return isNamed ? isAway : undefined;
     if (fault.forMs < this.#silenceMs + this.#plan.sampleIntervalMs + slackMs) return undefined;
-    if (blocksReports(fault, before.slot)) return isAway;
-    // Agents apply the other faults themselves, so a node that stays cut off never learns of them.
-    const isCutOff = isNamed && isRunning(before) && this.#isSilent(before);
-    return isCutOff ? (node) => !isRunning(node) || !this.#isSilent(node) : undefined;
+    return blocksReports(fault, before.slot) ? isAway : undefined;
   }
 
   #isSilent({ heardAgoMs = Infinity }: NodeView): boolean {

@@ -102,7 +102,8 @@ async function injectFault(plan: FaultPlan, run: ActionContext): Promise<void> {
     observer.trackFault(fault);
     observer.emit('fault', eventDataOf(fault));
     run.onFault?.(fault);
-    await run.subject.inject(fault);
+    const id = await run.subject.inject(fault);
+    observer.audit.expectConfirmation(fault, id, observer.view.nodes, observer.now());
   };
   if (await canResolve()) return inject();
   run.background(async () => {

@@ -4,6 +4,7 @@
  */
 import type { Command, Conditions } from '@skep/contract';
 import { combineConditions } from '@skep/contract/combine-conditions';
+import { maxFaults } from '@skep/contract/fault-id';
 import type { Clock, Timer } from '@skep/p2p-core/host';
 import { ShapedHost } from '@skep/p2p-core/host/shaped';
 import type { Service, ServiceContext } from './service.ts';
@@ -14,6 +15,7 @@ export interface ConditionsTarget {
 }
 
 interface Fault {
+  readonly id: string;
   readonly conditions: Conditions;
   readonly endsAtMs: number;
 }
@@ -31,6 +33,7 @@ export class NetworkConditionsService implements Service {
   /** The faults in the latest command. Expired ones stay, so that a delayed command cannot restart them. */
   #faults: ReadonlyMap<string, Fault> = new Map();
   #timer: Timer | undefined;
+  #applied: string[] = [];
 
   constructor(components: { clock: Clock; target: ConditionsTarget }) {
     this.#clock = components.clock;
@@ -47,11 +50,15 @@ export class NetworkConditionsService implements Service {
         now + forMs - ageMs,
         this.#faults.get(id)?.endsAtMs ?? Number.POSITIVE_INFINITY,
       );
-      faults.set(id, { conditions, endsAtMs });
+      faults.set(id, { id, conditions, endsAtMs });
     }
     this.#base = command?.base ?? {};
     this.#faults = faults;
     this.#update();
+  }
+
+  report(): { appliedFaults?: string[] } {
+    return this.#applied.length === 0 ? {} : { appliedFaults: this.#applied };
   }
 
   close(): void {
@@ -66,6 +73,7 @@ export class NetworkConditionsService implements Service {
       combineConditions([this.#base, ...active.map(({ conditions }) => conditions)]),
     );
     if (active.length === 0) return;
+    this.#applied = [...new Set([...this.#applied, ...active.map(({ id }) => id)])].slice(-maxFaults);
     const nextMs = Math.min(...active.map(({ endsAtMs }) => endsAtMs));
     this.#timer = this.#clock.setTimer(nextMs - now, () => this.#update());
   }

@@ -185,6 +185,7 @@ describe('a sabotaged run', slow, () => {
     world.inject({ kind: 'crash', nodes: ['peer-2'] });
     return {};
   });
+  const dropFaults = withApi(() => ({ injectFault: async () => ({ id: 'dropped' }) as never }));
   const refuse = () => Promise.reject(new Error('no answer'));
   const fullDisk = () => {
     throw new Error('disk full');
@@ -199,6 +200,18 @@ describe('a sabotaged run', slow, () => {
         )
       ).verdict,
     ).toBe('passed');
+  });
+
+  it.each([
+    { kind: 'degrade', delay: '50ms' },
+    { kind: 'partition', from: 'peer-2', way: 'both' },
+    { kind: 'disk', full: true },
+    { kind: 'clock', skew: '1h' },
+  ])('passes only if a $kind fault reaches its node', async (fields) => {
+    const fault = { ...fields, nodes: 'peer-1', for: '2s' };
+    const faulty = { ...scenario, timeline: [scenario.timeline[0], { at: '2s', fault }] };
+    expect((await run(faulty)).verdict).toBe('passed');
+    expect((await run(faulty, dropFaults)).verdict).toMatch(/did not take effect on peer-1/);
   });
 
   it.each<[string, Partial<SimRunOptions>, RegExp]>([
@@ -221,11 +234,7 @@ describe('a sabotaged run', slow, () => {
       /before it could report/,
     ],
     ['a fault is refused', withApi(() => ({ injectFault: refuse })), /could not be injected/],
-    [
-      'a fault has no effect',
-      withApi(() => ({ injectFault: async () => undefined as never })),
-      /did not take effect on peer-1/,
-    ],
+    ['a fault has no effect', dropFaults, /did not take effect on peer-1/],
     ['samples cannot be stored', { onSample: fullDisk }, /stored: disk full/],
     ['events cannot be stored', { onEvent: fullDisk }, /stored: disk full/],
   ])('is inconclusive if %s', async (_what, options, problem) => {
