@@ -35,6 +35,19 @@ it('returns the viewer token only to admins', async () => {
   expect((await world.request('GET', '/v1/viewer-token', { token: viewerToken })).status).toBe(403);
 });
 
+it('refuses a node’s token at every endpoint for users, and lets viewers only read', async () => {
+  await create();
+  const node = await world.agent('peer-1');
+  await node.join();
+  for (const { method, path, access } of Object.values(endpoints)) {
+    if (access !== 'admin' && access !== 'viewer') continue;
+    const at = path.replace('{cluster}', 'bees').replace(/\{\w+\}/g, 'peer-1');
+    const statusFor = async (token: string) => (await world.request(method, at, { token })).status;
+    expect(await statusFor(node.token), path).toBe(401);
+    if (method !== 'GET') expect(await statusFor(viewerToken), path).toBe(403);
+  }
+});
+
 it('serves only the health check anonymously through closedHandler', async () => {
   await create();
   const document = (await world.request('GET', '/openapi.json')).status;

@@ -1,7 +1,7 @@
 /** Runs studies through the real program, with real agents as processes. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -139,6 +139,15 @@ it.each([
   [{ scenario, id: 'a' }, /different study/],
 ])('refuses invalid study %#', async (body, message) => {
   await expect(api.createStudy({ body })).rejects.toThrow(message);
+});
+
+it('does not read a script from its own disk', async () => {
+  const file = join(directory, 'secret.sh');
+  writeFileSync(file, 'true');
+  const body = { scenario: `${scenario}timeline: [{ at: 1s, script: { file: ${file} } }]` };
+  for (const create of [api.createStudy, api.createRun]) {
+    await expect(create({ body })).rejects.toThrow('text of the script is missing');
+  }
 });
 
 it('lets viewers only read, and refuses all other tokens', async () => {
