@@ -13,7 +13,7 @@ vary:
   - { name: at-50, set: { timeline.0.when.atLeast: 50%, expect.metrics.0.atLeast: 55% } }
   - { name: at-90, set: { timeline.0.when.atLeast: 90%, expect.metrics.0.atLeast: 95% } }
 repeats: 5
-measure: [shareComplete, seederUpload]
+measure: [finalProgress, shareComplete]
 
 cluster: { bootstrap: 1, peers: 7, heal: [bootstrap] }
 network:

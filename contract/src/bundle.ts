@@ -140,6 +140,8 @@ export const RunRecord = z
     scenario: z.string(),
     seed: z.string(),
     runner: RunnerName,
+    /** The value of `--image`, if the run had one. */
+    image: z.string().optional(),
     versions: z.strictObject({ skep: z.string() }),
     verdict: Verdict,
     /** The reason for an `inconclusive` verdict. */

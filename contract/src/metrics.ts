@@ -59,7 +59,7 @@ export const sampledMetrics = {
     'Uploaded',
     'bytes',
     'neither',
-    'Payload sent so far, including by machines that are gone.',
+    'Payload queued for sending so far, including by machines that are gone.',
   ),
 } as const;
 export type SampledMetricName = keyof typeof sampledMetrics;
@@ -72,14 +72,14 @@ function clientMetrics() {
   for (const name of ClientName.options) {
     const [label, leeches] = [clientLabels[name], `the \`${name}\` leeches in a mix of clients`];
     all[`${name}Download`] = metric(
-      `${label}: download time`,
+      `${label} download time`,
       'ms',
       'lower',
       `Median download time of ${leeches}.`,
     );
     if (name === 'custom') continue;
     all[`${name}Upload`] = metric(
-      `${label}: upload per leech`,
+      `${label} upload per leech`,
       'bytes',
       'neither',
       `Mean upload of ${leeches}.`,
@@ -103,13 +103,24 @@ export const runMetrics = {
   downloadP99: metric('Download time, p99', 'ms', 'lower', 'Time in which 99 % of all downloads finished.'),
   downloadLast: metric('Slowest download', 'ms', 'lower', 'Time in which all downloads finished.'),
   shareComplete: metric('Downloads complete', 'share', 'higher', 'Share of all downloads that finished.'),
+  finalProgress: metric(
+    'Final progress',
+    'share',
+    'higher',
+    'Mean share of their files that the leeches had at the end.',
+  ),
   lastOverBound: metric(
     'Slowest download / bound',
     'ratio',
     'lower',
     'Slowest download divided by the minimum that the links allow.',
   ),
-  seederUpload: metric('Seeder upload', 'bytes', 'lower', 'Payload that the original seeders sent.'),
+  seederUpload: metric(
+    'Seeder upload',
+    'bytes',
+    'lower',
+    'Payload that the original seeders queued for sending, even if it never arrived.',
+  ),
   wasted: metric(
     'Wasted download',
     'bytes',
@@ -125,25 +136,25 @@ export const runMetrics = {
     'Time from the end of the last fault until the cluster was healthy.',
   ),
   healDetect: metric(
-    'Healing: detect',
+    'Time to detect',
     'ms',
     'lower',
     'Median time from a fault until the machine was known to be dead.',
   ),
   healElect: metric(
-    'Healing: elect',
+    'Time to elect',
     'ms',
     'lower',
     'Median time from the detection until a leader could act.',
   ),
   healReplace: metric(
-    'Healing: replace',
+    'Time to replace',
     'ms',
     'lower',
     'Median time to request, launch and boot the new machine.',
   ),
   healJoin: metric(
-    'Healing: join',
+    'Time to join',
     'ms',
     'lower',
     'Median time from the new agent’s first request until it served.',

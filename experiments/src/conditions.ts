@@ -12,8 +12,12 @@ export function isMet({ metric, atLeast, atMost }: MetricExpectation, value: num
 }
 
 /** For example, `progress of peer-2 at least 50%`. */
-export function describeCondition({ metric, of, atLeast, atMost }: MetricExpectation): string {
-  const subject = of === undefined ? metric : `${metric} of ${choicesOf(of).join(', ')}`;
+export function describeCondition(
+  { metric, of, atLeast, atMost }: MetricExpectation,
+  name: string = metric,
+): string {
+  const subject = of === undefined ? name : `${name} of ${choicesOf(of).join(', ')}`;
+  if (atLeast === atMost) return `${subject} exactly ${atLeast}`;
   if (atMost === undefined) return `${subject} at least ${atLeast}`;
   return atLeast === undefined
     ? `${subject} at most ${atMost}`

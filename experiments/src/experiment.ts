@@ -180,8 +180,10 @@ class Experiment {
 
   /** Takes samples until the timeline is done and all expectations are decided, or until the time limit. */
   async #watch(observer: Observer, timeline: Timeline): Promise<ExpectationOutcome[]> {
-    const { expect, forMs, limitMs, sampleIntervalMs } = this.#plan;
+    const { expect, measure, forMs, limitMs, sampleIntervalMs } = this.#plan;
     const expectations = expectationsOf(expect, this.#options.runner);
+    // The report needs the final values of these metrics, even if no expectation of this run does.
+    const mustSettle = measure !== undefined || expect.variants !== undefined;
     for (let dueMs = 0; ; ) {
       await this.#sleep(dueMs - observer.now());
       // Only a sample that began after the last action can show its result.
@@ -200,6 +202,7 @@ class Experiment {
       const observations = this.#observations(observer, nowMs, timelineDone);
       const { doubt } = observer.audit;
       const isDecided = () =>
+        (observations.isSettled || !mustSettle) &&
         expectations.every((each) => each.evaluate(observations).outcome !== 'undecided');
       if (nowMs >= limitMs || (nowMs >= forMs && timelineDone && doubt === undefined && isDecided())) {
         if (doubt !== undefined) throw new InconclusiveRun(doubt);

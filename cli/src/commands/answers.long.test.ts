@@ -38,7 +38,7 @@ test('compare finds slower links, and report rebuilds the same report', async ()
 test('fidelity puts the simulator and processes side by side', async () => {
   const result = await skep('fidelity', scenario('both', '8 Mbit/s'), '--repeats', '1', '--out', out);
   expect(result.code).toBe(0);
-  expect(result.summary.sentence).toMatch(/s with sim, .*s with process/);
+  expect(result.summary.sentence).toMatch(/s \(sim\), .*s \(process\)/);
   expect(readFileSync(result.report, 'utf8')).toContain('How well do sim and process agree on both?');
   expect((await skep('compare', ...result.studies)).code).toBe(9);
 }, 180_000);

@@ -14,7 +14,7 @@ export async function runOnMachines(
   plan: ScenarioPlan,
   options: RunOptions & Pick<SessionOptions, 'runner' | 'machines'>,
 ): Promise<RunRecord> {
-  const { seed, runner, machines, listener, note } = options;
+  const { seed, runner, machines, listener, note, flags } = options;
   const session = new PrivateSession(host, { cluster: 'run', keep: false, runner, machines, note });
   const signal = AbortSignal.any([interrupts.signal, session.failure]);
   try {
@@ -43,7 +43,7 @@ export async function runOnMachines(
       { seed, runner: runner.name, version, cluster: 'run', ephemeral: true, signal },
     );
     if (record.verdict === 'inconclusive') note(`The logs are in ${await session.saveLogs()}`);
-    return record;
+    return { ...record, ...(flags.image && { image: flags.image }) };
   } finally {
     await session.end(interrupts.hurry);
   }

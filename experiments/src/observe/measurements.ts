@@ -86,6 +86,7 @@ export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
     downloadP99: timeQuantile(times, 0.99),
     downloadLast: timeQuantile(times, 1),
     shareComplete: observer.measure({ metric: 'complete' }),
+    finalProgress: observer.measure({ metric: 'progress' }),
     lastOverBound: timeQuantile(overBound, 1),
     seederUpload:
       downloads.length === 0 || hasCustomSeeder ? undefined : traffic.total('uploadedBytes', isSeeder),

@@ -63,3 +63,8 @@ test('16 variants get a plot each, in a small file', () => {
   expect(html.match(/<h3>/g)).toHaveLength(16);
   expect(html.length).toBeLessThan(150_000);
 });
+
+test('a long variant name breaks between its parameters', () => {
+  const study = madeUpStudy({ 'seeders=1,leeches=8,seeder=lives': runsAround(5), b: runsAround(6) });
+  expect(renderFigures(study).get('download-median.svg')).toContain('>seeder=lives<');
+});

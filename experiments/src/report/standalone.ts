@@ -13,7 +13,7 @@ import { palette, plotStyles } from './styles.ts';
 const width = 920;
 const margin = 20;
 const letterWidth = 7.5;
-const cellWidth = 116;
+const cellWidth = 136;
 
 /** A part of a figure. Blocks stand below each other. */
 type Block = readonly [height: number, content: ComponentChild];
@@ -112,7 +112,7 @@ function label(text: string, { x, y, room }: { x: number; y: number; room: numbe
 }
 
 function wrap(text: string, letters: number): string[] {
-  return text.match(new RegExp(`\\S.{0,${letters - 1}}(?=\\s|$)|\\S{${letters}}`, 'gu')) ?? [];
+  return text.match(new RegExp(`\\S.{0,${letters - 1}}(?=\\s|$|(?<=,))|\\S{${letters}}`, 'gu')) ?? [];
 }
 
 function chunks<T>(items: readonly T[], size: number): T[][] {

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { parseScenario } from '../study/plan.ts';
+import { resultsOfRun } from '../study/results.ts';
 import { madeUpRun, madeUpStudy, runsAround } from '../testing/made-up-results.ts';
 import { analyse } from './analyse.ts';
 
@@ -9,7 +10,7 @@ test('the sentence answers with numbers, and claims only clear differences', () 
   const summary = analyse(madeUpStudy({ one, four: runsAround(20) }));
   expect(summary).toMatchObject({ verdict: 'passed', headline: 'All 20 runs passed.', warnings: [] });
   expect(summary.sentence).toContain(
-    '30 s with one, 20 s with four. With four, it is 10 s less than with one',
+    'by variant: 30 s (one), 20 s (four). Changing from “one” to “four” lowers it by 10 s',
   );
   expect(analyse(madeUpStudy({ one, four: runsAround(30.1) })).sentence).toContain('no clear difference');
 });
@@ -55,4 +56,50 @@ expect: { invariants: ${invariants}, variants: [{ metric: elections, of: ${of}, 
   expect(parse('peers=3', true)).not.toThrow();
   expect(parse('peers=4', true)).toThrow('There is no variant peers=4');
   expect(parse('peers=3', false)).toThrow('cannot fail');
+});
+
+test.each([
+  [
+    [30, 40, 20, 22],
+    10,
+    'a from 1 to 2 lowers it by between 10 and 18 s. Changing b from “x” to “y” raises it by between 2 and 10 s.',
+  ],
+  [[30, 40, 35, 20], 10, 'a from 1 to 2 moves it by between −20 and +5 s.'],
+  [[30, 40, 30.1, 40.1], 10, 'a from 1 to 2 makes no clear difference.'],
+  [[30, 40, 20, Infinity], 10, 'a from 1 to 2 has an unknown effect'],
+  [[30, 40, 20, 22], 2, 'lowers it by between 9.85 and 17.7 s, which may be chance.'],
+])('the sentence gives the effect of each parameter: %j in %d runs', (times, repeats, text) => {
+  const names = ['a=1,b=x', 'a=1,b=y', 'a=2,b=x', 'a=2,b=y'];
+  const runs = names.map((name, index) => [name, runsAround(times[index]!, repeats)]);
+  expect(analyse(madeUpStudy(Object.fromEntries(runs))).sentence).toContain(text);
+});
+
+test('the headline tells unfinished runs from runs without a result', () => {
+  const headline = (four: typeof one) => analyse(madeUpStudy({ one, four })).headline;
+  expect(headline([])).toBe('Incomplete. 10 of 20 runs have finished.');
+  expect(headline([madeUpRun(1, { verdict: 'inconclusive' })])).toContain(' 1 of 20 runs gave no result');
+});
+
+test('the command of a single run names its image', () => {
+  const record = madeUpRun(1, { runner: 'docker', image: 'skep:clients' });
+  const { command } = resultsOfRun(
+    '{ name: ab, cluster: { peers: 2 }, expect: { invariants: true } }',
+    record,
+  );
+  expect(command).toContain('--runner docker --image skep:clients');
+});
+
+test('an expectation has a readable title, which its detail does not repeat', () => {
+  const detail = '3, expected elections exactly 3';
+  const a = [madeUpRun(1, { expectations: [{ expectation: 'elections', outcome: 'passed', detail }] })];
+  const metrics = [{ metric: 'elections', atLeast: 3, atMost: 3 }];
+  expect(analyse(madeUpStudy({ a }, { expect: { metrics } })).expectations).toMatchObject([
+    { expectation: 'Elections exactly 3', detail: '3' },
+  ]);
+});
+
+test('shares differ by percentage points', () => {
+  const runs = (finalProgress: number) => Array(5).fill(madeUpRun(1, { metrics: { finalProgress } }));
+  const study = madeUpStudy({ a: runs(0.25), b: runs(0.5) }, { measure: ['finalProgress'] });
+  expect(analyse(study).sentence).toContain('raises it by 25 percentage points');
 });

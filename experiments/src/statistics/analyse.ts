@@ -28,7 +28,7 @@ export function analyse(results: StudyResults): StudySummary {
   return {
     question: baseline.plan.question ?? baseline.plan.name,
     ...verdictOf(runs, comparisons),
-    sentence: [answerOf(variants, keyMetrics), ...clientSentences(variants)].join(' '),
+    sentence: [answerOf(results, variants, keyMetrics), ...clientSentences(variants)].join(' '),
     runs,
     keyMetrics,
     variants,
@@ -76,7 +76,7 @@ function chooseMetrics(
 }
 
 function verdictOf(
-  { planned, passed, failed }: RunCounts,
+  { planned, passed, failed, inconclusive, missing }: RunCounts,
   comparisons: readonly ExpectationOutcome[],
 ): Pick<StudySummary, 'verdict' | 'headline'> {
   const has = (wanted: ExpectationOutcome['outcome']) =>
@@ -85,8 +85,12 @@ function verdictOf(
     planned === 1 ? 'The run' : `${count === planned ? 'All' : `${count} of`} ${planned} runs`;
   if (failed > 0) return { verdict: 'failed', headline: `${runs(failed)} failed.` };
   if (has('failed')) return { verdict: 'failed', headline: 'A comparison of variants failed.' };
-  if (passed < planned) {
-    return { verdict: 'inconclusive', headline: `Inconclusive. ${runs(planned - passed)} gave no result.` };
+  if (inconclusive > 0) {
+    return { verdict: 'inconclusive', headline: `Inconclusive. ${runs(inconclusive)} gave no result.` };
+  }
+  if (missing > 0) {
+    const headline = `Incomplete. ${passed} of ${planned} runs ${passed === 1 ? 'has' : 'have'} finished.`;
+    return { verdict: 'inconclusive', headline };
   }
   if (has('not-judged')) {
     return { verdict: 'inconclusive', headline: 'All runs passed, but a comparison is inconclusive.' };

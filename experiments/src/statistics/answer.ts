@@ -1,14 +1,23 @@
 /** Puts the numbers of a study into words. */
 import { type RunMetricName, runMetrics } from '@skep/contract';
-import { formatInterval, formatValue } from './format.ts';
+import type { StudyResults } from '../study/results.ts';
+import { excludesZero } from './bootstrap.ts';
+import { describeChange, effectsOf } from './effects.ts';
+import { formatInterval, formatName, formatValue, inPoints } from './format.ts';
 import type { VariantSummary } from './summary.ts';
 
 /** With more variants, the answer names only the lowest and the highest. */
 const maxNamed = 4;
 
 /** Reports the key metrics of a single variant, or compares several variants by the first key metric. */
-export function answerOf(variants: readonly VariantSummary[], keyMetrics: readonly RunMetricName[]): string {
+export function answerOf(
+  results: StudyResults,
+  variants: readonly VariantSummary[],
+  keyMetrics: readonly RunMetricName[],
+): string {
   if (keyMetrics[0] === undefined) return '';
+  const effects = effectsOf(results.variants, keyMetrics[0]);
+  if (effects.length > 0) return listEffects(variants[0]!, keyMetrics[0], effects);
   if (variants.length > 1) return compareVariants(variants, keyMetrics[0]);
   const sentences = keyMetrics.slice(0, 3).map((name, index) => {
     const { label, unit } = runMetrics[name];
@@ -20,6 +29,12 @@ export function answerOf(variants: readonly VariantSummary[], keyMetrics: readon
   return sentences.join(' ');
 }
 
+function listEffects({ name, metrics }: VariantSummary, metric: RunMetricName, effects: string[]): string {
+  const { label, unit } = runMetrics[metric];
+  const baseline = `${label}: ${formatValue(metrics[metric]?.median.value, unit)} for ${formatName(name)}.`;
+  return [baseline, ...effects, 'Each range covers all values of the other parameters.'].join(' ');
+}
+
 function compareVariants(variants: readonly VariantSummary[], metric: RunMetricName): string {
   const { label, unit } = runMetrics[metric];
   const measured = variants.flatMap(({ name, metrics }) =>
@@ -27,21 +42,22 @@ function compareVariants(variants: readonly VariantSummary[], metric: RunMetricN
   );
   const isShort = measured.length <= maxNamed;
   const parts = (isShort ? measured : measured.toSorted((a, b) => a.median.value - b.median.value)).map(
-    ({ name, median }) => `${formatValue(median.value, unit)} with ${name}`,
+    ({ name, median }) => `${formatValue(median.value, unit)} (${name})`,
   );
-  const values = `${label}: ${isShort ? parts.join(', ') : `from ${parts[0]} to ${parts.at(-1)}`}.`;
+  const values = `${label} by variant: ${isShort ? parts.join(', ') : `from ${parts[0]} to ${parts.at(-1)}`}.`;
   const changes = measured.flatMap(({ name, difference }) =>
     difference?.interval ? [{ name, value: difference.value, interval: difference.interval }] : [],
   );
   if (changes.length < variants.length - 1) return values;
   const baseline = variants[0]!.name;
   const [largest] = changes
-    .filter(({ interval: [low, high] }) => low > 0 || high < 0)
+    .filter(excludesZero)
     .sort((one, other) => Math.abs(other.value) - Math.abs(one.value));
-  if (largest === undefined) return `${values} These runs show no clear difference from ${baseline}.`;
+  if (largest === undefined)
+    return `${values} These runs show no clear difference from ${formatName(baseline)}.`;
   if (!Number.isFinite(largest.value)) return values;
-  const amount = `${formatValue(Math.abs(largest.value), unit)} ${largest.value < 0 ? 'less' : 'more'}`;
+  const effect = `${largest.value < 0 ? 'lowers' : 'raises'} it by ${formatValue(Math.abs(largest.value), unit)}`;
   const [low, high] = largest.interval;
-  const interval = formatInterval(high < 0 ? { ...largest, interval: [-high, -low] } : largest, unit);
-  return `${values} With ${largest.name}, it is ${amount} than with ${baseline} (95 % interval: ${interval}).`;
+  const interval = formatInterval(high < 0 ? { interval: [-high, -low] } : largest, unit);
+  return `${values} ${describeChange(baseline, largest.name)} ${inPoints(effect)} (95 % interval: ${inPoints(interval)}).`;
 }

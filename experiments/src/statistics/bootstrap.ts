@@ -33,6 +33,11 @@ export function ratio(values: readonly number[], baseline: readonly number[]): E
   return contrast(values, baseline, (one, other) => (one === 0 && other === 0 ? 1 : one / other));
 }
 
+/** Whether a difference is clear: it has an interval, and zero is outside it. */
+export function excludesZero({ interval }: Estimate): boolean {
+  return interval !== undefined && (interval[0] > 0 || interval[1] < 0);
+}
+
 /** The quantile that R and NumPy compute by default (Hyndman and Fan's type 7). `share` is from 0 to 1. */
 export function quantile(values: readonly number[], share: number): number {
   const sorted = Float64Array.from(values).sort();

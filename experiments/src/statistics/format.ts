@@ -16,7 +16,7 @@ export function formatSigned(value: number | undefined, unit: MetricUnit): strin
 
 /** `11.9 to 13 s`. Empty if the estimate has no interval. */
 export function formatInterval(
-  estimate: Estimate | undefined,
+  estimate: Pick<Estimate, 'interval'> | undefined,
   unit: MetricUnit,
   format = formatValue,
 ): string {
@@ -37,4 +37,14 @@ export function formatEstimate(
   const value = format(estimate?.value, unit);
   const interval = formatInterval(estimate, unit, format);
   return interval === '' || interval === value ? value : `${value} (${interval})`;
+}
+
+/** A variant's name or a parameter's value for use in a sentence. Quantities need no quotes. */
+export function formatName(name: string): string {
+  return /^[\d.]+ ?[a-z%/]*$/i.test(name) ? name : `“${name.replaceAll(',', ', ')}”`;
+}
+
+/** Rewords a formatted difference of shares, because "by 40 %" reads as a relative change. */
+export function inPoints(difference: string): string {
+  return difference.replace('%', 'percentage points');
 }

@@ -3,6 +3,7 @@ import {
   type ExpectationOutcome,
   formatMetric,
   isRunMetric,
+  metrics,
   runMetrics,
   type ScenarioPlan,
   type VariantExpectation,
@@ -11,7 +12,7 @@ import { describeCondition } from '../conditions.ts';
 import { describeTimes } from '../metric-expectations.ts';
 import type { StudyResults } from '../study/results.ts';
 import { minRuns, ratio } from './bootstrap.ts';
-import { formatEstimate } from './format.ts';
+import { formatEstimate, formatName } from './format.ts';
 import { valuesOf } from './values.ts';
 
 /** Judges `expect.variants`. */
@@ -19,7 +20,7 @@ export function judgeVariants(results: StudyResults): ExpectationOutcome[] {
   return (results.variants[0]!.plan.expect.variants ?? []).map((expected) => {
     const { metric, of, times, atLeast, atMost } = expected;
     const limits = [atLeast && `at least ${atLeast}`, atMost && `at most ${atMost}`].filter(Boolean);
-    const expectation = `${runMetrics[metric].label} of ${of} is ${limits.join(' and ')} times that of ${times}`;
+    const expectation = `${runMetrics[metric].label} of ${formatName(of)} is ${limits.join(' and ')} times that of ${formatName(times)}`;
     return { expectation, ...judgeRatio(results, expected) };
   });
 }
@@ -62,10 +63,12 @@ export function tallyExpectations({ variants }: StudyResults): ExpectationOutcom
     runs.flatMap(({ expectations, verdict }) =>
       expectations.map(({ expectation, outcome, detail }, index) => {
         const namesakes = expectations.slice(0, index).filter((other) => other.expectation === expectation);
+        const title = titleOf(expectation, namesakes.length, plan);
         return {
-          expectation: titleOf(expectation, namesakes.length, plan),
+          expectation: title,
           outcome: verdict === 'inconclusive' ? 'not-judged' : outcome,
-          detail,
+          // A title that is more than a name already says what was expected.
+          detail: title.startsWith(expectation) ? detail : detail.replace(/, expected .*/, ''),
         };
       }),
     ),
@@ -81,10 +84,12 @@ export function tallyExpectations({ variants }: StudyResults): ExpectationOutcom
 
 /** `earlier` counts the expectations with the same name before this one. */
 function titleOf(name: string, earlier: number, { expect }: ScenarioPlan): string {
-  const { downloads, healed, lastFinisher, metrics = [] } = expect;
-  const condition = metrics.filter(({ metric }) => metric === name)[earlier];
-  if (condition && isRunMetric(name)) return describeCondition(condition);
-  if (condition) return `${describeCondition(condition)} ${describeTimes(condition)}`;
+  const { downloads, healed, lastFinisher } = expect;
+  const condition = expect.metrics?.filter(({ metric }) => metric === name)[earlier];
+  if (condition) {
+    const title = describeCondition(condition, metrics[condition.metric].label);
+    return isRunMetric(name) ? title : `${title} ${describeTimes(condition)}`;
+  }
   if (earlier > 0) return `${name} (${earlier + 1})`;
   if (name === 'downloads' && downloads) {
     const share = downloads.share === 1 ? 'All' : `${formatMetric(downloads.share, 'share')} of the`;

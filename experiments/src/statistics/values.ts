@@ -56,7 +56,8 @@ export function gapsOf(results: StudyResults): string[] {
   const are = (count: number) =>
     planned === 1 ? 'The run is' : `${count} of ${planned} runs ${count === 1 ? 'is' : 'are'}`;
   const gaps: string[] = [];
-  if (missing > 0) gaps.push(`${are(missing)} missing. Continue the study, or merge all of its shards.`);
+  if (missing > 0)
+    gaps.push(`${are(missing)} missing. If the study has stopped, continue it or merge its shards.`);
   const first = results.variants.flatMap(({ runs }) => runs).find((run) => run.verdict === 'inconclusive');
   if (first !== undefined) {
     const reason = first.problem ?? 'no expectation could be judged';

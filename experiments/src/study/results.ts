@@ -41,8 +41,8 @@ export function resultsOfStudy(
 
 /** The results of one run. `scenario` is the text in its bundle. Throws `ScenarioError`. */
 export function resultsOfRun(scenario: string, record: RunRecord): StudyResults {
-  const { seed, runner, versions } = record;
-  const study = planStudy(scenario, { seed, runner, version: versions.skep });
+  const { seed, runner, image, versions } = record;
+  const study = planStudy(scenario, { seed, runner, ...(image && { image }), version: versions.skep });
   return resultsOfStudy(study, [{ run: study.runs[0]!, record }]);
 }
 
@@ -52,9 +52,10 @@ export function inconclusiveRecord(
   { seed }: PlannedRun,
   problem: string,
 ): RunRecord {
-  const { runner, versions } = manifest;
+  const { runner, image, versions } = manifest;
   return {
     ...{ format: bundleFormat, scenario: name, seed, runner, versions },
+    ...(image && { image }),
     verdict: 'inconclusive',
     problem,
     metrics: {},

@@ -47,6 +47,17 @@ describe('a timeline', slow, () => {
     });
     expect(verdict).toBe('failed');
     expect(record.expectations.map(({ outcome }) => outcome)).toEqual(['passed', 'failed', 'passed']);
+    expect(record.metrics.finalProgress).toBeGreaterThanOrEqual(0.5);
+    expect(record.metrics.finalProgress).toBeLessThan(0.8);
+  });
+
+  it.each([
+    { measure: ['downloadLast'], expect: { invariants: true } },
+    { expect: { invariants: true, variants: [{ metric: 'downloadLast', of: 'a', times: 'b', atMost: 1 }] } },
+  ])('waits for the downloads with %j', async (fields) => {
+    const { record } = await run(fields);
+    expect(record.metrics.downloadLast).toBeGreaterThan(5_000);
+    expect(record.durationMs).toBeLessThan(30_000);
   });
 
   it.each(['peer-1', 'peer-2'])('kills %s and restarts it later, and the download resumes', async (nodes) => {
