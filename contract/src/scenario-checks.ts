@@ -286,6 +286,7 @@ function choiceProblem(choice: NodeChoice, counts: Readonly<Record<Role, number>
     return `there are only ${counts[choice.of]} ${choice.of} nodes`;
   }
   const [role, ordinal] = choice.split('-');
+  if (counts[choice as Role] === 0) return `there are no ${choice} nodes in this scenario`;
   if (ordinal === undefined || choice === controlApiNode) return undefined;
   return Number(ordinal) <= counts[role as Role] ? undefined : `there is no ${choice} in this scenario`;
 }

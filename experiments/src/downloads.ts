@@ -8,7 +8,10 @@ interface Leech {
   readonly generation: number;
   /** When the content was added, or when the slot appeared if that was later. */
   readonly sinceMs: number;
+  /** The first complete download. */
   finished: { readonly generation: number; readonly tookMs: number } | undefined;
+  /** Whether the latest report shows a verified copy. A leech can lose its copy with its disk. */
+  hasCopy: boolean;
   isCorrupt: boolean;
   /** Share of the file in the leech's latest report, from 0 to 1. */
   progress: number;
@@ -45,6 +48,7 @@ export class DownloadTracker {
           sinceMs: nowMs,
           progress: 0,
           finished: undefined,
+          hasCopy: false,
           isCorrupt: false,
         };
         this.#leeches.set(node.slot, leech);
@@ -104,11 +108,12 @@ export class DownloadTracker {
   }
 
   #observeOne(leech: Leech, node: NodeView, nowMs: number): void {
-    if (leech.finished !== undefined) return;
     const { sha256, infoHash, lengthBytes } = this.start.content;
     const holding = node.torrents.find((torrent) => torrent.infoHash === infoHash);
-    if (holding !== undefined) leech.progress = holding.haveBytes / lengthBytes;
-    if (holding?.sha256 === undefined || holding.seconds === undefined) return;
+    if (holding === undefined) return;
+    leech.progress = holding.haveBytes / lengthBytes;
+    leech.hasCopy = holding.sha256 === sha256;
+    if (holding.sha256 === undefined || holding.seconds === undefined) return;
     if (holding.sha256 !== sha256) {
       leech.isCorrupt = true;
       return;
@@ -116,7 +121,7 @@ export class DownloadTracker {
     // The node's own timing is more precise, but it is only valid if the machine was there from the start.
     const own = node.generation === leech.generation && leech.sinceMs === this.start.addedAtMs;
     const tookMs = own ? holding.seconds * 1_000 : nowMs - leech.sinceMs;
-    leech.finished = { generation: node.generation, tookMs: Math.round(tookMs) };
+    leech.finished ??= { generation: node.generation, tookMs: Math.round(tookMs) };
   }
 }
 

@@ -2,18 +2,12 @@
  * Evaluates a scenario's expectations against the observations so far. An `undecided` expectation can still
  * pass or fail.
  */
-import type {
-  Condition,
-  ExpectationOutcome,
-  Expectations,
-  RunnerName,
-  RunRecord,
-  Verdict,
-} from '@skep/contract';
+import type { ExpectationOutcome, Expectations, RunnerName, RunRecord, Verdict } from '@skep/contract';
 import { formatTime } from '@skep/contract';
 import type { DownloadTracker } from './downloads.ts';
 import type { HealingWatch } from './healing-watch.ts';
 import { metricExpectation } from './metric-expectations.ts';
+import type { Sources } from './observe/sampled-metrics.ts';
 
 export interface Observations {
   readonly nowMs: number;
@@ -36,8 +30,8 @@ export interface Finding {
 
 export interface Expectation {
   readonly name: ExpectationOutcome['expectation'];
-  /** Called once for each sample. `measure` returns the current value of a metric. */
-  sample?(atMs: number, measure: (condition: Condition) => number | undefined): void;
+  /** Called once for each sample. */
+  sample?(atMs: number, sources: Sources): void;
   evaluate(observations: Observations): Finding;
 }
 

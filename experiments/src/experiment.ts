@@ -184,6 +184,7 @@ class Experiment {
     const expectations = expectationsOf(expect, this.#options.runner);
     // The report needs the final values of these metrics, even if no expectation of this run does.
     const mustSettle = measure !== undefined || expect.variants !== undefined;
+    let decidedAtMs = Infinity;
     for (let dueMs = 0; ; ) {
       await this.#sleep(dueMs - observer.now());
       // Only a sample that began after the last action can show its result.
@@ -195,7 +196,7 @@ class Experiment {
       }
       // Skip the samples that were missed during a slow poll.
       dueMs = Math.min(limitMs, Math.max(dueMs + sampleIntervalMs, nowMs));
-      for (const each of expectations) each.sample?.(nowMs, (condition) => observer.measure(condition));
+      for (const each of expectations) each.sample?.(nowMs, observer);
       timeline.advance();
       this.#reportProgress('running', nowMs, observer);
 
@@ -204,7 +205,10 @@ class Experiment {
       const isDecided = () =>
         (observations.isSettled || !mustSettle) &&
         expectations.every((each) => each.evaluate(observations).outcome !== 'undecided');
-      if (nowMs >= limitMs || (nowMs >= forMs && timelineDone && doubt === undefined && isDecided())) {
+      const isDone = nowMs >= forMs && timelineDone && doubt === undefined && isDecided();
+      decidedAtMs = isDone ? Math.min(decidedAtMs, nowMs) : Infinity;
+      // Wait for one more report from each node, or the totals would lack the last uploads.
+      if (nowMs >= limitMs || (isDone && observer.hasReportsSince(decidedAtMs))) {
         if (doubt !== undefined) throw new InconclusiveRun(doubt);
         return [...expectations.map((each) => outcomeOf(each, observations)), ...timeline.outcomes()];
       }

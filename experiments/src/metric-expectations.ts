@@ -10,6 +10,10 @@ import {
 } from '@skep/contract';
 import { describeCondition, isMet } from './conditions.ts';
 import type { Expectation, Finding } from './expectations.ts';
+import { isStale, measure } from './observe/sampled-metrics.ts';
+
+/** Max time from the last sample to the end of a time window. Long windows allow a tenth of their length. */
+const maxUnseenMs = 3_000;
 
 interface Point {
   readonly atMs: number;
@@ -41,6 +45,8 @@ function overTime(plan: MetricExpectation & Condition): Expectation {
   const mode = withinMs === undefined ? (plan.holds ?? 'atEnd') : 'within';
   let [count, sum] = [0, 0];
   let last: number | undefined;
+  let sampledAtMs = fromMs;
+  let staleAtMs: number | undefined;
   let firstInside: Point | undefined;
   let firstOutside: Point | undefined;
 
@@ -52,11 +58,25 @@ function overTime(plan: MetricExpectation & Condition): Expectation {
   const compare = (value: number | undefined) =>
     finding(isMet(plan, value) ? 'passed' : 'failed', show(plan, value));
 
+  const gapInSamples = () => {
+    const needsAllSamples = mode !== 'atEnd' && mode !== 'within';
+    if (staleAtMs !== undefined && (needsAllSamples || staleAtMs === sampledAtMs))
+      return `nodes did not report at ${formatMetric(staleAtMs, 'ms')} (leave them out with of, from or until)`;
+    if (untilMs !== undefined && untilMs - sampledAtMs > Math.max(maxUnseenMs, (untilMs - fromMs) / 10))
+      return `no sample after ${formatMetric(sampledAtMs, 'ms')} (decrease sampleInterval)`;
+    return count === 0 ? 'no sample had a value' : undefined;
+  };
+
   return {
     name: plan.metric,
-    sample(atMs, measure) {
+    sample(atMs, sources) {
       if (atMs < fromMs || atMs > (untilMs ?? Infinity)) return;
-      last = measure(plan);
+      sampledAtMs = atMs;
+      if (isStale(plan, sources)) {
+        staleAtMs = atMs;
+        return;
+      }
+      last = measure(plan, sources);
       if (last === undefined) return;
       count += 1;
       sum += last;
@@ -69,7 +89,8 @@ function overTime(plan: MetricExpectation & Condition): Expectation {
       if (mode === 'always' && firstOutside) return finding('failed', at(firstOutside));
       const isClosed = untilMs === undefined ? isSettled && nowMs >= fromMs : nowMs >= untilMs;
       if (!isClosed) return finding('undecided', 'the time window is still open');
-      if (count === 0) return finding('not-judged', 'no sample had a value');
+      const gap = gapInSamples();
+      if (gap !== undefined) return finding('not-judged', gap);
       if (mode === 'always' || mode === 'never') return finding('passed', `true in ${count} samples`);
       return compare(mode === 'onAverage' ? sum / count : last);
     },

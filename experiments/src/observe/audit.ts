@@ -90,7 +90,7 @@ export class Audit {
         node.appliedFaults?.includes(id) ||
         node.generation > before.generation ||
         !isRunning(node) ||
-        (this.#isSilent(node) && !this.#isSilent(before));
+        (this.isSilent(node) && !this.isSilent(before));
       this.#effects.push({ slot, kind: fault.kind, deadlineMs, isSeen });
     }
   }
@@ -139,7 +139,7 @@ export class Audit {
     if (watched.excusedUntilMs === undefined) return false;
     watched.generation = node.generation;
     const isBack =
-      node.state === 'serving' && !this.#isSilent(node) && (watched.heardAtMs ?? 0) > watched.excusedUntilMs;
+      node.state === 'serving' && !this.isSilent(node) && (watched.heardAtMs ?? 0) > watched.excusedUntilMs;
     if (isBack && !this.#effects.some(({ slot }) => slot === node.slot)) watched.excusedUntilMs = undefined;
     return true;
   }
@@ -149,14 +149,15 @@ export class Audit {
     const isNamed = fault.nodes.includes(before.slot);
     const isReplaced = (node: NodeView) =>
       node.generation > before.generation || node.attempt > before.attempt;
-    const isAway = (node: NodeView) => isReplaced(node) || !isRunning(node) || this.#isSilent(node);
+    const isAway = (node: NodeView) => isReplaced(node) || !isRunning(node) || this.isSilent(node);
     if (fault.kind === 'restart') return isNamed ? isReplaced : undefined;
     if (fault.kind === 'crash') return isNamed ? isAway : undefined;
     if (fault.forMs < this.#silenceMs + this.#plan.sampleIntervalMs + slackMs) return undefined;
     return blocksReports(fault, before.slot) ? isAway : undefined;
   }
 
-  #isSilent({ heardAgoMs = Infinity }: NodeView): boolean {
+  /** True if the node's reports are overdue. */
+  isSilent({ heardAgoMs = Infinity }: NodeView): boolean {
     return heardAgoMs > this.#silenceMs;
   }
 }

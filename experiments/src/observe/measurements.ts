@@ -85,8 +85,8 @@ export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
     downloadP95: timeQuantile(times, 0.95),
     downloadP99: timeQuantile(times, 0.99),
     downloadLast: timeQuantile(times, 1),
-    shareComplete: observer.measure({ metric: 'complete' }),
     finalProgress: observer.measure({ metric: 'progress' }),
+    shareComplete: mean(times.map((time) => Number(Number.isFinite(time)))),
     lastOverBound: timeQuantile(overBound, 1),
     seederUpload:
       downloads.length === 0 || hasCustomSeeder ? undefined : traffic.total('uploadedBytes', isSeeder),

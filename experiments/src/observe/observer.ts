@@ -157,6 +157,14 @@ export class Observer {
     return measure(condition, this);
   }
 
+  /** True if all nodes that can report have done so since `atMs`. */
+  hasReportsSince(atMs: number): boolean {
+    const ageMs = this.#sampledAtMs - atMs;
+    return this.#view.nodes.every(
+      (node) => node.state !== 'serving' || this.audit.isSilent(node) || node.heardAgoMs! < ageMs,
+    );
+  }
+
   /** True if the peer has downloads and has finished them all. */
   hasFinished(slot: string): boolean {
     const own = this.downloads.flatMap((tracker) => tracker.leech(slot) ?? []);

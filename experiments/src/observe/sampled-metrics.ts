@@ -8,9 +8,11 @@ import {
 } from '@skep/contract';
 import type { DownloadTracker } from '../downloads.ts';
 import { isRunning, leaderSlot } from '../selectors.ts';
+import type { Audit } from './audit.ts';
 import type { Traffic } from './traffic.ts';
 
-interface Sources {
+export interface Sources {
+  readonly audit: Audit;
   readonly view: ClusterView;
   readonly downloads: readonly DownloadTracker[];
   readonly traffic: Traffic;
@@ -29,11 +31,9 @@ interface Scope {
 
 const formulas: Record<SampledMetricName, (scope: Scope) => number | undefined> = {
   progress: ({ leeches }) => mean(leeches.map(({ progress }) => progress)),
-  complete: ({ leeches }) => mean(leeches.map(({ finished }) => (finished === undefined ? 0 : 1))),
+  complete: ({ leeches }) => mean(leeches.map(({ hasCopy }) => Number(hasCopy))),
   leeches: ({ running, leeches }) => {
-    const unfinished = new Set(
-      leeches.filter(({ finished }) => finished === undefined).map(({ slot }) => slot),
-    );
+    const unfinished = new Set(leeches.filter(({ hasCopy }) => !hasCopy).map(({ slot }) => slot));
     return running.filter(({ slot }) => unfinished.has(slot)).length;
   },
   seeders: ({ running }) =>
@@ -53,20 +53,39 @@ const formulas: Record<SampledMetricName, (scope: Scope) => number | undefined> 
 };
 
 /** The current value of a metric. Undefined if it has none, such as the progress before a file is added. */
-export function measure(
-  { metric, of }: Condition,
-  { view, downloads, traffic }: Sources,
-): number | undefined {
+export function measure(condition: Condition, sources: Sources): number | undefined {
+  return formulas[condition.metric](scopeOf(condition, sources));
+}
+
+/** These metrics use the last report of every running peer. The others use only live nodes. */
+const ofAllPeers: readonly SampledMetricName[] = [
+  'progress',
+  'complete',
+  'leeches',
+  'seeders',
+  'downloaded',
+  'uploaded',
+];
+
+/** True if the metric's value may be wrong, because nodes that it needs do not report. */
+export function isStale(condition: Condition, sources: Sources): boolean {
+  const { running } = scopeOf(condition, sources);
+  const silent = running.filter((node) => node.state === 'serving' && sources.audit.isSilent(node));
+  if (ofAllPeers.includes(condition.metric)) return silent.some(({ role }) => role === 'peer');
+  return condition.metric !== 'serving' && silent.length > 0 && silent.length === running.length;
+}
+
+function scopeOf({ of }: Condition, { view, downloads, traffic }: Sources): Scope {
   const names = of && choicesOf(of).map((choice) => (choice === 'leader' ? leaderSlot(view) : choice));
   const includes = (slot: string) => !names || names.includes(slot) || names.includes(slot.split('-')[0]);
   const running = view.nodes.filter((node) => includes(node.slot) && isRunning(node));
-  return formulas[metric]({
+  return {
     includes,
     running,
     live: running.filter(({ state, silent }) => state === 'serving' && !silent),
     leeches: downloads.flatMap(({ leeches }) => leeches.filter(({ slot }) => includes(slot))),
     traffic,
-  });
+  };
 }
 
 function newestTerm(nodes: readonly NodeView[]): number | undefined {

@@ -43,6 +43,11 @@ test('a lost run, variant or metric prevents a pass', () => {
   expect(fewer).toMatchObject({ verdict: 'inconclusive', gaps: ['B has no variant y.'] });
 });
 
+test('a chosen metric that is unfinished on both sides prevents a pass', () => {
+  const study = madeUpStudy({ a: runsAround(Infinity) });
+  expect(compare(study, study, { tolerance: 0, metrics: ['downloadLast'] }).verdict).toBe('inconclusive');
+});
+
 test('a new failure is a regression even in a single run', () => {
   expect(compared([madeUpRun(30)], [madeUpRun(30, { verdict: 'failed' })]).verdict).toBe('failed');
 });

@@ -73,6 +73,10 @@ export function compare(before: StudyResults, after: StudyResults, options: Comp
     return { ...change, p, outcome: p <= falseAlarms ? direction : otherwise };
   });
   gaps.push(...powerGaps(changes));
+  for (const { metric, variant, before, after } of changes) {
+    if (options.metrics && before === Infinity && after === Infinity)
+      gaps.push(`${metric} of ${variant} is unfinished in both A and B. Choose another metric.`);
+  }
   const findings = { changes, newFailures: pairs.filter(isNewFailure).map((pair) => pair.after.name), gaps };
   return { ...conclude(findings, options.tolerance), ...findings };
 }

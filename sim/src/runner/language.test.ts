@@ -157,6 +157,46 @@ it('judges metrics over time', slow, async () => {
   );
 });
 
+describe('old reports', slow, () => {
+  const noUpload = { metric: 'uploaded', atMost: '200 KiB', until: '15s' };
+  const outage = { at: '0s', fault: { kind: 'partition', nodes: 'control-api', way: 'both', for: '20s' } };
+
+  it('do not hide the last uploads', async () => {
+    const { record } = await run({ cluster: { ...cluster, reportInterval: '8s' } });
+    expect(record.metrics.seederUpload).toBe(320 * 1_024);
+  });
+
+  it.each([
+    ['an outage', { timeline: [outage] }],
+    ['a long sample interval', { sampleInterval: '20s' }],
+  ])('do not meet an expectation during %s', async (_what, fields) => {
+    const { record } = await run({
+      ...fields,
+      expect: { metrics: [noUpload, { ...noUpload, holds: 'always' }] },
+    });
+    expect(record.expectations.map(({ outcome }) => outcome)).toEqual(['not-judged', 'not-judged', 'passed']);
+  });
+
+  it('do not hide a copy that was lost', async () => {
+    const when = { metric: 'complete', atLeast: '100%' };
+    const { record } = await run({
+      cluster: { ...cluster, heal: ['bootstrap'] },
+      timeline: [
+        { when, fault: { kind: 'crash', nodes: 'peer-1' } },
+        { when, fault: { kind: 'restart', nodes: 'peer-2', disk: 'lose' } },
+      ],
+      expect: { metrics: [when, { metric: 'progress', atLeast: '1%' }] },
+      limit: '30s',
+    });
+    expect(record.expectations.map(({ outcome }) => outcome)).toEqual(['failed', 'failed', 'passed']);
+  });
+});
+
+it('rejects an expectation about a role without nodes', async () => {
+  const metrics = [{ metric: 'uploaded', of: 'index', atMost: 1 }];
+  await expect(run({ expect: { metrics } })).rejects.toThrow('there are no index nodes');
+});
+
 describe('a sabotaged run', slow, () => {
   const scenario = {
     content: [],
