@@ -20,11 +20,12 @@ COPY control-api/package.json control-api/
 COPY experiments/package.json experiments/
 COPY server/package.json server/
 # Remove files that are not needed at run time: TypeScript, source maps and docs (three quarters of the size),
-# the `bare-` packages for another runtime, and the Swagger UI bundles that we do not serve.
+# code for other runtimes and for bundlers, and the Swagger UI bundles that we do not serve.
 RUN npm ci --omit=dev --omit=optional --workspace node-agent --workspace server \
   && rm package-lock.json \
   && find node_modules -type f -regex '.*\.\([cm]?ts\|map\|md\)' -delete \
   && rm -r node_modules/bare-* node_modules/swagger-ui-dist/swagger-ui-es-bundle* \
+  && rm -r node_modules/yaml/browser node_modules/@aws-sdk/client-*/dist-es \
     node_modules/swagger-ui-dist/swagger-ui.js node_modules/swagger-ui-dist/swagger-ui-standalone-preset.js
 COPY p2p-core p2p-core
 COPY contract contract
