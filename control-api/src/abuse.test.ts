@@ -4,6 +4,7 @@
  */
 import type { AgentEvent } from '@skep/contract';
 import { beforeEach, expect, it } from 'vitest';
+import { reportOf } from './testing/serving-cluster.ts';
 import { createWorld, type FakeAgent, viewerToken, type World } from './testing/world.ts';
 
 let world: World;
@@ -244,4 +245,20 @@ it('limits the unfinished bodies of one machine, even if they arrive slowly', as
   for (const sender of senders) sender.error(new Error('disconnected'));
   await world.advance(600);
   await peer.report();
+});
+
+it('shows only the torrents of the cluster, once each, whatever a machine reports', async () => {
+  const params = { cluster: 'bees' };
+  const metainfo = btoa(`d4:infod6:lengthi5e4:name1:a12:piece lengthi16384e6:pieces20:${'a'.repeat(20)}ee`);
+  const { infoHash } = await world
+    .client('admin-token-of-the-tests')
+    .addTorrent({ params, body: { metainfo, seeds: [{ slot: 'peer-1', contentRoot: '/content' }] } });
+  const bytes = { lengthBytes: 5, haveBytes: 5, downloadedBytes: 0, uploadedBytes: 0, wastedBytes: 0 };
+  const real = { ...bytes, infoHash, state: 'seeding', downloadRate: 0, uploadRate: 0, peers: 0 } as const;
+  const torrents = [real, { ...real, infoHash: 'f'.repeat(40) }, real];
+  await peer.client.report({ params, body: { ...reportOf('peer-1', 1, 'serving'), torrents } });
+  expect((await world.node('bees', 'peer-1')).torrents).toEqual([real]);
+  await world.client('admin-token-of-the-tests').removeTorrent({ params: { ...params, infoHash } });
+  await peer.client.report({ params, body: { ...reportOf('peer-1', 1, 'serving'), torrents } });
+  expect((await world.node('bees', 'peer-1')).torrents).toEqual([real]);
 });

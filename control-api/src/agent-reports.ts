@@ -79,7 +79,8 @@ export class AgentReports {
     for (const script of report.scripts ?? []) await selfTests.take(record, report.machine, script);
     // Check again: the machine may have been replaced during the commits above.
     this.#machine(record, report);
-    liveness.record(record.uid, report, clusters.now());
+    const torrents = knownTorrents(record, report, liveness.of(record.uid, report.machine)?.report);
+    liveness.record(record.uid, { ...report, torrents }, clusters.now());
     clusters.mergeLamport(record, report.lamport);
     wakeups.wake(viewTopic(record.uid));
     const answer = await this.#whenDue(record, report, eventsTaken, signal);
@@ -193,4 +194,12 @@ export class AgentReports {
 function charactersOf(value: unknown): number {
   if (typeof value !== 'object' || value === null) return String(value).length;
   return Object.entries(value).reduce((sum, [key, inner]) => sum + key.length + charactersOf(inner), 0);
+}
+
+/** Drops invented and repeated torrents. A run would keep each of them in memory and in its samples. */
+function knownTorrents(record: ClusterRecord, { torrents }: Report, previous?: Report): Report['torrents'] {
+  // A removed torrent stays visible until the machine has dropped it.
+  const held = new Set(previous?.torrents.map(({ infoHash }) => infoHash));
+  const known = torrents.filter(({ infoHash }) => record.torrents.has(infoHash) || held.has(infoHash));
+  return [...new Map(known.map((torrent) => [torrent.infoHash, torrent])).values()];
 }
