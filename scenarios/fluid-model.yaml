@@ -13,6 +13,8 @@ description: |
   The window has about 630 arrivals. Chance alone moves x by about 4 % and y by about 6 % (one standard
   deviation), so some seeds miss the bounds.
 
+  Result: With seed 1, the window has 7.0 leeches and 9.2 seeders on average, without the original seeder.
+
   Source: Qiu and Srikant, Modeling and Performance Analysis of BitTorrent-Like Peer-to-Peer Networks,
   SIGCOMM 2004.
 runners: [sim]
@@ -38,6 +40,8 @@ expect:
   metrics:
     - { metric: leeches, holds: onAverage, from: 3m, until: 45m, atLeast: 6.86, atMost: 8.38 }
     - { metric: seeders, holds: onAverage, from: 3m, until: 45m, atLeast: 9.57, atMost: 11.47 }
+
+measure: [meanLeeches, meanSeeders]
 
 sampleInterval: 2s
 limit: 50m
