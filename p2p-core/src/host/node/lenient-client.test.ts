@@ -233,6 +233,7 @@ test.each(['/../', '/%2e%2E/', '\\..\\', '%2f.%2e%2f'])(
 
 test.each([
   ['/announce/\xe9?a=\xc3\xa0', '/announce/%E9?a=%C3%A0'],
+  ['/announce/a\0b', '/announce/a%00b'],
   ['/announce/first\r\nLocation: /announce/second', '/announce/first'],
 ])('follows a redirect to %j', async (location, path) => {
   const address = await serve((request) =>

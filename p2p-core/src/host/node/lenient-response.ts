@@ -60,7 +60,8 @@ export class LenientResponse {
       // Other clients follow the first of several redirects.
       if (name === 'location' && this.headers.has(name)) return;
       try {
-        this.headers.set(name, line.slice(colon + 1));
+        // `Headers` rejects a value that contains one of these bytes.
+        this.headers.set(name, line.slice(colon + 1).replace(/\0|\r(?=\S)/g, encodeURIComponent));
       } catch {
         // Ignore invalid header lines.
       }
