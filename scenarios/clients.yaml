@@ -7,6 +7,11 @@ description: >
   Skep has no home advantage. The download is short, so a client that starts slowly loses much.
   Transmission, for example, reviews its peers only every ten seconds.
 
+  Result: Alone, qBittorrent is fastest (21.5 s), and Skep is fourth of five (27 s). In the mixed swarm, all
+  medians lie within 3 s, and Skep and libtorrent upload most. Each client reports its own upload, which can
+  include blocks that are still queued. The study took 33 minutes on two cores. Other work ran on them at a
+  lower priority, so treat small differences with care.
+
 # The image must contain the clients. See docs/how-to/compare-clients.md.
 runners: [docker]
 

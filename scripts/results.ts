@@ -72,6 +72,13 @@ function copyFigures(name: string, folder: string, summary: StudySummary, scratc
     });
 }
 
+/** Runs on real machines cannot be repeated exactly, so their report and table are kept. Returns the links. */
+function copyReport(name: string, folder: string, scratch: string): string {
+  copyFileSync(join(scratch, 'report.html'), join(pages, `${name}.html`));
+  copyFileSync(join(folder, 'runs.csv'), join(pages, `${name}.csv`));
+  return `See the [full report](${name}.html) and the [table of runs](${name}.csv).`;
+}
+
 function tableOf({ variants, keyMetrics }: StudySummary): string {
   const headings = ['Variant', 'Runs', ...keyMetrics.map((metric) => runMetrics[metric].label)];
   const rows = variants.map(({ name, runs, metrics }) => [
@@ -106,6 +113,7 @@ function publish(folder: string, scratch: string): void {
     tableOf(summary),
     ...summary.warnings.map(wrap),
     ...copyFigures(name, folder, summary, scratch).map((figure) => `![Plot of the results](${figure})`),
+    runnerOf(plan) === 'sim' ? '' : copyReport(name, folder, scratch),
     `## Expectations in [${name}.yaml](../../${file})`,
     summary.expectations
       .map(({ expectation, outcome, detail }) => wrap(`- **${outcome}**: ${expectation}; ${detail}`))
