@@ -247,7 +247,7 @@ it('limits the unfinished bodies of one machine, even if they arrive slowly', as
   await peer.report();
 });
 
-it('shows only the torrents of the cluster, once each, whatever a machine reports', async () => {
+it('shows only the torrents of the cluster, once each, even if a machine reports more', async () => {
   const params = { cluster: 'bees' };
   const metainfo = btoa(`d4:infod6:lengthi5e4:name1:a12:piece lengthi16384e6:pieces20:${'a'.repeat(20)}ee`);
   const { infoHash } = await world

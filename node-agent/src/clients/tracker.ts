@@ -7,7 +7,7 @@ import { type Address, type Host, type HttpHandler, sleep } from '@skep/p2p-core
 import { encodeBencode } from '@skep/p2p-core/wire';
 
 const intervalSeconds = 30;
-/** Some clients announce only every five minutes, whatever the interval. */
+/** Some clients announce only every five minutes, even if the interval is shorter. */
 const expiryMs = 600_000;
 const maxReturned = 50;
 const maxSwarms = 20_000;
