@@ -22,7 +22,10 @@ describe('the extension handshake', () => {
   test('ignores fields with the wrong type or range', () => {
     const payload = ascii('d1:md1:ai300e1:bi0e1:ci7ee13:metadata_sizei-1e1:pi70000e4:reqq1:x1:vi1ee');
     const decoded = decodeExtensionHandshake(payload)!;
-    expect([...decoded.ids]).toEqual([['c', 7]]);
+    expect([...decoded.ids]).toEqual([
+      ['b', 0],
+      ['c', 7],
+    ]);
     expect({ ...decoded, ids: undefined }).toEqual({ fields: new Map([['metadata_size', -1]]) });
   });
 

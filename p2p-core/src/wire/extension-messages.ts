@@ -3,7 +3,7 @@ import type { BencodeDict, BencodeValue } from './bencode.ts';
 import { decodeBencode, dictOf, encodeBencode, integerOf, textOf } from './bencode.ts';
 
 export interface ExtensionHandshake {
-  /** The message id at which the sender receives each extension. Disabled extensions (id 0) are omitted. */
+  /** The message id at which the sender receives each extension. The id 0 disables an extension. */
   readonly ids: ReadonlyMap<string, number>;
   readonly client?: string;
   /** Port on which the sender accepts connections. */
@@ -36,7 +36,7 @@ export function decodeExtensionHandshake(payload: Uint8Array): ExtensionHandshak
   const ids = new Map<string, number>();
   for (const [name, value] of dictOf(dict.get('m')) ?? []) {
     const id = integerOf(value);
-    if (id !== undefined && id > 0 && id < 256 && ids.size < MAX_EXTENSIONS) ids.set(name, id);
+    if (id !== undefined && id >= 0 && id < 256 && ids.size < MAX_EXTENSIONS) ids.set(name, id);
   }
   return {
     ids,

@@ -21,7 +21,7 @@ export interface Extension {
 export interface ExtensionSession {
   /** Entries to add to our handshake. It is sent when a peer connects, and again when a transfer begins. */
   handshakeFields?(): BencodeDict;
-  /** Called each time the peer sends a handshake that offers this extension. */
+  /** Called for each handshake while the peer offers this extension. Later ones may omit unchanged fields. */
   onHandshake?(peer: ExtensionPeer, fields: BencodeDict): void;
   /** Receives a message for this extension. It may arrive without an earlier `onHandshake`. */
   onMessage(peer: ExtensionPeer, payload: Uint8Array): void;
@@ -48,6 +48,6 @@ export interface ExtensionContext {
   info(): TorrentInfo | undefined;
   /** Supplies the missing info dictionary. The caller must have checked it against `infoHash`. */
   provideInfo(infoBytes: Uint8Array): void;
-  /** Does nothing unless the peer is connected and its latest handshake offers this extension. */
+  /** Does nothing unless the peer is connected and offers this extension. */
   send(peer: ExtensionPeer, payload: Uint8Array): void;
 }

@@ -30,7 +30,13 @@ export class ExtensionRouter {
     };
   }
 
-  onHandshake(peer: ExtensionPeer, { ids, fields }: ExtensionHandshake, send: Remote['send']): void {
+  /** Handshakes are additive (BEP 10): an extension keeps its id unless the peer changes or disables it. */
+  onHandshake(peer: ExtensionPeer, { ids: changes, fields }: ExtensionHandshake, send: Remote['send']): void {
+    const ids = new Map<string, number>();
+    for (const { name } of this.#running) {
+      const id = changes.get(name) ?? this.#remotes.get(peer)?.ids.get(name) ?? 0;
+      if (id !== 0) ids.set(name, id);
+    }
     this.#remotes.set(peer, { ids, send });
     for (const { name, session } of this.#running) if (ids.has(name)) session.onHandshake?.(peer, fields);
   }
