@@ -89,11 +89,19 @@ describe('links', () => {
     ['to itself', [link('l', 'l')]],
     ['to a path inside itself', [link('l', 'l/a')]],
     ['in a cycle', [link('l', 'm'), link('m', 'l')]],
+    ['to a link that leaves the folder', [link('l', 'm'), link('m', '../x')]],
+    ['to padding', [link('l', '.pad/5'), link('m', '.pad'), file('.pad/5', 'p')]],
     ['without a target', [{ length: 0, path: ['l'], attr: 'l' }]],
   ])('a link %s is left out with a warning', (_, links) => {
     const info = infoOf([...files, ...links]);
     expect(info.links).toEqual([]);
     expect(info.warnings).toEqual([expect.stringMatching(/^Links .* were left out: set\/l(, set\/m)?\.$/)]);
+  });
+
+  test('a link to a folder is left out if all entries of the folder are left out', () => {
+    const lost = [link('l', 'x'), link('x/y/l', 'z'), link('z/l', 'nowhere'), link('kept/lost', 'z')];
+    const { links } = infoOf([...files, ...lost, link('m', 'kept'), link('kept/l', 'a')]);
+    expect(links.map(({ path }) => path)).toEqual(['set/m', 'set/kept/l']);
   });
 
   test('a chain of 40 links resolves, and a chain of 50,000 loses links with a short warning', () => {

@@ -95,7 +95,10 @@ function severalFiles(entries: readonly Entry[], name: string, warnings: string[
     if (isLink(entry)) candidates.push({ path, targets: possibleTargets(root, entry, pathsOnDisk) });
     else files.push({ path, length, ...(attributes.includes('x') ? { isExecutable: true } : {}) });
   }
-  const { links, leftOut } = validateLinks(files, candidates);
+  const { links, leftOut } = validateLinks(
+    files.filter((file) => !file.isPadding),
+    candidates,
+  );
   if (leftOut.length > 0)
     warnings.push(`Links whose target is not in the torrent were left out: ${listed(leftOut)}.`);
   return { name: root, files, links };

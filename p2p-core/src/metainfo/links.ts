@@ -35,12 +35,36 @@ export function validateLinks(
     if (target !== undefined) targets.set(candidate.path, target);
   }
   const resolveLink = createLinkResolver(targets, known);
+  const linksTo = Map.groupBy(candidates, ({ path }) => (targets.has(path) ? resolveLink(path) : undefined));
+  const absent = absentPaths(known, linksTo);
   for (const { path } of candidates) {
     const target = targets.get(path);
-    if (target !== undefined && resolveLink(path) !== undefined) links.push({ path, target });
+    if (target !== undefined && !absent.has(path)) links.push({ path, target });
     else leftOut.push(path);
   }
   return { links, leftOut };
+}
+
+/**
+ * Returns the paths that a download does not create: broken links, folders that hold only such paths, and
+ * links to such paths. `linksTo` groups the links by final target, with the broken ones under undefined.
+ */
+function absentPaths(
+  known: ReadonlySet<string>,
+  linksTo: ReadonlyMap<string | undefined, readonly LinkCandidate[]>,
+): Set<string> {
+  const folderOf = (path: string) => path.slice(0, Math.max(0, path.lastIndexOf('/')));
+  const entries = Map.groupBy(known, folderOf);
+  const absent = new Set(linksTo.get(undefined)?.map(({ path }) => path));
+  // The loop also visits the paths that it adds.
+  for (const path of absent) {
+    for (const link of linksTo.get(path) ?? []) absent.add(link.path);
+    // Only the number of remaining entries matters.
+    const remaining = entries.get(folderOf(path))!;
+    remaining.pop();
+    if (remaining.length === 0) absent.add(folderOf(path));
+  }
+  return absent;
 }
 
 /** Resolves path components relative to `start`. Returns undefined if they leave the top folder. */
