@@ -98,6 +98,14 @@ test.each<[string, TorrentStatus, string[]]>([
     statusOf('metadata', {}, [{ url: 'http://d', state: 'waiting' }]),
     ['http://d: No response yet.', noPeers],
   ],
+  [
+    "the tracker's peers do not resolve",
+    statusOf('metadata', {}, [{ url: 'http://d', state: 'working', peers: 1, message: 'No DNS.' }]),
+    [
+      'http://d: No DNS.',
+      'No peer was found yet: the tracker gave no usable address. Wait for one, or add one with --peer.',
+    ],
+  ],
   ['a seed waits', statusOf('seeding', {}, [refusing]), ['http://a: The tracker refused: No']],
   ['files are checked', statusOf('checking', {}), []],
 ])('lists the problems when %s', (_, status, texts) => {

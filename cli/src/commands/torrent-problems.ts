@@ -132,8 +132,9 @@ function peerProblem({ peers, trackers }: TorrentStatus, limits: SearchLimits): 
     : isOffline
       ? ' SKEP_OFFLINE is set, so Skep searches only on this machine.'
       : '';
+  const answer = trackers.some(({ peers = 0 }) => peers > 0) ? 'gave no usable address' : 'knows none';
   const text = trackers.some(({ state }) => state === 'working')
-    ? `No peer was found yet: the tracker knows none.${limit} Wait for one, or add one with --peer.`
+    ? `No peer was found yet: the tracker ${answer}.${limit} Wait for one, or add one with --peer.`
     : `No peer was found yet.${limit} Add one with --peer, or a tracker with --tracker.`;
   return { reason: 'no-peers', text, isUrgent: false };
 }
