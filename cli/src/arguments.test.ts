@@ -81,7 +81,7 @@ describe('numbers and addresses', () => {
   });
 
   it('makes paths absolute and rejects invalid ones', () => {
-    expect(absolutePath('/a/b')).toBe('/a/b');
+    for (const text of ['/a/b', '/a/b/.', '/a/./b/./']) expect(absolutePath(text)).toBe('/a/b');
     expect(absolutePath('b').endsWith('/b')).toBe(true);
     for (const text of ['', 'a\0b']) expect(() => absolutePath(text)).toThrow();
   });

@@ -100,7 +100,7 @@ export function absolutePath(text: string): string {
   if (text === '' || text.includes('\0')) throw new InvalidArgumentError('This is not a valid path.');
   const names = text.split('/');
   const upTo = names.lastIndexOf('..') + 1;
-  if (upTo === 0) return isAbsolute(text) ? text : resolve(workingFolder(), text);
+  if (upTo === 0) return isAbsolute(text) ? resolve(text) : resolve(workingFolder(), text);
   // Let the operating system resolve `..`. After a symbolic link, `resolve` would return the wrong folder.
   const folder = names.slice(0, upTo).join('/');
   try {

@@ -151,6 +151,12 @@ describe('torrent create and show', () => {
     expect(readdirSync(folder)).toEqual(['a', 'set.torrent']);
   });
 
+  it('create --force works beside a .part file, and keeps it', async () => {
+    const part = makeContent('out.part', 100);
+    expect((await run('torrent', 'create', part, '-o', join(directory, 'out'), '--force')).code).toBe(0);
+    expect(readFileSync(part)).toHaveLength(100);
+  });
+
   it('create --force does not replace the shared file under another path', async () => {
     const content = makeContent('data.bin', 100);
     const link = join(directory, 'link');

@@ -132,7 +132,7 @@ async function prepareOutput(host: Host, source: string, flags: CreateFlags): Pr
       `${file} is the file to share. Choose another output file with -o.`,
     );
   await host.files.makeDirectory(dirname(file));
-  const trial = flags.force ? `${file}.part` : file;
+  const trial = flags.force ? join(dirname(file), `.skep-${toHex(host.random.bytes(8))}`) : file;
   await createNew(host, trial, new Uint8Array());
   await host.files.remove(trial);
   return file;

@@ -142,7 +142,7 @@ test('creates a reproducible torrent from a folder, with sorted files', async ()
   };
   const disk = diskWith({ ...sizes, '/d/set/b': 20_000 });
   disk.files.delete('/d/set/B');
-  const metainfo = await createMetainfo(disk.host(), '/d/set//', { private: true });
+  const metainfo = await createMetainfo(disk.host(), '/d/set/.//', { private: true });
   expect(metainfo.info.files).toEqual([
     { path: 'set/a/y', length: 30_000 },
     { path: 'set/a/z', length: 5 },

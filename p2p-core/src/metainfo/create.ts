@@ -132,7 +132,7 @@ export function choosePieceLength(length: number): number {
 // ---------------------------------------------------------------- finding the files
 
 async function findSource(host: Host, path: string, options: CreateOptions): Promise<Source> {
-  const diskPath = path.length > 1 ? path.replace(/\/+$/, '') || '/' : path;
+  const diskPath = path.length > 1 ? path.replace(/(\/\.?)+$/, '') || '/' : path;
   const name = options.name ?? diskPath.slice(diskPath.lastIndexOf('/') + 1);
   if (safeComponent(name, 'linux') !== name) {
     throw new MetainfoError('unsafe-name', `'${name}' cannot be the name of a torrent. Choose another name.`);
