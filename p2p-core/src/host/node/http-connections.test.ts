@@ -1,5 +1,5 @@
 /** Tests that one client cannot lock others out by exhausting the server's connections. */
-import { createServer } from 'node:http';
+import { createServer, IncomingMessage, ServerResponse } from 'node:http';
 import { type AddressInfo, connect, Socket } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
 import { HttpConnections } from './http-connections.ts';
@@ -93,4 +93,24 @@ test('evicts an idle connection that reuses the port of a closed one', async () 
   await new Promise((resolve) => old.destroy().on('close', resolve));
   const later = [accept(2), accept(3)];
   expect([reused, ...later].map(({ destroyed }) => destroyed)).toEqual([true, false, false]);
+});
+
+test.each([
+  ['one token', () => 'stolen', 64],
+  ['no token', () => undefined, 64],
+  ['invented tokens', (count: number) => `guess ${count}`, 511],
+])('limits the unfinished requests with %s, and keeps other requests', (_, tokenOf, kept) => {
+  const connections = new HttpConnections();
+  const begin = (address: string, authorization: string | undefined, complete = false) => {
+    const socket = Object.defineProperty(new Socket(), 'remoteAddress', { value: address });
+    const headers = { authorization, 'content-length': '9' };
+    const request = Object.assign(new IncomingMessage(socket), { method: 'POST', headers, complete });
+    connections.serve(request, new ServerResponse(request));
+    sockets.push(socket);
+    return socket;
+  };
+  const others = [begin('10.0.0.1', undefined), begin('10.0.0.6', tokenOf(0), true)];
+  const flood = Array.from({ length: 600 }, (_, count) => begin('10.0.0.6', tokenOf(count)));
+  expect(flood.findIndex(({ destroyed }) => !destroyed)).toBe(600 - kept);
+  expect(others.map(({ destroyed }) => destroyed)).toEqual([false, false]);
 });

@@ -8,6 +8,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { isLoopback } from '../address.ts';
+import { UnfinishedRequests } from './unfinished-requests.ts';
 import { UnreadResponses } from './unread-responses.ts';
 
 const MAX_CONNECTIONS = 4_096;
@@ -30,6 +31,7 @@ export class HttpConnections {
   /** Idle connections, keyed by client and then by `keyOf`, oldest first. */
   readonly #waiting = new Map<string, Map<string, Socket>>();
 
+  readonly #unfinished = new UnfinishedRequests();
   readonly #unread = new UnreadResponses();
 
   constructor(maxConnections = MAX_CONNECTIONS) {
@@ -92,7 +94,7 @@ export class HttpConnections {
     const markBusy = (): void => {
       if (!isClosed && !socket.destroyed) this.#forget(socket);
     };
-    if (hasBody(request)) request.on('end', markBusy);
+    if (hasBody(request)) this.#unfinished.add(request.on('end', markBusy), clientOf(socket));
     else markBusy();
     response.on('close', () => {
       isClosed = true;
