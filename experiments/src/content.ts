@@ -14,6 +14,8 @@ export interface ExperimentContent {
   readonly sha256: string;
   /** Where every seeder gets the content. See `Seed`. */
   readonly source: { readonly contentRoot: string } | { readonly contentSeed: string };
+  /** Set if a seeder did not get the content. The run goes on, but is inconclusive. */
+  readonly problem?: string;
 }
 
 /** Each runner implements this to put content on the seeders' machines. */

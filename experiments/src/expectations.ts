@@ -1,6 +1,6 @@
 /**
- * Evaluates a scenario's expectations against the observations so far. An `undecided` expectation can still
- * pass or fail.
+ * Evaluates a scenario's expectations against the observations so far. An `undecided` expectation keeps the
+ * run going. It stays undecided while its measurement lasts, so one node's false report cannot fail it early.
  */
 import type { ExpectationOutcome, Expectations, RunnerName, RunRecord, Verdict } from '@skep/contract';
 import { formatTime } from '@skep/contract';
@@ -68,12 +68,13 @@ function downloadsComplete({ withinMs, share }: { withinMs: number; share: numbe
   return {
     name: 'downloads',
     evaluate({ nowMs, timelineDone, downloads }) {
-      let [inTime, pending, wrong, leeches] = [0, 0, 0, 0];
+      let [inTime, pending, leeches] = [0, 0, 0];
+      const wrong: string[] = [];
       let failed = false;
       for (const tracker of downloads) {
         let [good, open] = [0, 0];
-        for (const { sinceMs, finished, isCorrupt } of tracker.leeches) {
-          if (isCorrupt) wrong += 1;
+        for (const { slot, sinceMs, finished, isCorrupt } of tracker.leeches) {
+          if (isCorrupt) wrong.push(slot);
           if (finished !== undefined && finished.tookMs <= withinMs) good += 1;
           else if (finished === undefined && !isCorrupt && nowMs <= sinceMs + withinMs) open += 1;
         }
@@ -85,12 +86,11 @@ function downloadsComplete({ withinMs, share }: { withinMs: number; share: numbe
         leeches += count;
       }
       const detail = `${inTime} of ${leeches} downloads complete within ${formatTime(withinMs)}${
-        wrong > 0 ? `; ${wrong} have the wrong SHA-256` : ''
+        wrong.length > 0 ? `; ${wrong.length} have the wrong SHA-256, such as ${wrong[0]}` : ''
       }${share < 1 ? `; ${Math.round(share * 100)} % required` : ''}`;
-      if (failed || wrong > 0) return { outcome: 'failed', detail };
       // Do not pass before the timeline is done, because it may still add leeches.
       if (!timelineDone || downloads.length === 0 || pending > 0) return { outcome: 'undecided', detail };
-      return { outcome: leeches > 0 ? 'passed' : 'failed', detail };
+      return { outcome: leeches > 0 && !failed && wrong.length === 0 ? 'passed' : 'failed', detail };
     },
   };
 }

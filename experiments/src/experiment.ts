@@ -94,6 +94,7 @@ class Experiment {
   readonly #options: ExperimentOptions;
   readonly #subject: Subject;
   #startupMs: number | undefined;
+  #startProblem: string | undefined;
   #outcomes: ExpectationOutcome[] = [];
   #measurements = noMeasurements();
 
@@ -142,6 +143,12 @@ class Experiment {
         return view;
       }
       if (elapsedMs > timeoutMs) {
+        // One node must not keep all others from running. `#proceed` makes such a run inconclusive.
+        const waiting = view.nodes.filter(({ state }) => state !== 'serving');
+        if (waiting.length === 1 && leaderSlot(view) !== undefined) {
+          this.#startProblem = `The run started without one node: ${reason} after ${timeoutMs / 1_000} s.`;
+          return view;
+        }
         throw new InconclusiveRun(`The cluster did not come up: ${reason} after ${timeoutMs / 1_000} s.`);
       }
       await this.#sleep(pollIntervalMs);
@@ -164,6 +171,7 @@ class Experiment {
     const { clock, compute, content, listener, onFault } = this.#parts;
     const [plan, subject] = [this.#plan, this.#subject];
     const observer = new Observer(plan, { subject, clock, collector: listener }, view);
+    if (this.#startProblem !== undefined) observer.audit.flag(this.#startProblem);
     const draw = drawBySeed(compute, this.#options.seed);
     const timeline = new Timeline({ plan, subject, observer, content, draw, onFault }, clock);
     try {
@@ -209,7 +217,8 @@ class Experiment {
       decidedAtMs = isDone ? Math.min(decidedAtMs, nowMs) : Infinity;
       // Wait for one more report from each node, or the totals would lack the last uploads.
       if (nowMs >= limitMs || (isDone && observer.hasReportsSince(decidedAtMs))) {
-        if (doubt !== undefined) throw new InconclusiveRun(doubt);
+        const problem = observer.audit.problem ?? doubt;
+        if (problem !== undefined) throw new InconclusiveRun(problem);
         return [...expectations.map((each) => outcomeOf(each, observations)), ...timeline.outcomes()];
       }
     }

@@ -2,7 +2,7 @@
 import type { ApiClient, ContentPlan, NodeView } from '@skep/contract';
 import { generateFile, type Host, sleep } from '@skep/p2p-core/host';
 import { type ContentPort, describeContent, type ExperimentContent } from './content.ts';
-import { InconclusiveRun, Subject } from './subject.ts';
+import { Subject } from './subject.ts';
 
 export interface GeneratedContentOptions {
   readonly cluster: string;
@@ -53,9 +53,9 @@ export function generatedContent(
       if (waiting === undefined) return content;
       const holding = holdingOf(nodes, waiting, content);
       if (holding?.state === 'error' || clock.now() > giveUpAtMs) {
-        throw new InconclusiveRun(
-          `${waiting} could not generate ${name}: ${holding?.message ?? 'timed out'}`,
-        );
+        // The node wrote the message, and it ends up in terminals.
+        const reason = (holding?.message ?? 'timed out').slice(0, 400).replace(/\p{C}/gu, ' ');
+        return { ...content, problem: `${waiting} could not generate ${name}: ${reason}` };
       }
       await sleep(clock, pollIntervalMs, signal);
     }

@@ -85,9 +85,9 @@ function overTime(plan: MetricExpectation & Condition): Expectation {
     },
     evaluate({ nowMs, isSettled }) {
       if (mode === 'within' && firstInside) return finding('passed', at(firstInside));
-      if (mode === 'never' && firstInside) return finding('failed', at(firstInside));
-      if (mode === 'always' && firstOutside) return finding('failed', at(firstOutside));
       const isClosed = untilMs === undefined ? isSettled && nowMs >= fromMs : nowMs >= untilMs;
+      const breach = mode === 'never' ? firstInside : mode === 'always' ? firstOutside : undefined;
+      if (breach) return finding(isClosed ? 'failed' : 'undecided', at(breach));
       if (!isClosed) return finding('undecided', 'the time window is still open');
       const gap = gapInSamples();
       if (gap !== undefined) return finding('not-judged', gap);

@@ -136,7 +136,7 @@ export class Subject {
 
   /**
    * Passes the journal's new events to `take`. Returns false if the control API is temporarily unavailable.
-   * Throws InconclusiveRun if the journal or a node has lost events.
+   * Throws InconclusiveRun if the journal has lost events.
    */
   async readEvents(take: (event: ClusterEvent) => void): Promise<boolean> {
     for (;;) {
@@ -150,10 +150,6 @@ export class Subject {
       if (page === undefined) return false;
       for (const event of page) {
         take(event);
-        if (event.kind === 'events-lost')
-          throw new InconclusiveRun(
-            `${event.slot} lost ${event.data.count} events before it could report them.`,
-          );
         this.#eventsRead += 1;
         if (event.sequence !== this.#eventsRead)
           throw new InconclusiveRun(`The cluster’s journal lost event ${this.#eventsRead}.`);

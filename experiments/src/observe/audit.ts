@@ -11,7 +11,6 @@ import {
   type ScenarioPlan,
 } from '@skep/contract';
 import { isRunning } from '../selectors.ts';
-import { InconclusiveRun } from '../subject.ts';
 
 /** Max time for a machine to start or to be killed. */
 export const machineTimeoutMs = 300_000;
@@ -44,14 +43,26 @@ export class Audit {
   #faults: { readonly fault: Fault; readonly untilMs: number }[] = [];
   #effects: Effect[] = [];
   #nodeDoubt: string | undefined;
+  #problem: string | undefined;
 
   constructor(plan: ScenarioPlan) {
     this.#plan = plan;
     this.#silenceMs = 3 * plan.cluster.reportIntervalMs + 1_000;
   }
 
+  /** The first certain problem. It makes the run inconclusive. */
+  get problem(): string | undefined {
+    return this.#problem;
+  }
+
+  /** Records a problem. The run goes on, so that one node cannot end it for all others. */
+  flag(problem: string): void {
+    this.#problem ??= problem;
+  }
+
   /** A problem that time may still solve. The run waits for that, and is inconclusive if it cannot. */
   get doubt(): string | undefined {
+    if (this.#problem !== undefined) return undefined;
     const [effect] = this.#effects;
     return effect === undefined ? this.#nodeDoubt : noEffect(effect);
   }
@@ -61,11 +72,11 @@ export class Audit {
     this.#slots.delete(slot);
   }
 
-  /** `nodes` is the state just before the injection. Throws InconclusiveRun if the fault has no target. */
+  /** `nodes` is the state just before the injection. A fault without a target is a problem. */
   expectFault(fault: Fault, nodes: readonly NodeView[], nowMs: number): void {
     const needsMachine = fault.kind === 'crash' || fault.kind === 'pause';
     if (needsMachine && !nodes.some((node) => fault.nodes.includes(node.slot) && isRunning(node))) {
-      throw new InconclusiveRun(
+      this.flag(
         `The ${fault.kind} fault found no running machine in ${fault.nodes.join(', ')}. Change its time or nodes.`,
       );
     }
@@ -95,13 +106,13 @@ export class Audit {
     }
   }
 
-  /** Throws InconclusiveRun as soon as a problem is certain. */
+  /** Flags a problem as soon as it is certain. */
   observe(nodes: readonly NodeView[], nowMs: number): void {
     const present = new Map(
       nodes.filter(({ slot }) => !this.#departed.has(slot)).map((node) => [node.slot, node]),
     );
     const missing = [...this.#slots.keys()].find((slot) => !present.has(slot));
-    if (missing !== undefined) throw new InconclusiveRun(unplanned(`${missing} left the cluster`));
+    if (missing !== undefined) this.flag(unplanned(`${missing} left the cluster`));
     this.#nodeDoubt = undefined;
     for (const node of present.values()) this.#checkNode(node, nowMs);
     this.#faults = this.#faults.filter(({ untilMs }) => untilMs >= nowMs);
@@ -109,7 +120,7 @@ export class Audit {
       ({ slot, isSeen }) => present.has(slot) && !isSeen(present.get(slot)!),
     );
     const late = this.#effects.find(({ deadlineMs }) => nowMs > deadlineMs);
-    if (late !== undefined) throw new InconclusiveRun(noEffect(late));
+    if (late !== undefined) this.flag(noEffect(late));
   }
 
   #checkNode(node: NodeView, nowMs: number): void {
@@ -119,15 +130,15 @@ export class Audit {
     if (state === 'serving' && heardAgoMs !== undefined) watched.heardAtMs = nowMs - heardAgoMs;
     if (this.#updateExcuse(node, watched)) return;
     if (state === 'dead' || generation !== watched.generation) {
-      throw new InconclusiveRun(unplanned(`${slot} ${state === 'dead' ? 'died' : 'was replaced'}`));
+      this.flag(unplanned(`${slot} ${state === 'dead' ? 'died' : 'was replaced'}`));
     }
     if (watched.heardAtMs === undefined) {
       this.#nodeDoubt = `${slot} never reported that it serves. Check its log.`;
-      if (nowMs - watched.sinceMs > machineTimeoutMs) throw new InconclusiveRun(this.#nodeDoubt);
+      if (nowMs - watched.sinceMs > machineTimeoutMs) this.flag(this.#nodeDoubt);
     } else if (nowMs - watched.heardAtMs > this.#silenceMs) {
       this.#nodeDoubt = unplanned(`${slot} stopped reporting at ${formatMetric(watched.heardAtMs, 'ms')}`);
       const patienceMs = Math.max(this.#plan.cluster.graceMs, this.#silenceMs) + slackMs;
-      if (nowMs - watched.heardAtMs > patienceMs) throw new InconclusiveRun(this.#nodeDoubt);
+      if (nowMs - watched.heardAtMs > patienceMs) this.flag(this.#nodeDoubt);
     }
   }
 

@@ -129,6 +129,8 @@ export class Observer {
         source: 'cluster',
       };
       this.#store((collector) => collector.onEvent(event));
+      if (kind === 'events-lost')
+        this.audit.flag(`${slot} lost ${data.count} events before it could report them.`);
       this.redeployments.observe({ ...event, atMs: Math.round(happenedAtMs - this.#zeroWallMs) });
     });
   }

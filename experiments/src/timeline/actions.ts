@@ -71,6 +71,7 @@ async function addContent(name: string, run: ActionContext): Promise<void> {
   const others = peers.filter((slot) => !seeders.includes(slot));
   const leeches = typeof plan.leeches === 'number' ? others.slice(0, plan.leeches) : plan.leeches;
   const content = await run.content.make(plan, seeders);
+  if (content.problem !== undefined) observer.audit.flag(content.problem);
   const addedAtMs = observer.now();
   await subject.addTorrent(content, seeders, leeches);
   const rates = (slot: string) => slotRates(slot, run.plan);
