@@ -157,6 +157,17 @@ const SetConditions = z.object({
 });
 export type SetConditions = z.infer<typeof SetConditions>;
 
+/** The secret in one machine's announce URL. */
+const Passkey = z.string().regex(/^[0-9a-f]{32}$/);
+
+/** Let only these peers announce to the node's tracker, and only these torrents. */
+const ServeTracker = z.object({
+  kind: z.literal('serve-tracker'),
+  peers: z.array(z.object({ host: Address.shape.host, passkey: Passkey })),
+  infoHashes: z.array(InfoHash),
+});
+export type ServeTracker = z.infer<typeof ServeTracker>;
+
 /** Start this client and give it the node's torrents. A rate limit of 0 means unlimited. */
 const RunClient = z.object({
   kind: z.literal('run-client'),
@@ -165,6 +176,7 @@ const RunClient = z.object({
   command: z.string().optional(),
   listen: Address,
   tracker: Address,
+  passkey: Passkey,
   upBytesPerSecond: z.int().min(0),
   downBytesPerSecond: z.int().min(0),
 });
@@ -212,6 +224,7 @@ export const Command = z
     }),
     SetConditions,
     RunClient,
+    ServeTracker,
     /**
      * Run the self-test once per id and report the result. The node seeds a small test torrent and downloads
      * the one that `partner` seeds. There is no partner if only one node is tested.

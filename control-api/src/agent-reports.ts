@@ -35,6 +35,8 @@ export interface AgentReportsComponents {
     self: MachineId;
     members: readonly MachineId[];
   }) => Record<SlotName, string>;
+  /** Returns the machine's passkey for the cluster's tracker. */
+  readonly passkey: (machine: MachineId & { clusterUid: string }) => string;
 }
 
 /** The cached hash (`name`) of a machine's commands, with the inputs that invalidate it. */
@@ -139,7 +141,15 @@ export class AgentReports {
   }
 
   #withKeys(record: ClusterRecord, self: MachineRow): Command[] {
+    const passkeyOf = (machine: MachineId) =>
+      this.#components.passkey({ ...machine, clusterUid: record.uid });
     return this.#commands(record, self).map((command) => {
+      if (command.kind === 'run-client') return { ...command, passkey: passkeyOf(self) };
+      if (command.kind === 'serve-tracker')
+        return {
+          ...command,
+          peers: command.peers.map((peer) => ({ host: peer.host, passkey: passkeyOf(peer) })),
+        };
       if (command.kind !== 'form-ring') return command;
       const { members } = command.configuration;
       return { ...command, keys: this.#components.ringKeys({ clusterUid: record.uid, self, members }) };

@@ -6,7 +6,7 @@ import type { Host, HttpHandler } from '@skep/p2p-core/host';
 import { AgentReports } from './agent-reports.ts';
 import { Allowance } from './allowance.ts';
 import { Clusters } from './clusters.ts';
-import { hashText, joinSecret, ringKeys } from './credentials.ts';
+import { hashText, joinSecret, ringKeys, trackerPasskey } from './credentials.ts';
 import type { ClusterState } from './decisions/decision.ts';
 import { decideDelete } from './decisions/deletion.ts';
 import { Faults } from './faults.ts';
@@ -141,6 +141,7 @@ export async function createControlApi(
     networkContext: () => faults.networkContext,
     hash,
     ringKeys: (ring) => ringKeys(host.compute, options.masterSecret, ring),
+    passkey: (machine) => trackerPasskey(host.compute, options.masterSecret, machine),
   });
   const streams = { clock, journal, liveness, wakeups, now: () => clusters.now() };
   const handlers = createHandlers(

@@ -31,6 +31,15 @@ export function ringKeys(
   return Object.fromEntries(keys);
 }
 
+/** The secret that authenticates a machine's announces to the cluster's tracker: 32 hex digits. */
+export function trackerPasskey(
+  compute: Compute,
+  masterSecret: Uint8Array,
+  { clusterUid, slot, generation }: MachineId & { clusterUid: string },
+): string {
+  return derive(compute, masterSecret, ['tracker', clusterUid, slot, generation]).slice(0, 32);
+}
+
 /** SHA-256 in hexadecimal. */
 export function hashText(compute: Pick<Compute, 'hash'>, text: string): string {
   return toHex(compute.hash('sha256', encoder.encode(text)));

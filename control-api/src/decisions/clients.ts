@@ -1,11 +1,37 @@
 /** Derives the settings of machines in a cluster whose peers run a mix of clients. */
-import { type ClusterSpec, type Command, clientOfPeer, customClient, linkOf } from '@skep/contract';
+import {
+  type ClusterSpec,
+  clientOfPeer,
+  customClient,
+  linkOf,
+  type MachineId,
+  type RunClient,
+  type ServeTracker,
+} from '@skep/contract';
 import type { KernelLink } from '../ports/launcher.ts';
 import type { ClusterState } from './decision.ts';
 import type { MachineRow, SlotRow } from './rows.ts';
 
+/** The commands of a mix of clients, without their passkeys. */
+export type PublicClientCommand =
+  | Omit<RunClient, 'passkey'>
+  | (Omit<ServeTracker, 'peers'> & { readonly peers: readonly (MachineId & { readonly host: string })[] });
+
+/** The command that tells a bootstrap node's tracker about the cluster's peers and torrents. */
+export function trackerCommands({ about, slots, torrents }: ClusterState): PublicClientCommand[] {
+  if (about.spec.clients === undefined) return [];
+  const peers = [...slots.values()]
+    .filter(({ role }) => role === 'peer')
+    .map(({ slot, generation, addresses }) => ({ slot, generation, host: addresses.listen.host }));
+  return [{ kind: 'serve-tracker', peers, infoHashes: [...torrents.keys()] }];
+}
+
 /** The command that starts a peer's client. It waits for the end of the launch, which shapes the link. */
-export function clientCommands(state: ClusterState, slot: SlotRow, machine: MachineRow): Command[] {
+export function clientCommands(
+  state: ClusterState,
+  slot: SlotRow,
+  machine: MachineRow,
+): PublicClientCommand[] {
   const { spec } = state.about;
   if (spec.clients === undefined || machine.name === undefined) return [];
   const client = clientOfPeer(spec.clients, slot.ordinal);

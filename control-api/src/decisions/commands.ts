@@ -4,7 +4,7 @@
  */
 
 import type { Command, MachineId } from '@skep/contract';
-import { clientCommands } from './clients.ts';
+import { clientCommands, type PublicClientCommand, trackerCommands } from './clients.ts';
 import { baseConditions, faultConditions, type NetworkContext } from './conditions.ts';
 import type { ClusterState } from './decision.ts';
 import { metainfoOf } from './metainfo-parts.ts';
@@ -13,7 +13,8 @@ import { scriptCommands, selfTestCommand } from './self-tests.ts';
 
 /** A command without its secrets. `AgentReports` adds them when it sends the command. */
 export type PublicCommand =
-  | Exclude<Command, { kind: 'form-ring' }>
+  | Exclude<Command, { kind: 'form-ring' | PublicClientCommand['kind'] }>
+  | PublicClientCommand
   | Omit<Extract<Command, { kind: 'form-ring' }>, 'keys'>;
 
 /** A machine that has not reported since `sinceMs`. */
@@ -50,6 +51,7 @@ export function commandsFor(
     const ageMs = Math.max(0, now - createdAtMs);
     commands.push({ kind: 'form-ring', configuration: state.ring, ageMs, leaseMs: spec.leaseMs });
     commands.push({ kind: 'apply-deaths', deaths: knownDeaths(state), ...silences(silent, now) });
+    commands.push(...trackerCommands(state));
   } else if (slot.role === 'peer') {
     commands.push(...clientCommands(state, slot, machine));
     for (const torrent of state.torrents.values()) {
@@ -109,7 +111,7 @@ function conditionsCommand(
   slot: SlotRow,
   networkContext: NetworkContext,
   now: number,
-): Command[] {
+): PublicCommand[] {
   const { network, clients } = about.spec;
   if (network === undefined || clients !== undefined) return [];
   const base = baseConditions(network, slots, slot, networkContext);
@@ -123,7 +125,7 @@ function conditionsCommand(
   return [{ kind: 'set-conditions', base, faults: active }];
 }
 
-function selfTestCommands(state: ClusterState, machine: MachineRow): Command[] {
+function selfTestCommands(state: ClusterState, machine: MachineRow): PublicCommand[] {
   const command = selfTestCommand(state, machine);
   return command === undefined ? [] : [command];
 }
@@ -149,7 +151,7 @@ function silences(silent: readonly Silent[], now: number) {
   return { silent: listed };
 }
 
-function holdTorrent(state: ClusterState, torrent: TorrentRow, slot: string): Command | undefined {
+function holdTorrent(state: ClusterState, torrent: TorrentRow, slot: string): PublicCommand | undefined {
   const { infoHash, magnet } = torrent;
   const seed = torrent.seeds.find((candidate) => candidate.slot === slot);
   if (seed !== undefined) {

@@ -191,7 +191,11 @@ export function selfTestCommand(
 }
 
 /** A command for each script whose result from this machine is still awaited. */
-export function scriptCommands(state: ClusterState, { addresses }: SlotRow, machine: MachineId): Command[] {
+export function scriptCommands(
+  state: ClusterState,
+  { addresses }: SlotRow,
+  machine: MachineId,
+): Extract<Command, { kind: 'run-script' }>[] {
   return runningTests(state).flatMap(({ id, script }) =>
     script !== undefined && isAwaited(state, machine, { id })
       ? [{ kind: 'run-script', id, script, address: addresses.listen }]

@@ -9,7 +9,7 @@ import { createMetainfo, parseMetainfo } from '@skep/p2p-core/metainfo';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { Job } from './client.ts';
 import { ClientTorrent } from './client-torrent.ts';
-import { announceUrl, createTracker } from './tracker.ts';
+import { announceUrl, Tracker } from './tracker.ts';
 
 const patient = { timeout: 20_000 };
 const content = randomBytes(100_000);
@@ -25,11 +25,14 @@ async function startWithDamagedFile(mode: Job['mode']) {
     trackers: [['http://public.example/announce']],
   };
   writeFileSync(path, content.with(-1, content.at(-1)! ^ 1));
-  const requests = vi.fn(createTracker(host));
-  const { local: tracker } = await host.http.serve({ host: '127.0.0.1', port: 0 }, requests);
+  const swarms = new Tracker(host);
+  const requests = vi.fn((request: Request) => swarms.answer(request));
+  const { local } = await host.http.serve({ host: '127.0.0.1', port: 0 }, requests);
   const counters = vi.fn(async () => ({ haveBytes: content.length }));
   const add = vi.fn(async () => ({ counters, remove: async () => undefined }));
   const infoHash = toHex(metainfo.info.infoHash);
+  swarms.allow({ peers: [{ host: '127.0.0.1', passkey: 'key' }], infoHashes: [infoHash] });
+  const tracker = announceUrl({ tracker: local, passkey: 'key' });
   const job = { infoHash, metainfo, torrentPath, folder, mode };
   const torrent = new ClientTorrent({ host, client: { add }, tracker, onComplete: () => undefined }, job);
   onTestFinished(async () => {
@@ -37,7 +40,7 @@ async function startWithDamagedFile(mode: Job['mode']) {
     await host.close();
     rmSync(folder, { recursive: true });
   });
-  return { ...job, host, path, torrent, add, counters, requests, url: announceUrl(tracker) };
+  return { ...job, host, path, torrent, add, counters, requests, url: tracker };
 }
 
 it('waits for a seeder, hides other trackers, and trusts only the disk', async () => {

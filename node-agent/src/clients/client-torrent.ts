@@ -1,10 +1,10 @@
 /** One torrent in a client. The agent times and verifies it from the outside, in the same way for all clients. */
 import type { TorrentHolding } from '@skep/contract';
-import { type Address, type Host, sleep } from '@skep/p2p-core/host';
+import { type Host, sleep } from '@skep/p2p-core/host';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';
 import type { Client, Counters, Job, Transfer } from './client.ts';
 import { DiskCheck } from './disk-check.ts';
-import { announceUrl, awaitSwarm } from './tracker.ts';
+import { awaitSwarm } from './tracker.ts';
 
 /** The resolution of download times. */
 const diskPollMs = 200;
@@ -21,7 +21,8 @@ const noCounters = {
 export interface ClientTorrentComponents {
   readonly host: Host;
   readonly client: Client;
-  readonly tracker: Address;
+  /** This machine's announce URL. */
+  readonly tracker: string;
   readonly onComplete: (result: { seconds: number; sha256: string }) => void;
 }
 
@@ -39,7 +40,7 @@ export class ClientTorrent {
   /** Starts the job. The client sees only the cluster's tracker, not the hosts that the torrent names. */
   constructor(components: ClientTorrentComponents, job: Job) {
     this.#components = components;
-    const trackers = [[announceUrl(components.tracker)]];
+    const trackers = [[components.tracker]];
     this.#job = { ...job, metainfo: { ...job.metainfo, trackers, nodes: [] } };
     this.#disk = new DiskCheck(components.host, job.metainfo.info, job.folder);
     this.#running = this.#run().catch((error) => {
@@ -82,12 +83,12 @@ export class ClientTorrent {
     await host.files.writeAtomic(torrentPath, encodeMetainfo(metainfo));
     if (mode === 'download') {
       await host.files.makeDirectory(folder);
-      // A client that announces before the seeder would wait for its next announce, which may take minutes.
-      await awaitSwarm(host, tracker, infoHash, signal);
     } else if (!(await this.#disk.isComplete())) {
       // A client would overwrite the user's files.
       throw new Error(`The files in ${folder} do not match the torrent. Create the torrent again.`);
     }
+    // A client that announces too early would wait for its next announce, which may take minutes.
+    await awaitSwarm(host, { tracker, infoHash, minPeers: mode === 'download' ? 1 : 0 }, signal);
     const startedAtMs = host.clock.now();
     this.#transfer = await client.add(this.#job);
     void this.#pollCounters(this.#transfer).catch(() => undefined);

@@ -10,7 +10,7 @@ import type { Programs } from '../programs/programs.ts';
  */
 export type ClientAdapter = (setup: ClientSetup) => Promise<Client>;
 
-export interface ClientSetup extends Omit<RunClient, 'kind' | 'client' | 'tracker'> {
+export interface ClientSetup extends Omit<RunClient, 'kind' | 'client' | 'tracker' | 'passkey'> {
   readonly host: Host;
   readonly programs: Programs;
   /** An empty directory for the client's settings. Other users cannot read it. */

@@ -4,6 +4,7 @@ import type { Command, RunClient, RunningClient } from '@skep/contract';
 import { ClientTorrent } from '../clients/client-torrent.ts';
 import { warmUpDiskCheck } from '../clients/disk-check.ts';
 import { adapters } from '../clients/index.ts';
+import { announceUrl } from '../clients/tracker.ts';
 import type { Service, ServiceContext } from './service.ts';
 import { createTorrentService } from './torrents.ts';
 
@@ -64,7 +65,7 @@ export class ClientService implements Service {
       async (infoHash, { metainfo, contentRoot, mode }, onComplete) => {
         const torrentPath = `${directory}/${infoHash}.torrent`;
         const job = { infoHash, metainfo: metainfo!, torrentPath, folder: contentRoot, mode };
-        return new ClientTorrent({ host, client, tracker: command.tracker, onComplete }, job);
+        return new ClientTorrent({ host, client, tracker: announceUrl(command), onComplete }, job);
       },
     );
     await this.#torrents.apply(this.#commands);
