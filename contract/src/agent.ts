@@ -1,6 +1,7 @@
 /** An agent's configuration, its reports, and the commands that it receives in response. */
 
 import * as z from 'zod';
+import { AttackCommand, AttackConfig } from './attackers.ts';
 import { ClientName, RunningClient } from './clients.ts';
 import { Conditions } from './conditions.ts';
 import { AppliedFaults, FaultId, maxFaults } from './fault-id.ts';
@@ -15,6 +16,7 @@ import {
   Sha256,
   SlotName,
 } from './identity.ts';
+import { PolicyName } from './reputation.ts';
 import { RingConfiguration } from './ring.ts';
 import { Script, scriptLimits } from './script.ts';
 import { SelfTestId, SelfTestReport } from './self-test.ts';
@@ -49,6 +51,11 @@ export const AgentConfig = z
     orphanMs: z.int().min(1_000),
     uploadBytesPerSecond: z.int().min(0),
     downloadBytesPerSecond: z.int().min(0),
+    reputation: PolicyName.optional(),
+    /** Set if this peer attacks its cluster. The `attack` command names its targets. */
+    attack: AttackConfig.optional(),
+    /** See `ClusterSpec.seedForMs`. */
+    seedForMs: z.int().min(0).optional(),
     /** If true, the agent wraps its Host in a ShapedHost and connects from its listen address. */
     shaped: z.boolean().optional(),
     /**
@@ -225,6 +232,9 @@ export const Command = z
     SetConditions,
     RunClient,
     ServeTracker,
+    AttackCommand,
+    /** Count the upload to all other hosts as upload to attackers. No policy ever sees this list. */
+    z.object({ kind: z.literal('measure-attack'), honestHosts: z.array(Address.shape.host) }),
     /**
      * Run the self-test once per id and report the result. The node seeds a small test torrent and downloads
      * the one that `partner` seeds. There is no partner if only one node is tested.

@@ -1,10 +1,12 @@
 /** The desired state of a cluster (its spec) and its current state (the views). */
 
 import * as z from 'zod';
+import { Attackers } from './attackers.ts';
 import { ClientMix, RunningClient, Shaping } from './clients.ts';
 import { AppliedFaults } from './fault-id.ts';
 import { Address, ClusterName, ClusterUid, Generation, Role, SlotName } from './identity.ts';
 import { NetworkSpec } from './network.ts';
+import { PolicyName } from './reputation.ts';
 import { TorrentHolding } from './torrent-holding.ts';
 
 const names = z.array(z.string().min(1).max(64)).min(1).max(8);
@@ -59,6 +61,25 @@ export const ClusterSpec = z
       "Limits the links of a mix of clients with `tc` (`kernel`) or with each client's own rate limits " +
         '(`client`). By default, `kernel` where the runner supports it.',
     ),
+    reputation: PolicyName.optional().describe(
+      'The policy that decides which peers get upload first. By default, `shares`. Only the simulator can ' +
+        'run `eigentrust`.',
+    ),
+    attackers: z
+      .array(Attackers)
+      .max(20)
+      .optional()
+      .describe(
+        'Peers that attack the cluster in an experiment. They take the last peer slots. Requires `network`.',
+      ),
+    seedForMs: z
+      .int()
+      .min(0)
+      .max(86_400_000)
+      .optional()
+      .describe(
+        'How long a leech seeds a finished download before it leaves the swarm. By default, it stays.',
+      ),
     heal: z
       .array(Role)
       .default(['bootstrap', 'index', 'peer'])

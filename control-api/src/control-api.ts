@@ -2,6 +2,7 @@
  * Assembles the control API. All its I/O goes through the Host, the store, the journal and the launcher, so
  * it runs unchanged in the simulator.
  */
+import { attackOf } from '@skep/contract';
 import type { Host, HttpHandler } from '@skep/p2p-core/host';
 import { AgentReports } from './agent-reports.ts';
 import { Allowance } from './allowance.ts';
@@ -225,6 +226,7 @@ function configFor(host: Host, options: ControlApiOptions, state: ClusterState, 
   const { spec } = about;
   const slot = state.slots.get(machine.slot)!;
   const { listen, ringPort, healthPort } = slot.addresses;
+  const attack = attackOf(spec, slot.slot);
   const { compute } = host;
   return {
     apiUrl: options.baseUrl(),
@@ -244,6 +246,9 @@ function configFor(host: Host, options: ControlApiOptions, state: ClusterState, 
     orphanMs: spec.orphanMs,
     uploadBytesPerSecond: spec.uploadBytesPerSecond,
     downloadBytesPerSecond: spec.downloadBytesPerSecond,
+    ...(spec.reputation && { reputation: spec.reputation }),
+    ...(attack && { attack }),
+    ...(spec.seedForMs !== undefined && { seedForMs: spec.seedForMs }),
     ...(spec.clients ? { hasClients: true } : spec.network && { shaped: true }),
   };
 }

@@ -7,6 +7,7 @@ import {
   type Endpoints,
   formatMachineId,
   type MachineId,
+  reputationRefusal,
 } from '@skep/contract';
 import { fromBase64, toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
@@ -168,7 +169,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
 
     async createCluster({ body }) {
       const support = body.clients && launcher.clientSupport?.();
-      const refusal = clientRefusal(body, support);
+      const refusal = clientRefusal(body, support) ?? reputationRefusal(body, launcher)?.message;
       if (refusal !== undefined) throw new ProblemError({ code: 'bad-request', detail: refusal });
       const spec = {
         ...(options.alwaysShaped && { network: { latencyMs: 0 } }),

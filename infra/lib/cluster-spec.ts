@@ -27,6 +27,9 @@ export const ClusterSpec = z.strictObject({
       zones: z.array(z.string().min(1)).min(1).max(8).optional(),
     })
     .optional(),
+  reputation: unchecked,
+  attackers: unchecked,
+  seedForMs: unchecked,
   heal: unchecked,
   graceMs: unchecked,
   leaseMs: unchecked,

@@ -4,6 +4,7 @@
  */
 
 import type { Command, MachineId } from '@skep/contract';
+import { attackCommands } from './attackers.ts';
 import { clientCommands, type PublicClientCommand, trackerCommands } from './clients.ts';
 import { baseConditions, faultConditions, type NetworkContext } from './conditions.ts';
 import type { ClusterState } from './decision.ts';
@@ -53,7 +54,7 @@ export function commandsFor(
     commands.push({ kind: 'apply-deaths', deaths: knownDeaths(state), ...silences(silent, now) });
     commands.push(...trackerCommands(state));
   } else if (slot.role === 'peer') {
-    commands.push(...clientCommands(state, slot, machine));
+    commands.push(...clientCommands(state, slot, machine), ...attackCommands(state, slot));
     for (const torrent of state.torrents.values()) {
       const command = holdTorrent(state, torrent, slot.slot);
       if (command !== undefined) commands.push(command);

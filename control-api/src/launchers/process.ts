@@ -70,6 +70,7 @@ const logCheckEveryPolls = 40;
 const ownerOnly = 0o600;
 
 export class ProcessLauncher implements Launcher {
+  readonly hasExtraAddresses = true;
   readonly #host: Host;
   readonly #options: ProcessLauncherOptions;
   readonly #addresses: ProcessAddresses;

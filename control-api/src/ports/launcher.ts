@@ -8,6 +8,7 @@ import type {
   AgentConfig,
   ClientSupport,
   LinkConditions,
+  MachineAbilities,
   MachinePlacement,
   PathConditions,
 } from '@skep/contract';
@@ -79,7 +80,7 @@ export class LaunchError extends Error {
   }
 }
 
-export interface Launcher {
+export interface Launcher extends MachineAbilities {
   /**
    * Whether the runner applies the cluster's network conditions, so that nodes need not shape their traffic.
    */

@@ -1,4 +1,10 @@
-import { clientRefusal, type ScenarioIssue, type ScenarioPlan } from '@skep/contract';
+import {
+  clientRefusal,
+  fileField,
+  reputationRefusal,
+  type ScenarioIssue,
+  type ScenarioPlan,
+} from '@skep/contract';
 
 /** The reasons why a runner cannot run a plan, as far as they do not depend on the computer. */
 export function runnerLimits(plan: ScenarioPlan, runner: string): ScenarioIssue[] {
@@ -7,6 +13,12 @@ export function runnerLimits(plan: ScenarioPlan, runner: string): ScenarioIssue[
     const message = `The scenario runs only on ${runners.join(' and ')}. Use --runner ${runners[0]}.`;
     return [{ path: ['runners'], message }];
   }
+  const unmet = reputationRefusal(
+    { ...plan.cluster, network: plan.network },
+    { hasExtraAddresses: runner === 'sim' || runner === 'process', sharesMemory: runner === 'sim' },
+  );
+  if (unmet !== undefined)
+    return [{ path: ['cluster', fileField(unmet.field).name], message: unmet.message }];
   if (runner !== 'aws') return [];
   const refusal = clientRefusal(plan.cluster, undefined);
   if (refusal !== undefined) return [{ path: ['cluster', 'peers'], message: refusal }];

@@ -24,6 +24,8 @@ const ports = { listen: 6881, ring: 6882, health: 6883 };
 
 export class SimLauncher implements Launcher {
   readonly modelsNetwork = true;
+  readonly hasExtraAddresses = true;
+  readonly sharesMemory = true;
   readonly #fleet: Fleet;
   readonly #host: Host;
   readonly #listeners = new Set<(exit: MachineExit) => void>();
