@@ -81,6 +81,17 @@ describe('the peer store', () => {
     expect(store.peerCount).toBe(100);
   });
 
+  it.each([
+    ['one swarm', () => 0],
+    ['the store', (index: number) => index + 1],
+  ])('accepts a new local peer after many loopback addresses have filled %s', (_, torrentOf) => {
+    const store = make({ maxPeers: 100, maxPeersPerInfoHash: 20 });
+    for (let index = 0; index < 200; index++)
+      store.announce(hash(torrentOf(index)), { host: `127.6.6.${index}`, port: 1 }, index);
+    store.announce(hash(0), { host: '127.0.0.1', port: 7 }, 201);
+    expect(texts(store, 0, 201)).toContain('127.0.0.1:7');
+  });
+
   it('ignores peers without a valid IPv4 address and port', () => {
     const store = make();
     for (const bad of [

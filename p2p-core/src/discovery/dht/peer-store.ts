@@ -24,6 +24,11 @@ export const MAX_SAMPLED_PEERS = 50;
 
 const NONE: readonly Uint8Array[] = [];
 
+/** All loopback addresses count as one host, because any local program can use any of them. */
+function hostAt(endpoints: Uint8Array, at: number): number {
+  return endpoints[at] === 127 ? 0x7f00_0001 : ipAt(endpoints, at);
+}
+
 class Swarm {
   endpoints = new Uint8Array(4 * ENDPOINT_LENGTH);
   announcedAtMs = new Float64Array(4);
@@ -60,7 +65,7 @@ class Swarm {
   }
 
   ipOf(index: number): number {
-    return ipAt(this.endpoints, index * ENDPOINT_LENGTH);
+    return hostAt(this.endpoints, index * ENDPOINT_LENGTH);
   }
 
   /** Returns the index of this host's least recently announced peer, or -1. */
@@ -141,7 +146,7 @@ export class PeerStore {
       swarm.announcedAtMs[known] = nowMs;
       return;
     }
-    const ip = ipAt(this.#packed, 0);
+    const ip = hostAt(this.#packed, 0);
     if (swarm.count >= this.#maxPeersPerInfoHash && !this.#makeRoomIn(key, swarm, ip)) return;
     if (this.#peerCount >= this.#maxPeers && !this.#makeRoom(ip)) return;
     this.#swarms.set(key, swarm);
