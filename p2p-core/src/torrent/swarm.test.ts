@@ -118,3 +118,16 @@ test('an attacker cannot get a seed banned by using its peer id and port', async
   expect(torrent.status().peers.banned).toBe(0);
   await torrent.waitFor(isDone);
 });
+
+test('an idle attacker on another host cannot hide a seed by using its peer id', async () => {
+  const metainfo = await swarm.makeContent({ 'a.bin': 300_000 });
+  const node = await swarm.makeNode({ listen: { host: '127.0.0.2', port: 0 } });
+  // With the lower peer id, the leech never prefers its own connection.
+  const leech = await swarm.makeNode({ peerIdPrefix: '!' });
+  await swarm.seed(node, metainfo);
+  const torrent = await leech.add({ metainfo, contentRoot: join(swarm.scratch, 'leech'), mode: 'download' });
+  await torrent.waitFor(({ state }) => state === 'downloading');
+  await occupy(leech, metainfo.info.infoHash, { peerId: node.peerId });
+  torrent.addPeers([node.listen]);
+  await torrent.waitFor(isDone);
+});

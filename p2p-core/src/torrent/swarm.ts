@@ -41,7 +41,7 @@ export interface SwarmEvents {
 export class Swarm {
   readonly book = new PeerBook();
   readonly peers = new Set<Peer>();
-  /** Connected peers by hex peer id. */
+  /** Connected peers by `identityOf`. */
   readonly #byId = new Map<string, Peer>();
   readonly #host: Host;
   readonly #events: SwarmEvents;
@@ -86,14 +86,14 @@ export class Swarm {
     if (!this.#events.isOpen()) return 'The torrent is not ready for peers.';
     const claimedId = connection.isOutgoing ? undefined : connection.peerIdHex;
     if (this.book.isBanned(address, this.#host.clock.now(), claimedId)) return 'The peer is banned.';
-    const duplicate = this.#byId.get(connection.peerIdHex);
+    const duplicate = this.#byId.get(identityOf(connection));
     if (duplicate !== undefined && !this.#replaces(duplicate, connection))
       return 'The peer is already connected.';
     if (!this.#makeRoom(address.host)) return 'There is no room for more peers.';
     this.#connecting.delete(connection);
     const peer = this.#events.makePeer(connection);
     this.peers.add(peer);
-    this.#byId.set(connection.peerIdHex, peer);
+    this.#byId.set(identityOf(connection), peer);
     this.noteListening(peer);
     this.#events.onJoined(peer);
     return peer;
@@ -170,7 +170,7 @@ export class Swarm {
 
   #forget(peer: Peer): void {
     if (!this.peers.delete(peer)) return;
-    this.#byId.delete(peer.connection.peerIdHex);
+    this.#byId.delete(identityOf(peer.connection));
     this.#events.onLeft(peer);
   }
 
@@ -178,4 +178,9 @@ export class Swarm {
     const { clock, random } = this.#host;
     this.book.ended(address, outcome, clock.now(), random.float());
   }
+}
+
+/** Includes the host, because an attacker could otherwise keep a peer out by connecting first with its id. */
+function identityOf({ remoteAddress, peerIdHex }: PeerConnection): string {
+  return `${remoteAddress.host} ${peerIdHex}`;
 }
