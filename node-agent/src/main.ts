@@ -73,7 +73,7 @@ async function main(): Promise<void> {
   const host = createNodeHost({
     onUncaught: (error) => fail('uncaught error in a Host callback', error),
     ...(config.apiCertificate === undefined ? {} : { trustedCertificates: [config.apiCertificate] }),
-    // Network conditions and the tracker know a machine by its listen address, so connect from there.
+    // Network conditions and other clients know a machine by its listen address, so connect from there.
     ...(config.shaped || config.hasClients ? { outgoingHost: config.listen.host } : {}),
   });
   await claim(host.files, configPath);

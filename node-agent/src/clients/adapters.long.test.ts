@@ -56,3 +56,34 @@ it.each(['transmission', 'qbittorrent', 'aria2', 'libtorrent'] as const)(
     expect((await failure.promise).message).toContain('SIGKILL');
   },
 );
+
+it('qbittorrent lets the agent log in after a stranger has guessed passwords', {
+  timeout: 120_000,
+}, async () => {
+  const host = createNodeHost();
+  const directory = mkdtempSync(join(tmpdir(), 'skep-adapter-'));
+  const end = new AbortController();
+  const exited = Promise.withResolvers<Error>();
+  onTestFinished(async () => {
+    end.abort();
+    await exited.promise;
+    await host.close();
+    rmSync(directory, { recursive: true });
+  });
+  vi.spyOn(host.http, 'fetch').mockImplementation(async (url, init) => {
+    const post = (body: string) => fetch(url, { method: 'POST', headers: { ...init!.headers }, body });
+    for (let guess = 0; guess < 6; guess++) await (await post('username=skep&password=guess')).text();
+    return post(String(init!.body));
+  });
+  const { version } = await adapters.qbittorrent({
+    host,
+    directory,
+    programs: nodePrograms,
+    listen: { host: '127.0.0.1', port: (await chooseApi(host)).port },
+    upBytesPerSecond: 0,
+    downBytesPerSecond: 0,
+    signal: end.signal,
+    onFailure: exited.resolve,
+  });
+  expect(version).toMatch(/^\d+\.\d+/);
+});

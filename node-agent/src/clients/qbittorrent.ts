@@ -27,6 +27,7 @@ export const qbittorrent: ClientAdapter = async (setup) => {
     return answer;
   }
 
+  // Bans after wrong passwords are off. Any local program could get the agent's address banned.
   const settings = String.raw`[LegalNotice]
 Accepted=true
 [Meta]
@@ -50,6 +51,7 @@ WebUI\Address=127.0.0.1
 WebUI\Port=${api.port}
 WebUI\UseUPnP=false
 WebUI\SessionTimeout=0
+WebUI\MaxAuthenticationFailCount=0
 WebUI\Username=skep
 WebUI\Password_PBKDF2="@ByteArray(${await passwordHash(api.secret, host.random.bytes(16))})"
 `;
