@@ -85,9 +85,18 @@ export interface Address {
   readonly port: number;
 }
 
+export interface ConnectOptions {
+  readonly timeoutMs?: number;
+  /**
+   * The source address. The connection fails with `address-unavailable` if this machine cannot use it.
+   * @default the machine's main address
+   */
+  readonly localHost?: string;
+}
+
 export interface Network {
   /** Starts connecting and returns immediately. Calls `onOpen` on success and `onClose` on failure. */
-  connectTcp(remote: Address, handler: TcpHandler, options?: { timeoutMs?: number }): TcpConnection;
+  connectTcp(remote: Address, handler: TcpHandler, options?: ConnectOptions): TcpConnection;
   /**
    * Port 0 selects a free port. `accept` returns the handler for each incoming connection. Rejects with
    * `address-in-use`.

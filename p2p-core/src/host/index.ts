@@ -6,4 +6,5 @@ export * from './random.ts';
 export * from './random-stream.ts';
 export { relativeTarget } from './relative-target.ts';
 export * from './sleep.ts';
+export * from './spare-addresses.ts';
 export * from './transport.ts';

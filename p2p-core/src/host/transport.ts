@@ -7,6 +7,7 @@
 import { concatBytes } from '../bytes.ts';
 import type {
   Address,
+  ConnectOptions,
   Content,
   Host,
   HostError,
@@ -25,7 +26,7 @@ export type StreamHandler = Required<Omit<TcpHandler, 'onPayload' | 'onReadError
 
 /** Opens byte streams, with the guarantees of `connectTcp` and `listenTcp`. */
 export interface Transport {
-  connect(remote: Address, handler: StreamHandler, options?: { timeoutMs?: number }): ByteStream;
+  connect(remote: Address, handler: StreamHandler, options?: ConnectOptions): ByteStream;
   listen(local: Address, accept: (stream: ByteStream) => StreamHandler): Promise<TcpListener>;
 }
 

@@ -17,8 +17,6 @@ import { drawMs } from './distribution.ts';
 import type { Fleet, FleetMachine } from './fleet.ts';
 
 const pollMs = 10;
-const slotNetwork = '10.1';
-const addressesPerNetwork = 250;
 const skipStrayRate = 0.6;
 const ports = { listen: 6881, ring: 6882, health: 6883 };
 
@@ -43,9 +41,10 @@ export class SimLauncher implements Launcher {
     const used = new Set(taken.map(({ listen }) => listen.host));
     const addresses: SlotAddresses[] = [];
     for (let index = 0; addresses.length < count; index++) {
-      const [network, machine] = [Math.floor(index / addressesPerNetwork), (index % addressesPerNetwork) + 1];
+      // Each slot has a /24 of its own, because nodes treat the addresses of one /24 as one party.
+      const network = 1 + (index >> 8);
       if (network > 255) throw new LaunchError('no-free-address', 'the simulated network is full');
-      const host = `${slotNetwork}.${network}.${machine}`;
+      const host = `10.${network}.${index & 255}.1`;
       if (used.has(host)) continue;
       // A stray (see `Fleet.stray`) may still run at this address. Skip the address only sometimes, so that
       // reusing it is tested too.

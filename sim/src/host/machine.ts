@@ -4,7 +4,7 @@
  */
 
 import type { RandomStream } from '@skep/p2p-core/host';
-import { HostError } from '@skep/p2p-core/host';
+import { HostError, isSpareAddress } from '@skep/p2p-core/host';
 import type { Datagram } from './datagrams.ts';
 import type { SimDisk } from './disk.ts';
 import type { FabricNode } from './fabric.ts';
@@ -24,7 +24,7 @@ export interface Bound {
 
 /** The port bindings of one machine for one protocol. */
 export class PortTable<T extends Bound> {
-  readonly #machine: { readonly address: string };
+  readonly #machine: Pick<Machine, 'claim'>;
   readonly #byPort = new Map<number, T[]>();
   #nextEphemeral = 0;
   /** Caches the last lookup, because most machines receive nearly all traffic on one socket. */
@@ -32,7 +32,7 @@ export class PortTable<T extends Bound> {
   #lastHost = '';
   #lastPort = 0;
 
-  constructor(machine: { readonly address: string }) {
+  constructor(machine: Pick<Machine, 'claim'>) {
     this.#machine = machine;
   }
 
@@ -41,11 +41,7 @@ export class PortTable<T extends Bound> {
    */
   bind(bound: T, port: number): number {
     const { host } = bound;
-    if (!WILDCARDS.has(host) && !isLoopback(host) && host !== this.#machine.address)
-      throw new HostError(
-        'address-unavailable',
-        `${host} is not an address of this machine. Use a local address.`,
-      );
+    if (!WILDCARDS.has(host) && !this.#machine.claim(host)) throw foreignAddress(host);
     if (!Number.isInteger(port) || port < 0 || port > 65_535)
       throw new HostError('address-unavailable', `${port} is not a valid port. Use 0 to 65535.`);
     const chosen = port === 0 ? this.ephemeral(host) : port;
@@ -137,10 +133,13 @@ export class Machine implements FabricNode, TracedMachine {
   clockSkewMs = 0;
   /** A powered-off machine drops all packets. A powered-on machine without a process refuses connections. */
   isOn = true;
+  readonly #owners: Map<string, Machine>;
 
   constructor(options: {
     ordinal: number;
     address: string;
+    /** The machine at each address. All machines of a world share this map. */
+    owners: Map<string, Machine>;
     clock: LinkClock;
     diskOf: (machine: Machine) => SimDisk;
     random: RandomStream;
@@ -151,6 +150,7 @@ export class Machine implements FabricNode, TracedMachine {
   }) {
     this.ordinal = options.ordinal;
     this.address = options.address;
+    this.#owners = options.owners;
     this.disk = options.diskOf(this);
     this.random = options.random;
     this.region = options.region;
@@ -160,6 +160,13 @@ export class Machine implements FabricNode, TracedMachine {
     this.down = new Link(options.clock, options.downBytesPerSecond);
     this.listeners = new PortTable(this);
     this.udp = new PortTable(this);
+  }
+
+  /** Whether the machine may use this address. A spare address belongs to the first machine that uses it. */
+  claim(host: string): boolean {
+    if (isLoopback(host)) return true;
+    if (!this.#owners.has(host) && isSpareAddress(host)) this.#owners.set(host, this);
+    return this.#owners.get(host) === this;
   }
 
   get upBytesPerSecond(): number {
@@ -177,6 +184,14 @@ export class Machine implements FabricNode, TracedMachine {
   set downBytesPerSecond(rate: number) {
     this.down.bytesPerSecond = rate;
   }
+}
+
+/** The error for an address that `Machine.claim` refuses. */
+export function foreignAddress(host: string): HostError {
+  return new HostError(
+    'address-unavailable',
+    `${host} is not an address of this machine. Use a local address.`,
+  );
 }
 
 export function isLoopback(host: string): boolean {

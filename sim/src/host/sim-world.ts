@@ -73,6 +73,7 @@ export class SimWorld {
   readonly #clock: LinkClock;
   readonly #onUncaught = (error: unknown) => void this.#failures.push(error);
   #nowMs = 0;
+  #machineCount = 0;
 
   constructor(options: SimWorldOptions) {
     this.#options = options;
@@ -125,7 +126,8 @@ export class SimWorld {
       throw new HostError('address-in-use', `A machine already has the address ${address}. Choose another.`);
     const { seed } = this.#options;
     const machine = new Machine({
-      ordinal: this.#machines.size,
+      ordinal: this.#machineCount++,
+      owners: this.#machines,
       address,
       clock: this.#clock,
       random: new RandomStream(seed, `network/${address}`),

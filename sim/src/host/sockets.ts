@@ -1,6 +1,7 @@
 /** Implements `Network` for a simulated machine: sockets and name resolution. */
 import type {
   Address,
+  ConnectOptions,
   Network,
   TcpConnection,
   TcpHandler,
@@ -10,7 +11,7 @@ import type {
 import { addressFamily, HostError } from '@skep/p2p-core/host';
 import type { Datagrams } from './datagrams.ts';
 import type { ListenerBinding, Machine } from './machine.ts';
-import { isLoopback } from './machine.ts';
+import { foreignAddress, isLoopback } from './machine.ts';
 import type { TcpComponents } from './tcp.ts';
 import { TcpEndpoint } from './tcp.ts';
 import { SimUdpSocket } from './udp.ts';
@@ -32,14 +33,14 @@ export class SimNetwork implements Network {
     this.#networkWorld = networkWorld;
   }
 
-  connectTcp(remote: Address, handler: TcpHandler, options?: { timeoutMs?: number }): TcpConnection {
-    return this.connect(remote, handler, options?.timeoutMs);
+  connectTcp(remote: Address, handler: TcpHandler, options?: ConnectOptions): TcpConnection {
+    return this.connect(remote, handler, options?.timeoutMs, options?.localHost);
   }
 
   /** Like `connectTcp`, but returns the concrete endpoint type for use inside the simulator. */
-  connect(remote: Address, handler: TcpHandler, timeoutMs?: number): TcpEndpoint {
+  connect(remote: Address, handler: TcpHandler, timeoutMs?: number, localHost?: string): TcpEndpoint {
     const { machine, process } = this.#components;
-    const host = isLoopback(remote.host) ? remote.host : machine.address;
+    const host = localHost ?? (isLoopback(remote.host) ? remote.host : machine.address);
     // A dead process must not use up ports, because that would affect the next process on the machine.
     const local = { host, port: process.isDead ? 0 : machine.listeners.ephemeral(host) };
     const endpoint = new TcpEndpoint(this.#components, {
@@ -47,7 +48,10 @@ export class SimNetwork implements Network {
       remote: { host: remote.host, port: remote.port },
       remoteMachine: this.#machineAt(remote.host),
     });
-    if (!process.isDead) endpoint.connect(handler, timeoutMs);
+    if (process.isDead) return endpoint;
+    const canReach = isLoopback(host) ? isLoopback(remote.host) : machine.claim(host);
+    if (canReach) endpoint.connect(handler, timeoutMs);
+    else endpoint.failToConnect(handler, foreignAddress(host));
     return endpoint;
   }
 

@@ -127,6 +127,12 @@ export class TcpEndpoint implements TcpConnection, DataPathOwner, HandshakeOwner
     this.#handshake.start(timeoutMs);
   }
 
+  /** Reports a failure without sending anything. */
+  failToConnect(handler: TcpHandler, error: HostError): void {
+    this.#handler = handler;
+    this.onConnectFailed(error);
+  }
+
   /** Sets up the server end. Calls `accept` to get the handler as soon as the process is running. */
   accepted(accept: (connection: TcpConnection) => TcpHandler): void {
     this.#phase = 'opening';

@@ -1,5 +1,5 @@
 /** A UDP socket on a simulated machine. See datagrams.ts for transport between machines. */
-import type { Address, UdpSocket } from '@skep/p2p-core/host';
+import { type Address, isSpareAddress, type UdpSocket } from '@skep/p2p-core/host';
 import type { Datagram, Datagrams } from './datagrams.ts';
 import type { Machine, UdpBinding } from './machine.ts';
 import { isLoopback } from './machine.ts';
@@ -43,7 +43,7 @@ export class SimUdpSocket implements UdpSocket, UdpBinding {
     this.host = local.host;
     const port = machine.udp.bind(this, local.port);
     this.local = { host: local.host, port };
-    this.#source = { host: machine.address, port };
+    this.#source = { host: isSpareAddress(local.host) ? local.host : machine.address, port };
     this.#loopbackSource = { host: isLoopback(local.host) ? local.host : '127.0.0.1', port };
   }
 
@@ -57,7 +57,7 @@ export class SimUdpSocket implements UdpSocket, UdpBinding {
         datagrams.send(message, machine, this.#loopbackSource, machine, to.host, to.port);
       // A socket bound to a loopback address cannot reach other addresses.
     } else if (!isLoopback(this.local.host))
-      datagrams.send(message, machine, this.#source, remote, remote.address, to.port);
+      datagrams.send(message, machine, this.#source, remote, to.host, to.port);
   }
 
   close(): void {

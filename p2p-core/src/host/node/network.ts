@@ -2,7 +2,15 @@
 import { createSocket, type Socket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { addressFamily, formatAddress, isLoopback } from '../address.ts';
-import type { Address, Network, TcpConnection, TcpHandler, TcpListener, UdpSocket } from '../host.ts';
+import type {
+  Address,
+  ConnectOptions,
+  Network,
+  TcpConnection,
+  TcpHandler,
+  TcpListener,
+  UdpSocket,
+} from '../host.ts';
 import { HostError } from '../host.ts';
 import { hostErrorFrom } from './errors.ts';
 import { joinGroup, sendFromEach } from './multicast.ts';
@@ -20,8 +28,8 @@ export class NodeNetwork implements Network {
     this.#context = context;
   }
 
-  connectTcp(remote: Address, handler: TcpHandler, options?: { timeoutMs?: number }): TcpConnection {
-    return connectTcp(this.#context, remote, handler, options?.timeoutMs);
+  connectTcp(remote: Address, handler: TcpHandler, options?: ConnectOptions): TcpConnection {
+    return connectTcp(this.#context, remote, handler, options);
   }
 
   listenTcp(local: Address, accept: (connection: TcpConnection) => TcpHandler): Promise<TcpListener> {

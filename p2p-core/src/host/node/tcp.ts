@@ -3,6 +3,7 @@ import { type BlockList, connect, createServer, type Server, Socket } from 'node
 import { addressFamily, formatAddress, formatIp, parseIp } from '../address.ts';
 import type {
   Address,
+  ConnectOptions,
   Content,
   OutgoingBlock,
   PieceBuffer,
@@ -250,7 +251,7 @@ export function connectTcp(
   context: TcpContext,
   remote: Address,
   handler: TcpHandler,
-  timeoutMs = CONNECT_TIMEOUT_MS,
+  { timeoutMs = CONNECT_TIMEOUT_MS, localHost }: ConnectOptions = {},
 ): TcpConnection {
   const unspecified = { host: addressFamily(remote.host) === 6 ? '::' : '0.0.0.0', port: 0 };
   const connection: NodeTcpConnection = new NodeTcpConnection(
@@ -278,7 +279,7 @@ export function connectTcp(
           port: remote.port,
           noDelay: true,
           blockList,
-          ...(isOfFamily ? { localAddress: outgoingHost } : {}),
+          localAddress: localHost ?? (isOfFamily ? outgoingHost : undefined),
         },
         () => connection.opened(),
       );

@@ -1,6 +1,15 @@
 /** Applies delay, loss, cuts and bandwidth limits to a Network. */
 import { addressFamily, formatAddress } from '../address.ts';
-import type { Address, Network, TcpConnection, TcpHandler, TcpListener, Timer, UdpSocket } from '../host.ts';
+import type {
+  Address,
+  ConnectOptions,
+  Network,
+  TcpConnection,
+  TcpHandler,
+  TcpListener,
+  Timer,
+  UdpSocket,
+} from '../host.ts';
 import { HostError } from '../host.ts';
 import type { Path, Shape } from './shape.ts';
 import { ShapedTcp, type TcpContext } from './tcp.ts';
@@ -27,7 +36,7 @@ export class ShapedNetwork implements Network {
   connectTcp(
     remote: Address,
     handler: TcpHandler,
-    { timeoutMs = CONNECT_TIMEOUT_MS }: { timeoutMs?: number } = {},
+    { timeoutMs = CONNECT_TIMEOUT_MS, localHost }: ConnectOptions = {},
   ): TcpConnection {
     const unconnected = { host: addressFamily(remote.host) === 6 ? '::' : '0.0.0.0', port: 0 };
     const connection = new ShapedTcp(this.#context, remote, unconnected);
@@ -35,7 +44,7 @@ export class ShapedNetwork implements Network {
     const startedMs = clock.now();
     const begin = (): void => {
       const leftMs = Math.max(1, timeoutMs - (clock.now() - startedMs));
-      connection.connected(this.#net.connectTcp(remote, connection, { timeoutMs: leftMs }));
+      connection.connected(this.#net.connectTcp(remote, connection, { timeoutMs: leftMs, localHost }));
     };
     const path = this.#shape.pathOf(remote.host);
     if (path.isPlain && !path.isCutIn) {
