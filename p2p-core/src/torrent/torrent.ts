@@ -130,8 +130,10 @@ export class Torrent implements PeerSwarm {
     return this.#waiters.add(condition);
   }
 
-  /** Adds peer addresses and connects to them, up to the connection limit. */
-  addPeers(addresses: readonly Address[]): void {
+  /** Adds peer addresses and connects to them. `isFirstHand` says that they are up, which ends any back-off. */
+  addPeers(addresses: readonly Address[], { isFirstHand } = { isFirstHand: false }): void {
+    if (isFirstHand)
+      for (const peer of addresses) this.#swarm.book.retrySoon(peer, this.#parts.host.clock.now());
     this.#addToBook(addresses);
     this.#swarm.connect();
   }
@@ -278,11 +280,7 @@ export class Torrent implements PeerSwarm {
       infoHash: this.infoHash,
       peerId,
       listenPort,
-      onPeers: (peers: readonly Address[], { isFirstHand } = { isFirstHand: false }) => {
-        if (isFirstHand)
-          for (const peer of peers) this.#swarm.book.retrySoon(peer, this.#parts.host.clock.now());
-        this.addPeers(peers);
-      },
+      onPeers: this.addPeers.bind(this),
       totals: () => this.#stats.totals(),
     };
     for (const kind of sources) {

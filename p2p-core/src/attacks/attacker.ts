@@ -1,0 +1,79 @@
+/** Starts an ordinary node and applies an attack to it. */
+import type { Host, Network } from '../host/host.ts';
+import { spareAddress } from '../host/spare-addresses.ts';
+import { createNode, type Node, type NodeOptions } from '../node.ts';
+import type { Torrent } from '../torrent/torrent.ts';
+import type { Attack, Roster } from './attack.ts';
+import { BEHAVIOURS, type Behaviour } from './behaviours.ts';
+import { Fence } from './fence.ts';
+import { override } from './override.ts';
+
+/** Each attacker has its own range of this many address groups. */
+const MAX_GROUPS = 128;
+
+export interface AttackOptions {
+  readonly behaviour: Behaviour | Attack;
+  /** Position among the cluster's attackers, from 0. Only the first 128 have spare addresses. */
+  readonly index: number;
+  /** Number of spare addresses, at most 250 per group. */
+  readonly identities: number;
+  /** Number of /24 networks that hold the spare addresses, at most 128. */
+  readonly groups: number;
+}
+
+export interface Attacker {
+  /** Closing the node ends the attack. */
+  readonly node: Node;
+  /** Names the nodes of the cluster. The attacker reaches none of them before the first call. */
+  setRoster(roster: Roster): void;
+}
+
+/** Starts an attacker. Rejects like `createNode`, and with RangeError for too many groups. */
+export async function createAttacker(
+  components: { host: Host },
+  options: NodeOptions,
+  { behaviour, index, identities, groups }: AttackOptions,
+): Promise<Attacker> {
+  if (groups > MAX_GROUPS) throw new RangeError(`An attacker has at most ${MAX_GROUPS} groups. Use fewer.`);
+  const { listen } = options;
+  const fence = new Fence(components.host);
+  const host = withNetwork(components.host, fence);
+  let roster: Roster = { accomplices: [], targets: [] };
+  const addressOf = (identity: number) => {
+    const number = identity % identities;
+    return spareAddress(listen.host, index * MAX_GROUPS + (number % groups), Math.floor(number / groups));
+  };
+  const attack = typeof behaviour === 'string' ? BEHAVIOURS[behaviour] : behaviour;
+  const plan = attack({ host, listen, identities, addressOf, roster: () => roster });
+  const node = await createNode(
+    { host: withNetwork(host, plan.net ?? fence) },
+    { ...options, ...plan.options },
+  );
+  const ends = new Map<Torrent, AbortController>();
+  return {
+    node: override(node, {
+      async add(addOptions) {
+        const torrent = await node.add(addOptions);
+        const end = new AbortController();
+        ends.set(torrent, end);
+        await plan.onTorrent?.(torrent, end.signal);
+        return torrent;
+      },
+      remove(torrent) {
+        ends.get(torrent)?.abort();
+        ends.delete(torrent);
+        return node.remove(torrent);
+      },
+      close() {
+        for (const end of ends.values()) end.abort();
+        return node.close();
+      },
+    }),
+    setRoster(next) {
+      roster = next;
+      fence.allow([...next.accomplices, ...next.targets]);
+    },
+  };
+}
+
+const withNetwork = (host: Host, net: Network): Host => override(host, { net });

@@ -1,0 +1,60 @@
+import { pieceLengthAt } from '../metainfo/index.ts';
+import type { PeerConnection } from '../torrent/peer-connection.ts';
+import type { Torrent } from '../torrent/torrent.ts';
+import { encodeBlocks } from '../wire/peer-messages.ts';
+import type { Puppet } from './crowd.ts';
+
+const BLOCK_BYTES = 16_384;
+const MIN_REQUESTS = 4;
+const MAX_REQUESTS = 256;
+
+/**
+ * An identity that takes all the upload it can get. It asks for the same block again and again, and discards
+ * it. A victim does not remember which blocks it sent, so this costs it as much as a real download.
+ */
+export function greedyPuppet(connection: PeerConnection, torrent: Torrent): Required<Puppet> {
+  let piece: number | undefined;
+  let isChoked = true;
+  let pending = 0;
+  /** The queue holds two seconds of blocks, like that of an ordinary node. */
+  let depth = MIN_REQUESTS;
+  let blocksThisTick = 0;
+
+  function offer(index: number): void {
+    if (piece === undefined) connection.send({ type: 'interested' });
+    piece = index;
+  }
+
+  function request(): void {
+    const { info } = torrent;
+    if (isChoked || pending >= depth || info === undefined || piece === undefined || piece >= info.pieceCount)
+      return;
+    const block = { index: piece, begin: 0, length: Math.min(BLOCK_BYTES, pieceLengthAt(info, piece)) };
+    connection.sendBytes(encodeBlocks('request', Array(depth - pending).fill(block)));
+    pending = depth;
+  }
+
+  return {
+    onMessage(message) {
+      if (message.type === 'choke' || message.type === 'unchoke') isChoked = message.type === 'choke';
+      else if (message.type === 'reject') pending = Math.max(0, pending - 1);
+      else if (message.type === 'have') offer(message.index);
+      else if (message.type === 'have-all') offer(0);
+      else if (message.type === 'bitfield') {
+        const at = message.bits.findIndex((byte) => byte !== 0);
+        if (at >= 0) offer(8 * at + Math.clz32(message.bits[at]!) - 24);
+      }
+    },
+    onBlock() {
+      pending = Math.max(0, pending - 1);
+      blocksThisTick++;
+      return undefined;
+    },
+    onTurnEnd: request,
+    tick() {
+      depth = Math.min(MAX_REQUESTS, Math.max(MIN_REQUESTS, 2 * blocksThisTick));
+      blocksThisTick = 0;
+      request();
+    },
+  };
+}
