@@ -16,7 +16,7 @@ import {
   Sha256,
   SlotName,
 } from './identity.ts';
-import { PolicyName } from './reputation.ts';
+import { PolicyName, ReputationTally } from './reputation.ts';
 import { RingConfiguration } from './ring.ts';
 import { Script, scriptLimits } from './script.ts';
 import { SelfTestId, SelfTestReport } from './self-test.ts';
@@ -131,6 +131,7 @@ export const Report = z
       })
       .optional(),
     client: RunningClient.optional(),
+    tally: ReputationTally.optional(),
     torrents: z.array(TorrentHolding).max(1_000),
     /** Result of the finished self-test. Every report repeats it until the command is withdrawn. */
     selfTest: SelfTestReport.optional(),

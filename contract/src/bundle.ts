@@ -157,6 +157,8 @@ export const RunRecord = z
     peers: z.array(PeerRecord),
     /** The clients of a mix, with the number of downloads that each started. */
     clients: z.array(RunningClient.extend({ downloads: z.int() })).optional(),
+    /** The number of downloads behind `honestDownload`, `lateDownload` and `attackerDownload`. */
+    downloadCounts: z.strictObject({ honest: z.int(), late: z.int(), attacker: z.int() }).optional(),
     /** How the links of a mix of clients were limited. */
     shaping: Shaping.optional(),
     faults: z.array(FaultRecord),

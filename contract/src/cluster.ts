@@ -6,7 +6,7 @@ import { ClientMix, RunningClient, Shaping } from './clients.ts';
 import { AppliedFaults } from './fault-id.ts';
 import { Address, ClusterName, ClusterUid, Generation, Role, SlotName } from './identity.ts';
 import { NetworkSpec } from './network.ts';
-import { PolicyName } from './reputation.ts';
+import { PolicyName, ReputationTally } from './reputation.ts';
 import { TorrentHolding } from './torrent-holding.ts';
 
 const names = z.array(z.string().min(1).max(64)).min(1).max(8);
@@ -208,6 +208,8 @@ export const NodeView = z
     ringRole: z.enum(['follower', 'candidate', 'leader']).optional(),
     term: z.int().optional(),
     client: RunningClient.optional(),
+    /** Honest peers report it if the spec sets `reputation` or `attackers`. */
+    tally: ReputationTally.optional(),
     torrents: z.array(TorrentHolding),
   })
   .meta({ id: 'Node', description: 'A slot and its current machine.' });

@@ -88,6 +88,64 @@ function clientMetrics() {
   return all;
 }
 
+/** These have values only if the cluster sets `reputation` or `attackers`. */
+const attackMetrics = {
+  honestDownload: metric(
+    'Honest download time',
+    'ms',
+    'lower',
+    'Median time of the honest leeches that were there from the start.',
+  ),
+  lateDownload: metric(
+    'Late download time',
+    'ms',
+    'lower',
+    'Median time of the honest leeches that joined later.',
+  ),
+  attackerDownload: metric(
+    'Free riders’ time',
+    'ms',
+    'higher',
+    'Median download time of peers that free-ride, collude or slander.',
+  ),
+  attackerSlowdown: metric(
+    'Free riders’ slowdown',
+    'ratio',
+    'higher',
+    'Median download time of free riders divided by that of honest leeches.',
+  ),
+  attackerShare: metric(
+    'Attackers’ share',
+    'share',
+    'lower',
+    'Share of honest upload that attackers got while honest leeches waited.',
+  ),
+  attackerRate: metric(
+    'Rate per attacker',
+    'bytesPerSecond',
+    'lower',
+    'Honest upload per attacking machine while honest leeches waited.',
+  ),
+  corruptShare: metric(
+    'Corrupt download',
+    'share',
+    'lower',
+    'Share of the honest peers’ download that failed the hash check.',
+  ),
+  honestBanned: metric(
+    'Bans of honest peers',
+    'count',
+    'lower',
+    'Number of times that one honest peer banned another.',
+  ),
+  creditShare: metric(
+    'Reputation traffic',
+    'share',
+    'lower',
+    'Share of the honest peers’ upload that sk_credit messages took.',
+  ),
+} as const;
+
 /**
  * Metrics that have one value for a whole run. A metric without a value is absent from the run's record.
  * Unfinished downloads count as the slowest, so a percentile that falls on one has no value.
@@ -166,6 +224,7 @@ export const runMetrics = {
     'Number of replacements that the control API accepted.',
   ),
   elections: metric('Elections', 'count', 'lower', 'Number of new leases after the cluster was ready.'),
+  ...attackMetrics,
   ...clientMetrics(),
 } as const;
 export type RunMetricName = keyof typeof runMetrics;

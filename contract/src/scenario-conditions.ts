@@ -11,7 +11,7 @@ export const TimeMs = z
   .max(30 * 86_400_000);
 
 /** A bound stays as it was written, because its unit depends on the metric. `boundSchemas` parses it. */
-const Bound = z.union([z.number(), z.string().max(40)]);
+export const Bound = z.union([z.number(), z.string().max(40)]);
 const Plain = z.number({ error: 'Write a number without a unit.' });
 
 export const boundSchemas: Readonly<Record<MetricUnit, z.ZodType<number>>> = {

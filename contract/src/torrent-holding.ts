@@ -2,7 +2,7 @@
 import * as z from 'zod';
 
 /** The upper limit keeps sums over all nodes finite. */
-const Amount = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
+export const Amount = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
 
 export const TorrentHolding = z
   .object({
@@ -18,6 +18,8 @@ export const TorrentHolding = z
     uploadedBytes: Amount,
     /** Duplicate or unneeded bytes that were downloaded. */
     wastedBytes: Amount,
+    /** Bytes of pieces that failed the hash check. Absent if there are none. */
+    corruptBytes: Amount.optional(),
     peers: z.int(),
     /** Time from the `hold-torrent` command to the last verified piece. */
     seconds: Amount.optional(),

@@ -60,6 +60,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
       ? {}
       : { ringRole: report.ring.role, term: report.ring.term }),
     ...(report?.client && { client: report.client }),
+    ...(report?.tally && { tally: report.tally }),
     torrents: report?.torrents ?? [],
   };
 }

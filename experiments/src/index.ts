@@ -18,6 +18,7 @@ export { metricsTable } from './report/tables.ts';
 export { analyse } from './statistics/analyse.ts';
 export { type Change, comparableMetrics, compare } from './statistics/compare.ts';
 export { formatEstimate, formatSigned, formatValue } from './statistics/format.ts';
+export { overviewText } from './statistics/overview.ts';
 export type { StudySummary } from './statistics/summary.ts';
 export { inlineScripts } from './study/inline-scripts.ts';
 export {

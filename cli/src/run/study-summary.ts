@@ -1,6 +1,6 @@
 /** Formats the statistics of a study for the terminal. */
 import { runMetrics } from '@skep/contract';
-import { formatEstimate, formatSigned, type StudySummary } from '@skep/experiments';
+import { formatEstimate, formatSigned, overviewText, type StudySummary } from '@skep/experiments';
 import { formatTable, printable } from '../terminal/format.ts';
 import { marks } from './summary.ts';
 
@@ -19,7 +19,14 @@ export function studySummaryLines(summary: StudySummary, table = variantTable(su
   ].map(printable);
 }
 
-function variantTable({ variants, keyMetrics }: StudySummary): string[] {
+function variantTable({ variants, keyMetrics, overview }: StudySummary): string[] {
+  if (overview !== undefined) {
+    // The intervals would not fit on a line.
+    const [headings, ...rows] = overviewText(overview, (median, unit) =>
+      formatEstimate(median && { value: median.value }, unit),
+    );
+    return formatTable(headings!, rows);
+  }
   const columns = keyMetrics.slice(0, 2).flatMap((metric, index) => {
     const { label, unit } = runMetrics[metric];
     const all = variants.map(({ metrics }) => metrics[metric]);

@@ -18,6 +18,7 @@ export type Measurements = Pick<
   | 'healing'
   | 'clients'
   | 'shaping'
+  | 'downloadCounts'
 >;
 
 /** The figures of a run that never started. */
@@ -43,6 +44,7 @@ export function measurementsOf(observer: Observer): Measurements {
       downloadedBytes: traffic.total('downloadedBytes', (each) => each === slot),
     })),
     clients: clientRecords(observer),
+    downloadCounts: observer.attacks.downloadCounts(),
     shaping: observer.view.spec.shaping,
     faults: faults.map((fault) => ({ ...fault, forMs: Math.min(fault.forMs, durationMs - fault.atMs) })),
     redeployments,
@@ -101,6 +103,7 @@ export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
     healJoin: medianOf('joinMs'),
     redeployments: redeployments.length,
     elections: observer.redeployments.elections,
+    ...observer.attacks.metrics(),
     ...clientMetricsOf(observer),
   } satisfies Record<RunMetricName, number | undefined>);
 }

@@ -15,6 +15,7 @@ import { type DownloadStart, DownloadTracker } from '../downloads.ts';
 import { HealingWatch } from '../healing-watch.ts';
 import { samplesOf } from '../samples.ts';
 import { InconclusiveRun, messageOf, type Subject } from '../subject.ts';
+import { AttackWatch } from './attacks.ts';
 import { Audit } from './audit.ts';
 import { RedeploymentLog } from './redeployments.ts';
 import { measure } from './sampled-metrics.ts';
@@ -41,10 +42,12 @@ export function collectorProblem(error: unknown): string {
 }
 
 export class Observer {
+  /** The downloads of honest leeches. */
   readonly downloads: DownloadTracker[] = [];
   readonly faults: FaultRecord[] = [];
   readonly clientVersions = new Map<ClientName, string | undefined>();
   readonly traffic = new Traffic();
+  readonly attacks: AttackWatch = new AttackWatch(this);
   readonly redeployments = new RedeploymentLog();
   /** The size of the swarm at each sample. Empty in a run without churn. */
   readonly population = { leeches: [] as number[], seeders: [] as number[] };
@@ -87,7 +90,9 @@ export class Observer {
       if (view === undefined) return false;
       const atMs = this.now();
       this.#view = view;
-      for (const tracker of this.downloads) tracker.observe(view.nodes, atMs);
+      this.attacks.observe(atMs);
+      const honest = this.#honestNodes();
+      for (const tracker of this.downloads) tracker.observe(honest, atMs);
       this.traffic.observe(view.nodes);
       this.healing.observe(view, atMs);
       this.audit.observe(view.nodes, atMs);
@@ -142,8 +147,9 @@ export class Observer {
 
   trackDownloads(start: DownloadStart): void {
     const tracker = new DownloadTracker(start);
-    tracker.observe(this.#view.nodes, start.addedAtMs);
+    tracker.observe(this.#honestNodes(), start.addedAtMs);
     this.downloads.push(tracker);
+    this.attacks.trackDownloads(start);
   }
 
   /** Call this just before the injection. */
@@ -176,7 +182,11 @@ export class Observer {
   /** True if the cluster has healed from all faults, and no peer that can still finish is downloading. */
   get isAtRest(): boolean {
     if (this.faults.length > 0 && this.healing.healedAfterMs(this.now()) === undefined) return false;
-    return this.measure({ metric: 'leeches' }) === 0;
+    return this.measure({ metric: 'leeches' }) === 0 && this.attacks.isAtRest;
+  }
+
+  #honestNodes(): ClusterView['nodes'] {
+    return this.#view.nodes.filter(({ slot }) => this.attacks.isHonest(slot));
   }
 
   #store(write: (collector: Collector) => void): void {

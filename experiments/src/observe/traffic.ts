@@ -1,7 +1,7 @@
 /** Sums each slot's payload. A new machine counts from zero, so the sums cannot be read from one sample. */
 import type { NodeView } from '@skep/contract';
 
-const counters = ['uploadedBytes', 'downloadedBytes', 'wastedBytes'] as const;
+const counters = ['uploadedBytes', 'downloadedBytes', 'wastedBytes', 'corruptBytes'] as const;
 type Counters = Record<(typeof counters)[number], number>;
 
 export class Traffic {
@@ -12,8 +12,8 @@ export class Traffic {
     for (const { slot, generation, torrents } of nodes) {
       for (const torrent of torrents) {
         const key = `${slot}@${generation}/${torrent.infoHash}`;
-        const row = this.#rows.get(key) ?? { slot, ...torrent };
-        for (const counter of counters) row[counter] = Math.max(row[counter], torrent[counter]);
+        const row = this.#rows.get(key) ?? { slot, corruptBytes: 0, ...torrent };
+        for (const counter of counters) row[counter] = Math.max(row[counter], torrent[counter] ?? 0);
         this.#rows.set(key, row);
       }
     }

@@ -40,11 +40,11 @@ function TableView({ headings, rows, scale }: Table): ComponentChild {
   return h('div', scale ? { class: 'rows' } : { class: 'scroll', tabindex: 0 }, table);
 }
 
-function rowView({ name, colour, cells, strip }: Row): ComponentChild {
+function rowView({ name, detail, colour, cells, strip }: Row): ComponentChild {
   return h(
     'tr',
     null,
-    h('th', null, colour && swatch(colour), name),
+    h('th', null, colour && swatch(colour), name, detail && h('small', null, detail)),
     cells.map(({ text, detail, isBad }) =>
       h('td', isBad ? { class: 'bad' } : null, text, detail && h('small', null, detail)),
     ),

@@ -15,6 +15,8 @@ export interface Cell {
 
 export interface Row {
   readonly name: string;
+  /** A second line below the name. */
+  readonly detail?: string;
   readonly colour?: string;
   readonly cells: readonly Cell[];
   /** A plot from plots/strips.ts. It needs a table with a scale. */

@@ -53,8 +53,8 @@ function Report({ results, summary }: ReportProps): ComponentChild {
   const answer = sentence.replace(/(?<=\d) (?=%|m?s\b|[KMGT]iB)/g, '\u00a0');
   const figures = figuresOf(results, summary);
   const views = figures.map((figure) => h(FigureView, figure));
-  // Only the completion curves are tall enough to stand beside the facts alone.
-  const beside = figures[0]?.panels ? 1 : figures.length;
+  // Only the completion curves and the overview are tall enough to stand beside the facts alone.
+  const beside = figures[0]?.panels || summary.overview ? 1 : figures.length;
   return h(
     'main',
     null,

@@ -86,9 +86,10 @@ function tableBlocks({ headings, rows, scale }: Table): Block[] {
     ),
     scale && h('svg', plot, h(Axis, { scale, y: 20 })),
   ];
-  const body = rows.map(({ name, colour, cells, strip }) => [
+  const body = rows.map(({ name, detail, colour, cells, strip }) => [
     h('line', { class: 'grid', x2: width }),
-    label(name, { x: 0, y: 26, room }),
+    label(name, { x: 0, y: detail ? 19 : 26, room }),
+    detail && h('text', { y: 35 }, detail),
     cells.map(({ text, detail, isBad }, index) => [
       h(
         'text',

@@ -103,3 +103,32 @@ test('shares differ by percentage points', () => {
   const study = madeUpStudy({ a: runs(0.25), b: runs(0.5) }, { measure: ['finalProgress'] });
   expect(analyse(study).sentence).toContain('raises it by 25 percentage points');
 });
+
+test.each([
+  [{ atMost: '31s' }, 30, 'passed'],
+  [{ atMost: '29s' }, 30, 'failed'],
+  [{ atMost: '30s' }, 30, 'inconclusive'],
+  [{ atMost: 0 }, 0, 'passed'],
+  [{ atLeast: '31s' }, 30, 'failed'],
+  [{ atLeast: '1h' }, Infinity, 'inconclusive'],
+])('expecting %o of one variant that takes %d s: %s', (limit, seconds, verdict) => {
+  const variants = [{ metric: 'downloadMedian', of: 'a', ...limit }];
+  expect(
+    analyse(madeUpStudy({ a: runsAround(seconds) }, { expect: { invariants: true, variants } })).verdict,
+  ).toBe(verdict);
+});
+
+test.each([
+  [{ atMost: 2 }, 'Write a time with its unit'],
+  [{ atMost: '2s', times: 'b' }, 'a factor without a unit'],
+])('the limit %o has the wrong unit', (limit, message) => {
+  const variants = [{ metric: 'downloadMedian', of: 'a', ...limit }];
+  expect(() => madeUpStudy({}, { expect: { invariants: true, variants } })).toThrow(message);
+});
+
+test('free riders that never finish stay in the statistics', () => {
+  const run = (attacker: number) =>
+    madeUpRun(1, { metrics: { honestDownload: 1 }, downloadCounts: { honest: 1, late: 0, attacker } });
+  const { variants } = analyse(madeUpStudy({ calm: [run(0)], attacked: [run(1)] }));
+  expect(variants.map(({ metrics }) => metrics.attackerSlowdown?.unfinished)).toEqual([undefined, 1]);
+});

@@ -8,6 +8,7 @@ import type { StudyResults, VariantResults } from '../study/results.ts';
 import { answerOf } from './answer.ts';
 import { difference, estimate, minRuns } from './bootstrap.ts';
 import { clientSentences } from './clients.ts';
+import { overviewOf } from './overview.ts';
 import { judgeVariants, tallyExpectations } from './study-expectations.ts';
 import type { MetricSummary, StudySummary, VariantSummary } from './summary.ts';
 import { conclusiveRuns, countRuns, gapsOf, type RunCounts, valuesOf } from './values.ts';
@@ -24,14 +25,19 @@ export function analyse(results: StudyResults): StudySummary {
   }));
   const runs = countRuns(results);
   const comparisons = judgeVariants(results);
-  const keyMetrics = chooseMetrics(baseline.plan, measuredMetrics(variants));
+  const overview = overviewOf(results, variants);
+  const measure = overview?.rows.map(({ metric }) => metric) ?? baseline.plan.measure;
+  const keyMetrics = chooseMetrics({ ...baseline.plan, measure }, measuredMetrics(variants));
+  // No single metric answers the question of a study with an overview.
+  const answer = overview ? countOutcomes(comparisons) : answerOf(results, variants, keyMetrics);
   return {
     question: baseline.plan.question ?? baseline.plan.name,
     ...verdictOf(runs, comparisons),
-    sentence: [answerOf(results, variants, keyMetrics), ...clientSentences(variants)].join(' '),
+    sentence: [answer, ...clientSentences(variants)].join(' '),
     runs,
     keyMetrics,
     variants,
+    ...(overview && { overview }),
     expectations: [...comparisons, ...tallyExpectations(results)],
     warnings: [...gapsOf(results), ...unfinishedWarning(results), ...fewRunsWarning(variants, keyMetrics)],
   };
@@ -96,6 +102,16 @@ function verdictOf(
     return { verdict: 'inconclusive', headline: 'All runs passed, but a comparison is inconclusive.' };
   }
   return { verdict: 'passed', headline: `${runs(passed)} passed.` };
+}
+
+function countOutcomes(comparisons: readonly ExpectationOutcome[]): string {
+  const counts = Object.entries({ passed: 'met', failed: 'missed', 'not-judged': 'undecided' }).flatMap(
+    ([wanted, word]) => {
+      const { length } = comparisons.filter(({ outcome }) => outcome === wanted);
+      return length > 0 ? `${length} ${word}` : [];
+    },
+  );
+  return counts.length > 0 ? `Expectations of the variants: ${counts.join(', ')}.` : '';
 }
 
 function unfinishedWarning({ variants }: StudyResults): string[] {

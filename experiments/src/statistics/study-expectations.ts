@@ -3,6 +3,7 @@ import {
   type ExpectationOutcome,
   formatMetric,
   isRunMetric,
+  limitSchema,
   metrics,
   runMetrics,
   type ScenarioPlan,
@@ -19,25 +20,44 @@ import { valuesOf } from './values.ts';
 export function judgeVariants(results: StudyResults): ExpectationOutcome[] {
   return (results.variants[0]!.plan.expect.variants ?? []).map((expected) => {
     const { metric, of, times, atLeast, atMost } = expected;
-    const limits = [atLeast && `at least ${atLeast}`, atMost && `at most ${atMost}`].filter(Boolean);
-    const expectation = `${runMetrics[metric].label} of ${formatName(of)} is ${limits.join(' and ')} times that of ${formatName(times)}`;
-    return { expectation, ...judgeRatio(results, expected) };
+    const limits = Object.entries({ 'at least': atLeast, 'at most': atMost }).flatMap(([words, limit]) =>
+      limit === undefined ? [] : `${words} ${limit}`,
+    );
+    const other = times === undefined ? '' : ` times that of ${formatName(withoutSharedParts(times, of))}`;
+    const expectation = `${runMetrics[metric].label} of ${formatName(of)} is ${limits.join(' and ')}${other}`;
+    return { expectation, ...judgeVariant(results, expected) };
   });
 }
 
-function judgeRatio(
-  { variants }: StudyResults,
-  { metric, of, times, atLeast = 0, atMost = Infinity }: VariantExpectation,
-): Omit<ExpectationOutcome, 'expectation'> {
-  const open = (detail: string) => ({ outcome: 'not-judged', detail }) as const;
-  const [values = [], baseline = []] = [of, times].map((name) =>
-    variants.filter((variant) => variant.name === name).flatMap((variant) => valuesOf(variant, metric)),
+/** Shortens `a=1,b=2` to `b=2` if the other name is `a=1,b=3`. */
+function withoutSharedParts(name: string, other: string): string {
+  return (
+    name
+      .split(',')
+      .filter((part) => !other.split(',').includes(part))
+      .join() || name
   );
+}
+
+function judgeVariant(
+  { variants }: StudyResults,
+  expected: VariantExpectation,
+): Omit<ExpectationOutcome, 'expectation'> {
+  const { metric, of, times } = expected;
+  const [atLeast = 0, atMost = Infinity] = [expected.atLeast, expected.atMost].map((limit) =>
+    limitSchema(expected).parse(limit),
+  );
+  const open = (detail: string) => ({ outcome: 'not-judged', detail }) as const;
+  const valuesNamed = (name: string) =>
+    variants.filter((variant) => variant.name === name).flatMap((variant) => valuesOf(variant, metric));
+  const values = valuesNamed(of);
+  // An absolute limit is a multiple of 1.
+  const baseline = times === undefined ? values.map(() => 1) : valuesNamed(times);
   if (values.length === 0 || baseline.length === 0) {
     return open(`no run of ${values.length === 0 ? of : times} measured this metric`);
   }
   const measured = ratio(values, baseline);
-  const detail = `measured ${formatEstimate(measured, 'ratio')}`;
+  const detail = `measured ${formatEstimate(measured, times === undefined ? runMetrics[metric].unit : 'ratio')}`;
   if (measured.interval === undefined) return open(`${detail}; a judgement needs ${minRuns} runs of each`);
   const [low, high] = measured.interval;
   // An unfinished time is longer than the others, but nobody knows by what factor.
@@ -47,7 +67,7 @@ function judgeRatio(
   if (lowest >= atLeast && highest <= atMost) return { outcome: 'passed', detail };
   if (highest < atLeast || lowest > atMost) return { outcome: 'failed', detail };
   return isOpenEnded.of || isOpenEnded.times
-    ? open('unfinished runs leave the ratio open: give the runs more time')
+    ? open('unfinished runs leave the result open: give the runs more time')
     : open(`${detail}; the interval includes the limit: add repeats`);
 }
 

@@ -1,6 +1,7 @@
 /** The statistics of a study. In JSON, infinite and unknown values become `null`. */
 import type { ExpectationOutcome, RunMetricName, Verdict } from '@skep/contract';
 import type { Estimate } from './bootstrap.ts';
+import type { Overview } from './overview.ts';
 import type { RunCounts } from './values.ts';
 
 export interface StudySummary {
@@ -15,6 +16,7 @@ export interface StudySummary {
   /** The metrics that answer the question, most important first. */
   readonly keyMetrics: readonly RunMetricName[];
   readonly variants: readonly VariantSummary[];
+  readonly overview?: Overview;
   readonly expectations: readonly ExpectationOutcome[];
   readonly warnings: readonly string[];
 }

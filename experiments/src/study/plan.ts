@@ -173,7 +173,7 @@ function unknownVariants({ expect }: ScenarioPlan, choices: readonly Choice[]): 
   const advice = names.length > 1 ? `Choose from: ${names.slice(0, 20).join('; ')}` : 'Add it to vary.';
   return (expect.variants ?? []).flatMap((entry, index) =>
     (['of', 'times'] as const)
-      .filter((key) => !names.includes(entry[key]))
+      .filter((key) => entry[key] !== undefined && !names.includes(entry[key]))
       .map((key) => ({
         path: ['expect', 'variants', index, key],
         message: `There is no variant ${entry[key]}. ${advice}`,

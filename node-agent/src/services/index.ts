@@ -24,7 +24,7 @@ export function createServices(context: ServiceContext): Services {
   const runsClient = context.config.hasClients && context.config.role === 'peer';
   const torrents = runsClient
     ? new ClientService(context)
-    : createTorrentService(context, nodeHolder(context));
+    : createTorrentService(context, nodeHolder(context, context.config.seedForMs));
   // Conditions come first, so that they affect everything the other services send.
   const all = [
     conditions,

@@ -10,7 +10,8 @@ import type { Holder } from './torrents.ts';
 const firstRetryMs = 2_000;
 const maxRetryMs = 60_000;
 
-export function nodeHolder({ host, node }: { host: Host; node: Node }): Holder {
+/** With `seedForMs`, a leech leaves the swarm that long after its download. It keeps reporting the result. */
+export function nodeHolder({ host, node }: { host: Host; node: Node }, seedForMs?: number): Holder {
   return async (_infoHash, options, onComplete) => {
     const sinceMs = host.clock.now();
     const elapsedMs = () => Math.round(host.clock.now() - sinceMs);
@@ -25,6 +26,9 @@ export function nodeHolder({ host, node }: { host: Host; node: Node }): Holder {
       measured.seconds = elapsedMs() / 1_000;
       measured.sha256 = await new DiskCheck(host, torrent.info!, options.contentRoot).sha256();
       onComplete({ seconds: measured.seconds, sha256: measured.sha256 });
+      if (seedForMs === undefined || options.mode === 'seed') return;
+      await sleep(host.clock, seedForMs, end.signal);
+      await torrent.stop();
     }
 
     /** Disk errors may be temporary. Wrong content stays wrong and is slow to hash, so it gets no retry. */
@@ -50,6 +54,7 @@ export function nodeHolder({ host, node }: { host: Host; node: Node }): Holder {
           ...(status.name === undefined ? {} : { name: status.name }),
           lengthBytes: status.bytes.total,
           ...countersOf(status),
+          ...(status.corruptBytes > 0 && { corruptBytes: status.corruptBytes }),
           ...measured,
         };
       },

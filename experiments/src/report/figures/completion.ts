@@ -1,4 +1,5 @@
 import { completionCurve } from '../../statistics/completion.ts';
+import type { StudySummary } from '../../statistics/summary.ts';
 import { conclusiveRuns } from '../../statistics/values.ts';
 import type { StudyResults, VariantResults } from '../../study/results.ts';
 import { estimateCell, type Figure, nearLimits } from '../figure.ts';
@@ -10,7 +11,9 @@ import { faultPeriods } from './faults.ts';
 type Series = NonNullable<ReturnType<typeof seriesOf>>;
 
 /** The completion curves: all in one plot, or a small plot for each if they are many. */
-export function completionFigures({ variants, repeats }: StudyResults): Figure[] {
+export function completionFigures({ variants, repeats }: StudyResults, { overview }: StudySummary): Figure[] {
+  // The cases of an overview have different workloads, so their curves cannot be compared.
+  if (overview !== undefined) return [];
   const all = variants.flatMap(
     (variant, index) => seriesOf(variant, variantColour(index, variants.length)) ?? [],
   );

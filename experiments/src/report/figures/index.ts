@@ -6,9 +6,17 @@ import { completionFigures } from './completion.ts';
 import { faultFigures } from './faults.ts';
 import { healingFigures } from './healing.ts';
 import { metricFigures } from './metrics.ts';
+import { overviewFigures } from './overview.ts';
 
 /** In the order of the report. Each returns no figure if the study has no data for it. */
-const makers = [completionFigures, clientFigures, metricFigures, healingFigures, faultFigures];
+const makers = [
+  overviewFigures,
+  completionFigures,
+  clientFigures,
+  metricFigures,
+  healingFigures,
+  faultFigures,
+];
 
 /** All figures of a study. */
 export function figuresOf(results: StudyResults, summary: StudySummary): Figure[] {

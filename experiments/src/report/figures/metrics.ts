@@ -12,7 +12,15 @@ import { variantColour } from '../styles.ts';
 /** For each key metric, a row per variant with a dot per run. */
 export function metricFigures({ variants }: StudyResults, summary: StudySummary): Figure[] {
   if (summary.runs.planned === 1) return [];
-  return summary.keyMetrics.map((metric) => metricFigure(variants, summary, metric));
+  return summary.keyMetrics.map((metric) => {
+    const isShown = (_: unknown, index: number) =>
+      !summary.overview || variants[index]!.plan.measure?.includes(metric);
+    return metricFigure(
+      variants.filter(isShown),
+      { ...summary, variants: summary.variants.filter(isShown) },
+      metric,
+    );
+  });
 }
 
 function metricFigure(
@@ -25,15 +33,16 @@ function metricFigure(
   const limits = variants.map(({ plan }) => limitsOf(plan, metric));
   const shownLimits = nearLimits(limits.flat(), values);
   const scale = scaleOf([...values, ...shownLimits], unit);
-  const isAlone = variants.length === 1;
+  const hasNoBaseline = variants.length === 1 || summary.overview !== undefined;
+  const colours = summary.overview?.columns.length ?? variants.length;
   const rows = summary.variants.map(({ name, runs, metrics }, index) => {
     const { median, p90, difference } = metrics[metric] ?? {};
     return {
-      name,
-      colour: variantColour(index, variants.length),
+      name: name.replaceAll(',', ', '),
+      colour: variantColour(index % colours, colours),
       cells: [
         estimateCell(median, unit),
-        isAlone ? estimateCell(p90, unit) : estimateCell(difference, unit, formatSigned),
+        hasNoBaseline ? estimateCell(p90, unit) : estimateCell(difference, unit, formatSigned),
         { text: `${runs.passed} of ${runs.planned}`, isBad: runs.passed < runs.planned },
       ],
       strip: h(DotStrip, { scale, median, dots: dotsOf(variants[index]!, metric), limits: limits[index] }),
@@ -51,7 +60,7 @@ function metricFigure(
     title: label,
     note: notes.filter(Boolean).join(' '),
     table: {
-      headings: ['Variant', 'Median', isAlone ? '90th percentile' : 'Difference', 'Passed'],
+      headings: ['Variant', 'Median', hasNoBaseline ? '90th percentile' : 'Difference', 'Passed'],
       rows,
       scale,
     },

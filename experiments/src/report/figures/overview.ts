@@ -1,0 +1,44 @@
+import { runMetrics } from '@skep/contract';
+import type { StudySummary } from '../../statistics/summary.ts';
+import type { StudyResults } from '../../study/results.ts';
+import { estimateCell, type Figure } from '../figure.ts';
+
+/** The worst outcome comes first. */
+const marks = [
+  ['failed', '✗ '],
+  ['not-judged', '? '],
+  ['passed', '✓ '],
+] as const;
+
+/** The study's overview, with a mark on each value that `expect.variants` judges. */
+export function overviewFigures(
+  { variants }: StudyResults,
+  { overview, expectations }: StudySummary,
+): Figure[] {
+  if (overview === undefined) return [];
+  // A summary lists the outcomes of `expect.variants` first.
+  const judged = (variants[0]!.plan.expect.variants ?? []).map((entry, index) => ({
+    ...entry,
+    ...expectations[index],
+  }));
+  const rows = overview.rows.map(({ name, metric, cells }) => ({
+    name,
+    detail: runMetrics[metric].label,
+    cells: cells.map(({ variant, median }) => {
+      const own = judged.filter((entry) => entry.of === variant && entry.metric === metric);
+      const [worst, mark = ''] =
+        marks.find(([wanted]) => own.some(({ outcome }) => outcome === wanted)) ?? [];
+      const cell = estimateCell(median, runMetrics[metric].unit);
+      return { ...cell, text: mark + cell.text, isBad: cell.isBad || worst === 'failed' };
+    }),
+  }));
+  const legend = judged.length > 0 ? ' ✓ as expected, ✗ not as expected, ? undecided.' : '';
+  return [
+    {
+      id: 'overview',
+      title: 'Overview',
+      note: `Medians of the runs. Ranges are 95 % intervals.${legend}`,
+      table: { headings: [overview.parameter, ...overview.columns], rows },
+    },
+  ];
+}

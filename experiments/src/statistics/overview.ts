@@ -1,0 +1,64 @@
+/** One table for a study that tries the same choices in several cases, and measures each case differently. */
+import { type RunMetricName, runMetrics } from '@skep/contract';
+import type { StudyResults } from '../study/results.ts';
+import type { Estimate } from './bootstrap.ts';
+import { formatEstimate } from './format.ts';
+import type { VariantSummary } from './summary.ts';
+
+export interface Overview {
+  /** The name of the first parameter. */
+  readonly parameter: string;
+  /** The values of the second parameter. */
+  readonly columns: readonly string[];
+  /** One row for each value of the first parameter and each metric in its `measure`. */
+  readonly rows: readonly {
+    readonly name: string;
+    readonly metric: RunMetricName;
+    readonly cells: readonly { readonly variant: string; readonly median: Estimate | undefined }[];
+  }[];
+}
+
+/** Undefined unless the study has two parameters, and the first one changes `measure`. */
+export function overviewOf(
+  { variants }: StudyResults,
+  summaries: readonly VariantSummary[],
+): Overview | undefined {
+  const all = variants.map(({ name, plan: { measure = [] } }, index) => ({
+    ...summaries[index]!,
+    parts: name.split(','),
+    measure,
+  }));
+  if (all.some(({ parts }) => parts.length !== 2)) return undefined;
+  const cases = [...Map.groupBy(all, ({ parts }) => parts[0]).values()];
+  if (new Set(cases.map(([first]) => first!.measure.join())).size < 2) return undefined;
+  const choices = [...new Set(all.map(({ parts }) => parts[1]!))];
+  const isComplete = (group: typeof all) => group.map(({ parts }) => parts[1]).join() === choices.join();
+  if (!cases.every(isComplete)) return undefined;
+  return {
+    parameter: /^(.+?)=/.exec(all[0]!.parts[0]!)?.[1] ?? 'case',
+    columns: choices.map(withoutParameter),
+    rows: cases.flatMap((group) =>
+      group[0]!.measure.map((metric) => ({
+        name: withoutParameter(group[0]!.parts[0]!),
+        metric,
+        cells: group.map(({ name, metrics }) => ({ variant: name, median: metrics[metric]?.median })),
+      })),
+    ),
+  };
+}
+
+/** The overview as rows of text, headings first. */
+export function overviewText({ parameter, columns, rows }: Overview, format = formatEstimate): string[][] {
+  return [
+    [parameter, 'metric', ...columns],
+    ...rows.map(({ name, metric, cells }, index) => [
+      name === rows[index - 1]?.name ? '' : name,
+      runMetrics[metric].label,
+      ...cells.map(({ median }) => format(median, runMetrics[metric].unit)),
+    ]),
+  ];
+}
+
+function withoutParameter(part: string): string {
+  return part.slice(part.indexOf('=') + 1);
+}
