@@ -8,6 +8,8 @@ const BASE32 = 'YEX6DQDLXISUVHOJ6UM3GNNKPQJWPKEK';
 
 test.each([
   [`magnet:?xt=urn:btih:${HEX}`],
+  [`magnet:?dn=a&\n xt =urn:btih:${HEX}`],
+  [`magnet:?xt.12345=urn:btih:${HEX}`],
   [`MAGNET:?xt=urn:BTIH:${HEX.toUpperCase()}`],
   [`  magnet:?xt=urn:btih:${BASE32}\n`],
   [`magnet:?xt=urn:btih:${BASE32.toLowerCase()}`],
@@ -116,4 +118,8 @@ test('formatting and parsing round-trip', () => {
       },
     ),
   );
+});
+
+test('keeps a tracker whose path is not UTF-8', () => {
+  expect(parseMagnet(`magnet:?xt=urn:btih:${HEX}&tr=http://a/caf%E9`).trackers).toEqual(['http://a/caf%E9']);
 });

@@ -2,10 +2,11 @@
  * Magnet links (BEP 9) identify a torrent by its infohash and may list trackers and peers. They are untrusted
  * input, so the parser validates them and limits their size.
  */
-import { fromHex, toHex } from '../bytes.ts';
+import { concatBytes, encodeFileName, fromHex, toHex } from '../bytes.ts';
 import { formatAddress, isHostName, parseAddress } from '../host/address.ts';
 import type { Address } from '../host/host.ts';
 import { listed, MetainfoError, WEB_SEEDS_ONLY } from './errors.ts';
+import { decodeTrackerUrl } from './tracker-url.ts';
 
 export interface Magnet {
   /** 20 bytes. */
@@ -53,8 +54,9 @@ export function parseMagnet(text: string): Magnet {
     // Several topics or trackers may be numbered: xt.1, tr.2.
     const key = parameter
       .slice(0, equals)
+      .trim()
       .toLowerCase()
-      .replace(/\.\d{1,4}$/, '');
+      .replace(/\.\d*$/, '');
     const encoded = parameter.slice(equals + 1);
     if (key === 'xt') {
       topics.push(decodePercent(encoded).trim());
@@ -62,8 +64,8 @@ export function parseMagnet(text: string): Magnet {
       // Many programs encode spaces as '+', as HTML forms do.
       displayName ??= decodePercent(encoded.replaceAll('+', ' '));
     } else if (key === 'tr') {
-      const url = decodePercent(encoded).trim();
-      if (!isEncodingValid(encoded)) ignored.push(parameter);
+      const url = decodeTrackerUrl(percentBytes(encoded));
+      if (url === undefined || /%(?![0-9a-f]{2})/i.test(encoded)) ignored.push(parameter);
       else if (url !== '' && trackers.size < MAX_TRACKERS) trackers.add(url);
     } else if (key === 'ws' || key === 'as') {
       hasWebSeeds = true;
@@ -161,18 +163,12 @@ function parsePeer(text: string): Address | undefined {
 const lossyUtf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 
 /** Leaves invalid escape sequences unchanged. */
-function decodePercent(text: string): string {
-  return text.replace(/(?:%[0-9a-f]{2})+/gi, (run) => lossyUtf8.decode(fromHex(run.replaceAll('%', ''))));
+function percentBytes(text: string): Uint8Array {
+  const parts = text.split(/%([0-9a-f]{2})/i);
+  return concatBytes(parts.map((part, index) => (index % 2 === 0 ? encodeFileName(part) : fromHex(part)!)));
 }
 
-function isEncodingValid(text: string): boolean {
-  try {
-    decodeURIComponent(text);
-    return true;
-  } catch {
-    return false;
-  }
-}
+const decodePercent = (text: string): string => lossyUtf8.decode(percentBytes(text));
 
 function notMagnet(why: string): MetainfoError {
   return new MetainfoError('not-a-magnet', `This is not a magnet link: ${why}.`);

@@ -322,3 +322,8 @@ test('keeps a tracker URL with a long token', () => {
   const announce = `http://a/announce?token=${'a'.repeat(7000)}`;
   expect(parseMetainfo(compute, torrent(single, { announce })).trackers).toEqual([[announce]]);
 });
+
+test('keeps a tracker whose path is not UTF-8', () => {
+  const bytes = torrent(single, { announce: latin1('http://a/caf\xe9') });
+  expect(parseMetainfo(compute, bytes).trackers).toEqual([['http://a/caf%E9']]);
+});

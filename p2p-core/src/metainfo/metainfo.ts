@@ -20,6 +20,7 @@ import {
 } from '../wire/bencode.ts';
 import { MetainfoError, WEB_SEEDS_ONLY } from './errors.ts';
 import { parseInfo, type TorrentInfo } from './info.ts';
+import { decodeTrackerUrl } from './tracker-url.ts';
 
 export interface Metainfo {
   readonly info: TorrentInfo;
@@ -42,8 +43,6 @@ const MISTAKES: readonly (readonly [start: string, advice: string])[] = [
   ['\x1f\x8b', 'It is compressed. Unpack it with gunzip.'],
 ];
 const MAX_TRACKERS = 200;
-/** Common web servers accept no longer request line. */
-const MAX_URL_LENGTH = 8192;
 const MAX_NODES = 200;
 const MAX_HOST_LENGTH = 253;
 const DICTIONARY_START = 0x64;
@@ -156,9 +155,9 @@ function readTrackers(outer: BencodeDict, warnings: string[]): string[][] {
     for (const tierValue of asList(outer.get(field))) {
       const tier: string[] = [];
       for (const entry of asList(tierValue)) {
-        const url = textOf(entry)?.trim();
+        const url = decodeTrackerUrl(bytesOf(entry));
         if (url === '') continue;
-        if (!url?.includes('://') || url.length > MAX_URL_LENGTH) hasInvalid = true;
+        if (!url?.includes('://')) hasInvalid = true;
         else if (!seen.has(url) && seen.size <= MAX_TRACKERS) {
           seen.add(url);
           if (seen.size <= MAX_TRACKERS) tier.push(url);
