@@ -98,6 +98,13 @@ describe('links', () => {
     expect(info.warnings).toEqual([expect.stringMatching(/^Links .* were left out: set\/l(, set\/m)?\.$/)]);
   });
 
+  test.each([
+    ['the torrent', [link('e', 'x'), file('x/f'), link('d/l', 'e/f')], 'set/e/f'],
+    ['the link', [link('d/now', 'e'), link('d/l', 'now/f')], 'set/d/now/f'],
+  ])('a target that is relative to %s may pass through a link', (_, entries, target) => {
+    expect(infoOf([...files, ...entries]).links.at(-1)).toEqual({ path: 'set/d/l', target });
+  });
+
   test('a link to a folder is left out if all entries of the folder are left out', () => {
     const lost = [link('l', 'x'), link('x/y/l', 'z'), link('z/l', 'nowhere'), link('kept/lost', 'z')];
     const { links } = infoOf([...files, ...lost, link('m', 'kept'), link('kept/l', 'a')]);

@@ -1,9 +1,10 @@
 /** Lists a folder for torrent creation. All returned paths start with the torrent's name. */
 import { forEachLimit } from '../host/for-each-limit.ts';
 import { type FileEntry, type FileStat, type Host, HostError } from '../host/host.ts';
+import { targetOf } from '../host/relative-target.ts';
 import { MetainfoError } from './errors.ts';
 import { isPaddingName } from './file-list.ts';
-import { MAX_LINKS_FOLLOWED, type TorrentLink, validateLinks } from './links.ts';
+import { type LinkCandidate, type TorrentLink, validateLinks } from './links.ts';
 
 /** Max files checked concurrently. */
 export const FILE_CONCURRENCY = 16;
@@ -85,7 +86,9 @@ export async function listFolder(
   const texts = new Map(
     found.flatMap(({ path, text }) => (text === undefined ? [] : [[path, text] as const])),
   );
-  const candidates = [...texts.keys()].map((path) => ({ path, targets: [targetOf(path, texts)] }));
+  const candidates: LinkCandidate[] = [];
+  for (const [path, text] of texts)
+    candidates.push({ path, targets: [await targetOf(path, text, async (other) => texts.get(other))] });
   const { links, leftOut } = validateLinks(files, candidates);
   const warnings = [
     ...warningOf('Links that are absolute, are broken or point outside the folder', leftOut),
@@ -98,32 +101,6 @@ export async function listFolder(
 
 function warningOf(what: string, paths: readonly string[]): string[] {
   return paths.length === 0 ? [] : [`${what} were left out: ${paths.join(', ')}.`];
-}
-
-/**
- * Resolves a link. `texts` maps each link's path to its raw target. Returns undefined if the link leaves the
- * folder, forms a cycle, or is absolute and therefore not portable.
- */
-function targetOf(link: string, texts: ReadonlyMap<string, string>): string | undefined {
-  const path = link.split('/');
-  const rest: string[] = [];
-  let text = texts.get(link);
-  for (let followed = 0; text !== undefined; followed++) {
-    if (text.startsWith('/') || followed > MAX_LINKS_FOLLOWED) return undefined;
-    path.pop();
-    rest.unshift(...text.split('/').filter((name) => name !== '' && name !== '.'));
-    text = undefined;
-    while (text === undefined && rest.length > 0) {
-      const name = rest.shift()!;
-      if (name === '..') path.pop();
-      else path.push(name);
-      if (path.length === 0) return undefined;
-      // Follow a link here only if `..` comes later, because `..` goes up from the link's target, not from
-      // the link.
-      if (rest.includes('..')) text = texts.get(path.join('/'));
-    }
-  }
-  return path.join('/');
 }
 
 /** Opens the file without reading it. Rejects with HostError `permission` if it is unreadable. */

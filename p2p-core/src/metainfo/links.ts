@@ -2,6 +2,7 @@
  * Validates the symbolic links of a torrent (BEP 47). A link is kept only if it resolves to a file or folder
  * in the torrent.
  */
+import { MAX_LINKS_FOLLOWED } from '../host/relative-target.ts';
 
 export interface TorrentLink {
   /** Same format as `TorrentFile.path`. No file has the same path. */
@@ -16,8 +17,11 @@ export interface LinkCandidate {
   readonly targets: readonly (string | undefined)[];
 }
 
-/** Max length of a chain of links, as on Linux. */
-export const MAX_LINKS_FOLLOWED = 40;
+interface ResolvedLink {
+  readonly target: string;
+  /** The file or folder that `target` leads to. */
+  readonly end: string;
+}
 
 /** Returns the valid links, and the paths of the invalid ones in `leftOut`. */
 export function validateLinks(
@@ -28,17 +32,11 @@ export function validateLinks(
   const leftOut: string[] = [];
   if (candidates.length === 0) return { links, leftOut };
   const known = withFolders([...files, ...candidates]);
-  const targets = new Map<string, string>();
-  for (const candidate of candidates) {
-    const possible = candidate.targets.filter((target) => target !== undefined);
-    const target = possible.find((each) => known.has(each)) ?? possible[0];
-    if (target !== undefined) targets.set(candidate.path, target);
-  }
-  const resolveLink = createLinkResolver(targets, known);
-  const linksTo = Map.groupBy(candidates, ({ path }) => (targets.has(path) ? resolveLink(path) : undefined));
+  const resolveLink = createLinkResolver(candidates, known);
+  const linksTo = Map.groupBy(candidates, ({ path }) => resolveLink(path)?.end);
   const absent = absentPaths(known, linksTo);
   for (const { path } of candidates) {
-    const target = targets.get(path);
+    const target = resolveLink(path)?.target;
     if (target !== undefined && !absent.has(path)) links.push({ path, target });
     else leftOut.push(path);
   }
@@ -83,23 +81,30 @@ export function resolveNames(start: readonly string[], names: readonly string[])
  * all links takes linear time.
  */
 function createLinkResolver(
-  targets: ReadonlyMap<string, string>,
+  candidates: readonly LinkCandidate[],
   known: ReadonlySet<string>,
-): (link: string, followed?: number) => string | undefined {
-  const resolved = new Map<string, string | undefined>();
-  return function resolveLink(link, followed = 0) {
+): (link: string) => ResolvedLink | undefined {
+  const targets = new Map(candidates.map(({ path, targets }) => [path, targets]));
+  const resolved = new Map<string, ResolvedLink | undefined>();
+  function follow(target: string, followed: number): ResolvedLink | undefined {
+    let end: string | undefined;
+    for (const name of target.split('/')) {
+      const next: string = end === undefined ? name : `${end}/${name}`;
+      end = targets.has(next) ? resolveLink(next, followed + 1)?.end : next;
+      if (end === undefined) return undefined;
+    }
+    return end !== undefined && known.has(end) ? { target, end } : undefined;
+  }
+  function resolveLink(link: string, followed = 0): ResolvedLink | undefined {
     if (resolved.has(link) || followed > MAX_LINKS_FOLLOWED) return resolved.get(link);
     // Mark the link as unresolved first, so that a cycle resolves to undefined.
     resolved.set(link, undefined);
-    let path: string | undefined;
-    for (const name of targets.get(link)!.split('/')) {
-      const next: string = path === undefined ? name : `${path}/${name}`;
-      path = targets.has(next) ? resolveLink(next, followed + 1) : next;
-      if (path === undefined) return undefined;
-    }
-    if (path !== undefined && known.has(path)) resolved.set(link, path);
-    return resolved.get(link);
-  };
+    let found: ResolvedLink | undefined;
+    for (const target of targets.get(link)!) if (target !== undefined) found ??= follow(target, followed);
+    resolved.set(link, found);
+    return found;
+  }
+  return resolveLink;
 }
 
 /** Returns the paths of the entries and of all their parent folders. */

@@ -34,10 +34,11 @@ export async function checkLinks(
 ): Promise<{ readonly missing: string[]; readonly obstacles: ForeignFile[] }> {
   const missing: string[] = [];
   const obstacles: ForeignFile[] = [];
+  const readLink = (path: string) => files.readLink(`${root}/${path}`).catch(() => undefined);
   for (const link of links) {
     const place = `${root}/${link.path}`;
-    const target = await files.readLink(place).catch(() => undefined);
-    const isOther = target !== undefined && !isTextOf(link, target);
+    const target = await readLink(link.path);
+    const isOther = target !== undefined && !(await isTextOf(link, target, readLink));
     const isFile = target === undefined && (await files.stat(place))?.kind === 'file';
     if (isOther || isFile) obstacles.push({ path: link.path, length: 0, sizeBytes: 0, matchingBytes: 0 });
     else if (target === undefined) missing.push(link.path);

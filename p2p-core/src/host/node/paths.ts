@@ -222,8 +222,10 @@ export async function linkBelow(
         'unsafe-path',
         `Cannot create the link ${path}, because a folder above it is a link. Remove that link, or choose another folder.`,
       );
-    const existing = await fs.readlink(link).catch(() => undefined);
-    if (existing === undefined || !isTextOf({ path, target }, existing)) await fs.symlink(text, link);
+    const readLink = (other: string) => fs.readlink(join(root, other)).catch(() => undefined);
+    const existing = await readLink(path);
+    if (existing === undefined || !(await isTextOf({ path, target }, existing, readLink)))
+      await fs.symlink(text, link);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'EEXIST')
@@ -231,7 +233,7 @@ export async function linkBelow(
         'exists',
         `The torrent has a link at ${path}, but ${root} has a folder there. Move the folder.`,
       );
-    if (code === 'EPERM')
+    if (code === 'EPERM' || code === 'ENOSYS')
       throw new HostError(
         'io',
         `The file system of ${root} cannot store the link ${path}. Choose another folder.`,
