@@ -16,10 +16,10 @@ import type {
 } from '../host.ts';
 import { DIGEST_BYTES, HostError } from '../host.ts';
 import { SharedPiece } from './buffers.ts';
+import { checkDistinct } from './distinct-files.ts';
 import { hostErrorFrom } from './errors.ts';
 import { fileId } from './file-id.ts';
 import {
-  checkDistinct,
   type LayoutFile,
   layOutFiles,
   type Mode,
@@ -206,7 +206,7 @@ export class NodeContent implements Content {
         if (wasMissing) created.add(index);
         if (!isReady && mayChange) unfinished.push(file);
       });
-      checkDistinct(this.#files, except);
+      await checkDistinct(this.#root, this.#files, except);
       await onCreated?.(created);
       await forEachLimit(unfinished, FILE_TASKS, (file) =>
         this.#finishFile(file).catch(async (error: HostError) => {

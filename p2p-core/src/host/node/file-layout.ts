@@ -97,21 +97,3 @@ export function partsOf(spans: readonly Span[], maxFiles: number, maxBytes: numb
     }
   return parts;
 }
-
-/**
- * Throws if symbolic links make two paths refer to one file, because their writes would overwrite each other.
- * Allows it if both indices are in `unchanged`.
- */
-export function checkDistinct(files: readonly LayoutFile[], unchanged?: ReadonlySet<number>): void {
-  const indices = new Map<string, number>();
-  for (const [index, { path, expectedId = '', hasOneName }] of files.entries()) {
-    if (expectedId === '' || expectedId === NO_FILE || hasOneName !== true) continue;
-    const other = indices.get(expectedId);
-    if (other !== undefined && !(unchanged?.has(other) && unchanged.has(index)))
-      throw new HostError(
-        'unsafe-path',
-        `${files[other]!.path} and ${path} are the same file, because one of them, or a folder, is a link. Remove the link.`,
-      );
-    indices.set(expectedId, index);
-  }
-}
