@@ -157,6 +157,18 @@ describe('torrent create and show', () => {
     expect(readFileSync(part)).toHaveLength(100);
   });
 
+  it('create --force does not replace a pipe or a link', async () => {
+    const content = makeContent('data.bin', 100);
+    spawnSync('mkfifo', [join(directory, 'pipe')]);
+    symlinkSync(makeContent('other', 1), join(directory, 'link'));
+    for (const name of ['pipe', 'link'])
+      await expectFailure(
+        ['torrent', 'create', content, '-o', join(directory, name), '--force'],
+        2,
+        /not a regular file/,
+      );
+  });
+
   it('create --force does not replace the shared file under another path', async () => {
     const content = makeContent('data.bin', 100);
     const link = join(directory, 'link');

@@ -124,7 +124,15 @@ async function prepareOutput(host: Host, source: string, flags: CreateFlags): Pr
     given.endsWith('/') ||
     (flags.output !== undefined && (await host.files.stat(given))?.kind === 'directory');
   const file = isFolder ? join(given, name) : given;
-  const isExisting = (await host.files.stat(file)) && (await host.files.stat(source));
+  const stat = await host.files.stat(file);
+  // Saving replaces the name itself, which would destroy /dev/null or /dev/stdout.
+  if ((stat && stat.kind !== 'file') || (await host.files.readLink(file).catch(() => false)))
+    throw new CliError(
+      'usage',
+      exitCodes.usage,
+      `${file} is a link or not a regular file. Choose another output file with -o.`,
+    );
+  const isExisting = stat && (await host.files.stat(source));
   if (isExisting && realPath(file) === realPath(source))
     throw new CliError(
       'usage',
