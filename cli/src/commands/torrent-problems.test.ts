@@ -259,3 +259,8 @@ test('an unused seed reports that it cannot reach the peers that the user named'
   expect(problemsOf({ ...status, uploadedBytes: 1 }, limits)).toEqual([]);
   expect(problemsOf(status, free)).toEqual([]);
 });
+
+test('reports that another program removes files while data keeps arriving', () => {
+  const status = { ...statusOf('downloading', {}), error: { code: 'content-changed', message: 'Removed.' } };
+  expect(linesOf((bytes) => ({ ...status, downloadedBytesThisRun: bytes }))).toEqual(['skep: Removed.']);
+});

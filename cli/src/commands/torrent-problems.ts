@@ -61,6 +61,8 @@ export function problemsOf(status: TorrentStatus, limits: SearchLimits, isStalle
     const text = `Skep discarded ${formatBytes(status.corruptBytes)} of corrupt data from peers.`;
     problems.push({ reason: 'corrupt', text, isUrgent: true });
   }
+  if (state === 'downloading' && status.error !== undefined)
+    problems.push({ reason: status.error.code, text: printable(status.error.message), isUrgent: true });
   return problems;
 }
 

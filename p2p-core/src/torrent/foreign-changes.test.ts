@@ -165,6 +165,17 @@ test('a file that is edited after its last check is checked again', async () => 
   await expectCopy(metainfo);
 });
 
+test('a download that stops during its final check does not report success', async () => {
+  const metainfo = await swarm.makeContent({ 'a.bin': 200_000 });
+  const seeder = await swarm.makeNode();
+  await swarm.seed(seeder, metainfo);
+  const host = hostWithHooks(metainfo, { onHashed: async (): Promise<void> => void torrent.stop() });
+  const options = { peers: [seeder.listen], downloadBytesPerSecond: 400_000 };
+  const node = await swarm.makeNode({ dataDirectory: join(swarm.scratch, 'state') }, host);
+  const torrent = await download(node, metainfo, options);
+  await expect(torrent.waitFor(isDone)).rejects.toThrow('stopped');
+});
+
 test('a download resumes next to small files that the user already had', async () => {
   const metainfo = await swarm.makeContent({ 'a.txt': 100, 'b.bin': 600_000, 'c.txt': 100 });
   const seeder = await swarm.makeNode();
@@ -818,12 +829,13 @@ test('a seed offers the other files if the path of one becomes inaccessible', as
   expect(await torrent.waitFor(({ error }) => error !== undefined)).toMatchObject({ pieces: { have: 1 } });
 });
 
-test('a complete copy may spell its links with `./` and a trailing slash', async () => {
-  await swarm.makeContent({ 'd/a': 10 });
-  await symlink('./d/', original('content/link'));
+test.each(['./d/', 'd/../d', 'deep/../a'])('a complete copy may spell a link as %s', async (text) => {
+  await swarm.makeContent({ 'd/a': 10, 'd/e/f': 10 });
+  await symlink('d/e', original('content/deep'));
+  await symlink(text, original('content/link'));
   const metainfo = await createMetainfo(swarm.makeHost(), original('content'));
   await (await download(await swarm.makeNode(), metainfo, { contentRoot: original('') })).waitFor(isDone);
-  expect(await readlink(original('content/link'))).toBe('./d/');
+  expect(await readlink(original('content/link'))).toBe(text);
 });
 
 test.each([
@@ -861,6 +873,14 @@ describe('overwriting through links', () => {
     await writeFile(join(swarm.scratch, 'notes'), 'mine');
     await expectUnsafe(metainfo);
     expect(await readFile(join(swarm.scratch, 'notes'), 'utf8')).toBe('mine');
+  });
+
+  test('rejects two paths to one file that also has a hard link', async () => {
+    const metainfo = await swarm.makeContent({ 'a/x': 65_536, 'b/x': 65_536 });
+    await cp(original('content/a'), copy('content/a'), { recursive: true });
+    await link(copy('content/a/x'), copy('backup'));
+    await symlink('a', copy('content/b'));
+    await expectUnsafe(metainfo);
   });
 
   test('keeps a complete file that is also in the place of another file', async () => {

@@ -6,8 +6,15 @@ import { fitToDisk, parseInfo, pieceLengthAt, type TorrentInfo } from '../metain
 import { openPieceStore } from './open-piece-store.ts';
 import type { PieceStore } from './piece-store.ts';
 import type { ContentChange, SnapshotExtras } from './piece-store-types.ts';
+import { limitRechecks } from './rechecks.ts';
 import { ResumeFiles } from './resume.ts';
-import { contentExists, contentIncomplete, layoutWarning, TorrentError } from './status.ts';
+import {
+  contentExists,
+  contentIncomplete,
+  contentKeepsChanging,
+  layoutWarning,
+  TorrentError,
+} from './status.ts';
 import type { TorrentOptions } from './torrent-options.ts';
 
 export interface OpenHooks {
@@ -145,18 +152,27 @@ export class LocalContent {
       isCancelled: hooks.isCancelled,
     });
     if (hooks.isCancelled()) return undefined;
-    await this.#prepare(info, store, hooks.extras);
+    await this.#prepare(info, store, hooks);
     return store;
   }
 
   /** Prepares the files for the transfer. Starts over if another program changes one in the meantime. */
-  async #prepare(info: TorrentInfo, store: PieceStore, extras: () => SnapshotExtras): Promise<void> {
+  async #prepare(info: TorrentInfo, store: PieceStore, { extras, isCancelled }: OpenHooks): Promise<void> {
     const { contentRoot, mode } = this.#options;
-    // Scan only if there are valid pieces. Otherwise a change has nothing to invalidate.
-    const hasChanged = async () =>
-      store.have.count > 0 && (await store.scan({ checkMissing: true })) !== undefined;
+    const mayRecheck = limitRechecks(this.#host.clock);
+    const hasChanged = async (): Promise<boolean> => {
+      // Scan only if there are valid pieces. Otherwise a change has nothing to invalidate.
+      if (store.have.count === 0 || isCancelled()) return false;
+      const change = await store.scan({ checkMissing: true });
+      if (change === undefined) return false;
+      if (mayRecheck()) return true;
+      // A seed can start, because it keeps watching its files.
+      if (mode === 'seed') return false;
+      throw contentKeepsChanging(change.files);
+    };
     do {
       while (await hasChanged());
+      if (isCancelled()) return;
       if (mode === 'seed') {
         if (!store.have.isFull) throw contentIncomplete(store.incompleteFiles, store.have, contentRoot);
         break;

@@ -154,6 +154,14 @@ export function contentChanged(files: readonly string[], pieces: number): Torren
   );
 }
 
+/** Files changed during every attempt to check them. */
+export function contentKeepsChanging(files: readonly string[]): TorrentError {
+  return new TorrentError(
+    'content-changed',
+    `Another program keeps changing ${nameFiles(files)}, so Skep cannot verify the content. Stop that program and start the download again.`,
+  );
+}
+
 /** Files that Skep did not write occupy the torrent's paths. */
 export function contentExists(files: readonly ForeignFile[]): TorrentError {
   const [first] = files;

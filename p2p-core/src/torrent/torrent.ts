@@ -18,6 +18,7 @@ import type { PeerSource, PeerSourceKind } from './peer-source.ts';
 import type { PieceStore } from './piece-store.ts';
 import type { ContentChange } from './piece-store-types.ts';
 import { RateLimit, TokenBucket } from './rate.ts';
+import { runFinalCheck } from './rechecks.ts';
 import { TorrentStats } from './stats.ts';
 import {
   contentChanged,
@@ -380,17 +381,13 @@ export class Torrent implements PeerSwarm {
     // Flush first, because some disk errors appear only during a flush.
     await this.#checkpoints.saveLast();
     if (!this.#isDownloaded) return;
-    const { store } = this.#transfer!;
-    // Read the written pieces back only if that adds less than 10 % to the download time.
-    const tookMs = this.#parts.host.clock.now() - this.#transferSinceMs;
-    let change = await store.scan({ checkWritten: store.rereadMs < tookMs / 10, checkExisting: true });
-    while (change !== undefined || (await store.pathsToRepair()).length > 0) {
-      this.#onChange(change);
-      if (!this.#isDownloaded) return;
-      if ((await store.pathsToRepair()).length > 0) await this.#createFiles();
-      if (!this.#isDownloaded) return;
-      change = await store.scan({});
-    }
+    const { clock } = this.#parts.host;
+    await runFinalCheck(clock, this.#transfer!.store, {
+      tookMs: clock.now() - this.#transferSinceMs,
+      isDownloaded: () => this.#isDownloaded,
+      onChange: (change) => this.#onChange(change),
+      createFiles: () => this.#createFiles(),
+    });
     if (!this.#isDownloaded) return;
     this.#error = undefined;
     for (const source of this.#sources.values()) source.completed();
@@ -399,7 +396,8 @@ export class Torrent implements PeerSwarm {
   }
 
   get #isDownloaded(): boolean {
-    return this.#state === 'downloading' && this.#transfer?.picker.isComplete === true;
+    // Stopping cancels the final check.
+    return !this.#stopping && this.#state === 'downloading' && this.#transfer?.picker.isComplete === true;
   }
 
   /** Two seeds have nothing to exchange, so free their connections for leeches. */

@@ -1,7 +1,8 @@
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { statOf } from './files.ts';
 import { createNodeHost } from './index.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'skep-files-'));
@@ -38,4 +39,9 @@ it('explains a name that is too long', async () => {
   await expect(
     host.files.createExclusive(join(directory, 'a'.repeat(300)), new Uint8Array()),
   ).rejects.toThrow('use a shorter one');
+});
+
+it('a file with a whole-second time in the future has a stable identity', () => {
+  const stats = Object.assign(statSync(directory, { bigint: true }), { ctimeNs: 10n ** 19n });
+  expect(statOf(stats, '1').identity).toBe(statOf(stats, '1').identity);
 });

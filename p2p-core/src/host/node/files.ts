@@ -222,13 +222,14 @@ async function translated<T>(action: string, work: () => Promise<T>): Promise<T>
 const NS_PER_SECOND = 1_000_000_000n;
 const OWNER_EXECUTES = 0o100n;
 
-function statOf(stats: BigIntStats, id: string): FileStat {
+/** Converts Node's file stats. `id` comes from `fileId`. */
+export function statOf(stats: BigIntStats, id: string): FileStat {
   const { mode, size, mtimeNs, ctimeNs } = stats;
   let identity = `${id}:${size}:${mtimeNs}:${ctimeNs}`;
   // With timestamps in whole seconds, a second change within the same second would go unnoticed. So a
   // recently changed file gets a different identity in every call.
   const ageMs = Date.now() - Number(ctimeNs / 1_000_000n);
-  if (ctimeNs % NS_PER_SECOND === 0n && ageMs < 2_000) identity += `:${process.hrtime.bigint()}`;
+  if (ctimeNs % NS_PER_SECOND === 0n && Math.abs(ageMs) < 2_000) identity += `:${process.hrtime.bigint()}`;
   return {
     kind: stats.isFile() ? 'file' : stats.isDirectory() ? 'directory' : 'other',
     sizeBytes: Number(size),
