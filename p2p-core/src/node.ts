@@ -7,8 +7,8 @@
  *     await torrent.waitFor((status) => status.state === 'seeding');
  *     await node.close();
  *
- * A node runs many torrents. They share its TCP port, peer id, rate limits and DHT. The DHT uses the UDP port
- * with the same number.
+ * A node runs many torrents. They share its TCP port, peer id, rate limits, reputation and DHT. The DHT uses
+ * the UDP port with the same number.
  */
 import { concatBytes, toHex } from './bytes.ts';
 import { createDht, type Dht } from './discovery/dht/index.ts';
@@ -26,9 +26,13 @@ import {
   type Timer,
 } from './host/host.ts';
 import { type Metainfo, parseMagnet } from './metainfo/index.ts';
+import { REPUTATION_POLICIES, type ReputationPolicyName } from './reputation/policies/index.ts';
+import type { ReputationPolicy } from './reputation/policy.ts';
+import { Reputation, type ReputationView } from './reputation/reputation.ts';
 import { type ChokePolicy, defaultChokePolicy } from './torrent/choke-policy.ts';
 import type { Extension } from './torrent/extensions/extension.ts';
 import { BUILT_IN_EXTENSIONS } from './torrent/extensions/index.ts';
+import { skCredit } from './torrent/extensions/sk-credit.ts';
 import { PeerConnection } from './torrent/peer-connection.ts';
 import { TokenBucket } from './torrent/rate.ts';
 import { TorrentError } from './torrent/status.ts';
@@ -38,7 +42,7 @@ import type { HandshakeFlags } from './wire/peer-messages.ts';
 export interface NodeOptions {
   /** The address to listen on, for both TCP and UDP. Port 0 picks a free port. */
   readonly listen: Address;
-  /** Directory for resume states and known DHT nodes. Without it, they are not saved. */
+  /** Directory for resume states, reputation and known DHT nodes. Without it, they are not saved. */
   readonly dataDirectory?: string;
   /** `false` disables the DHT. `bootstrap` may contain host names. @default a DHT without bootstrap nodes */
   readonly dht?: DhtChoice | false;
@@ -55,6 +59,8 @@ export interface NodeOptions {
   readonly extensions?: readonly Extension[];
   /** Ranks peers for upload slots. @default defaultChokePolicy */
   readonly chokePolicy?: ChokePolicy;
+  /** Gives each peer the priority that `chokePolicy` sees. Bans apply under every policy. @default 'shares' */
+  readonly reputation?: ReputationPolicyName | ReputationPolicy;
 }
 
 export interface DhtChoice {
@@ -101,6 +107,8 @@ export interface Node {
   readonly dht: Dht | undefined;
   /** Set if `localDiscovery` was requested and could not start. The node works without it. */
   readonly localDiscoveryError: Error | undefined;
+  /** The priorities of peers, with their reasons, and the bans. */
+  readonly reputation: ReputationView;
   readonly torrents: ReadonlyMap<string, Torrent>;
   /**
    * Adds and starts a torrent. Rejects with MetainfoError for an invalid magnet, and with TorrentError for
@@ -124,7 +132,7 @@ const MAX_PENDING_CONNECTIONS = 200;
 /** Max attempts to find a port that is free for both TCP and UDP. */
 const PORT_TRIES = 20;
 const LOOK_UP_RETRY_MS = 10_000;
-const MAX_DHT_STATE_BYTES = 1 << 20;
+const MAX_STATE_BYTES = 8 << 20;
 
 /** Starts a node. Rejects with HostError `address-in-use` if the port is taken. */
 export async function createNode({ host }: { host: Host }, options: NodeOptions): Promise<Node> {
@@ -135,8 +143,19 @@ export async function createNode({ host }: { host: Host }, options: NodeOptions)
 
 const isLiteral = ({ host }: Address): boolean => addressFamily(host) !== undefined;
 
+function policyOf({ reputation = 'shares' }: NodeOptions): ReputationPolicy {
+  if (typeof reputation !== 'string') return reputation;
+  if (Object.hasOwn(REPUTATION_POLICIES, reputation)) return REPUTATION_POLICIES[reputation];
+  const names = Object.keys(REPUTATION_POLICIES).join(', ');
+  throw new TorrentError(
+    'bad-options',
+    `There is no reputation policy ${reputation}. Choose one of ${names}.`,
+  );
+}
+
 class TorrentNode implements Node {
   readonly peerId: Uint8Array;
+  readonly reputation: Reputation;
   readonly torrents = new Map<string, Torrent>();
   readonly #host: Host;
   readonly #options: NodeOptions;
@@ -155,7 +174,13 @@ class TorrentNode implements Node {
   constructor(host: Host, options: NodeOptions) {
     this.#host = host;
     this.#options = options;
-    this.#extensions = [...BUILT_IN_EXTENSIONS, ...(options.extensions ?? [])];
+    const policy = policyOf(options);
+    this.reputation = new Reputation({ clock: host.clock, policy });
+    this.#extensions = [
+      ...BUILT_IN_EXTENSIONS,
+      ...(policy.usesShares ? [skCredit(this.reputation)] : []),
+      ...(options.extensions ?? []),
+    ];
     for (const [name, { length }] of Map.groupBy(this.#extensions, ({ name }) => name))
       if (length > 1) throw new TorrentError('bad-options', `Two extensions are named ${name}. Rename one.`);
     const prefix = new TextEncoder()
@@ -178,7 +203,8 @@ class TorrentNode implements Node {
   }
 
   async open(): Promise<void> {
-    const snapshot = await this.#loadDht();
+    const [snapshot, reputation] = await Promise.all([this.#load('dht'), this.#load('reputation')]);
+    if (reputation !== undefined) this.reputation.restore(reputation);
     const given = this.#options.dht === false ? [] : (this.#options.dht?.bootstrap ?? []);
     const bootstrap = given.filter(isLiteral);
     for (let tries = 1; ; tries++) {
@@ -264,6 +290,7 @@ class TorrentNode implements Node {
         ],
         extensions: this.#extensions,
         chokePolicy: this.#options.chokePolicy ?? defaultChokePolicy,
+        reputation: this.reputation,
         dhtPort: dht?.local.port,
         onDhtNode: (address) => dht?.addNodes([address]),
       },
@@ -313,11 +340,7 @@ class TorrentNode implements Node {
       this.#listener.close(),
       ...[...this.torrents.values()].map((torrent) => torrent.stop()),
     ]);
-    const path = this.#dhtStatePath();
-    if (this.#dht !== undefined && path !== undefined) {
-      // The DHT state only speeds up the next start, so a failed write must not prevent closing.
-      await this.#host.files.writeAtomic(path, this.#dht.snapshot()).catch(() => {});
-    }
+    await Promise.all([this.#dht && this.#save('dht', this.#dht), this.#save('reputation', this.reputation)]);
     this.#dht?.close();
     this.#localDiscovery?.close();
     this.torrents.clear();
@@ -345,14 +368,17 @@ class TorrentNode implements Node {
     return connection;
   }
 
-  #dhtStatePath(): string | undefined {
-    return this.#options.dataDirectory && `${this.#options.dataDirectory}/dht`;
+  /** The node can start without this state, so a failed write must not prevent closing. */
+  async #save(name: string, part: { snapshot(): Uint8Array }): Promise<void> {
+    const { dataDirectory } = this.#options;
+    if (dataDirectory)
+      await this.#host.files.writeAtomic(`${dataDirectory}/${name}`, part.snapshot()).catch(() => {});
   }
 
-  async #loadDht(): Promise<Uint8Array | undefined> {
-    const path = this.#dhtStatePath();
-    if (path === undefined) return undefined;
-    return this.#host.files.read(path, MAX_DHT_STATE_BYTES).catch(() => undefined);
+  async #load(name: string): Promise<Uint8Array | undefined> {
+    const { dataDirectory } = this.#options;
+    if (!dataDirectory) return undefined;
+    return this.#host.files.read(`${dataDirectory}/${name}`, MAX_STATE_BYTES).catch(() => undefined);
   }
 }
 

@@ -70,7 +70,7 @@ export class BlockLedger<Owner> {
       requestCounts: new Uint8Array(blocks),
       freeCount: blocks,
       doneCount: 0,
-      contributors: new Set(),
+      contributors: new Map(),
       solo,
     };
     this.#partials.set(index, piece);
@@ -141,12 +141,12 @@ export class BlockLedger<Owner> {
    */
   arrived(peer: PickerPeer<Owner>): Progress<Owner> {
     if (peer.arriving === undefined) return NO_PROGRESS;
-    const { piece, block } = peer.arriving;
+    const { piece, block, length } = peer.arriving;
     peer.arriving = undefined;
     if (this.#partials.get(piece.index) !== piece) return NO_PROGRESS;
     piece.states[block] = DONE;
     piece.doneCount++;
-    piece.contributors.add(peer);
+    piece.contributors.set(peer, (piece.contributors.get(peer) ?? 0) + length);
     const cancel =
       piece.requestCounts[block]! > 0
         ? { block: blockOf(piece, block), peers: this.#cancel(piece, block) }

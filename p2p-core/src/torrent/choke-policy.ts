@@ -4,6 +4,8 @@ import type { Address } from '../host/host.ts';
 export interface RankedPeer {
   readonly peerIdHex: string;
   readonly address: Address;
+  /** The peer's credit according to the node's reputation policy. 0 for a stranger. */
+  readonly unchokePriority: number;
   /** The peer has not answered our requests for a long time. */
   readonly isSnubbed: boolean;
   readonly connectedMs: number;
@@ -38,8 +40,9 @@ export interface ChokePolicy {
 const TURN_ORDER: Record<Turn, number> = { running: 0, waiting: 1, over: 2 };
 
 /**
- * A leech prefers the peers that send it the most (tit-for-tat). A seed prefers the fastest receivers, but only
- * for one turn each, so that it serves everyone.
+ * A leech prefers the peers that send it the most (tit-for-tat), because nobody can forge that. Priority breaks
+ * ties. A seed gives turns, in the order of waiting time × priority, like eMule's queue. Strangers come after
+ * that, longest wait first.
  */
 export const defaultChokePolicy: ChokePolicy = {
   rank(peers, { nowMs, isSeeding, turnOf, lastServedMs }) {
@@ -47,15 +50,17 @@ export const defaultChokePolicy: ChokePolicy = {
       return peers
         .filter((peer) => !peer.isSnubbed)
         .map((peer) => ({ peer, rate: peer.downloadRate(nowMs) }))
-        .sort((a, b) => b.rate - a.rate)
+        .sort((a, b) => b.rate - a.rate || b.peer.unchokePriority - a.peer.unchokePriority)
         .map(({ peer }) => peer);
     return peers
       .map((peer) => {
         const turn = turnOf(peer);
         const servedMs = turn === 'waiting' ? lastServedMs(peer) : 0;
-        return { peer, order: TURN_ORDER[turn], servedMs, rate: peer.uploadRate(nowMs) };
+        const waitedMs = turn === 'waiting' ? nowMs - Math.max(servedMs, peer.connectedMs) : 0;
+        const score = waitedMs * peer.unchokePriority;
+        return { peer, order: TURN_ORDER[turn], score, servedMs, rate: peer.uploadRate(nowMs) };
       })
-      .sort((a, b) => a.order - b.order || a.servedMs - b.servedMs || b.rate - a.rate)
+      .sort((a, b) => a.order - b.order || b.score - a.score || a.servedMs - b.servedMs || b.rate - a.rate)
       .map(({ peer }) => peer);
   },
 };

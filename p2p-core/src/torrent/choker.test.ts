@@ -17,6 +17,7 @@ function peer(name: string, more: Partial<TestPeer> = {}): TestPeer {
     name,
     peerIdHex: name,
     address: { host: '10.0.0.1', port: 6881 },
+    unchokePriority: 0,
     isInterested: true,
     isSnubbed: false,
     connectedMs: -1_000_000,
@@ -36,10 +37,13 @@ function peer(name: string, more: Partial<TestPeer> = {}): TestPeer {
   };
 }
 
+/** Peers `x.1` and `x.2` are in group `x`. */
+const groupOf = ({ name }: TestPeer) => name.split('.')[0]!;
+
 /** Creates a choker with two regular slots and the optimistic slot. */
 function makeChoker(draw = 0, policy = defaultChokePolicy) {
   const random = { float: () => draw, bytes: (length: number) => new Uint8Array(length) };
-  return new Choker<TestPeer>({ random, policy }, { uploadBytesPerSecond: 1_000 });
+  return new Choker<TestPeer>({ random, groupOf, policy }, { uploadBytesPerSecond: 1_000 });
 }
 
 const names = (choker: Choker<TestPeer>) => [...choker.unchoked.keys()].map(({ name }) => name).sort();
@@ -78,7 +82,7 @@ describe('as a leech', () => {
     let draw = 0;
     const random = { float: () => draw, bytes: () => new Uint8Array(0) };
     const choker = new Choker<TestPeer>(
-      { random, policy: defaultChokePolicy },
+      { random, groupOf, policy: defaultChokePolicy },
       { uploadBytesPerSecond: 1_000 },
     );
     const peers = five();
@@ -166,7 +170,7 @@ describe('as a seed', () => {
     let draw = 0;
     const random = { float: () => draw, bytes: () => new Uint8Array(0) };
     const choker = new Choker<TestPeer>(
-      { random, policy: defaultChokePolicy },
+      { random, groupOf, policy: defaultChokePolicy },
       { uploadBytesPerSecond: 1_000 },
     );
     const peers = [peer('a', { up: 9 }), peer('b', { up: 8 }), peer('c', { up: 7 }), peer('d'), peer('e')];

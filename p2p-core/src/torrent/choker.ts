@@ -1,8 +1,9 @@
 /**
  * Chooses the peers to upload to. Only a few are unchoked at a time, so that each gets a useful rate:
  * - The regular slots go to the peers that the `ChokePolicy` ranks highest.
- * - One optimistic slot goes to a random other peer. New peers are three times as likely to get it (BEP 3,
- *   "Choking and Optimistic Unchoking").
+ * - One optimistic slot goes to a random address group, and then to a random peer in it, so more identities in
+ *   one group win nothing. New peers are three times as likely to get it (BEP 3, "Choking and Optimistic
+ *   Unchoking").
  *
  * The choker reassigns the slots every 10 s, and fills a free slot immediately. An idle peer stays unchoked,
  * but does not occupy a slot until it downloads again.
@@ -39,6 +40,7 @@ export function slotsFor(uploadBytesPerSecond: number): number {
 export class Choker<P extends ChokerPeer> {
   readonly #random: Random;
   readonly #policy: ChokePolicy;
+  readonly #groupOf: (peer: P) => string;
   readonly #slots: number;
   /** Maps each unchoked peer to the time at which its turn started. */
   readonly #unchoked = new Map<P, number>();
@@ -48,9 +50,13 @@ export class Choker<P extends ChokerPeer> {
   #nextRechokeMs = 0;
   #nextOptimisticMs = 0;
 
-  constructor(components: { random: Random; policy: ChokePolicy }, options: ChokerOptions) {
+  constructor(
+    components: { random: Random; policy: ChokePolicy; groupOf: (peer: P) => string },
+    options: ChokerOptions,
+  ) {
     this.#random = components.random;
     this.#policy = components.policy;
+    this.#groupOf = components.groupOf;
     this.#slots = slotsFor(options.uploadBytesPerSecond);
   }
 
@@ -98,9 +104,14 @@ export class Choker<P extends ChokerPeer> {
     }
   }
 
+  /** Whether `tick` would reassign the slots. */
+  isDue(nowMs: number): boolean {
+    return nowMs >= this.#nextRechokeMs;
+  }
+
   /** Reassigns the slots if a round is due. Returns true if it was, so `unchoked` may have changed. */
   tick(peers: Iterable<P>, isSeeding: boolean, nowMs: number): boolean {
-    if (nowMs < this.#nextRechokeMs) return false;
+    if (!this.isDue(nowMs)) return false;
     this.#nextRechokeMs = nowMs + RECHOKE_MS;
     const interested = [...peers].filter((peer) => needsSlot(peer, nowMs));
     const ranked = this.#policy.rank(interested, {
@@ -139,12 +150,19 @@ export class Choker<P extends ChokerPeer> {
 
   #draw(peers: P[], nowMs: number): P | undefined {
     const weight = (peer: P) => (nowMs - peer.connectedMs < NEWCOMER_MS ? 3 : 1);
-    let ticket = this.#random.float() * peers.reduce((sum, peer) => sum + weight(peer), 0);
-    for (const peer of peers) {
-      ticket -= weight(peer);
-      if (ticket < 0) return peer;
+    const groups = [...Map.groupBy(peers, this.#groupOf).values()];
+    // A group is only as new as its oldest peer, so a fresh identity does not raise its chance.
+    const group = this.#pick(groups, (members) => Math.min(...members.map(weight)));
+    return group && this.#pick(group, weight);
+  }
+
+  #pick<T>(items: T[], weight: (item: T) => number): T | undefined {
+    let ticket = this.#random.float() * items.reduce((sum, item) => sum + weight(item), 0);
+    for (const item of items) {
+      ticket -= weight(item);
+      if (ticket < 0) return item;
     }
-    return peers.at(-1);
+    return items.at(-1);
   }
 }
 

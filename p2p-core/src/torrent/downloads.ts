@@ -25,7 +25,7 @@ const REFILL_DIVISOR = 4;
 const MAX_REFILL_BLOCKS = 64;
 
 export interface DownloadEvents {
-  onVerified(index: number): void;
+  onVerified(index: number, contributors: PartialPiece<Peer>['contributors']): void;
   /** `culprits` holds the sender if one peer sent the whole piece, and is empty otherwise. */
   onCorrupt(index: number, culprits: readonly Peer[]): void;
   /** A piece could not be stored, and `resume` will retry it. Not called while downloads are paused. */
@@ -256,7 +256,7 @@ export class Downloads {
       piece.buffer.release();
       if (outcome === 'stored') {
         isMoreToAsk = picker.stored(piece);
-        if (!this.#isClosed) events.onVerified(piece.index);
+        if (!this.#isClosed) events.onVerified(piece.index, piece.contributors);
       } else {
         this.corruptBytes += piece.length;
         const contributors = picker.corrupt(piece);

@@ -1,10 +1,6 @@
 /**
- * A torrent's known peer addresses, with their retry times and bans. It does no I/O.
- *
- * Each failed connection doubles the retry delay. A peer that sends corrupt data is banned, for longer each
- * time. Bans expire because the peer may be repaired, and it may be the only source. A ban covers a host and
- * port. It never covers a whole host, which honest peers may share, or a peer id alone, which anyone can
- * claim.
+ * A torrent's known peer addresses, with their retry times. It does no I/O. Each failed connection doubles the
+ * retry delay.
  */
 import { formatAddress } from '../host/address.ts';
 import type { Address } from '../host/host.ts';
@@ -13,16 +9,12 @@ import type { PeerFailure } from './status.ts';
 const FIRST_RETRY_MS = 1_000;
 const MAX_RETRY_MS = 5 * 60_000;
 /**
- * With this many known peers or fewer, retry delays and bans stay short, because each peer may be the only
- * source. Its failure may be temporary, such as a late start or a memory error.
+ * With this many known peers or fewer, retry delays stay short, because each peer may be the only
+ * source. Its failure may be temporary, such as a late start.
  */
 const SMALL_SWARM_SIZE = 8;
 const SMALL_SWARM_MAX_RETRY_MS = 15_000;
 const MAX_KNOWN = 2_000;
-const MAX_BANS = 10_000;
-const FIRST_BAN_MS = 2_000;
-const BAN_GROWTH = 4;
-const MAX_BAN_MS = 3_600_000;
 
 interface Entry {
   readonly address: Address;
@@ -38,13 +30,15 @@ interface Entry {
 
 export class PeerBook {
   readonly #entries = new Map<string, Entry>();
-  /** Keyed by address, and also by host plus peer id. */
-  readonly #bans = new Map<string, { readonly untilMs: number; readonly lengthMs: number }>();
   /** Our own addresses. */
   readonly #own = new Set<string>();
 
   get size(): number {
     return this.#entries.size;
+  }
+
+  get addresses(): Address[] {
+    return [...this.#entries.values()].map(({ address }) => address);
   }
 
   /** Adds an address unless it is known, invalid or our own. Returns true if it was added. */
@@ -65,7 +59,7 @@ export class PeerBook {
     return true;
   }
 
-  /** Forgets that the peer was a seed or unreachable, because it may have restarted. A ban stays. */
+  /** Forgets that the peer was a seed or unreachable, because it may have restarted. */
   retrySoon(address: Address, nowMs: number): void {
     const entry = this.#entries.get(formatAddress(address));
     if (entry === undefined) return;
@@ -75,14 +69,11 @@ export class PeerBook {
   }
 
   /** Returns up to `count` addresses to connect to, fewest failures first. They stay busy until `ended`. */
-  take(count: number, isSeeding: boolean, nowMs: number): Address[] {
+  take(count: number, isSeeding: boolean, nowMs: number, isWanted: (address: Address) => boolean): Address[] {
     if (count <= 0) return [];
     const ready = [...this.#entries.values()].filter(
       (entry) =>
-        !entry.isBusy &&
-        entry.nextTryMs <= nowMs &&
-        !(isSeeding && entry.isSeed) &&
-        !this.isBanned(entry.address, nowMs),
+        !entry.isBusy && entry.nextTryMs <= nowMs && !(isSeeding && entry.isSeed) && isWanted(entry.address),
     );
     const chosen = ready.sort((a, b) => a.failures - b.failures).slice(0, count);
     for (const entry of chosen) entry.isBusy = true;
@@ -120,40 +111,10 @@ export class PeerBook {
     entry.nextTryMs = nowMs + waitMs * (0.5 + jitter);
   }
 
-  /** Bans a remote address. With `peerIdHex`, also bans incoming connections from that host with that id. */
-  ban(address: Address, peerIdHex: string | undefined, nowMs: number): void {
-    const key = formatAddress(address);
-    const last = this.#bans.get(key);
-    // Several corrupt pieces from one connection count as one ban.
-    if (last !== undefined && last.untilMs > nowMs) return;
-    const maxMs = this.#entries.size <= SMALL_SWARM_SIZE ? SMALL_SWARM_MAX_RETRY_MS : MAX_BAN_MS;
-    const lengthMs = Math.min(maxMs, last === undefined ? FIRST_BAN_MS : last.lengthMs * BAN_GROWTH);
-    for (const each of peerIdHex === undefined ? [key] : [key, nameOf(address, peerIdHex)]) {
-      this.#bans.delete(each);
-      this.#bans.set(each, { untilMs: nowMs + lengthMs, lengthMs });
-    }
-    for (const oldest of this.#bans.keys()) {
-      if (this.#bans.size <= MAX_BANS) break;
-      this.#bans.delete(oldest);
-    }
-  }
-
   /** Marks the address as our own, so that it is never tried. */
   avoid(address: Address): void {
     this.#own.add(formatAddress(address));
     this.#entries.delete(formatAddress(address));
-  }
-
-  /** Pass `peerIdHex` for incoming connections, because their source port does not identify the peer. */
-  isBanned(address: Address, nowMs: number, peerIdHex = ''): boolean {
-    if (this.#bans.size === 0) return false;
-    const keys = [formatAddress(address), nameOf(address, peerIdHex)];
-    return keys.some((key) => (this.#bans.get(key)?.untilMs ?? 0) > nowMs);
-  }
-
-  countBanned(nowMs: number): number {
-    if (this.#bans.size === 0) return 0;
-    return [...this.#entries.values()].filter(({ address }) => this.isBanned(address, nowMs)).length;
   }
 
   /** Addresses whose last connection failed, counted by reason. */
@@ -181,8 +142,4 @@ export class PeerBook {
     }
     return worst !== undefined && this.#entries.delete(worst[0]);
   }
-}
-
-function nameOf({ host }: Address, peerIdHex: string): string {
-  return `${host} ${peerIdHex}`;
 }

@@ -3,6 +3,7 @@
  * the resulting state. Until the transfer begins, it only records which pieces the peer claims to have.
  */
 import type { Address, HostError, PieceBuffer } from '../host/host.ts';
+import { type PeerName, peerNameOf } from '../reputation/peer-name.ts';
 import { decodeExtensionHandshake } from '../wire/extension-messages.ts';
 import { type Block, encodeBlocks, WireError } from '../wire/peer-messages.ts';
 import type { ChokerPeer } from './choker.ts';
@@ -35,6 +36,8 @@ export class Peer implements PeerSession, ChokerPeer, ExtensionPeer {
   readonly upload: UploadView;
   readonly #swarm: PeerSwarm;
   #listenAddress: Address | undefined;
+  #name: PeerName | undefined;
+  #unchokePriority = 0;
   #isInterested = false;
   /** Undefined after `join`. */
   #early: EarlyClaims | undefined = new EarlyClaims();
@@ -59,6 +62,25 @@ export class Peer implements PeerSession, ChokerPeer, ExtensionPeer {
 
   get listenAddress(): Address | undefined {
     return this.#listenAddress;
+  }
+
+  get creditAddress(): Address {
+    return { host: this.address.host, port: (this.#listenAddress ?? this.address).port };
+  }
+
+  /** The owner of this connection's credit. */
+  get name(): PeerName {
+    this.#name ??= peerNameOf(this.creditAddress);
+    return this.#name;
+  }
+
+  get unchokePriority(): number {
+    return this.#unchokePriority;
+  }
+
+  /** Sets the peer's claim to our upload, relative to other peers. 0 means no credit. */
+  setUnchokePriority(priority: number): void {
+    this.#unchokePriority = priority;
   }
 
   get isInterested(): boolean {
@@ -106,6 +128,7 @@ export class Peer implements PeerSession, ChokerPeer, ExtensionPeer {
   /** Keeps the first address that becomes known. */
   learnListenAddress(address: Address): void {
     this.#listenAddress ??= address;
+    this.#name = undefined;
   }
 
   ban(reason: string): void {

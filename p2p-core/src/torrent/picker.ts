@@ -315,7 +315,7 @@ export class Picker<Owner> {
   corrupt(piece: PartialPiece<Owner>): PickerPeer<Owner>[] {
     this.lost(piece);
     if (piece.contributors.size > 1) this.#singleSourcePieces.add(piece.index);
-    return [...piece.contributors];
+    return [...piece.contributors.keys()];
   }
 
   /** Marks a piece that could not be stored as wanted again. */

@@ -56,7 +56,8 @@ export interface PartialPiece<Owner> {
   readonly requestCounts: Uint8Array;
   freeCount: number;
   doneCount: number;
-  readonly contributors: Set<PickerPeer<Owner>>;
+  /** The bytes that each peer has sent. */
+  readonly contributors: Map<PickerPeer<Owner>, number>;
   /**
    * Reserves the piece for one peer. Set after a wrong hash, so that another failure identifies the sender.
    */

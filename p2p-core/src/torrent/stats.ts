@@ -40,7 +40,7 @@ export class TorrentStats {
     const transfer = this.#parts.transfer();
     const nowMs = clock.now();
     const totals = this.totals();
-    const countPeers = () => this.#peerCounts(nowMs);
+    const countPeers = () => this.#peerCounts();
     return {
       infoHash: toHex(this.#options.infoHash),
       name: info?.name ?? this.#options.displayName,
@@ -89,7 +89,7 @@ export class TorrentStats {
     };
   }
 
-  #peerCounts(nowMs: number): TorrentStatus['peers'] {
+  #peerCounts(): TorrentStatus['peers'] {
     const { swarm } = this.#parts;
     return {
       connected: swarm.peers.size,
@@ -98,7 +98,7 @@ export class TorrentStats {
       unchoked: this.#countPeers((peer) => !peer.upload.amChoking),
       known: swarm.book.size,
       failed: swarm.book.countFailed(),
-      banned: swarm.book.countBanned(nowMs),
+      banned: swarm.countBanned(),
     };
   }
 

@@ -1,19 +1,25 @@
 /** Opens, accepts and deduplicates a torrent's connections. The torrent handles their messages. */
 import { equalBytes, toHex } from '../bytes.ts';
 import type { Address, Host } from '../host/host.ts';
+import { peerNameOf } from '../reputation/peer-name.ts';
+import type { Reputation } from '../reputation/reputation.ts';
 import type { Handshake, HandshakeFlags } from '../wire/peer-messages.ts';
+import { Crowding } from './crowding.ts';
 import type { Peer } from './peer.ts';
 import { PeerBook } from './peer-book.ts';
 import { PeerConnection } from './peer-connection.ts';
 import type { PeerFailure } from './status.ts';
 
+const BANNED = 'The peer is banned.';
 const MAX_CONNECTING = 20;
 const CONNECT_TIMEOUT_MS = 10_000;
 /** If two peers connect to each other within this time, both keep the connection from the higher peer id. */
 const CROSSING_MS = 5_000;
 const SHORT_LIFE_MS = 10_000;
-/** A new peer may replace one that has transferred no payload for this long. */
-const IDLE_MS = 60_000;
+/** A peer that has sent no payload for this long no longer counts as a source. */
+const STALLED_MS = 60_000;
+/** Interval between attempts to replace the peers of a crowded subnet. */
+const REBALANCE_MS = 5_000;
 
 export interface SwarmOptions {
   /** 20 bytes. */
@@ -44,23 +50,55 @@ export class Swarm {
   /** Connected peers by `identityOf`. */
   readonly #byId = new Map<string, Peer>();
   readonly #host: Host;
+  readonly #reputation: Reputation;
   readonly #events: SwarmEvents;
   readonly #options: SwarmOptions;
   readonly #connecting = new Set<PeerConnection>();
+  #nextRebalanceMs = 0;
 
-  constructor(components: { host: Host; events: SwarmEvents }, options: SwarmOptions) {
+  constructor(
+    components: { host: Host; reputation: Reputation; events: SwarmEvents },
+    options: SwarmOptions,
+  ) {
     this.#host = components.host;
+    this.#reputation = components.reputation;
     this.#events = components.events;
     this.#options = options;
   }
 
+  /** Applies bans and opens connections. Call this every second. */
+  tick(nowMs: number): void {
+    // Another torrent may have banned one of our peers.
+    for (const peer of this.peers) this.#closeIfBanned(peer);
+    // A banned peer may be the only source, and its fault may have been a single memory error.
+    if (this.#lacksSources(nowMs))
+      for (const address of this.book.addresses) this.#reputation.parole(peerNameOf(address));
+    this.connect();
+    if (this.peers.size < this.#options.maxPeers || nowMs < this.#nextRebalanceMs) return;
+    // If an attacker has filled the connections of two honest nodes, one of them must still call the other.
+    this.#nextRebalanceMs = nowMs + REBALANCE_MS;
+    const crowding = new Crowding(this.peers, this.#reputation.groupOf);
+    this.#dial(MAX_CONNECTING, ({ host }) => crowding.surplusFor(host) !== undefined);
+  }
+
+  #lacksSources(nowMs: number): boolean {
+    if (this.#events.isSeeding() || !this.#events.isConnecting()) return false;
+    for (const { download } of this.peers)
+      if ((download.picks?.interesting ?? 0) > 0 && nowMs - download.lastPayloadMs < STALLED_MS) return false;
+    return true;
+  }
+
   /** Connects to known addresses, up to the connection limits. */
   connect(): void {
+    this.#dial(this.#options.maxPeers - this.peers.size, () => true);
+  }
+
+  #dial(room: number, fits: (address: Address) => boolean): void {
     if (!this.#events.isConnecting()) return;
-    const { infoHash, peerId, supports, maxPeers } = this.#options;
-    const room = maxPeers - this.peers.size - this.#connecting.size;
-    const count = Math.min(room, MAX_CONNECTING - this.#connecting.size);
-    for (const address of this.book.take(count, this.#events.isSeeding(), this.#host.clock.now())) {
+    const { infoHash, peerId, supports } = this.#options;
+    const count = Math.min(room, MAX_CONNECTING) - this.#connecting.size;
+    const isWanted = (address: Address) => !this.#isBanned(address) && fits(address);
+    for (const address of this.book.take(count, this.#events.isSeeding(), this.#host.clock.now(), isWanted)) {
       const connection = new PeerConnection(this.#host, {
         infoHash,
         peerId,
@@ -84,8 +122,7 @@ export class Swarm {
       return 'The node connected to itself.';
     }
     if (!this.#events.isOpen()) return 'The torrent is not ready for peers.';
-    const claimedId = connection.isOutgoing ? undefined : connection.peerIdHex;
-    if (this.book.isBanned(address, this.#host.clock.now(), claimedId)) return 'The peer is banned.';
+    if (this.#isBanned(address)) return BANNED;
     const duplicate = this.#byId.get(identityOf(connection));
     if (duplicate !== undefined && !this.#replaces(duplicate, connection))
       return 'The peer is already connected.';
@@ -115,39 +152,44 @@ export class Swarm {
     return true;
   }
 
-  /**
-   * Returns whether a new peer from `host` fits. At the limit, the candidate for eviction is the longest-idle
-   * peer of the host with the most connections. It is evicted if it has been idle for `IDLE_MS`, or if its
-   * host has at least two more connections than `host`. One host can therefore have many peers, but it cannot
-   * lock out other hosts.
-   */
+  /** Returns whether a new peer from `host` fits. At the limit, it may replace another peer. */
   #makeRoom(host: string): boolean {
     if (this.peers.size < this.#options.maxPeers) return true;
-    const byHost = Map.groupBy(this.peers, ({ connection }) => connection.remoteAddress.host);
-    const max = Math.max(...[...byHost.values()].map(({ length }) => length));
-    const candidates = [...byHost.values()].filter(({ length }) => length === max).flat();
-    const leastUseful = candidates.reduce((a, b) => (b.lastPayloadMs < a.lastPayloadMs ? b : a));
-    const isIdle = this.#host.clock.now() - leastUseful.lastPayloadMs >= IDLE_MS;
-    const hostConnections = byHost.get(host)?.length ?? 0;
-    if (!isIdle && hostConnections + 1 >= max) return false;
-    leastUseful.connection.close('The peer was disconnected to make room for a new one.');
-    this.#forget(leastUseful);
+    const crowding = new Crowding(this.peers, this.#reputation.groupOf);
+    const leaving = crowding.surplusFor(host) ?? crowding.idlePeer(this.#host.clock.now());
+    if (leaving === undefined) return false;
+    leaving.connection.close('The peer was disconnected to make room for a new one.');
+    this.#forget(leaving);
     return true;
   }
 
   /** Marks the peer's listen address, if known, as connected in the peer book. */
   noteListening(peer: Peer): void {
     if (peer.listenAddress !== undefined) this.book.connected(peer.listenAddress);
+    // On localhost, only the listening port reveals that an incoming peer is banned.
+    this.#closeIfBanned(peer);
   }
 
   /**
-   * Bans and disconnects a peer. An incoming peer may claim the id and listen port of an honest one, so only
-   * its remote address is banned. The id and listen port are banned only on connections that we opened.
+   * Bans a peer from all torrents and disconnects it. The ban uses the connection's real address, because an
+   * incoming peer on localhost may claim the listening port of an honest one.
    */
-  ban({ connection }: Peer, reason: string): void {
-    const { remoteAddress, isOutgoing, peerIdHex } = connection;
-    this.book.ban(remoteAddress, isOutgoing ? peerIdHex : undefined, this.#host.clock.now());
-    connection.close(reason);
+  ban(peer: Peer, reason: string): void {
+    this.#reputation.ban(peerNameOf(peer.address), reason);
+    peer.connection.close(reason);
+  }
+
+  /** Number of known addresses that are banned. */
+  countBanned(): number {
+    return this.book.addresses.filter((address) => this.#isBanned(address)).length;
+  }
+
+  #isBanned(address: Address): boolean {
+    return this.#reputation.isBanned(peerNameOf(address));
+  }
+
+  #closeIfBanned(peer: Peer): void {
+    if (this.#reputation.isBanned(peer.name)) peer.connection.close(BANNED);
   }
 
   /** Call this when a peer's connection has closed. */

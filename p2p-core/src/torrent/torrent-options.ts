@@ -1,6 +1,7 @@
 /** Constructor arguments of `Torrent`. */
 import type { Address, Host } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
+import type { Reputation } from '../reputation/reputation.ts';
 import type { HandshakeFlags } from '../wire/peer-messages.ts';
 import type { ChokePolicy } from './choke-policy.ts';
 import type { Extension } from './extensions/extension.ts';
@@ -20,6 +21,7 @@ export interface TorrentComponents {
   readonly sources: readonly PeerSourceKind[];
   readonly extensions: readonly Extension[];
   readonly chokePolicy: ChokePolicy;
+  readonly reputation: Reputation;
   readonly dhtPort: number | undefined;
   readonly onDhtNode: (address: Address) => void;
 }

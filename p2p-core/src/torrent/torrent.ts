@@ -97,11 +97,12 @@ export class Torrent implements PeerSwarm {
       host,
       infoHash: options.infoHash,
       info: () => this.#content.info,
+      peers: () => this.#swarm.peers,
       provideInfo: (infoBytes) => this.#onInfo(infoBytes),
     });
-    const { peerId, supports } = components;
+    const { peerId, supports, reputation } = components;
     const { infoHash, maxPeers } = options;
-    this.#swarm = new Swarm({ host, events }, { infoHash, peerId, supports, maxPeers });
+    this.#swarm = new Swarm({ host, reputation, events }, { infoHash, peerId, supports, maxPeers });
     this.#stats = new TorrentStats(
       {
         clock: host.clock,
@@ -211,6 +212,7 @@ export class Torrent implements PeerSwarm {
       info,
       store,
       chokePolicy: this.#parts.chokePolicy,
+      reputation: this.#parts.reputation,
       suggests: this.#options.suggests,
       uploadLimit: this.#uploadLimit,
       downloadLimit: this.#downloadLimit,
@@ -311,7 +313,7 @@ export class Torrent implements PeerSwarm {
     }
     this.#transfer?.tick(nowMs);
     this.extensions.tick(nowMs);
-    this.#swarm.connect();
+    this.#swarm.tick(nowMs);
     this.#checkpoints.tick(nowMs);
     this.#waiters.notify();
   }

@@ -4,6 +4,8 @@
  */
 import type { Host, HostError } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
+import { isLocalhost } from '../reputation/peer-name.ts';
+import type { Reputation } from '../reputation/reputation.ts';
 import type { ChokePolicy } from './choke-policy.ts';
 import { Choker } from './choker.ts';
 import { Downloads } from './downloads.ts';
@@ -37,6 +39,7 @@ export interface TransferComponents {
   readonly info: TorrentInfo;
   readonly store: PieceStore;
   readonly chokePolicy: ChokePolicy;
+  readonly reputation: Reputation;
   /** Whether to suggest pieces while seeding. */
   readonly suggests: boolean;
   readonly uploadLimit: RateLimit;
@@ -58,7 +61,7 @@ export class Transfer {
   #nextCheckMs = 0;
 
   constructor(components: TransferComponents) {
-    const { host, info, store, suggests, uploadLimit, downloadLimit, events } = components;
+    const { host, info, store, suggests, uploadLimit, downloadLimit, reputation, events } = components;
     const { clock, random, payload } = host;
     const maxPieces = Math.floor(MAX_BUFFERED_BYTES / info.pieceLength);
     this.#parts = components;
@@ -74,22 +77,37 @@ export class Transfer {
       },
     );
     this.picker = picker;
-    this.uploads = new Uploads({ clock, random, info, store, picker, suggests, limit: uploadLimit });
+    this.uploads = new Uploads({
+      clock,
+      random,
+      info,
+      store,
+      picker,
+      suggests,
+      limit: uploadLimit,
+      onSent: (peer, sent) => reputation.recordTransfer(peer.name, { sent }),
+    });
     this.downloads = new Downloads({
       clock,
       picker,
       store,
       limit: downloadLimit,
       events: {
-        onVerified: (index) => this.#onVerified(index),
+        onVerified: (index, contributors) => {
+          for (const [{ owner }, received] of contributors)
+            reputation.recordTransfer(owner.name, { received });
+          this.#onVerified(index);
+        },
         onCorrupt: (_index, culprits) => {
           for (const peer of culprits) events.onCulprit(peer);
         },
         onStoreError: (error) => events.onStoreError(error),
       },
     });
+    const groupOf = ({ address, name }: Peer) =>
+      isLocalhost(address.host) ? name : reputation.groupOf(address.host);
     this.#choker = new Choker(
-      { random, policy: components.chokePolicy },
+      { random, groupOf, policy: components.chokePolicy },
       { uploadBytesPerSecond: uploadLimit.rateBytesPerSecond },
     );
     this.#haves = new Haves({
@@ -140,6 +158,7 @@ export class Transfer {
     }
     this.#haves.tick(nowMs);
     this.uploads.tick();
+    if (this.#choker.isDue(nowMs)) this.#updatePriorities();
     if (this.#choker.tick(peers, this.picker.isComplete, nowMs)) this.#applyChoking();
     this.fillSlots();
   }
@@ -148,6 +167,15 @@ export class Transfer {
   close(): void {
     this.uploads.close();
     this.#haves.close();
+  }
+
+  /** Connections from one address divide its credit, so that opening more of them gains nothing. */
+  #updatePriorities(): void {
+    const { peers, reputation } = this.#parts;
+    for (const [name, connections] of Map.groupBy(peers, (peer) => peer.name)) {
+      const priority = reputation.priorityOf(name) / connections.length;
+      for (const peer of connections) peer.setUnchokePriority(priority);
+    }
   }
 
   #applyChoking(): void {

@@ -13,6 +13,7 @@ test('postpones a request during rehashing if the peer lacks the fast extension'
   let isHashed = false;
   const store = { have: Bitfield.full(1), serves: () => isHashed } as unknown as PieceStore;
   const uploads = new Uploads({
+    onSent() {},
     clock: { now: () => 0 } as Clock,
     info: { pieceCount: 1, pieceLength: 16_384, length: 16_384 } as TorrentInfo,
     store,

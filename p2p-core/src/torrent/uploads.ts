@@ -28,6 +28,7 @@ export interface UploadComponents {
   readonly picker: Picker<Peer>;
   /** Whether a seed suggests pieces. */
   readonly suggests: boolean;
+  readonly onSent: (peer: Peer, bytes: number) => void;
 }
 
 /** `Peer` exposes only an `UploadView`. This cast gives this file, and no other, write access. */
@@ -157,6 +158,7 @@ export class Uploads {
       limit.spend(bytes);
       this.meter.add(bytes, nowMs);
       state.blocksSent(bytes, nowMs);
+      this.#parts.onSent(peer, bytes);
       tcp.sendBlocks(
         store.content,
         blocks.map((block) => this.#outgoing(block)),

@@ -19,6 +19,8 @@ export interface Extension {
  * Received bytes are untrusted and valid only during the call. Copy any that you keep.
  */
 export interface ExtensionSession {
+  /** Whether our handshake lists the extension. Peers may send its messages anyway. @default true */
+  isOffered?(): boolean;
   /** Entries to add to our handshake. It is sent when a peer connects, and again when a transfer begins. */
   handshakeFields?(): BencodeDict;
   /** Called for each handshake while the peer offers this extension. Later ones may omit unchanged fields. */
@@ -35,6 +37,8 @@ export interface ExtensionPeer {
   readonly address: Address;
   /** The address at which the peer accepts connections, if known. */
   readonly listenAddress: Address | undefined;
+  /** The host that the connection proves, with the listening port if known. Credit goes to this address. */
+  readonly creditAddress: Address;
   /** The send queue is full. Sending much more disconnects the peer. */
   readonly isCongested: boolean;
   ban(reason: string): void;
@@ -46,6 +50,8 @@ export interface ExtensionContext {
   readonly infoHash: Uint8Array;
   /** Undefined while a magnet has no metadata. */
   info(): TorrentInfo | undefined;
+  /** All connected peers, including those without this extension. */
+  peers(): Iterable<ExtensionPeer>;
   /** Supplies the missing info dictionary. The caller must have checked it against `infoHash`. */
   provideInfo(infoBytes: Uint8Array): void;
   /** Does nothing unless the peer is connected and offers this extension. */

@@ -25,7 +25,11 @@ export class ExtensionRouter {
   /** The extensions' part of our handshake. */
   offer(): Pick<ExtensionHandshake, 'ids' | 'fields'> {
     return {
-      ids: new Map(this.#running.map(({ name }, index) => [name, index + 1])),
+      ids: new Map(
+        this.#running.flatMap(({ name, session }, index) =>
+          session.isOffered?.() === false ? [] : [[name, index + 1]],
+        ),
+      ),
       fields: new Map(this.#running.flatMap(({ session }) => [...(session.handshakeFields?.() ?? [])])),
     };
   }
