@@ -42,7 +42,7 @@ export class Traffic {
 
   /** Wraps `host` to count its outgoing ring traffic under `slot`. */
   watched(host: Host, slot: string): Host {
-    const { clock, random, net, http, files, payload, compute } = host;
+    const { clock, random, net, http, files, databases, payload, compute } = host;
     const bindUdp: typeof net.bindUdp = async (local, onMessage) => {
       const socket = await net.bindUdp(local, onMessage);
       return local.port === this.#ringPort ? this.#counting(socket, slot) : socket;
@@ -54,7 +54,7 @@ export class Traffic {
       resolve: net.resolve.bind(net),
       bindUdp,
     };
-    return { clock, random, net: watchedNet, http, files, payload, compute };
+    return { clock, random, net: watchedNet, http, files, databases, payload, compute };
   }
 
   between(fromMs: number, toMs: number): TrafficFigures {

@@ -198,12 +198,13 @@ class Scene {
 
 /** Wraps `host` to call `onMessage` for each received datagram. */
 function watched(host: SimHost, onMessage: (message: Uint8Array) => void): Host {
-  const { clock, random, net, http, files, payload, compute } = host;
+  const { clock, random, net, http, files, databases, payload, compute } = host;
   return {
     clock,
     random,
     http,
     files,
+    databases,
     payload,
     compute,
     net: {

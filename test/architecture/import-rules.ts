@@ -20,7 +20,7 @@ export const testCode = '\\.test\\.ts$|compliance|/(testing|testdata|fixtures|sc
 
 /** Matches the files that may do I/O directly: Host implementations, adapters and entry points. */
 export const directIo = [
-  '^p2p-core/src/host/node/',
+  '^p2p-core/src/host/(node|sqlite)/',
   '^node-agent/src/(main|orphan|health-check|programs/node-programs)\\.ts$',
   '^node-agent/src/clients/qbittorrent\\.ts$',
   '^control-api/src/main[./]',
@@ -53,7 +53,10 @@ const forbidden: IForbiddenRuleType[] = [
     // The simulator must create nodes through the agent, as production does.
     name: 'no-protocols-in-sim',
     from: { ...product, path: '^sim/' },
-    to: { path: '^p2p-core/', pathNot: '^p2p-core/src/(bytes|host/(shaped/|compliance/)?index)\\.ts$' },
+    to: {
+      path: '^p2p-core/',
+      pathNot: '^p2p-core/src/(bytes|host/(shaped/|sqlite/|compliance/)?index)\\.ts$',
+    },
   },
   {
     name: 'no-cycles-between-folders',

@@ -18,6 +18,7 @@ export interface Host {
   readonly net: Network;
   readonly http: Http;
   readonly files: Files;
+  readonly databases: Databases;
   readonly payload: Payload;
   readonly compute: Compute;
 }
@@ -327,6 +328,28 @@ export interface FileStat {
   /** True if writes through a memory mapping may leave `identity` unchanged. @default false */
   readonly hidesWrites?: true;
 }
+
+// ---------------------------------------------------------------- databases
+
+/** SQLite with FTS5. Statements must use neither `random()` nor the time, so that simulated runs repeat. */
+export interface Databases {
+  /** Opens or creates a database and its parent directories. Rejects with `locked` if it is already open. */
+  open(path: string): Promise<Database>;
+}
+
+export interface Database {
+  /** Runs a query on the main thread. It sees only writes that have reached the disk. Throws `io`. */
+  read(sql: string, ...values: SqlValue[]): readonly SqlRow[];
+  /** Runs all statements or none. Once resolved, they survive power loss. Rejects with `disk-full` or `io`. */
+  write(statements: readonly SqlStatement[]): Promise<void>;
+  /** Later calls fail with `closed`. Writes that are still pending may fail too. */
+  close(): void;
+}
+
+export type SqlValue = null | number | string | Uint8Array;
+export type SqlRow = Readonly<Record<string, SqlValue>>;
+/** One statement, followed by the values of its `?` parameters. */
+export type SqlStatement = readonly [sql: string, ...values: SqlValue[]];
 
 // ---------------------------------------------------------------- payload
 

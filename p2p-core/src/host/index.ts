@@ -7,4 +7,5 @@ export * from './random-stream.ts';
 export { relativeTarget } from './relative-target.ts';
 export * from './sleep.ts';
 export * from './spare-addresses.ts';
+export * from './sql.ts';
 export * from './transport.ts';

@@ -32,12 +32,13 @@ export interface Transport {
 
 /** Returns a Host whose `connectTcp` and `listenTcp` use `transport`. UDP and HTTP do not change. */
 export function withTransport(host: Host, transport: Transport): Host {
-  const { clock, random, net, http, files, payload, compute } = host;
+  const { clock, random, net, http, files, databases, payload, compute } = host;
   return {
     clock,
     random,
     http,
     files,
+    databases,
     payload,
     compute,
     net: {

@@ -78,8 +78,8 @@ export function watchedHost(host: Host, watcher: HostWatcher, ringPort?: number)
 }
 
 /** Copies a host into a plain object. Spreading a class instance would lose its getters. */
-export function partsOf({ clock, random, net, http, files, payload, compute }: Host): Host {
-  return { clock, random, net, http, files, payload, compute };
+export function partsOf({ clock, random, net, http, files, databases, payload, compute }: Host): Host {
+  return { clock, random, net, http, files, databases, payload, compute };
 }
 
 /** Sleeps on the host's clock. Never resolves if the process dies first. */

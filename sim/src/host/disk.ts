@@ -166,6 +166,17 @@ export class SimDisk {
     this.#wait();
   }
 
+  /** Promise version of `submit`. It never settles in a dead process. */
+  run<T>(process: SimProcess, access: Access, work: (torn?: RandomStream) => T): Promise<T> {
+    return new Promise((resolve, reject) => {
+      if (process.isDead) return;
+      this.submit(process, access, work, (outcome) => {
+        if ('value' in outcome) resolve(outcome.value);
+        else reject(outcome.error);
+      });
+    });
+  }
+
   /** Writes to a file in this disk's tree. Throws `disk-full` without writing if the data does not fit. */
   write(file: DiskFile, offset: number, extent: Extent, torn?: RandomStream): void {
     const growth = file.data.missingIn(offset, extent.length);

@@ -147,12 +147,6 @@ export class SimFiles implements Files {
   }
 
   #do<T>(access: Access, work: (torn?: RandomStream) => T): Promise<T> {
-    return new Promise((resolve, reject) => {
-      if (this.#process.isDead) return;
-      this.#disk.submit(this.#process, access, work, (outcome) => {
-        if ('value' in outcome) resolve(outcome.value);
-        else reject(outcome.error);
-      });
-    });
+    return this.#disk.run(this.#process, access, work);
   }
 }

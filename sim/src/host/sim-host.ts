@@ -6,6 +6,7 @@ import { hash } from 'node:crypto';
 import type {
   Clock,
   Compute,
+  Databases,
   Files,
   Host,
   Http,
@@ -15,6 +16,7 @@ import type {
   RandomStream,
   Timer,
 } from '@skep/p2p-core/host';
+import { SimDatabases } from './databases.ts';
 import type { SimDisk } from './disk.ts';
 import type { Fabric } from './fabric.ts';
 import { SimFiles } from './files.ts';
@@ -67,6 +69,7 @@ export class SimHost implements Host {
   #net: SimNetwork | undefined;
   #http: Http | undefined;
   #files: Files | undefined;
+  #databases: Databases | undefined;
   #payload: Payload | undefined;
 
   constructor(world: HostWorld, context: ProcessContext) {
@@ -97,6 +100,11 @@ export class SimHost implements Host {
   get files(): Files {
     this.#files ??= new SimFiles(this.#context.process, this.disk);
     return this.#files;
+  }
+
+  get databases(): Databases {
+    this.#databases ??= new SimDatabases(this.#context.process, this.disk);
+    return this.#databases;
   }
 
   get payload(): Payload {

@@ -7,6 +7,7 @@ import { describe, expect, test } from 'vitest';
 import type { Host } from '../host.ts';
 import { type Transport, withTransport } from '../transport.ts';
 import { describeClock } from './clock.ts';
+import { describeDatabases } from './databases.ts';
 import { describeFiles } from './files.ts';
 import { describeHttp } from './http.ts';
 import { describeNetwork } from './network.ts';
@@ -62,6 +63,7 @@ export function describeHost(name: string, makeWorld: () => Promise<HostWorld>):
     describeNetwork(worldTest);
     describeHttp(worldTest);
     describeFiles(worldTest);
+    describeDatabases(worldTest);
     describePayload(worldTest);
     describeDataPath('TCP', worldTest);
     describeDataPath('an encrypted stream', testOver(cipherTransport));

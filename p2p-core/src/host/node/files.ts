@@ -163,7 +163,7 @@ async function writeNew(path: string, bytes: Uint8Array): Promise<void> {
   }
 }
 
-async function makeDurableDirectory(path: string): Promise<void> {
+export async function makeDurableDirectory(path: string): Promise<void> {
   const first = await makeWithParents(resolvePath(path));
   if (first === undefined) return;
   const highest = dirname(first);

@@ -4,6 +4,7 @@ import type { ContentLayout, Host, Http, Payload } from '../host.ts';
 import { PiecePool, ReadBuffers, SharedPiece } from './buffers.ts';
 import { type Guard, NodeClock, nodeCompute, nodeRandom } from './clock.ts';
 import { type ContentContext, FILE_TASKS, NodeContent } from './content.ts';
+import { NodeDatabases } from './databases.ts';
 import { NodeFiles } from './files.ts';
 import { fetchUrl } from './http-client.ts';
 import { serveHttp } from './http-server.ts';
@@ -74,6 +75,7 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
     contents: new Set(),
     semaphore: new Semaphore(FILE_TASKS),
   };
+  const databases = new NodeDatabases();
   const pieces = new PiecePool();
   const servers = new Set<{ close(): Promise<void> }>();
 
@@ -105,11 +107,13 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
     net: new NodeNetwork(sockets),
     http,
     files: new NodeFiles(),
+    databases,
     payload,
     compute: nodeCompute,
     async close() {
       for (const entry of [...sockets.open]) entry.destroy();
       await Promise.all([...servers].map((server) => server.close()));
+      databases.close();
       await storage.workers.close();
       await Promise.all([...storage.contents].map((content) => content.close()));
     },

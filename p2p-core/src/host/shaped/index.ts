@@ -1,9 +1,20 @@
 import type { Conditions } from '../conditions.ts';
-import type { Clock, Compute, Files, Host, Http, Network, Payload, Random, Timer } from '../host.ts';
+import type {
+  Clock,
+  Compute,
+  Databases,
+  Files,
+  Host,
+  Http,
+  Network,
+  Payload,
+  Random,
+  Timer,
+} from '../host.ts';
 import { ShapedHttp } from './http.ts';
 import { ShapedNetwork } from './network.ts';
 import { Shape } from './shape.ts';
-import { ShapedFiles, ShapedPayload } from './storage.ts';
+import { ShapedDatabases, ShapedFiles, ShapedPayload } from './storage.ts';
 
 /**
  * Wraps a Host and applies network, clock and disk conditions, which can change at any time. It uses the
@@ -16,6 +27,7 @@ export class ShapedHost implements Host {
   readonly net: Network;
   readonly http: Http;
   readonly files: Files;
+  readonly databases: Databases;
   readonly payload: Payload;
   readonly compute: Compute;
   readonly #shape: Shape;
@@ -29,6 +41,7 @@ export class ShapedHost implements Host {
     this.net = new ShapedNetwork({ net: host.net, shape });
     this.http = new ShapedHttp({ http: host.http, net: host.net, shape });
     this.files = new ShapedFiles({ files: host.files, disk: shape.disk });
+    this.databases = new ShapedDatabases({ databases: host.databases, disk: shape.disk });
     this.payload = new ShapedPayload({ payload: host.payload, disk: shape.disk });
     this.compute = host.compute;
     shape.set(conditions);

@@ -1,8 +1,10 @@
-/** Applies disk conditions to Files and Payload. */
+/** Applies disk conditions to Files, Databases and Payload. */
 import type {
   Content,
   ContentLayout,
   CreateOptions,
+  Database,
+  Databases,
   FileEntry,
   FileLock,
   FileStat,
@@ -13,6 +15,7 @@ import type {
   PieceBuffer,
   Protection,
 } from '../host.ts';
+import { bytesWrittenBy } from '../sql.ts';
 import type { DiskShape } from './disk.ts';
 
 export class ShapedFiles implements Files {
@@ -115,6 +118,36 @@ export class ShapedFiles implements Files {
 }
 
 const NOTHING = new Uint8Array(0);
+
+/** Reads can fail, but they have no delay because they are synchronous. */
+export class ShapedDatabases implements Databases {
+  readonly #databases: Databases;
+  readonly #disk: DiskShape;
+
+  constructor(components: { databases: Databases; disk: DiskShape }) {
+    this.#databases = components.databases;
+    this.#disk = components.disk;
+  }
+
+  async open(path: string): Promise<Database> {
+    const database = await this.#databases.open(path);
+    return {
+      read: (sql, ...values) => {
+        const error = this.#disk.drawReadError(path);
+        if (error !== undefined) throw error;
+        return database.read(sql, ...values);
+      },
+      write: async (statements) => {
+        if (this.#disk.isPlain) return database.write(statements);
+        const error = this.#disk.drawWriteError(path);
+        await this.#disk.moved(error === undefined ? bytesWrittenBy(statements) : 0);
+        if (error !== undefined) throw error;
+        return database.write(statements);
+      },
+      close: () => database.close(),
+    };
+  }
+}
 
 export class ShapedPayload implements Payload {
   readonly #payload: Payload;
