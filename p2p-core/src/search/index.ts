@@ -1,0 +1,8 @@
+/** Search for torrents by name. See docs/explanation/index.md. SQLite loads only when a store opens. */
+export { type Announcer, startAnnouncer } from './announcer.ts';
+export { IndexError, type IndexErrorCode } from './errors.ts';
+export { type IndexNode, type IndexNodeOptions, type IndexStats, startIndexNode } from './index-node.ts';
+export type { IndexRow, SearchPage } from './row.ts';
+export { type SearchAnswer, type SearchOptions, searchIndex } from './search-index.ts';
+export { type IndexStore, type IndexStoreOptions, openIndexStore } from './store.ts';
+export { parseQuery } from './words.ts';

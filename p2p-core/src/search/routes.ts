@@ -1,0 +1,100 @@
+/** The HTTP calls of an index node. No call accepts rows: a sender must show the info dictionary. */
+import type { Address, Host, HttpHandler } from '../host/host.ts';
+import { MetainfoError, parseInfo, type TorrentInfo } from '../metainfo/index.ts';
+import { ERROR_STATUS, IndexError, rethrowBugs } from './errors.ts';
+import { readBody } from './http.ts';
+import {
+  decodeHashes,
+  encodeChanges,
+  encodeHashes,
+  encodeResults,
+  encodeRows,
+  MAX_FETCHED,
+  MAX_LIST_BYTES,
+  MAX_LISTED,
+  MAX_UPLOAD_BYTES,
+  type Progress,
+} from './messages.ts';
+import type { Quota } from './quota.ts';
+import type { IndexStore } from './store.ts';
+
+interface Components {
+  readonly host: Host;
+  readonly store: IndexStore;
+  readonly quota: Quota;
+  readonly progress: Progress;
+}
+
+/** Creates the handler. It answers an announcement or upload only after the store has written it to disk. */
+export function createHandler(components: Components): HttpHandler {
+  return (request, remote) =>
+    route(components, request, remote).catch((error: unknown) => {
+      rethrowBugs(error);
+      if (error instanceof IndexError)
+        return new Response(error.message, { status: ERROR_STATUS[error.code] });
+      // The error's own message would reveal a local path.
+      const status = error.code === 'disk-full' ? ERROR_STATUS.full : ERROR_STATUS.unavailable;
+      return new Response('The index node cannot use its disk. Try another one.', { status });
+    });
+}
+
+async function route(
+  { host, store, quota, progress }: Components,
+  request: Request,
+  remote: Address,
+): Promise<Response> {
+  // Otherwise any web page could upload through a browser that has an exempt address.
+  if (request.headers.has('origin'))
+    throw new IndexError('bad-message', 'Index nodes do not serve web pages.');
+  const { pathname, searchParams: query } = new URL(request.url);
+  const { isCaughtUp } = progress;
+  const readHashes = async (maxCount: number) =>
+    decodeHashes(await readBody(host.clock, request, MAX_LIST_BYTES), maxCount);
+
+  switch (`${request.method} ${pathname}`) {
+    case 'POST /announce': {
+      const renewals = (await readHashes(MAX_LISTED)).map((infoHash) => ({ infoHash, ageMs: 0 }));
+      return answer(encodeHashes(await store.merge(renewals)));
+    }
+    case 'POST /info':
+      await quota.run(remote.host, async () =>
+        store.add([parsePublicInfo(host, await readBody(host.clock, request, MAX_UPLOAD_BYTES))]),
+      );
+      return new Response(null, { status: 204 });
+    case 'GET /search':
+      return answer(
+        encodeResults({ ...store.search(query.get('q') ?? '', numberIn(query, 'before')), isCaughtUp }),
+      );
+    case 'GET /changes': {
+      const position = { store: query.get('store') ?? '', after: numberIn(query, 'after') ?? 0 };
+      return answer(encodeChanges({ ...store.changes(position), isCaughtUp }));
+    }
+    case 'POST /rows':
+      return answer(encodeRows(store.rows(await readHashes(MAX_FETCHED))));
+    default:
+      return new Response('An index node has no such call.', { status: 404 });
+  }
+}
+
+function parsePublicInfo(host: Host, bytes: Uint8Array): TorrentInfo {
+  try {
+    const info = parseInfo(host.compute, bytes);
+    if (info.private) throw new IndexError('private', 'Index nodes do not list private torrents.');
+    return info;
+  } catch (error) {
+    throw error instanceof MetainfoError ? new IndexError('bad-message', error.message) : error;
+  }
+}
+
+function numberIn(query: URLSearchParams, name: string): number | undefined {
+  const text = query.get(name);
+  if (text === null) return undefined;
+  if (!/^\d{1,16}$/.test(text)) throw new IndexError('bad-message', `'${name}' must be a whole number.`);
+  return Number(text);
+}
+
+function answer(body: Uint8Array): Response {
+  return new Response(body as Uint8Array<ArrayBuffer>, {
+    headers: { 'content-type': 'application/octet-stream' },
+  });
+}

@@ -1,0 +1,46 @@
+/** Splits names and queries into words. Case and accents do not matter. */
+import { IndexError } from './errors.ts';
+import type { IndexRow } from './row.ts';
+
+const MAX_QUERY_WORDS = 8;
+const MAX_QUERY_LENGTH = 256;
+/** A pasted file name counts as one word, but has many terms. A search uses only this many. */
+const MAX_TERMS = 16;
+/** Splits camel case, and Chinese characters, which have no spaces between them. */
+const PART_BOUNDARY = /(?<=[\p{Ll}\d])(?=\p{Lu})|(?<=\p{Lu})(?=\p{Lu}\p{Ll})|(?=\p{sc=Han})|(?<=\p{sc=Han})/u;
+
+function termsOf(text: string): string[] {
+  const withoutAccents = text.normalize('NFKD').replace(/[\u0300-\u036f]/g, '');
+  return withoutAccents.match(/[\p{L}\p{N}\p{M}]+/gu) ?? [];
+}
+
+/** Returns the text to index for a row. `BigBuck.mp4` becomes `bigbuck big buck mp4`. */
+export function wordsOf({ name, fileNames }: IndexRow): string {
+  const words = new Set<string>();
+  for (const term of new Set(termsOf(`${name} ${fileNames.join(' ')}`)))
+    for (const word of [term, ...term.split(PART_BOUNDARY)]) words.add(word);
+  return [...words].join(' ').toLowerCase();
+}
+
+/**
+ * Turns a query into an FTS5 expression. All words must match, and the last one may be a prefix. Throws
+ * IndexError `bad-query` unless the query has 1 to 8 words and at most 256 characters.
+ */
+export function parseQuery(query: string): string {
+  if (query.length > MAX_QUERY_LENGTH || query.trim().split(/\s+/).length > MAX_QUERY_WORDS)
+    throw new IndexError(
+      'bad-query',
+      `The search is too long. Use at most ${MAX_QUERY_WORDS} words and ${MAX_QUERY_LENGTH} characters.`,
+    );
+  const terms = termsOf(query).slice(0, MAX_TERMS);
+  if (terms.length === 0)
+    throw new IndexError('bad-query', 'The search has no words. Use letters or digits.');
+  const quote = (word: string) => `"${word.toLowerCase()}"`;
+  const expressions = terms.map((term, index) => {
+    const star = index === terms.length - 1 ? '*' : '';
+    const parts = [...new Set(term.split(PART_BOUNDARY).map(quote))].slice(0, MAX_TERMS);
+    const whole = quote(term) + star;
+    return parts.length === 1 ? whole : `(${whole} OR (${parts.join(' AND ')}${star}))`;
+  });
+  return [...new Set(expressions)].join(' AND ');
+}
