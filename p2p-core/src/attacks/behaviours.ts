@@ -2,14 +2,22 @@
 import type { Attack } from './attack.ts';
 import { corrupt } from './corrupt.ts';
 import { freeRide } from './free-ride.ts';
+import { collude } from './collude.ts';
+import { slander } from './slander.ts';
+import { sybil } from './sybil.ts';
+import { flood } from './flood.ts';
 import { hog } from './hog.ts';
 import { whitewash } from './whitewash.ts';
 
 export const BEHAVIOURS = {
   'free-ride': freeRide,
+  collude,
+  slander,
   whitewash,
+  sybil,
   hog,
   corrupt,
+  flood,
 } satisfies Record<string, Attack>;
 
 export type Behaviour = keyof typeof BEHAVIOURS;

@@ -1,20 +1,21 @@
 import { pieceLengthAt } from '../metainfo/index.ts';
 import type { PeerConnection } from '../torrent/peer-connection.ts';
 import type { Torrent } from '../torrent/torrent.ts';
-import { encodeBlocks } from '../wire/peer-messages.ts';
+import { type Block, encodeBlocks } from '../wire/peer-messages.ts';
 import type { Puppet } from './crowd.ts';
 
 const BLOCK_BYTES = 16_384;
-const MIN_REQUESTS = 4;
+const MIN_REQUESTS = 8;
 const MAX_REQUESTS = 256;
 
 /**
- * An identity that takes all the upload it can get. It asks for the same block again and again, and discards
+ * An identity that takes all the upload it can get. It asks for the same data again and again, and discards
  * it. A victim does not remember which blocks it sent, so this costs it as much as a real download.
  */
 export function greedyPuppet(connection: PeerConnection, torrent: Torrent): Required<Puppet> {
   let piece: number | undefined;
   let isChoked = true;
+  let requests = 0;
   let pending = 0;
   /** The queue holds two seconds of blocks, like that of an ordinary node. */
   let depth = MIN_REQUESTS;
@@ -29,9 +30,14 @@ export function greedyPuppet(connection: PeerConnection, torrent: Torrent): Requ
     const { info } = torrent;
     if (isChoked || pending >= depth || info === undefined || piece === undefined || piece >= info.pieceCount)
       return;
-    const block = { index: piece, begin: 0, length: Math.min(BLOCK_BYTES, pieceLengthAt(info, piece)) };
-    connection.sendBytes(encodeBlocks('request', Array(depth - pending).fill(block)));
-    pending = depth;
+    const pieceBytes = pieceLengthAt(info, piece);
+    const blocks: Block[] = [];
+    for (; pending < Math.min(depth, pieceBytes); pending++) {
+      // A victim merges queued requests that start at the same byte.
+      const begin = requests++ % Math.min(MAX_REQUESTS, pieceBytes);
+      blocks.push({ index: piece, begin, length: Math.min(BLOCK_BYTES, pieceBytes - begin) });
+    }
+    connection.sendBytes(encodeBlocks('request', blocks));
   }
 
   return {

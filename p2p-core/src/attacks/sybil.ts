@@ -1,0 +1,66 @@
+/**
+ * A Sybil attacker uploads as much as one honest peer, and tries to buy upload for many identities with that.
+ * Its node praises the identities, and they praise each other. They download without end and upload nothing.
+ * Sources: Douceur, "The Sybil Attack", IPTPS 2002; Seuken and Parkes, "Sybil-proof Accounting Mechanisms with
+ * Transitive Trust", AAMAS 2014.
+ */
+import { toHex } from '../bytes.ts';
+import type { Address } from '../host/host.ts';
+import { SK_CREDIT } from '../reputation/index.ts';
+import type { PeerConnection } from '../torrent/peer-connection.ts';
+import { decodeExtensionHandshake, encodeExtensionHandshake } from '../wire/extension-messages.ts';
+import type { Attack } from './attack.ts';
+import { Crowd, type Puppet } from './crowd.ts';
+import { greedyPuppet } from './greedy-puppet.ts';
+import { LIE_INTERVAL_MS, liar, praise } from './liar.ts';
+
+export const sybil: Attack = (context) => {
+  const crowds = new Map<string, Crowd>();
+
+  /** Names only the identities that are connected to this victim, because praise for others would be wasted. */
+  function reportsFor(victim: Address, infoHash: Uint8Array, speaker?: string): Uint8Array[] {
+    const hosts = crowds.get(toHex(infoHash))?.hostsAt(victim).filter((host) => host !== speaker) ?? [];
+    return hosts.length === 0 ? [] : [praise(hosts.map((host) => ({ host, port: context.listen.port })))];
+  }
+
+  return {
+    options: liar((peer, infoHash) => reportsFor(peer.listenAddress ?? peer.address, infoHash)),
+    onTorrent(torrent, signal) {
+      const { infoHash } = torrent;
+      const crowd = new Crowd(context, infoHash, (connection) =>
+        withReports(greedyPuppet(connection, torrent), connection, () =>
+          reportsFor(connection.remoteAddress, infoHash, connection.tcp.local.host),
+        ),
+      );
+      crowds.set(toHex(infoHash), crowd);
+      signal.addEventListener('abort', () => crowds.delete(toHex(infoHash)));
+      crowd.start(signal);
+    },
+  };
+};
+
+/** Makes a puppet send reports. It starts with its first block, because its word has no weight before. */
+function withReports(puppet: Required<Puppet>, connection: PeerConnection, reports: () => Uint8Array[]): Puppet {
+  let id = 0;
+  let dueMs = Infinity;
+  const offer = encodeExtensionHandshake({ ids: new Map([[SK_CREDIT, 1]]), fields: new Map() });
+  connection.send({ type: 'extended', id: 0, payload: offer });
+  return {
+    ...puppet,
+    onMessage(message) {
+      if (message.type === 'extended' && message.id === 0)
+        id = decodeExtensionHandshake(message.payload)?.ids.get(SK_CREDIT) ?? id;
+      puppet.onMessage(message);
+    },
+    onBlock(block) {
+      if (dueMs === Infinity) dueMs = 0;
+      return puppet.onBlock(block);
+    },
+    tick(nowMs) {
+      puppet.tick(nowMs);
+      if (id === 0 || nowMs < dueMs) return;
+      dueMs = nowMs + LIE_INTERVAL_MS;
+      for (const payload of reports()) connection.send({ type: 'extended', id, payload });
+    },
+  };
+}
