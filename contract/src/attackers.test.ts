@@ -37,6 +37,7 @@ it.each([
   [{ reputation: 'own', clients: { aria2: 1 } }, {}, 'A mix of clients'],
   [{ attackers: [{ behaviour: 'sybil' }] }, {}, 'needs extra addresses'],
   [{ attackers: [{ behaviour: 'sybil' }] }, { hasExtraAddresses: true }, 'accepted'],
+  [{ peers: 200, attackers: [{ behaviour: 'hog', peers: 129 }] }, { hasExtraAddresses: true }, 'at most 128'],
   [{ attackers: [{ behaviour: 'flood' }] }, {}, 'accepted'],
   [{ attackers: [{ behaviour: 'flood', peers: 11 }] }, {}, 'only 10 peers'],
   [{ attackers: [{ behaviour: 'flood' }], network: undefined }, {}, 'Add `network: {}`'],

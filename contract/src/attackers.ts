@@ -20,7 +20,9 @@ export type Behaviour = z.infer<typeof Behaviour>;
 const manyAddresses: ReadonlySet<Behaviour> = new Set(['whitewash', 'sybil', 'hog', 'eclipse']);
 
 const Identities = z.int().min(1).max(2_000);
-const Groups = z.int().min(1).max(250);
+const Groups = z.int().min(1).max(128);
+/** The spare addresses of a runner are enough for this many attackers. */
+const maxWithAddresses = 128;
 const maxIdentitiesPerGroup = 250;
 /** Each peer receives the addresses of all honest nodes, so the commands grow with the square of this. */
 const maxPeers = 1_000;
@@ -142,6 +144,9 @@ function attackRefusal(
   if (spec.network === undefined)
     return 'Attacks need a separate address for each machine. Add `network: {}`.';
   const entry = spec.attackers.find(({ behaviour }) => manyAddresses.has(behaviour));
-  if (entry === undefined || abilities.hasExtraAddresses) return undefined;
+  if (entry === undefined) return undefined;
+  if (count > maxWithAddresses)
+    return `A cluster with a ${entry.behaviour} attacker can have at most ${maxWithAddresses} attackers. Use fewer.`;
+  if (abilities.hasExtraAddresses) return undefined;
   return `A ${entry.behaviour} attacker needs extra addresses. Use the sim or process runner.`;
 }

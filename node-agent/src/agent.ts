@@ -3,17 +3,18 @@
  * This is the production entry point; every runner, the simulator included, starts nodes here.
  */
 import type { AgentConfig, Command, Report } from '@skep/contract';
-import { createNode, type Node } from '@skep/p2p-core';
+import { createNode, type Node, type NodeOptions } from '@skep/p2p-core';
 import type { Host, HttpServer } from '@skep/p2p-core/host';
 import { ShapedHost } from '@skep/p2p-core/host/shaped';
 import { LamportClock } from '@skep/p2p-core/ring';
+import type { startAttackingNode } from './attacking-node.ts';
 import { ControlLink } from './control-link.ts';
 import { EventOutbox } from './event-outbox.ts';
 import { serveHealth } from './health.ts';
 import type { Log } from './log.ts';
 import type { Programs } from './programs/programs.ts';
 import { createServices, type Services } from './services/index.ts';
-import { combinedReport, type EventData, type EventStamp } from './services/service.ts';
+import { combinedReport, type EventData, type EventStamp, type Service } from './services/service.ts';
 
 /**
  * The reason why an agent exited:
@@ -35,6 +36,8 @@ export interface Agent {
 export interface AgentComponents {
   readonly host: Host;
   readonly log: Log;
+  /** Required if the configuration has an attack. */
+  readonly startAttackingNode?: typeof startAttackingNode;
   readonly programs?: Programs;
 }
 
@@ -53,6 +56,7 @@ class Machine implements Agent {
   /** The Host without injected faults, so that health checks always work. */
   readonly #healthHost: Host;
   readonly #log: Log;
+  readonly #startAttackingNode: AgentComponents['startAttackingNode'];
   readonly #programs: Programs | undefined;
   readonly #config: AgentConfig;
   readonly #lamport = new LamportClock();
@@ -64,12 +68,13 @@ class Machine implements Agent {
   #health!: HttpServer;
   #state: Report['state'] = 'joined';
 
-  constructor({ host, log, programs }: AgentComponents, config: AgentConfig) {
+  constructor({ host, log, programs, startAttackingNode }: AgentComponents, config: AgentConfig) {
     this.#healthHost = host;
     // Injected faults affect all traffic except health checks, including calls to the control API.
     if (config.shaped === true) host = new ShapedHost(host);
     this.#host = host;
     this.#log = log;
+    this.#startAttackingNode = startAttackingNode;
     this.#programs = programs;
     this.#config = config;
     this.ended = new Promise((resolve) => {
@@ -96,30 +101,31 @@ class Machine implements Agent {
   async start(): Promise<void> {
     const host = this.#host;
     const config = this.#config;
-    this.#node = await createNode(
-      { host },
-      {
-        listen: config.listen,
-        dht: { bootstrap: [] },
-        dataDirectory: config.dataDirectory,
-        uploadBytesPerSecond: config.uploadBytesPerSecond || Infinity,
-        downloadBytesPerSecond: config.downloadBytesPerSecond || Infinity,
-      },
-    );
-    this.#services = createServices({
-      config,
-      host,
-      node: this.#node,
-      programs: this.#programs,
-      lamport: this.#lamport,
-      client: () => this.#link.client,
-      state: () => this.#state,
-      emit: (kind, data, stamp) => this.#emit(kind, data, stamp),
-      reportNow: () => this.#link.reportNow(),
-      checkReady: () => this.#serveIfReady(),
-      onReplaced: () => this.#end('over', 'replaced by a newer generation'),
-      onFailed: (why) => this.#end('failed', why),
+    const { node, service } = await this.#startNode({
+      listen: config.listen,
+      dht: { bootstrap: [] },
+      dataDirectory: config.dataDirectory,
+      uploadBytesPerSecond: config.uploadBytesPerSecond || Infinity,
+      downloadBytesPerSecond: config.downloadBytesPerSecond || Infinity,
     });
+    this.#node = node;
+    this.#services = createServices(
+      {
+        config,
+        host,
+        node: this.#node,
+        programs: this.#programs,
+        lamport: this.#lamport,
+        client: () => this.#link.client,
+        state: () => this.#state,
+        emit: (kind, data, stamp) => this.#emit(kind, data, stamp),
+        reportNow: () => this.#link.reportNow(),
+        checkReady: () => this.#serveIfReady(),
+        onReplaced: () => this.#end('over', 'replaced by a newer generation'),
+        onFailed: (why) => this.#end('failed', why),
+      },
+      service,
+    );
     this.#health = await serveHealth(
       this.#healthHost,
       { host: '127.0.0.1', port: config.healthPort },
@@ -136,6 +142,14 @@ class Machine implements Agent {
       port: config.listen.port,
     });
     this.#link.start();
+  }
+
+  async #startNode(options: NodeOptions): Promise<{ node: Node; service?: Service }> {
+    const { attack } = this.#config;
+    if (attack === undefined) return { node: await createNode({ host: this.#host }, options) };
+    if (this.#startAttackingNode === undefined)
+      throw new Error('An attacker needs startAttackingNode. Pass it to startAgent.');
+    return this.#startAttackingNode(this.#host, options, attack);
   }
 
   stop(): void {

@@ -77,7 +77,8 @@ async function main(): Promise<void> {
     ...(config.shaped || config.hasClients ? { outgoingHost: config.listen.host } : {}),
   });
   await claim(host.files, configPath);
-  const agent = await startAgent({ host, log, programs: nodePrograms }, config);
+  const attacks = config.attack && (await import('./attacking-node.ts'));
+  const agent = await startAgent({ host, log, ...attacks, programs: nodePrograms }, config);
   for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, () => agent.stop());
   // Write the compile cache now, so that later machines start faster. Node normally writes it on exit, but
   // not if the process is killed.

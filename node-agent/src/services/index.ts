@@ -16,7 +16,8 @@ export interface Services {
   readonly closeOrder: readonly Service[];
 }
 
-export function createServices(context: ServiceContext): Services {
+/** `attack` is the service of an attacking node, which reaches nobody until that has applied its command. */
+export function createServices(context: ServiceContext, attack?: Service): Services {
   const conditions = createNetworkConditionsService(context);
   const dht = new DhtBootstrapService(context);
   const ring = createRingService(context);
@@ -28,6 +29,7 @@ export function createServices(context: ServiceContext): Services {
   // Conditions come first, so that they affect everything the other services send.
   const all = [
     conditions,
+    attack,
     dht,
     ring,
     createTrackerService(context),

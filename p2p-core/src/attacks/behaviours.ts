@@ -1,12 +1,12 @@
 /** The list of attacking behaviours. */
 import type { Attack } from './attack.ts';
-import { corrupt } from './corrupt.ts';
-import { freeRide } from './free-ride.ts';
 import { collude } from './collude.ts';
+import { corrupt } from './corrupt.ts';
+import { flood } from './flood.ts';
+import { freeRide } from './free-ride.ts';
+import { hog } from './hog.ts';
 import { slander } from './slander.ts';
 import { sybil } from './sybil.ts';
-import { flood } from './flood.ts';
-import { hog } from './hog.ts';
 import { whitewash } from './whitewash.ts';
 
 export const BEHAVIOURS = {

@@ -8,7 +8,9 @@ export const LIE_INTERVAL_MS = 31_000;
 
 /** Encodes a report that gives full weight to as many of the addresses as fit. */
 export function praise(addresses: readonly Address[]): Uint8Array {
-  return encodeCredit(addresses.slice(0, MAX_CREDITS).map((address) => ({ address, weight: MAX_CREDIT_WEIGHT })));
+  return encodeCredit(
+    addresses.slice(0, MAX_CREDITS).map((address) => ({ address, weight: MAX_CREDIT_WEIGHT })),
+  );
 }
 
 /**

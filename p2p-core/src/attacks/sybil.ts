@@ -19,7 +19,11 @@ export const sybil: Attack = (context) => {
 
   /** Names only the identities that are connected to this victim, because praise for others would be wasted. */
   function reportsFor(victim: Address, infoHash: Uint8Array, speaker?: string): Uint8Array[] {
-    const hosts = crowds.get(toHex(infoHash))?.hostsAt(victim).filter((host) => host !== speaker) ?? [];
+    const hosts =
+      crowds
+        .get(toHex(infoHash))
+        ?.hostsAt(victim)
+        .filter((host) => host !== speaker) ?? [];
     return hosts.length === 0 ? [] : [praise(hosts.map((host) => ({ host, port: context.listen.port })))];
   }
 
@@ -40,7 +44,11 @@ export const sybil: Attack = (context) => {
 };
 
 /** Makes a puppet send reports. It starts with its first block, because its word has no weight before. */
-function withReports(puppet: Required<Puppet>, connection: PeerConnection, reports: () => Uint8Array[]): Puppet {
+function withReports(
+  puppet: Required<Puppet>,
+  connection: PeerConnection,
+  reports: () => Uint8Array[],
+): Puppet {
   let id = 0;
   let dueMs = Infinity;
   const offer = encodeExtensionHandshake({ ids: new Map([[SK_CREDIT, 1]]), fields: new Map() });

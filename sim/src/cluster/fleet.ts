@@ -5,7 +5,7 @@
  */
 import type { AgentConfig, LinkConditions } from '@skep/contract';
 import type { LaunchRequest, MachineRef } from '@skep/control-api';
-import { type Agent, createLog, startAgent } from '@skep/node-agent';
+import { type Agent, createLog, startAgent, startAttackingNode } from '@skep/node-agent';
 import type { Host } from '@skep/p2p-core/host';
 import type { SimHost, SimWorld } from '../host/index.ts';
 import { RandomStream } from '../host/index.ts';
@@ -289,7 +289,10 @@ export class Fleet {
       host.crash();
       this.#exited(entry, evidence);
     };
-    startAgent({ host: this.#options.hostFor?.(host, entry) ?? host, log }, agentConfig).then(
+    startAgent(
+      { host: this.#options.hostFor?.(host, entry) ?? host, log, startAttackingNode },
+      agentConfig,
+    ).then(
       (agent) => {
         entry.agent = agent;
         agent.ended.then((how) => end(how === 'refused' ? 'exit code 1' : 'exit code 0'));
