@@ -19,6 +19,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
     fault: async () => (await import('./commands/fault.ts')).faultCommand,
     faults: async () => (await import('./commands/fault.ts')).faultsCommand,
     logs: async () => (await import('./commands/logs.ts')).logsCommand,
+    reputation: async () => (await import('./commands/reputation.ts')).reputationCommand,
     events: async () => (await import('./commands/events.ts')).eventsCommand,
     test: async () => (await import('./commands/test.ts')).testCommand,
   },

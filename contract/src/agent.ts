@@ -16,7 +16,7 @@ import {
   Sha256,
   SlotName,
 } from './identity.ts';
-import { PolicyName, ReputationTally } from './reputation.ts';
+import { PolicyName, ReputationTally, ReputationView } from './reputation.ts';
 import { RingConfiguration } from './ring.ts';
 import { Script, scriptLimits } from './script.ts';
 import { SelfTestId, SelfTestReport } from './self-test.ts';
@@ -131,6 +131,8 @@ export const Report = z
       })
       .optional(),
     client: RunningClient.optional(),
+    /** Present only after a response with `wantsReputation`. */
+    reputation: ReputationView.optional(),
     tally: ReputationTally.optional(),
     torrents: z.array(TorrentHolding).max(1_000),
     /** Result of the finished self-test. Every report repeats it until the command is withdrawn. */
@@ -261,6 +263,8 @@ export const ReportAnswer = z
   .object({
     revision: z.string(),
     commands: z.array(Command).optional(),
+    /** Asks the node to include its reputation table in the next report. */
+    wantsReputation: z.literal(true).optional(),
     /** Events up to this sequence are in the journal and need not be sent again. */
     eventsTaken: z.int().min(0),
     /** The control API's Lamport time, which the node merges into its own. */

@@ -19,6 +19,7 @@ import { Fault, FaultView } from './fault.ts';
 import { FaultId } from './fault-id.ts';
 import { ClusterName, InfoHash, SlotName } from './identity.ts';
 import { RedeploymentId, RedeploymentView } from './redeployment.ts';
+import { ReputationView } from './reputation.ts';
 import { Script } from './script.ts';
 import { SelfTestId, SelfTestRun } from './self-test.ts';
 import { studyEndpoints } from './study-endpoints.ts';
@@ -127,6 +128,15 @@ export const endpoints = {
     }),
     status: 200,
     response: 'text/plain',
+  }),
+  getReputation: endpoint({
+    method: 'GET',
+    path: '/v1/clusters/{cluster}/nodes/{slot}/reputation',
+    access: 'viewer',
+    summary: 'Asks a node which peers it trusts or has banned. Waits up to 5 s for its answer.',
+    params: clusterSlot,
+    status: 200,
+    response: ReputationView,
   }),
   getLease: endpoint({
     method: 'GET',

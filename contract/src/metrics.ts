@@ -106,7 +106,7 @@ const attackMetrics = {
     'Free riders’ time',
     'ms',
     'higher',
-    'Median download time of peers that free-ride, collude or slander.',
+    'Median download time of peers that free-ride or collude.',
   ),
   attackerSlowdown: metric(
     'Free riders’ slowdown',

@@ -10,6 +10,7 @@ export const ProblemCode = z.enum([
   'cluster-exists',
   'cluster-deleting',
   'node-not-found',
+  'node-silent',
   'torrent-exists',
   'bad-metainfo',
   'fault-not-possible',

@@ -19,37 +19,49 @@ export const ReputationTally = z.object({
 });
 export type ReputationTally = z.infer<typeof ReputationTally>;
 
-/** Max entries in the lists of a `ReputationView`. */
-export const reputationLimits = { peers: 100, witnesses: 3, bans: 100 } as const;
+/** Max lengths of the lists and texts in a `ReputationView`. */
+export const reputationLimits = {
+  peers: 100,
+  witnesses: 3,
+  bans: 100,
+  addressLength: 64,
+  reasonLength: 200,
+} as const;
 
 const namedPeer = {
-  address: z.string().max(64).describe('The address by which the node knows the peer.'),
+  address: z
+    .string()
+    .max(reputationLimits.addressLength)
+    .describe('The address by which the node knows the peer.'),
   slot: SlotName.optional().describe('The slot with this address, if the cluster has one.'),
 };
 
 export const ReputationView = z
   .object({
-    policy: PolicyName,
+    policy: z.string().max(40),
     peerCount: Amount.describe('Number of peers that the node knows, including those not listed.'),
     peers: z
       .array(
         z.object({
           ...namedPeer,
-          priority: Amount.describe('The sum of `direct` and `vouched`.'),
+          priority: Amount.describe('The sum of `direct` and `reported`.'),
           direct: Amount.describe('Credit for verified bytes that the peer sent to this node.'),
-          vouched: Amount.describe('Credit from the reports of other peers.'),
+          reported: Amount.describe('Credit from the reports of other peers.'),
           sentBytes: Amount.describe('Payload that this node sent to the peer.'),
+          isOnParole: z.boolean().describe('The peer was banned recently, so reports give it no credit.'),
           witnesses: z
             .array(z.object({ ...namedPeer, credit: Amount }))
             .max(reputationLimits.witnesses)
-            .describe('The peers that add most to `vouched`.'),
+            .describe('The peers that add most to `reported`.'),
         }),
       )
       .max(reputationLimits.peers)
       .describe('Highest priority first.'),
     banCount: Amount.describe('Number of active bans, including those not listed.'),
     bans: z
-      .array(z.object({ ...namedPeer, reason: z.string().max(400), endsInMs: Amount }))
+      .array(
+        z.object({ ...namedPeer, reason: z.string().max(reputationLimits.reasonLength), endsInMs: Amount }),
+      )
       .max(reputationLimits.bans),
   })
   .meta({ id: 'Reputation', description: 'The peers that one node trusts or has banned, with the reasons.' });

@@ -12,9 +12,10 @@ import { changesAnything, decideReport, isOver, journalCharacters } from './deci
 import { type MachineRow, machineKey } from './decisions/rows.ts';
 import type { Liveness } from './liveness.ts';
 import { ProblemError } from './problems.ts';
+import { ReputationQuestions } from './reputation-questions.ts';
 import type { SelfTests } from './self-tests.ts';
 import type { Silence } from './silence.ts';
-import { rowsTopic, silenceTopic, viewTopic, type Wakeups } from './wakeups.ts';
+import { machineTopic, rowsTopic, silenceTopic, viewTopic, type Wakeups } from './wakeups.ts';
 
 export interface AgentReportsComponents {
   readonly clock: Clock;
@@ -57,6 +58,7 @@ const commandAllowance = { perSecond: 4_000_000, max: 60_000_000 };
 const pollMs = 1_000;
 
 export class AgentReports {
+  readonly reputation: ReputationQuestions;
   readonly #components: AgentReportsComponents;
   /** The newest pending report of each machine. A new report releases the previous long poll. */
   readonly #newest = new Map<string, symbol>();
@@ -67,6 +69,7 @@ export class AgentReports {
 
   constructor(components: AgentReportsComponents) {
     this.#components = components;
+    this.reputation = new ReputationQuestions(components.wakeups);
     this.#commandAllowance = new Allowance(components.clock, commandAllowance);
   }
 
@@ -85,8 +88,14 @@ export class AgentReports {
     liveness.record(record.uid, { ...report, torrents }, clusters.now());
     clusters.mergeLamport(record, report.lamport);
     wakeups.wake(viewTopic(record.uid));
+    const topic = machineTopic(record.uid, report.machine);
+    if (report.reputation !== undefined) this.reputation.answer(topic, report.reputation);
     const answer = await this.#whenDue(record, report, eventsTaken, signal);
-    return { ...answer, lamport: record.lamport };
+    return {
+      ...answer,
+      lamport: record.lamport,
+      ...(this.reputation.isOpen(topic) && { wantsReputation: true }),
+    };
   }
 
   async #take(record: ClusterRecord, report: Report): Promise<number> {
@@ -115,7 +124,7 @@ export class AgentReports {
   ): Promise<Omit<ReportAnswer, 'lamport'>> {
     const { clock, wakeups } = this.#components;
     const dueMs = clock.now() + (report.events.length > 0 ? 0 : report.waitMs);
-    const key = `${record.uid}/${machineKey(report.machine.slot, report.machine.generation)}`;
+    const key = machineTopic(record.uid, report.machine);
     const self = Symbol(key);
     this.#newest.set(key, self);
     wakeups.wake(key);
@@ -131,7 +140,8 @@ export class AgentReports {
         }
         const leftMs = dueMs - clock.now();
         const isReleased = signal.aborted || wakeups.closed || this.#newest.get(key) !== self;
-        if (leftMs <= 0 || isReleased) return { revision: report.revision, eventsTaken };
+        if (isReleased || this.reputation.takeUnsent(key) || leftMs <= 0)
+          return { revision: report.revision, eventsTaken };
         const waitMs = isChanged ? Math.min(leftMs, pollMs) : leftMs;
         await wakeups.wait([rowsTopic(record.uid), silenceTopic(record.uid), key], waitMs, signal);
       }

@@ -240,6 +240,11 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
       return new Response(text, { headers: { 'content-type': 'text/plain; charset=utf-8' } });
     },
 
+    async getReputation({ params }) {
+      const record = find(params.cluster);
+      return reports.reputation.ask(record, slotOf(record, params.slot));
+    },
+
     async join({ params, body }) {
       const record = find(params.cluster);
       const ref = refOf(record, { ...body.machine, attempt: body.attempt });

@@ -27,7 +27,7 @@ export class Liveness {
     const { slot, generation } = report.machine;
     if ((slots.get(slot)?.report.machine.generation ?? 0) <= generation) {
       // Do not keep events and self-test results in memory, because they are written to the store.
-      const { selfTest: _selfTest, scripts: _scripts, ...rest } = report;
+      const { selfTest: _selfTest, scripts: _scripts, reputation: _reputation, ...rest } = report;
       slots.set(slot, { atMs, report: { ...rest, events: [] } });
     }
   }

@@ -32,6 +32,7 @@ const titles: Record<ProblemCode, readonly [status: number, title: string]> = {
   'budget-exhausted': [429, 'Too many redeployments'],
   internal: [500, 'Internal error'],
   'store-unavailable': [503, 'The store is unavailable'],
+  'node-silent': [504, 'The node did not answer'],
   'no-free-address': [503, 'No free address'],
 };
 

@@ -1,4 +1,5 @@
 /** Lets tasks wait for changes by topic. Wakeups are batched, so a burst of changes wakes each task once. */
+import type { MachineId } from '@skep/contract';
 import type { Clock, Timer } from '@skep/p2p-core/host';
 
 const batchMs = 2;
@@ -70,3 +71,6 @@ export const rowsTopic = (clusterUid: string): string => `rows/${clusterUid}`;
 export const silenceTopic = (clusterUid: string): string => `silence/${clusterUid}`;
 /** A cluster's rows changed, or one of its nodes reported. */
 export const viewTopic = (clusterUid: string): string => `view/${clusterUid}`;
+/** A machine's pending long poll may have to end. */
+export const machineTopic = (clusterUid: string, { slot, generation }: MachineId): string =>
+  `${clusterUid}/${slot}@${generation}`;

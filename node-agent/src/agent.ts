@@ -2,10 +2,11 @@
  * One machine of a cluster: a BitTorrent node with its services and its link to the control API.
  * This is the production entry point; every runner, the simulator included, starts nodes here.
  */
-import type { AgentConfig, Command, Report } from '@skep/contract';
+import type { AgentConfig, Command, Report, ReportAnswer } from '@skep/contract';
 import { createNode, type Node, type NodeOptions } from '@skep/p2p-core';
 import type { Host, HttpServer } from '@skep/p2p-core/host';
 import { ShapedHost } from '@skep/p2p-core/host/shaped';
+import type { ReputationPolicy } from '@skep/p2p-core/reputation';
 import { LamportClock } from '@skep/p2p-core/ring';
 import type { startAttackingNode } from './attacking-node.ts';
 import { ControlLink } from './control-link.ts';
@@ -14,6 +15,7 @@ import { serveHealth } from './health.ts';
 import type { Log } from './log.ts';
 import type { Programs } from './programs/programs.ts';
 import { createServices, type Services } from './services/index.ts';
+import { policyOf, reputationTable } from './services/reputation.ts';
 import { combinedReport, type EventData, type EventStamp, type Service } from './services/service.ts';
 
 /**
@@ -39,6 +41,8 @@ export interface AgentComponents {
   /** Required if the configuration has an attack. */
   readonly startAttackingNode?: typeof startAttackingNode;
   readonly programs?: Programs;
+  /** Returns the one `eigentrust` object of the whole cluster. Only the simulator provides it. */
+  readonly eigenTrust?: () => ReputationPolicy;
 }
 
 const finalReportTimeoutMs = 1_000;
@@ -58,6 +62,7 @@ class Machine implements Agent {
   readonly #log: Log;
   readonly #startAttackingNode: AgentComponents['startAttackingNode'];
   readonly #programs: Programs | undefined;
+  readonly #policy: ReturnType<typeof policyOf>;
   readonly #config: AgentConfig;
   readonly #lamport = new LamportClock();
   readonly #outbox = new EventOutbox();
@@ -67,8 +72,9 @@ class Machine implements Agent {
   #services!: Services;
   #health!: HttpServer;
   #state: Report['state'] = 'joined';
+  #isReputationWanted = false;
 
-  constructor({ host, log, programs, startAttackingNode }: AgentComponents, config: AgentConfig) {
+  constructor({ host, log, programs, eigenTrust, startAttackingNode }: AgentComponents, config: AgentConfig) {
     this.#healthHost = host;
     // Injected faults affect all traffic except health checks, including calls to the control API.
     if (config.shaped === true) host = new ShapedHost(host);
@@ -77,6 +83,7 @@ class Machine implements Agent {
     this.#startAttackingNode = startAttackingNode;
     this.#programs = programs;
     this.#config = config;
+    this.#policy = policyOf(config, eigenTrust);
     this.ended = new Promise((resolve) => {
       this.#resolveEnded = resolve;
     });
@@ -104,6 +111,7 @@ class Machine implements Agent {
     const { node, service } = await this.#startNode({
       listen: config.listen,
       dht: { bootstrap: [] },
+      reputation: this.#policy,
       dataDirectory: config.dataDirectory,
       uploadBytesPerSecond: config.uploadBytesPerSecond || Infinity,
       downloadBytesPerSecond: config.downloadBytesPerSecond || Infinity,
@@ -163,11 +171,13 @@ class Machine implements Agent {
       state: this.#state,
       lamport: this.#lamport.time,
       ...combinedReport(this.#services.all),
+      ...(this.#isReputationWanted && { reputation: reputationTable(this.#node, this.#host.clock) }),
       events: this.#outbox.next(this.#host.clock.now()),
     };
   }
 
-  onResponse(eventsTaken: number, lamport: number): void {
+  onResponse({ eventsTaken, lamport, wantsReputation }: ReportAnswer): void {
+    this.#isReputationWanted = wantsReputation === true;
     const madeProgress = this.#outbox.acknowledge(eventsTaken);
     this.#lamport.merge(lamport);
     // If no event was acknowledged, the control API is rate-limiting this node, so do not retry immediately.

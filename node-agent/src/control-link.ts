@@ -3,7 +3,7 @@
  * responses, and retries during outages. It stops if the machine was replaced, its cluster was deleted,
  * access is denied, or the API does not respond for `orphanMs`.
  */
-import type { Command, Fetch, MachineId, Report } from '@skep/contract';
+import type { Command, Fetch, MachineId, Report, ReportAnswer } from '@skep/contract';
 import { type AgentClient, agentEndpoints } from '@skep/contract/agent-endpoints';
 import { ApiError } from '@skep/contract/api-error';
 import { createClient } from '@skep/contract/client';
@@ -21,7 +21,7 @@ export interface LinkSubject {
   report(): Omit<Report, 'machine' | 'attempt' | 'revision' | 'waitMs'>;
   /** Applies the active commands. If this rejects, the control API sends them again. */
   apply(commands: readonly Command[]): Promise<void>;
-  onResponse(eventsTaken: number, lamport: number): void;
+  onResponse(answer: ReportAnswer): void;
   reachable(reachable: boolean): void;
 }
 
@@ -176,7 +176,7 @@ export class ControlLink {
       this.#lastResponseMs = this.#host.clock.now();
       this.#failures = 0;
       this.#subject.reachable(true);
-      this.#subject.onResponse(answer.eventsTaken, answer.lamport);
+      this.#subject.onResponse(answer);
       if (answer.commands !== undefined) await this.#apply(answer.commands, answer.revision);
     } catch (error) {
       const interrupted = poll?.signal.aborted && !(error instanceof ApiError);

@@ -149,6 +149,7 @@ export class FakeAgent {
       ringVersion?: number;
       dead?: MachineId[];
       selfTest?: SelfTestReport;
+      reputation?: Report['reputation'];
       scripts?: SelfTestReport[];
     } = {},
   ) {
@@ -166,6 +167,7 @@ export class FakeAgent {
         torrents: [],
         events: options.events ?? [],
         ...(options.selfTest === undefined ? {} : { selfTest: options.selfTest }),
+        reputation: options.reputation,
         ...(options.scripts && { scripts: options.scripts }),
         ...(options.term === undefined
           ? {}

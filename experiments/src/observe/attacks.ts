@@ -11,8 +11,8 @@ import { type DownloadStart, DownloadTracker, timeQuantile } from '../downloads.
 import { isRunning, slotsOf } from '../selectors.ts';
 import type { Traffic } from './traffic.ts';
 
-/** These attackers want the file, so a run waits for their downloads. The others may never finish. */
-const riders: ReadonlySet<Behaviour | undefined> = new Set(['free-ride', 'collude', 'slander']);
+/** Free riders want only the file, so a run waits for their downloads. The others may never finish. */
+const riders: ReadonlySet<Behaviour | undefined> = new Set(['free-ride', 'collude']);
 
 /** The parts of the observer that this module reads. `downloads` has only the honest leeches. */
 interface Sources {

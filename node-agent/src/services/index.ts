@@ -3,6 +3,7 @@ import { ClientService } from './client.ts';
 import { DhtBootstrapService } from './dht-bootstrap.ts';
 import { createNetworkConditionsService } from './network-conditions.ts';
 import { nodeHolder } from './node-holder.ts';
+import { createReputationService } from './reputation.ts';
 import { createRingService } from './ring.ts';
 import { createSelfTestService } from './self-test.ts';
 import { ScriptService } from './self-test-scripts.ts';
@@ -33,6 +34,7 @@ export function createServices(context: ServiceContext, attack?: Service): Servi
     dht,
     ring,
     createTrackerService(context),
+    createReputationService(context),
     torrents,
     selfTest,
     new ScriptService(context),

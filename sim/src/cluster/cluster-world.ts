@@ -8,6 +8,7 @@ import type { Host } from '@skep/p2p-core/host';
 import type { FabricOptions, SimHost, TraceEntry } from '../host/index.ts';
 import { RandomStream, SimWorld } from '../host/index.ts';
 import { type ControlOptions, ControlPlane, controlAddress } from './control-plane.ts';
+import { sharedEigenTrust } from './eigentrust.ts';
 import { Fleet, type FleetMachine, type FleetOptions } from './fleet.ts';
 import type { WorldHooks } from './hooks.ts';
 import { Impairments } from './impairments.ts';
@@ -70,7 +71,10 @@ export class ClusterWorld {
     });
     this.#hooks = options.hooks?.(this) ?? {};
     const hostFor = (host: SimHost, machine: FleetMachine) => this.#hostFor(host, machine);
-    this.fleet = new Fleet({ world: this.world, seed }, { ...options.fleet, hostFor });
+    this.fleet = new Fleet(
+      { world: this.world, seed },
+      { ...options.fleet, hostFor, eigenTrust: sharedEigenTrust(this) },
+    );
     this.rows = new DurableRows(seed, options.rows);
     for (const invariant of options.invariants ?? []) this.watch(invariant);
     this.control = new ControlPlane(

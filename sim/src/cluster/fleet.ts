@@ -5,7 +5,13 @@
  */
 import type { AgentConfig, LinkConditions } from '@skep/contract';
 import type { LaunchRequest, MachineRef } from '@skep/control-api';
-import { type Agent, createLog, startAgent, startAttackingNode } from '@skep/node-agent';
+import {
+  type Agent,
+  type AgentComponents,
+  createLog,
+  startAgent,
+  startAttackingNode,
+} from '@skep/node-agent';
 import type { Host } from '@skep/p2p-core/host';
 import type { SimHost, SimWorld } from '../host/index.ts';
 import { RandomStream } from '../host/index.ts';
@@ -28,6 +34,7 @@ export interface FleetOptions {
   readonly clockSkewMs?: number;
   /** Returns the bandwidth limits of a slot. @default no limits */
   readonly linkOf?: (slot: string) => LinkConditions;
+  readonly eigenTrust?: AgentComponents['eigenTrust'];
   /** Wraps an agent's host, to observe it or to inject faults. */
   readonly hostFor?: (host: SimHost, machine: FleetMachine) => Host;
 }
@@ -289,8 +296,9 @@ export class Fleet {
       host.crash();
       this.#exited(entry, evidence);
     };
+    const { hostFor, eigenTrust } = this.#options;
     startAgent(
-      { host: this.#options.hostFor?.(host, entry) ?? host, log, startAttackingNode },
+      { host: hostFor?.(host, entry) ?? host, log, eigenTrust, startAttackingNode },
       agentConfig,
     ).then(
       (agent) => {
