@@ -16,6 +16,7 @@ import {
   Sha256,
   SlotName,
 } from './identity.ts';
+import { IndexStatus, ServeIndex, UseIndex } from './index-nodes.ts';
 import { PolicyName, ReputationTally, ReputationView } from './reputation.ts';
 import { RingConfiguration } from './ring.ts';
 import { Script, scriptLimits } from './script.ts';
@@ -120,6 +121,7 @@ export const Report = z
     /** Max time that the control API may delay its response while it waits for new commands. */
     waitMs: z.int().min(0).max(60_000),
     dhtNodes: z.int().min(0),
+    index: IndexStatus.optional(),
     appliedFaults: AppliedFaults.optional(),
     ring: z
       .strictObject({
@@ -232,6 +234,8 @@ export const Command = z
       contentUrl: z.string().optional(),
       contentSeed: z.string().optional(),
     }),
+    UseIndex,
+    ServeIndex,
     SetConditions,
     RunClient,
     ServeTracker,

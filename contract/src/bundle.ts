@@ -48,6 +48,7 @@ export const RunSample = z
     ringRole: z.string().optional(),
     term: z.int().optional(),
     dhtNodes: z.int().optional(),
+    indexRows: z.int().optional(),
     torrents: z.array(
       z.strictObject({
         infoHash: InfoHash,

@@ -5,6 +5,7 @@ import { Attackers } from './attackers.ts';
 import { ClientMix, RunningClient, Shaping } from './clients.ts';
 import { AppliedFaults } from './fault-id.ts';
 import { Address, ClusterName, ClusterUid, Generation, Role, SlotName } from './identity.ts';
+import { IndexStatus } from './index-nodes.ts';
 import { NetworkSpec } from './network.ts';
 import { PolicyName, ReputationTally } from './reputation.ts';
 import { TorrentHolding } from './torrent-holding.ts';
@@ -47,7 +48,7 @@ export const ClusterSpec = z
       .min(0)
       .max(100)
       .default(0)
-      .describe('Number of index nodes. For now they only serve the DHT.'),
+      .describe('Number of index nodes. They answer searches. With two or more, search survives a failure.'),
     peers: z
       .int()
       .min(0)
@@ -204,6 +205,7 @@ export const NodeView = z
     silent: z.literal(true).optional(),
     lamport: z.number().optional(),
     dhtNodes: z.int().optional(),
+    index: IndexStatus.optional(),
     appliedFaults: AppliedFaults.optional(),
     ringRole: z.enum(['follower', 'candidate', 'leader']).optional(),
     term: z.int().optional(),

@@ -21,6 +21,7 @@ import { ClusterName, InfoHash, SlotName } from './identity.ts';
 import { RedeploymentId, RedeploymentView } from './redeployment.ts';
 import { ReputationView } from './reputation.ts';
 import { Script } from './script.ts';
+import { searchEndpoints } from './search-endpoints.ts';
 import { SelfTestId, SelfTestRun } from './self-test.ts';
 import { studyEndpoints } from './study-endpoints.ts';
 
@@ -311,6 +312,7 @@ export const endpoints = {
     status: 200,
     response: 'text/event-stream',
   }),
+  ...searchEndpoints,
   ...studyEndpoints,
 } as const;
 

@@ -28,6 +28,8 @@ export const eventKinds = [
   'redeployment-cancelled',
   'torrent-added',
   'torrent-removed',
+  'torrent-blocked',
+  'torrent-unblocked',
   'fault-injected',
   'fault-ended',
   'events-lost',

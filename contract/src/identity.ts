@@ -12,7 +12,7 @@ export type ClusterName = z.infer<typeof ClusterName>;
 
 export const ClusterUid = z.string().regex(/^[0-9a-f]{32}$/);
 
-/** A node's role. Bootstrap nodes form the ring, index nodes serve the DHT, and peers seed or leech. */
+/** A node's role. Bootstrap nodes form the ring, index nodes answer searches, and peers seed or leech. */
 export const Role = z.enum(['bootstrap', 'index', 'peer']).meta({ id: 'Role' });
 export type Role = z.infer<typeof Role>;
 

@@ -32,6 +32,12 @@ export const sampledMetrics = {
     'neither',
     'Running peers that seed a file, including finished leeches.',
   ),
+  indexed: metric(
+    'Files indexed',
+    'share',
+    'higher',
+    'Rows of an index node divided by the number of files, on average. A node that is down counts as 0.',
+  ),
   serving: metric('Nodes serving', 'count', 'higher', 'Number of live nodes.'),
   leaders: metric('Leaders', 'count', 'neither', 'Live nodes that report that they lead the newest term.'),
   term: metric('Term', 'count', 'neither', 'The highest term that a live bootstrap node reports.'),
@@ -192,6 +198,12 @@ export const runMetrics = {
     'ms',
     'lower',
     'Time from the end of the last fault until the cluster was healthy.',
+  ),
+  indexHealingTime: metric(
+    'Index healing time',
+    'ms',
+    'lower',
+    'Time from the end of the last fault until the cluster was healthy and `indexed` stayed at 100 %.',
   ),
   healDetect: metric(
     'Time to detect',

@@ -13,6 +13,8 @@ export const ProblemCode = z.enum([
   'node-silent',
   'torrent-exists',
   'bad-metainfo',
+  'no-index',
+  'index-unavailable',
   'fault-not-possible',
   'runs-not-possible',
   'study-exists',

@@ -22,6 +22,7 @@ import { machineActor } from './decisions/actor.ts';
 import { decideCreateCluster, slotZones } from './decisions/cluster-creation.ts';
 import { currentMachine, type Decision } from './decisions/decision.ts';
 import { decideDelete } from './decisions/deletion.ts';
+import { decideBlock } from './decisions/index-nodes.ts';
 import { decideJoin } from './decisions/join.ts';
 import { decideLease } from './decisions/lease.ts';
 import { maxPartsPerCommit, splitMetainfo } from './decisions/metainfo-parts.ts';
@@ -45,6 +46,7 @@ import type { Store } from './ports/store.ts';
 import type { Studies } from './ports/studies.ts';
 import { ProblemError, tooMany } from './problems.ts';
 import type { RingChanges } from './ring-changes.ts';
+import { searchCluster } from './search.ts';
 import type { SelfTests } from './self-tests.ts';
 import { createStudyHandlers } from './study-handlers.ts';
 import {
@@ -354,6 +356,22 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
     async removeTorrent({ params }) {
       await clusters.transact(find(params.cluster), (state) => decideRemoveTorrent(state, params.infoHash));
       return undefined;
+    },
+
+    async search({ params, query }) {
+      return searchCluster(components, find(params.cluster), query, now());
+    },
+
+    async listBlocked({ params }) {
+      return [...(find(params.cluster).about.blocked ?? [])];
+    },
+
+    async blockTorrent({ params }) {
+      return clusters.transact(find(params.cluster), (state) => decideBlock(state, params.infoHash, true));
+    },
+
+    async unblockTorrent({ params }) {
+      return clusters.transact(find(params.cluster), (state) => decideBlock(state, params.infoHash, false));
     },
 
     async injectFault({ params, body }) {

@@ -15,6 +15,7 @@ const titles: Record<ProblemCode, readonly [status: number, title: string]> = {
   'cluster-deleting': [409, 'The cluster is being deleted'],
   'fault-not-possible': [409, 'This fault is not possible here'],
   'torrent-exists': [409, 'The torrent exists'],
+  'no-index': [409, 'The cluster has no index'],
   'runs-not-possible': [409, 'Runs are not possible here'],
   'study-exists': [409, 'The study exists'],
   'no-results': [409, 'There are no results'],
@@ -33,6 +34,7 @@ const titles: Record<ProblemCode, readonly [status: number, title: string]> = {
   internal: [500, 'Internal error'],
   'store-unavailable': [503, 'The store is unavailable'],
   'node-silent': [504, 'The node did not answer'],
+  'index-unavailable': [503, 'The index is unavailable'],
   'no-free-address': [503, 'No free address'],
 };
 

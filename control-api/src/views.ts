@@ -55,6 +55,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
       ? { silent: true as const }
       : {}),
     ...(report === undefined ? {} : { lamport: report.lamport, dhtNodes: report.dhtNodes }),
+    ...(report?.index && slot.role === 'index' && { index: report.index }),
     ...(report?.appliedFaults && { appliedFaults: report.appliedFaults }),
     ...(report?.ring === undefined || slot.role !== 'bootstrap'
       ? {}

@@ -10,6 +10,7 @@ export function samplesOf(nodes: readonly NodeView[], atMs: number): RunSample[]
     ...(node.ringRole === undefined ? {} : { ringRole: node.ringRole }),
     ...(node.term === undefined ? {} : { term: node.term }),
     ...(node.dhtNodes === undefined ? {} : { dhtNodes: node.dhtNodes }),
+    ...(node.index && { indexRows: node.index.rows }),
     torrents: node.torrents.map((torrent) => ({
       infoHash: torrent.infoHash,
       state: torrent.state,

@@ -177,6 +177,14 @@ describe('ingress rules', () => {
     }
   });
 
+  it('let the control API reach only the index port of the nodes', () => {
+    const rules = ingress(template).filter((rule) =>
+      /Control/.test(JSON.stringify(rule.SourceSecurityGroupId)),
+    );
+    expect(rules).toMatchObject([{ IpProtocol: 'tcp', FromPort: 6882, ToPort: 6882 }]);
+    expect(JSON.stringify(rules[0].GroupId)).toMatch(/Fleet/);
+  });
+
   it('open only HTTPS to the internet if a domain is set', () => {
     const open = ingress(Template.fromStack(skepStack({ domain }))).filter((rule) => 'CidrIp' in rule);
     expect(open).toMatchObject([{ CidrIp: '0.0.0.0/0', FromPort: 443, ToPort: 443, IpProtocol: 'tcp' }]);

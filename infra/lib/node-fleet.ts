@@ -37,7 +37,10 @@ export interface NodeFleetProps extends ContainerHostProps {
 
 /** Port for BitTorrent (TCP) and the DHT (UDP). */
 const nodePort = 6881;
-/** The ring's UDP port. A refused TCP connection to this port proves that the agent has exited. */
+/**
+ * The ring's UDP port. A refused TCP connection to this port proves that the agent has exited. Index nodes are
+ * not in the ring, and serve the index at this TCP port.
+ */
 const ringPort = 6882;
 export const nodeRoles: readonly NodeRole[] = ['bootstrap', 'index', 'peer'];
 
@@ -67,7 +70,7 @@ export class NodeFleet extends Construct {
       [ec2.Port.tcp(nodePort), 'BitTorrent'],
       [ec2.Port.udp(nodePort), 'DHT'],
       [ec2.Port.udp(ringPort), 'ring'],
-      [ec2.Port.tcp(ringPort), 'ring liveness probe'],
+      [ec2.Port.tcp(ringPort), 'ring liveness probe and index'],
     ] as const) {
       this.securityGroup.addIngressRule(this.securityGroup, port, what);
     }
@@ -112,6 +115,11 @@ export class NodeFleet extends Construct {
   /** The node subnets, as JSON for an environment variable. */
   get subnetsJson(): string {
     return Stack.of(this).toJsonString(selectNodeSubnets(this.network));
+  }
+
+  /** Lets the members of `group` connect to the index nodes. */
+  allowSearchesFrom(group: ec2.ISecurityGroup): void {
+    this.securityGroup.addIngressRule(group, ec2.Port.tcp(ringPort), 'searches');
   }
 
   /** Allows listing instances, and launching tagged ones from this fleet's templates into its subnets. */

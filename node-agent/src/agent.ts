@@ -16,7 +16,13 @@ import type { Log } from './log.ts';
 import type { Programs } from './programs/programs.ts';
 import { createServices, type Services } from './services/index.ts';
 import { policyOf, reputationTable } from './services/reputation.ts';
-import { combinedReport, type EventData, type EventStamp, type Service } from './services/service.ts';
+import {
+  combinedReport,
+  type EventData,
+  type EventStamp,
+  type Service,
+  type ServiceContext,
+} from './services/service.ts';
 
 /**
  * The reason why an agent exited:
@@ -37,6 +43,8 @@ export interface Agent {
 
 export interface AgentComponents {
   readonly host: Host;
+  /** By default, the agent imports the search code when it first needs it. */
+  readonly loadSearch?: ServiceContext['loadSearch'];
   readonly log: Log;
   /** Required if the configuration has an attack. */
   readonly startAttackingNode?: typeof startAttackingNode;
@@ -50,7 +58,7 @@ const finalReportTimeoutMs = 1_000;
 /** Starts an agent. Rejects with HostError if it cannot bind its ports. */
 export async function startAgent(components: AgentComponents, config: AgentConfig): Promise<Agent> {
   const machine = new Machine(components, config);
-  await machine.start();
+  await machine.start(components);
   return machine;
 }
 
@@ -105,7 +113,7 @@ class Machine implements Agent {
     );
   }
 
-  async start(): Promise<void> {
+  async start({ loadSearch = () => import('@skep/p2p-core/search') }: AgentComponents): Promise<void> {
     const host = this.#host;
     const config = this.#config;
     const { node, service } = await this.#startNode({
@@ -123,6 +131,7 @@ class Machine implements Agent {
         host,
         node: this.#node,
         programs: this.#programs,
+        loadSearch,
         lamport: this.#lamport,
         client: () => this.#link.client,
         state: () => this.#state,

@@ -5,7 +5,7 @@ import type { Address, Host, HttpServer } from '@skep/p2p-core/host';
 export interface HealthSource {
   readonly slot: string;
   readonly generation: number;
-  report(): Pick<Report, 'state' | 'lamport' | 'dhtNodes' | 'torrents' | 'ring'>;
+  report(): Pick<Report, 'state' | 'lamport' | 'dhtNodes' | 'torrents' | 'ring' | 'index'>;
   readonly controlSilentMs: () => number;
 }
 
@@ -52,6 +52,8 @@ export function metricsText(source: HealthSource): string {
   metric('control_api_silence_seconds', 'gauge', 'Time since the control API last responded.', [
     ['', source.controlSilentMs() / 1_000],
   ]);
+  if (report.index !== undefined)
+    metric('index_rows', 'gauge', 'Torrents in the search index.', [['', report.index.rows]]);
   if (report.ring !== undefined) {
     metric('ring_term', 'counter', 'Highest term known.', [['', report.ring.term]]);
     metric('ring_leader', 'gauge', 'Whether this node holds the lease.', [

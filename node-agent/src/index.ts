@@ -1,4 +1,5 @@
 export { createEigenTrust } from '@skep/p2p-core/reputation';
-export { type Agent, type AgentComponents, type AgentEnd, startAgent } from './agent.ts';
+export type { Agent, AgentComponents, AgentEnd } from './agent.ts';
 export { startAttackingNode } from './attacking-node.ts';
 export { createLog, type Log } from './log.ts';
+export { startAgent } from './preloaded.ts';

@@ -109,7 +109,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
       'demo runs on instances and terminates them afterwards',
       async () => {
         const report = await runJson('demo', '--runner', 'aws', '--stack', stack, '--exit', '--peers', '3');
-        expect(report).toMatchObject({ nodes: 7, ok: true });
+        expect(report).toMatchObject({ nodes: 9, search: { answeredBy: 'index-1@2' }, ok: true });
         expect(report.downloads.map(({ sha256Ok }: { sha256Ok: boolean }) => sha256Ok)).toEqual([
           true,
           true,

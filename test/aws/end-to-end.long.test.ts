@@ -112,6 +112,15 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     );
 
     it(
+      'finds the file by its name',
+      async () => {
+        const answer = await cluster.api.search({ params: cluster.params, query: { q: 'content' } });
+        expect(answer).toMatchObject({ results: [{ infoHash }], answeredBy: { slot: 'index-1' } });
+      },
+      stepMs,
+    );
+
+    it(
       'passes the self-tests on every node through the run-tests function',
       async () => {
         const { RunTestsFunction } = deployment.outputs;

@@ -118,7 +118,7 @@ describe('a killed demo', () => {
     const program = fileURLToPath(import.meta.resolve('../../cli/src/main.ts'));
     const child = spawn(
       process.execPath,
-      [program, 'demo', '--peers', '2', '--content', join(scratch, 'content.bin')],
+      [program, 'demo', '--index', '0', '--peers', '2', '--content', join(scratch, 'content.bin')],
       {
         stdio: ['pipe', 'ignore', 'ignore'],
         env: { ...process.env, TMPDIR: join(scratch, 'tmp') },

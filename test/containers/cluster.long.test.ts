@@ -69,7 +69,7 @@ describe.skipIf(!isRequired && !hasEngine())('clusters in containers (need a Doc
       const { code, stdout, stderr } = await command.finished;
       expect(stderr).toContain('each node is a container');
       expect(JSON.parse(stdout)).toEqual({
-        nodes: 7,
+        nodes: 9,
         bytes: 3_000_000,
         downloads: ['peer-2', 'peer-3', 'peer-4'].map((node) => ({
           node,
@@ -82,6 +82,7 @@ describe.skipIf(!isRequired && !hasEngine())('clusters in containers (need a Doc
           redeployedMs: expect.any(Number),
           firstLookupMs: expect.any(Number),
         },
+        search: expect.objectContaining({ answeredBy: 'index-1@2' }),
         ok: true,
       });
       expect(code).toBe(0);

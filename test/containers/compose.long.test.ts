@@ -103,6 +103,11 @@ describe.skipIf(!isRequired && !hasCompose())(
       }
     });
 
+    it('finds the content by its name', async () => {
+      const { results } = await api().search({ params: { cluster: 'skep' }, query: { q: 'file' } });
+      expect(results).toMatchObject([{ lengthBytes: bytes.length, seeds: 2 }]);
+    });
+
     it('grows when a service is scaled', async () => {
       await up(2);
       await settled(more, 1);

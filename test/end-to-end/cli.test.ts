@@ -90,7 +90,8 @@ describe.skipIf(process.platform !== 'linux')('skep demo', { timeout }, () => {
     const lines = stdout.trim().split('\n');
     expect(lines).toHaveLength(1);
     const result = JSON.parse(lines[0] ?? '');
-    expect(result).toMatchObject({ nodes: 7, bytes: 3_000_000, ok: true });
+    expect(result).toMatchObject({ nodes: 9, bytes: 3_000_000, ok: true });
+    expect(result).toMatchObject({ search: { killed: 'index-1@1', answeredBy: 'index-1@2' } });
     expect(result.downloads.map((each: { node: string }) => each.node)).toEqual([
       'peer-2',
       'peer-3',
@@ -106,11 +107,20 @@ describe.skipIf(process.platform !== 'linux')('skep demo', { timeout }, () => {
     await expectNothingLeft(1_000);
   });
 
-  it.runIf(runsAll)('runs until Ctrl-C, then exits with 0', async () => {
+  it.runIf(runsAll)('serves searches and downloads until Ctrl-C, then exits with 0', async () => {
     const demo = startDemo('--json');
     await printed(demo, 'keeps running until you press Ctrl-C');
     const nodes = await runCli(['nodes', '--json'], join(directory, 'state'));
-    expect(JSON.parse(nodes.stdout)).toHaveLength(7);
+    expect(JSON.parse(nodes.stdout)).toHaveLength(9);
+    const run = async (...args: string[]) => (await runCli(args, join(directory, 'state'))).stdout;
+    const [, magnet = ''] =
+      /\(2\.9 MiB, 1 file, 4 seeds\)\n {2}(\S+)/.exec(await run('search', 'cont')) ?? [];
+    const onlyTheMagnet = ['--no-dht', '--no-lsd', '--timeout', '30'];
+    expect(await run('get', magnet, '-o', join(directory, 'copy'), ...onlyTheMagnet)).toContain('verified');
+    expect(await run('status')).toContain('2 of 2 nodes ready, 1 torrent');
+    expect(await run('block', magnet)).toContain('Searches now hide');
+    expect(await run('block')).toMatch(/^[0-9a-f]{40}\n$/);
+    expect(await run('search', 'cont')).toBe('');
     demo.child.kill('SIGINT');
     const { code, stdout, stderr } = await demo.finished;
     expect({ code, stderr }).toMatchObject({ code: 0 });

@@ -29,7 +29,7 @@ export function demoCommand(perform: Perform): Command {
       parseInteger(1, 99),
       3,
     )
-    .option('--index <n>', 'number of index nodes', parseInteger(0, 100), 0)
+    .option('--index <n>', 'number of index nodes; 0 skips the search', parseInteger(0, 100), 2)
     .option('--peers <n>', 'number of peers, including one seed', parseInteger(2, 1_000), 5)
     .option('--exit', 'stop the cluster after the demo instead of waiting for Ctrl-C')
     .option('--keep', 'keep the logs on disk')
@@ -71,7 +71,7 @@ async function demonstrate(context: Context, flags: DemoFlags): Promise<undefine
     await demo.run();
     output.note('');
     output.note(
-      'The demo succeeded: every download was verified, and the cluster replaced its failed leader.',
+      'The demo succeeded: every download was verified, and the cluster replaced its failed nodes.',
     );
     if (!flags.exit) await stayUp(context, stage, signal);
     return undefined;

@@ -38,6 +38,7 @@ function rowOf(node: NodeView): string[] {
     const done = lengthBytes > 0 ? ` ${formatPercent(haveBytes / lengthBytes)}` : '';
     return `${printable(name ?? infoHash.slice(0, 8))} ${state}${done}`;
   });
+  if (node.index) torrents.push(`${node.index.rows} indexed${node.index.isCaughtUp ? '' : ' (catching up)'}`);
   return [
     node.slot,
     String(node.generation),

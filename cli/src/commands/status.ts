@@ -3,6 +3,7 @@ import { Command } from 'commander';
 import type { Perform } from '../context.ts';
 import { type ApiFlags, connect, pageAddress, withApiOptions } from '../daemon/connect.ts';
 import { exitCodeHelp } from '../exit-codes.ts';
+import { countOf } from '../terminal/format.ts';
 
 export function statusCommand(perform: Perform): Command {
   return withApiOptions(new Command('status'))
@@ -42,6 +43,7 @@ function describeCluster(
     `${name}  ${state}`,
     `  nodes   ${byState(nodes)}`,
     `  leader  ${leader}, term ${lease.term}`,
+    ...describeIndex(nodes),
     ...redeployments
       .filter((each) => each.state !== 'complete' && each.state !== 'cancelled')
       .map((each) => `  healing ${each.id}: ${each.state}, attempt ${each.attempts}`),
@@ -49,6 +51,16 @@ function describeCluster(
       .filter((node) => node.held)
       .map(({ slot }) => `  held    ${slot}: run \`skep nodes redeploy ${slot}\` to fill this slot`),
   ];
+}
+
+function describeIndex(nodes: readonly NodeView[]): string[] {
+  const all = nodes.filter(({ role }) => role === 'index');
+  if (all.length === 0) return [];
+  const rows = all.flatMap(({ state, silent, index }) =>
+    state === 'serving' && !silent && index?.isCaughtUp ? index.rows : [],
+  );
+  const size = rows.length === 0 ? '' : `, ${countOf(Math.max(...rows), 'torrent')}`;
+  return [`  index   ${rows.length} of ${countOf(all.length, 'node')} ready${size}`];
 }
 
 /** Formats the total and the count per state, for example `5: 3 serving, 1 launching, 1 silent`. */

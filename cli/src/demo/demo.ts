@@ -1,6 +1,7 @@
 /**
  * The demo starts a cluster, shares a file, kills the ring's leader and waits for its replacement. It then
- * adds a leech that knows only the replacement. Each step has a timeout.
+ * adds a leech that knows only the replacement. Last, it replaces an index node and searches through the new one.
+ * Each step has a timeout.
  */
 import {
   type ApiClient,
@@ -31,6 +32,7 @@ import {
 } from './downloads.ts';
 import { advanceHealing, beginHealing, type Healing } from './healing.ts';
 import { lookUpThrough } from './lookup.ts';
+import { type DemoSearch, searchThroughReplacement } from './search.ts';
 
 /** The parts of the demo that depend on the runner. */
 export interface DemoStage {
@@ -81,6 +83,7 @@ export interface DemoResult {
   bytes: number;
   downloads: Download[];
   healing: { detectedMs?: number; electedMs?: number; redeployedMs?: number; firstLookupMs?: number };
+  search?: DemoSearch | undefined;
   ok: boolean;
 }
 
@@ -143,6 +146,7 @@ export class Demo {
       const replaced = await this.#killLeader();
       if (stage.reachesNodes) await this.#lookUp(replaced);
       await this.#serveNewcomer(replaced);
+      if (this.#options.index > 0) this.result.search = await this.#search();
       this.result.ok = true;
     } finally {
       following.abort();
@@ -367,6 +371,20 @@ export class Demo {
       this.#lookedUp(replaced);
     }
     await this.#awaitDownloads([newcomer.slot]);
+  }
+
+  #search(): Promise<DemoSearch | undefined> {
+    const { session, cluster, healingMs } = this.#stage;
+    return searchThroughReplacement(
+      {
+        api: session.api,
+        now: () => this.#now(),
+        poll: (awaited, check) => this.#poll(healingMs, () => awaited, check),
+        print: (text) => this.#print(text),
+        printStep: (what, afterMs, how) => this.#printStep(what, afterMs, how),
+      },
+      { cluster, name: this.#content.metainfo.info.name, infoHash: this.#infoHash },
+    );
   }
 
   #lookedUp(through: NodeView): void {

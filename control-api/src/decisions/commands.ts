@@ -8,6 +8,7 @@ import { attackCommands } from './attackers.ts';
 import { clientCommands, type PublicClientCommand, trackerCommands } from './clients.ts';
 import { baseConditions, faultConditions, type NetworkContext } from './conditions.ts';
 import type { ClusterState } from './decision.ts';
+import { serveIndexCommand, useIndexCommands } from './index-nodes.ts';
 import { metainfoOf } from './metainfo-parts.ts';
 import { type MachineRow, machineKey, type SlotRow, type TorrentRow } from './rows.ts';
 import { scriptCommands, selfTestCommand } from './self-tests.ts';
@@ -53,7 +54,10 @@ export function commandsFor(
     commands.push({ kind: 'form-ring', configuration: state.ring, ageMs, leaseMs: spec.leaseMs });
     commands.push({ kind: 'apply-deaths', deaths: knownDeaths(state), ...silences(silent, now) });
     commands.push(...trackerCommands(state));
-  } else if (slot.role === 'peer') {
+  } else if (slot.role === 'index') {
+    commands.push(serveIndexCommand(state, slot));
+  } else {
+    commands.push(...useIndexCommands(state));
     commands.push(...clientCommands(state, slot, machine), ...attackCommands(state, slot));
     for (const torrent of state.torrents.values()) {
       const command = holdTorrent(state, torrent, slot.slot);

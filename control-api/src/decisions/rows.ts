@@ -28,6 +28,8 @@ export interface AboutRow {
   readonly nextIndex?: number;
   /** Missing before the first fault. */
   readonly nextFault?: number;
+  /** Infohashes that searches hide. Missing before the first block. */
+  readonly blocked?: readonly string[];
 }
 
 export interface LeaseRow {

@@ -97,6 +97,7 @@ export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
     meanLeeches: mean(population.leeches),
     meanSeeders: mean(population.seeders),
     healingTime: healedAfterMs && Math.round(healedAfterMs),
+    indexHealingTime: observer.indexHealedAfterMs,
     healDetect: medianOf('detectMs'),
     healElect: medianOf('electMs'),
     healReplace: medianOf('replaceMs'),

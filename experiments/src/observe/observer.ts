@@ -60,6 +60,7 @@ export class Observer {
   #view: ClusterView;
   #polling: Promise<unknown> = Promise.resolve();
   #sampledAtMs = 0;
+  #indexedSinceMs: number | undefined;
 
   /** `view` shows the cluster that has just become ready. The run's times count from now. */
   constructor(plan: ScenarioPlan, parts: ObserverParts, view: ClusterView) {
@@ -95,6 +96,8 @@ export class Observer {
       for (const tracker of this.downloads) tracker.observe(honest, atMs);
       this.traffic.observe(view.nodes);
       this.healing.observe(view, atMs);
+      if (this.measure({ metric: 'indexed' }) === 1) this.#indexedSinceMs ??= atMs;
+      else this.#indexedSinceMs = undefined;
       this.audit.observe(view.nodes, atMs);
       return true;
     });
@@ -171,6 +174,14 @@ export class Observer {
     return this.#view.nodes.every(
       (node) => node.state !== 'serving' || this.audit.isSilent(node) || node.heardAgoMs! < ageMs,
     );
+  }
+
+  /** Time from the end of the last fault until every index node knew every file. Undefined until then. */
+  get indexHealedAfterMs(): number | undefined {
+    // A dead index node looks complete until the cluster detects its death, so wait for the healing too.
+    const healedAfterMs = this.healing.healedAfterMs(this.now());
+    if (healedAfterMs === undefined || this.#indexedSinceMs === undefined) return undefined;
+    return Math.round(Math.max(healedAfterMs, this.#indexedSinceMs - this.healing.lastEndMs!));
   }
 
   /** True if the peer has downloads and has finished them all. */

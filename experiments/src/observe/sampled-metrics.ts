@@ -21,6 +21,8 @@ export interface Sources {
 /** The part of the cluster that a condition selects. */
 interface Scope {
   readonly includes: (slot: string) => boolean;
+  readonly indexSlots: number;
+  readonly files: number;
   /** Includes silent nodes, with their last report. */
   readonly running: readonly NodeView[];
   /** Nodes that serve and report. */
@@ -38,6 +40,10 @@ const formulas: Record<SampledMetricName, (scope: Scope) => number | undefined> 
   },
   seeders: ({ running }) =>
     running.filter(({ torrents }) => torrents.some(({ state }) => state === 'seeding')).length,
+  indexed: ({ live, indexSlots, files }) => {
+    const rows = live.reduce((sum, { index }) => sum + Math.min(index?.rows ?? 0, files), 0);
+    return indexSlots * files === 0 ? undefined : rows / (indexSlots * files);
+  },
   serving: ({ live }) => live.length,
   // Reports have different ages, so a deposed leader can appear beside its successor.
   leaders: ({ live }) =>
@@ -81,6 +87,8 @@ function scopeOf({ of }: Condition, { view, downloads, traffic }: Sources): Scop
   const running = view.nodes.filter((node) => includes(node.slot) && isRunning(node));
   return {
     includes,
+    indexSlots: view.nodes.filter(({ slot, role }) => role === 'index' && includes(slot)).length,
+    files: downloads.length,
     running,
     live: running.filter(({ state, silent }) => state === 'serving' && !silent),
     leeches: downloads.flatMap(({ leeches }) => leeches.filter(({ slot }) => includes(slot))),

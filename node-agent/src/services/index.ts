@@ -1,6 +1,8 @@
 /** The list of a node's services. To add one, implement `Service` in this folder and list it here. */
+import { createAnnouncerService } from './announcer.ts';
 import { ClientService } from './client.ts';
 import { DhtBootstrapService } from './dht-bootstrap.ts';
+import { createIndexNodeService } from './index-node.ts';
 import { createNetworkConditionsService } from './network-conditions.ts';
 import { nodeHolder } from './node-holder.ts';
 import { createReputationService } from './reputation.ts';
@@ -35,9 +37,11 @@ export function createServices(context: ServiceContext, attack?: Service): Servi
     ring,
     createTrackerService(context),
     createReputationService(context),
+    createAnnouncerService(context),
     torrents,
     selfTest,
     new ScriptService(context),
+    createIndexNodeService(context),
   ];
   // `dht` and `conditions` close first, so that their timers do not fire while the other services close.
   // The self-test uses the ring, so it closes before the ring. The rest close in list order.

@@ -30,6 +30,8 @@ export interface ServiceContext {
   readonly node: Node;
   /** Absent in the simulator, which cannot start programs. */
   readonly programs?: Programs | undefined;
+  /** Loads the search code. Agents in clusters without index nodes start faster without it. */
+  readonly loadSearch: () => Promise<typeof import('@skep/p2p-core/search')>;
   readonly lamport: LamportClock;
   readonly client: () => AgentClient;
   readonly state: () => Report['state'];

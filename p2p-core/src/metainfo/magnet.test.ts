@@ -123,3 +123,10 @@ test('formatting and parsing round-trip', () => {
 test('keeps a tracker whose path is not UTF-8', () => {
   expect(parseMagnet(`magnet:?xt=urn:btih:${HEX}&tr=http://a/caf%E9`).trackers).toEqual(['http://a/caf%E9']);
 });
+
+test('formats links that are safe between single quotes in a shell', () => {
+  const hostile = { displayName: "a'*'b", trackers: ["http://tracker.example/'"] };
+  const text = formatMagnet({ infoHash: new Uint8Array(20), peers: [], ...hostile });
+  expect(text).not.toContain("'");
+  expect(parseMagnet(text)).toMatchObject(hostile);
+});

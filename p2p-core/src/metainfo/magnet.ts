@@ -94,11 +94,16 @@ export function parseMagnet(text: string): Magnet {
 export function formatMagnet(magnet: Omit<Magnet, 'warnings'>): string {
   const parameters = [`xt=${V1_TOPIC}${toHex(magnet.infoHash)}`];
   if (magnet.displayName !== undefined) {
-    parameters.push(`dn=${encodeURIComponent(magnet.displayName.toWellFormed())}`);
+    parameters.push(`dn=${encodeValue(magnet.displayName.toWellFormed())}`);
   }
-  for (const url of magnet.trackers) parameters.push(`tr=${encodeURIComponent(url)}`);
+  for (const url of magnet.trackers) parameters.push(`tr=${encodeValue(url)}`);
   for (const peer of magnet.peers) parameters.push(`x.pe=${formatAddress(peer)}`);
   return SCHEME + parameters.join('&');
+}
+
+/** Also escapes apostrophes. They would end the single quotes that people put around a link in a shell. */
+function encodeValue(text: string): string {
+  return encodeURIComponent(text).replaceAll("'", '%27');
 }
 
 function unwrap(text: string): string {

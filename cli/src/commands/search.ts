@@ -1,0 +1,37 @@
+import { Command } from 'commander';
+import type { Context, Perform } from '../context.ts';
+import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../daemon/connect.ts';
+import { exitCodeHelp } from '../exit-codes.ts';
+import { printable } from '../terminal/format.ts';
+import { printResults } from './search-results.ts';
+
+interface SearchFlags extends ClusterFlags {
+  readonly json?: boolean;
+  readonly node?: string;
+  readonly page?: string;
+}
+
+export function searchCommand(perform: Perform): Command {
+  return withClusterOptions(new Command('search'))
+    .description('Find torrents by words in their names and file names')
+    .argument('<words...>', 'up to 8 words that must all match; the last may be the start of a word')
+    .option('--node <node>', 'ask only this index node, such as index-2')
+    .option('--page <page>', 'continue an earlier search, which printed this value')
+    .addHelpText('after', exitCodeHelp)
+    .action((words: string[], flags: SearchFlags) =>
+      perform(flags, (context) => searchCluster(context, words, flags)),
+    );
+}
+
+async function searchCluster(context: Context, words: string[], flags: SearchFlags): Promise<undefined> {
+  const { output } = context;
+  const connection = await connect(context, flags);
+  const { name: cluster } = await chooseCluster(connection, flags.cluster);
+  const query = { q: words.join(' '), node: flags.node, page: flags.page };
+  const answer = await connection.api.search({ params: { cluster }, query });
+  output.result(answer);
+  printResults(output, answer.results);
+  if (answer.isPartial) output.note(`${answer.answeredBy.slot} is new, so some results may be missing.`);
+  if (answer.nextPage) output.note(`For older results, add --page ${printable(answer.nextPage)}`);
+  return undefined;
+}

@@ -1,0 +1,65 @@
+/** Derives the commands of the search index, and decides which torrents it hides. */
+import { type Address, formatMachineId, maxBlocked, type ServeIndex, type UseIndex } from '@skep/contract';
+import { ringAddress } from './cluster-creation.ts';
+import { type ClusterState, currentMachine, type Decision, put, refuse } from './decision.ts';
+import { takeOrdinal } from './ring-change.ts';
+import type { MachineRow, SlotRow } from './rows.ts';
+
+export interface IndexNode {
+  readonly machine: MachineRow;
+  /** Index nodes are not in the ring, so they serve the index at their ring port. */
+  readonly address: Address;
+}
+
+/** The current machine of each index slot. Looks slots up by name, to avoid a scan of thousands of peers. */
+export function indexNodes(state: ClusterState): IndexNode[] {
+  const length = takeOrdinal(state.about, 'index').ordinal - 1;
+  return Array.from({ length }, (_, at) => state.slots.get(`index-${at + 1}`))
+    .filter((slot) => slot !== undefined)
+    .map((slot) => ({ machine: currentMachine(state, slot), address: ringAddress(slot.addresses) }));
+}
+
+/** A peer's command. It lists only serving nodes, because the peer contacts them at once. */
+export function useIndexCommands(state: ClusterState): UseIndex[] {
+  const nodes = indexNodes(state)
+    .filter(({ machine }) => machine.state === 'serving')
+    .map(({ machine, address }) => ({ machine: formatMachineId(machine), address }));
+  return nodes.length === 0 ? [] : [{ kind: 'use-index', nodes }];
+}
+
+/** A new replica waits for a partner that is starting, but not for one that may never return. */
+const partnerStates: readonly MachineRow['state'][] = ['launching', 'joined', 'serving'];
+
+/** An index node's command. */
+export function serveIndexCommand(state: ClusterState, self: SlotRow): ServeIndex {
+  const hosts = [...state.slots.values()].map(({ addresses }) => addresses.listen.host);
+  return {
+    kind: 'serve-index',
+    listen: ringAddress(self.addresses),
+    partners: indexNodes(state)
+      .filter(({ machine }) => machine.slot !== self.slot && partnerStates.includes(machine.state))
+      .map(({ address }) => address),
+    // HTTP requests between local processes come from 127.0.0.1, even if each slot has its own address.
+    exempt: [...new Set(['127.0.0.1', ...hosts])],
+    blocked: [...(state.about.blocked ?? [])],
+  };
+}
+
+/** Hides a torrent from searches, or shows it again. The index need not know the torrent. Idempotent. */
+export function decideBlock(
+  { about }: ClusterState,
+  infoHash: string,
+  isBlocked: boolean,
+): Decision<undefined> {
+  if (about.state === 'deleting') return refuse('cluster-deleting', `${about.name} is being deleted.`);
+  const before = about.blocked ?? [];
+  if (before.includes(infoHash) === isBlocked) return { answer: undefined, guards: ['about'] };
+  const blocked = isBlocked ? [...before, infoHash] : before.filter((each) => each !== infoHash);
+  if (blocked.length > maxBlocked)
+    return refuse('too-large', `${about.name} already blocks ${maxBlocked} torrents. Unblock one first.`);
+  return {
+    answer: undefined,
+    changes: [put.about({ ...about, blocked })],
+    events: [{ kind: isBlocked ? 'torrent-blocked' : 'torrent-unblocked', data: { infoHash } }],
+  };
+}
