@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { posix } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { toHex } from '../bytes.ts';
 import { type FileEntry, type FileStat, type Host, HostError } from '../host/host.ts';
@@ -27,6 +28,7 @@ class MemoryDisk {
 
   stat(path: string): FileStat | undefined {
     const common = { modifiedMs: 0, identity: '' };
+    if (this.links.has(path)) path = posix.join(path, '..', this.links.get(path)!);
     const bytes = this.files.get(path);
     if (bytes !== undefined) {
       return { ...common, kind: 'file', sizeBytes: bytes.length, isExecutable: this.executables.has(path) };

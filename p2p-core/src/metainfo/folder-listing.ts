@@ -87,8 +87,12 @@ export async function listFolder(
     found.flatMap(({ path, text }) => (text === undefined ? [] : [[path, text] as const])),
   );
   const candidates: LinkCandidate[] = [];
-  for (const [path, text] of texts)
-    candidates.push({ path, targets: [await targetOf(path, text, async (other) => texts.get(other))] });
+  for (const [path, text] of texts) {
+    const target = await targetOf(path, text, async (other) => texts.get(other));
+    // Ask the disk too, because `missing/../file` looks like a path to `file`.
+    const isWorking = target !== undefined && (await host.files.stat(diskPathOf(path)).catch(() => false));
+    candidates.push({ path, targets: isWorking ? [target] : [] });
+  }
   const { links, leftOut } = validateLinks(files, candidates);
   const warnings = [
     ...warningOf('Links that are absolute, are broken or point outside the folder', leftOut),

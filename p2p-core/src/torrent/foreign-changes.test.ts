@@ -891,3 +891,9 @@ describe('overwriting through links', () => {
     expect((await stat(copy('content/a/x'))).size).toBe(131_072);
   });
 });
+
+test('a broken link does not become a working link', async () => {
+  await swarm.makeContent({ a: 100 });
+  await symlink('missing/../a', original('content/link'));
+  expect((await swarm.makeContent({})).info.links).toEqual([]);
+});
