@@ -265,7 +265,7 @@ class Decoder implements DecodedBencode {
     if (end < 0) throw new BencodeError('truncated', 'the input ends too early', this.#bytes.length);
     this.end = end + 1;
     const text = end - start <= MAX_INTEGER_LENGTH ? latin1Text(this.#bytes, start, end) : '';
-    const value = /^-?\d+$/.test(text) ? Number(text) : Number.NaN;
+    const value = /^\s*[-+]?\d+$/.test(text) ? Number(text) : Number.NaN;
     return Number.isSafeInteger(value) ? value : Number.NaN;
   }
 

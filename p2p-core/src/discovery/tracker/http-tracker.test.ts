@@ -252,3 +252,8 @@ test.each([
   const body = new TextEncoder().encode(`d${field}6:peers618:${'a'.repeat(18)}e`);
   expect(parseAnnounceResponse(body).peers).toHaveLength(1);
 });
+
+test.each(['-15536', '+50000'])('reads the port %s as other clients do', (port) => {
+  const { peers } = parseAnnounceResponse(Buffer.from(`d5:peersld2:ip8:10.0.0.14:porti${port}eeee`));
+  expect(peers).toEqual([{ host: '10.0.0.1', port: 50_000 }]);
+});

@@ -202,7 +202,9 @@ function readPeers(value: BencodeValue | undefined, family: 4 | 6): Address[] {
   for (const entry of (listOf(value) ?? []).slice(0, MAX_PEERS)) {
     const peer = dictOf(entry);
     const host = readHost(peer?.get('ip'));
-    const port = numberOf(peer?.get('port'));
+    const number = numberOf(peer?.get('port'));
+    // A tracker may store ports as signed 16-bit numbers.
+    const port = number < 0 && number >= -32_768 ? number + 65_536 : number;
     if (!(port > 0 && port < 65_536)) continue;
     const ip = parseIp(host);
     if (ip !== undefined) peers.push({ host: formatIp(ip), port });

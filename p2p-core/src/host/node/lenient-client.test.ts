@@ -117,6 +117,8 @@ test('sends path, query and headers, and the credentials of the URL as Basic aut
     [
       'GET /announce/a%20b?info_hash=%FF%00 HTTP/1.1',
       `Host: ${address}`,
+      'Accept: */*',
+      'Accept-Encoding: gzip',
       'User-Agent: test',
       'Connection: close',
       `Authorization: Basic ${btoa('al@ce:s%zz\xe9')}`,
@@ -242,4 +244,15 @@ test.each([
       : `HTTP/1.1 200 OK\r\n\r\n${request.split(' ')[1]}`,
   );
   expect(await (await get(`http://${address}/announce`)).text()).toBe(path);
+});
+
+test('sends Accept headers, and returns the cookie of a redirect to its origin only', async () => {
+  const echo = await serve((request) => `HTTP/1.1 200 OK\n\n${request}`);
+  const gate = await serve((request) => {
+    const origin = request.includes('Cookie: key=1\r\n') ? `http://${echo}` : '';
+    return `HTTP/1.1 302 Found\nSet-Cookie: key=1; Path=/\nLocation: ${origin}/announce\n\n`;
+  });
+  const request = await (await get(`http://${gate}/announce`)).text();
+  expect(request).toContain('Accept: */*\r\nAccept-Encoding: gzip');
+  expect(request).not.toContain('Cookie');
 });

@@ -31,12 +31,16 @@ export async function fetchLeniently(
   { isOffline, outgoingHost }: HttpClientOptions,
 ): Promise<Response> {
   let target = new URL(escapePath(url));
+  const cookies = new Map<string, string>();
   for (let redirects = 0; redirects <= MAX_REDIRECTS; redirects++) {
     if (isOffline) await refusePublicHost(target.hostname, signal);
     signal.throwIfAborted();
     const { status, headers, body } = await exchange(openSocket(target, outgoingHost), {
       url: target,
-      init,
+      init:
+        cookies.size === 0
+          ? init
+          : { ...init, headers: { ...init.headers, Cookie: [...cookies.values()].join('; ') } },
       signal,
     });
     const location = headers.get('location');
@@ -44,7 +48,12 @@ export async function fetchLeniently(
       const isBodyless = status === 204 || status === 205 || status === 304;
       return new Response(isBodyless ? null : await decompress(body), { status, headers });
     }
-    target = redirect(target, location);
+    const next = redirect(target, location);
+    // Some servers repeat a redirect until the client returns their cookie.
+    for (const cookie of headers.getSetCookie())
+      cookies.set(cookie.split('=', 1)[0]!, cookie.split(';', 1)[0]!);
+    if (next.origin !== target.origin) cookies.clear();
+    target = next;
   }
   throw new HostError('unreachable', `the server redirects more than ${MAX_REDIRECTS} times`);
 }
@@ -124,7 +133,14 @@ function exchange(
 }
 
 function requestHead(url: URL, init: HttpInit): string {
-  const headers: Record<string, string> = { Host: url.host, ...init.headers, Connection: 'close' };
+  // Some web firewalls reject requests without these `Accept` headers.
+  const headers: Record<string, string> = {
+    Host: url.host,
+    Accept: '*/*',
+    'Accept-Encoding': 'gzip',
+    ...init.headers,
+    Connection: 'close',
+  };
   if (url.username !== '' || url.password !== '') {
     const credentials = `${url.username}:${url.password}`.replace(/%([\da-f]{2})/gi, (_, hex) =>
       String.fromCharCode(Number.parseInt(hex, 16)),

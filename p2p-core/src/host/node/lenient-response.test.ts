@@ -32,3 +32,17 @@ test('arbitrary input in arbitrary chunks yields a response or a HostError', () 
     { numRuns: 500 },
   );
 });
+
+test.each([
+  '200 OK\r\nTransfer-Encoding:\r\n chunked\r\n\r\n7\r\nd1:a0:e\r\n0\r\n',
+  '200 OK\nTransfer-Encoding: chunked\nTransfer-Encoding: identity\n\n7\nd1:a0:e\n0\n',
+  '200 OK\nContent-Length: 7\nX: y\n Transfer-Encoding: chunked\n\nd1:a0:e',
+  '100 Continue\nTransfer-Encoding: chunked\n\nHTTP/1.1 200 OK\nContent-Length: 7\n\nd1:a0:e',
+  '200 OK\nContent-Range: bytes 0-6/7\n\nd1:a0:e',
+  '0200 OK\nContent-Length: 7\n\nd1:a0:e',
+  '200 OK\nContent-Length: 7\njunk\nd1:a0:e',
+])('finds the body of %j', (text) => {
+  const response = new LenientResponse();
+  expect([...`HTTP/1.1 ${text}`].some((byte) => response.push(Buffer.from(byte)))).toBe(true);
+  expect(String(response.body)).toBe('d1:a0:e');
+});

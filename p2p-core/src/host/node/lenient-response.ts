@@ -7,12 +7,16 @@ import { HostError } from '../host.ts';
 const MAX_BYTES = 2 * 1024 * 1024;
 const MAX_HEAD_BYTES = 1024 * 1024;
 const LINE_FEED = 0x0a;
+const BENCODE_START = /^d\d+:/;
 
 export class LenientResponse {
   /** 0 until the status line has arrived. */
   status = 0;
   readonly headers: Headers = new Headers();
   readonly #received = Buffer.alloc(MAX_BYTES);
+  readonly #headerLines: string[] = [];
+  /** The last header line had no colon. libtorrent takes such a line as the end of the headers. */
+  #isAfterJunk = false;
   #length = 0;
   /** Start of the next line to read. */
   #next = 0;
@@ -39,6 +43,13 @@ export class LenientResponse {
 
   #isComplete(): boolean {
     while (this.#body === undefined) {
+      if (
+        this.#isAfterJunk &&
+        BENCODE_START.test(this.#received.toString('latin1', this.#next, this.#next + 4))
+      ) {
+        this.#beginBody();
+        continue;
+      }
       const line = this.#readLine();
       if (this.#searched > MAX_HEAD_BYTES)
         throw new HostError('too-large', `the server sent more than ${MAX_HEAD_BYTES} bytes of headers`);
@@ -49,33 +60,52 @@ export class LenientResponse {
   }
 
   #readHeadLine(line: string): void {
+    const isBlank = line.trim() === '';
     if (this.status === 0) {
-      if (line === '') return;
-      const match = /^\S+\s+([1-5]\d\d)(?!\d)/.exec(line);
+      if (isBlank) return;
+      const match = /^\S+\s+0*([1-5]\d\d)(?!\d)/.exec(line.trim());
       if (match === null) throw new HostError('io', 'the server did not answer in HTTP');
       this.status = Number(match[1]);
-    } else if (line !== '') {
-      const colon = line.indexOf(':');
-      const name = line.slice(0, Math.max(0, colon)).trim().toLowerCase();
-      // Other clients follow the first of several redirects.
-      if (name === 'location' && this.headers.has(name)) return;
-      try {
-        // `Headers` rejects a value that contains one of these bytes.
-        this.headers.set(name, line.slice(colon + 1).replace(/\0|\r(?=\S)/g, encodeURIComponent));
-      } catch {
-        // Ignore invalid header lines.
-      }
+    } else if (!isBlank) {
+      // An indented line continues the previous one (RFC 9112, section 5.2).
+      const start = /^[ \t]/.test(line) ? (this.#headerLines.pop() ?? '') : '';
+      this.#headerLines.push(start + line.replace(/\r$/, ''));
+      this.#isAfterJunk = !line.includes(':');
     } else if (this.status < 200) {
       // Skip a 1xx response. The final response follows.
       this.status = 0;
+      this.#headerLines.length = 0;
     } else {
       this.#beginBody();
     }
   }
 
+  #addHeader(line: string): void {
+    const colon = line.indexOf(':');
+    const name = line.slice(0, Math.max(0, colon)).trim().toLowerCase();
+    // Other clients follow the first of several redirects.
+    if (name === 'location' && this.headers.has(name)) return;
+    // `Headers` rejects a value that contains one of these bytes.
+    const value = line.slice(colon + 1).replace(/\0|\r(?=\S)/g, encodeURIComponent);
+    try {
+      if (name === 'set-cookie' || name === 'transfer-encoding') this.headers.append(name, value);
+      else this.headers.set(name, value);
+    } catch {
+      // Ignore invalid header lines.
+    }
+  }
+
+  /** The announced length of the body in bytes, or NaN. */
+  #bodyLength(): number {
+    const [, last] = /^bytes 0-(\d+)/.exec(this.headers.get('content-range') ?? '') ?? [];
+    const length = this.headers.get('content-length');
+    return length === null ? Number(last) + 1 : Number.parseInt(length, 10);
+  }
+
   #beginBody(): void {
+    for (const line of this.#headerLines) this.#addHeader(line);
     const isEmpty = this.status === 204 || (this.status >= 300 && this.status < 400);
-    const length = isEmpty ? 0 : Number.parseInt(this.headers.get('content-length') ?? '', 10);
+    const length = isEmpty ? 0 : this.#bodyLength();
     // Without a valid length, read until the server closes the connection.
     this.#body = { start: this.#next, end: length >= 0 ? this.#next + length : Number.POSITIVE_INFINITY };
     if (/chunked/i.test(this.headers.get('transfer-encoding') ?? '') && !isEmpty) this.#chunks = [];
@@ -86,7 +116,7 @@ export class LenientResponse {
       const line = this.#readLine();
       if (line === undefined) return false;
       // The line break after a chunk.
-      if (line === '') continue;
+      if (line.trim() === '') continue;
       const size = Number.parseInt(line, 16);
       if (!(size > 0)) return true;
       chunks.push({ start: this.#next, end: this.#next + size });
@@ -104,7 +134,6 @@ export class LenientResponse {
     const line = this.#received.toString('latin1', this.#next, end);
     this.#next = end + 1;
     this.#searched = this.#next;
-    // Keep the end of the line, because `trim` would also cut the byte 0xA0 off a UTF-8 character.
-    return line.trimStart();
+    return line;
   }
 }
