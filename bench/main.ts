@@ -20,6 +20,10 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     description: 'overhead of the Host interface when copying 1 GiB over loopback',
     options: '[--mib N] [--rounds N] [--dir DIR]',
   },
+  index: {
+    description: 'speed of searches and writes on an index node, and traffic between replicas',
+    options: '[--rows N] [--dir DIR]',
+  },
   sim: {
     description: 'speed and memory use of the simulator on one core',
     options: '[dht|swarm|all] [--nodes N] [--peers N] [--mib N] [--piece-mib N] [--neighbours N]',

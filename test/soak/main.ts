@@ -1,5 +1,6 @@
 /** `npm run soak -- NAME [OPTIONS]` runs long searches for bugs. Add a regression test for each bug found. */
 import { soakChaos } from './chaos.ts';
+import { soakIndex } from './index.ts';
 import { soakModel } from './model.ts';
 import { soakRing } from './ring.ts';
 import { soakSim } from './sim.ts';
@@ -17,6 +18,11 @@ const searches: Readonly<Record<string, Search>> = {
     options:
       '[--minutes N] [--count SEEDS] [--from SEED] [--jobs N] [--planted RULE] | --seed SEED [--planted RULE]',
     run: soakSim,
+  },
+  index: {
+    description: 'simulate index nodes with random faults, and check that they lose no rows',
+    options: '[--count SEEDS] [--from SEED] [--planted FAULT]',
+    run: soakIndex,
   },
   model: {
     description: "model-check the control API's decisions in every reachable state of small clusters",

@@ -7,7 +7,7 @@ import { Replication } from './replication.ts';
 import { createHandler } from './routes.ts';
 import { type IndexStoreOptions, openIndexStore } from './store.ts';
 
-const SWEEP_CHECK_MS = 60_000;
+const SWEEP_CHECK_MS = 1_000;
 
 export interface IndexNodeOptions extends IndexStoreOptions {
   /** The TCP address to listen on. Port 0 picks a free port. */
