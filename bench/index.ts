@@ -5,7 +5,13 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { RandomStream } from '@skep/p2p-core/host';
 import { createNodeHost } from '@skep/p2p-core/host/node';
-import { type IndexNode, openIndexStore, searchIndex, startAnnouncer, startIndexNode } from '@skep/p2p-core/search';
+import {
+  type IndexNode,
+  openIndexStore,
+  searchIndex,
+  startAnnouncer,
+  startIndexNode,
+} from '@skep/p2p-core/search';
 import { infoNamed, seeded } from '@skep/p2p-core/search/testing';
 import { measureTraffic } from '../test/index/world.ts';
 
@@ -35,7 +41,9 @@ async function printRate(label: string, count: number, work: () => Promise<void>
   await work();
   const { user, system } = process.cpuUsage(cpu);
   const rate = (ms: number) => Math.round((count * 1_000) / ms);
-  console.log(`${label}: ${rate(performance.now() - startMs)} rows/s (${rate((user + system) / 1_000)} per CPU second)`);
+  console.log(
+    `${label}: ${rate(performance.now() - startMs)} rows/s (${rate((user + system) / 1_000)} per CPU second)`,
+  );
 }
 
 async function waitForRows(node: IndexNode, count: number): Promise<void> {
@@ -63,13 +71,16 @@ try {
   };
   for (const [label, query] of Object.entries(queries)) {
     const times: number[] = [];
+    const cpuTimes: number[] = [];
     while (times.length < 200) {
-      const startMs = performance.now();
+      const [startMs, cpu] = [performance.now(), process.threadCpuUsage()];
       await searchIndex(host, [first.listen], query());
       times.push(performance.now() - startMs);
+      const { user, system } = process.threadCpuUsage(cpu);
+      cpuTimes.push((user + system) / 1_000);
     }
-    times.sort((a, b) => a - b);
-    console.log(`search for ${label}: median ${times[100]!.toFixed(1)} ms, p95 ${times[190]!.toFixed(1)} ms (goal: 20 ms)`);
+    const p95 = (all: number[]) => all.sort((a, b) => a - b)[189]!.toFixed(1);
+    console.log(`search for ${label} (goal: 20 ms): p95 ${p95(times)} ms (${p95(cpuTimes)} ms of CPU)`);
   }
 
   second.setPartners([first.listen]);
@@ -88,7 +99,10 @@ try {
 for (const replicas of [3, 5])
   for (const count of [100, 5_000])
     for (const files of [1, 10]) {
-      const { bytes, neededBytes, goalBytes } = await measureTraffic(replicas, torrents(count, () => files));
+      const { bytes, neededBytes, goalBytes } = await measureTraffic(
+        replicas,
+        torrents(count, () => files),
+      );
       console.log(
         `traffic, ${replicas} replicas, ${count} torrents, files each ${files}: ` +
           `${(bytes / neededBytes).toFixed(2)} × the rows, ${Math.round((100 * bytes) / goalBytes)} % of the goal`,

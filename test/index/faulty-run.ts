@@ -87,11 +87,16 @@ class FaultyRun {
           acknowledgements.push({ name, by: exchange.url.hostname });
       });
       const torrents = new Map();
-      for (const info of infos) if (this.#random.chance(0.6)) world.at(someTime(), () => torrents.set(...seeded(info)));
-      startAnnouncer({ host, node: { torrents } }).setIndexNodes(this.#replicas.map((_, at) => addressOf(at)));
+      for (const info of infos)
+        if (this.#random.chance(0.6)) world.at(someTime(), () => torrents.set(...seeded(info)));
+      startAnnouncer({ host, node: { torrents } }).setIndexNodes(
+        this.#replicas.map((_, at) => addressOf(at)),
+      );
       // The announcer never sends a private torrent, but another program might.
       const { host: ip, port } = addressOf(number - 1);
-      seed.http.fetch(`http://${ip}:${port}/info`, { method: 'POST', body: infos[0]!.infoBytes }).catch(() => {});
+      seed.http
+        .fetch(`http://${ip}:${port}/info`, { method: 'POST', body: infos[0]!.infoBytes })
+        .catch(() => {});
       return seed;
     });
     this.#wiped.clear();
@@ -121,7 +126,8 @@ class FaultyRun {
       'power loss': () => replica.crash('machine'),
       'power loss everywhere': cutPower,
       'full disk': () => running?.shaped.setConditions({ disk: { full: true } }),
-      'failing disk': () => running?.shaped.setConditions({ disk: { writeErrorRate: 0.5, readErrorRate: 0.05 } }),
+      'failing disk': () =>
+        running?.shaped.setConditions({ disk: { writeErrorRate: 0.5, readErrorRate: 0.05 } }),
     };
     const wiping = {
       'empty disk': () => replica.restore(0),
@@ -152,16 +158,23 @@ class FaultyRun {
     for (const [ordinal, { host, running, reusedNumbers }] of this.#replicas.entries()) {
       const names = contents[ordinal]!;
       const expectNone = (invariant: string, [...wrong]: Iterable<string>) => {
-        if (wrong.length > 0) this.#violations.push({ invariant, detail: `round ${round}, ${host.address}: ${wrong}` });
+        if (wrong.length > 0)
+          this.#violations.push({ invariant, detail: `round ${round}, ${host.address}: ${wrong}` });
       };
       expectNone(INVARIANTS.kept, this.#promised.difference(names));
       expectNone(INVARIANTS.equal, all.difference(names));
       expectNone(INVARIANTS.numbers, reusedNumbers);
-      expectNone(INVARIANTS.private, [...names].filter((name) => name.endsWith('private')));
-      const { rows, isCaughtUp } = await this.#world.complete(searchIndex(client, [addressOf(ordinal)], `round${round}`));
+      expectNone(
+        INVARIANTS.private,
+        [...names].filter((name) => name.endsWith('private')),
+      );
+      const { rows, isCaughtUp } = await this.#world.complete(
+        searchIndex(client, [addressOf(ordinal)], `round${round}`),
+      );
       const expected = new Set([...names].filter((name) => name.startsWith(`round${round}`)));
       expectNone(INVARIANTS.found, expected.symmetricDifference(new Set(rows.map(({ name }) => name))));
-      if (!isCaughtUp || running?.node.stats().rows !== names.size) expectNone(INVARIANTS.found, ['wrong stats']);
+      if (!isCaughtUp || running?.node.stats().rows !== names.size)
+        expectNone(INVARIANTS.found, ['wrong stats']);
     }
   }
 
@@ -172,6 +185,7 @@ class FaultyRun {
 
 function acknowledges({ url, sent, received }: Exchange, info: TorrentInfo): boolean {
   if (url.pathname === '/info') return equalBytes(sent, info.infoBytes);
-  const isIn = (list: Uint8Array) => decodeHashes(list, Infinity).some((hash) => equalBytes(hash, info.infoHash));
+  const isIn = (list: Uint8Array) =>
+    decodeHashes(list, Infinity).some((hash) => equalBytes(hash, info.infoHash));
   return isIn(sent) && !isIn(received);
 }

@@ -13,7 +13,7 @@ export const PLANTED = {
     });
     return withExchanges(remembering, async ({ url, received }) => {
       if (url.pathname !== '/changes') return;
-      const { store, next } = decodeChanges(received);
+      const { store, next } = decodeChanges(received, Number(url.searchParams.get('width')));
       await opened.write([['REPLACE INTO cursors VALUES (?, ?, ?)', url.host, store, next]]);
     });
   },
@@ -21,7 +21,8 @@ export const PLANTED = {
   /** Continues from the highest change number that a row still has. */
   'reused-numbers': (host: Host): Host =>
     withDatabase(host, ({ read }) => ({
-      read: (sql, ...values) => read(sql.replace('max(last) AS n FROM uids', 'max(change) AS n FROM torrents'), ...values),
+      read: (sql, ...values) =>
+        read(sql.replace('max(last) AS n FROM uids', 'max(change) AS n FROM torrents'), ...values),
     })),
 
   /** Acknowledges an upload while its commit is on the way to the disk. Errors that come sooner still count. */

@@ -29,7 +29,10 @@ export function withHandler(host: Host, change: (handler: HttpHandler) => HttpHa
   const { http } = host;
   return {
     ...partsOf(host),
-    http: { fetch: (...call) => http.fetch(...call), serve: (at, handler) => http.serve(at, change(handler)) },
+    http: {
+      fetch: (...call) => http.fetch(...call),
+      serve: (at, handler) => http.serve(at, change(handler)),
+    },
   };
 }
 
@@ -52,7 +55,10 @@ export function withExchanges(host: Host, onExchange: (exchange: Exchange) => un
 }
 
 /** Starts one index node for each list of torrents. `connect` makes them partners. A round trip takes 50 ms. */
-export async function startReplicas(contents: readonly (readonly TorrentInfo[])[], decorate = (host: Host) => host) {
+export async function startReplicas(
+  contents: readonly (readonly TorrentInfo[])[],
+  decorate = (host: Host) => host,
+) {
   const world = new SimWorld({ seed: 1, network: { latencyMs: 25 } });
   const addresses = contents.map((_, ordinal) => addressOf(ordinal));
   const hosts = addresses.map(({ host }) => world.createHost({ address: host }));
@@ -67,7 +73,15 @@ export async function startReplicas(contents: readonly (readonly TorrentInfo[])[
     for (const [ordinal, node] of nodes.entries()) node.setPartners(addresses.toSpliced(ordinal, 1));
   };
   const rowCounts = () => nodes.map((node) => node.stats().rows);
-  return { world, addresses, hosts, nodes, connect, rowCounts, client: world.createHost({ address: '10.0.1.1' }) };
+  return {
+    world,
+    addresses,
+    hosts,
+    nodes,
+    connect,
+    rowCounts,
+    client: world.createHost({ address: '10.0.1.1' }),
+  };
 }
 
 /**

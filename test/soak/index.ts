@@ -19,7 +19,8 @@ function readOptions(args: readonly string[]) {
     },
   });
   const { count, from, planted } = values;
-  if (!/^[1-9]\d*$/.test(count) || !/^\d+$/.test(from)) throw new Error('--count and --from take whole numbers');
+  if (!/^[1-9]\d*$/.test(count) || !/^\d+$/.test(from))
+    throw new Error('--count and --from take whole numbers');
   if (planted !== undefined && !Object.hasOwn(PLANTED, planted))
     throw new Error(`--planted takes one of ${Object.keys(PLANTED).join(', ')}, not ${planted}`);
   return { count: Number(count), from: Number(from), planted: planted as Planted | undefined };
@@ -38,6 +39,8 @@ async function search({ count, from, planted }: ReturnType<typeof readOptions>):
     const lines = violations.map(({ invariant, detail }) => `violated "${invariant}": ${detail}`);
     console.log([`seed ${seed}:`, ...story, ...lines].join('\n  '));
   }
-  console.log(`${count} runs, ${total.faults} faults, ${total.rows} acknowledged rows, ${total.failed} failed runs`);
+  console.log(
+    `${count} runs, ${total.faults} faults, ${total.rows} acknowledged rows, ${total.failed} failed runs`,
+  );
   return total.failed === 0 ? 0 : 1;
 }

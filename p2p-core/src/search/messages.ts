@@ -1,5 +1,6 @@
 /** The bencoded messages of index nodes. Every decoder checks all fields and throws IndexError `bad-message`. */
 import { concatBytes } from '../bytes.ts';
+import type { Compute } from '../host/host.ts';
 import {
   type BencodeDict,
   BencodeError,
@@ -23,9 +24,9 @@ import {
   splitFileNames,
 } from './row.ts';
 
-const HASH_BYTES = 20;
-/** An infohash, and its age in minutes as two bytes. */
-const CHANGE_BYTES = HASH_BYTES + 2;
+export const HASH_BYTES = 20;
+/** Replicas list mostly torrents that both already have, so they send only the start of each infohash. */
+export const PREFIX_BYTES = 5;
 const MINUTE_MS = 60_000;
 
 export const UID_BYTES = 8;
@@ -44,6 +45,7 @@ export interface Position {
 }
 
 export interface Change {
+  /** In a decoded page, this may be only a prefix. */
   readonly infoHash: Uint8Array;
   /** Time since the last announcement. Messages carry ages because clocks can be wrong. */
   readonly ageMs: number;
@@ -56,6 +58,8 @@ export interface ChangePage {
   /** The next request's `after`. It equals `last` on the last page. */
   readonly next: number;
   readonly changes: readonly Change[];
+  /** `digestOf` the changes. It shows whether the reader has completed each prefix correctly. */
+  readonly digest: Uint8Array;
 }
 
 export interface Progress {
@@ -63,35 +67,44 @@ export interface Progress {
   readonly isCaughtUp: boolean;
 }
 
-/** Encodes `{t: 20 bytes per infohash}`. */
+/** Hashes the infohashes of a page, in order. */
+export function digestOf(compute: Compute, changes: readonly Change[]): Uint8Array {
+  return compute.hash('sha256', concatBytes(changes.map(({ infoHash }) => infoHash)));
+}
+
+/** Encodes `{t: infohashes or prefixes, joined}`. */
 export function encodeHashes(infoHashes: readonly Uint8Array[]): Uint8Array {
   return encodeBencode({ t: concatBytes(infoHashes) });
 }
 
-export function decodeHashes(bytes: Uint8Array, maxCount: number): Uint8Array[] {
-  return records(dictionary(bytes).get('t'), HASH_BYTES, maxCount);
+export function decodeHashes(bytes: Uint8Array, maxCount: number, width = HASH_BYTES): Uint8Array[] {
+  return records(dictionary(bytes).get('t'), width, maxCount);
 }
 
-/** Encodes `{store, last, next, ready, t: 22 bytes per change}`. */
-export function encodeChanges({ store, last, next, changes, isCaughtUp }: ChangePage & Progress): Uint8Array {
+/** Encodes `{store, last, next, digest, ready, t}`. Each change has `width` bytes of infohash and two of minutes. */
+export function encodeChanges(
+  { changes, isCaughtUp, ...rest }: ChangePage & Progress,
+  width: number,
+): Uint8Array {
   const parts = changes.flatMap(({ infoHash, ageMs }) => {
-    const minutes = Math.min(Math.ceil(ageMs / MINUTE_MS), 0xffff);
-    return [infoHash, Uint8Array.of(minutes >> 8, minutes)];
+    const minutes = Math.ceil(ageMs / MINUTE_MS);
+    return [infoHash.subarray(0, width), Uint8Array.of(minutes >> 8, minutes)];
   });
-  return encodeBencode({ store, last, next, ready: Number(isCaughtUp), t: concatBytes(parts) });
+  return encodeBencode({ ...rest, ready: Number(isCaughtUp), t: concatBytes(parts) });
 }
 
-export function decodeChanges(bytes: Uint8Array): ChangePage & Progress {
+export function decodeChanges(bytes: Uint8Array, width: number): ChangePage & Progress {
   const message = dictionary(bytes);
   const store = textOf(message.get('store'));
   return {
     store: store?.length === UID_BYTES * 2 && /^[0-9a-f]+$/.test(store) ? store : invalid(),
     last: count(message.get('last')),
+    digest: bytesOf(message.get('digest')) ?? invalid(),
     next: count(message.get('next')),
     isCaughtUp: message.get('ready') === 1,
-    changes: records(message.get('t'), CHANGE_BYTES, MAX_LISTED).map((record) => ({
-      infoHash: record.subarray(0, HASH_BYTES),
-      ageMs: (record[HASH_BYTES]! * 256 + record[HASH_BYTES + 1]!) * MINUTE_MS,
+    changes: records(message.get('t'), width + 2, MAX_LISTED).map((record) => ({
+      infoHash: record.subarray(0, width),
+      ageMs: (record[width]! * 256 + record[width + 1]!) * MINUTE_MS,
     })),
   };
 }

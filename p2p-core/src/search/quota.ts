@@ -1,11 +1,11 @@
 /** Limits the uploads of strangers to an index node. */
-import { toHex } from '../bytes.ts';
-import { parseIp } from '../host/address.ts';
 import type { Clock } from '../host/host.ts';
+import { subnetOf } from '../reputation/peer-name.ts';
 import { IndexError } from './errors.ts';
 
 const DAY_MS = 24 * 3_600_000;
-const UPLOADS_PER_DAY = 1_000;
+/** Per address group. Bytes count because parsing 4 MiB of file names takes almost a second. */
+const DAILY_LIMIT = { uploads: 1_000, bytes: 64 * 2 ** 20 };
 const MAX_GROUPS = 100_000;
 /** Each running upload can hold 4 MiB. Strangers may use only half of the places. */
 const MAX_RUNNING = 32;
@@ -15,7 +15,7 @@ export class Quota {
   /** IP addresses without a daily limit. */
   exempt: ReadonlySet<string> = new Set();
   readonly #clock: Clock;
-  readonly #uploadsToday = new Map<string, number>();
+  readonly #usedToday = new Map<string, typeof DAILY_LIMIT>();
   /** The address group of each running upload, or undefined if its sender is exempt. */
   readonly #running: (string | undefined)[] = [];
   #dayStartMs: number;
@@ -26,14 +26,20 @@ export class Quota {
   }
 
   /** Runs an upload from an IP address, or rejects with IndexError `over-quota`. Invalid uploads count too. */
-  async run(ip: string, upload: () => Promise<void>): Promise<void> {
-    const group = this.exempt.has(ip) ? undefined : groupOf(ip);
+  async run(
+    ip: string,
+    read: () => Promise<Uint8Array>,
+    store: (body: Uint8Array) => Promise<void>,
+  ): Promise<void> {
+    const group = this.exempt.has(ip) ? undefined : subnetOf(ip);
     if (!this.#hasRoomFor(group))
       throw new IndexError('over-quota', 'Too many uploads are running. Try again.');
-    if (group !== undefined) this.#charge(group);
+    this.#charge(group, { uploads: 1, bytes: 0 });
     this.#running.push(group);
     try {
-      await upload();
+      const body = await read();
+      this.#charge(group, { uploads: 0, bytes: body.length });
+      await store(body);
     } finally {
       this.#running.splice(this.#running.indexOf(group), 1);
     }
@@ -45,23 +51,17 @@ export class Quota {
     return this.#running.length < MAX_RUNNING / 2 && own.length < MAX_RUNNING_PER_GROUP;
   }
 
-  #charge(group: string): void {
+  #charge(group: string | undefined, cost: typeof DAILY_LIMIT): void {
+    if (group === undefined) return;
     if (this.#clock.now() - this.#dayStartMs >= DAY_MS) {
       this.#dayStartMs = this.#clock.now();
-      this.#uploadsToday.clear();
+      this.#usedToday.clear();
     }
-    const used = this.#uploadsToday.get(group) ?? 0;
-    if (used >= UPLOADS_PER_DAY || (used === 0 && this.#uploadsToday.size >= MAX_GROUPS))
-      throw new IndexError(
-        'over-quota',
-        'Your network has added too many torrents today. Try again tomorrow.',
-      );
-    this.#uploadsToday.set(group, used + 1);
+    const { uploads = 0, bytes = 0 } = this.#usedToday.get(group) ?? {};
+    const used = { uploads: uploads + cost.uploads, bytes: bytes + cost.bytes };
+    const hasEntry = this.#usedToday.has(group) || this.#usedToday.size < MAX_GROUPS;
+    if (!hasEntry || used.uploads > DAILY_LIMIT.uploads || used.bytes > DAILY_LIMIT.bytes)
+      throw new IndexError('over-quota', 'Your network has added too much today. Try again tomorrow.');
+    this.#usedToday.set(group, used);
   }
-}
-
-/** The /24 of an IPv4 address, or the /48 of an IPv6 address. */
-function groupOf(ip: string): string {
-  const bytes = parseIp(ip) ?? new Uint8Array(0);
-  return toHex(bytes.subarray(0, bytes.length === 4 ? 3 : 6));
 }

@@ -1,4 +1,4 @@
-/** Pulls changes from other replicas, as CouchDB does: first the infohashes, then the missing rows. */
+/** Pulls changes from other replicas, as CouchDB does: first a list of changes, then the missing rows. */
 import { equalBytes } from '../bytes.ts';
 import { formatAddress } from '../host/address.ts';
 import type { Address, Host, Timer } from '../host/host.ts';
@@ -6,8 +6,17 @@ import { shuffle } from '../host/random.ts';
 import { batches } from './batches.ts';
 import { IndexError, rethrowBugs } from './errors.ts';
 import { call } from './http.ts';
-import { type Change, decodeChanges, decodeRows, encodeHashes, MAX_FETCHED, MAX_LISTED } from './messages.ts';
-import type { IndexStore } from './store.ts';
+import {
+  type Change,
+  decodeChanges,
+  decodeRows,
+  digestOf,
+  encodeHashes,
+  HASH_BYTES,
+  MAX_FETCHED,
+  PREFIX_BYTES,
+} from './messages.ts';
+import type { Cursor, IndexStore } from './store.ts';
 
 const PULL_INTERVAL_MS = 1_000;
 /** Max time that one partner's transfer of rows delays another's. */
@@ -75,34 +84,48 @@ export class Replication {
   }
 
   async #pull(partner: Partner): Promise<void> {
-    const { name, address, removed } = partner;
     for (;;) {
-      const cursor = this.#store.cursorOf(name);
-      const path = `/changes?store=${cursor.store}&after=${cursor.after}`;
-      const page = decodeChanges(await call(this.#host, address, { path, signal: removed.signal }));
-      const wanted = page.changes.filter((change) => this.#store.wants(change));
-      for (const batch of batches(wanted, MAX_FETCHED))
-        await this.#inTurn(() => this.#transfer(partner, batch));
+      const cursor = this.#store.cursorOf(partner.name);
+      let page = await this.#readPage(partner, cursor, PREFIX_BYTES);
+      // Two infohashes can share a prefix, by chance or through an attack.
+      if (!equalBytes(digestOf(this.#host.compute, page.changes), page.digest))
+        page = await this.#readPage(partner, cursor, HASH_BYTES);
       await this.#store.merge(page.changes);
-      // An empty page leaves the old cursor valid, so idle replicas write nothing.
-      if (page.changes.length > 0)
-        await this.#store.saveCursor(name, { ...cursor, store: page.store, after: page.next });
-      if (page.next < page.last && page.changes.length === MAX_LISTED) continue;
+      if (page.store !== cursor.store || page.next !== cursor.after)
+        await this.#store.saveCursor(partner.name, { ...cursor, store: page.store, after: page.next });
+      if (page.next < page.last) continue;
       partner.wasRead = true;
       this.#isCaughtUp ||= page.isCaughtUp || this.#queue.every(({ wasRead }) => wasRead);
       return;
     }
   }
 
-  async #transfer({ address, removed }: Partner, changes: readonly Change[]): Promise<void> {
+  /** Lists the next changes and stores their missing rows. Returns the page with its prefixes completed. */
+  async #readPage(partner: Partner, { store, after }: Cursor, width: number) {
+    const path = `/changes?store=${store}&after=${after}&width=${width}`;
+    const answer = await call(this.#host, partner.address, { path, signal: partner.removed.signal });
+    const page = decodeChanges(answer, width);
+    const wanted = page.changes.filter((change) => this.#store.wants(change));
+    for (const batch of batches(wanted, MAX_FETCHED))
+      await this.#inTurn(() => this.#transfer(partner, batch, width));
+    const changes = page.changes.map(({ infoHash, ageMs }) => ({
+      infoHash: this.#store.complete(infoHash) ?? infoHash,
+      ageMs,
+    }));
+    return { ...page, changes };
+  }
+
+  async #transfer({ address, removed }: Partner, changes: readonly Change[], width: number): Promise<void> {
     const wanted = changes.filter((change) => this.#store.wants(change));
     if (wanted.length === 0) return;
+    const path = `/rows?width=${width}`;
     const body = encodeHashes(wanted.map(({ infoHash }) => infoHash));
-    const rows = decodeRows(await call(this.#host, address, { path: '/rows', body, signal: removed.signal }));
-    const updates = wanted.map((change, index) => {
+    const rows = decodeRows(await call(this.#host, address, { path, body, signal: removed.signal }));
+    const updates = wanted.map(({ infoHash: prefix, ageMs }, index) => {
       const row = rows[index];
-      if (row !== undefined && equalBytes(row.infoHash, change.infoHash)) return { ...change, row };
-      throw new IndexError('unavailable', 'The partner no longer has a row that it listed.');
+      if (row === undefined || !equalBytes(row.infoHash.subarray(0, width), prefix))
+        throw new IndexError('unavailable', 'The partner no longer has a row that it listed.');
+      return { infoHash: row.infoHash, ageMs, row };
     });
     await this.#store.merge(updates);
   }

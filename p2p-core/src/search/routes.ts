@@ -9,10 +9,12 @@ import {
   encodeHashes,
   encodeResults,
   encodeRows,
+  HASH_BYTES,
   MAX_FETCHED,
   MAX_LIST_BYTES,
   MAX_LISTED,
   MAX_UPLOAD_BYTES,
+  PREFIX_BYTES,
   type Progress,
 } from './messages.ts';
 import type { Quota } from './quota.ts';
@@ -48,17 +50,20 @@ async function route(
     throw new IndexError('bad-message', 'Index nodes do not serve web pages.');
   const { pathname, searchParams: query } = new URL(request.url);
   const { isCaughtUp } = progress;
-  const readHashes = async (maxCount: number) =>
-    decodeHashes(await readBody(host.clock, request, MAX_LIST_BYTES), maxCount);
+  const read = (maxBytes: number) => readBody(host.clock, request, maxBytes);
+  const width = numberIn(query, 'width') === PREFIX_BYTES ? PREFIX_BYTES : HASH_BYTES;
 
   switch (`${request.method} ${pathname}`) {
     case 'POST /announce': {
-      const renewals = (await readHashes(MAX_LISTED)).map((infoHash) => ({ infoHash, ageMs: 0 }));
+      const infoHashes = decodeHashes(await read(MAX_LIST_BYTES), MAX_LISTED);
+      const renewals = infoHashes.map((infoHash) => ({ infoHash, ageMs: 0 }));
       return answer(encodeHashes(await store.merge(renewals)));
     }
     case 'POST /info':
-      await quota.run(remote.host, async () =>
-        store.add([parsePublicInfo(host, await readBody(host.clock, request, MAX_UPLOAD_BYTES))]),
+      await quota.run(
+        remote.host,
+        () => read(MAX_UPLOAD_BYTES),
+        (bytes) => store.add([parsePublicInfo(host, bytes)]),
       );
       return new Response(null, { status: 204 });
     case 'GET /search':
@@ -67,10 +72,10 @@ async function route(
       );
     case 'GET /changes': {
       const position = { store: query.get('store') ?? '', after: numberIn(query, 'after') ?? 0 };
-      return answer(encodeChanges({ ...store.changes(position), isCaughtUp }));
+      return answer(encodeChanges({ ...store.changes(position), isCaughtUp }, width));
     }
     case 'POST /rows':
-      return answer(encodeRows(store.rows(await readHashes(MAX_FETCHED))));
+      return answer(encodeRows(store.rows(decodeHashes(await read(MAX_LIST_BYTES), MAX_FETCHED, width))));
     default:
       return new Response('An index node has no such call.', { status: 404 });
   }

@@ -6,12 +6,12 @@
  * last number of each earlier uid, like Redis's replication ids. A restored backup therefore knows how much of a
  * partner's cursor is still true, even after it has made new changes.
  */
-import { toHex } from '../bytes.ts';
-import type { Database, Host, SqlRow, SqlStatement, SqlValue } from '../host/host.ts';
+import { equalBytes, toHex } from '../bytes.ts';
+import type { Compute, Database, Host, SqlRow, SqlStatement, SqlValue } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import { batches } from './batches.ts';
 import { IndexError } from './errors.ts';
-import { type Change, type ChangePage, MAX_LISTED, type Position, UID_BYTES } from './messages.ts';
+import { type Change, type ChangePage, digestOf, MAX_LISTED, type Position, UID_BYTES } from './messages.ts';
 import { type IndexRow, ROWS_PER_PAGE, rowOf, type SearchPage, splitFileNames } from './row.ts';
 import { parseQuery, wordsOf } from './words.ts';
 
@@ -72,6 +72,7 @@ export async function openIndexStore(
 
 export class IndexStore {
   readonly #database: Database;
+  readonly #compute: Compute;
   readonly #uid: string;
   readonly #maxRows: number;
   readonly #now: () => number;
@@ -81,6 +82,7 @@ export class IndexStore {
 
   constructor({ host, database }: { host: Host; database: Database }, options: IndexStoreOptions) {
     this.#database = database;
+    this.#compute = host.compute;
     this.#uid = toHex(host.random.bytes(UID_BYTES));
     this.#maxRows = options.maxRows ?? 1_000_000;
     // Read the time of day only once, so that a clock that jumps cannot expire the rows of a running store.
@@ -135,14 +137,26 @@ export class IndexStore {
     });
   }
 
-  /** Returns the rows that the store has for these infohashes. */
+  /** Returns the first stored infohash that starts with `prefix`. */
+  complete(prefix: Uint8Array): Uint8Array | undefined {
+    const [row] = this.#database.read(
+      'SELECT hash FROM torrents WHERE hash >= ? ORDER BY hash LIMIT 1',
+      prefix,
+    );
+    const hash = row?.hash as Uint8Array | undefined;
+    return hash && equalBytes(hash.subarray(0, prefix.length), prefix) ? hash : undefined;
+  }
+
+  /** Returns the rows that the store has for these infohashes or prefixes. */
   rows(infoHashes: readonly Uint8Array[]): IndexRow[] {
     return infoHashes
-      .flatMap((hash) => this.#database.read('SELECT * FROM torrents WHERE hash = ?', hash))
+      .flatMap((hash) =>
+        this.#database.read('SELECT * FROM torrents WHERE hash = ?', this.complete(hash) ?? null),
+      )
       .map(toRow);
   }
 
-  /** Lists up to 1,000 changes after a position. An unknown uid starts from the beginning. */
+  /** Lists up to 1,000 changes after a position, without expired rows. An unknown uid starts from the beginning. */
   changes({ store, after }: Position): ChangePage {
     const found = this.#database.read(
       `SELECT hash, change, announcedAt FROM torrents WHERE change > ? ORDER BY change LIMIT ${MAX_LISTED}`,
@@ -152,20 +166,21 @@ export class IndexStore {
     const [newest] = this.#database.read('SELECT uid FROM uids ORDER BY last DESC LIMIT 1');
     const last = this.#lastChange();
     const now = this.#now();
+    const changes = found
+      .map((row) => ({ infoHash: row.hash as Uint8Array, ageMs: Math.max(0, now - Number(row.announcedAt)) }))
+      .filter(({ ageMs }) => ageMs < EXPIRY_MS);
     return {
       store: String(newest?.uid ?? this.#uid),
       last,
       next: found.length < MAX_LISTED ? last : Number(found.at(-1)!.change),
-      changes: found.map(({ hash, announcedAt }) => ({
-        infoHash: hash as Uint8Array,
-        ageMs: Math.max(0, now - Number(announcedAt)),
-      })),
+      changes,
+      digest: digestOf(this.#compute, changes),
     };
   }
 
   /** Whether to fetch the row of a change: it is missing, it has not expired, and the store has room. */
   wants({ infoHash, ageMs }: Change): boolean {
-    return ageMs < EXPIRY_MS && this.#rowCount < this.#maxRows && !this.has(infoHash);
+    return ageMs < EXPIRY_MS && this.#rowCount < this.#maxRows && this.complete(infoHash) === undefined;
   }
 
   /** Adds and renews rows. Once they are on disk, returns the infohashes that the store still lacks. */
