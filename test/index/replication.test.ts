@@ -32,7 +32,7 @@ it('equal replicas stop writing, and closed ones leave no timers', async () => {
   await advance(world, 5_000);
   expect(writes).toBe(0);
   await world.complete(Promise.all(nodes.map((node) => node.close())));
-  expect((await world.run({ untilMs: 600_000 })).reason).toBe('idle');
+  expect((await world.run({ maxEvents: 1_000 })).reason).toBe('idle');
 });
 
 it('two empty replicas do not count as caught up by reading each other', async () => {
