@@ -153,7 +153,7 @@ class FaultyRun {
 
   async #check(round: number): Promise<void> {
     const contents = this.#replicas.map((replica) => replica.names());
-    const all = contents.reduce((union, names) => union.union(names));
+    const all = new Set(contents.flatMap((names) => [...names]));
     const client = this.#world.createHost({ address: `10.2.${round}.1` });
     for (const [ordinal, { host, running, reusedNumbers }] of this.#replicas.entries()) {
       const names = contents[ordinal]!;
@@ -161,8 +161,8 @@ class FaultyRun {
         if (wrong.length > 0)
           this.#violations.push({ invariant, detail: `round ${round}, ${host.address}: ${wrong}` });
       };
-      expectNone(INVARIANTS.kept, this.#promised.difference(names));
-      expectNone(INVARIANTS.equal, all.difference(names));
+      expectNone(INVARIANTS.kept, missing(this.#promised, names));
+      expectNone(INVARIANTS.equal, missing(all, names));
       expectNone(INVARIANTS.numbers, reusedNumbers);
       expectNone(
         INVARIANTS.private,
@@ -172,7 +172,8 @@ class FaultyRun {
         searchIndex(client, [addressOf(ordinal)], `round${round}`),
       );
       const expected = new Set([...names].filter((name) => name.startsWith(`round${round}`)));
-      expectNone(INVARIANTS.found, expected.symmetricDifference(new Set(rows.map(({ name }) => name))));
+      const found = new Set(rows.map(({ name }) => name));
+      expectNone(INVARIANTS.found, [...missing(expected, found), ...missing(found, expected)]);
       if (!isCaughtUp || running?.node.stats().rows !== names.size)
         expectNone(INVARIANTS.found, ['wrong stats']);
     }
@@ -181,6 +182,10 @@ class FaultyRun {
   #pick<T>(choices: readonly T[]): T {
     return choices[randomInt(this.#random, choices.length)]!;
   }
+}
+
+function missing(wanted: Set<string>, present: Set<string>): string[] {
+  return [...wanted].filter((name) => !present.has(name));
 }
 
 function acknowledges({ url, sent, received }: Exchange, info: TorrentInfo): boolean {

@@ -48,7 +48,7 @@ it('two empty replicas do not count as caught up by reading each other', async (
 
 it.each(
   Object.entries({
-    garbage: () => 'garbage',
+    garbage: (): string => 'garbage',
     'a row that nobody asked for': () => encodeRows([rowOf(infoNamed('spam'))]).slice(),
     'a body that stalls': () => new ReadableStream(),
     'an endless body': () => new ReadableStream({ pull: (stream) => stream.enqueue(new Uint8Array(65_536)) }),
