@@ -9,6 +9,8 @@ export interface Evidence {
   readonly nowMs: number;
   /** The node's own measurements. */
   accountOf(peer: PeerName): Account;
+  /** The number of witnesses in the address group of a witness, including itself. */
+  groupSizeOf(witness: PeerName): number;
   /** The claims of each witness, which may be lies. A witness never names itself. */
   readonly reports: ReadonlyMap<PeerName, Shares>;
 }

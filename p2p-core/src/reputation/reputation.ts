@@ -52,10 +52,7 @@ export class Reputation implements ReputationView {
   readonly #bans = new Bans();
   readonly #transferListeners = new Set<TransferListener>();
   readonly #banListeners = new Set<(ban: Ban) => void>();
-  readonly #witnesses = new Witnesses((witness) => {
-    const { received, sent } = this.#ledger.accountOf(witness, this.#nowMs);
-    return received + sent;
-  });
+  readonly #witnesses = new Witnesses((witness) => this.#ledger.accountOf(witness, this.#nowMs).received);
 
   constructor({ clock, policy }: { clock: Clock; policy: ReputationPolicy }) {
     this.#clock = clock;
@@ -94,7 +91,7 @@ export class Reputation implements ReputationView {
       // Another machine's localhost is not ours.
       .filter(({ address }) => isLocalhost(from.host) || !isLocalhost(address.host))
       .map(({ address, weight }) => [peerNameOf(address), weight] as const);
-    const shares = this.#witnesses.record(witness, swarm, weights);
+    const shares = this.#witnesses.record({ witness, group: this.groupOf(from.host), swarm }, weights);
     this.#policy.onReport?.(witness, shares);
   }
 
@@ -148,6 +145,7 @@ export class Reputation implements ReputationView {
     const rating = this.#policy.rate(peer, {
       nowMs,
       accountOf: (name) => this.#ledger.accountOf(name, nowMs),
+      groupSizeOf: (witness) => this.#witnesses.groupSizeOf(witness),
       reports: this.#witnesses.shares,
     });
     return this.#bans.hasRecord(peer, nowMs) ? { ...rating, witnesses: [] } : rating;

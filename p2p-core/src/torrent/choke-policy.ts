@@ -25,6 +25,11 @@ export interface ChokeRound<P> {
   readonly nowMs: number;
   readonly isSeeding: boolean;
   turnOf(peer: P): Turn;
+  /**
+   * The peer's priority, added up over the rounds since it last lost a slot. A sum is safer than waiting time ×
+   * current priority, which an attacker could raise by moving its praise to the identity that waited longest.
+   */
+  pointsOf(peer: P): number;
   /** The time at which the peer last lost a slot, or -1. */
   lastServedMs(peer: P): number;
 }
@@ -41,11 +46,11 @@ const TURN_ORDER: Record<Turn, number> = { running: 0, waiting: 1, over: 2 };
 
 /**
  * A leech prefers the peers that send it the most (tit-for-tat), because nobody can forge that. Priority breaks
- * ties. A seed gives turns, in the order of waiting time × priority, like eMule's queue. Strangers come after
+ * ties. A seed gives turns to the peers with the most points first, like eMule's queue. Strangers come after
  * that, longest wait first.
  */
 export const defaultChokePolicy: ChokePolicy = {
-  rank(peers, { nowMs, isSeeding, turnOf, lastServedMs }) {
+  rank(peers, { nowMs, isSeeding, turnOf, pointsOf, lastServedMs }) {
     if (!isSeeding)
       return peers
         .filter((peer) => !peer.isSnubbed)
@@ -56,11 +61,10 @@ export const defaultChokePolicy: ChokePolicy = {
       .map((peer) => {
         const turn = turnOf(peer);
         const servedMs = turn === 'waiting' ? lastServedMs(peer) : 0;
-        const waitedMs = turn === 'waiting' ? nowMs - Math.max(servedMs, peer.connectedMs) : 0;
-        const score = waitedMs * peer.unchokePriority;
-        return { peer, order: TURN_ORDER[turn], score, servedMs, rate: peer.uploadRate(nowMs) };
+        const points = turn === 'waiting' ? pointsOf(peer) : 0;
+        return { peer, order: TURN_ORDER[turn], points, servedMs, rate: peer.uploadRate(nowMs) };
       })
-      .sort((a, b) => a.order - b.order || b.score - a.score || a.servedMs - b.servedMs || b.rate - a.rate)
+      .sort((a, b) => a.order - b.order || b.points - a.points || a.servedMs - b.servedMs || b.rate - a.rate)
       .map(({ peer }) => peer);
   },
 };

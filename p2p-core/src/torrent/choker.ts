@@ -46,6 +46,8 @@ export class Choker<P extends ChokerPeer> {
   readonly #unchoked = new Map<P, number>();
   /** The time at which each peer was last choked. */
   readonly #servedMs = new WeakMap<P, number>();
+  /** See `ChokeRound.pointsOf`. */
+  readonly #points = new WeakMap<P, number>();
   #optimistic: P | undefined;
   #nextRechokeMs = 0;
   #nextOptimisticMs = 0;
@@ -72,18 +74,37 @@ export class Choker<P extends ChokerPeer> {
     return taken <= this.#slots;
   }
 
-  /** Assigns free slots to interested peers, longest wait first. Returns the peers that got one. */
+  /** Assigns free slots to interested peers, by points and then by wait. Returns the peers that got one. */
   fill(peers: Iterable<P>, nowMs: number): P[] {
     if (!this.hasRoom(nowMs)) return [];
     const assigned: P[] = [];
     const waiting = [...peers].filter((peer) => needsSlot(peer, nowMs) && !this.#unchoked.has(peer));
     waiting.sort((a, b) => this.#waitingSince(a) - this.#waitingSince(b));
-    for (const peer of waiting) {
+    const queue = this.#alternateGroups(waiting).sort((a, b) => this.#pointsOf(b) - this.#pointsOf(a));
+    for (const peer of queue) {
       if (!this.hasRoom(nowMs)) break;
       this.#unchoked.set(peer, nowMs);
       assigned.push(peer);
     }
     return assigned;
+  }
+
+  /** Moves each group's second peer behind the first peers of all groups, and so on. */
+  #alternateGroups(peers: P[]): P[] {
+    const counts = new Map<string, number>();
+    return peers
+      .map((peer) => {
+        const group = this.#groupOf(peer);
+        const place = counts.get(group) ?? 0;
+        counts.set(group, place + 1);
+        return { peer, place };
+      })
+      .sort((a, b) => a.place - b.place)
+      .map(({ peer }) => peer);
+  }
+
+  #pointsOf(peer: P): number {
+    return this.#points.get(peer) ?? 0;
   }
 
   #waitingSince(peer: P): number {
@@ -93,6 +114,8 @@ export class Choker<P extends ChokerPeer> {
   #choke(peer: P, nowMs: number): void {
     this.#unchoked.delete(peer);
     this.#servedMs.set(peer, nowMs);
+    // One round's points keep the peer ahead of strangers.
+    this.#points.set(peer, peer.unchokePriority);
     if (this.#optimistic === peer) this.#optimistic = undefined;
   }
 
@@ -113,11 +136,14 @@ export class Choker<P extends ChokerPeer> {
   tick(peers: Iterable<P>, isSeeding: boolean, nowMs: number): boolean {
     if (!this.isDue(nowMs)) return false;
     this.#nextRechokeMs = nowMs + RECHOKE_MS;
-    const interested = [...peers].filter((peer) => needsSlot(peer, nowMs));
-    const ranked = this.#policy.rank(interested, {
+    const all = [...peers];
+    for (const peer of all) this.#points.set(peer, this.#pointsOf(peer) + peer.unchokePriority);
+    const interested = all.filter((peer) => needsSlot(peer, nowMs));
+    const ranked = this.#policy.rank(this.#alternateGroups(interested), {
       nowMs,
       isSeeding,
       turnOf: (peer) => this.#turnOf(peer, nowMs),
+      pointsOf: (peer) => this.#pointsOf(peer),
       lastServedMs: (peer) => this.#waitingSince(peer),
     });
     const chosen = new Set(ranked.slice(0, this.#slots));

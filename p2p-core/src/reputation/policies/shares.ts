@@ -1,11 +1,13 @@
 import { type ReputationPolicy, testimonies } from '../policy.ts';
+import { witnessWeight } from '../witnesses.ts';
 
-/** Below 1, so that the credit of identities that praise each other shrinks with each round. */
+/** Hearsay counts half as much as the node's own experience. */
 const WITNESS_FACTOR = 0.5;
 
 /**
- * A witness's word weighs as much as the bytes exchanged with it, divided among all the peers that it names.
- * More identities only split the same credit. Sent bytes count so that a seed has witnesses too.
+ * A witness's word weighs as much as the bytes that it gave us, plus its part of its address group's vote. That
+ * weight is divided among all the peers that it names, so more identities only split the same credit.
+ *
  * Sources: Piatek et al., "One Hop Reputations for Peer to Peer File Sharing Workloads" (2008), and Nasrulin et
  * al., "MeritRank" (2022).
  */
@@ -13,11 +15,13 @@ export const shares: ReputationPolicy = {
   name: 'shares',
   usesShares: true,
   usesGroups: true,
-  rate: (peer, { accountOf, reports }) => ({
+  rate: (peer, { accountOf, groupSizeOf, reports }) => ({
     direct: accountOf(peer).received,
-    witnesses: testimonies(peer, reports, (witness, share) => {
-      const { received, sent } = accountOf(witness);
-      return WITNESS_FACTOR * (received + sent) * share;
-    }),
+    witnesses: testimonies(
+      peer,
+      reports,
+      (witness, share) =>
+        WITNESS_FACTOR * witnessWeight(accountOf(witness).received, groupSizeOf(witness)) * share,
+    ),
   }),
 };

@@ -39,6 +39,8 @@ export interface ExtensionPeer {
   readonly listenAddress: Address | undefined;
   /** The host that the connection proves, with the listening port if known. Credit goes to this address. */
   readonly creditAddress: Address;
+  /** The peer claims to have every piece. */
+  readonly isSeed: boolean;
   /** The send queue is full. Sending much more disconnects the peer. */
   readonly isCongested: boolean;
   ban(reason: string): void;

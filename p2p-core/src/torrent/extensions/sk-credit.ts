@@ -1,5 +1,5 @@
 /**
- * The `sk_credit` extension. A node tells its peers which members of the swarm gave it data. It speaks only for
+ * The `sk_credit` extension. A node tells its peers which leeches of the swarm gave it data. It speaks only for
  * itself and relays nothing, so messages need no signatures. Private torrents do not use the extension.
  */
 import { equalBytes, toHex } from '../../bytes.ts';
@@ -72,8 +72,11 @@ class CreditSession implements ExtensionSession {
     this.#nextCheckMs = nowMs + CHECK_MS;
     const due = [...this.#partners].filter(([, partner]) => nowMs >= partner.nextReportMs);
     if (due.length === 0) return;
-    const members = [...this.#context.peers()].map((peer) => peer.creditAddress);
-    const report = encodeCredit(this.#reputation.creditsFor(members));
+    // Seeds need no upload. Naming them would waste our weight, while colluders spend all of theirs.
+    const leeches = [...this.#context.peers()]
+      .filter((peer) => !peer.isSeed)
+      .map((peer) => peer.creditAddress);
+    const report = encodeCredit(this.#reputation.creditsFor(leeches));
     for (const [peer, partner] of due) {
       if (equalBytes(report, partner.lastReport)) continue;
       partner.lastReport = report;
