@@ -7,7 +7,7 @@ import { CliError, describeFailure } from './failure.ts';
 import { Interrupted } from './terminal/interrupts.ts';
 
 function problem(status: number, code: Problem['code'], rest: Partial<Problem> = {}): ApiError {
-  return new ApiError(status, 'Request failed.', {
+  return new ApiError(status, rest.detail ?? 'Request failed.', {
     type: 'x',
     title: 'x',
     status,
@@ -48,6 +48,12 @@ describe('failures', () => {
   it('include the invalid field of a request', () => {
     const error = problem(400, 'bad-request', { issues: [{ path: 'peers', message: 'too many' }] });
     expect(describeFailure(error).message).toBe('Request failed. (peers: too many)');
+  });
+
+  it('do not repeat the invalid field', () => {
+    const issues = [{ path: 'peers', message: 'too many' }];
+    const error = problem(400, 'bad-request', { detail: 'peers: too many', issues });
+    expect(describeFailure(error).message).toBe('peers: too many');
   });
 });
 

@@ -108,7 +108,8 @@ function torrentExitCode(code: string): ExitCode {
 function apiFailure(error: ApiError): Failure {
   const code = error.problem?.code ?? 'bad-answer';
   const issue = error.problem?.issues?.[0];
-  const message = issue === undefined ? error.message : `${error.message} (${issue.path}: ${issue.message})`;
+  const field = issue === undefined ? '' : `${issue.path}: ${issue.message}`;
+  const message = error.message.includes(field) ? error.message : `${error.message} (${field})`;
   if (error.status === 404) return failureOf(code, exitCodes.notFound, message);
   if (code === 'bad-request') return failureOf(code, exitCodes.usage, message);
   if (code === 'bad-metainfo') return failureOf(code, exitCodes.badTorrent, message);

@@ -22,7 +22,7 @@ const generationPattern = '[1-9][0-9]{0,9}';
 /** `role-ordinal`: a place in the cluster that outlives the machine in it. */
 export const SlotName = z
   .string()
-  .regex(new RegExp(`^${slotPattern}$`))
+  .regex(new RegExp(`^${slotPattern}$`), 'use a node name such as peer-1 or index-2')
   .meta({
     id: 'SlotName',
     description: 'A place in the cluster: role and ordinal, for instance bootstrap-2.',

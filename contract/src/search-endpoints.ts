@@ -26,7 +26,7 @@ export const SearchAnswer = z
 export type SearchAnswer = z.infer<typeof SearchAnswer>;
 
 export const SearchQuery = z.object({
-  q: z.string().min(1).max(200).describe('Up to 8 words. The last one may be the start of a word.'),
+  q: z.string().describe('1 to 8 words, at most 256 characters. The last one may be the start of a word.'),
   node: SlotName.optional().describe('Asks only this index node.'),
   page: z
     .string()

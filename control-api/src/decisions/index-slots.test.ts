@@ -1,4 +1,5 @@
 /** Index slots are placed, numbered, healed and removed like peers, but receive no torrents. */
+import { maxBlocked, ServeIndex } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import type { ClusterRecord } from '../cluster-record.ts';
 import { Liveness } from '../liveness.ts';
@@ -6,6 +7,7 @@ import { Silence } from '../silence.ts';
 import { apply, networkContext, serving, silentFollower, t0 } from '../testing/serving-cluster.ts';
 import { commandsFor } from './commands.ts';
 import { currentMachine } from './decision.ts';
+import { decideBlock } from './index-nodes.ts';
 import { decideExit } from './machine-life.ts';
 import { decideRedeployment } from './redeployment.ts';
 import { decideAddNode, decideRemoveNode } from './ring-change.ts';
@@ -63,8 +65,12 @@ describe('an index slot', () => {
   it('joins the DHT but does not receive torrents meant for all peers', () => {
     const state = serving({ index: 1 });
     apply(state, decideAddTorrent(state, film));
-    expect(commandsOf(state, 'peer-2').map(({ kind }) => kind)).toEqual(['bootstrap-from', 'hold-torrent']);
-    expect(commandsOf(state, 'index-1').map(({ kind }) => kind)).toEqual(['bootstrap-from']);
+    expect(commandsOf(state, 'peer-2').map(({ kind }) => kind)).toEqual([
+      'bootstrap-from',
+      'use-index',
+      'hold-torrent',
+    ]);
+    expect(commandsOf(state, 'index-1').map(({ kind }) => kind)).toEqual(['bootstrap-from', 'serve-index']);
   });
 
   it('cannot be a leech', () => {
@@ -119,5 +125,15 @@ describe('a cluster stored before the index role existed', () => {
       value: { ...state.about, spec: spec as typeof state.about.spec },
     });
     expect([add(state, 20), add(state, 21)]).toEqual(['index-1', 'index-2']);
+  });
+});
+
+describe('the list of blocked torrents', () => {
+  it('reaches the index nodes, and never outgrows their command', () => {
+    const state = serving({ index: 1 });
+    const hashes = Array.from({ length: maxBlocked }, (_, at) => String(at).padStart(40, '0'));
+    for (const infoHash of hashes) apply(state, decideBlock(state, infoHash, true));
+    expect(decideBlock(state, film.infoHash, true)).toMatchObject({ refusal: { code: 'too-large' } });
+    expect(ServeIndex.parse(commandsOf(state, 'index-1').at(-1)).blocked).toEqual(hashes);
   });
 });

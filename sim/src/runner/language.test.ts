@@ -293,3 +293,18 @@ describe('a sabotaged run', slow, () => {
     expect(record).toMatchObject({ verdict: 'inconclusive', problem: expect.stringMatching(problem) });
   });
 });
+
+it('an index that has lost its files has no healing time, although its nodes serve again', slow, async () => {
+  const { record, verdict } = await run({
+    cluster: { bootstrap: 1, index: 2, peers: 1, heal: ['bootstrap'], grace: '3s' },
+    timeline: [
+      { when: { metric: 'indexed', atLeast: '100%' }, fault: { kind: 'crash', nodes: 'peer-1' } },
+      { at: '6s', fault: { kind: 'restart', nodes: 'index', disk: 'lose' } },
+    ],
+    expect: { metrics: [{ metric: 'indexed', atMost: '0%' }] },
+    limit: '15s',
+  });
+  expect(verdict).toBe('passed');
+  expect(record.metrics).toHaveProperty('healingTime');
+  expect(record.metrics).not.toHaveProperty('indexHealingTime');
+});
