@@ -10,6 +10,8 @@ export interface Workload {
   readonly seeds: number;
   readonly leeches: number;
   readonly mebibytes: number;
+  /** @default 64 */
+  readonly pieceKib?: number;
   /** The upload limit of every node. @default 40, which gives four regular slots */
   readonly kibPerSecond?: number;
   /** Options of the honest nodes. */
@@ -66,7 +68,7 @@ export async function attackedSwarm(workload: Workload) {
   const [seeds, leeches] = [honest.slice(0, workload.seeds), honest.slice(workload.seeds)];
   for (const { host } of seeds)
     host.disk.putSynthetic(PATH, { seed: 'film', length: workload.mebibytes * 2 ** 20 });
-  const metainfo = await world.complete(createMetainfo(seeds[0]!.host, PATH, { pieceLength: 65_536 }));
+  const metainfo = await world.complete(createMetainfo(seeds[0]!.host, PATH, { pieceLength: 1024 * (workload.pieceKib ?? 64) }));
   for (const member of seeds) {
     member.torrent = await world.complete(member.node.add({ metainfo, contentRoot: '/data', mode: 'seed' }));
     await world.complete(member.torrent.waitFor(({ state }) => state === 'seeding'));
