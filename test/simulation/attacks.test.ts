@@ -139,7 +139,7 @@ describe.each(Object.keys(BEHAVIOURS) as Behaviour[])('%s', (behaviour) => {
       await runFor(2);
       expect(honest[0]!.torrent!.status().peers.connected).toBe(1);
       await world.complete(Promise.all(honest.map(({ node }) => node.close())));
-      expect((await runFor(3_600)).reason).toBe('idle');
+      expect((await world.run({ until: () => world.nowMs > 600_000 })).reason).toBe('idle');
       return world.traceHash();
     };
     expect(await traceHash()).toBe(await traceHash());

@@ -7,7 +7,20 @@ import type { Attack } from './attack.ts';
 import { Crowd } from './crowd.ts';
 import { withoutUpload } from './free-ride.ts';
 
+/** A victim gives away the place of a peer that has been idle for a minute, so identities reconnect sooner. */
+const RECONNECT_MS = 55_000;
+
 export const hog: Attack = (context) => ({
   net: withoutUpload(context.host.net),
-  onTorrent: (torrent, signal) => new Crowd(context, torrent.infoHash, () => ({})).start(signal),
+  onTorrent(torrent, signal) {
+    const crowd = new Crowd(context, torrent.infoHash, (connection) => {
+      const untilMs = context.host.clock.now() + RECONNECT_MS;
+      return {
+        tick(nowMs) {
+          if (nowMs >= untilMs) connection.close('The identity reconnects.');
+        },
+      };
+    });
+    crowd.start(signal);
+  },
 });
