@@ -4,7 +4,7 @@ import { encodeCredit, MAX_CREDIT_WEIGHT, MAX_CREDITS, SK_CREDIT } from '../repu
 import type { Extension, ExtensionPeer } from '../torrent/extensions/extension.ts';
 
 /** The shortest interval at which a victim reads every report, with a margin for delays. */
-export const LIE_INTERVAL_MS = 31_000;
+const LIE_INTERVAL_MS = 31_000;
 
 /** Encodes a report that gives full weight to as many of the addresses as fit. */
 export function praise(addresses: readonly Address[]): Uint8Array {

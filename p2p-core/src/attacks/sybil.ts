@@ -12,7 +12,10 @@ import { decodeExtensionHandshake, encodeExtensionHandshake } from '../wire/exte
 import type { Attack } from './attack.ts';
 import { Crowd, type Puppet } from './crowd.ts';
 import { greedyPuppet } from './greedy-puppet.ts';
-import { LIE_INTERVAL_MS, liar, praise } from './liar.ts';
+import { liar, praise } from './liar.ts';
+
+/** The identities at a victim rarely change, so they need not report more often than honest peers. */
+const REPORT_MS = 60_000;
 
 export const sybil: Attack = (context) => {
   const crowds = new Map<string, Crowd>();
@@ -43,14 +46,14 @@ export const sybil: Attack = (context) => {
   };
 };
 
-/** Makes a puppet send reports. It starts with its first block, because its word has no weight before. */
+/** Makes a puppet send reports, from its first second on. */
 function withReports(
   puppet: Required<Puppet>,
   connection: PeerConnection,
   reports: () => Uint8Array[],
 ): Puppet {
   let id = 0;
-  let dueMs = Infinity;
+  let dueMs = 0;
   const offer = encodeExtensionHandshake({ ids: new Map([[SK_CREDIT, 1]]), fields: new Map() });
   connection.send({ type: 'extended', id: 0, payload: offer });
   return {
@@ -60,14 +63,10 @@ function withReports(
         id = decodeExtensionHandshake(message.payload)?.ids.get(SK_CREDIT) ?? id;
       puppet.onMessage(message);
     },
-    onBlock(block) {
-      if (dueMs === Infinity) dueMs = 0;
-      return puppet.onBlock(block);
-    },
     tick(nowMs) {
       puppet.tick(nowMs);
       if (id === 0 || nowMs < dueMs) return;
-      dueMs = nowMs + LIE_INTERVAL_MS;
+      dueMs = nowMs + REPORT_MS;
       for (const payload of reports()) connection.send({ type: 'extended', id, payload });
     },
   };
