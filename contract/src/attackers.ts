@@ -19,6 +19,11 @@ export type Behaviour = z.infer<typeof Behaviour>;
 /** Behaviours that use more addresses than their machine's own. */
 const manyAddresses: ReadonlySet<Behaviour> = new Set(['whitewash', 'sybil', 'hog', 'eclipse']);
 
+/** Whether an attacker stays after its own download, despite `seedForMs`. Leaving would end its attack early. */
+export function attacksWithoutEnd(behaviour: Behaviour | undefined): boolean {
+  return behaviour === 'sybil' || behaviour === 'hog' || behaviour === 'eclipse';
+}
+
 const Identities = z.int().min(1).max(2_000);
 const Groups = z.int().min(1).max(128);
 /** The spare addresses of a runner are enough for this many attackers. */

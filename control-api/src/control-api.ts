@@ -2,7 +2,7 @@
  * Assembles the control API. All its I/O goes through the Host, the store, the journal and the launcher, so
  * it runs unchanged in the simulator.
  */
-import { attackOf } from '@skep/contract';
+import { attackOf, attacksWithoutEnd } from '@skep/contract';
 import type { Host, HttpHandler } from '@skep/p2p-core/host';
 import { AgentReports } from './agent-reports.ts';
 import { Allowance } from './allowance.ts';
@@ -248,7 +248,7 @@ function configFor(host: Host, options: ControlApiOptions, state: ClusterState, 
     downloadBytesPerSecond: spec.downloadBytesPerSecond,
     ...(spec.reputation && { reputation: spec.reputation }),
     ...(attack && { attack }),
-    ...(spec.seedForMs !== undefined && { seedForMs: spec.seedForMs }),
+    ...(spec.seedForMs !== undefined && !attacksWithoutEnd(attack?.behaviour) && { seedForMs: spec.seedForMs }),
     ...(spec.clients ? { hasClients: true } : spec.network && { shaped: true }),
   };
 }

@@ -1,4 +1,5 @@
 /** A simulated swarm with attackers, without agents or a control API. Honest nodes do the measuring. */
+import { attacksWithoutEnd } from '@skep/contract';
 import { createNode, type Node, type NodeOptions, type Torrent } from '@skep/p2p-core';
 import { type AttackOptions, createAttacker } from '@skep/p2p-core/attacks';
 import { type Address, shuffle } from '@skep/p2p-core/host';
@@ -29,7 +30,7 @@ export interface Member {
   readonly host: SimHost;
   readonly node: Node;
   torrent?: Torrent;
-  /** Set when the download is complete. The member then leaves. */
+  /** Set when the download is complete. The member then leaves, as in a cluster with `seedFor: 0s`. */
   seconds?: number;
 }
 
@@ -74,6 +75,8 @@ export async function attackedSwarm(workload: Workload) {
     await world.complete(member.torrent.waitFor(({ state }) => state === 'seeding'));
   }
 
+  const stays = typeof attack?.behaviour === 'string' && attacksWithoutEnd(attack.behaviour);
+
   async function download(member: Member): Promise<void> {
     const sinceMs = world.nowMs;
     const peers = shuffle(member.host.random, [...addresses]);
@@ -82,12 +85,26 @@ export async function attackedSwarm(workload: Workload) {
     // A test may remove the torrent first.
     if (!(await torrent.waitFor(({ state }) => state === 'seeding').catch(() => false))) return;
     member.seconds = (world.nowMs - sinceMs) / 1_000;
-    await member.node.remove(torrent);
+    if (leeches.includes(member) || !stays) await member.node.remove(torrent);
   }
 
   for (const member of [...leeches, ...attackers]) {
     const atMs = (leeches.includes(member) ? leechesAtMs : 0) + 1_000 * member.host.random.float();
     world.at(world.nowMs + atMs, () => void download(member));
+  }
+
+  const honestHosts = new Set(targets.map(({ host }) => host));
+  const totals = { received: 0, sent: 0, taken: 0 };
+  for (const { node } of honest)
+    node.reputation.onTransfer((peer, received, sent) => {
+      totals.received += received;
+      totals.sent += sent;
+      if (!honestHosts.has(peer)) totals.taken += sent;
+    });
+
+  async function runUntil(until: () => boolean): Promise<void> {
+    await world.run({ until, untilMs: LIMIT_MS });
+    if (!until()) throw new Error('The downloads did not get that far within an hour.');
   }
 
   return {
@@ -99,16 +116,18 @@ export async function attackedSwarm(workload: Workload) {
     runFor: (seconds: number) => world.run({ untilMs: world.nowMs + 1_000 * seconds }),
     /** Runs until these members are complete, and returns their median time in seconds. */
     async finish(group: readonly Member[]): Promise<number> {
-      const isDone = () => group.every(({ seconds }) => seconds !== undefined);
-      await world.run({ until: isDone, untilMs: LIMIT_MS });
-      if (!isDone()) throw new Error('A download did not finish within an hour.');
+      await runUntil(() => group.every(({ seconds }) => seconds !== undefined));
       return group.map(({ seconds }) => seconds!).sort((a, b) => a - b)[group.length >> 1]!;
     },
     /** The part of the honest nodes' upload that went to attackers so far. */
-    attackerShare(among: readonly Member[] = honest): number {
-      const accounts = among.flatMap(({ node }) => node.reputation.standings());
-      const hostile = accounts.filter(({ peer }) => !targets.some(({ host }) => host === peer));
-      return sum(hostile.map(({ sent }) => sent)) / sum(accounts.map(({ sent }) => sent));
+    attackerShare: () => totals.taken / totals.sent,
+    /** Runs through the middle third of the honest downloads, and returns the attackers' share in that time. */
+    async attackerBusyShare(): Promise<number> {
+      const wantedBytes = leeches.length * metainfo.info.length;
+      await runUntil(() => totals.received >= wantedBytes / 3);
+      const before = { ...totals };
+      await runUntil(() => totals.received >= (2 * wantedBytes) / 3);
+      return (totals.taken - before.taken) / (totals.sent - before.sent);
     },
   };
 }
