@@ -126,6 +126,12 @@ const attackMetrics = {
     'lower',
     'Share of honest upload that attackers got while honest leeches waited.',
   ),
+  attackerBusyShare: metric(
+    'Attackers’ share, busy swarm',
+    'share',
+    'lower',
+    'Share of honest upload that attackers got during the middle third of the honest downloads.',
+  ),
   attackerRate: metric(
     'Rate per attacker',
     'bytesPerSecond',

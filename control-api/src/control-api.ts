@@ -248,7 +248,8 @@ function configFor(host: Host, options: ControlApiOptions, state: ClusterState, 
     downloadBytesPerSecond: spec.downloadBytesPerSecond,
     ...(spec.reputation && { reputation: spec.reputation }),
     ...(attack && { attack }),
-    ...(spec.seedForMs !== undefined && !attacksWithoutEnd(attack?.behaviour) && { seedForMs: spec.seedForMs }),
+    ...(spec.seedForMs !== undefined &&
+      !attacksWithoutEnd(attack?.behaviour) && { seedForMs: spec.seedForMs }),
     ...(spec.clients ? { hasClients: true } : spec.network && { shaped: true }),
   };
 }

@@ -69,7 +69,9 @@ export async function attackedSwarm(workload: Workload) {
   const [seeds, leeches] = [honest.slice(0, workload.seeds), honest.slice(workload.seeds)];
   for (const { host } of seeds)
     host.disk.putSynthetic(PATH, { seed: 'film', length: workload.mebibytes * 2 ** 20 });
-  const metainfo = await world.complete(createMetainfo(seeds[0]!.host, PATH, { pieceLength: 1024 * (workload.pieceKib ?? 64) }));
+  const metainfo = await world.complete(
+    createMetainfo(seeds[0]!.host, PATH, { pieceLength: 1024 * (workload.pieceKib ?? 64) }),
+  );
   for (const member of seeds) {
     member.torrent = await world.complete(member.node.add({ metainfo, contentRoot: '/data', mode: 'seed' }));
     await world.complete(member.torrent.waitFor(({ state }) => state === 'seeding'));

@@ -9,6 +9,7 @@ import {
 } from '@skep/contract';
 import { type DownloadStart, DownloadTracker, timeQuantile } from '../downloads.ts';
 import { isRunning, slotsOf } from '../selectors.ts';
+import { BusyShare } from './busy-share.ts';
 import type { Traffic } from './traffic.ts';
 
 /** Free riders want only the file, so a run waits for their downloads. The others may never finish. */
@@ -28,6 +29,7 @@ export class AttackWatch {
   readonly #tallies = new Map<string, ReputationTally>();
   /** Totals of the times when honest leeches were waiting. At other times, attackers take only spare upload. */
   readonly #contested = { ms: 0, sentBytes: 0, takenBytes: 0 };
+  readonly #busy = new BusyShare();
   #previous = { ...this.#contested };
 
   constructor(sources: Sources) {
@@ -64,6 +66,13 @@ export class AttackWatch {
       for (const key of ['ms', 'sentBytes', 'takenBytes'] as const)
         this.#contested[key] += totals[key] - this.#previous[key];
     }
+    // The trackers have not seen this view yet, so their progress belongs to the previous totals.
+    const leeches = downloads.flatMap((tracker) => tracker.leeches);
+    const progress = divide(
+      leeches.reduce((sum, leech) => sum + leech.progress, 0),
+      leeches.length,
+    );
+    this.#busy.observe({ ...this.#previous, progress: progress ?? 0 });
     this.#previous = totals;
   }
 
@@ -98,6 +107,7 @@ export class AttackWatch {
       attackerDownload,
       attackerSlowdown: divide(attackerDownload, honestDownload),
       attackerShare: attackers > 0 ? divide(takenBytes, sentBytes) : undefined,
+      attackerBusyShare: attackers > 0 ? this.#busy.value : undefined,
       attackerRate: divide(takenBytes, (attackers * ms) / 1_000),
       corruptShare: divide(traffic.total('corruptBytes', counts), traffic.total('downloadedBytes', counts)),
       honestBanned: this.#tallies.size > 0 ? this.#total('honestBans') : undefined,

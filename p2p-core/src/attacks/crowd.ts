@@ -87,7 +87,8 @@ export class Crowd {
       }
       if (nowMs < victim.nextDialMs) continue;
       const wanted = Math.min(identities, victim.links.size + victim.burst);
-      while (victim.links.size < wanted) this.#dial(address, victim, this.#context.addressOf(victim.nextIdentity++));
+      while (victim.links.size < wanted)
+        this.#dial(address, victim, this.#context.addressOf(victim.nextIdentity++));
       victim.burst = Math.min(MAX_BURST, 4 * victim.burst);
     }
   }
