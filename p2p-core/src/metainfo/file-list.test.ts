@@ -148,3 +148,17 @@ test('ignores attribute letters that are not UTF-8', () => {
     isPadding: true,
   });
 });
+
+test.each([
+  ['files', (deep: string) => file(deep)],
+  ['link targets', (deep: string) => link('link', deep)],
+])('accepts one very deep path, but not the cost of many such %s', (_, entryOf) => {
+  const entries = Array.from({ length: 30 }, (_, index) => entryOf(`${index}${'/a'.repeat(2_000)}`));
+  expect(infoOf([file('b'), entries[0]!]).name).toBe('set');
+  expect(() => infoOf([file('b'), ...entries])).toThrow('nested too deeply');
+});
+
+test('refuses to check links among too many folders', () => {
+  const links = Array.from({ length: 2_600 }, (_, index) => link(`${index}${'/a'.repeat(20)}`, 'b'));
+  expect(() => infoOf([file('b'), ...links])).toThrow('more than 50000 folders');
+});

@@ -50,6 +50,8 @@ interface Entry {
 const MAX_PATH_BYTES = 4096;
 /** Max total path components. Checking more would block the event loop for seconds. */
 const MAX_NAMES = 600_000;
+/** Max sum of `nestingCost`. It allows 100,000 paths with seven levels and 200 characters. */
+const MAX_NESTING_COST = 150_000_000;
 /** BitComet marks padding by this name, not by an attribute. */
 const BITCOMET_PADDING = '_____padding_file_';
 
@@ -58,7 +60,7 @@ export function readFileList(info: BencodeDict, warnings: string[]): FileList {
   const name = nameOf(info);
   const files = info.get('files');
   const isSingle = files === undefined || (listOf(files) === undefined && info.has('length'));
-  return isSingle ? singleFile(info, name) : severalFiles(readEntries(files), name, warnings);
+  return isSingle ? singleFile(info, name) : severalFiles(readEntries(files, name), name, warnings);
 }
 
 function singleFile(info: BencodeDict, name: string): FileList {
@@ -126,11 +128,11 @@ const isPadding = (entry: Entry): boolean =>
 /** Whether clients treat a file with this name as padding, regardless of its content. */
 export const isPaddingName = (name: string): boolean => name.includes(BITCOMET_PADDING);
 
-function readEntries(files: BencodeValue): Entry[] {
+function readEntries(files: BencodeValue, root: string): Entry[] {
   const list = listOf(files);
   if (list === undefined || list.length === 0) throw invalidInfo("'files' is empty or not a list");
   const entries: Entry[] = [];
-  let names = 0;
+  let [names, cost] = [0, 0];
   for (const [index, item] of list.entries()) {
     const file = dictOf(item);
     if (file === undefined) throw invalidInfo(`file ${index} is not a dictionary`);
@@ -140,11 +142,18 @@ function readEntries(files: BencodeValue): Entry[] {
     const target = (attributes.includes('l') ? textsOf(file, 'symlink path', false) : undefined) ?? [];
     names += path.length + target.length;
     if (names > MAX_NAMES) throw invalidInfo(`it has more than ${MAX_NAMES} names of files and folders`);
+    cost += nestingCost([root, ...path, ...target]);
+    if (cost > MAX_NESTING_COST) throw invalidInfo('its folders are nested too deeply');
     // Links have no content, although some programs write a length for them.
     const length = attributes.includes('l') ? 0 : fileLengthOf(file, `'length' of file ${index}`);
     entries.push({ path, length, attributes, target });
   }
   return entries;
+}
+
+/** Checking a path reads the path of each of its folders, so the work grows with depth × length. */
+function nestingCost(names: readonly string[]): number {
+  return names.length * names.reduce((sum, name) => sum + name.length + 1, 0);
 }
 
 /** One letter for each attribute; empty if the field is missing or invalid. */

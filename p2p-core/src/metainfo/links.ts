@@ -3,6 +3,10 @@
  * in the torrent.
  */
 import { MAX_LINKS_FOLLOWED } from '../host/relative-target.ts';
+import { invalidInfo } from './errors.ts';
+
+/** Checking links among more folders would block the event loop for seconds. */
+const MAX_FOLDERS = 50_000;
 
 export interface TorrentLink {
   /** Same format as `TorrentFile.path`. No file has the same path. */
@@ -23,7 +27,7 @@ interface ResolvedLink {
   readonly end: string;
 }
 
-/** Returns the valid links, and the paths of the invalid ones in `leftOut`. */
+/** Returns the valid links, and the paths of the invalid ones in `leftOut`. Throws MetainfoError. */
 export function validateLinks(
   files: readonly { readonly path: string }[],
   candidates: readonly LinkCandidate[],
@@ -110,12 +114,14 @@ function createLinkResolver(
 /** Returns the paths of the entries and of all their parent folders. */
 function withFolders(entries: readonly { readonly path: string }[]): Set<string> {
   const known = new Set<string>();
+  let folders = 0;
   for (const { path } of entries) {
     known.add(path);
     for (let slash = path.lastIndexOf('/'); slash > 0; slash = path.lastIndexOf('/', slash - 1)) {
       const folder = path.slice(0, slash);
       if (known.has(folder)) break; // Its parents are already in the set.
       known.add(folder);
+      if (++folders > MAX_FOLDERS) throw invalidInfo(`it has links and more than ${MAX_FOLDERS} folders`);
     }
   }
   return known;
