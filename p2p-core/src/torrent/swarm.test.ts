@@ -24,10 +24,10 @@ afterEach(() => {
 async function occupy(
   node: Node,
   infoHash: Uint8Array,
-  options: { peerId?: Uint8Array; localPort?: number; extensions?: boolean } = {},
+  options: { peerId?: Uint8Array; localPort?: number; localAddress?: string; extensions?: boolean } = {},
 ): Promise<Socket> {
-  const { peerId = randomBytes(20), localPort, extensions = false } = options;
-  const socket = connect({ port: node.listen.port, host: '127.0.0.1', localPort });
+  const { peerId = randomBytes(20), localPort, localAddress, extensions = false } = options;
+  const socket = connect({ port: node.listen.port, host: '127.0.0.1', localPort, localAddress });
   sockets.push(socket);
   socket.write(encodeHandshake({ infoHash, peerId, supports: { extensions, fast: false, dht: false } }));
   await once(socket, 'data');
@@ -129,5 +129,21 @@ test('an idle attacker on another host cannot hide a seed by using its peer id',
   await torrent.waitFor(({ state }) => state === 'downloading');
   await occupy(leech, metainfo.info.infoHash, { peerId: node.peerId });
   torrent.addPeers([node.listen]);
+  await torrent.waitFor(isDone);
+});
+
+test('a seed serves a local peer whose address an attacker has used to get it banned', async () => {
+  const metainfo = await swarm.makeContent({ 'a.bin': 300_000 });
+  const node = await swarm.makeNode();
+  const infoHash = randomBytes(20);
+  const magnet = formatMagnet({ infoHash, trackers: [], peers: [] });
+  const earlier = await node.add({ magnet, contentRoot: join(swarm.scratch, 'other'), mode: 'download' });
+  await earlier.waitFor(({ state }) => state === 'metadata');
+  await sendBadMetadata(await occupy(node, infoHash, { localAddress: '127.0.0.2', extensions: true }), 1);
+  await node.remove(earlier);
+  expect(node.reputation.bans()).toMatchObject([{ peer: '127.0.0.2' }]);
+  const leech = await swarm.makeNode({ listen: { host: '127.0.0.2', port: 0 } });
+  const torrent = await leech.add({ metainfo, contentRoot: join(swarm.scratch, 'leech'), mode: 'download' });
+  await swarm.seed(node, metainfo, { peers: [leech.listen] });
   await torrent.waitFor(isDone);
 });

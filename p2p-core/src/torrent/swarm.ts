@@ -1,7 +1,8 @@
 /** Opens, accepts and deduplicates a torrent's connections. The torrent handles their messages. */
 import { equalBytes, toHex } from '../bytes.ts';
+import { isLoopback } from '../host/address.ts';
 import type { Address, Host } from '../host/host.ts';
-import { peerNameOf } from '../reputation/peer-name.ts';
+import { isLocalhost, peerNameOf } from '../reputation/peer-name.ts';
 import type { Reputation } from '../reputation/reputation.ts';
 import type { Handshake, HandshakeFlags } from '../wire/peer-messages.ts';
 import { Crowding } from './crowding.ts';
@@ -185,11 +186,13 @@ export class Swarm {
   }
 
   #isBanned(address: Address): boolean {
+    // Any local program can use a local peer's address to get it banned. A seed takes no data, so it risks nothing.
+    if (this.#events.isSeeding() && isLoopback(address.host) && !isLocalhost(address.host)) return false;
     return this.#reputation.isBanned(peerNameOf(address));
   }
 
   #closeIfBanned(peer: Peer): void {
-    if (this.#reputation.isBanned(peer.name)) peer.connection.close(BANNED);
+    if (this.#isBanned(peer.creditAddress)) peer.connection.close(BANNED);
   }
 
   /** Call this when a peer's connection has closed. */
