@@ -28,6 +28,8 @@ export const ServeIndex = z.object({
   partners: z.array(Address),
   /** Hosts that may add any number of torrents. */
   exempt: z.array(Address.shape.host),
+  /** The exemption covers only the cluster's torrents, so that one node cannot fill the index. */
+  exemptTorrents: z.array(InfoHash),
   blocked: z.array(InfoHash).max(maxBlocked),
 });
 export type ServeIndex = z.infer<typeof ServeIndex>;

@@ -41,6 +41,7 @@ export function serveIndexCommand(state: ClusterState, self: SlotRow): ServeInde
       .map(({ address }) => address),
     // HTTP requests between local processes come from 127.0.0.1, even if each slot has its own address.
     exempt: [...new Set(['127.0.0.1', ...hosts])],
+    exemptTorrents: [...state.torrents.keys()],
     blocked: [...(state.about.blocked ?? [])],
   };
 }

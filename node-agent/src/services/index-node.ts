@@ -17,7 +17,7 @@ export function createIndexNodeService({ config, host, loadSearch }: ServiceCont
         if (isClosed) return started.close();
         index = started;
       }
-      index.setExempt(command.exempt);
+      index.setExempt(command.exempt, command.exemptTorrents);
       index.setPartners(command.partners);
       await index.setBlocked(command.blocked.map((infoHash) => fromHex(infoHash)!));
     },

@@ -26,8 +26,8 @@ export interface IndexNode {
   readonly listen: Address;
   /** Names the other replicas, whose rows this node trusts. A sole node needs an empty list to count as caught up. */
   setPartners(addresses: readonly Address[]): void;
-  /** Names the IP addresses that may add any number of torrents. */
-  setExempt(hosts: readonly string[]): void;
+  /** Names the IP addresses that may add any number of torrents, or of the hex `infoHashes` if given. */
+  setExempt(hosts: readonly string[], infoHashes?: readonly string[]): void;
   /** Replaces the list of torrents that this node hides from searches. Rejects with HostError if the disk fails. */
   setBlocked(infoHashes: readonly Uint8Array[]): Promise<void>;
   stats(): IndexStats;
@@ -60,7 +60,8 @@ export async function startIndexNode(
   return {
     listen: server.local,
     setPartners: (addresses) => replication.setPartners(addresses),
-    setExempt(hosts) {
+    setExempt(hosts, infoHashes) {
+      quota.exemptTorrents = infoHashes && new Set(infoHashes);
       quota.exempt = new Set(hosts);
     },
     setBlocked: (infoHashes) => store.setBlocked(infoHashes),

@@ -1,4 +1,6 @@
 /** Limits the uploads of strangers to an index node. */
+import { toHex } from '../bytes.ts';
+import { isLoopback } from '../host/address.ts';
 import type { Clock } from '../host/host.ts';
 import { subnetOf } from '../reputation/peer-name.ts';
 import { IndexError } from './errors.ts';
@@ -14,6 +16,8 @@ const MAX_RUNNING_PER_GROUP = 4;
 export class Quota {
   /** IP addresses without a daily limit. */
   exempt: ReadonlySet<string> = new Set();
+  /** If set, only these hex infohashes are free for exempt addresses. */
+  exemptTorrents: ReadonlySet<string> | undefined;
   readonly #clock: Clock;
   readonly #usedToday = new Map<string, typeof DAILY_LIMIT>();
   /** The address group of each running upload, or undefined if its sender is exempt. */
@@ -31,7 +35,7 @@ export class Quota {
     read: () => Promise<Uint8Array>,
     store: (body: Uint8Array) => Promise<void>,
   ): Promise<void> {
-    const group = this.exempt.has(ip) ? undefined : subnetOf(ip);
+    const group = this.exempt.has(ip) ? undefined : groupOf(ip);
     if (!this.#hasRoomFor(group))
       throw new IndexError('over-quota', 'Too many uploads are running. Try again.');
     this.#charge(group, { uploads: 1, bytes: 0 });
@@ -43,6 +47,12 @@ export class Quota {
     } finally {
       this.#running.splice(this.#running.indexOf(group), 1);
     }
+  }
+
+  /** Counts an exempt address's upload of a torrent that is not exempt. Throws IndexError `over-quota`. */
+  admit(ip: string, infoHash: Uint8Array, bytes: number): void {
+    if (this.exempt.has(ip) && this.exemptTorrents?.has(toHex(infoHash)) === false)
+      this.#charge(groupOf(ip), { uploads: 1, bytes });
   }
 
   #hasRoomFor(group: string | undefined): boolean {
@@ -65,3 +75,6 @@ export class Quota {
     this.#usedToday.set(group, used);
   }
 }
+
+/** All loopback addresses form one group, because any local program can use any of them. */
+const groupOf = (ip: string): string => (isLoopback(ip) ? 'this machine' : subnetOf(ip));

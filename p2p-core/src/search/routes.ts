@@ -17,6 +17,7 @@ import {
   PREFIX_BYTES,
   type Progress,
 } from './messages.ts';
+import { pacedTurns } from './paced-turns.ts';
 import type { Quota } from './quota.ts';
 import type { IndexStore } from './store.ts';
 
@@ -29,8 +30,9 @@ interface Components {
 
 /** Creates the handler. It answers an announcement or upload only after the store has written it to disk. */
 export function createHandler(components: Components): HttpHandler {
+  const inTurn = pacedTurns(components.host.clock);
   return (request, remote) =>
-    route(components, request, remote).catch((error: unknown) => {
+    route({ ...components, inTurn }, request, remote).catch((error: unknown) => {
       rethrowBugs(error);
       if (error instanceof IndexError)
         return new Response(error.message, { status: ERROR_STATUS[error.code] });
@@ -41,7 +43,7 @@ export function createHandler(components: Components): HttpHandler {
 }
 
 async function route(
-  { host, store, quota, progress }: Components,
+  { host, store, quota, progress, inTurn }: Components & { inTurn: ReturnType<typeof pacedTurns> },
   request: Request,
   remote: Address,
 ): Promise<Response> {
@@ -63,7 +65,10 @@ async function route(
       await quota.run(
         remote.host,
         () => read(MAX_UPLOAD_BYTES),
-        (bytes) => store.add([parsePublicInfo(host, bytes)]),
+        async (bytes) => {
+          quota.admit(remote.host, host.compute.hash('sha1', bytes), bytes.length);
+          await store.add([await inTurn(() => parsePublicInfo(host, bytes))]);
+        },
       );
       return new Response(null, { status: 204 });
     case 'GET /search':

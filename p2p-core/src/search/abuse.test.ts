@@ -1,0 +1,51 @@
+/** One of the cluster's own machines must not be able to fill or block an index node. */
+import { createHash } from 'node:crypto';
+import { expect, it, vi } from 'vitest';
+import { toHex } from '../bytes.ts';
+import type { Host } from '../host/host.ts';
+import { Quota } from './quota.ts';
+import { createHandler } from './routes.ts';
+import type { IndexStore } from './store.ts';
+import { infoNamed } from './testing/index.ts';
+
+const [own, invented] = [infoNamed('own'), infoNamed('invented')];
+
+function start(parseMs: number) {
+  let nowMs = 0;
+  const setTimer = vi.fn((_delayMs: number, _callback: () => void) => ({ cancel() {} }));
+  const hash = vi.fn((algorithm: string, bytes: Uint8Array) => {
+    nowMs += parseMs;
+    return createHash(algorithm).update(bytes).digest();
+  });
+  const host = { clock: { now: () => nowMs, setTimer }, compute: { hash } } as unknown as Host;
+  const quota = new Quota(host.clock);
+  quota.exempt = new Set(['127.0.0.1']);
+  quota.exemptTorrents = new Set([toHex(own.infoHash)]);
+  const store = { add: async () => {} } as unknown as IndexStore;
+  const handler = createHandler({ host, store, quota, progress: { isCaughtUp: true } });
+  const upload = async ({ infoBytes }: typeof own, from = '127.0.0.1') => {
+    const request = new Request('http://index/info', { method: 'POST', body: infoBytes.slice() });
+    return (await handler(request, { host: from, port: 1 })).status;
+  };
+  return { upload, setTimer };
+}
+
+it('limits the invented torrents of a cluster member, and still accepts those of the cluster', async () => {
+  const { upload } = start(0);
+  for (let count = 0; count < 1_000; count++) expect(await upload(invented)).toBe(204);
+  expect([await upload(invented), await upload(invented, '127.6.6.6'), await upload(own)]).toEqual([
+    429, 429, 204,
+  ]);
+});
+
+it('rests between costly uploads that end together', async () => {
+  const { upload, setTimer } = start(700);
+  const [first, second] = [upload(own), upload(invented)];
+  const onSecond = vi.fn();
+  void second.then(onSecond);
+  await first;
+  await new Promise(setImmediate);
+  expect(onSecond).not.toHaveBeenCalled();
+  setTimer.mock.calls.find(([delayMs]) => delayMs >= 700 && delayMs <= 1_400)![1]();
+  expect(await second).toBe(204);
+});
