@@ -20,6 +20,7 @@ import {
   printable,
 } from '../terminal/format.ts';
 import { reporterFor, showUntilEnd, torrentFailure } from './seed.ts';
+import { watchDisk } from './slow-disk.ts';
 import { type NodeFlags, openNode, withNodeOptions } from './torrent-options.ts';
 import type { ProblemReporter } from './torrent-problems.ts';
 import { checkNames, noteWarnings, readTorrentSource } from './torrent-source.ts';
@@ -42,7 +43,9 @@ export function getCommand(perform: Perform): Command {
     .option('--seed', 'keep seeding after the download, until Ctrl-C')
     .option('--timeout <seconds>', 'fail if the download takes longer than this', parseInteger(1, 31_536_000))
     .addHelpText('after', exitCodeHelp)
-    .action((text: string, flags: GetFlags) => perform(flags, (context) => get(context, text, flags)));
+    .action((text: string, flags: GetFlags) =>
+      perform(flags, (context) => get(watchDisk(context), text, flags)),
+    );
 }
 
 async function get(context: Context, text: string, flags: GetFlags): Promise<number | undefined> {

@@ -12,6 +12,7 @@ import { CliError } from '../failure.ts';
 import { createBoard } from '../terminal/board.ts';
 import { countOf, formatBytes, formatRate, printable } from '../terminal/format.ts';
 import { aborted } from '../timing.ts';
+import { watchDisk } from './slow-disk.ts';
 import { createWithProgress } from './torrent.ts';
 import { bootstrapNodes, type NodeFlags, openNode, withNodeOptions } from './torrent-options.ts';
 import { ProblemReporter } from './torrent-problems.ts';
@@ -29,7 +30,9 @@ export function seedCommand(perform: Perform): Command {
     .argument('<path>', 'file or folder', absolutePath)
     .option('--torrent <file>', 'use this .torrent file instead of creating a new torrent', absolutePath)
     .addHelpText('after', exitCodeHelp)
-    .action((path: string, flags: SeedFlags) => perform(flags, (context) => seed(context, path, flags)));
+    .action((path: string, flags: SeedFlags) =>
+      perform(flags, (context) => seed(watchDisk(context), path, flags)),
+    );
 }
 
 async function seed(context: Context, path: string, flags: SeedFlags): Promise<number> {

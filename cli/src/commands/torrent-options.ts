@@ -68,7 +68,7 @@ export async function openNode(
 ): Promise<Node> {
   const isAnyHost = flags.host === '0.0.0.0' || flags.host === '::';
   // Connect from --host, because trackers record the source address of an announce.
-  const own = isAnyHost ? host : createNodeHost({ outgoingHost: flags.host });
+  const own = isAnyHost ? host : { ...createNodeHost({ outgoingHost: flags.host }), files: host.files };
   const bootstrap = bootstrapNodes(env, flags);
   checkNames({ host, output }, flags.dhtBootstrap, '--dht-bootstrap');
   checkNames({ host, output }, flags.peer, '--peer');

@@ -262,5 +262,18 @@ test('an unused seed reports that it cannot reach the peers that the user named'
 
 test('reports that another program removes files while data keeps arriving', () => {
   const status = { ...statusOf('downloading', {}), error: { code: 'content-changed', message: 'Removed.' } };
-  expect(linesOf((bytes) => ({ ...status, downloadedBytesThisRun: bytes }))).toEqual(['skep: Removed.']);
+  expect(linesOf((bytes) => ({ ...status, progress: bytes / 200 }))).toEqual(['skep: Removed.']);
+});
+
+test('reports blocks that complete no piece', () => {
+  const status = { ...statusOf('downloading', { connected: 1, useful: 1 }), downloadBytesPerSecond: 1 };
+  const at = (second: number) => ({ ...status, downloadedBytesThisRun: second });
+  expect(linesOf(at)).toEqual([expect.stringContaining('to complete a piece')]);
+  expect(linesOf((second) => ({ ...at(second), progress: Math.floor(second / 20) / 10 }))).toEqual([]);
+});
+
+test.each(['checking', 'downloading'] as const)('reports a long wait for the files while %s', (state) => {
+  expect(linesOf(() => ({ ...statusOf(state, {}), progress: 1 }))).toEqual([
+    expect.stringContaining('check the disk'),
+  ]);
 });

@@ -149,6 +149,8 @@ export class ProblemReporter {
   readonly #printed = new Map<string, number>();
   #lastProgress = '';
   #quietSince: number;
+  /** When the state or the verified share last changed. Blocks that complete no piece do not count. */
+  #advanced = { to: '', atMs: 0 };
 
   /** `now` returns milliseconds. */
   constructor(now: () => number, limits: () => SearchLimits) {
@@ -163,10 +165,12 @@ export class ProblemReporter {
     const reached = [state, progress, state === 'seeding' ? uploadedBytes : downloadedBytesThisRun].join();
     if (reached !== this.#lastProgress) this.#quietSince = this.#now();
     this.#lastProgress = reached;
+    const to = [state, progress].join();
+    if (to !== this.#advanced.to) this.#advanced = { to, atMs: this.#now() };
     if (state !== 'seeding' && this.#isQuietFor(REPEAT_MS))
       for (const [reason, at] of this.#printed) if (at < this.#quietSince) this.#printed.delete(reason);
     const isQuiet = this.#isQuietFor(QUIET_MS);
-    const problems = problemsOf(status, this.#limits(), this.#isQuietFor(STALLED_MS));
+    const problems = this.#problemsOf(status);
     this.#print(
       problems.filter(({ isUrgent }) => isUrgent || isQuiet),
       print,
@@ -175,7 +179,22 @@ export class ProblemReporter {
 
   /** The texts of all problems, printed or not. */
   describe(status: TorrentStatus): string[] {
-    return problemsOf(status, this.#limits(), this.#isQuietFor(STALLED_MS)).map(({ text }) => text);
+    return this.#problemsOf(status).map(({ text }) => text);
+  }
+
+  #problemsOf(status: TorrentStatus): Problem[] {
+    const { state, progress, corruptBytes } = status;
+    const problems = problemsOf(status, this.#limits(), this.#isQuietFor(STALLED_MS));
+    if (this.#now() - this.#advanced.atMs < REPEAT_MS) return problems;
+    if (state === 'checking' || (state === 'downloading' && progress === 1)) {
+      const text = 'Skep is still saving or checking the files. Wait, or check the disk.';
+      problems.push({ reason: 'slow-check', text, isUrgent: true });
+    } else if (state === 'downloading' && corruptBytes === 0 && !this.#isQuietFor(QUIET_MS)) {
+      const text =
+        'Data is arriving, but too slowly or too scattered to complete a piece. Wait, or add another peer with --peer.';
+      problems.push({ reason: 'no-pieces', text, isUrgent: true });
+    }
+    return problems;
   }
 
   #isQuietFor(ms: number): boolean {

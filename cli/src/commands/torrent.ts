@@ -10,6 +10,7 @@ import { exitCodeHelp, exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 import { createBoard } from '../terminal/board.ts';
 import { formatBytes, printable } from '../terminal/format.ts';
+import { watchDisk } from './slow-disk.ts';
 import { noteWarnings, readTorrentSource } from './torrent-source.ts';
 
 interface CreateFlags {
@@ -39,7 +40,7 @@ export function torrentCommand(perform: Perform): Command {
     .option('--json', 'print the result as JSON')
     .addHelpText('after', exitCodeHelp)
     .action((path: string, flags: CreateFlags) =>
-      perform(flags, (context) => createTorrent(context, path, flags)),
+      perform(flags, (context) => createTorrent(watchDisk(context), path, flags)),
     );
   const show = new Command('show')
     .description('Show the details of a .torrent file or magnet link')
