@@ -1,7 +1,7 @@
 /** Parsers of option values for commander. Each throws `InvalidArgumentError` for invalid input. */
 import { isAbsolute, resolve } from 'node:path';
 import type { Address } from '@skep/p2p-core/host';
-import { escapeCredentials, parseAddress } from '@skep/p2p-core/host';
+import { parseAddress, repairUrl } from '@skep/p2p-core/host';
 import { InvalidArgumentError } from 'commander';
 import { realPath, workingFolder } from './exact-names.ts';
 
@@ -89,7 +89,7 @@ export function parseHttpUrl(text: string): string {
  * because other clients may read the URL from the .torrent file or magnet link.
  */
 export function parseTracker(given: string): string {
-  const text = escapeCredentials(given.trim());
+  const text = repairUrl(given.trim());
   if (!/^[a-z]+:\/\/[^/]/i.test(text) || !URL.canParse(text))
     throw new InvalidArgumentError('Use a URL such as http://HOST/announce.');
   return text;

@@ -94,10 +94,10 @@ test('says that an https tracker does not use TLS', async ({ onTestFinished }) =
   await source.stop();
 });
 
-test('accepts a backslash in the credentials', async () => {
+test('accepts a backslash in the credentials, and brackets around the host', async () => {
   const fetch = vi.fn(async (_url: string) => response({ peers: '' }));
   const host = { ...createNodeHost(), http: { fetch } } as unknown as Host;
-  const source = start(host, [['http://domain\\user:secret@a/announce']]);
+  const source = start(host, [['http://domain\\user:secret@[a]/announce']]);
   await expect.poll(() => source.trackers?.()[0]).toMatchObject({ url: 'http://a', state: 'working' });
   expect(new URL(fetch.mock.calls[0]![0]).username).toBe('domain%5Cuser');
   await source.stop();

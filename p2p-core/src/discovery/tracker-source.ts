@@ -1,5 +1,5 @@
 /** Uses a torrent's trackers as a peer source. */
-import { addressFamily, escapeCredentials } from '../host/address.ts';
+import { addressFamily, repairUrl } from '../host/address.ts';
 import type { Address, Host } from '../host/host.ts';
 import type { PeerSourceKind } from '../torrent/peer-source.ts';
 import type { TrackerStatus } from '../torrent/status.ts';
@@ -17,7 +17,7 @@ const UNKNOWN_LEFT_BYTES = 16 * 1024;
 
 /** `tiers` holds groups of tracker URLs in order of priority (BEP 12). */
 export function trackerSource(host: Host, tiers: readonly (readonly string[])[]): PeerSourceKind {
-  const trackers = tiers.map((tier) => tier.map(escapeCredentials));
+  const trackers = tiers.map((tier) => tier.map(repairUrl));
   return {
     isPublic: false,
     start: (feed) => {

@@ -144,7 +144,12 @@ export function isLoopback(ip: string): boolean {
   return /^(::ffff:)?127\./.test(ip) || ip === '::1';
 }
 
-/** Escapes backslashes in a URL's credentials, as in `DOMAIN\user`. `URL` would read them as slashes. */
-export function escapeCredentials(url: string): string {
-  return url.replace(/^[^/]*\/\/[^/?#]*@/, (start) => start.replaceAll('\\', '%5C'));
+/**
+ * Rewrites spellings that other clients accept and `URL` does not: a backslash in the credentials, as in
+ * `DOMAIN\user`, and an IPv4 address or a host name in brackets.
+ */
+export function repairUrl(url: string): string {
+  return url
+    .replace(/^[^/]*\/\/[^/?#]*@/, (start) => start.replaceAll('\\', '%5C'))
+    .replace(/^([^/]*\/\/(?:[^/?#]*@)?)\[([\w.-]+)\](?=[:/?]|$)/, '$1$2');
 }

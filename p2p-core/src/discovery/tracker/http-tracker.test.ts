@@ -257,3 +257,8 @@ test.each(['-15536', '+50000'])('reads the port %s as other clients do', (port) 
   const { peers } = parseAnnounceResponse(Buffer.from(`d5:peersld2:ip8:10.0.0.14:porti${port}eeee`));
   expect(peers).toEqual([{ host: '10.0.0.1', port: 50_000 }]);
 });
+
+test('invalid peers do not count towards the limit on host names', () => {
+  const body = `d5:peersl${'d2:ip0:4:porti1ee'.repeat(20)}d2:ip4:seed4:porti1eeee`;
+  expect(parseAnnounceResponse(Buffer.from(body)).peers).toEqual([{ host: 'seed', port: 1 }]);
+});

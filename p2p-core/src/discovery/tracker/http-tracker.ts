@@ -208,7 +208,7 @@ function readPeers(value: BencodeValue | undefined, family: 4 | 6): Address[] {
     if (!(port > 0 && port < 65_536)) continue;
     const ip = parseIp(host);
     if (ip !== undefined) peers.push({ host: formatIp(ip), port });
-    else if (names++ < MAX_NAMES && isHostName(host)) peers.push({ host, port });
+    else if (isHostName(host) && names++ < MAX_NAMES) peers.push({ host, port });
   }
   return peers;
 }

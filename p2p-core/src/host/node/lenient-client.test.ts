@@ -58,6 +58,7 @@ test.each<[string, RawResponse]>([
     'gzip',
     Buffer.concat([Buffer.from('HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\n\r\n'), gzipSync('good')]),
   ],
+  ['gzip after a junk line', Buffer.concat([Buffer.from('HTTP/1.1 200 OK\njunk\n'), gzipSync('good')])],
   ['gzip without a header', Buffer.concat([Buffer.from('HTTP/1.1 200 OK\r\n\r\n'), gzipSync('good')])],
   [
     'bytes after gzip',

@@ -39,7 +39,9 @@ test.each([
   '200 OK\nContent-Length: 7\nX: y\n Transfer-Encoding: chunked\n\nd1:a0:e',
   '100 Continue\nTransfer-Encoding: chunked\n\nHTTP/1.1 200 OK\nContent-Length: 7\n\nd1:a0:e',
   '200 OK\nContent-Range: bytes 0-6/7\n\nd1:a0:e',
-  '0200 OK\nContent-Length: 7\n\nd1:a0:e',
+  '200 OK\nContent-Range: 0-6/7\n\nd1:a0:e',
+  '200 OK\nContent-Length: 7\nTransfer-Encoding: chunked\n\nd1:a0:e',
+  '+0200 OK\nContent-Length: 7\n\nd1:a0:e',
   '200 OK\nContent-Length: 7\njunk\nd1:a0:e',
 ])('finds the body of %j', (text) => {
   const response = new LenientResponse();

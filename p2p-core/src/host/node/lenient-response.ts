@@ -7,7 +7,6 @@ import { HostError } from '../host.ts';
 const MAX_BYTES = 2 * 1024 * 1024;
 const MAX_HEAD_BYTES = 1024 * 1024;
 const LINE_FEED = 0x0a;
-const BENCODE_START = /^d\d+:/;
 
 export class LenientResponse {
   /** 0 until the status line has arrived. */
@@ -43,10 +42,7 @@ export class LenientResponse {
 
   #isComplete(): boolean {
     while (this.#body === undefined) {
-      if (
-        this.#isAfterJunk &&
-        BENCODE_START.test(this.#received.toString('latin1', this.#next, this.#next + 4))
-      ) {
+      if (this.#isAfterJunk && this.#isAtContent()) {
         this.#beginBody();
         continue;
       }
@@ -56,14 +52,22 @@ export class LenientResponse {
       if (line === undefined) return false;
       this.#readHeadLine(line);
     }
+    // Some servers announce chunks and send none.
+    if (this.#chunks?.length === 0 && this.#isAtContent()) this.#chunks = undefined;
     return this.#chunks === undefined ? this.#length >= this.#body.end : this.#readChunks(this.#chunks);
+  }
+
+  /** Whether the next line starts like a bencoded dictionary or like gzip data. */
+  #isAtContent(): boolean {
+    const start = this.#received.toString('latin1', this.#next, this.#next + 4);
+    return /^d\d+:/.test(start) || start.startsWith('\x1f\x8b');
   }
 
   #readHeadLine(line: string): void {
     const isBlank = line.trim() === '';
     if (this.status === 0) {
       if (isBlank) return;
-      const match = /^\S+\s+0*([1-5]\d\d)(?!\d)/.exec(line.trim());
+      const match = /^\S+\s+\+?0*([1-5]\d\d)(?!\d)/.exec(line.trim());
       if (match === null) throw new HostError('io', 'the server did not answer in HTTP');
       this.status = Number(match[1]);
     } else if (!isBlank) {
@@ -97,7 +101,7 @@ export class LenientResponse {
 
   /** The announced length of the body in bytes, or NaN. */
   #bodyLength(): number {
-    const [, last] = /^bytes 0-(\d+)/.exec(this.headers.get('content-range') ?? '') ?? [];
+    const [, last] = /^\D*0-(\d+)/.exec(this.headers.get('content-range') ?? '') ?? [];
     const length = this.headers.get('content-length');
     return length === null ? Number(last) + 1 : Number.parseInt(length, 10);
   }
