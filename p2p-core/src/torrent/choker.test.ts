@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { RandomStream } from '../host/random-stream.ts';
 import { defaultChokePolicy } from './choke-policy.ts';
 import { Choker, type ChokerPeer, slotsFor } from './choker.ts';
 
@@ -208,4 +209,62 @@ test.each([true, false])('the policy decides who gets the regular slots (seeding
   choker.tick(peers, isSeeding, 0);
   // Peer a has the optimistic slot.
   expect(names(choker)).toEqual(['a', 'd', 'e']);
+});
+
+describe('priorities and address groups', () => {
+  /** Seeds for 3,000 rounds. Returns each group's part of the unchoked time. */
+  function timeShares(peers: TestPeer[], beforeRound = (_choker: Choker<TestPeer>) => {}) {
+    const random = new RandomStream(1, 'choker');
+    const choker = new Choker<TestPeer>(
+      { random, groupOf, policy: defaultChokePolicy },
+      { uploadBytesPerSecond: 1_000 },
+    );
+    const served: TestPeer[] = [];
+    for (let round = 0; round < 3_000; round++) {
+      beforeRound(choker);
+      choker.tick(peers, true, round * 10_000);
+      served.push(...choker.unchoked.keys());
+    }
+    return (group: string) => served.filter((each) => groupOf(each) === group).length / served.length;
+  }
+  const group = (name: string, length: number, unchokePriority = 0) =>
+    Array.from({ length }, (_, at) => peer(`${name}.${at}`, { unchokePriority }));
+
+  test('a leech ranks by rate, and by priority only among equal rates', () => {
+    const choker = makeChoker();
+    const rich = [1, 3, 2].map((unchokePriority) => peer(`rich${unchokePriority}`, { unchokePriority }));
+    choker.tick([peer('lucky'), ...rich, peer('fast', { down: 1 })], false, 0);
+    expect(names(choker)).toEqual(['fast', 'lucky', 'rich3']);
+  });
+
+  test('a seed divides its regular slots in proportion to priority', () => {
+    const shareOf = timeShares([...group('high', 10, 3), ...group('low', 10, 1)]);
+    // Each group also has half of the optimistic slot.
+    expect(shareOf('high')).toBeCloseTo((2 * 0.75 + 0.5) / 3, 1);
+  });
+
+  test.each([1, 50])(
+    "%d strangers in one group get only that group's part of the optimistic slot",
+    (count) => {
+      expect(timeShares([...group('known', 6, 1), ...group('fake', count)])('fake')).toBeCloseTo(0.5 / 3, 1);
+    },
+  );
+
+  test('moving all credit to the identity that has waited longest wins no extra turns', () => {
+    const fakes = group('fake', 40);
+    const shareOf = timeShares([...group('known', 9, 1), ...fakes], ({ unchoked }) => {
+      if (unchoked.has(fakes[0]!)) fakes.push(fakes.shift()!);
+      for (const fake of fakes) Object.assign(fake, { unchokePriority: fake === fakes[0] ? 1 : 0 });
+    });
+    expect(shareOf('fake')).toBeCloseTo((2 * 0.1 + 0.5) / 3, 1);
+  });
+
+  test('free slots go to peers with credit, and then to each group in turn', () => {
+    const choker = makeChoker();
+    const known = peer('known', { unchokePriority: 1, isInterested: false });
+    choker.tick([known], false, 0);
+    known.isInterested = true;
+    const filled = choker.fill([...group('fake', 5), peer('new'), known], 1);
+    expect(filled.map(({ name }) => name)).toEqual(['known', 'fake.0', 'new']);
+  });
 });
