@@ -19,6 +19,8 @@ const CROSSING_MS = 5_000;
 const SHORT_LIFE_MS = 10_000;
 /** A peer that has sent no payload for this long no longer counts as a source. */
 const STALLED_MS = 60_000;
+/** A download ends the bans of its peers after this many ticks in a row without a source. */
+const PAROLE_TICKS = 5;
 /** Interval between attempts to replace the peers of a crowded subnet. */
 const REBALANCE_MS = 5_000;
 
@@ -55,6 +57,7 @@ export class Swarm {
   readonly #events: SwarmEvents;
   readonly #options: SwarmOptions;
   readonly #connecting = new Set<PeerConnection>();
+  #ticksWithoutSource = 0;
   #nextRebalanceMs = 0;
 
   constructor(
@@ -71,8 +74,9 @@ export class Swarm {
   tick(nowMs: number): void {
     // Another torrent may have banned one of our peers.
     for (const peer of this.peers) this.#closeIfBanned(peer);
+    this.#ticksWithoutSource = this.#lacksSources(nowMs) ? this.#ticksWithoutSource + 1 : 0;
     // A banned peer may be the only source, and its fault may have been a single memory error.
-    if (this.#lacksSources(nowMs))
+    if (this.#ticksWithoutSource >= PAROLE_TICKS)
       for (const address of this.book.addresses) this.#reputation.parole(peerNameOf(address));
     this.connect();
     if (this.peers.size < this.#options.maxPeers || nowMs < this.#nextRebalanceMs) return;

@@ -5,7 +5,7 @@ import type { Shares } from '../witnesses.ts';
 
 /** The part of all trust that returns to the pre-trusted peers in each step. */
 const RESTART = 0.15;
-const STEPS = 20;
+const STEPS = 40;
 const UPDATE_MS = 10_000;
 /** Trust has no unit. This total keeps priorities readable as whole numbers. */
 const TOTAL_TRUST = 1e9;
