@@ -94,6 +94,8 @@ test('a seed learns from a witness which leech uploads', async () => {
   await runFor(40);
   const standing = ann.reputation.standings().find(({ peer }) => peer === BOB);
   expect(standing).toMatchObject({ direct: 0, witnesses: [{ witness: EVE, credit: 8_192 }] });
+  // Bob gets the same report, but does not rate himself.
+  expect(bob.reputation.standings().map(({ peer }) => peer)).not.toContain(BOB);
 });
 
 test('a ban covers all torrents and all ports of an address for an hour', async () => {

@@ -45,6 +45,8 @@ export interface ReputationView {
 
 export class Reputation implements ReputationView {
   readonly traffic = { sentBytes: 0, receivedBytes: 0 };
+  /** Our address on the newest connection. Witnesses name us too, and `standings` leaves us out. */
+  ownAddress: Address | undefined;
   readonly #clock: Clock;
   readonly #policy: ReputationPolicy;
   readonly #epochMs: number;
@@ -120,8 +122,10 @@ export class Reputation implements ReputationView {
 
   standings(limit = Infinity): Standing[] {
     const nowMs = this.#nowMs;
-    const peers = new Set(this.#ledger.peers);
+    const peers = new Set<PeerName>();
     for (const shares of this.#witnesses.shares.values()) for (const peer of shares.keys()) peers.add(peer);
+    if (this.ownAddress !== undefined) peers.delete(peerNameOf(this.ownAddress));
+    for (const peer of this.#ledger.peers) peers.add(peer);
     return [...peers]
       .filter((peer) => !this.isBanned(peer))
       .map((peer): Standing => {

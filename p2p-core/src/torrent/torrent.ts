@@ -327,6 +327,7 @@ export class Torrent implements PeerSwarm {
   }
 
   #introduce(peer: Peer): void {
+    this.#parts.reputation.ownAddress = { ...peer.connection.tcp.local, port: this.#parts.listenPort };
     greet(peer, this.#greeting(), this.#transfer?.store.have);
     this.#transfer?.join(peer);
   }
