@@ -4,7 +4,7 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { createDht, type Dht } from '@skep/p2p-core/discovery/dht';
+import { createDht, type Dht, type SurveyAnswer } from '@skep/p2p-core/discovery/dht';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 
@@ -15,6 +15,7 @@ const isRequired = process.env.SKEP_TEST_ALL === '1';
 interface Message {
   port?: number;
   found?: string;
+  samples?: string[];
   peers?: [string, number][];
 }
 
@@ -47,6 +48,11 @@ class LibtorrentDht {
       const named = await peers;
       if (named.length > 0) return named;
     }
+  }
+
+  sample(port: number): Promise<string[]> {
+    this.#child.stdin!.write(`sample ${'00'.repeat(20)} ${port}\n`);
+    return this.next((message) => message.samples);
   }
 
   next<T>(pick: (message: Message) => T | undefined): Promise<T> {
@@ -137,6 +143,23 @@ describe('DHT with libtorrent', () => {
     libtorrent.announce('22'.repeat(20));
     const peer = await firstPeer(nodes[3]!, new Uint8Array(20).fill(0x22));
     expect(peer).toEqual({ host: '127.0.0.1', port: libtorrentPort });
+  });
+
+  it('libtorrent reads a sample of the infohashes that Skep stores', async () => {
+    nodes[1]!.announce(new Uint8Array(20).fill(0x44), 4444);
+    expect(await libtorrent.sample(nodes[1]!.local.port)).toContain('44'.repeat(20));
+  });
+
+  it('Skep reads a sample of the infohashes that libtorrent stores', async () => {
+    const address = { host: '127.0.0.1', port: libtorrentPort };
+    const target = new Uint8Array(20).fill(0x55);
+    const dht = await start([address]);
+    await new Promise((resolve) => dht.announce(target, 4555, resolve));
+    const answer = await new Promise<SurveyAnswer | undefined>((resolve) =>
+      dht.survey(address, { method: 'sample_infohashes', target }, resolve),
+    );
+    expect(answer?.infoHashes).toContainEqual(target);
+    expect(answer?.intervalMs).toBe(600_000);
   });
 
   it('a new node joins with libtorrent as its only bootstrap node', async () => {

@@ -1,7 +1,8 @@
 """Runs a libtorrent DHT node. The argument is a comma-separated list of bootstrap nodes (host:port).
 
-Reads commands from stdin: `announce HEX` (announces its own port) and `find HEX`.
-Prints JSON lines: {"port": …} at startup, {"found": HEX, "peers": [[host, port], …]} per `find` response.
+Reads commands from stdin: `announce HEX` (announces its own port), `find HEX` and `sample HEX PORT`.
+Prints JSON lines: {"port": …} at startup, {"found": HEX, "peers": [[host, port], …]} per `find` response,
+and {"samples": [HEX, …]} per `sample` response.
 """
 import json
 import select
@@ -20,6 +21,7 @@ session = lt.session({
     'dht_enforce_node_id': False, 'dht_prefer_verified_node_ids': False,
     # By default, libtorrent blocks an address for 5 minutes if it exceeds 5 messages per second for 10 s.
     'dht_block_ratelimit': 1000,
+    'dht_sample_infohashes_interval': 600,
 })
 
 
@@ -44,8 +46,12 @@ while True:
             params.save_path = '/nonexistent'
             params.flags = lt.torrent_flags.upload_mode
             session.add_torrent(params).force_dht_announce()
+        elif words[0] == 'sample':
+            session.dht_sample_infohashes(('127.0.0.1', int(words[2])), info_hash)
         else:
             session.dht_get_peers(info_hash)
     for alert in session.pop_alerts():
         if isinstance(alert, lt.dht_get_peers_reply_alert):
             report(found=str(alert.info_hash), peers=[list(peer) for peer in alert.peers()])
+        elif isinstance(alert, lt.dht_sample_infohashes_alert):
+            report(samples=[str(sample) for sample in alert.samples])

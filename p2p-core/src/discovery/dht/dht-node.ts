@@ -14,6 +14,7 @@ import { Responder } from './responder.ts';
 import { BUCKET_SIZE, RoutingTable } from './routing-table.ts';
 import { type ResponseHandler, Rpc, type RpcOwner } from './rpc.ts';
 import { type LookupTask, RunningLookup } from './running-lookup.ts';
+import { readSurveyAnswer, type SurveyAnswer, type SurveyQuery } from './survey.ts';
 import { Tokens } from './tokens.ts';
 
 export interface DhtTraffic {
@@ -136,25 +137,38 @@ export class DhtNode implements RpcOwner {
       impliedPort: false,
       token,
     } as const;
+    this.#queryWithRetry(node.address, body, (response) => onDone(response !== undefined));
+  }
+
+  /** Queries one node and calls `onDone` once, asynchronously. The answer is undefined if the query failed. */
+  survey(address: Address, query: SurveyQuery, onDone: (answer: SurveyAnswer | undefined) => void): void {
+    this.#queryWithRetry(address, { ...this.#queryFields(), ...query }, (response) => {
+      if (response !== undefined) onDone(readSurveyAnswer(response));
+      else this.#clock.setTimer(0, () => onDone(undefined));
+    });
+  }
+
+  /** Sends a query, and repeats it once if the response is slow. Calls `onDone` at once if it cannot send. */
+  #queryWithRetry(address: Address, body: QueryBody, onDone: (response?: KrpcResponse) => void): void {
     let pending = 0;
     let isSettled = false;
-    const settle = (accepted: boolean): void => {
+    const settle = (response?: KrpcResponse): void => {
       pending--;
-      if (isSettled || (!accepted && pending > 0)) return;
+      if (isSettled || (response === undefined && pending > 0)) return;
       isSettled = true;
-      onDone(accepted);
+      onDone(response);
     };
     const attempt = (retries: number): void => {
       pending++;
       const handler: ResponseHandler<undefined> = {
-        onResponse: () => settle(true),
+        onResponse: settle,
         onSlow: () => {
           if (retries > 0 && !isSettled) attempt(retries - 1);
         },
-        onFailure: () => settle(false),
+        onFailure: () => settle(),
       };
-      const isSent = this.#rpc.query(node.address, body, handler, undefined);
-      if (!isSent) settle(false);
+      const isSent = this.#rpc.query(address, body, handler, undefined);
+      if (!isSent) settle();
     };
     attempt(1);
   }

@@ -4,13 +4,13 @@
  */
 import { type Address, type Host, HostError, type Timer, type UdpSocket } from '../../host/host.ts';
 import { DhtNode, type DhtNodeOptions, type DhtTraffic } from './dht-node.ts';
-import { isSendable, unpackEndpoint } from './endpoint.ts';
 import { Joining } from './joining.ts';
 import { NODE_INFO_LENGTH } from './krpc.ts';
 import { ID_LENGTH, randomIdSharingPrefix, randomNodeId } from './node-id.ts';
 import { Announcement, PeerSearch, type RepeatOptions, type SearchComponents } from './peer-search.ts';
 import type { PeerStoreOptions } from './peer-store.ts';
 import type { RateLimits } from './rate-limiter.ts';
+import { type DhtContact, readContacts, type SurveyAnswer, type SurveyQuery } from './survey.ts';
 
 export interface DhtOptions {
   /** IPv4 address to bind. Port 0 selects a free port. */
@@ -70,6 +70,17 @@ export interface Dht {
    * Returns a function that stops announcing.
    */
   announce(infoHash: Uint8Array, port: number, onAnnounced?: (accepted: number) => void): () => void;
+  /**
+   * Asks one node for its contacts near a target and, with `sample_infohashes`, for infohashes that it stores
+   * (BEP 51). `onDone` receives undefined after an error or a timeout. Returns a function that cancels the query.
+   */
+  survey(
+    address: Address,
+    query: SurveyQuery,
+    onDone: (answer: SurveyAnswer | undefined) => void,
+  ): () => void;
+  /** The nodes in the routing table, excluding unresponsive ones. */
+  contacts(): DhtContact[];
   stats(): DhtStats;
   /** Serializes the node id (20 bytes) and the known nodes (26 bytes each) for `DhtOptions.snapshot`. */
   snapshot(): Uint8Array;
@@ -150,16 +161,34 @@ class SocketDht implements Dht {
 
   ping(address: Address, onDone: (answered: boolean) => void): () => void {
     if (this.#isClosed) throw closedError();
+    return this.#runQuery((done) => this.node.pingWithResult(address, done), onDone);
+  }
+
+  survey(
+    address: Address,
+    query: SurveyQuery,
+    onDone: (answer: SurveyAnswer | undefined) => void,
+  ): () => void {
+    this.#assertUsable(query.target);
+    const copy = { method: query.method, target: query.target.slice() };
+    return this.#runQuery((done) => this.node.survey(address, copy, done), onDone);
+  }
+
+  contacts(): DhtContact[] {
+    return readContacts(this.node.table.export());
+  }
+
+  #runQuery<T>(start: (done: (result: T) => void) => void, onDone: (result: T) => void): () => void {
     let isCancelled = false;
     const call = {
       cancel: () => {
         isCancelled = true;
       },
     };
-    this.node.pingWithResult(address, (answered) => {
+    start((result) => {
       if (isCancelled) return;
       this.#forget(call);
-      onDone(answered);
+      onDone(result);
     });
     return this.#run(call);
   }
@@ -263,8 +292,6 @@ function readSnapshot(
 ): { nodeId: Uint8Array; addresses: Address[] } | undefined {
   if (bytes === undefined || bytes.length < ID_LENGTH || (bytes.length - ID_LENGTH) % NODE_INFO_LENGTH !== 0)
     return undefined;
-  const addresses: Address[] = [];
-  for (let at = ID_LENGTH; at < bytes.length; at += NODE_INFO_LENGTH)
-    if (isSendable(bytes, at + ID_LENGTH)) addresses.push(unpackEndpoint(bytes, at + ID_LENGTH));
+  const addresses = readContacts(bytes.subarray(ID_LENGTH)).map(({ address }) => address);
   return { nodeId: bytes.slice(0, ID_LENGTH), addresses };
 }

@@ -17,8 +17,15 @@ import {
   NODE_INFO6_LENGTH,
   type RejectedQuery,
 } from './krpc.ts';
+import { ID_LENGTH } from './node-id.ts';
 
-const METHODS: readonly KrpcMethod[] = ['get_peers', 'find_node', 'ping', 'announce_peer'];
+const METHODS: readonly KrpcMethod[] = [
+  'get_peers',
+  'find_node',
+  'ping',
+  'announce_peer',
+  'sample_infohashes',
+];
 
 /** Enough for 64 bits. Such values lose precision, but no field that Skep uses is that large. */
 const MAX_DIGITS = 20;
@@ -52,6 +59,9 @@ class Fields {
   nodes: Uint8Array | undefined;
   nodes6: Uint8Array | undefined;
   values: Uint8Array[] | undefined;
+  samples: Uint8Array | undefined;
+  num: number | undefined;
+  interval: number | undefined;
   errorCode: number | undefined;
   errorMessage: Uint8Array | undefined;
 }
@@ -120,11 +130,14 @@ function readBody(fields: Fields): void {
       else if (isKey('target')) fields.target = readShort(targets);
       else if (isKey('info_hash')) fields.infoHash = readShort(infoHashes);
       else if (isKey('nodes6')) fields.nodes6 = readString();
+      else if (isKey('samples')) fields.samples = readString();
       else skipString();
     } else if (type === CHAR_I) {
       const value = readInteger();
       if (isKey('port')) fields.port = value;
       else if (isKey('implied_port')) fields.impliedPort = value !== 0;
+      else if (isKey('num')) fields.num = value;
+      else if (isKey('interval')) fields.interval = value;
     } else if (type === CHAR_L && isKey('values')) readValues(fields);
     else skipValue();
   }
@@ -183,9 +196,9 @@ function interpretQuery(fields: Fields, transactionId: Uint8Array): KrpcMessage 
   if (q === undefined || !fields.hasBody) return undefined;
   if (!isId(id)) return reject(transactionId, 'id must have 20 bytes');
   if (q === 'ping') return { kind: 'query', method: 'ping', transactionId, id, readOnly };
-  if (q === 'find_node') {
+  if (q === 'find_node' || q === 'sample_infohashes') {
     if (!isId(target)) return reject(transactionId, 'target must have 20 bytes');
-    return { kind: 'query', method: 'find_node', transactionId, id, readOnly, target };
+    return { kind: 'query', method: q, transactionId, id, readOnly, target };
   }
   if (q === 'get_peers') {
     if (!isId(infoHash)) return reject(transactionId, 'info_hash must have 20 bytes');
@@ -214,7 +227,7 @@ function interpretQuery(fields: Fields, transactionId: Uint8Array): KrpcMessage 
 }
 
 function interpretResponse(fields: Fields, transactionId: Uint8Array): KrpcMessage | undefined {
-  const { id, nodes, nodes6, values, token } = fields;
+  const { id, nodes, nodes6, values, token, samples } = fields;
   if (!isId(id)) return undefined;
   return {
     kind: 'response',
@@ -224,6 +237,10 @@ function interpretResponse(fields: Fields, transactionId: Uint8Array): KrpcMessa
     nodes6: nodes6 && nodes6.length % NODE_INFO6_LENGTH === 0 ? nodes6 : undefined,
     values,
     token: token && token.length <= MAX_TOKEN_LENGTH ? token : undefined,
+    sample:
+      samples && samples.length % ID_LENGTH === 0
+        ? { infoHashes: samples, stored: fields.num, intervalSeconds: fields.interval }
+        : undefined,
   };
 }
 

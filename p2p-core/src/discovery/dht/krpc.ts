@@ -6,7 +6,7 @@
  */
 import { ID_LENGTH } from './node-id.ts';
 
-export type KrpcMethod = 'ping' | 'find_node' | 'get_peers' | 'announce_peer';
+export type KrpcMethod = KrpcQuery['method'];
 
 interface QueryFields {
   readonly kind: 'query';
@@ -21,8 +21,9 @@ export interface PingQuery extends QueryFields {
   readonly method: 'ping';
 }
 
-export interface FindNodeQuery extends QueryFields {
-  readonly method: 'find_node';
+/** Asks for the nodes near a target. `sample_infohashes` also asks for stored infohashes (BEP 51). */
+export interface TargetQuery extends QueryFields {
+  readonly method: 'find_node' | 'sample_infohashes';
   /** 20 bytes. */
   readonly target: Uint8Array;
 }
@@ -50,7 +51,7 @@ export type QueryBody = KrpcQuery extends infer Q
     : never
   : never;
 
-export type KrpcQuery = PingQuery | FindNodeQuery | GetPeersQuery | AnnouncePeerQuery;
+export type KrpcQuery = PingQuery | TargetQuery | GetPeersQuery | AnnouncePeerQuery;
 
 export interface KrpcResponse {
   readonly kind: 'response';
@@ -63,6 +64,17 @@ export interface KrpcResponse {
   /** Compact peers, each 6 or 18 bytes. */
   readonly values?: readonly Uint8Array[];
   readonly token?: Uint8Array;
+  readonly sample?: KrpcSample;
+}
+
+/** The fields `samples`, `num` and `interval` of BEP 51. */
+export interface KrpcSample {
+  /** 20 bytes per infohash. */
+  readonly infoHashes: Uint8Array;
+  /** Number of infohashes that the node stores. */
+  readonly stored?: number;
+  /** Time until the node offers a different sample. */
+  readonly intervalSeconds?: number;
 }
 
 export interface KrpcError {
@@ -103,7 +115,7 @@ const QUERY_END = `1:v4:${CLIENT_VERSION}1:y1:qe`;
 const RESPONSE_END = `1:v4:${CLIENT_VERSION}1:y1:re`;
 const ERROR_END = `1:v4:${CLIENT_VERSION}1:y1:ee`;
 
-/** Fits our largest message, a response with 8 nodes and 50 peers. */
+/** Fits our largest message, a response with 8 nodes and either 50 peers or 20 infohashes. */
 const SCRATCH_LENGTH = 2048;
 const scratch = new Uint8Array(SCRATCH_LENGTH);
 let length = 0;
@@ -137,6 +149,7 @@ function assertFits(message: KrpcResponse | KrpcError | QueryBody, transactionId
   if (message.kind === 'query' && message.method === 'announce_peer') total += message.token.length;
   if (message.kind === 'response') {
     total += (message.nodes?.length ?? 0) + (message.nodes6?.length ?? 0) + (message.token?.length ?? 0);
+    total += message.sample?.infoHashes.length ?? 0;
     if (message.values !== undefined) for (const value of message.values) total += value.length + 3;
   }
   if (total > SCRATCH_LENGTH)
@@ -187,6 +200,11 @@ function writeQuery(query: QueryBody, transactionId: Uint8Array): void {
       byteString(query.target);
       ascii('e1:q9:find_node');
       break;
+    case 'sample_infohashes':
+      ascii('6:target');
+      byteString(query.target);
+      ascii('e1:q17:sample_infohashes');
+      break;
     case 'get_peers':
       ascii('9:info_hash');
       byteString(query.infoHash);
@@ -209,6 +227,9 @@ function writeQuery(query: QueryBody, transactionId: Uint8Array): void {
 function writeResponse(response: KrpcResponse): void {
   ascii('d1:rd2:id');
   byteString(response.id);
+  // Bencode sorts keys, so the fields of a sample are not next to each other.
+  const { sample } = response;
+  if (sample?.intervalSeconds !== undefined) ascii(`8:intervali${sample.intervalSeconds}e`);
   if (response.nodes !== undefined) {
     ascii('5:nodes');
     byteString(response.nodes);
@@ -216,6 +237,11 @@ function writeResponse(response: KrpcResponse): void {
   if (response.nodes6 !== undefined) {
     ascii('6:nodes6');
     byteString(response.nodes6);
+  }
+  if (sample !== undefined) {
+    if (sample.stored !== undefined) ascii(`3:numi${sample.stored}e`);
+    ascii('7:samples');
+    byteString(sample.infoHashes);
   }
   if (response.token !== undefined) {
     ascii('5:token');

@@ -7,7 +7,7 @@
  *
  * A node may store thousands of peers, so they are kept in the compact 6-byte form that responses use.
  */
-import { toHex } from '../../bytes.ts';
+import { fromHex, toHex } from '../../bytes.ts';
 import type { Address, Random } from '../../host/host.ts';
 import { randomInt } from '../../host/random.ts';
 import { ENDPOINT_LENGTH, ipAt, packEndpoint, unpackEndpoint } from './endpoint.ts';
@@ -21,6 +21,9 @@ export interface PeerStoreOptions {
 
 /** A response with 50 peers and 8 nodes stays below 800 bytes, which avoids IP fragmentation. */
 export const MAX_SAMPLED_PEERS = 50;
+
+/** These take as many bytes as 50 peers, so a forged query gains no more from them than from get_peers. */
+const MAX_SAMPLED_INFO_HASHES = 20;
 
 const NONE: readonly Uint8Array[] = [];
 
@@ -176,6 +179,19 @@ export class PeerStore {
   /** Like `sample`, but returns decoded addresses. */
   sampleAddresses(infoHash: Uint8Array, nowMs: number): Address[] {
     return this.sample(infoHash, nowMs).map((endpoint) => unpackEndpoint(endpoint, 0));
+  }
+
+  /**
+   * Returns up to 20 infohashes, 20 bytes each (BEP 51). They move to the end of the order, so that repeated
+   * calls list the whole store.
+   */
+  nextInfoHashes(): Uint8Array {
+    const next = this.#swarms.entries().take(MAX_SAMPLED_INFO_HASHES).toArray();
+    for (const [key, swarm] of next) {
+      this.#swarms.delete(key);
+      this.#swarms.set(key, swarm);
+    }
+    return fromHex(next.map(([key]) => key).join(''))!;
   }
 
   /** Frees expired peers. `sample` checks expiry itself, so this only needs to run occasionally. */

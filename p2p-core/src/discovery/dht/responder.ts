@@ -1,6 +1,6 @@
 /**
- * Builds the responses to the four BEP 5 queries. Each response is one datagram below 1 KiB. Only queries get
- * a response, so an attacker cannot start an endless exchange between two nodes.
+ * Builds the responses to the queries of BEP 5 and BEP 51. Each response is one datagram below 1 KiB. Only
+ * queries get a response, so an attacker cannot start an endless exchange between two nodes.
  */
 import type { Address } from '../../host/host.ts';
 import {
@@ -50,6 +50,15 @@ export class Responder {
         return encodeKrpc(responseOf(transactionId, id));
       case 'find_node':
         return encodeKrpc(responseOf(transactionId, id, this.#closest(query.target)));
+      case 'sample_infohashes': {
+        // The interval is 0 because every query gets the next part of the store.
+        const sample = {
+          infoHashes: this.#peers.nextInfoHashes(),
+          stored: this.#peers.infoHashCount,
+          intervalSeconds: 0,
+        };
+        return encodeKrpc({ ...responseOf(transactionId, id, this.#closest(query.target)), sample });
+      }
       case 'get_peers': {
         const values = this.#peers.sample(query.infoHash, nowMs);
         const nodes = this.#closest(query.infoHash);
@@ -85,5 +94,5 @@ function responseOf(
   token?: Uint8Array,
   values?: readonly Uint8Array[],
 ): KrpcResponse {
-  return { kind: 'response', transactionId, id, nodes, nodes6: undefined, values, token };
+  return { kind: 'response', transactionId, id, nodes, nodes6: undefined, values, token, sample: undefined };
 }
