@@ -15,6 +15,8 @@ export const RESPONSE_TIMEOUT_MS = 4_000;
 const INITIAL_SLOW_AFTER_MS = 500;
 const MIN_SLOW_AFTER_MS = 50;
 const MAX_SLOW_AFTER_MS = 2_000;
+/** G in RFC 6298. Without it, a steady round-trip time makes punctual responses count as slow. */
+const MIN_MARGIN_MS = 10;
 
 /**
  * Normal lookups never need this many pending queries. The limit keeps attackers from making us flood others.
@@ -167,7 +169,7 @@ export class Transactions<T> {
       this.#variationMs += (Math.abs(this.#smoothedMs - roundTripMs) - this.#variationMs) / 4;
       this.#smoothedMs += (roundTripMs - this.#smoothedMs) / 8;
     }
-    const waitMs = this.#smoothedMs + 4 * this.#variationMs;
+    const waitMs = this.#smoothedMs + Math.max(4 * this.#variationMs, MIN_MARGIN_MS);
     this.#slowAfterMs = Math.min(Math.max(waitMs, MIN_SLOW_AFTER_MS), MAX_SLOW_AFTER_MS);
   }
 }
