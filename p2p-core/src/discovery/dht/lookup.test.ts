@@ -11,7 +11,7 @@ const ownId = new Uint8Array(20).fill(0xff);
 
 /** An id whose distance to the target has `distance` as its first byte. */
 const idAt = (distance: number): Uint8Array => Uint8Array.of(distance, ...new Uint8Array(19));
-const addressAt = (distance: number): Address => ({ host: '10.0.0.1', port: 1000 + distance });
+const addressAt = (distance: number): Address => ({ host: `10.0.0.${distance}`, port: 1000 + distance });
 
 function nodes(...distances: number[]): Uint8Array {
   const bytes = new Uint8Array(distances.length * 26);
@@ -127,6 +127,17 @@ describe('a lookup', () => {
     expect(askAll(lookup).map(({ address }) => formatAddress(address))).toEqual(['8.8.8.8:53']);
   });
 
+  it('counts two responses per IP address, and ignores the silent ports that a liar lists', () => {
+    const lookup = start();
+    const named = nodes(1, 2, 3, 4, 5, 6, 7, 8);
+    for (let at = 20; at < named.length; at += 26) named.set([10, 6, 6, 6], at);
+    lookup.addNodes(named, named.length);
+    for (const silent of askAll(lookup)) lookup.failed(silent);
+    for (const candidate of askAll(lookup)) answer(lookup, candidate);
+    expect(lookup.done).toBe(true);
+    expect(distances(lookup.nearest())).toEqual([4, 5]);
+  });
+
   it('stops at the query limit when nodes keep returning nearer ones', () => {
     const random = seededRandom(1);
     const lookup = start(255);
@@ -141,7 +152,7 @@ describe('a lookup', () => {
           named.set(random.bytes(20), at);
           named.fill(0, at, at + Math.min(queries >> 2, 16));
           ids.set(port, named.slice(at, at + 20));
-          packEndpoint({ host: '10.9.9.9', port: port++ }, named, at + 20);
+          packEndpoint({ host: `10.9.${port >> 8}.${port & 255}`, port: port++ }, named, at + 20);
         }
         lookup.answered(candidate, ids.get(candidate.address.port)!, named, undefined);
       }

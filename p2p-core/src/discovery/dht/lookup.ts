@@ -6,6 +6,7 @@
  * Responses are untrusted, so:
  * - A node is ranked by the id in its own response, not by the id that others report.
  * - An address that is listed under several ids is queried under only one.
+ * - Only two responses count per IP address, apart from those of the start addresses.
  * - One response adds at most k nodes, and the numbers of candidates and queries are limited.
  *
  * Slow queries do not count towards the parallelism limit. When no new candidates remain, the nearest slow
@@ -16,6 +17,7 @@
  */
 import type { Address } from '../../host/host.ts';
 import { hostOf, ipAt, ipOf, isSendable, NOT_IPV4, portAt } from './endpoint.ts';
+import { isHostFull } from './host-limit.ts';
 import { NODE_INFO_LENGTH } from './krpc.ts';
 import { ID_LENGTH, ID_WORDS, readIdWords } from './node-id.ts';
 import { BUCKET_SIZE } from './routing-table.ts';
@@ -163,6 +165,10 @@ export class Lookup {
     const { row } = asked;
     const state = this.#words[row + STATE];
     if (state !== ASKED && state !== SLOW) return;
+    if (this.#isOverHostLimit(row)) {
+      this.#markFailed(row);
+      return;
+    }
     if (state === ASKED) this.#inFlight--;
     this.#answers++;
     this.#words[row + STATE] = ANSWERED;
@@ -230,7 +236,17 @@ export class Lookup {
       words[row + STATE] = FAILED;
       return false;
     }
-    return true;
+    return !this.#isOverHostLimit(row);
+  }
+
+  /** Counts responses, not queries. Otherwise a liar could exclude an honest host by listing its closed ports. */
+  #isOverHostLimit(row: number): boolean {
+    const words = this.#words;
+    const ip = words[row + IP]!;
+    let answers = 0;
+    for (const other of this.#asked)
+      if (words[other.row + IP] === ip && words[other.row + STATE] === ANSWERED) answers++;
+    return isHostFull(ip, answers) && !this.#seeds.includes(row);
   }
 
   #askedAt(row: number): QueriedNode | undefined {

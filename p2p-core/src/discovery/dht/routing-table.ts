@@ -11,12 +11,30 @@
  */
 import type { Address } from '../../host/host.ts';
 import { hostOf, ipOf, NOT_IPV4 } from './endpoint.ts';
-import { EndpointFilter } from './endpoint-filter.ts';
+import { HostFilter } from './host-filter.ts';
+import { isHostFull } from './host-limit.ts';
 import { NODE_INFO_LENGTH } from './krpc.ts';
 import { ID_BITS, ID_WORDS, readIdWords, sharedPrefixBits, writeWord } from './node-id.ts';
+import {
+  BUCKET_SIZE,
+  bucketAt,
+  bucketHolding,
+  CHANGED_AT,
+  ENTRIES,
+  ENTRY_WORDS,
+  FIRST_ENTRY,
+  FIRST_REPLACEMENT,
+  IN_USE,
+  IP,
+  LAST_SEEN,
+  MAX_FAILURES,
+  OWN_ID,
+  PORT_AND_FAILURES,
+  REPLACEMENTS,
+  startOf,
+} from './table-layout.ts';
 
-/** Nodes per bucket and per response (Kademlia's k). */
-export const BUCKET_SIZE = 8;
+export { BUCKET_SIZE };
 
 /** Idle time after which a node is questionable and a bucket needs a refresh (BEP 5). */
 export const QUESTIONABLE_AFTER_MS = 15 * 60_000;
@@ -26,28 +44,7 @@ const BAD_AFTER_FAILURES = 2;
 /** Lookups retry a bad node up to this limit, so that packet loss cannot cut off part of the id space. */
 const GONE_AFTER_FAILURES = 8;
 
-const ENTRIES = 2 * BUCKET_SIZE;
 const FIRST_BUCKETS = 2;
-
-// Entry layout: id (5 words), IPv4 address, port with the failure count in the high bits, last-seen time.
-const ENTRY_WORDS = 8;
-const IP = ID_WORDS;
-const PORT_AND_FAILURES = IP + 1;
-const LAST_SEEN = IP + 2;
-const MAX_FAILURES = 0xff;
-
-// Bucket layout: a header, 8 entries in use, then 8 replacements. The header holds the count of each half and
-// the time of the last change. It is padded to the size of an entry, for cache alignment.
-const IN_USE = 0;
-const REPLACEMENTS = 1;
-const CHANGED_AT = 2;
-const FIRST_ENTRY = ENTRY_WORDS;
-const FIRST_REPLACEMENT = FIRST_ENTRY + BUCKET_SIZE * ENTRY_WORDS;
-const BUCKET_WORDS = FIRST_ENTRY + ENTRIES * ENTRY_WORDS;
-
-// The array starts with our own id, followed by the buckets.
-const OWN_ID = 0;
-const FIRST_BUCKET = ENTRY_WORDS;
 
 // The current id and endpoint, which private methods read. Calls are synchronous, so all tables share them.
 const id = new Int32Array(ID_WORDS);
@@ -71,14 +68,14 @@ function ageMs(time: number, nowMs: number): number {
 
 export class RoutingTable {
   readonly ownId: Uint8Array;
-  #words = new Int32Array(FIRST_BUCKET + FIRST_BUCKETS * BUCKET_WORDS);
+  #words = new Int32Array(bucketAt(FIRST_BUCKETS));
   #buckets = 1;
-  readonly #endpoints = new EndpointFilter();
+  readonly #hosts = new HostFilter();
 
   constructor(ownId: Uint8Array, nowMs: number) {
     this.ownId = ownId;
     readIdWords(ownId, 0, this.#words);
-    this.#words[FIRST_BUCKET + CHANGED_AT] = nowMs;
+    this.#words[bucketAt(0) + CHANGED_AT] = nowMs;
   }
 
   get bucketCount(): number {
@@ -112,6 +109,10 @@ export class RoutingTable {
     if (known >= 0) this.#remove(known);
     const before = this.#entryOfEndpoint();
     if (before >= 0) this.#remove(before);
+    const rivals = this.#entriesOfFullHost();
+    const stale = rivals?.find((entry) => this.#isStale(entry, nowMs));
+    if (stale !== undefined) this.#remove(stale);
+    else if (rivals !== undefined) return undefined;
     return this.#insert(nowMs);
   }
 
@@ -126,21 +127,19 @@ export class RoutingTable {
 
   /**
    * Whether a new node is worth a ping: its bucket has room, or holds a bad or questionable node. Room for
-   * replacements does not count, because our own lookups supply enough. This runs for every query from an
-   * unknown node, so it skips the scan by address; `recordResponse` detects a new id at a known address.
+   * replacements does not count, because our own lookups supply enough. Two nodes would ping each other
+   * forever if this accepted a node that `recordResponse` refuses for its IP address.
    */
   wants(ids: Uint8Array, address: Address, nowMs: number): boolean {
     readIdWords(ids, 0, id);
     const bucket = this.#depthOfId();
-    if (
-      this.countAt(bucket) === BUCKET_SIZE &&
-      !this.#canSplit(bucket) &&
-      !this.#hasBadOrQuestionable(bucket, nowMs)
-    )
-      return false;
+    const isFull = this.countAt(bucket) === BUCKET_SIZE && !this.#canSplit(bucket);
+    if (isFull && !this.#hasStale(bucket, nowMs)) return false;
     if (!readAddress(address) || this.#hasId(OWN_ID)) return false;
     const known = this.#entryOfId();
-    return known < 0 || this.#isBad(known);
+    if (known >= 0 && !this.#isBad(known)) return false;
+    const rivals = this.#entriesOfFullHost();
+    return rivals?.some((entry) => this.#hasEndpoint(entry) || this.#isStale(entry, nowMs)) ?? true;
   }
 
   /** Nodes in use in the bucket at this depth. */
@@ -276,12 +275,24 @@ export class RoutingTable {
 
   /** Returns the entry with the current endpoint, or -1. */
   #entryOfEndpoint(): number {
-    if (!this.#endpoints.mayContain(ip, port)) return -1;
+    if (this.#hosts.estimate(ip) === 0) return -1;
+    return this.#entriesOfHost().find((entry) => this.#hasEndpoint(entry)) ?? -1;
+  }
+
+  /** Returns the entries with the current IP address, or undefined if it may have one more. */
+  #entriesOfFullHost(): number[] | undefined {
+    if (!isHostFull(ip, this.#hosts.estimate(ip))) return undefined;
+    const entries = this.#entriesOfHost();
+    return isHostFull(ip, entries.length) ? entries : undefined;
+  }
+
+  #entriesOfHost(): number[] {
+    const entries: number[] = [];
     for (let depth = 0; depth < this.#buckets; depth++)
       for (let half = IN_USE; half <= REPLACEMENTS; half++)
         for (let entry = startOf(depth, half); entry < this.#endOf(depth, half); entry += ENTRY_WORDS)
-          if (this.#hasEndpoint(entry)) return entry;
-    return -1;
+          if (this.#words[entry + IP] === ip) entries.push(entry);
+    return entries;
   }
 
   /**
@@ -372,7 +383,7 @@ export class RoutingTable {
 
   /** Writes the current node. To overwrite an occupied entry, call `#removeFromFilter` first. */
   #put(entry: number, nowMs: number): void {
-    this.#endpoints.add(ip, port);
+    this.#hosts.add(ip);
     const words = this.#words;
     for (let word = 0; word < ID_WORDS; word++) words[entry + word] = id[word]!;
     words[entry + IP] = ip;
@@ -404,9 +415,13 @@ export class RoutingTable {
     return ageMs(this.#words[entry + LAST_SEEN]!, nowMs) >= QUESTIONABLE_AFTER_MS;
   }
 
-  #hasBadOrQuestionable(depth: number, nowMs: number): boolean {
+  #isStale(entry: number, nowMs: number): boolean {
+    return this.#isBad(entry) || this.#isQuestionable(entry, nowMs);
+  }
+
+  #hasStale(depth: number, nowMs: number): boolean {
     for (let entry = startOf(depth, IN_USE); entry < this.#endOf(depth, IN_USE); entry += ENTRY_WORDS)
-      if (this.#isBad(entry) || this.#isQuestionable(entry, nowMs)) return true;
+      if (this.#isStale(entry, nowMs)) return true;
     return false;
   }
 
@@ -419,8 +434,7 @@ export class RoutingTable {
   }
 
   #removeFromFilter(entry: number): void {
-    const words = this.#words;
-    this.#endpoints.remove(words[entry + IP]!, words[entry + PORT_AND_FAILURES]! & 0xffff);
+    this.#hosts.remove(this.#words[entry + IP]!);
   }
 
   #remove(entry: number): void {
@@ -481,18 +495,4 @@ export class RoutingTable {
     words.set(this.#words);
     this.#words = words;
   }
-}
-
-function bucketAt(depth: number): number {
-  return FIRST_BUCKET + depth * BUCKET_WORDS;
-}
-
-/** Offset of the first entry in one half of a bucket. */
-function startOf(depth: number, half: number): number {
-  return bucketAt(depth) + FIRST_ENTRY + half * BUCKET_SIZE * ENTRY_WORDS;
-}
-
-/** Offset of the bucket that contains an entry. */
-function bucketHolding(entry: number): number {
-  return bucketAt(((entry - FIRST_BUCKET) / BUCKET_WORDS) | 0);
 }
