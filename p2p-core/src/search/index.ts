@@ -1,5 +1,6 @@
 /** Search for torrents by name. See docs/explanation/index.md. SQLite loads only when a store opens. */
 export { type Announcer, startAnnouncer } from './announcer.ts';
+export { type CrawlOptions, type CrawlResult, crawlDht } from './crawler.ts';
 export { IndexError, type IndexErrorCode } from './errors.ts';
 export { type IndexNode, type IndexNodeOptions, type IndexStats, startIndexNode } from './index-node.ts';
 export type { IndexRow, SearchPage } from './row.ts';
