@@ -144,6 +144,12 @@ const attackMetrics = {
     'lower',
     'Share of the honest peers’ download that failed the hash check.',
   ),
+  shareCutOff: metric(
+    'Leeches cut off',
+    'share',
+    'lower',
+    'Share of the honest downloads that had not received one piece at the end.',
+  ),
   honestBanned: metric(
     'Bans of honest peers',
     'count',

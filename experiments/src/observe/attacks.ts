@@ -101,6 +101,7 @@ export class AttackWatch {
     const { ms, sentBytes, takenBytes } = this.#contested;
     const counts = (slot: string) => this.#isMeasured && this.isHonest(slot);
     const creditBytes = this.#total('creditBytes');
+    const leeches = this.#isMeasured ? this.#sources.downloads.flatMap(({ leeches }) => leeches) : [];
     return {
       honestDownload,
       lateDownload: timeQuantile(times.late, 0.5),
@@ -110,6 +111,7 @@ export class AttackWatch {
       attackerBusyShare: attackers > 0 ? this.#busy.value : undefined,
       attackerRate: divide(takenBytes, (attackers * ms) / 1_000),
       corruptShare: divide(traffic.total('corruptBytes', counts), traffic.total('downloadedBytes', counts)),
+      shareCutOff: divide(leeches.filter(({ progress }) => progress === 0).length, leeches.length),
       honestBanned: this.#tallies.size > 0 ? this.#total('honestBans') : undefined,
       creditShare: divide(creditBytes, creditBytes + this.#total('sentBytes')),
     };

@@ -2,6 +2,7 @@
 import type { Attack } from './attack.ts';
 import { collude } from './collude.ts';
 import { corrupt } from './corrupt.ts';
+import { eclipse } from './eclipse.ts';
 import { flood } from './flood.ts';
 import { freeRide } from './free-ride.ts';
 import { hog } from './hog.ts';
@@ -18,6 +19,7 @@ export const BEHAVIOURS = {
   hog,
   corrupt,
   flood,
+  eclipse,
 } satisfies Record<string, Attack>;
 
 export type Behaviour = keyof typeof BEHAVIOURS;
