@@ -4,7 +4,7 @@
  */
 import type { AttackConfig } from '@skep/contract';
 import type { Node, NodeOptions } from '@skep/p2p-core';
-import { type AttackOptions, createAttacker } from '@skep/p2p-core/attacks';
+import { createAttacker } from '@skep/p2p-core/attacks';
 import type { Host } from '@skep/p2p-core/host';
 import type { Service } from './services/service.ts';
 
@@ -14,7 +14,7 @@ export async function startAttackingNode(
   options: NodeOptions,
   attack: AttackConfig,
 ): Promise<{ node: Node; service: Service }> {
-  const { node, setRoster } = await createAttacker({ host }, options, attack as AttackOptions);
+  const { node, setRoster } = await createAttacker({ host }, options, attack);
   const service: Service = {
     apply: (commands) =>
       setRoster(commands.find((command) => command.kind === 'attack') ?? { accomplices: [], targets: [] }),

@@ -1,11 +1,14 @@
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
+import { collected, parseHostAndPort, parseInteger } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
 import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '../daemon/connect.ts';
 import { exitCodeHelp } from '../exit-codes.ts';
 import { printable } from '../terminal/format.ts';
+import type { DhtSearchFlags } from './search-dht.ts';
 import { printResults } from './search-results.ts';
 
-interface SearchFlags extends ClusterFlags {
+interface SearchFlags extends ClusterFlags, DhtSearchFlags {
+  readonly dht?: boolean;
   readonly json?: boolean;
   readonly node?: string;
   readonly page?: string;
@@ -17,9 +20,29 @@ export function searchCommand(perform: Perform): Command {
     .argument('<words...>', 'up to 8 words that must all match; the last may be the start of a word')
     .option('--node <node>', 'ask only this index node, such as index-2')
     .option('--page <page>', 'continue an earlier search, which printed this value')
+    .addOption(
+      new Option('--dht', 'search the DHT instead of a cluster; slower, and sees less').conflicts([
+        'api',
+        'cluster',
+        'node',
+        'page',
+      ]),
+    )
+    .addOption(
+      new Option(
+        '--dht-bootstrap <host:port>',
+        'search the DHT of this node instead of the public one; repeatable',
+      )
+        .argParser(collected(parseHostAndPort))
+        .implies({ dht: true }),
+    )
+    .option('--timeout <seconds>', 'with --dht, stop searching after this time', parseInteger(1, 86_400), 30)
     .addHelpText('after', exitCodeHelp)
     .action((words: string[], flags: SearchFlags) =>
-      perform(flags, (context) => searchCluster(context, words, flags)),
+      perform(flags, async (context) => {
+        const search = flags.dht ? (await import('./search-dht.ts')).searchDht : searchCluster;
+        return search(context, words, flags);
+      }),
     );
 }
 

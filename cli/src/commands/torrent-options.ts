@@ -56,7 +56,10 @@ export function withNodeOptions(command: Command): Command {
 }
 
 /** The nodes through which Skep joins the DHT. */
-export function bootstrapNodes(env: Context['env'], flags: NodeFlags): readonly HostAndPort[] {
+export function bootstrapNodes(
+  env: Context['env'],
+  flags: Pick<NodeFlags, 'dhtBootstrap'>,
+): readonly HostAndPort[] {
   return flags.dhtBootstrap ?? (isOffline(env) ? [] : publicRouters);
 }
 

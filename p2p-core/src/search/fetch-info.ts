@@ -32,6 +32,7 @@ export function fetchInfo(
     host,
     infoHash,
     info: () => undefined,
+    peers: () => [],
     provideInfo: (infoBytes) => {
       fetched = infoBytes;
       close();
@@ -59,6 +60,8 @@ function startSession(connection: PeerConnection, extensions: ExtensionRouter): 
     peerIdHex: connection.peerIdHex,
     address: connection.remoteAddress,
     listenAddress: connection.remoteAddress,
+    creditAddress: connection.remoteAddress,
+    isSeed: false,
     isCongested: false,
     ban: (reason) => connection.close(reason),
   };

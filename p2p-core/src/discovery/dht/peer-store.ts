@@ -186,7 +186,8 @@ export class PeerStore {
    * calls list the whole store.
    */
   nextInfoHashes(): Uint8Array {
-    const next = this.#swarms.entries().take(MAX_SAMPLED_INFO_HASHES).toArray();
+    const next: [string, Swarm][] = [];
+    for (const entry of this.#swarms) if (next.push(entry) === MAX_SAMPLED_INFO_HASHES) break;
     for (const [key, swarm] of next) {
       this.#swarms.delete(key);
       this.#swarms.set(key, swarm);
