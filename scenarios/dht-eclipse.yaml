@@ -1,0 +1,43 @@
+# yaml-language-server: $schema=../docs/reference/scenario.schema.json
+name: dht-eclipse
+question: Can fake identities hide a torrent in the DHT?
+description: >
+  One seeder and one leech look for each other in a DHT of 64 honest nodes. An attacker places 4 or 8 identities
+  next to the infohash. They accept announcements and never name a peer. The attacker starts 1 s before the
+  seeder, or 1 s too late.
+# On other runners, a seeder announces its file before the attacker learns the infohash.
+runners: [sim]
+
+vary:
+  - { name: 4-identities, set: { cluster.attackers.0.identities: 4 } }
+  - { name: 8-identities, set: { cluster.attackers.0.identities: 8 } }
+  - { name: 8-too-late, set: { timeline.0.fault.nodes: peer-64 } }
+repeats: 15
+measure: [shareCutOff]
+
+cluster:
+  bootstrap: 1
+  peers: 64
+  attackers: [{ behaviour: eclipse, identities: 8 }]
+  # Rare reports save processor time.
+  reportInterval: 10s
+  grace: 1m
+network: { latency: 10ms }
+content:
+  # The attacker is peer-64. It learns the infohash as a leech. The other peers only serve the DHT.
+  - { name: report.pdf, bytes: 64 KiB, leeches: [peer-2, peer-64], at: 5s }
+
+timeline:
+  # These nodes learn of the torrent 1 s later than the others.
+  - { at: 0s, fault: { kind: degrade, nodes: [peer-1, peer-2], with: control-api, delay: 1s, for: 10s } }
+
+expect:
+  # The cluster looks healthy in every variant.
+  metrics: [{ metric: serving, atLeast: 65 }]
+  variants:
+    - { metric: shareCutOff, of: 4-identities, atMost: 0% }
+    - { metric: shareCutOff, of: 8-identities, atLeast: 100% }
+    - { metric: shareCutOff, of: 8-too-late, atMost: 0% }
+
+sampleInterval: 5s
+limit: 30s
