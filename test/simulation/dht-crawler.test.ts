@@ -88,7 +88,7 @@ class Network {
     const result = await this.world.complete(
       crawlDht(
         { host, dht },
-        { limitMs: 120_000, onTorrent: ({ name }) => void names.push(name), ...options },
+        { limitMs: 600_000, onTorrent: ({ name }) => void names.push(name), ...options },
       ),
     );
     return { ...result, names: names.sort(), tookMs: this.world.nowMs - startMs };
@@ -115,8 +115,8 @@ describe('the DHT crawler', () => {
     expect(await network.crawl()).toMatchObject({ names: namesOf(20), torrents: 20, isFinished: true });
   });
 
-  it('reads a node that stores more than one sample', async () => {
-    const network = new Network();
+  it('reads a node that stores more than one sample, with 10 % loss', async () => {
+    const network = new Network(0.1);
     await network.seed(...namesOf(50));
     expect(await network.crawl()).toMatchObject({ names: namesOf(50), nodes: 1, infoHashes: 50 });
   });

@@ -44,6 +44,9 @@ const FETCHES_PER_VISIT = 4;
 const MAX_NODES = 100_000;
 const MAX_SAMPLES_PER_NODE = 50;
 const MAX_PEERS_PER_TORRENT = 8;
+/** Max lookups or samples that bring nothing new. A lookup skips slow nodes, and a sample can repeat. */
+const TRIES = 3;
+const RETRY_DELAY_MS = 500;
 /** In a small DHT, every lookup reaches every node. This pace uses half of a Skep node's rate limit. */
 const LOOKUP_INTERVAL_MS = 40;
 
@@ -118,7 +121,8 @@ class Crawl {
     this.#addNodes(neighbours.nodes);
     this.#nodes++;
     const sampled = new Set<string>();
-    for (let count = 0; count < MAX_SAMPLES_PER_NODE; count++) {
+    let repeats = 0;
+    for (let count = 0; count < MAX_SAMPLES_PER_NODE && repeats < TRIES; count++) {
       // The random target leads to other parts of the DHT.
       const target = this.#host.random.bytes(id.length);
       const answer = await this.#ask(address, { method: 'sample_infohashes', target });
@@ -127,7 +131,8 @@ class Crawl {
       const fresh = answer.infoHashes.filter((infoHash) => addNew(sampled, toHex(infoHash)));
       const queue = fresh.values();
       await Promise.all(Array.from({ length: FETCHES_PER_VISIT }, () => this.#guard(this.#fetchAll(queue))));
-      if (answer.intervalMs > 0 || fresh.length === 0 || sampled.size >= answer.stored) return;
+      if (fresh.length === 0) repeats++;
+      if (answer.intervalMs > 0 || sampled.size >= answer.stored) return;
     }
   }
 
@@ -142,8 +147,12 @@ class Crawl {
 
   async #fetch(infoHash: Uint8Array): Promise<void> {
     const host = this.#host;
-    const peers = shuffle(host.random, await this.#findPeers(infoHash));
-    for (const peer of peers.slice(0, MAX_PEERS_PER_TORRENT)) {
+    let peers = await this.#findPeers(infoHash);
+    for (let tries = 1; peers.length === 0 && tries < TRIES; tries++) {
+      await sleep(host.clock, RETRY_DELAY_MS, this.#signal);
+      peers = await this.#findPeers(infoHash);
+    }
+    for (const peer of shuffle(host.random, peers).slice(0, MAX_PEERS_PER_TORRENT)) {
       const bytes = await this.#wait<Uint8Array | undefined>((done) => fetchInfo(host, peer, infoHash, done));
       if (bytes === undefined) continue;
       const info = parseValidInfo(host, bytes);
