@@ -20,8 +20,7 @@ cluster:
   peers: 64
   attackers: [{ behaviour: eclipse, identities: 8 }]
   # Rare reports save processor time.
-  reportInterval: 10s
-  grace: 1m
+  reportInterval: 3s
 network: { latency: 10ms }
 content:
   # The attacker is peer-64. It learns the infohash as a leech. The other peers only serve the DHT.
@@ -29,7 +28,7 @@ content:
 
 timeline:
   # These nodes learn of the torrent 1 s later than the others.
-  - { at: 0s, fault: { kind: degrade, nodes: [peer-1, peer-2], with: control-api, delay: 1s, for: 10s } }
+  - { at: 0s, fault: { kind: degrade, nodes: [peer-1, peer-2], with: control-api, delay: 1s, for: 7s } }
 
 expect:
   # The cluster looks healthy in every variant.
