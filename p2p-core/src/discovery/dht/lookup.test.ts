@@ -106,6 +106,13 @@ describe('a lookup', () => {
     expect(distances(lookup.nearest())).toEqual([99, 50]);
   });
 
+  it('retries a slow start address once if no node has responded', () => {
+    const lookup = start();
+    lookup.addSeeds([addressAt(1)]);
+    for (let tries = 0; tries < 2; tries++) lookup.slow(lookup.next()!);
+    expect([lookup.queries, lookup.done]).toEqual([2, true]);
+  });
+
   it('finishes immediately if it has no candidates', () => {
     expect(start().done).toBe(true);
   });

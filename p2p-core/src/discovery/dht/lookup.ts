@@ -221,7 +221,9 @@ export class Lookup {
       if (slow < 0 && state === SLOW && !this.#askedAt(row)!.isRetried) slow = row;
       if (state === ANSWERED || state === ASKED) live++;
     }
-    return slow;
+    if (slow >= 0 || this.#answers > 0) return slow;
+    // Start addresses have no rank yet. They get their retry only if the lookup would otherwise fail.
+    return this.#seeds.find((seed) => words[seed + STATE] === SLOW && !this.#askedAt(seed)!.isRetried) ?? -1;
   }
 
   /**
