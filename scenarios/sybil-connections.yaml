@@ -1,0 +1,38 @@
+# yaml-language-server: $schema=../docs/reference/scenario.schema.json
+name: sybil-connections
+question: Can one machine lock everyone out of a seeder?
+description: >
+  A seeder accepts 80 connections. An attacker takes them all with 200 silent identities. Three honest leeches
+  arrive 15 s later. A defended seeder makes room by dropping a peer of the most crowded /24 network.
+
+  Result: Undefended, no leech gets a byte. Defended, all finish. An attacker with 128 networks instead of four
+  beats this defence too.
+runners: [sim, process]
+
+vary:
+  - { name: undefended, set: { cluster.reputation: none } }
+  - { name: defended, set: { cluster.reputation: shares } }
+  - { name: many-networks, set: { cluster.reputation: shares, cluster.attackers.0.groups: 128 } }
+repeats: 5
+measure: [finalProgress]
+
+cluster:
+  bootstrap: 1
+  peers: 2
+  upload: 256 KiB/s
+  attackers: [{ behaviour: hog, identities: 200, groups: 4 }]
+network: { latency: 20ms }
+content:
+  - { name: film.bin, bytes: 2 MiB, pieceSize: 64 KiB }
+
+timeline:
+  - { at: 15s, addPeers: 3 }
+
+expect:
+  metrics: [{ metric: honestBanned, atMost: 0 }]
+  variants:
+    - { metric: finalProgress, of: undefended, atMost: 0% }
+    - { metric: finalProgress, of: defended, atLeast: 100% }
+    - { metric: finalProgress, of: many-networks, atMost: 0% }
+
+limit: 80s
