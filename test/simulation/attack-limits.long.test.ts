@@ -21,27 +21,38 @@ describe('the limits under attack', { timeout: 300_000 }, () => {
     expect(await swarm.attackerBusyShare()).toBeLessThanOrEqual(0.1);
   });
 
-  test('Sybils get at least twice as much from max-flow-2 as from shares', async () => {
-    const shareUnder = async (reputation: 'max-flow-2' | 'shares') => {
-      const attack = { behaviour: 'sybil', identities: 30, groups: 2 } as const;
-      const swarm = await attackedSwarm({ ...busy, seeds: 2, leeches: 14, mebibytes: 3, options: { reputation }, attack });
-      return swarm.attackerBusyShare();
+  test("ten times as many identities multiply the attacker's credit under max-flow-2, but not under shares", async () => {
+    const creditOf = async (reputation: 'max-flow-2' | 'shares', identities: number) => {
+      const attack = { behaviour: 'sybil', identities, groups: 2 } as const;
+      const swarm = await attackedSwarm({ ...busy, seeds: 1, leeches: 0, options: { reputation }, attack });
+      await swarm.runFor(70);
+      return sum(swarm.seeds[0]!.node.reputation.standings().map(({ priority }) => priority));
     };
-    expect(await shareUnder('max-flow-2')).toBeGreaterThan(2 * (await shareUnder('shares')));
+    expect((await creditOf('max-flow-2', 40)) / (await creditOf('max-flow-2', 4))).toBeGreaterThan(5);
+    expect((await creditOf('shares', 40)) / (await creditOf('shares', 4))).toBeLessThanOrEqual(1.1);
   });
 
   test("a new address for each MiB gives at most 1.2 times a plain free rider's rate", async () => {
     const plain = await seconds('attackers', { behaviour: 'free-ride', peers: 4 });
-    expect(plain / (await seconds('attackers', { behaviour: 'whitewash', peers: 4 }))).toBeLessThanOrEqual(1.2);
+    expect(plain / (await seconds('attackers', { behaviour: 'whitewash', peers: 4 }))).toBeLessThanOrEqual(
+      1.2,
+    );
   });
 
   test('with 10 % polluters, at most 2 % of the bytes are corrupt and no honest peer is banned', async () => {
     // A piece has two blocks, so an honest peer can share a corrupt piece with the polluter.
-    const swarm = await attackedSwarm({ seeds: 1, leeches: 8, mebibytes: 8, pieceKib: 32, attack: { behaviour: 'corrupt' } });
+    const swarm = await attackedSwarm({
+      seeds: 1,
+      leeches: 8,
+      mebibytes: 8,
+      pieceKib: 32,
+      attack: { behaviour: 'corrupt' },
+    });
     const banned = new Set<string>();
     for (const { node } of swarm.honest) node.reputation.onBan(({ peer }) => banned.add(peer));
     await swarm.finish(swarm.leeches);
-    const total = (key: 'corruptBytes' | 'downloadedBytes') => sum(swarm.leeches.map(({ torrent }) => torrent!.status()[key]));
+    const total = (key: 'corruptBytes' | 'downloadedBytes') =>
+      sum(swarm.leeches.map(({ torrent }) => torrent!.status()[key]));
     expect(total('corruptBytes') / total('downloadedBytes')).toBeLessThanOrEqual(0.02);
     expect([...banned]).toEqual([swarm.attackers[0]!.host.address]);
   });

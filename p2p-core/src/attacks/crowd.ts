@@ -14,7 +14,7 @@ const MAX_BURST = 32;
 /** Pause after a victim has refused or dropped an identity. Dialling a full victim mostly replaces our own. */
 const PAUSE_MS = 3_000;
 
-/** The behaviour of one identity towards one victim. If it closes its connection, it gets a new one at once. */
+/** The behaviour of one identity towards one victim. */
 export interface Puppet extends Partial<Pick<PeerSession, 'onMessage' | 'onBlock' | 'onTurnEnd'>> {
   tick?(nowMs: number): void;
 }
@@ -41,7 +41,6 @@ export class Crowd {
   readonly #infoHash: Uint8Array;
   readonly #createPuppet: (connection: PeerConnection) => Puppet;
   readonly #victims = new Map<string, Victim>();
-  #isOver = false;
 
   constructor(
     context: AttackContext,
@@ -57,7 +56,6 @@ export class Crowd {
   start(signal: AbortSignal): void {
     repeat(this.#context.host.clock, TICK_MS, signal, () => this.#tick());
     signal.addEventListener('abort', () => {
-      this.#isOver = true;
       for (const { links } of this.#victims.values())
         for (const { connection } of links.values()) connection.close('The attack is over.');
     });
@@ -108,8 +106,6 @@ export class Crowd {
       },
       onEnd: () => {
         victim.links.delete(localHost);
-        if (this.#isOver) return;
-        if (connection.closeCode === 'closed') return this.#dial(address, victim, localHost);
         victim.burst = 1;
         if (victim.nextDialMs <= host.clock.now()) victim.nextDialMs = host.clock.now() + PAUSE_MS;
       },

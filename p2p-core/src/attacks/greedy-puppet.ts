@@ -1,5 +1,5 @@
 import { pieceLengthAt } from '../metainfo/index.ts';
-import type { PeerConnection } from '../torrent/peer-connection.ts';
+import type { PeerConnection, SessionMessage } from '../torrent/peer-connection.ts';
 import type { Torrent } from '../torrent/torrent.ts';
 import { type Block, encodeBlocks } from '../wire/peer-messages.ts';
 import type { Puppet } from './crowd.ts';
@@ -21,11 +21,6 @@ export function greedyPuppet(connection: PeerConnection, torrent: Torrent): Requ
   let depth = MIN_REQUESTS;
   let blocksThisTick = 0;
 
-  function offer(index: number): void {
-    if (piece === undefined) connection.send({ type: 'interested' });
-    piece = index;
-  }
-
   function request(): void {
     const { info } = torrent;
     if (isChoked || pending >= depth || info === undefined || piece === undefined || piece >= info.pieceCount)
@@ -44,11 +39,9 @@ export function greedyPuppet(connection: PeerConnection, torrent: Torrent): Requ
     onMessage(message) {
       if (message.type === 'choke' || message.type === 'unchoke') isChoked = message.type === 'choke';
       else if (message.type === 'reject') pending = Math.max(0, pending - 1);
-      else if (message.type === 'have') offer(message.index);
-      else if (message.type === 'have-all') offer(0);
-      else if (message.type === 'bitfield') {
-        const at = message.bits.findIndex((byte) => byte !== 0);
-        if (at >= 0) offer(8 * at + Math.clz32(message.bits[at]!) - 24);
+      else if (piece === undefined) {
+        piece = pieceOffered(message);
+        if (piece !== undefined) connection.send({ type: 'interested' });
       }
     },
     onBlock() {
@@ -63,4 +56,13 @@ export function greedyPuppet(connection: PeerConnection, torrent: Torrent): Requ
       request();
     },
   };
+}
+
+/** Returns a piece that the sender has, if the message names any. */
+export function pieceOffered(message: SessionMessage): number | undefined {
+  if (message.type === 'have') return message.index;
+  if (message.type === 'have-all') return 0;
+  if (message.type !== 'bitfield') return undefined;
+  const at = message.bits.findIndex((byte) => byte !== 0);
+  return at < 0 ? undefined : 8 * at + Math.clz32(message.bits[at]!) - 24;
 }
