@@ -21,12 +21,13 @@ function squatter(connection: PeerConnection): Puppet {
   let index: number | undefined;
   let isChoked = true;
   let dueMs = 0;
-  connection.send({ type: 'interested' });
   return {
     onMessage(message) {
       if (message.type === 'choke' || message.type === 'unchoke') isChoked = message.type === 'choke';
       if (message.type === 'reject') dueMs = 0;
-      index ??= pieceOffered(message);
+      if (index !== undefined) return;
+      index = pieceOffered(message);
+      if (index !== undefined) connection.send({ type: 'interested' });
     },
     tick(nowMs) {
       if (isChoked || index === undefined || nowMs < dueMs) return;
