@@ -2,7 +2,7 @@
  * Writes docs/results/. Usage: `npm run results -- [NAME | FOLDER]...`
  *
  * A name runs scenarios/NAME.yaml. A folder holds a finished study or run of a shipped scenario. Without
- * arguments, the script runs every scenario that the simulator supports.
+ * arguments, the script runs every scenario that the simulator supports, except for the long studies.
  */
 import { spawnSync } from 'node:child_process';
 import {
@@ -18,12 +18,14 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { runMetrics, type ScenarioPlan } from '@skep/contract';
-import { analyse, formatEstimate, planStudy, type StudySummary } from '@skep/experiments';
+import { analyse, formatEstimate, overviewText, planStudy, type StudySummary } from '@skep/experiments';
 import { readResults } from '@skep/experiments/node';
 
 const root = join(import.meta.dirname, '..');
 const pages = join(root, 'docs/results');
 const notice = '<!-- Written by npm run results. Do not edit. -->';
+/** These studies take hours, so they run only by name. */
+const longStudies = ['reputation'];
 
 const shipped = new Map(
   readdirSync(join(root, 'scenarios'))
@@ -57,12 +59,13 @@ function run(plan: ScenarioPlan, out: string): string {
   return folder;
 }
 
-/** Copies the figure of the first key metric and those that compare clients. Returns their file names. */
+/** Copies the main figure and those that compare clients. Returns their file names. */
 function copyFigures(name: string, folder: string, summary: StudySummary, scratch: string): string[] {
   const args = ['report', folder, '--out', join(scratch, 'report.html'), '--figures', scratch];
   const { figures } = skep<{ figures: string[] }>(...args);
   const metric = summary.keyMetrics[0]?.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-  const main = figures.find((path) => basename(path, '.svg') === metric) ?? figures[0];
+  const main =
+    figures.find((path) => basename(path, '.svg') === (summary.overview ? 'overview' : metric)) ?? figures[0];
   return figures
     .filter((path) => path === main || basename(path).startsWith('client-'))
     .map((path) => {
@@ -79,13 +82,18 @@ function copyReport(name: string, folder: string, scratch: string): string {
   return `See the [full report](${name}.html) and the [table of runs](${name}.csv).`;
 }
 
-function tableOf({ variants, keyMetrics }: StudySummary): string {
+function tableOf({ variants, keyMetrics, overview }: StudySummary): string {
+  if (overview !== undefined) return markdownTable(overviewText(overview));
   const headings = ['Variant', 'Runs', ...keyMetrics.map((metric) => runMetrics[metric].label)];
   const rows = variants.map(({ name, runs, metrics }) => [
     name,
-    runs.planned,
+    String(runs.planned),
     ...keyMetrics.map((metric) => formatEstimate(metrics[metric]?.median, runMetrics[metric].unit)),
   ]);
+  return markdownTable([headings, ...rows]);
+}
+
+function markdownTable([headings = [], ...rows]: readonly string[][]): string {
   return [headings, headings.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n');
 }
 
@@ -133,14 +141,17 @@ function writeIndex(): void {
     ),
     published.map(({ name, question = name }) => `- [${question}](${name}.md)`).join('\n'),
     wrap(
-      '`npm run results` runs all simulated scenarios and writes these pages again. To update one page, ' +
+      '`npm run results` runs the simulated scenarios and writes these pages again. ' +
+        `It skips the long studies (${longStudies.join(', ')}). To update one page, ` +
         'add the name of its scenario or the folder of a finished study.',
     ),
   ]);
 }
 
 const requested = process.argv.slice(2);
-const simulated = [...shipped.values()].filter((plan) => runnerOf(plan) === 'sim').map(({ name }) => name);
+const simulated = [...shipped.values()]
+  .filter((plan) => runnerOf(plan) === 'sim' && !longStudies.includes(plan.name))
+  .map(({ name }) => name);
 mkdirSync(pages, { recursive: true });
 for (const source of requested.length > 0 ? requested : simulated) {
   // `skep run` would reuse the runs of older code if the folder were not new.
