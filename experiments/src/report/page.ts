@@ -53,7 +53,7 @@ function Report({ results, summary }: ReportProps): ComponentChild {
   const answer = sentence.replace(/(?<=\d) (?=%|m?s\b|[KMGT]iB)/g, '\u00a0');
   const figures = figuresOf(results, summary);
   const views = figures.map((figure) => h(FigureView, figure));
-  // Only the completion curves and the overview are tall enough to stand beside the facts alone.
+  // Only the completion curves are tall enough to stand beside the facts alone. An overview stands above them.
   const beside = figures[0]?.panels || summary.overview ? 1 : figures.length;
   return h(
     'main',
@@ -67,7 +67,7 @@ function Report({ results, summary }: ReportProps): ComponentChild {
     ),
     h(
       'div',
-      { class: 'top' },
+      { class: summary.overview ? 'stacked' : 'top' },
       h('div', null, runs.planned === 1 && h(Tiles, summary), views.slice(0, beside)),
       h(Facts, { results, summary }),
     ),

@@ -76,7 +76,8 @@ function panelBlocks(panels: NonNullable<Figure['panels']>): Block[] {
 }
 
 function tableBlocks({ headings, rows, scale }: Table): Block[] {
-  const room = Math.min(220, letterWidth * Math.max(10, ...rows.map(({ name }) => name.length)));
+  const lengths = rows.flatMap(({ name, detail = '' }) => [name.length, detail.length]);
+  const room = Math.min(220, letterWidth * Math.max(10, ...lengths));
   const right = (column: number) => room + column * cellWidth;
   const left = right(headings.length - 1) + 32;
   const plot = { x: left, y: 4, width: width - left - 20 };

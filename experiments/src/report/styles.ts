@@ -79,6 +79,8 @@ h3 { font-size: 13px; font-weight: 600 }
 .warnings { border-left: 3px solid var(--doubt); padding-left: 22px; margin-left: 9px; color: var(--soft) }
 .top { display: grid; grid-template-columns: minmax(0, 1fr) 260px; gap: 0 40px }
 section, .tiles { margin-top: 28px }
+.stacked .facts ul { columns: 420px; column-gap: 40px }
+.stacked .facts li { break-inside: avoid }
 .facts h2 { margin-bottom: 8px }
 .facts li { display: flex; gap: 9px; margin-bottom: 8px }
 .facts li svg { margin-top: 2px }
