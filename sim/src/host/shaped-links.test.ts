@@ -210,3 +210,15 @@ describe('paths', () => {
       expect(now() - startMs).toBeLessThan(1_000 * wireOverhead + 90);
     }));
 });
+
+test('a request occupies the link for the bytes that it sends, not for those that it claims', () =>
+  bench(async ({ a, b, now }) => {
+    const { local } = await b.http.serve({ host: B, port: 0 }, async (request) =>
+      Response.json((await request.text()).length),
+    );
+    b.setConditions({ link: { downBytesPerSecond: 1e5 } });
+    const startMs = now();
+    const init = { method: 'POST', headers: { 'content-length': '2000000' }, body: 'x'.repeat(1e5) };
+    expect(await (await a.http.fetch(`http://${B}:${local.port}/`, init)).json()).toBe(1e5);
+    expect((now() - startMs) / 1_000).toBeCloseTo(1, 0);
+  }));

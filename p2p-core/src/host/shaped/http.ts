@@ -70,11 +70,10 @@ export class ShapedHttp implements Http {
 
   async #serve(request: Request, remote: Address, handler: HttpHandler): Promise<Response> {
     const route = new Route(this.#shape, remote.host, request.signal);
-    if (!route.isPlainIn)
-      await route.delayIncoming(HEAD_BYTES + Number(request.headers.get('content-length') ?? 0));
+    if (!route.isPlainIn) await route.delayIncoming(HEAD_BYTES);
     // The client aborted while the request was delayed. Skip the handler; the response is discarded.
     if (request.signal.aborted) return new Response(null, { status: 503 });
-    const response = await handler(request, remote);
+    const response = await handler(route.isPlainIn ? request : withShapedBody(request, route), remote);
     if (!route.isPlainOut) await route.delayOutgoing(HEAD_BYTES);
     if (response.body === null) return response;
     const { status, statusText, headers } = response;
@@ -101,6 +100,18 @@ export class ShapedHttp implements Http {
       return name;
     }
   }
+}
+
+/** Charges the link only for bytes that arrive. A false Content-Length could otherwise occupy it for free. */
+function withShapedBody(request: Request, route: Route): Request {
+  if (request.body === null) return request;
+  const body = shapeBody(request.body, {
+    pass: (bytes) => route.delayIncoming(bytes),
+    ahead: () => 1,
+    failed: (error) => error,
+    ended: () => undefined,
+  });
+  return new Request(request, { body, duplex: 'half' });
 }
 
 /** Delays traffic to and from one remote host. Aborting `signal` stops waits for the link or for a cut. */
