@@ -153,7 +153,7 @@ test.each([
   ['files', (deep: string) => file(deep)],
   ['link targets', (deep: string) => link('link', deep)],
 ])('accepts one very deep path, but not the cost of many such %s', (_, entryOf) => {
-  const entries = Array.from({ length: 30 }, (_, index) => entryOf(`${index}${'/a'.repeat(2_000)}`));
+  const entries = Array.from({ length: 3 }, (_, index) => entryOf(`${index}${'/a'.repeat(2_000)}`));
   expect(infoOf([file('b'), entries[0]!]).name).toBe('set');
   expect(() => infoOf([file('b'), ...entries])).toThrow('nested too deeply');
 });

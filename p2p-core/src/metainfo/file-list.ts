@@ -50,8 +50,8 @@ interface Entry {
 const MAX_PATH_BYTES = 4096;
 /** Max total path components. Checking more would block the event loop for seconds. */
 const MAX_NAMES = 600_000;
-/** Max sum of `nestingCost`. It allows 100,000 paths with seven levels and 200 characters. */
-const MAX_NESTING_COST = 150_000_000;
+/** Limits on the sum of `nestingCost`. They allow 100,000 paths with seven levels and 200 characters. */
+const NESTING_BUDGET = { base: 10_000_000, perFile: 3_000, max: 150_000_000 };
 /** BitComet marks padding by this name, not by an attribute. */
 const BITCOMET_PADDING = '_____padding_file_';
 
@@ -132,6 +132,7 @@ function readEntries(files: BencodeValue, root: string): Entry[] {
   const list = listOf(files);
   if (list === undefined || list.length === 0) throw invalidInfo("'files' is empty or not a list");
   const entries: Entry[] = [];
+  const budget = Math.min(NESTING_BUDGET.max, NESTING_BUDGET.base + NESTING_BUDGET.perFile * list.length);
   let [names, cost] = [0, 0];
   for (const [index, item] of list.entries()) {
     const file = dictOf(item);
@@ -143,7 +144,7 @@ function readEntries(files: BencodeValue, root: string): Entry[] {
     names += path.length + target.length;
     if (names > MAX_NAMES) throw invalidInfo(`it has more than ${MAX_NAMES} names of files and folders`);
     cost += nestingCost([root, ...path, ...target]);
-    if (cost > MAX_NESTING_COST) throw invalidInfo('its folders are nested too deeply');
+    if (cost > budget) throw invalidInfo('its folders are nested too deeply');
     // Links have no content, although some programs write a length for them.
     const length = attributes.includes('l') ? 0 : fileLengthOf(file, `'length' of file ${index}`);
     entries.push({ path, length, attributes, target });

@@ -8,7 +8,8 @@ import { createHandler } from './routes.ts';
 import type { IndexStore } from './store.ts';
 import { infoNamed } from './testing/index.ts';
 
-const [own, invented] = [infoNamed('own'), infoNamed('invented')];
+const files = Array.from({ length: 1_500 }, (_, index) => String(index).padEnd(200, 'x'));
+const [own, invented] = [infoNamed('own', { files }), infoNamed('invented')];
 
 function start(parseMs: number) {
   let nowMs = 0;
@@ -48,4 +49,10 @@ it('rests between costly uploads that end together', async () => {
   expect(onSecond).not.toHaveBeenCalled();
   setTimer.mock.calls.find(([delayMs]) => delayMs >= 700 && delayMs <= 1_400)![1]();
   expect(await second).toBe(204);
+});
+
+it('parses a large torrent only if it belongs to the cluster', async () => {
+  const { upload } = start(0);
+  const large = infoNamed('invented', { files });
+  expect([await upload(large), await upload(large, '10.6.6.6'), await upload(own)]).toEqual([429, 413, 204]);
 });

@@ -8,6 +8,8 @@ import { IndexError } from './errors.ts';
 const DAY_MS = 24 * 3_600_000;
 /** Per address group. Bytes count because parsing 4 MiB of file names takes almost a second. */
 const DAILY_LIMIT = { uploads: 1_000, bytes: 64 * 2 ** 20 };
+/** On a busy computer, parsing a larger torrent can silence a node until its cluster replaces it. */
+const MAX_FOREIGN_BYTES = 256 * 1024;
 const MAX_GROUPS = 100_000;
 /** Each running upload can hold 4 MiB. Strangers may use only half of the places. */
 const MAX_RUNNING = 32;
@@ -49,10 +51,17 @@ export class Quota {
     }
   }
 
-  /** Counts an exempt address's upload of a torrent that is not exempt. Throws IndexError `over-quota`. */
+  /** Limits the torrents that are not in `exemptTorrents`. Throws IndexError `over-quota` or `too-large`. */
   admit(ip: string, infoHash: Uint8Array, bytes: number): void {
-    if (this.exempt.has(ip) && this.exemptTorrents?.has(toHex(infoHash)) === false)
-      this.#charge(groupOf(ip), { uploads: 1, bytes });
+    if (this.exemptTorrents?.has(toHex(infoHash)) !== false) return;
+    const isExempt = this.exempt.has(ip);
+    // An exempt sender must try again, because it may have learnt of a torrent before this node did.
+    if (bytes > MAX_FOREIGN_BYTES)
+      throw new IndexError(
+        isExempt ? 'over-quota' : 'too-large',
+        'The torrent is too large for this index. Add it to the cluster first.',
+      );
+    if (isExempt) this.#charge(groupOf(ip), { uploads: 1, bytes });
   }
 
   #hasRoomFor(group: string | undefined): boolean {
