@@ -3,6 +3,9 @@ import type { HttpServer } from '@skep/p2p-core/host';
 import { Tracker } from '../clients/tracker.ts';
 import type { Service, ServiceContext } from './service.ts';
 
+/** Keeps a flood within the memory of a bootstrap node's container. */
+const maxConnections = 512;
+
 export function createTrackerService({ config, host }: ServiceContext): Service | undefined {
   if (!config.hasClients || config.role !== 'bootstrap') return undefined;
   const tracker = new Tracker(host);
@@ -10,8 +13,10 @@ export function createTrackerService({ config, host }: ServiceContext): Service 
   return {
     async apply(commands) {
       for (const command of commands) if (command.kind === 'serve-tracker') tracker.allow(command);
-      server ??= await host.http.serve({ host: config.listen.host, port: config.healthPort }, (request) =>
-        tracker.answer(request),
+      server ??= await host.http.serve(
+        { host: config.listen.host, port: config.healthPort },
+        (request) => tracker.answer(request),
+        { maxConnections },
       );
     },
     isReady: () => server !== undefined,

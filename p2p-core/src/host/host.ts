@@ -234,6 +234,8 @@ export interface HttpInit {
 export interface HttpServerOptions {
   /** Serves HTTPS only. @default plain HTTP */
   readonly tls?: ServerIdentity;
+  /** Bounds a real server's memory. At the limit, a new connection replaces an idle one. @default 4096 */
+  readonly maxConnections?: number;
 }
 
 /** The server's TLS key and certificate, in PEM format. */

@@ -144,11 +144,11 @@ function readEntries(files: BencodeValue, root: string): Entry[] {
     names += path.length + target.length;
     if (names > MAX_NAMES) throw invalidInfo(`it has more than ${MAX_NAMES} names of files and folders`);
     cost += nestingCost([root, ...path, ...target]);
-    if (cost > budget) throw invalidInfo('its folders are nested too deeply');
     // Links have no content, although some programs write a length for them.
     const length = attributes.includes('l') ? 0 : fileLengthOf(file, `'length' of file ${index}`);
     entries.push({ path, length, attributes, target });
   }
+  if (cost > budget) throw invalidInfo('its folders are nested too deeply');
   return entries;
 }
 

@@ -1,5 +1,6 @@
 /** Index nodes on real sockets and files. The tests in test/index/ cover time and faults in the simulator. */
 import { mkdtempSync, rmSync } from 'node:fs';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
@@ -65,4 +66,15 @@ it('refuses bad requests and stores nothing from them', async () => {
   expect(await statusOf('/info', info.infoBytes)).toBe(204);
   expect(await statusOf('/info', infoNamed('one too many').infoBytes)).toBe(507);
   expect(await statusOf('/info', info.infoBytes)).toBe(204);
+});
+
+it('keeps only 128 connections, and still answers', async () => {
+  const { index, statusOf } = await start();
+  const sockets = Array.from({ length: 200 }, () =>
+    connect(index.listen)
+      .on('error', () => {})
+      .resume(),
+  );
+  await expect.poll(() => sockets.filter(({ closed }) => !closed).length, { timeout: 20_000 }).toBe(128);
+  expect(await statusOf('/search?q=a')).toBe(200);
 });

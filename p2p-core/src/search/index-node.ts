@@ -7,6 +7,8 @@ import { Replication } from './replication.ts';
 import { createHandler } from './routes.ts';
 import { type IndexStoreOptions, openIndexStore } from './store.ts';
 
+/** Each connection can hold an unread answer of almost 1 MB, and a container has only 512 MiB. */
+const MAX_CONNECTIONS = 128;
 const SWEEP_CHECK_MS = 1_000;
 
 export interface IndexNodeOptions extends IndexStoreOptions {
@@ -43,10 +45,12 @@ export async function startIndexNode(
   const replication = new Replication({ host, store });
   const quota = new Quota(host.clock);
   const handler = createHandler({ host, store, quota, progress: replication });
-  const server = await host.http.serve(options.listen, handler).catch(async (error) => {
-    await store.close();
-    throw error;
-  });
+  const server = await host.http
+    .serve(options.listen, handler, { maxConnections: MAX_CONNECTIONS })
+    .catch(async (error) => {
+      await store.close();
+      throw error;
+    });
 
   let isClosed = false;
   let timer: Timer | undefined;

@@ -12,7 +12,7 @@ const DAILY_LIMIT = { uploads: 1_000, bytes: 64 * 2 ** 20 };
 const MAX_FOREIGN_BYTES = 256 * 1024;
 const MAX_GROUPS = 100_000;
 /** Each running upload can hold 4 MiB. Strangers may use only half of the places. */
-const MAX_RUNNING = 32;
+const MAX_RUNNING = 16;
 const MAX_RUNNING_PER_GROUP = 4;
 
 export class Quota {

@@ -26,7 +26,7 @@ export async function serveHttp(
   local: Address,
   handler: HttpHandler,
   report: (error: unknown) => void,
-  { tls }: HttpServerOptions = {},
+  { tls, maxConnections }: HttpServerOptions = {},
 ): Promise<HttpServer> {
   const queue = new FairQueue();
   const onRequest = (request: IncomingMessage, response: ServerResponse): void => {
@@ -54,7 +54,7 @@ export async function serveHttp(
   const server = getBuiltinModule('node:http').createServer(options, onRequest);
   server.maxHeadersCount = MAX_HEADERS;
   server.on('checkExpectation', onRequest);
-  const connections = new HttpConnections();
+  const connections = new HttpConnections(maxConnections);
   // Node's own listener starts the HTTP parser, which has to wait for the TLS handshake.
   const parsers = server.listeners('connection');
   const parse = (socket: Socket): void => {

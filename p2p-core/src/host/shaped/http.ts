@@ -111,7 +111,7 @@ function withShapedBody(request: Request, route: Route): Request {
     failed: (error) => error,
     ended: () => undefined,
   });
-  return new Request(request, { body, duplex: 'half' });
+  return new Request(request, { body, duplex: 'half' } as RequestInit);
 }
 
 /** Delays traffic to and from one remote host. Aborting `signal` stops waits for the link or for a cut. */
