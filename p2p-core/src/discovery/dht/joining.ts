@@ -5,6 +5,8 @@
 import type { Address, Clock, Random, Timer } from '../../host/host.ts';
 import { shuffle } from '../../host/random.ts';
 import type { DhtNode } from './dht-node.ts';
+import { ipOf } from './endpoint.ts';
+import { isHostFull } from './host-limit.ts';
 import { randomIdSharingPrefix } from './node-id.ts';
 import { BUCKET_SIZE } from './routing-table.ts';
 
@@ -105,10 +107,10 @@ export class Joining {
 
   #drawSeeds(): Address[] {
     const { random } = this.#components;
-    return [...shuffle(random, [...this.#bootstrap]), ...shuffle(random, [...this.#hints])].slice(
-      0,
-      MAX_SEEDS,
-    );
+    return [
+      ...shuffle(random, [...this.#bootstrap]),
+      ...withinHostLimit(shuffle(random, [...this.#hints])),
+    ].slice(0, MAX_SEEDS);
   }
 
   /**
@@ -160,4 +162,14 @@ export class Joining {
     });
     this.#pauseMs = Math.min(this.#pauseMs * 2, MAX_PAUSE_MS);
   }
+}
+
+/** Lookups trust all their start addresses, but any peer can add hints with `port` messages. */
+function withinHostLimit(hints: readonly Address[]): Address[] {
+  const portsByHost = new Map<string, Set<number>>();
+  return hints.filter(({ host, port }) => {
+    const ports = portsByHost.get(host) ?? new Set();
+    if (!isHostFull(ipOf(host), ports.size)) portsByHost.set(host, ports.add(port));
+    return ports.has(port);
+  });
 }
