@@ -12,6 +12,7 @@ import {
   parseTracker,
 } from '../arguments.ts';
 import type { Context } from '../context.ts';
+import { watchDisk } from './slow-disk.ts';
 import { checkNames } from './torrent-source.ts';
 
 export interface NodeFlags {
@@ -71,7 +72,9 @@ export async function openNode(
 ): Promise<Node> {
   const isAnyHost = flags.host === '0.0.0.0' || flags.host === '::';
   // Connect from --host, because trackers record the source address of an announce.
-  const own = isAnyHost ? host : { ...createNodeHost({ outgoingHost: flags.host }), files: host.files };
+  const own = isAnyHost
+    ? host
+    : watchDisk({ host: createNodeHost({ outgoingHost: flags.host }), output }).host;
   const bootstrap = bootstrapNodes(env, flags);
   checkNames({ host, output }, flags.dhtBootstrap, '--dht-bootstrap');
   checkNames({ host, output }, flags.peer, '--peer');

@@ -277,3 +277,10 @@ test.each(['checking', 'downloading'] as const)('reports a long wait for the fil
     expect.stringContaining('check the disk'),
   ]);
 });
+
+test('does not complain about the first blocks after a long wait', () => {
+  const status = statusOf('downloading', {});
+  expect(linesOf((second) => ({ ...status, downloadedBytesThisRun: Math.max(0, second - 110) }))).toEqual([
+    `skep: ${noPeers}`,
+  ]);
+});

@@ -166,7 +166,9 @@ export class ProblemReporter {
     if (reached !== this.#lastProgress) this.#quietSince = this.#now();
     this.#lastProgress = reached;
     const to = [state, progress].join();
-    if (to !== this.#advanced.to) this.#advanced = { to, atMs: this.#now() };
+    // Time without any data has its own explanation, so start again when data returns.
+    const isIdle = state === 'downloading' && progress < 1 && this.#isQuietFor(STALLED_MS);
+    if (isIdle || to !== this.#advanced.to) this.#advanced = { to, atMs: this.#now() };
     if (state !== 'seeding' && this.#isQuietFor(REPEAT_MS))
       for (const [reason, at] of this.#printed) if (at < this.#quietSince) this.#printed.delete(reason);
     const isQuiet = this.#isQuietFor(QUIET_MS);
