@@ -12,6 +12,8 @@ description: >
   the end. So the study judges their share twice: over the whole download, and while the swarm is busy. Each
   victim of a polluter loses at least one piece before it can ban it. So the limit for corrupt data needs many
   small pieces, and pieces of 64 KiB miss it.
+
+  The Sybil cases use half the upload rate. At the full rate, the busy swarm misses the limit too.
 runners: [sim]
 
 vary:
