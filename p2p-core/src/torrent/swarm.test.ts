@@ -147,3 +147,17 @@ test('a seed serves a local peer whose address an attacker has used to get it ba
   await swarm.seed(node, metainfo, { peers: [leech.listen] });
   await torrent.waitFor(isDone);
 });
+
+test('a local attacker cannot delay the next call to a seed by failing under its port', async () => {
+  const metainfo = await swarm.makeContent({ 'a.bin': 300_000 });
+  const { infoHash } = metainfo.info;
+  const [node, leech] = [await swarm.makeNode(), await swarm.makeNode()];
+  await swarm.seed(node, metainfo);
+  const magnet = formatMagnet({ infoHash, trackers: [], peers: [] });
+  const torrent = await leech.add({ magnet, contentRoot: join(swarm.scratch, 'leech'), mode: 'download' });
+  await torrent.waitFor(({ state }) => state === 'metadata');
+  await sendBadMetadata(await occupy(leech, infoHash, { extensions: true }), node.listen.port);
+  await expect.poll(() => torrent.status().peers.connected, { timeout: 20_000 }).toBe(0);
+  expect(torrent.status().peers.failed).toEqual({});
+  await torrent.waitFor(isDone);
+});

@@ -206,7 +206,9 @@ export class Swarm {
     // A short connection without any payload counts as a failed attempt.
     const isUseless = livedMs < SHORT_LIFE_MS && peer.transferredBytes === 0;
     const isWrong = peer.connection.closeCode === 'protocol';
-    const failure = isWrong ? 'protocol' : isUseless ? 'closed' : undefined;
+    // Any local program can claim a local peer's port. Its faults must not delay our next call to that peer.
+    const isUnproven = !peer.connection.isOutgoing && isLoopback(peer.address.host);
+    const failure = isUnproven ? undefined : isWrong ? 'protocol' : isUseless ? 'closed' : undefined;
     this.#forget(peer);
     if (peer.listenAddress !== undefined) this.#noteEnd(peer.listenAddress, { failure, isSeed });
     this.connect();
