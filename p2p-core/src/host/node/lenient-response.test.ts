@@ -41,6 +41,7 @@ test.each([
   '200 OK\nContent-Range: bytes 0-6/7\n\nd1:a0:e',
   '200 OK\nContent-Range: 0-6/7\n\nd1:a0:e',
   '200 OK\nContent-Length: 7\nTransfer-Encoding: chunked\n\nd1:a0:e',
+  '200 OK\nContent-Length:\n 7\nd1: x\n\nd1:a0:e',
   '+0200 OK\nContent-Length: 7\n\nd1:a0:e',
   '200 OK\nContent-Length: 7\njunk\nd1:a0:e',
 ])('finds the body of %j', (text) => {

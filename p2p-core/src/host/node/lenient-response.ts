@@ -74,7 +74,7 @@ export class LenientResponse {
       // An indented line continues the previous one (RFC 9112, section 5.2).
       const start = /^[ \t]/.test(line) ? (this.#headerLines.pop() ?? '') : '';
       this.#headerLines.push(start + line.replace(/\r$/, ''));
-      this.#isAfterJunk = !line.includes(':');
+      this.#isAfterJunk = start === '' && !line.includes(':');
     } else if (this.status < 200) {
       // Skip a 1xx response. The final response follows.
       this.status = 0;
