@@ -212,7 +212,7 @@ test.each([true, false])('the policy decides who gets the regular slots (seeding
 });
 
 describe('priorities and address groups', () => {
-  /** Seeds for 3,000 rounds. Returns each group's part of the unchoked time. */
+  /** Seeds for 3,000 rounds. Returns the part of the unchoked time of the peers with a name prefix. */
   function timeShares(peers: TestPeer[], beforeRound = (_choker: Choker<TestPeer>) => {}) {
     const random = new RandomStream(1, 'choker');
     const choker = new Choker<TestPeer>(
@@ -225,10 +225,13 @@ describe('priorities and address groups', () => {
       choker.tick(peers, true, round * 10_000);
       served.push(...choker.unchoked.keys());
     }
-    return (group: string) => served.filter((each) => groupOf(each) === group).length / served.length;
+    return (prefix: string) => served.filter(({ name }) => name.startsWith(prefix)).length / served.length;
   }
   const group = (name: string, length: number, unchokePriority = 0) =>
     Array.from({ length }, (_, at) => peer(`${name}.${at}`, { unchokePriority }));
+  /** Peers that each have their own group. */
+  const apart = (name: string, length: number, unchokePriority: number) =>
+    Array.from({ length }, (_, at) => peer(`${name}${at}`, { unchokePriority }));
 
   test('a leech ranks by rate, and by priority only among equal rates', () => {
     const choker = makeChoker();
@@ -238,25 +241,29 @@ describe('priorities and address groups', () => {
   });
 
   test('a seed divides its regular slots in proportion to priority', () => {
-    const shareOf = timeShares([...group('high', 10, 3), ...group('low', 10, 1)]);
-    // Each group also has half of the optimistic slot.
+    const shareOf = timeShares([...apart('high', 10, 3), ...apart('low', 10, 1)]);
+    // Each kind also has half of the optimistic slot.
     expect(shareOf('high')).toBeCloseTo((2 * 0.75 + 0.5) / 3, 1);
   });
 
   test.each([1, 50])(
     "%d strangers in one group get only that group's part of the optimistic slot",
     (count) => {
-      expect(timeShares([...group('known', 6, 1), ...group('fake', count)])('fake')).toBeCloseTo(0.5 / 3, 1);
+      // Five groups are left for the optimistic slot.
+      expect(timeShares([...apart('known', 6, 1), ...group('fake', count)])('fake')).toBeCloseTo(
+        1 / 5 / 3,
+        1,
+      );
     },
   );
 
   test('moving all credit to the identity that has waited longest wins no extra turns', () => {
     const fakes = group('fake', 40);
-    const shareOf = timeShares([...group('known', 9, 1), ...fakes], ({ unchoked }) => {
+    const shareOf = timeShares([...apart('known', 9, 1), ...fakes], ({ unchoked }) => {
       if (unchoked.has(fakes[0]!)) fakes.push(fakes.shift()!);
       for (const fake of fakes) Object.assign(fake, { unchokePriority: fake === fakes[0] ? 1 : 0 });
     });
-    expect(shareOf('fake')).toBeCloseTo((2 * 0.1 + 0.5) / 3, 1);
+    expect(shareOf('fake')).toBeCloseTo((2 * 0.1 + 1 / 8) / 3, 1);
   });
 
   test('free slots go to peers with credit, and then to each group in turn', () => {
@@ -267,4 +274,16 @@ describe('priorities and address groups', () => {
     const filled = choker.fill([...group('fake', 5), peer('new'), known], 1);
     expect(filled.map(({ name }) => name)).toEqual(['known', 'fake.0', 'new']);
   });
+});
+
+test('a seed gives each waiting group a slot before one group gets a second', () => {
+  const choker = makeChoker();
+  // These identities connect first and praise each other.
+  const sybils = [1, 2, 3, 4, 5, 6].map((number) => peer(`eve.${number}`, { unchokePriority: 1_000 }));
+  choker.tick(sybils, true, 0);
+  const ann = peer('ann');
+  for (let nowMs = 10_000; nowMs < 200_000; nowMs += 10_000) {
+    choker.tick([...sybils, ann], true, nowMs);
+    expect(names(choker)).toContain('ann');
+  }
 });

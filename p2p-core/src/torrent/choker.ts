@@ -1,6 +1,7 @@
 /**
  * Chooses the peers to upload to. Only a few are unchoked at a time, so that each gets a useful rate:
- * - The regular slots go to the peers that the `ChokePolicy` ranks highest.
+ * - The regular slots go to the peers that the `ChokePolicy` ranks highest. A seed gives an address group a
+ *   second slot only if every group has one.
  * - One optimistic slot goes to a random address group, and then to a random peer in it, so more identities in
  *   one group win nothing. New peers are three times as likely to get it (BEP 3, "Choking and Optimistic
  *   Unchoking").
@@ -90,7 +91,7 @@ export class Choker<P extends ChokerPeer> {
   }
 
   /** Moves each group's second peer behind the first peers of all groups, and so on. */
-  #alternateGroups(peers: P[]): P[] {
+  #alternateGroups(peers: readonly P[]): P[] {
     const counts = new Map<string, number>();
     return peers
       .map((peer) => {
@@ -146,7 +147,8 @@ export class Choker<P extends ChokerPeer> {
       pointsOf: (peer) => this.#pointsOf(peer),
       lastServedMs: (peer) => this.#waitingSince(peer),
     });
-    const chosen = new Set(ranked.slice(0, this.#slots));
+    // A seed ranks by hearsay and order of arrival. Both are easy to forge, so one group must not win all slots.
+    const chosen = new Set((isSeeding ? this.#alternateGroups(ranked) : ranked).slice(0, this.#slots));
     // A peer that keeps its slot after its turn is over starts a new turn.
     for (const peer of chosen)
       if (isSeeding && this.#turnOf(peer, nowMs) === 'over') this.#unchoked.set(peer, nowMs);
