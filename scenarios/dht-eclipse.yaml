@@ -4,14 +4,18 @@ question: Can fake identities hide a torrent in the DHT?
 description: >
   One seeder and one leech look for each other in a DHT of 64 honest nodes. An attacker places 4 or 8 identities
   next to the infohash. They accept announcements and never name a peer. The attacker starts 1 s before the
-  seeder, or 1 s too late.
+  seeder, or 2 s after it, when the leech has already looked the torrent up.
 # On other runners, a seeder announces its file before the attacker learns the infohash.
 runners: [sim]
 
 vary:
   - { name: 4-identities, set: { cluster.attackers.0.identities: 4 } }
   - { name: 8-identities, set: { cluster.attackers.0.identities: 8 } }
-  - { name: 8-too-late, set: { timeline.0.fault.nodes: peer-64 } }
+  - name: 8-too-late
+    set:
+      timeline:
+        - { at: 0s, fault: { kind: degrade, nodes: peer-2, with: control-api, delay: 500ms, for: 7s } }
+        - { at: 4s, fault: { kind: pause, nodes: peer-64, for: 3s } }
 repeats: 15
 measure: [shareCutOff]
 
