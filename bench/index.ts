@@ -59,6 +59,7 @@ try {
   const store = await openIndexStore(host, join(directory, 'first'));
   await printRate(`add ${rows} rows (goal: 5000 rows/s)`, rows, () => store.add(infos));
   await store.close();
+  await printRate('check the file at the start', rows, async () => (await start('first')).close());
   console.log(`disk: ${Math.round(statSync(join(directory, 'first')).size / rows)} bytes per row`);
 
   const [first, second] = [await start('first'), await start('second')];

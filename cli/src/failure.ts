@@ -58,6 +58,7 @@ const hostExitCodes: Record<HostErrorCode, ExitCode> = {
   untrusted: exitCodes.unreachable,
   'disk-full': exitCodes.machine,
   'too-large': exitCodes.failed,
+  damaged: exitCodes.failed,
   'unsafe-path': exitCodes.failed,
   io: exitCodes.machine,
 };

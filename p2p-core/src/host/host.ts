@@ -39,6 +39,7 @@ export type HostErrorCode =
   | 'permission'
   | 'untrusted'
   | 'disk-full'
+  | 'damaged'
   | 'too-large'
   | 'unsafe-path'
   | 'io';
@@ -335,12 +336,12 @@ export interface FileStat {
 
 /** SQLite with FTS5. Statements must use neither `random()` nor the time, so that simulated runs repeat. */
 export interface Databases {
-  /** Opens or creates a database and its parent directories. Rejects with `locked` if it is already open. */
+  /** Opens or creates a database and its parent directories. Rejects with `locked` or `damaged`. */
   open(path: string): Promise<Database>;
 }
 
 export interface Database {
-  /** Runs a query on the main thread. It sees only writes that have reached the disk. Throws `io`. */
+  /** Runs a query on the main thread. It sees only writes that have reached the disk. Throws `io` or `damaged`. */
   read(sql: string, ...values: SqlValue[]): readonly SqlRow[];
   /** Runs all statements or none. Once resolved, they survive power loss. Rejects with `disk-full` or `io`. */
   write(statements: readonly SqlStatement[]): Promise<void>;

@@ -1,4 +1,4 @@
-import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
@@ -101,7 +101,7 @@ it('hides a blocked torrent, also after a restart, until the block ends', async 
 });
 
 it('a sweep deletes expired rows and all cursors, including that of a running pull', async () => {
-  const { store, hours } = await start('live film', 'dead film');
+  const { store, hours, open } = await start('live film', 'dead film');
   const cursor = { ...store.cursorOf('partner'), after: 7 };
   await store.saveCursor('partner', cursor);
   hours.now = 23;
@@ -117,6 +117,8 @@ it('a sweep deletes expired rows and all cursors, including that of a running pu
     1,
     0,
   ]);
+  await store.close();
+  expect(found(await open(), 'film')).toEqual(['live film']);
 });
 
 it('a clock that jumps neither expires rows early nor keeps them forever', async () => {
@@ -152,4 +154,25 @@ it('cursors survive a restart, and a restored backup lists all that it has added
       ...expected!,
     ]);
   }
+});
+
+it.each([
+  ['header', 0],
+  ['last page', -4096],
+])('starts empty if the %s of its file is damaged', async (_, offset) => {
+  const { store, open, directory } = await start(...Array.from({ length: 200 }, (_, at) => `old ${at}`));
+  await store.close();
+  const bytes = readFileSync(join(directory, 'index'));
+  bytes.subarray(offset).fill(0xff, 0, 4096);
+  writeFileSync(join(directory, 'index'), bytes);
+  const again = await open();
+  await again.add(named('new'));
+  expect([again.rowCount, found(again, 'new')]).toEqual([1, ['new']]);
+});
+
+it('keeps a file that fails to open for another reason', async () => {
+  const { store, open } = await start('film');
+  await expect(open()).rejects.toMatchObject({ code: 'locked' });
+  await store.close();
+  expect((await open()).rowCount).toBe(1);
 });

@@ -7,7 +7,15 @@
  * partner's cursor is still true, even after it has made new changes.
  */
 import { equalBytes, toHex } from '../bytes.ts';
-import type { Compute, Database, Host, SqlRow, SqlStatement, SqlValue } from '../host/host.ts';
+import {
+  type Compute,
+  type Database,
+  type Host,
+  HostError,
+  type SqlRow,
+  type SqlStatement,
+  type SqlValue,
+} from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import { batches } from './batches.ts';
 import { IndexError } from './errors.ts';
@@ -50,14 +58,29 @@ export interface Cursor extends Position {
   readonly sweptAt: number;
 }
 
-/** Opens or creates a store. Rejects with HostError, as all of the store's methods do if the disk fails. */
+/**
+ * Opens or creates a store. Replaces a file that is damaged or not a database, because partners and seeds can
+ * supply the rows again. Rejects with HostError, as all of the store's methods do if the disk fails.
+ */
 export async function openIndexStore(
   host: Host,
   path: string,
   options: IndexStoreOptions = {},
 ): Promise<IndexStore> {
+  try {
+    return await openChecked(host, path, options);
+  } catch (error) {
+    if (!(error instanceof HostError && error.code === 'damaged')) throw error;
+    for (const file of [`${path}-wal`, path]) await host.files.remove(file);
+    return openChecked(host, path, options);
+  }
+}
+
+async function openChecked(host: Host, path: string, options: IndexStoreOptions): Promise<IndexStore> {
   const database = await host.databases.open(path);
   try {
+    if (database.read('PRAGMA quick_check(1)')[0]!.quick_check !== 'ok')
+      throw new HostError('damaged', `${path} is damaged. Check the disk.`);
     if (database.read('PRAGMA user_version')[0]!.user_version === 0)
       await database.write([
         ...SCHEMA.map((sql) => [sql] as const),

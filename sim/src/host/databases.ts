@@ -28,7 +28,8 @@ export class SimDatabases implements Databases {
       const file = disk.tree.openFile(path, disk.wallTime());
       if (this.#openFiles.has(file)) throw new HostError('locked', `${path} is in use. Close it first.`);
       if (!stored.has(file)) {
-        if (file.data.length > 0) throw new HostError('io', `${path} is not a database. Check the path.`);
+        if (file.data.length > 0)
+          throw new HostError('damaged', `${path} is not a database. Check the path.`);
         stored.set(file, new Sqlite(':memory:'));
       }
       return this.#connect(path, file);

@@ -46,7 +46,7 @@ export function describeDatabases(test: WorldTest): void {
       await host.files.remove(path);
       expect((await host.databases.open(path)).read('SELECT name FROM sqlite_schema')).toEqual([]);
       await host.files.writeAtomic(`${path}2`, pattern(5_000));
-      expect(await codeOf(host.databases.open(`${path}2`))).toBe('io');
+      expect(await codeOf(host.databases.open(`${path}2`))).toBe('damaged');
     });
 
     test('full-text search works with a limit on the row id', async (world) => {

@@ -6,8 +6,9 @@ import { HostError, type HostErrorCode, type SqlRow, type SqlStatement, type Sql
 const FAILURES: Readonly<Record<number, readonly [HostErrorCode, advice: string]>> = {
   5: ['locked', 'Stop the program that uses it.'],
   8: ['permission', 'Check the owner and permissions.'],
-  11: ['io', 'Restore or remove the file.'],
+  11: ['damaged', 'Restore or remove the file.'],
   13: ['disk-full', 'Free some space.'],
+  26: ['damaged', 'Restore or remove the file.'],
 };
 const MAX_PREPARED_STATEMENTS = 100;
 
