@@ -8,6 +8,10 @@ export class RequestQueue {
     return this.#blocks.size;
   }
 
+  get oldest(): Block | undefined {
+    return this.#blocks.values().next().value;
+  }
+
   /** A repeated request keeps its original position. */
   add(block: Block): void {
     this.#blocks.set(keyOf(block), block);

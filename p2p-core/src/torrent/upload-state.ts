@@ -2,6 +2,7 @@
  * The state that `Uploads` keeps for one peer. It is stored on the peer to avoid a lookup for each request.
  * All other code sees only `UploadView`.
  */
+import { BLOCK_LENGTH } from './picks.ts';
 import { RateMeter, type RateReading } from './rate.ts';
 import { RequestQueue } from './request-queue.ts';
 
@@ -32,6 +33,7 @@ export class UploadState implements UploadView {
   #readMs: number;
   /** The time of the last unchoke or block. */
   #servedMs: number;
+  #savedTurns = 0;
 
   constructor(nowMs: number) {
     this.meter = new RateMeter(nowMs);
@@ -47,6 +49,16 @@ export class UploadState implements UploadView {
   unchoke(nowMs: number): void {
     this.amChoking = false;
     this.#servedMs = nowMs;
+  }
+
+  /**
+   * Counts a turn under a rate limit, and returns whether the next block may go. A block costs one turn per
+   * 16 KiB. The peer pays in advance, because it could escape a debt by reconnecting.
+   */
+  takeTurn(): boolean {
+    if (++this.#savedTurns * BLOCK_LENGTH < this.requests.oldest!.length) return false;
+    this.#savedTurns = 0;
+    return true;
   }
 
   blocksSent(bytes: number, nowMs: number): void {

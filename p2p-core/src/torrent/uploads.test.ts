@@ -6,7 +6,7 @@ import { Peer, type PeerSwarm } from './peer.ts';
 import type { PeerConnection } from './peer-connection.ts';
 import type { Picker } from './picker.ts';
 import type { PieceStore } from './piece-store.ts';
-import { RateLimit } from './rate.ts';
+import { RateLimit, TokenBucket } from './rate.ts';
 import { Uploads } from './uploads.ts';
 
 test('postpones a request during rehashing if the peer lacks the fast extension', () => {
@@ -37,4 +37,49 @@ test('postpones a request during rehashing if the peer lacks the fast extension'
   isHashed = true;
   uploads.tick();
   expect(sent).toHaveLength(1);
+});
+
+test.each([
+  ['asks for 128 KiB blocks', 131_072, false],
+  ['sends a message just before each turn', 16_384, true],
+])('a peer that %s gets no more of a limited upload', (_, greedyLength, jumpsQueue) => {
+  let nowMs = 0;
+  const timers: { atMs: number; run: () => void }[] = [];
+  const setTimer: Clock['setTimer'] = (delayMs, run) => {
+    timers.push({ atMs: nowMs + delayMs, run });
+    return { cancel() {} };
+  };
+  const uploads = new Uploads({
+    onSent() {},
+    clock: { now: () => nowMs, setTimer } as Clock,
+    info: { pieceCount: 1_000, pieceLength: 131_072, length: 131_072_000 } as TorrentInfo,
+    store: { serves: () => true } as unknown as PieceStore,
+    limit: new RateLimit(new TokenBucket(16_384, 0)),
+    random: {} as Random,
+    picker: {} as Picker<Peer>,
+    suggests: false,
+  });
+  const connect = (length: number) => {
+    const connection = { tcp: { queuedBytes: 0, highWaterBytes: 1, sendBlocks() {} }, send() {} };
+    const peer = new Peer({} as PeerSwarm, connection as unknown as PeerConnection, 0);
+    uploads.unchoke(peer);
+    for (let index = 0; index < 1_000; index++) uploads.request(peer, { index, begin: 0, length });
+    uploads.pump(peer);
+    return peer;
+  };
+  const runUntil = (endMs: number) => {
+    while (nowMs < endMs) {
+      const timer = timers.shift()!;
+      nowMs = timer.atMs;
+      if (jumpsQueue) uploads.pump(greedy);
+      timer.run();
+    }
+  };
+  const [honest, greedy] = [connect(16_384), connect(greedyLength)];
+  runUntil(400_000);
+  expect(greedy.upload.meter.total / honest.upload.meter.total).toBeCloseTo(1, 1);
+  // Without a competitor, the peer gets the whole limit.
+  uploads.choke(honest);
+  runUntil(800_000);
+  expect(uploads.meter.total / (800 * 16_384)).toBeCloseTo(1, 1);
 });

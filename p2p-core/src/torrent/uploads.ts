@@ -142,6 +142,8 @@ export class Uploads {
 
   /** Sends requested blocks until the send queue is full or the rate limit is reached. */
   pump(peer: Peer): void {
+    // While peers wait for the limit, a well-timed message must not take another peer's turn.
+    if (this.#limitTimer !== undefined) return;
     const { clock, limit, store } = this.#parts;
     const state = stateOf(peer);
     const { tcp } = peer.connection;
@@ -149,8 +151,8 @@ export class Uploads {
     while (state.requests.length > 0 && !peer.connection.isClosed && tcp.queuedBytes < tcp.highWaterBytes) {
       const nowMs = clock.now();
       const waitMs = limit.waitMs(nowMs);
-      if (waitMs > 0) {
-        this.#limitTimer ??= clock.setTimer(waitMs, () => this.#limitLifted());
+      if (waitMs > 0 || (!limit.isUnlimited && !state.takeTurn())) {
+        this.#limitTimer = clock.setTimer(waitMs, () => this.#limitLifted());
         return;
       }
       const blocks = state.requests.take(batch);
