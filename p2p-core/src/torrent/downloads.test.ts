@@ -11,21 +11,23 @@ import { RateLimit } from './rate.ts';
 
 const block = { index: 0, begin: 0, length: BLOCK_LENGTH };
 
-/** Creates `Downloads` for a torrent with one block per piece. */
-function setUp(pieceCount = 1) {
+/** Creates `Downloads` for a torrent whose pieces cannot be stored. */
+function setUp(pieceCount = 1, pieceLength = BLOCK_LENGTH) {
   const time = { nowMs: 0 };
   const clock = { now: () => time.nowMs } as Clock;
   const allocate = (length: number): PieceBuffer => ({ length, release: () => {} });
   const picker = new Picker<Peer>(
     { random: { bytes: (n) => new Uint8Array(n), float: () => 0 }, allocate, have: new Bitfield(pieceCount) },
-    { pieceCount, pieceLength: BLOCK_LENGTH, length: pieceCount * BLOCK_LENGTH, maxPieces: pieceCount + 1 },
+    { pieceCount, pieceLength, length: pieceCount * pieceLength, maxPieces: pieceCount + 1 },
   );
   const storeErrors: unknown[] = [];
   const onStoreError = (error: unknown) => {
     storeErrors.push(error);
     downloads.pause();
   };
-  const events = { onVerified: () => {}, onCorrupt: () => {}, onStoreError };
+  const culprits: Peer[] = [];
+  const onCorrupt = (_: number, peers: readonly Peer[]) => culprits.push(...peers);
+  const events = { onVerified: () => {}, onCorrupt, onStoreError };
   const store = { store: () => Promise.reject(new HostError('not-found', 'gone')) } as unknown as PieceStore;
   const downloads = new Downloads({ clock, picker, store, limit: new RateLimit(), events });
   /** The reasons passed to `connection.close`. */
@@ -36,13 +38,14 @@ function setUp(pieceCount = 1) {
     sendBytes: () => {},
     close: (reason: string) => reasons.push(reason),
   };
-  const connect = () => {
-    const peer = new Peer({} as PeerSwarm, connection as unknown as PeerConnection, 0);
+  const connect = (host = '10.0.0.1', port = 1) => {
+    const remoteAddress = { host, port };
+    const peer = new Peer({} as PeerSwarm, { ...connection, remoteAddress } as unknown as PeerConnection, 0);
     downloads.addPeer(peer, Bitfield.full(pieceCount), { isChoking: false, allowedFast: [] });
     downloads.updateInterest(peer);
     return peer;
   };
-  return { time, downloads, connect, reasons, storeErrors };
+  return { time, downloads, connect, reasons, store, storeErrors, culprits };
 }
 
 test.each([
@@ -81,4 +84,24 @@ test('reports only the first error when several pieces cannot be stored', async 
   }
   await new Promise(setImmediate);
   expect(storeErrors).toHaveLength(1);
+});
+
+test.each([
+  ['10.0.0.1', '10.0.0.1', 2],
+  ['2001:db8::1', '2001:db8::2', 2],
+  ['10.0.0.1', '10.0.0.2', 0],
+  ['127.0.0.1', '127.0.0.1', 0],
+])('a corrupt piece from connections at %s and %s has %i culprits', async (first, second, count) => {
+  const { downloads, connect, store, culprits } = setUp(1, 2 * BLOCK_LENGTH);
+  store.store = async () => 'corrupt';
+  for (const [at, host] of [first, second].entries()) {
+    const peer = connect(host, 1 + at);
+    downloads.fill(peer);
+    downloads.arriving(peer, { ...block, begin: at * BLOCK_LENGTH });
+    downloads.arrived(peer);
+    downloads.removePeer(peer);
+  }
+  await new Promise(setImmediate);
+  expect(downloads.corruptBytes).toBe(2 * BLOCK_LENGTH);
+  expect(culprits).toHaveLength(count);
 });

@@ -3,6 +3,7 @@
  * blocks to their buffers, stores complete pieces, and identifies peers that sent corrupt ones.
  */
 import type { Clock, HostError, Timer } from '../host/host.ts';
+import { peerNameOf } from '../reputation/peer-name.ts';
 import { type Block, encodeBlocks, WireError } from '../wire/peer-messages.ts';
 import type { Bitfield } from './bitfield.ts';
 import { type DownloadState, MAX_ALLOWED_FAST } from './download-state.ts';
@@ -26,7 +27,7 @@ const MAX_REFILL_BLOCKS = 64;
 
 export interface DownloadEvents {
   onVerified(index: number, contributors: PartialPiece<Peer>['contributors']): void;
-  /** `culprits` holds the sender if one peer sent the whole piece, and is empty otherwise. */
+  /** `culprits` holds the sending connections if one address sent the whole piece, and is empty otherwise. */
   onCorrupt(index: number, culprits: readonly Peer[]): void;
   /** A piece could not be stored, and `resume` will retry it. Not called while downloads are paused. */
   onStoreError(error: HostError | TorrentError): void;
@@ -259,8 +260,9 @@ export class Downloads {
         if (!this.#isClosed) events.onVerified(piece.index, piece.contributors);
       } else {
         this.corruptBytes += piece.length;
-        const contributors = picker.corrupt(piece);
-        const culprits = contributors.length === 1 ? contributors.map((picks) => picks.owner) : [];
+        const senders = picker.corrupt(piece).map(({ owner }) => owner);
+        const names = new Set(senders.map(({ address }) => peerNameOf(address)));
+        const culprits = names.size === 1 ? senders : [];
         if (!this.#isClosed) events.onCorrupt(piece.index, culprits);
       }
     } catch (error) {

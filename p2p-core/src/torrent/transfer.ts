@@ -28,7 +28,7 @@ export interface TransferEvents {
   onPiece(): void;
   /** The last piece was stored. */
   onComplete(): void;
-  /** The peer sent every block of a corrupt piece. */
+  /** The peer's address sent every block of a corrupt piece. */
   onCulprit(peer: Peer): void;
   /** A piece could not be stored. `downloads.resume` retries it. */
   onStoreError(error: HostError | TorrentError): void;
