@@ -32,6 +32,9 @@ it('finds names by their words, and by a prefix of the last word', async () => {
   const queries = {
     'BigBuckBunny_1080p.mp4': ['bunny big', 'bigbuckbunny', 'BuckBun', 'buck 10', 'BigBuckBunny_1080p.mp4'],
     'Amélie (2001)': ['AMELIE', 'amé'],
+    Οδύσσεια: ['ΟΔΥΣ'],
+    Straße: ['STRASSE', 'STRAẞE'],
+    ışık: ['IŞIK'],
     HTMLParser: ['html parser'],
     'Война и мир': ['ВОЙНА ми'],
     千与千寻: ['千寻'],

@@ -14,12 +14,17 @@ function termsOf(text: string): string[] {
   return withoutAccents.match(/[\p{L}\p{N}\p{M}]+/gu) ?? [];
 }
 
+/** Lower case alone would keep `ß` apart from `SS`, and the Greek final `ς` from `σ`. */
+function foldCase(text: string): string {
+  return text.toLowerCase().toUpperCase().toLowerCase().replaceAll('ς', 'σ');
+}
+
 /** Returns the text to index for a row. `BigBuck.mp4` becomes `bigbuck big buck mp4`. */
 export function wordsOf({ name, fileNames }: IndexRow): string {
   const words = new Set<string>();
   for (const term of new Set(termsOf(`${name} ${fileNames.join(' ')}`)))
     for (const word of [term, ...term.split(PART_BOUNDARY)]) words.add(word);
-  return [...words].join(' ').toLowerCase();
+  return foldCase([...words].join(' '));
 }
 
 /**
@@ -35,7 +40,7 @@ export function parseQuery(query: string): string {
   const terms = termsOf(query).slice(0, MAX_TERMS);
   if (terms.length === 0)
     throw new IndexError('bad-query', 'The search has no words. Use letters or digits.');
-  const quote = (word: string) => `"${word.toLowerCase()}"`;
+  const quote = (word: string) => `"${foldCase(word)}"`;
   const expressions = terms.map((term, index) => {
     const star = index === terms.length - 1 ? '*' : '';
     const parts = [...new Set(term.split(PART_BOUNDARY).map(quote))].slice(0, MAX_TERMS);
