@@ -105,6 +105,24 @@ const infoOf = (name: string, pieces = 1, more = {}) =>
   });
 
 describe('the DHT crawler', () => {
+  it.each([
+    ['ports of one address', (at: number) => ({ host: '10.9.0.1', port: 1 + at })],
+    ['addresses', (at: number) => ({ host: `10.9.${at}.1`, port: 1 })],
+  ])('finds torrents although a node names 100 false %s as their peers', async (_, falsePeer) => {
+    const network = new Network();
+    await network.seed(...namesOf(5));
+    const { host, local } = network.machine();
+    const values = Array.from({ length: 100 }, (_, at) => encodeCompactAddress(falsePeer(at)));
+    const r = { id: host.random.bytes(20), token: 'x', values };
+    const socket = await network.world.complete(
+      host.net.bindUdp(local, (datagram, from): void => {
+        socket.send(encodeBencode({ r, t: dictOf(decodeBencode(datagram).value)!.get('t')!, y: 'r' }), from);
+      }),
+    );
+    network.bootstrap.push(local);
+    expect((await network.crawl()).names).toEqual(namesOf(5));
+  });
+
   it('finds every torrent among 60 nodes with 10 % loss, after a third of them crashed', async () => {
     const network = new Network(0.1);
     const idle = [];

@@ -152,7 +152,7 @@ class Crawl {
       await sleep(host.clock, RETRY_DELAY_MS, this.#signal);
       peers = await this.#findPeers(infoHash);
     }
-    for (const peer of shuffle(host.random, peers).slice(0, MAX_PEERS_PER_TORRENT)) {
+    for (const peer of peers.slice(0, MAX_PEERS_PER_TORRENT)) {
       const bytes = await this.#wait<Uint8Array | undefined>((done) => fetchInfo(host, peer, infoHash, done));
       if (bytes === undefined) continue;
       const info = parseValidInfo(host, bytes);
@@ -163,15 +163,17 @@ class Crawl {
     }
   }
 
+  /** Answers and IP addresses take turns in the result, so that one of them cannot use up all attempts. */
   async #findPeers(infoHash: Uint8Array): Promise<Address[]> {
-    const { clock } = this.#host;
+    const { clock, random } = this.#host;
     const nowMs = clock.now();
     const startMs = Math.max(this.#nextLookupMs, nowMs);
     this.#nextLookupMs = startMs + LOOKUP_INTERVAL_MS;
     await sleep(clock, startMs - nowMs, this.#signal);
-    const peers: Address[] = [];
-    await this.#wait((done) => this.#dht.findPeers(infoHash, (found) => peers.push(...found), done));
-    return peers;
+    const answers: Address[][] = [];
+    await this.#wait((done) => this.#dht.findPeers(infoHash, (found) => answers.push(found), done));
+    const peers = alternate(answers.map((found) => shuffle(random, [...found])));
+    return alternate(Map.groupBy(peers, ({ host }) => host).values());
   }
 
   /** Waits for an operation. If the crawl ends first, cancels the operation and rejects. */
@@ -200,6 +202,12 @@ class Crawl {
       this.#end.abort();
     }
   }
+}
+
+/** Returns the first item of each list, then the second of each, and so on. */
+function alternate<T>(lists: Iterable<readonly T[]>): T[] {
+  const entries = [...lists].flatMap((list) => [...list.entries()]);
+  return entries.sort(([left], [right]) => left - right).map(([, item]) => item);
 }
 
 /** Adds `key` and returns true if the set did not have it. */

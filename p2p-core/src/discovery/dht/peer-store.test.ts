@@ -21,6 +21,14 @@ describe('the peer store', () => {
     expect(store.peerCount).toBe(2);
   });
 
+  it('samples every host before it repeats one', () => {
+    const store = make();
+    for (let port = 1; port <= 400; port++) store.announce(hash(0), { ...peer(99), port }, 0);
+    for (let index = 0; index < 10; index++) store.announce(hash(0), peer(index), 0);
+    const hosts = store.sampleAddresses(hash(0), 0).map(({ host }) => host);
+    expect([hosts.length, new Set(hosts).size]).toEqual([50, 11]);
+  });
+
   it('expires peers that do not announce again', () => {
     const store = make({ lifetimeMs: 1_000 });
     store.announce(hash(0), peer(1), 0);

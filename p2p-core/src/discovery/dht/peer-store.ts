@@ -158,7 +158,10 @@ export class PeerStore {
     this.#hosts.change(ip, 1);
   }
 
-  /** Returns a random sample of up to `limit` unexpired peers, 6 bytes each. */
+  /**
+   * Returns a random sample of up to `limit` unexpired peers, 6 bytes each. It repeats an IP address only if
+   * there is room, so an address with many ports cannot hide the others.
+   */
   sample(infoHash: Uint8Array, nowMs: number, limit: number = MAX_SAMPLED_PEERS): readonly Uint8Array[] {
     if (this.#peerCount === 0) return NONE;
     const key = toHex(infoHash);
@@ -166,14 +169,18 @@ export class PeerStore {
     if (swarm === undefined) return NONE;
     this.#expireSwarm(key, swarm, nowMs);
     const order = Uint16Array.from({ length: swarm.count }, (_, index) => index);
-    const chosen: Uint8Array[] = [];
-    for (let index = 0; index < swarm.count && index < limit; index++) {
+    const firstByIp = new Map<number, number>();
+    const repeats: number[] = [];
+    for (let index = 0; index < swarm.count && firstByIp.size < limit; index++) {
       const pick = index + randomInt(this.#random, swarm.count - index);
       const at = order[pick]! * ENDPOINT_LENGTH;
       order[pick] = order[index]!;
-      chosen.push(swarm.endpoints.slice(at, at + ENDPOINT_LENGTH));
+      const ip = ipAt(swarm.endpoints, at);
+      if (firstByIp.has(ip)) repeats.push(at);
+      else firstByIp.set(ip, at);
     }
-    return chosen;
+    const chosen = [...firstByIp.values(), ...repeats].slice(0, limit);
+    return chosen.map((at) => swarm.endpoints.slice(at, at + ENDPOINT_LENGTH));
   }
 
   /** Like `sample`, but returns decoded addresses. */
