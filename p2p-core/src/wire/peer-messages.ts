@@ -120,7 +120,8 @@ export interface WireLimits {
 
 /** Each limit is below the 2 MiB that a Host buffers per connection. */
 export const DEFAULT_WIRE_LIMITS: WireLimits = {
-  maxBitfieldBytes: 1 << 20,
+  // The largest info dictionary has 500,000 pieces.
+  maxBitfieldBytes: 1 << 16,
   maxExtendedBytes: 1 << 18,
   maxBlockBytes: 1 << 17,
   maxUnknownBytes: 1 << 20,

@@ -28,6 +28,11 @@ export class Inbox {
     this.#isOpen = isOpen;
   }
 
+  /** Memory that an unfinished message takes. */
+  get heldBytes(): number {
+    return this.#leftLength === 0 ? 0 : this.#left.length;
+  }
+
   receivePayload(length: number, target: PieceBuffer | undefined, targetOffset: number): void {
     if (!this.#inHandler || this.#payloadRequested)
       throw new Error('Call receivePayload only from inside onBytes, and only once');

@@ -6,6 +6,7 @@ import { type Guard, NodeClock, nodeCompute, nodeRandom } from './clock.ts';
 import { type ContentContext, FILE_TASKS, NodeContent } from './content.ts';
 import { NodeDatabases } from './databases.ts';
 import { NodeFiles } from './files.ts';
+import { HeldMemory } from './held-memory.ts';
 import { fetchUrl } from './http-client.ts';
 import { serveHttp } from './http-server.ts';
 import { NodeNetwork } from './network.ts';
@@ -63,6 +64,7 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
   const blocksPublic = options.isOffline ?? isOffline(process.env);
   const sockets: TcpContext = {
     buffers: new ReadBuffers(),
+    memory: new HeldMemory(),
     guard,
     report,
     open: new Set(),

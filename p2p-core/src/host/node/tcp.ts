@@ -16,6 +16,7 @@ import type { ReadBuffers } from './buffers.ts';
 import type { Guard } from './clock.ts';
 import { NodeContent } from './content.ts';
 import { hostErrorFrom } from './errors.ts';
+import type { HeldMemory } from './held-memory.ts';
 import { HEADROOM, Inbox, READ_BYTES } from './inbox.ts';
 import { HIGH_WATER_BYTES, Outbox } from './outbox.ts';
 import { type Reader, ReadTurns } from './read-turns.ts';
@@ -40,6 +41,7 @@ const readTurns = new ReadTurns();
 /** State shared by the sockets of one Host. */
 export interface TcpContext {
   readonly buffers: ReadBuffers;
+  readonly memory: HeldMemory;
   readonly guard: Guard;
   readonly report: (error: unknown) => void;
   /** Open sockets and listeners, which the Host destroys when it closes. */
@@ -117,11 +119,13 @@ export class NodeTcpConnection implements TcpConnection, Reader {
 
   send(bytes: Uint8Array): void {
     if (!this.#closing && !this.#destroyed) this.#outbox.send(bytes);
+    this.#countMemory();
   }
 
   sendBlocks(content: Content, blocks: readonly OutgoingBlock[]): void {
     if (!(content instanceof NodeContent)) throw new TypeError('the content belongs to another Host');
     if (!this.#closing && !this.#destroyed) this.#outbox.sendBlocks(content, blocks);
+    this.#countMemory();
   }
 
   receivePayload(length: number, target: PieceBuffer | undefined, targetOffset: number): void {
@@ -152,7 +156,14 @@ export class NodeTcpConnection implements TcpConnection, Reader {
 
   #read(length: number): boolean {
     readTurns.run(this, () => this.#callHandler(() => this.#inbox.feedRead(this.#readBuffer, length)));
+    this.#countMemory();
     return true;
+  }
+
+  #countMemory(): void {
+    // Blocks above the high-water mark are still on disk. The inbox is missing while `makeHandler` runs.
+    const bytes = Math.min(this.queuedBytes, HIGH_WATER_BYTES) + (this.#inbox?.heldBytes ?? 0);
+    this.#context.memory.set(this, this.#destroyed ? 0 : bytes);
   }
 
   pauseReading(): void {
@@ -197,6 +208,7 @@ export class NodeTcpConnection implements TcpConnection, Reader {
       this.#destroyed = true;
       this.#outbox.stop();
       this.#context.open.delete(this);
+      this.#countMemory();
       readTurns.remove(this);
       this.#context.guard(() => this.#handler.onClose(this.#error));
     });
@@ -228,7 +240,10 @@ export class NodeTcpConnection implements TcpConnection, Reader {
       };
       process.nextTick(this.#uncork);
     }
-    this.#socket.write(bytes, (error) => done(error !== null && error !== undefined));
+    this.#socket.write(bytes, (error) => {
+      done(error !== null && error !== undefined);
+      this.#countMemory();
+    });
   }
 
   #endIfDone(): void {
