@@ -23,6 +23,7 @@ import { type Address, HostError } from '../host/host.ts';
 import { createMetainfo, type Metainfo } from '../metainfo/index.ts';
 import type { AddOptions, Node } from '../node.ts';
 import { digests, isDone, LocalSwarm } from '../testing/local-swarm.ts';
+import { ResumeFiles } from './resume.ts';
 import type { TorrentStatus } from './status.ts';
 
 const swarm = new LocalSwarm();
@@ -896,4 +897,23 @@ test('a broken link does not become a working link', async () => {
   await swarm.makeContent({ a: 100 });
   await symlink('missing/../a', original('content/link'));
   expect((await swarm.makeContent({})).info.links).toEqual([]);
+});
+
+test('a download resumes after a disk failure that lost all of its pieces', async () => {
+  const metainfo = await swarm.makeContent({ a: 200_000 });
+  const stateDirectory = join(swarm.scratch, 'state');
+  const first = await download(await swarm.makeNode(), metainfo, { stateDirectory });
+  await first.waitFor(({ state }) => state === 'downloading');
+  await first.stop();
+  await writeFile(copy('content/a'), new Uint8Array(200_000));
+  await new ResumeFiles(swarm.makeHost(), {
+    directory: stateDirectory,
+    infoHash: first.infoHash,
+  }).recordFailure();
+  const seeder = await swarm.makeNode();
+  await swarm.seed(seeder, metainfo);
+  await (
+    await download(await swarm.makeNode(), metainfo, { stateDirectory, peers: [seeder.listen] })
+  ).waitFor(isDone);
+  await expectCopy(metainfo);
 });

@@ -91,6 +91,17 @@ export function identitiesBeforeEdits(
   return kept;
 }
 
+/** Records the inodes of the copies that Skep made of its own files, so that it still recognizes them. */
+export function followCopies(recorded: RecordedFiles, originals: FileStats, now: FileStats): RecordedFiles {
+  const identities = recorded.identities.map((identity, index) => {
+    const [original, copy] = [originals[index], now[index]];
+    const isOwn = identity && original && inodeOf(identity) === inodeOf(original.identity);
+    // The copy must count as changed, because the original may hold a user's edits.
+    return isOwn && copy && isReplaced(original, copy) ? `${inodeOf(copy.identity)}:copied` : identity;
+  });
+  return { ...recorded, identities };
+}
+
 /** A file that exists, differs from the torrent, and must not be written to. */
 export interface ForeignFile {
   readonly path: string;

@@ -9,6 +9,7 @@ import {
   type FileStats,
   FOREIGN,
   type ForeignFile,
+  followCopies,
   identitiesBeforeEdits,
   inodeOf,
   isReplaced,
@@ -133,7 +134,9 @@ export class PieceStore {
     await this.content.rewrite(files.map(({ index }) => index));
     const copied = await this.#hasher.validPieces(onlyInMemory, hooks.isCancelled, 'disk');
     for (const index of copied) this.have.set(index);
+    const originals = this.#files;
     await this.#accept(files);
+    this.#recorded &&= followCopies(this.#recorded, originals, this.#files);
   }
 
   /**
@@ -187,11 +190,9 @@ export class PieceStore {
   }
 
   #protect(files: readonly FilePlace[], protection: Protection): void {
-    for (const { index } of files) this.#protected.add(index);
-    this.content.protect(
-      files.map(({ index }) => index),
-      protection,
-    );
+    const indices = files.map(({ index }) => index);
+    for (const index of indices) this.#protected.add(index);
+    this.content.protect(indices, protection);
   }
 
   /**
