@@ -287,3 +287,21 @@ test('a seed gives each waiting group a slot before one group gets a second', ()
     expect(names(choker)).toContain('ann');
   }
 });
+
+test.each(['isInterested', 'isReading'] as const)(
+  'identities that switch %s off and on do not all keep a slot',
+  (flag) => {
+    const choker = makeChoker();
+    choker.tick([peer('ann')], true, 0);
+    const sybils = [1, 2, 3, 4, 5].map((number) => peer(`eve.${number}`));
+    for (const sybil of sybils) {
+      choker.fill([sybil], 1);
+      sybil[flag] = false;
+    }
+    choker.fill([peer('bob')], 2);
+    expect(choker.trim(2)).toEqual([]);
+    for (const sybil of sybils) sybil[flag] = true;
+    expect(choker.trim(3)).toHaveLength(4);
+    expect(names(choker)).toEqual(['ann', 'bob', 'eve.1']);
+  },
+);

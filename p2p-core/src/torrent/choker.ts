@@ -7,7 +7,7 @@
  *   Unchoking").
  *
  * The choker reassigns the slots every 10 s, and fills a free slot immediately. An idle peer stays unchoked,
- * but does not occupy a slot until it downloads again.
+ * but does not occupy a slot until it downloads again. If too many peers download then, a stand-in loses its slot.
  */
 import type { Random } from '../host/host.ts';
 import type { ChokePolicy, RankedPeer, Turn } from './choke-policy.ts';
@@ -49,6 +49,8 @@ export class Choker<P extends ChokerPeer> {
   readonly #servedMs = new WeakMap<P, number>();
   /** See `ChokeRound.pointsOf`. */
   readonly #points = new WeakMap<P, number>();
+  /** The peers that won a slot in the last round. All other unchoked peers are stand-ins. */
+  #chosen = new Set<P>();
   #optimistic: P | undefined;
   #nextRechokeMs = 0;
   #nextOptimisticMs = 0;
@@ -88,6 +90,23 @@ export class Choker<P extends ChokerPeer> {
       assigned.push(peer);
     }
     return assigned;
+  }
+
+  /**
+   * Chokes stand-ins until the downloading peers fit into the slots, and returns them. Otherwise any number of
+   * identities could get unchoked by looking idle for a moment.
+   */
+  trim(nowMs: number): P[] {
+    const room = this.#slots + 1;
+    if (this.#unchoked.size <= room) return [];
+    const active = [...this.#unchoked.keys()].filter((peer) => needsSlot(peer, nowMs));
+    if (active.length <= room) return [];
+    const surplus = this.#alternateGroups(active.sort((a, b) => this.#pointsOf(b) - this.#pointsOf(a)))
+      .filter((peer) => !this.#chosen.has(peer))
+      .slice(room - active.length);
+    // They had no whole turn, so they keep their points and their place in the queue.
+    for (const peer of surplus) this.#unchoked.delete(peer);
+    return surplus;
   }
 
   /** Moves each group's second peer behind the first peers of all groups, and so on. */
@@ -161,6 +180,7 @@ export class Choker<P extends ChokerPeer> {
       this.#nextOptimisticMs = nowMs + OPTIMISTIC_MS;
     }
     if (this.#optimistic !== undefined) chosen.add(this.#optimistic);
+    this.#chosen = chosen;
 
     for (const peer of this.#unchoked.keys()) {
       if (!chosen.has(peer) && !(peer.isInterested && peer.isUploadIdle(nowMs))) this.#choke(peer, nowMs);

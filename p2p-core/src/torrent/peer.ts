@@ -194,6 +194,8 @@ export class Peer implements PeerSession, ChokerPeer, ExtensionPeer {
       case 'interested':
       case 'not-interested':
         this.#isInterested = message.type === 'interested';
+        // A peer without interest occupies no slot, so it must get no data either.
+        if (!this.#isInterested && this.upload.hasRequests) transfer?.uploads.drop(this);
         this.#swarm.onInterest();
         return;
       case 'have':

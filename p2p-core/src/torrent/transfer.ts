@@ -131,10 +131,12 @@ export class Transfer {
     this.fillSlots();
   }
 
-  /** Assigns free upload slots. Call this when a peer's interest changes. */
+  /** Keeps the upload slots full, but not overfull. Call this when a peer's interest changes. */
   fillSlots(): void {
     const { host, peers } = this.#parts;
-    for (const peer of this.#choker.fill(peers, host.clock.now())) this.#unchoke(peer);
+    const nowMs = host.clock.now();
+    for (const peer of this.#choker.trim(nowMs)) this.uploads.choke(peer);
+    for (const peer of this.#choker.fill(peers, nowMs)) this.#unchoke(peer);
   }
 
   /** Downloads pieces again that were lost from disk. */

@@ -9,6 +9,34 @@ import type { PieceStore } from './piece-store.ts';
 import { RateLimit, TokenBucket } from './rate.ts';
 import { Uploads } from './uploads.ts';
 
+function unchokedPeer(uploads: Uploads, connection: object): Peer {
+  const swarm = { transfer: { uploads }, onInterest() {} };
+  const peer = new Peer(swarm as unknown as PeerSwarm, connection as PeerConnection, 0);
+  peer.onMessage({ type: 'interested' });
+  uploads.unchoke(peer);
+  return peer;
+}
+
+test('keeps no requests of a peer that is not interested', () => {
+  const uploads = new Uploads({
+    onSent() {},
+    clock: { now: () => 0 } as Clock,
+    info: { pieceCount: 1, pieceLength: 16_384, length: 16_384 } as TorrentInfo,
+    store: { have: Bitfield.full(1), serves: () => true } as unknown as PieceStore,
+    limit: new RateLimit(),
+    random: {} as Random,
+    picker: {} as Picker<Peer>,
+    suggests: false,
+  });
+  const peer = unchokedPeer(uploads, { send() {} });
+  const block = { index: 0, begin: 0, length: 16_384 };
+  uploads.request(peer, block);
+  expect(peer.upload.hasRequests).toBe(true);
+  peer.onMessage({ type: 'not-interested' });
+  uploads.request(peer, block);
+  expect(peer.upload.hasRequests).toBe(false);
+});
+
 test('postpones a request during rehashing if the peer lacks the fast extension', () => {
   let isHashed = false;
   const store = { have: Bitfield.full(1), serves: () => isHashed } as unknown as PieceStore;
@@ -29,8 +57,7 @@ test('postpones a request during rehashing if the peer lacks the fast extension'
     sendBlocks: (_: unknown, blocks: OutgoingBlock[]) => sent.push(...blocks),
   };
   const connection = { isFast: false, isClosed: false, tcp, send: () => {} };
-  const peer = new Peer({} as PeerSwarm, connection as unknown as PeerConnection, 0);
-  uploads.unchoke(peer);
+  const peer = unchokedPeer(uploads, connection);
   uploads.request(peer, { index: 0, begin: 0, length: 16_384 });
   uploads.tick();
   expect(sent).toEqual([]);
@@ -61,8 +88,7 @@ test.each([
   });
   const connect = (length: number) => {
     const connection = { tcp: { queuedBytes: 0, highWaterBytes: 1, sendBlocks() {} }, send() {} };
-    const peer = new Peer({} as PeerSwarm, connection as unknown as PeerConnection, 0);
-    uploads.unchoke(peer);
+    const peer = unchokedPeer(uploads, connection);
     for (let index = 0; index < 1_000; index++) uploads.request(peer, { index, begin: 0, length });
     uploads.pump(peer);
     return peer;

@@ -79,7 +79,10 @@ export class Uploads {
       block.begin + block.length <= pieceLengthAt(info, block.index);
     if (!isValid) throw new WireError('bad-field', 'The peer requested an invalid block range.');
     const isServed =
-      !state.amChoking && store.serves(block.index) && state.requests.length < MAX_QUEUED_REQUESTS;
+      !state.amChoking &&
+      peer.isInterested &&
+      store.serves(block.index) &&
+      state.requests.length < MAX_QUEUED_REQUESTS;
     if (!isServed) {
       const isRehashing = store.have.has(block.index) && !store.serves(block.index);
       // Postpone the request if the peer lacks the fast extension. It gets no reject message, so it would not
