@@ -221,6 +221,8 @@ export interface HttpInit {
   /** Timeout for the whole request, including the response body. Use Infinity for streams. @default 30000 */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
+  /** `manual` returns a redirect as the response. The lenient client always follows. @default 'follow' */
+  readonly redirect?: 'follow' | 'manual';
   /**
    * Uses a lenient client, for trackers, which often violate the HTTP standard. This client:
    * - accepts malformed responses, credentials in the URL and ports that browsers forbid;

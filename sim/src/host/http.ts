@@ -36,7 +36,7 @@ export class SimHttp implements Http {
     for (let redirects = 0; ; redirects++) {
       const response = await this.#exchange(target, request, deadlineMs - this.#now());
       const location = response.headers.get('location');
-      if (!REDIRECTS.has(response.status) || location === null) return response;
+      if (!REDIRECTS.has(response.status) || location === null || init.redirect === 'manual') return response;
       await response.body?.cancel();
       if (redirects === MAX_REDIRECTS)
         throw new HostError(

@@ -36,6 +36,19 @@ export function describeHttp(test: WorldTest): void {
       await server.close();
     });
 
+    test('follows a redirect unless the caller wants to see it', async (world) => {
+      const { http } = world.machines[1].host;
+      const { server, url } = await serve(
+        world,
+        ({ url }) =>
+          new Response(null, { status: url.endsWith('/end') ? 204 : 307, headers: { location: '/end' } }),
+      );
+      expect((await http.fetch(url)).status).toBe(204);
+      const response = await http.fetch(url, { redirect: 'manual' });
+      expect([response.status, await response.text()]).toEqual([307, '']);
+      await server.close();
+    });
+
     test('a lenient GET returns the status and body', async (world) => {
       const { http } = world.machines[1].host;
       const { server, url } = await serve(world, ({ url }) => new Response(url, { status: 404 }));

@@ -23,6 +23,7 @@ export async function fetchUrl(
           method: init.method ?? 'GET',
           headers: { ...init.headers },
           body: (init.body ?? null) as NonNullable<RequestInit['body']>,
+          redirect: init.redirect ?? 'follow',
           signal: exchange.signal,
         });
     const body =

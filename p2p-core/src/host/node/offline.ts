@@ -77,7 +77,7 @@ export async function fetchLocal(
     await refusePublicHost(new URL(url).hostname, init.signal);
     const response = await fetch(url, { ...init, redirect: 'manual' });
     const target = REDIRECTS.has(response.status) ? response.headers.get('location') : null;
-    if (target === null) return response;
+    if (target === null || init.redirect === 'manual') return response;
     await response.body?.cancel();
     url = new URL(target, url).href;
     // Only 307 and 308 preserve the method and body.
