@@ -2,14 +2,14 @@
  * The HTTP client for `HttpInit.isLenient`. Unlike `fetch`, it accepts credentials in URLs, any port and
  * malformed responses, all of which occur with real trackers.
  */
-import { connect, isIP, type Socket } from 'node:net';
+import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
 import { promisify } from 'node:util';
 import { constants, inflateRaw } from 'node:zlib';
 import { isLoopback } from '../address.ts';
 import type { HttpInit } from '../host.ts';
 import { HostError } from '../host.ts';
 import { LenientResponse } from './lenient-response.ts';
-import { refusePublicHost } from './offline.ts';
+import { checkedLookup } from './offline.ts';
 
 export interface HttpClientOptions {
   /** Blocks public addresses. */
@@ -33,9 +33,9 @@ export async function fetchLeniently(
   let target = new URL(escapePath(url));
   const cookies = new Map<string, string>();
   for (let redirects = 0; redirects <= MAX_REDIRECTS; redirects++) {
-    if (isOffline) await refusePublicHost(target.hostname, signal);
+    const lookup = isOffline ? await checkedLookup(target.hostname, signal) : undefined;
     signal.throwIfAborted();
-    const { status, headers, body } = await exchange(openSocket(target, outgoingHost), {
+    const { status, headers, body } = await exchange(openSocket(target, outgoingHost, lookup), {
       url: target,
       init:
         cookies.size === 0
@@ -76,17 +76,17 @@ function isAnnouncePath(path: string): boolean {
   return path.startsWith('/announce') && !/(\.|%2e){2}(?![\w-])/i.test(path);
 }
 
-function openSocket(url: URL, outgoingHost: string | undefined): Socket {
+function openSocket(url: URL, outgoingHost: string | undefined, lookup: LookupFunction | undefined): Socket {
   const host = url.hostname.replace(/^\[|\]$/g, '');
   const family = isIP(outgoingHost ?? '');
   // The source and destination must have the same address family.
   const isPossible = family !== 0 && [0, family].includes(isIP(host));
   const origin = isPossible ? { localAddress: outgoingHost, family } : {};
-  if (url.protocol === 'http:') return connect({ host, port: Number(url.port || 80), ...origin });
+  if (url.protocol === 'http:') return connect({ host, port: Number(url.port || 80), lookup, ...origin });
   const servername = isIP(host) === 0 ? host : '';
   return process
     .getBuiltinModule('node:tls')
-    .connect({ host, port: Number(url.port || 443), servername, ...origin });
+    .connect({ host, port: Number(url.port || 443), servername, lookup, ...origin });
 }
 
 interface RawResponse {

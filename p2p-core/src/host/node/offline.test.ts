@@ -1,7 +1,7 @@
 /** Tests SKEP_OFFLINE. Uses 11.0.0.0/8, a public range in which no host is expected to respond. */
 import dns from 'node:dns';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { HostError } from '../host.ts';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { HostError, type TcpConnection } from '../host.ts';
 import { createNodeHost, isOffline, type NodeHost } from './index.ts';
 import { publicAddresses, refusePublicHost } from './offline.ts';
 
@@ -79,7 +79,22 @@ describe('a name', () => {
   test('that resolves to a public address is rejected', async () => {
     // The resolver expands 11.1 to 11.0.0.1 without a DNS query.
     await expect(refusePublicHost('11.1', signal)).rejects.toBeInstanceOf(HostError);
-    await expect(refusePublicHost('127.1', signal)).resolves.toBeUndefined();
+    await expect(refusePublicHost('127.1', signal)).resolves.toEqual([{ address: '127.0.0.1', family: 4 }]);
+  });
+
+  test.each(['http', 'https'])('of an %s tracker leads only to the checked addresses', async (scheme) => {
+    const accept = vi.fn((connection: TcpConnection) => {
+      connection.destroy();
+      return { onBytes: () => 0, onClose: () => {} };
+    });
+    const { local } = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, accept);
+    // Sockets use this function by default. Its answer could differ from the checked one, and be public.
+    const lookup = vi.spyOn(dns, 'lookup');
+    onTestFinished(() => lookup.mockRestore());
+    const url = `${scheme}://localhost:${local.port}/announce`;
+    await expect(host.http.fetch(url, { isLenient: true })).rejects.toBeInstanceOf(HostError);
+    expect(accept).toHaveBeenCalledOnce();
+    expect(lookup).not.toHaveBeenCalled();
   });
 
   test('is not looked up at a public name server', async () => {

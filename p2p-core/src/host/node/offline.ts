@@ -2,9 +2,9 @@
  * SKEP_OFFLINE=1 allows only loopback, private, link-local and multicast addresses. It also blocks lookups at
  * public DNS servers.
  */
-import dns from 'node:dns';
+import dns, { type LookupAddress } from 'node:dns';
 import { lookup } from 'node:dns/promises';
-import { BlockList } from 'node:net';
+import { BlockList, type LookupFunction } from 'node:net';
 import { addressFamily, parseAddress } from '../address.ts';
 import { HostError } from '../host.ts';
 import { hostErrorFrom } from './errors.ts';
@@ -50,8 +50,8 @@ export function refusePublicLookup(name: string): void {
   );
 }
 
-/** Rejects if `host` is a public address or resolves to one, or if `signal` aborts. */
-export async function refusePublicHost(host: string, signal: AbortSignal): Promise<void> {
+/** Returns the addresses of `host`. Rejects if one of them is public, or if `signal` aborts. */
+export async function refusePublicHost(host: string, signal: AbortSignal): Promise<LookupAddress[]> {
   signal.throwIfAborted();
   const literal = host.replace(/^\[|\]$/g, '');
   refusePublicLookup(literal);
@@ -64,8 +64,25 @@ export async function refusePublicHost(host: string, signal: AbortSignal): Promi
     throw hostErrorFrom(error, `looking up ${literal}`);
   });
   const found = await Promise.race([lookedUp, aborted]);
-  if (!found.some(({ address }) => isPublic(address))) return;
+  if (!found.some(({ address }) => isPublic(address))) return found;
   throw new HostError('blocked', `SKEP_OFFLINE blocks ${host}, a public address. Unset it to connect.`);
+}
+
+/**
+ * Checks `host` and returns a `lookup` option that gives a socket the checked addresses. The socket must not
+ * look up the name again, because the next answer may be a public address.
+ */
+export async function checkedLookup(host: string, signal: AbortSignal): Promise<LookupFunction> {
+  const checked = await refusePublicHost(host, signal);
+  return (_name, { family, all }, callback) => {
+    const found = checked.filter((each) => !family || each.family === family);
+    // Answer later, as a real lookup does, so that the caller can first listen for the socket's events.
+    process.nextTick(() => {
+      if (found[0] === undefined) callback(new HostError('name-not-found', `${host} has no address`), []);
+      else if (all) callback(null, found);
+      else callback(null, found[0].address, found[0].family);
+    });
+  };
 }
 
 /** Like `fetch`, but rejects public addresses, including redirect targets. */
