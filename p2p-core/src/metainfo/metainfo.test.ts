@@ -311,6 +311,14 @@ test('uses announce if announce-list contains no URL', () => {
   expect(parseMetainfo(compute, bytes).trackers).toEqual([['http://a']]);
 });
 
+test.each<[string, EncodableValue]>([
+  ['text', 'udp://b'],
+  ['a flat list', ['udp://b', ['garbage']]],
+])('also uses announce if announce-list is %s', (_, list) => {
+  const bytes = torrent(single, { announce: 'http://a', 'announce-list': list });
+  expect(parseMetainfo(compute, bytes).trackers).toEqual([['udp://b'], ['http://a']]);
+});
+
 test('warns about trackers beyond the limit', () => {
   const list = Array.from({ length: 201 }, (_, index) => [`udp://t${index}`]);
   expect(parseMetainfo(compute, torrent(single, { 'announce-list': list })).warnings).toEqual([

@@ -145,13 +145,18 @@ function decodeTorrent(bytes: Uint8Array): DecodedBencode {
   }
 }
 
-/** A non-empty `announce-list` overrides `announce` (BEP 12). The tracker client checks the URL schemes. */
+/**
+ * An `announce-list` overrides `announce` if it has a valid tier (BEP 12). The tracker client checks the URL
+ * schemes.
+ */
 function readTrackers(outer: BencodeDict, warnings: string[]): string[][] {
   const seen = new Set<string>();
+  const tiers: string[][] = [];
   for (const field of ['announce-list', 'announce']) {
-    const tiers: string[][] = [];
     let hasInvalid = false;
-    // Some programs write one URL or a flat list instead of a list of lists.
+    let hasValidTier = false;
+    // Some programs write one URL or a flat list instead of a list of lists. Such URLs do not override
+    // `announce`, because other clients ignore them.
     for (const tierValue of asList(outer.get(field))) {
       const tier: string[] = [];
       for (const entry of asList(tierValue)) {
@@ -165,11 +170,12 @@ function readTrackers(outer: BencodeDict, warnings: string[]): string[][] {
         }
       }
       if (tier.length > 0) tiers.push(tier);
+      hasValidTier ||= tier.length > 0 && Array.isArray(tierValue);
     }
     if (hasInvalid) warnings.push(ignored(field));
-    if (tiers.length > 0) return tiers;
+    if (hasValidTier) break;
   }
-  return [];
+  return tiers;
 }
 
 function asList(value: BencodeValue | undefined): readonly BencodeValue[] {
