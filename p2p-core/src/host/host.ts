@@ -232,6 +232,11 @@ export interface HttpInit {
    *   torrents are untrusted (libtorrent's `ssrf_mitigation`).
    */
   readonly isLenient?: boolean;
+  /**
+   * Recognizes a complete body. The lenient client calls it when the server pauses, because some servers send
+   * no valid length and keep the connection open.
+   */
+  readonly isComplete?: (body: Uint8Array) => boolean;
 }
 
 export interface HttpServerOptions {

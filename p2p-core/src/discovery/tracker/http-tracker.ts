@@ -102,7 +102,13 @@ export async function announce(
   let response: Response;
   let body: Uint8Array;
   try {
-    response = await http.fetch(target, { timeoutMs, signal: options.signal, headers, isLenient: true });
+    response = await http.fetch(target, {
+      timeoutMs,
+      signal: options.signal,
+      headers,
+      isLenient: true,
+      isComplete: (bytes) => decodeResponse(bytes) !== undefined,
+    });
     body = await readBounded(response);
   } catch (error) {
     if (error instanceof TrackerError) throw error;
@@ -164,12 +170,9 @@ export function isHttpTracker(url: string): boolean {
 
 /** Throws TrackerError `malformed`, or `refused` if the response has a failure reason. */
 export function parseAnnounceResponse(body: Uint8Array): AnnounceResponse {
-  let answer: BencodeDict | undefined;
-  try {
-    answer = dictOf(decodeBencode(body, RESPONSE_LIMITS).value);
-  } catch {
-    throw malformed('it is not bencoded. Check the URL');
-  }
+  const value = decodeResponse(body);
+  if (value === undefined) throw malformed('it is not bencoded. Check the URL');
+  const answer = dictOf(value);
   if (answer === undefined) throw malformed('it is not a dictionary');
   const failure = answer.get('failure reason');
   // Some trackers send a failure reason of 0 in successful responses.
@@ -190,6 +193,15 @@ export function parseAnnounceResponse(body: Uint8Array): AnnounceResponse {
     warning: readText(answer, 'warning message'),
     trackerId: trackerId !== undefined && trackerId.length <= MAX_TRACKER_ID_BYTES ? trackerId : undefined,
   };
+}
+
+/** Returns undefined if the body is incomplete or not bencoded. */
+function decodeResponse(body: Uint8Array): BencodeValue | undefined {
+  try {
+    return decodeBencode(body, RESPONSE_LIMITS).value;
+  } catch {
+    return undefined;
+  }
 }
 
 /** Reads a peer list in compact or dictionary form. Skips invalid entries. */

@@ -40,6 +40,7 @@ test.each<[string, RawResponse]>([
   ['no reason after the status', 'HTTP/1.1 200\r\n\r\ngood'],
   ['two spaces in the status line', 'HTTP/1.1  200 OK\r\n\r\ngood'],
   ['an odd protocol version', 'http/1 200 OK\r\n\r\ngood'],
+  ['a space in the protocol version', 'HTTP 1.1 200 OK\r\n\r\ngood'],
   ['a control character in the reason', 'HTTP/1.1 200 \x01\r\n\r\ngood'],
   ['a preceding 100 Continue', 'HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\n\r\ngood'],
   ['a space before a colon', 'HTTP/1.1 200 OK\r\nServer : x\r\n\r\ngood'],
@@ -72,6 +73,10 @@ test.each<[string, RawResponse]>([
     ]),
   ],
   ['deflate', Buffer.concat([Buffer.from('HTTP/1.1 200 OK\r\n\r\n'), deflateSync('good')])],
+  [
+    'deflate with a small window',
+    Buffer.concat([Buffer.from('HTTP/1.1 200 OK\r\n\r\n'), deflateSync('good', { windowBits: 9 })]),
+  ],
   ['a gzip header without gzip', 'HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\n\r\ngood'],
 ])('reads a response with %s', async (_, raw) => {
   const response = await get(`http://${await serve(raw)}/announce`);
@@ -84,6 +89,25 @@ test.each([
 ])('does not wait for the connection to close after %j', async (raw) => {
   const response = await get(`http://${await serve(raw, { hangsUp: false })}/announce`);
   expect(await response.text()).toBe('good');
+});
+
+test.each(['\r\n \r\n', '\0\r\n\r\n'])('follows a redirect whose headers end with %j', async (end) => {
+  const target = await serve('HTTP/1.1 200 OK\r\n\r\ngood');
+  const address = await serve(`HTTP/1.1 302 Found\r\nLocation: http://${target}/announce${end}`);
+  expect(await (await get(`http://${address}/announce`)).text()).toBe('good');
+});
+
+test('ends a response without a length on an open connection only if it is complete', async () => {
+  const raw = Buffer.concat([Buffer.from('HTTP/1.1 200 OK\r\n\r\n'), gzipSync('good')]);
+  const url = `http://${await serve(raw, { hangsUp: false })}/announce`;
+  const expecting = (text: string, timeoutMs: number) => {
+    const isComplete = (body: Uint8Array) => String(Buffer.from(body)) === text;
+    return fetchUrl(url, { isLenient: true, timeoutMs, isComplete }, online);
+  };
+  await Promise.all([
+    expect(expecting('good', 10_000).then((response) => response.text())).resolves.toBe('good'),
+    expect(expecting('good news', 1_000)).rejects.toMatchObject({ code: 'timeout' }),
+  ]);
 });
 
 test('reads a response that arrives byte by byte', async () => {

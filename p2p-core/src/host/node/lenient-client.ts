@@ -20,6 +20,8 @@ export interface HttpClientOptions {
 
 const MAX_REDIRECTS = 10;
 const MAX_BODY_BYTES = 2 * 1024 * 1024;
+/** Silence after which `HttpInit.isComplete` may end a response. */
+const PAUSE_MS = 500;
 const NO_LOCAL_REQUEST =
   'blocked to protect local programs: the path of a tracker on this computer must begin with /announce and contain no ".."';
 
@@ -116,8 +118,13 @@ function exchange(
         socket.destroy(error as HostError);
       }
     });
+    socket.setTimeout(PAUSE_MS).on('timeout', async () => {
+      const body = await decompress(raw.body ?? Buffer.alloc(0)).catch(() => undefined);
+      if (body !== undefined && init.isComplete?.(body)) socket.destroy();
+    });
     socket.on('close', () => {
       signal.removeEventListener('abort', giveUp);
+      raw.end();
       const { status, headers, body } = raw;
       if (signal.aborted) reject(signal.reason);
       // A truncated response may still be usable.
@@ -170,7 +177,8 @@ function redirect(from: URL, location: string): URL {
 /** Detects compression from the first bytes, because some servers send a wrong Content-Encoding or none. */
 async function decompress(body: Buffer<ArrayBuffer>): Promise<Buffer<ArrayBuffer>> {
   const isGzip = body[0] === 0x1f && body[1] === 0x8b;
-  const isDeflate = body[0] === 0x78 && body.length > 1 && body.readUInt16BE(0) % 31 === 0;
+  // The mask leaves out the window size (RFC 1950, section 2.2).
+  const isDeflate = body.length > 1 && (body[0]! & 0x8f) === 8 && body.readUInt16BE(0) % 31 === 0;
   if (!isGzip && !isDeflate) return body;
   // Skip the header and use `inflateRaw`, which unlike gunzip ignores bytes after the data. Z_SYNC_FLUSH
   // accepts truncated input.

@@ -44,6 +44,12 @@ test.each([
   '200 OK\nContent-Length:\n 7\nd1: x\n\nd1:a0:e',
   '+0200 OK\nContent-Length: 7\n\nd1:a0:e',
   '200 OK\nContent-Length: 7\njunk\nd1:a0:e',
+  '200 OK\nTransfer-Encoding: chunked\njunk\n7\nd1:a0:e\n0\n',
+  '200 OK\nContent-Length: 7\njunk\n7\n\nd1:a0:e',
+  '100 Continue\njunk\nHTTP/1.1 200 OK\nContent-Length: 7\n\nd1:a0:e',
+  '200 OK\nContent-Length: 7\n \r\n\r\nd1:a0:e',
+  '200 OK\nContent-Length: 7\n \r\nd1:a0:e',
+  '200 OK\nContent-Length\0:\0 7\n\nd1:a0:e',
 ])('finds the body of %j', (text) => {
   const response = new LenientResponse();
   expect([...`HTTP/1.1 ${text}`].some((byte) => response.push(Buffer.from(byte)))).toBe(true);

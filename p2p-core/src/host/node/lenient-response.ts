@@ -7,6 +7,9 @@ import { HostError } from '../host.ts';
 const MAX_BYTES = 2 * 1024 * 1024;
 const MAX_HEAD_BYTES = 1024 * 1024;
 const LINE_FEED = 0x0a;
+/** The protocol may be two words, as in `HTTP 1.1`. */
+const STATUS_LINE = /^\S+(?:\s+\S+)??\s+\+?0*([1-5]\d\d)(?!\d)/;
+const CHUNK_LINE = /^(0x)?[\da-f]+\s*(;|$)/i;
 
 export class LenientResponse {
   /** 0 until the status line has arrived. */
@@ -14,8 +17,9 @@ export class LenientResponse {
   readonly headers: Headers = new Headers();
   readonly #received = Buffer.alloc(MAX_BYTES);
   readonly #headerLines: string[] = [];
-  /** The last header line had no colon. libtorrent takes such a line as the end of the headers. */
+  /** The last header line was no header. libtorrent takes such a line as the end of the headers. */
   #isAfterJunk = false;
+  #mentionsChunks = false;
   #length = 0;
   /** Start of the next line to read. */
   #next = 0;
@@ -32,6 +36,11 @@ export class LenientResponse {
     return this.#isComplete() || this.#length === MAX_BYTES;
   }
 
+  /** Call it when the connection has closed. */
+  end(): void {
+    if (this.#body === undefined && this.#isAfterJunk && this.status >= 200) this.#beginBody();
+  }
+
   /** The body received so far, or undefined if the headers are incomplete. */
   get body(): Buffer<ArrayBuffer> | undefined {
     if (this.#body === undefined) return undefined;
@@ -46,11 +55,16 @@ export class LenientResponse {
         this.#beginBody();
         continue;
       }
+      const start = this.#next;
       const line = this.#readLine();
       if (this.#searched > MAX_HEAD_BYTES)
         throw new HostError('too-large', `the server sent more than ${MAX_HEAD_BYTES} bytes of headers`);
       if (line === undefined) return false;
-      this.#readHeadLine(line);
+      if (this.#isAfterJunk && this.#isAfterHead(line)) {
+        this.#next = start;
+        this.#searched = start;
+        this.#endHead();
+      } else this.#readHeadLine(line);
     }
     // Some servers announce chunks and send none.
     if (this.#chunks?.length === 0 && this.#isAtContent()) this.#chunks = undefined;
@@ -63,19 +77,32 @@ export class LenientResponse {
     return /^d\d+:/.test(start) || start.startsWith('\x1f\x8b');
   }
 
+  /** Whether the line is the first chunk's size, or the status line that follows a 1xx response. */
+  #isAfterHead(line: string): boolean {
+    return this.status < 200 ? STATUS_LINE.test(line) : this.#mentionsChunks && CHUNK_LINE.test(line);
+  }
+
   #readHeadLine(line: string): void {
     const isBlank = line.trim() === '';
     if (this.status === 0) {
       if (isBlank) return;
-      const match = /^\S+\s+\+?0*([1-5]\d\d)(?!\d)/.exec(line.trim());
+      const match = STATUS_LINE.exec(line.trim());
       if (match === null) throw new HostError('io', 'the server did not answer in HTTP');
       this.status = Number(match[1]);
-    } else if (!isBlank) {
+    } else if (line === '' || line === '\r') {
+      this.#endHead();
+    } else {
       // An indented line continues the previous one (RFC 9112, section 5.2).
       const start = /^[ \t]/.test(line) ? (this.#headerLines.pop() ?? '') : '';
       this.#headerLines.push(start + line.replace(/\r$/, ''));
-      this.#isAfterJunk = start === '' && !line.includes(':');
-    } else if (this.status < 200) {
+      this.#isAfterJunk = isBlank || (start === '' && !line.includes(':'));
+      this.#mentionsChunks ||= /chunked/i.test(line);
+    }
+  }
+
+  #endHead(): void {
+    this.#isAfterJunk = false;
+    if (this.status < 200) {
       // Skip a 1xx response. The final response follows.
       this.status = 0;
       this.#headerLines.length = 0;
@@ -86,11 +113,14 @@ export class LenientResponse {
 
   #addHeader(line: string): void {
     const colon = line.indexOf(':');
-    const name = line.slice(0, Math.max(0, colon)).trim().toLowerCase();
+    const name = line.slice(0, Math.max(0, colon)).replaceAll('\0', '').trim().toLowerCase();
     // Other clients follow the first of several redirects.
     if (name === 'location' && this.headers.has(name)) return;
     // `Headers` rejects a value that contains one of these bytes.
-    const value = line.slice(colon + 1).replace(/\0|\r(?=\S)/g, encodeURIComponent);
+    const value = line
+      .slice(colon + 1)
+      .replace(/^[\0 \t]+|\0$/g, '')
+      .replace(/\0|\r(?=\S)/g, encodeURIComponent);
     try {
       if (name === 'set-cookie' || name === 'transfer-encoding') this.headers.append(name, value);
       else this.headers.set(name, value);
