@@ -9,6 +9,11 @@ export interface MulticastScope {
   readonly onlyLoopback: boolean;
 }
 
+/** Whether an IP literal is in 224.0.0.0/4 or ff00::/8. */
+export function isMulticast(ip: string): boolean {
+  return /^(2(2[4-9]|3\d)\.|ff[\da-f]{2}:)/i.test(ip);
+}
+
 /** Joins the group on each interface that has not joined yet. Returns whether any join succeeded. */
 export function joinGroup(socket: Socket, scope: MulticastScope): boolean {
   const joined = interfacesOf(scope).filter((each) =>

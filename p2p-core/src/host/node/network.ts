@@ -13,7 +13,7 @@ import type {
 } from '../host.ts';
 import { HostError } from '../host.ts';
 import { hostErrorFrom } from './errors.ts';
-import { joinGroup, sendFromEach } from './multicast.ts';
+import { isMulticast, joinGroup, sendFromEach } from './multicast.ts';
 import { refusePublicLookup } from './offline.ts';
 import { connectTcp, listenTcp, plainAddress, type TcpContext } from './tcp.ts';
 
@@ -111,6 +111,8 @@ export class NodeNetwork implements Network {
       local: plainAddress(address.address, address.port),
       send: (message, to) => {
         if (closed || addressFamily(to.host) !== family || !(to.port > 0 && to.port < 65536)) return;
+        // Offline, only `joinMulticast` may send to groups, because it keeps the packets on this computer.
+        if (!isShared && this.#context.blockList !== undefined && isMulticast(to.host)) return;
         socket.send(Buffer.from(message), to.port, to.host, () => {});
       },
       close,

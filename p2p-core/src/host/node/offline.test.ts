@@ -46,6 +46,17 @@ test('a TCP connection to a public address fails', async () => {
   expect(error).toMatchObject({ code: 'blocked', message: expect.stringContaining('SKEP_OFFLINE') });
 });
 
+test('only a socket that joined a group sends multicast', async () => {
+  const group = { host: '239.192.152.143', port: 0 };
+  const first = Promise.withResolvers<Uint8Array>();
+  const member = await host.net.joinMulticast(group, '127.0.0.1', first.resolve);
+  const plain = await host.net.bindUdp({ host: '127.0.0.1', port: 0 }, () => {});
+  const to = { ...group, port: member.local.port };
+  plain.send(Uint8Array.of(1), to);
+  member.send(Uint8Array.of(2), to);
+  expect(await first.promise).toEqual(Uint8Array.of(2));
+});
+
 describe('an HTTP request', () => {
   test.each(['http://11.0.0.1/announce', 'https://11.0.0.1/announce', 'http://[2000::1]/announce'])(
     'to %s fails',
