@@ -1,7 +1,7 @@
 /** Parsers of option values for commander. Each throws `InvalidArgumentError` for invalid input. */
 import { isAbsolute, resolve } from 'node:path';
 import type { Address } from '@skep/p2p-core/host';
-import { parseAddress, repairUrl } from '@skep/p2p-core/host';
+import { parseAddress, parseUrl, repairUrl } from '@skep/p2p-core/host';
 import { InvalidArgumentError } from 'commander';
 import { realPath, workingFolder } from './exact-names.ts';
 
@@ -90,7 +90,7 @@ export function parseHttpUrl(text: string): string {
  */
 export function parseTracker(given: string): string {
   const text = repairUrl(given.trim());
-  if (!/^[a-z]+:\/\/[^/]/i.test(text) || !URL.canParse(text))
+  if (!/^[a-z]+:\/\/[^/]/i.test(text) || parseUrl(text) === null)
     throw new InvalidArgumentError('Use a URL such as http://HOST/announce.');
   return text;
 }

@@ -1,5 +1,5 @@
 /** Uses a torrent's trackers as a peer source. */
-import { addressFamily, repairUrl } from '../host/address.ts';
+import { addressFamily, hostOf, parseUrl, repairUrl } from '../host/address.ts';
 import type { Address, Host } from '../host/host.ts';
 import type { PeerSourceKind } from '../torrent/peer-source.ts';
 import type { TrackerStatus } from '../torrent/status.ts';
@@ -75,15 +75,15 @@ function stateAfter(url: string, outcome: AnnounceResponse | TrackerError): Trac
 
 /** Keeps only scheme, host and port. The other parts may identify an account on a private tracker. */
 function redactUrl(url: string): string {
-  const parsed = URL.parse(url);
-  return parsed?.host ? `${parsed.protocol}//${parsed.host}` : 'unreadable URL';
+  const parsed = parseUrl(url);
+  return parsed?.host ? `${parsed.protocol}//${hostOf(parsed)}` : 'unreadable URL';
 }
 
 /**
  * Redacts credentials, because some trackers quote the request. Long path or query parts count as passkeys.
  */
 function redactMessage(url: string, message: string): string {
-  const parsed = URL.parse(url);
+  const parsed = parseUrl(url);
   if (parsed === null) return message;
   const keys = `${parsed.pathname}${parsed.search}`.split(/[/?&=]/).filter((part) => part.length >= 16);
   const secrets = [parsed.username, parsed.password, ...keys].filter((part) => part !== '');

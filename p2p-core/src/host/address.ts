@@ -136,12 +136,29 @@ function longestZeroRun(groups: readonly number[]): { start: number; length: num
 
 /** Whether `text` is a valid host name. Allows underscores, which occur in tracker URLs and magnet links. */
 export function isHostName(text: string): boolean {
-  // A numeric last label indicates a mistyped IPv4 address.
-  return text.length <= 253 && /^[a-z0-9_-]+(\.[a-z0-9_-]+)*\.?$/i.test(text) && !/(^|\.)\d+\.?$/.test(text);
+  // Only digits and dots indicate a mistyped IPv4 address.
+  return text.length <= 253 && /^[a-z0-9_-]+(\.[a-z0-9_-]+)*\.?$/i.test(text) && !/^[\d.]+$/.test(text);
 }
 
 export function isLoopback(ip: string): boolean {
   return /^(::ffff:)?127\./.test(ip) || ip === '::1';
+}
+
+/** A label that `parseUrl` appends to a host name that `URL` rejects. */
+const EXTRA_LABEL = '.skep-extra-label';
+
+/**
+ * Like `URL.parse`, but also accepts host names that end in a number, such as `tracker.1`. Read the host of
+ * the result with `hostOf`.
+ */
+export function parseUrl(text: string, base?: string): URL | null {
+  const untilHost = /^(?:https?:)?\/\/(?:[^/?#]*@)?(?=[\d.]*[a-z_-])[\w.-]+(?=[:/?#]|$)/i;
+  return URL.parse(text, base) ?? URL.parse(text.replace(untilHost, `$&${EXTRA_LABEL}`), base);
+}
+
+/** The host of a result of `parseUrl`, with its port (`host`) or without (`hostname`). */
+export function hostOf(url: URL, part: 'host' | 'hostname' = 'host'): string {
+  return url[part].replace(EXTRA_LABEL, '');
 }
 
 /**

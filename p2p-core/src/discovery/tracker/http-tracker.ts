@@ -3,7 +3,7 @@
  * untrusted, so the response size is limited and every field is validated.
  */
 import { concatBytes } from '../../bytes.ts';
-import { decodeCompactAddresses, formatIp, isHostName, parseIp } from '../../host/address.ts';
+import { decodeCompactAddresses, formatIp, isHostName, parseIp, parseUrl } from '../../host/address.ts';
 import { type Address, HostError, type HostErrorCode, type Http } from '../../host/host.ts';
 import {
   type BencodeDict,
@@ -165,7 +165,7 @@ export function announceUrl(url: string, request: AnnounceRequest): string {
 
 /** Whether this client can announce to `url`. */
 export function isHttpTracker(url: string): boolean {
-  return /^\s*https?:\/\//i.test(url) && URL.canParse(url);
+  return /^\s*https?:\/\//i.test(url) && parseUrl(url) !== null;
 }
 
 /** Throws TrackerError `malformed`, or `refused` if the response has a failure reason. */

@@ -5,7 +5,7 @@
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
 import { promisify } from 'node:util';
 import { constants, inflateRaw } from 'node:zlib';
-import { isLoopback } from '../address.ts';
+import { hostOf, isLoopback, parseUrl } from '../address.ts';
 import type { HttpInit } from '../host.ts';
 import { HostError } from '../host.ts';
 import { LenientResponse } from './lenient-response.ts';
@@ -32,10 +32,11 @@ export async function fetchLeniently(
   signal: AbortSignal,
   { isOffline, outgoingHost }: HttpClientOptions,
 ): Promise<Response> {
-  let target = new URL(escapePath(url));
+  let target = parseUrl(escapePath(url));
+  if (target === null) throw new HostError('io', 'the URL is not valid');
   const cookies = new Map<string, string>();
   for (let redirects = 0; redirects <= MAX_REDIRECTS; redirects++) {
-    const lookup = isOffline ? await checkedLookup(target.hostname, signal) : undefined;
+    const lookup = isOffline ? await checkedLookup(hostOf(target, 'hostname'), signal) : undefined;
     signal.throwIfAborted();
     const { status, headers, body } = await exchange(openSocket(target, outgoingHost, lookup), {
       url: target,
@@ -79,7 +80,7 @@ function isAnnouncePath(path: string): boolean {
 }
 
 function openSocket(url: URL, outgoingHost: string | undefined, lookup: LookupFunction | undefined): Socket {
-  const host = url.hostname.replace(/^\[|\]$/g, '');
+  const host = hostOf(url, 'hostname').replace(/^\[|\]$/g, '');
   const family = isIP(outgoingHost ?? '');
   // The source and destination must have the same address family.
   const isPossible = family !== 0 && [0, family].includes(isIP(host));
@@ -142,7 +143,7 @@ function exchange(
 function requestHead(url: URL, init: HttpInit): string {
   // Some web firewalls reject requests without these `Accept` headers.
   const headers: Record<string, string> = {
-    Host: url.host,
+    Host: hostOf(url),
     Accept: '*/*',
     'Accept-Encoding': 'gzip',
     ...init.headers,
@@ -164,7 +165,7 @@ function redirect(from: URL, location: string): URL {
     /[\x80-\xff]/g,
     (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase()}`,
   );
-  const to = URL.parse(ascii, from.href);
+  const to = parseUrl(ascii, from.href);
   if (to?.protocol !== 'http:' && to?.protocol !== 'https:')
     throw new HostError('unreachable', 'the server redirects to a URL that is neither http nor https');
   if (to.origin === from.origin) {
