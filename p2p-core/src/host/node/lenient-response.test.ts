@@ -49,6 +49,7 @@ test.each([
   '100 Continue\njunk\nHTTP/1.1 200 OK\nContent-Length: 7\n\nd1:a0:e',
   '200 OK\nContent-Length: 7\n \r\n\r\nd1:a0:e',
   '200 OK\nContent-Length: 7\n \r\nd1:a0:e',
+  '200 OK\nContent-Length:\r7\n\nd1:a0:e',
   '200 OK\nContent-Length\0:\0 7\n\nd1:a0:e',
 ])('finds the body of %j', (text) => {
   const response = new LenientResponse();

@@ -113,14 +113,11 @@ export class LenientResponse {
 
   #addHeader(line: string): void {
     const colon = line.indexOf(':');
-    const name = line.slice(0, Math.max(0, colon)).replaceAll('\0', '').trim().toLowerCase();
+    const name = trimmed(line.slice(0, Math.max(0, colon))).toLowerCase();
     // Other clients follow the first of several redirects.
     if (name === 'location' && this.headers.has(name)) return;
     // `Headers` rejects a value that contains one of these bytes.
-    const value = line
-      .slice(colon + 1)
-      .replace(/^[\0 \t]+|\0$/g, '')
-      .replace(/\0|\r(?=\S)/g, encodeURIComponent);
+    const value = trimmed(line.slice(colon + 1)).replace(/\0|\r(?=\S)/g, encodeURIComponent);
     try {
       if (name === 'set-cookie' || name === 'transfer-encoding') this.headers.append(name, value);
       else this.headers.set(name, value);
@@ -170,4 +167,12 @@ export class LenientResponse {
     this.#searched = this.#next;
     return line;
   }
+}
+
+/** Removes spaces and control characters from both ends. */
+function trimmed(text: string): string {
+  let [start, end] = [0, text.length];
+  while (start < end && text[start]! <= ' ') start++;
+  while (start < end && text[end - 1]! <= ' ') end--;
+  return text.slice(start, end);
 }
