@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { expect, it, vi } from 'vitest';
 import { toHex } from '../bytes.ts';
 import type { Host } from '../host/host.ts';
+import { encodeHashes } from './messages.ts';
 import { Quota } from './quota.ts';
 import { createHandler } from './routes.ts';
 import type { IndexStore } from './store.ts';
@@ -11,24 +12,40 @@ import { infoNamed } from './testing/index.ts';
 const files = Array.from({ length: 1_500 }, (_, index) => String(index).padEnd(200, 'x'));
 const [own, invented] = [infoNamed('own', { files }), infoNamed('invented')];
 
-function start(parseMs: number) {
+function start(workMs: number) {
   let nowMs = 0;
   const setTimer = vi.fn((_delayMs: number, _callback: () => void) => ({ cancel() {} }));
   const hash = vi.fn((algorithm: string, bytes: Uint8Array) => {
-    nowMs += parseMs;
+    nowMs += workMs;
     return createHash(algorithm).update(bytes).digest();
   });
   const host = { clock: { now: () => nowMs, setTimer }, compute: { hash } } as unknown as Host;
   const quota = new Quota(host.clock);
   quota.exempt = new Set(['127.0.0.1']);
   quota.exemptTorrents = new Set([toHex(own.infoHash)]);
-  const store = { add: async () => {} } as unknown as IndexStore;
+  const work = vi.fn((result: unknown) => {
+    nowMs += workMs;
+    return result;
+  });
+  const store = {
+    add: async () => {},
+    merge: async () => work([]),
+    rows: () => work([]),
+    search: () => work({ rows: [] }),
+    changes: () => work({ changes: [] }),
+  } as unknown as IndexStore;
   const handler = createHandler({ host, store, quota, progress: { isCaughtUp: true } });
   const upload = async ({ infoBytes }: typeof own, from = '127.0.0.1') => {
     const request = new Request('http://index/info', { method: 'POST', body: infoBytes.slice() });
     return (await handler(request, { host: from, port: 1 })).status;
   };
-  return { upload, setTimer };
+  const call = async (line: string, signal: AbortSignal | null = null) => {
+    const [method, path] = line.split(' ') as [string, string];
+    const body = method === 'POST' ? encodeHashes([own.infoHash]).slice() : null;
+    const request = new Request(`http://index${path}`, { method, body, signal });
+    return (await handler(request, { host: '127.0.0.1', port: 1 })).status;
+  };
+  return { upload, call, work, setTimer };
 }
 
 it('limits the invented torrents of a cluster member, and still accepts those of the cluster', async () => {
@@ -49,6 +66,28 @@ it('rests between costly uploads that end together', async () => {
   expect(onSecond).not.toHaveBeenCalled();
   setTimer.mock.calls.find(([delayMs]) => delayMs >= 700 && delayMs <= 1_400)![1]();
   expect(await second).toBe(204);
+});
+
+it.each(['POST /rows', 'POST /announce', 'GET /search?q=a', 'GET /changes'])(
+  'rests during a burst of %s, even if each call is short',
+  async (line) => {
+    const { call, work, setTimer } = start(6);
+    const calls = [call(line), call(line), call(line)];
+    await new Promise(setImmediate);
+    expect(work).toHaveBeenCalledTimes(2);
+    setTimer.mock.calls.find(([delayMs]) => delayMs === 12)![1]();
+    expect(await Promise.all(calls)).toEqual([200, 200, 200]);
+  },
+);
+
+it('drops a waiting call as soon as its caller has left', async () => {
+  const { call, work } = start(700);
+  await call('GET /changes');
+  const caller = new AbortController();
+  const waiting = call('GET /changes', caller.signal);
+  caller.abort();
+  expect([await waiting, await call('GET /changes', caller.signal)]).toEqual([503, 503]);
+  expect(work).toHaveBeenCalledOnce();
 });
 
 it('parses a large torrent only if it belongs to the cluster', async () => {

@@ -17,7 +17,7 @@ import {
   PREFIX_BYTES,
   type Progress,
 } from './messages.ts';
-import { pacedTurns } from './paced-turns.ts';
+import { PacedTurns } from './paced-turns.ts';
 import type { Quota } from './quota.ts';
 import type { IndexStore } from './store.ts';
 
@@ -30,9 +30,11 @@ interface Components {
 
 /** Creates the handler. It answers an announcement or upload only after the store has written it to disk. */
 export function createHandler(components: Components): HttpHandler {
-  const inTurn = pacedTurns(components.host.clock);
+  // Reads have their own turns, so that they do not wait for a slow disk.
+  const { clock } = components.host;
+  const turns = { reads: new PacedTurns(clock), writes: new PacedTurns(clock) };
   return (request, remote) =>
-    route({ ...components, inTurn }, request, remote).catch((error: unknown) => {
+    route({ ...components, ...turns }, request, remote).catch((error: unknown) => {
       rethrowBugs(error);
       if (error instanceof IndexError)
         return new Response(error.message, { status: ERROR_STATUS[error.code] });
@@ -43,7 +45,7 @@ export function createHandler(components: Components): HttpHandler {
 }
 
 async function route(
-  { host, store, quota, progress, inTurn }: Components & { inTurn: ReturnType<typeof pacedTurns> },
+  { host, store, quota, progress, reads, writes }: Components & Record<'reads' | 'writes', PacedTurns>,
   request: Request,
   remote: Address,
 ): Promise<Response> {
@@ -51,6 +53,7 @@ async function route(
   if (request.headers.has('origin'))
     throw new IndexError('bad-message', 'Index nodes do not serve web pages.');
   const { pathname, searchParams: query } = new URL(request.url);
+  const { signal } = request;
   const { isCaughtUp } = progress;
   const read = (maxBytes: number) => readBody(host.clock, request, maxBytes);
   const width = numberIn(query, 'width') === PREFIX_BYTES ? PREFIX_BYTES : HASH_BYTES;
@@ -59,28 +62,35 @@ async function route(
     case 'POST /announce': {
       const infoHashes = decodeHashes(await read(MAX_LIST_BYTES), MAX_LISTED);
       const renewals = infoHashes.map((infoHash) => ({ infoHash, ageMs: 0 }));
-      return answer(encodeHashes(await store.merge(renewals)));
+      return answer(encodeHashes(await writes.run(signal, () => store.merge(renewals))));
     }
     case 'POST /info':
       await quota.run(
         remote.host,
         () => read(MAX_UPLOAD_BYTES),
-        async (bytes) => {
-          quota.admit(remote.host, host.compute.hash('sha1', bytes), bytes.length);
-          await store.add([await inTurn(() => parsePublicInfo(host, bytes))]);
-        },
+        (bytes) =>
+          writes.run(signal, () => {
+            quota.admit(remote.host, host.compute.hash('sha1', bytes), bytes.length);
+            return store.add([parsePublicInfo(host, bytes)]);
+          }),
       );
       return new Response(null, { status: 204 });
     case 'GET /search':
-      return answer(
-        encodeResults({ ...store.search(query.get('q') ?? '', numberIn(query, 'before')), isCaughtUp }),
+      return reads.run(signal, () =>
+        answer(
+          encodeResults({ ...store.search(query.get('q') ?? '', numberIn(query, 'before')), isCaughtUp }),
+        ),
       );
     case 'GET /changes': {
       const position = { store: query.get('store') ?? '', after: numberIn(query, 'after') ?? 0 };
-      return answer(encodeChanges({ ...store.changes(position), isCaughtUp }, width));
+      return reads.run(signal, () =>
+        answer(encodeChanges({ ...store.changes(position), isCaughtUp }, width)),
+      );
     }
-    case 'POST /rows':
-      return answer(encodeRows(store.rows(decodeHashes(await read(MAX_LIST_BYTES), MAX_FETCHED, width))));
+    case 'POST /rows': {
+      const infoHashes = decodeHashes(await read(MAX_LIST_BYTES), MAX_FETCHED, width);
+      return reads.run(signal, () => answer(encodeRows(store.rows(infoHashes))));
+    }
     default:
       return new Response('An index node has no such call.', { status: 404 });
   }
