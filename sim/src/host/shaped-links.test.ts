@@ -40,6 +40,26 @@ describe('links', () => {
       for (const share of shares.slice(0, 3)) expect(Math.abs(share - shares[0]!)).toBeLessThan(42_500);
     }));
 
+  for (const way of ['up', 'down'] as const)
+    test(`hundreds of streams on the ${way}link do not delay a machine's requests and datagrams`, () =>
+      bench(async ({ a, b, now, pause }) => {
+        const pairs = [];
+        while (pairs.length < 300) pairs.push(await connect(a, b, B));
+        const api = await b.http.serve({ host: B, port: 0 }, () => new Response('ok'));
+        const echoed = Promise.withResolvers<void>();
+        const sender = await a.net.bindUdp({ host: A, port: 0 }, () => echoed.resolve());
+        const echo = await b.net.bindUdp({ host: B, port: 0 }, (message, from) => echo.send(message, from));
+        a.setConditions({ link: { [`${way}BytesPerSecond`]: 250_000 } });
+        for (const pair of pairs)
+          pair[way === 'up' ? 'client' : 'server'].connection.send(new Uint8Array(3e4));
+        await pause(100);
+        const startMs = now();
+        await (await a.http.fetch(`http://${B}:${api.local.port}/`)).text();
+        sender.send(new Uint8Array(100), echo.local);
+        await echoed.promise;
+        expect(now() - startMs).toBeLessThan(200);
+      }));
+
   test('a new rate applies immediately, including to queued data', () =>
     bench(async ({ a, b, now, pause }) => {
       const { client, server } = await connect(a, b, B);

@@ -39,7 +39,7 @@ export class ShapedHttp implements Http {
       init,
     );
     try {
-      const route = new Route(this.#shape, await this.#hostOf(url), exchange.signal);
+      const route = new Route(this.#shape, await this.#hostOf(url), { signal: exchange.signal, isOwn: true });
       if (!route.isPlainOut) await exchange.race(route.delayOutgoing(HEAD_BYTES + lengthOf(init.body)));
       const { signal, leftMs } = exchange;
       const response = await exchange.race(this.#http.fetch(url, { ...init, signal, timeoutMs: leftMs }));
@@ -69,7 +69,7 @@ export class ShapedHttp implements Http {
   }
 
   async #serve(request: Request, remote: Address, handler: HttpHandler): Promise<Response> {
-    const route = new Route(this.#shape, remote.host, request.signal);
+    const route = new Route(this.#shape, remote.host, { signal: request.signal, isOwn: false });
     if (!route.isPlainIn) await route.delayIncoming(HEAD_BYTES);
     // The client aborted while the request was delayed. Skip the handler; the response is discarded.
     if (request.signal.aborted) return new Response(null, { status: 503 });
@@ -119,12 +119,15 @@ class Route {
   readonly #shape: Shape;
   readonly #host: string;
   readonly #signal: AbortSignal;
+  /** True if this machine sent the request. */
+  readonly #isOwn: boolean;
   #lastOutMs = 0;
 
-  constructor(shape: Shape, host: string, signal: AbortSignal) {
+  constructor(shape: Shape, host: string, { signal, isOwn }: { signal: AbortSignal; isOwn: boolean }) {
     this.#shape = shape;
     this.#host = host;
     this.#signal = signal;
+    this.#isOwn = isOwn;
   }
 
   get isPlainOut(): boolean {
@@ -167,7 +170,11 @@ class Route {
         finish();
       };
       this.#signal.addEventListener('abort', giveUp);
-      const crossing = new Crossing(this.#shape[way], streamWireBytes(bytes), finish);
+      const crossing = new Crossing(
+        this.#shape[way],
+        { bytes: streamWireBytes(bytes), isOwn: this.#isOwn },
+        finish,
+      );
     });
   }
 

@@ -5,11 +5,16 @@
  * Flows take turns to send one chunk each, so they share the link fairly. Each chunk starts at the calculated
  * end time of the previous one, even if the timer fires late. This keeps the average rate exact with coarse
  * timers.
+ *
+ * Other machines can open any number of flows. On a crowded link, the machine's own flows therefore get every
+ * second turn. Otherwise its reports would wait for seconds, and the cluster would replace it.
  */
 import type { Clock, Timer } from '../host.ts';
 
 /** A source of traffic on a link. */
 export interface Flow {
+  /** True if other machines cannot multiply this flow: it is a UDP socket or an outgoing HTTP request. */
+  readonly isOwn?: boolean;
   /** Starts the next chunk of up to about `maxBytes`. Returns its size on the wire, or 0 if none is ready. */
   begin(maxBytes: number): number;
   /** The chunk finished crossing at `atMs`, possibly in the past. Call `Link.enter` again to send more. */
@@ -24,11 +29,16 @@ const MAX_CHUNK_BYTES = 65_536;
 const MAX_GAP_MS = 5;
 /** Maximum time that the link catches up on after the process stalls. Longer stalls reduce throughput. */
 const MAX_CATCH_UP_MS = 100;
+/** A link is crowded if more flows than this are waiting. */
+const CROWD_FLOWS = 16;
 
 export class Link {
   readonly #clock: Clock;
   #bytesPerSecond = Number.POSITIVE_INFINITY;
   readonly #waiting = new Set<Flow>();
+  /** The own flows among `#waiting`. */
+  readonly #ownWaiting = new Set<Flow>();
+  #wasOwnTurn = false;
   #crossing: Flow | undefined;
   #freeAtMs = 0;
   #idleSinceMs = Number.NEGATIVE_INFINITY;
@@ -59,12 +69,14 @@ export class Link {
   /** Queues `flow` unless it is already queued. An unlimited link serves it immediately. */
   enter(flow: Flow): void {
     this.#waiting.add(flow);
+    if (flow.isOwn) this.#ownWaiting.add(flow);
     if (this.#crossing === undefined && !this.#isRunning) this.#run();
   }
 
   /** Removes `flow` from the queue. A chunk that has already started still completes. */
   leave(flow: Flow): void {
     this.#waiting.delete(flow);
+    this.#ownWaiting.delete(flow);
   }
 
   #run(): void {
@@ -100,8 +112,11 @@ export class Link {
   }
 
   #beginNext(): boolean {
-    for (const flow of this.#waiting) {
-      this.#waiting.delete(flow);
+    while (this.#waiting.size > 0) {
+      const isOwnTurn = !this.#wasOwnTurn && this.#ownWaiting.size > 0 && this.#waiting.size > CROWD_FLOWS;
+      const flow = (isOwnTurn ? this.#ownWaiting : this.#waiting).values().next().value!;
+      this.#wasOwnTurn = isOwnTurn;
+      this.leave(flow);
       const bytes = flow.begin(this.#chunkBytes());
       if (bytes === 0) continue;
       this.#freeAtMs += (bytes * 1_000) / this.#bytesPerSecond;
@@ -119,11 +134,13 @@ export class Link {
 
 /** A flow that sends a fixed number of bytes over `link` and then calls `done`. */
 export class Crossing implements Flow {
+  readonly isOwn: boolean;
   readonly #link: Link;
   readonly #done: (atMs: number) => void;
   #leftBytes: number;
 
-  constructor(link: Link, bytes: number, done: (atMs: number) => void) {
+  constructor(link: Link, { bytes, isOwn }: { bytes: number; isOwn: boolean }, done: (atMs: number) => void) {
+    this.isOwn = isOwn;
     this.#link = link;
     this.#leftBytes = bytes;
     this.#done = done;

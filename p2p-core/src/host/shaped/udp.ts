@@ -83,6 +83,7 @@ export class ShapedUdp implements UdpSocket {
 
 /** Datagrams that wait for a link, oldest first. */
 class DatagramQueue implements Flow {
+  readonly isOwn = true;
   readonly #link: Link;
   readonly #crossed: (message: Uint8Array, address: Address, atMs: number) => void;
   #queue: { readonly message: Uint8Array; readonly address: Address }[] = [];
