@@ -60,6 +60,34 @@ describe('links', () => {
         expect(now() - startMs).toBeLessThan(200);
       }));
 
+  test.each([
+    ['tiny', 17, 30_000],
+    ['large', 2 ** 20, 7],
+  ])('%s messages that wait for a link may take only 64 MiB in all', async (_, length, count) => {
+    await bench(async ({ a, b, pause }) => {
+      const clients = [];
+      while (clients.length < 10) clients.push((await connect(a, b, B)).client);
+      a.setConditions({ link: { upBytesPerSecond: 1_000 } });
+      const message = new Uint8Array(length);
+      for (const { connection } of clients) for (let sent = 0; sent < count; sent++) connection.send(message);
+      await pause(10);
+      expect(clients[0]!.closed?.error?.code).toBe('too-large');
+      expect(clients.at(-1)!.closed).toBeUndefined();
+    });
+  });
+
+  test('messages that have left a link no longer count as memory', () =>
+    bench(async ({ a, b }) => {
+      const { client, server } = await connect(a, b, B);
+      a.setConditions({ link: { upBytesPerSecond: 1e8 } });
+      const message = new Uint8Array(5e6);
+      for (let sent = 1; sent <= 15; sent++) {
+        client.connection.send(message);
+        await server.until(() => server.bytes === sent * message.length || server.closed !== undefined);
+      }
+      expect(client.closed).toBeUndefined();
+    }));
+
   test('a new rate applies immediately, including to queued data', () =>
     bench(async ({ a, b, now, pause }) => {
       const { client, server } = await connect(a, b, B);

@@ -1,12 +1,12 @@
 /** NodeHost implements the Host interface with Node's sockets, files, threads and fetch. */
 import { availableParallelism } from 'node:os';
+import { HeldMemory } from '../held-memory.ts';
 import type { ContentLayout, Host, Http, Payload } from '../host.ts';
 import { PiecePool, ReadBuffers, SharedPiece } from './buffers.ts';
 import { type Guard, NodeClock, nodeCompute, nodeRandom } from './clock.ts';
 import { type ContentContext, FILE_TASKS, NodeContent } from './content.ts';
 import { NodeDatabases } from './databases.ts';
 import { NodeFiles } from './files.ts';
-import { HeldMemory } from './held-memory.ts';
 import { fetchUrl } from './http-client.ts';
 import { serveHttp } from './http-server.ts';
 import { NodeNetwork } from './network.ts';

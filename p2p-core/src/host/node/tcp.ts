@@ -1,6 +1,7 @@
 /** TCP connections and listeners on top of node:net. */
 import { type BlockList, connect, createServer, type Server, Socket } from 'node:net';
 import { addressFamily, formatAddress, formatIp, parseIp } from '../address.ts';
+import type { HeldMemory } from '../held-memory.ts';
 import type {
   Address,
   ConnectOptions,
@@ -16,7 +17,6 @@ import type { ReadBuffers } from './buffers.ts';
 import type { Guard } from './clock.ts';
 import { NodeContent } from './content.ts';
 import { hostErrorFrom } from './errors.ts';
-import type { HeldMemory } from './held-memory.ts';
 import { HEADROOM, Inbox, READ_BYTES } from './inbox.ts';
 import { HIGH_WATER_BYTES, Outbox } from './outbox.ts';
 import { type Reader, ReadTurns } from './read-turns.ts';

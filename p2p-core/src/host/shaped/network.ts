@@ -1,5 +1,6 @@
 /** Applies delay, loss, cuts and bandwidth limits to a Network. */
 import { addressFamily, formatAddress } from '../address.ts';
+import { HeldMemory } from '../held-memory.ts';
 import type {
   Address,
   ConnectOptions,
@@ -27,7 +28,7 @@ export class ShapedNetwork implements Network {
   constructor(components: { net: Network; shape: Shape }) {
     this.#net = components.net;
     this.#shape = components.shape;
-    this.#context = { shape: this.#shape, open: new Set(), backlog: new Set() };
+    this.#context = { shape: this.#shape, open: new Set(), backlog: new Set(), memory: new HeldMemory() };
     this.#shape.onChange(() => {
       for (const connection of [...this.#context.open]) connection.refresh();
     });

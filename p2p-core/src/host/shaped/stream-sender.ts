@@ -22,6 +22,8 @@ export interface SenderSink {
   ended(kind: 'end' | 'reset'): void;
   /** `queuedBytes` has decreased. */
   taken(): void;
+  /** The pending data now takes this much memory. This call may destroy the connection. */
+  holds(bytes: number): void;
   readFailed(error: HostError): void;
   /** The stream has stalled for longer than TCP would retry. */
   timedOut(): void;
@@ -58,6 +60,8 @@ interface Chunk {
 
 const SEGMENT_BYTES = 1_448;
 const END_WIRE_BYTES = 52;
+/** Approximate memory of an item without its data. It is far more than the size of a short message. */
+const ITEM_BYTES = 256;
 /** Maximum congestion window. Half of it is in the delay line; the other half awaits acknowledgement. */
 const MAX_WINDOW_BYTES = 4 * 2 ** 20;
 const MIN_WINDOW_BYTES = 4 * SEGMENT_BYTES;
@@ -87,6 +91,8 @@ export class StreamSender implements Flow {
   #stalledSinceMs: number | undefined;
   #resumesAtMs = 0;
   #giveUpTimer: Timer | undefined;
+  /** The sum of `memoryOf` for the items in all stages. */
+  #heldBytes = 0;
   #isClosing = false;
   #isStopped = false;
   /** Bytes that have not reached the link yet. */
@@ -115,6 +121,7 @@ export class StreamSender implements Flow {
     if (bytes.length === 0 || this.#isStopped) return;
     this.#push({ kind: 'bytes', bytes }, bytes.length);
     this.pump();
+    this.#reportMemory();
   }
 
   sendBlocks(content: ShapedContent, blocks: readonly OutgoingBlock[]): void {
@@ -129,6 +136,7 @@ export class StreamSender implements Flow {
       this.#pushBlock({ kind: 'block', content, offset, length });
     }
     this.pump();
+    this.#reportMemory();
   }
 
   end(): void {
@@ -145,6 +153,7 @@ export class StreamSender implements Flow {
     this.#queue = [];
     this.#head = 0;
     this.queuedBytes = 0;
+    this.#sink.holds(0);
     this.#shape.up.leave(this);
     this.#put({ items: [{ kind: 'reset' }], bytes: 0, dueMs: 0 }, this.#shape.clock.now());
     this.#flush();
@@ -160,6 +169,7 @@ export class StreamSender implements Flow {
     this.#shape.up.leave(this);
     this.#lineTimer?.cancel();
     this.#giveUpTimer?.cancel();
+    this.#reportMemory();
   }
 
   /** Call this when the conditions change or the connection opens. */
@@ -200,6 +210,7 @@ export class StreamSender implements Flow {
         this.#head++;
       } else {
         items.push(part(item, 0, taken));
+        this.#heldBytes += ITEM_BYTES;
         this.#queue[this.#head] = part(item, taken, lengthOf(item));
       }
     }
@@ -250,7 +261,14 @@ export class StreamSender implements Flow {
       }
       this.#lineHead++;
       this.#lineBytes -= chunk.bytes;
+      for (const item of chunk.items) this.#heldBytes -= memoryOf(item);
       this.#release(chunk.items);
+      this.#reportMemory();
+      // A steady stream never empties the line.
+      if (this.#lineHead > Math.max(1_024, this.#line.length / 2)) {
+        this.#line = this.#line.slice(this.#lineHead);
+        this.#lineHead = 0;
+      }
     }
     this.#line = [];
     this.#lineHead = 0;
@@ -366,6 +384,11 @@ export class StreamSender implements Flow {
   #push(item: Item, length: number): void {
     this.#queue.push(item);
     this.queuedBytes += length;
+    this.#heldBytes += memoryOf(item);
+  }
+
+  #reportMemory(): void {
+    this.#sink.holds(this.#isStopped ? 0 : this.#heldBytes);
   }
 
   #pushBlock(block: Block): void {
@@ -383,6 +406,7 @@ export class StreamSender implements Flow {
         return;
       }
       this.#queue[at] = isCorrupt ? { kind: 'bytes', bytes: this.#shape.random.bytes(block.length) } : block;
+      this.#heldBytes += memoryOf(this.#queue[at]) - memoryOf(reading);
       if (at === this.#head) this.pump();
     });
   }
@@ -399,6 +423,11 @@ const NOTHING = new Uint8Array(0);
 
 function lengthOf(item: Bytes | Block): number {
   return item.kind === 'bytes' ? item.bytes.length : item.length;
+}
+
+/** A block's data is still on disk. */
+function memoryOf(item: Item): number {
+  return ITEM_BYTES + (item.kind === 'bytes' ? item.bytes.length : 0);
 }
 
 function part(item: Bytes | Block, from: number, to: number): Bytes | Block {

@@ -2,6 +2,7 @@
  * A shaped TCP connection, placed between the handler and a connection of the inner Host. Data passes
  * straight through while no condition applies. Conditions can change at any time.
  */
+import type { HeldMemory } from '../held-memory.ts';
 import type {
   Address,
   Content,
@@ -37,6 +38,8 @@ export interface TcpContext {
   readonly open: Set<ShapedTcp>;
   /** Connections that arrived during a cut and have not been accepted yet. */
   readonly backlog: Set<ShapedTcp>;
+  /** Limits the data that has not reached the inner Host, which therefore cannot count it. */
+  readonly memory: HeldMemory;
 }
 
 export class ShapedTcp implements TcpConnection, TcpHandler {
@@ -85,6 +88,7 @@ export class ShapedTcp implements TcpConnection, TcpHandler {
         sendBlocks: (content, blocks) => this.#inner?.sendBlocks(content.inner, blocks),
         ended: (kind) => (kind === 'end' ? this.#inner?.close() : this.#inner?.destroy()),
         taken: () => this.#checkDrain(),
+        holds: (bytes) => context.memory.set(this, this.#isClosed ? 0 : bytes),
         readFailed: (error) => this.#readFailed(error),
         timedOut: () => this.#giveUp(),
       },

@@ -2,7 +2,7 @@
  * Limits the memory that all TCP connections of a Host hold in unfinished messages and unsent data. Limits per
  * connection are not enough, because an attacker can fill the connections of every torrent.
  */
-import { HostError } from '../host.ts';
+import { HostError } from './host.ts';
 
 const MAX_TOTAL_BYTES = 64 * 2 ** 20;
 /** Most connections stay below this, and need no bookkeeping. */
