@@ -72,8 +72,8 @@ export class Bitfield {
   }
 
   *[Symbol.iterator](): Generator<number> {
-    for (const [at, byte] of this.#bytes.entries()) {
-      if (byte === 0) continue;
+    for (let at = 0; at < this.#bytes.length; at++) {
+      if (this.#bytes[at] === 0) continue;
       for (let index = at * 8; index < at * 8 + 8; index++) if (this.has(index)) yield index;
     }
   }

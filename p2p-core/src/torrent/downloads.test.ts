@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { type Clock, HostError, type PieceBuffer } from '../host/host.ts';
 import { Bitfield } from './bitfield.ts';
 import { Downloads } from './downloads.ts';
@@ -14,7 +14,12 @@ const block = { index: 0, begin: 0, length: BLOCK_LENGTH };
 /** Creates `Downloads` for a torrent whose pieces cannot be stored. */
 function setUp(pieceCount = 1, pieceLength = BLOCK_LENGTH) {
   const time = { nowMs: 0 };
-  const clock = { now: () => time.nowMs } as Clock;
+  const timers: (() => void)[] = [];
+  const setTimer = (_: number, callback: () => void) => {
+    timers.push(callback);
+    return { cancel() {} };
+  };
+  const clock = { now: () => time.nowMs, wallTime: () => 0, setTimer } satisfies Clock;
   const allocate = (length: number): PieceBuffer => ({ length, release: () => {} });
   const picker = new Picker<Peer>(
     { random: { bytes: (n) => new Uint8Array(n), float: () => 0 }, allocate, have: new Bitfield(pieceCount) },
@@ -45,7 +50,7 @@ function setUp(pieceCount = 1, pieceLength = BLOCK_LENGTH) {
     downloads.updateInterest(peer);
     return peer;
   };
-  return { time, downloads, connect, reasons, store, storeErrors, culprits };
+  return { time, timers, picker, downloads, connect, reasons, store, storeErrors, culprits };
 }
 
 test.each([
@@ -64,6 +69,21 @@ test.each([
   time.nowMs++;
   downloads.tick(time.nowMs);
   expect(reasons).toEqual(['The peer stopped in the middle of a block.']);
+});
+
+// Each search can take as many steps as the torrent has pieces.
+test.each(['leave', 'time out'])('searches once per peer for new requests when many peers %s', (event) => {
+  const { timers, picker, downloads, connect } = setUp(10_000);
+  const peers = Array.from({ length: 80 }, () => connect());
+  downloads.fillAll();
+  const idle = Array.from({ length: 5 }, () => connect());
+  const pick = vi.spyOn(picker, 'pick');
+  const fill = vi.spyOn(downloads, 'fill');
+  if (event === 'leave') for (const peer of peers) downloads.removePeer(peer);
+  else downloads.tick(20_000);
+  for (const callback of timers) callback();
+  expect(pick.mock.calls[0]![0].owner).toBe(idle[0]);
+  expect(fill.mock.calls.length).toBeLessThanOrEqual(85);
 });
 
 test('accepts a block that a peer sends after choking us', () => {

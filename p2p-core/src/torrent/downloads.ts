@@ -55,6 +55,7 @@ export class Downloads {
   readonly #unstored: PartialPiece<Peer>[] = [];
   #storing = 0;
   #limitTimer: Timer | undefined;
+  #fillTimer: Timer | undefined;
   #isPaused = false;
   #isClosed = false;
   /** A choke or reject has released blocks that other peers could send. */
@@ -80,7 +81,11 @@ export class Downloads {
   removePeer(peer: Peer): void {
     if (!this.#peers.delete(peer)) return;
     this.#parts.picker.removePeer(picksOf(peer));
-    this.fillAll();
+    // Many peers can leave at once, and each `fill` may search all pieces.
+    this.#fillTimer ??= this.#parts.clock.setTimer(0, () => {
+      this.#fillTimer = undefined;
+      this.fillAll();
+    });
   }
 
   // -------------------------------------------------------------- the peer's pieces
@@ -292,6 +297,7 @@ export class Downloads {
 
   /** Times out stalled peers and sends requests to idle ones. Call this every few seconds. */
   tick(nowMs: number): void {
+    const stalled = new Set<Peer>();
     for (const peer of this.#peers) {
       const state = stateOf(peer);
       const { asked, arriving } = picksOf(peer);
@@ -304,25 +310,25 @@ export class Downloads {
         peer.connection.close('The peer stopped in the middle of a block.');
         continue;
       }
-      if (asked.size === 0 || nowMs - state.waitingSinceMs < (isReplaceable ? REPLACEABLE_MS : SNUB_MS)) {
-        // A discarded block or a rejected request may have left the peer idle.
-        this.fill(peer);
+      if (asked.size === 0 || nowMs - state.waitingSinceMs < (isReplaceable ? REPLACEABLE_MS : SNUB_MS))
         continue;
-      }
       const blocks = [...asked].map((key) => this.#parts.picker.blockAt(key));
       peer.connection.sendBytes(encodeBlocks('cancel', blocks));
       this.#parts.picker.releaseAll(picksOf(peer));
       state.snub(nowMs);
-      // Fill the other peers first, so that they get the released blocks.
-      for (const other of this.#peers) if (other !== peer) this.fill(other);
-      this.fill(peer);
+      stalled.add(peer);
     }
+    // A discarded block or a rejected request may have left a peer idle. Stalled peers come last, so that the
+    // others get the released blocks.
+    for (const peer of this.#peers) if (!stalled.has(peer)) this.fill(peer);
+    for (const peer of stalled) this.fill(peer);
   }
 
   /** Stops downloading. Resolves when all pending writes have finished. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#limitTimer?.cancel();
+    this.#fillTimer?.cancel();
     if (this.#storing > 0) await new Promise<void>((resolve) => this.#whenIdle.push(resolve));
     for (const piece of this.#unstored.splice(0)) piece.buffer.release();
     this.#parts.picker.close();
