@@ -162,3 +162,15 @@ test('refuses to check links among too many folders', () => {
   const links = Array.from({ length: 2_600 }, (_, index) => link(`${index}${'/a'.repeat(20)}`, 'b'));
   expect(() => infoOf([file('b'), ...links])).toThrow('more than 50000 folders');
 });
+
+test('following links through a folder with a long path takes no longer than through a short one', () => {
+  const cpuTimeFor = (folder: string) => {
+    const links = Array.from({ length: 1_500 }, (_, index) => link(`${index}`, `in${'/same'.repeat(40)}/a`));
+    const files = [file(`${folder}/a`), link('in', folder), link(`${folder}/same`, folder), ...links];
+    const before = process.cpuUsage();
+    expect(infoOf(files).links).toHaveLength(1_502);
+    return process.cpuUsage(before).user;
+  };
+  const short = cpuTimeFor('d');
+  expect(cpuTimeFor(Array(16).fill('d'.repeat(250)).join('/'))).toBeLessThan(3 * short);
+});

@@ -27,6 +27,9 @@ interface ResolvedLink {
   readonly end: string;
 }
 
+const folderOf = (path: string) => path.slice(0, Math.max(0, path.lastIndexOf('/')));
+const nameOf = (path: string) => path.slice(path.lastIndexOf('/') + 1);
+
 /** Returns the valid links, and the paths of the invalid ones in `leftOut`. Throws MetainfoError. */
 export function validateLinks(
   files: readonly { readonly path: string }[],
@@ -55,7 +58,6 @@ function absentPaths(
   known: ReadonlySet<string>,
   linksTo: ReadonlyMap<string | undefined, readonly LinkCandidate[]>,
 ): Set<string> {
-  const folderOf = (path: string) => path.slice(0, Math.max(0, path.lastIndexOf('/')));
   const entries = Map.groupBy(known, folderOf);
   const absent = new Set(linksTo.get(undefined)?.map(({ path }) => path));
   // The loop also visits the paths that it adds.
@@ -90,14 +92,18 @@ function createLinkResolver(
 ): (link: string) => ResolvedLink | undefined {
   const targets = new Map(candidates.map(({ path, targets }) => [path, targets]));
   const resolved = new Map<string, ResolvedLink | undefined>();
+  // Each step looks up one name. Building its path would be slow, because a short link can lead to a long path.
+  const entries = new Map<string, Map<string, string>>();
+  for (const [folder, paths] of Map.groupBy(known, folderOf))
+    entries.set(folder, new Map(paths.map((path) => [nameOf(path), path])));
   function follow(target: string, followed: number): ResolvedLink | undefined {
-    let end: string | undefined;
+    let end: string | undefined = '';
     for (const name of target.split('/')) {
-      const next: string = end === undefined ? name : `${end}/${name}`;
-      end = targets.has(next) ? resolveLink(next, followed + 1)?.end : next;
+      const next: string | undefined = entries.get(end)?.get(name);
+      end = next !== undefined && targets.has(next) ? resolveLink(next, followed + 1)?.end : next;
       if (end === undefined) return undefined;
     }
-    return end !== undefined && known.has(end) ? { target, end } : undefined;
+    return { target, end };
   }
   function resolveLink(link: string, followed = 0): ResolvedLink | undefined {
     if (resolved.has(link) || followed > MAX_LINKS_FOLLOWED) return resolved.get(link);
