@@ -17,17 +17,21 @@ export function peerNameOf(address: Address): PeerName {
 
 /** The IPv4 address, or the IPv6 /64, because one machine can use any address in its /64. */
 export function machineOf(host: string): string {
-  return host.includes(':') ? ipv6Prefix(host, 64) : host;
+  // All machines on a link share the link-local prefix, so it identifies nobody.
+  return host.includes(':') && !isLinkLocal(host) ? ipv6Prefix(host, 64) : host;
 }
 
 /** The IPv4 /24 or IPv6 /48 of a canonical IP literal. One owner often has all of its addresses. */
 export function subnetOf(host: string): string {
+  // A machine can give itself any number of link-local addresses.
+  if (isLinkLocal(host)) return 'fe80::/10';
   return host.includes(':') ? ipv6Prefix(host, 48) : `${host.slice(0, host.lastIndexOf('.'))}.0/24`;
 }
 
+const isLinkLocal = (host: string): boolean => /^fe[89ab].:/.test(host);
+
 function ipv6Prefix(host: string, bits: number): string {
   const bytes = parseIp(host);
-  // All machines on a link share the link-local prefix, so it identifies nobody.
-  if (bytes === undefined || host.startsWith('fe80:')) return host;
+  if (bytes === undefined) return host;
   return `${formatIp(bytes.fill(0, bits / 8))}/${bits}`;
 }

@@ -35,7 +35,9 @@ test.each([
   ['127.0.0.1', '127.0.0.1:6881', '127.0.0.0/24'],
   ['::1', '[::1]:6881', '::/48'],
   ['2001:db8:1:2:3::4', '2001:db8:1:2::/64', '2001:db8:1::/48'],
-  ['fe80::1%eth0', 'fe80::1%eth0', 'fe80::1%eth0'],
+  ['fe80::1%eth0', 'fe80::1%eth0', 'fe80::/10'],
+  ['fe80::2', 'fe80::2', 'fe80::/10'],
+  ['febf:1::2', 'febf:1::2', 'fe80::/10'],
 ])('%s has the name %s and the subnet %s', (host, name, subnet) => {
   expect([peerNameOf(at(host)), subnetOf(host)]).toEqual([name, subnet]);
 });
