@@ -5,7 +5,7 @@ import { encodeCompactAddress } from '@skep/p2p-core/host';
 import { createMetainfo } from '@skep/p2p-core/metainfo';
 import { type CrawlOptions, crawlDht } from '@skep/p2p-core/search';
 import { decodeBencode, dictOf, encodeBencode, textOf } from '@skep/p2p-core/wire';
-import { SimWorld } from '@skep/sim';
+import { SimWorld, type SimWorldOptions } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
 
 const addressOf = (index: number) => ({ host: `10.0.${index}.1`, port: 6881 });
@@ -16,8 +16,8 @@ class Network {
   readonly bootstrap = [addressOf(0)];
   #machines = 0;
 
-  constructor(udpLossRate = 0) {
-    this.world = new SimWorld({ seed: 1, network: { udpLossRate } });
+  constructor(network: SimWorldOptions['network'] = {}) {
+    this.world = new SimWorld({ seed: 1, network });
   }
 
   machine() {
@@ -77,6 +77,18 @@ class Network {
     return asked;
   }
 
+  /** Starts a bootstrap node that names no other nodes, and names `values` as the peers of every torrent. */
+  async liar(values: Uint8Array[] = []) {
+    const { host, local } = this.machine();
+    const r = { id: host.random.bytes(20), token: 'x', values };
+    const socket = await this.world.complete(
+      host.net.bindUdp(local, (datagram, from): void => {
+        socket.send(encodeBencode({ r, t: dictOf(decodeBencode(datagram).value)!.get('t')!, y: 'r' }), from);
+      }),
+    );
+    this.bootstrap.push(local);
+  }
+
   async crawl(options: Partial<CrawlOptions> = {}) {
     await this.wait(6_000);
     const { host, local } = this.machine();
@@ -111,20 +123,20 @@ describe('the DHT crawler', () => {
   ])('finds torrents although a node names 100 false %s as their peers', async (_, falsePeer) => {
     const network = new Network();
     await network.seed(...namesOf(5));
-    const { host, local } = network.machine();
     const values = Array.from({ length: 100 }, (_, at) => encodeCompactAddress(falsePeer(at)));
-    const r = { id: host.random.bytes(20), token: 'x', values };
-    const socket = await network.world.complete(
-      host.net.bindUdp(local, (datagram, from): void => {
-        socket.send(encodeBencode({ r, t: dictOf(decodeBencode(datagram).value)!.get('t')!, y: 'r' }), from);
-      }),
-    );
-    network.bootstrap.push(local);
+    await network.liar(values);
+    expect((await network.crawl()).names).toEqual(namesOf(5));
+  });
+
+  it('visits a slow bootstrap node although a fast one answers first', async () => {
+    const network = new Network({ latencyMs: (...ends) => (ends.includes(addressOf(0).host) ? 150 : 1) });
+    await network.seed(...namesOf(5));
+    await network.liar();
     expect((await network.crawl()).names).toEqual(namesOf(5));
   });
 
   it('finds every torrent among 60 nodes with 10 % loss, after a third of them crashed', async () => {
-    const network = new Network(0.1);
+    const network = new Network({ udpLossRate: 0.1 });
     const idle = [];
     for (let index = 0; index < 40; index++) idle.push(await network.node());
     for (const name of namesOf(20)) await network.seed(name);
@@ -134,7 +146,7 @@ describe('the DHT crawler', () => {
   });
 
   it('reads a node that stores more than one sample, with 10 % loss', async () => {
-    const network = new Network(0.1);
+    const network = new Network({ udpLossRate: 0.1 });
     await network.seed(...namesOf(50));
     expect(await network.crawl()).toMatchObject({ names: namesOf(50), nodes: 1, infoHashes: 50 });
   });

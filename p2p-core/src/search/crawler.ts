@@ -83,6 +83,8 @@ class Crawl {
     // A lookup waits until the node has joined, and it fills the routing table.
     await this.#guard(this.#findPeers(this.#dht.nodeId));
     this.#addNodes(this.#dht.contacts());
+    // The lookup does not wait for slow nodes, so one fast bootstrap node could hide the others.
+    this.#addNodes(this.#dht.startAddresses().map((address) => ({ id: this.#dht.nodeId, address })));
     // This loop also reaches the visits that start while it waits.
     for (const visit of this.#visits) await visit;
     timer.cancel();

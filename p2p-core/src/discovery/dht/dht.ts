@@ -81,6 +81,8 @@ export interface Dht {
   ): () => void;
   /** The nodes in the routing table, excluding unresponsive ones. */
   contacts(): DhtContact[];
+  /** Up to 16 addresses from `bootstrap`, the snapshot and `addNodes`, whether or not they have responded. */
+  startAddresses(): Address[];
   stats(): DhtStats;
   /** Serializes the node id (20 bytes) and the known nodes (26 bytes each) for `DhtOptions.snapshot`. */
   snapshot(): Uint8Array;
@@ -176,6 +178,10 @@ class SocketDht implements Dht {
 
   contacts(): DhtContact[] {
     return readContacts(this.node.table.export());
+  }
+
+  startAddresses(): Address[] {
+    return this.#joining.drawSeeds();
   }
 
   #runQuery<T>(start: (done: (result: T) => void) => void, onDone: (result: T) => void): () => void {

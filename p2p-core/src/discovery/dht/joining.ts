@@ -64,7 +64,7 @@ export class Joining {
 
   /** Extra start addresses for a lookup. Empty once the table has enough nodes. */
   seeds(): readonly Address[] {
-    return this.#needsNodes() ? this.#drawSeeds() : [];
+    return this.#needsNodes() ? this.drawSeeds() : [];
   }
 
   /** Runs the `whenJoined` callbacks if the table now has a node. */
@@ -105,7 +105,8 @@ export class Joining {
     return !this.#components.node.table.hasAtLeast(BUCKET_SIZE);
   }
 
-  #drawSeeds(): Address[] {
+  /** Up to 16 random start addresses, the bootstrap nodes first. */
+  drawSeeds(): Address[] {
     const { random } = this.#components;
     return [
       ...shuffle(random, [...this.#bootstrap]),
@@ -150,7 +151,7 @@ export class Joining {
     this.#cancelLookup = node.lookup({
       target: node.table.ownId,
       method: 'find_node',
-      seeds: this.#drawSeeds(),
+      seeds: this.drawSeeds(),
       onDone: () => {
         this.#cancelLookup = undefined;
         this.#fillFarBuckets();
