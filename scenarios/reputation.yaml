@@ -8,12 +8,13 @@ description: >
   The expectations are the limits that Skep promises for its default policy, shares. The policy max-flow-2 is
   expected to break the limit for Sybils, which shows that the attack works.
 
-  Two results depend on the workload. Sybils also get all upload that no honest peer asks for, at the start and
-  the end. So the study judges their share twice: over the whole download, and while the swarm is busy. Each
-  victim of a polluter loses at least one piece before it can ban it. So the limit for corrupt data needs many
-  small pieces, and pieces of 64 KiB miss it.
+  The study judges the Sybils' share twice: over the whole download, and while the swarm is busy. Skep misses the
+  limit for the whole download. In the first minutes, honest peers have no credit and want only a few pieces. The
+  Sybils always want data, so they hold most slots. The Sybil cases use half the upload rate. At the full rate,
+  the busy swarm misses the limit too.
 
-  The Sybil cases use half the upload rate. At the full rate, the busy swarm misses the limit too.
+  Each victim of a polluter loses at least one piece before it can ban it. So the limit for corrupt data needs
+  many small pieces, and pieces of 64 KiB miss it.
 runners: [sim]
 
 vary:
