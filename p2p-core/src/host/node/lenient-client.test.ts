@@ -1,9 +1,11 @@
 /** Tests the lenient HTTP client with the kinds of malformed responses that trackers send. */
+import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { deflateSync, gzipSync } from 'node:zlib';
 import { afterEach, expect, test } from 'vitest';
 import { fetchUrl } from './http-client.ts';
+import { checkServerIdentity } from './lenient-client.ts';
 
 const servers: Server[] = [];
 afterEach(() => {
@@ -280,4 +282,20 @@ test('sends Accept headers, and returns the cookie of a redirect to its origin o
   const request = await (await get(`http://${gate}/announce`)).text();
   expect(request).toContain('Accept: */*\r\nAccept-Encoding: gzip');
   expect(request).not.toContain('Cookie');
+});
+
+test('matches a certificate with a host name that ends in a number', () => {
+  // Self-signed for tracker.1.
+  const certificate = new X509Certificate(`-----BEGIN CERTIFICATE-----
+MIIBQjCB9aADAgECAhR19u2QifdFnbWgW4zU0nFRflfb6DAFBgMrZXAwDDEKMAgG
+A1UEAwwBeDAeFw0yNjEyMjUyMDA2MDBaFw0yNzAxMjQyMDA2MDBaMAwxCjAIBgNV
+BAMMAXgwKjAFBgMrZXADIQAQSUmhtVjEnDzqeCKKV9QqwklFz6XnYzzDBvlYODjJ
+1qNpMGcwHQYDVR0OBBYEFML71T+f7c8CJwoIy4EaQ9xuvfUkMB8GA1UdIwQYMBaA
+FML71T+f7c8CJwoIy4EaQ9xuvfUkMA8GA1UdEwEB/wQFMAMBAf8wFAYDVR0RBA0w
+C4IJdHJhY2tlci4xMAUGAytlcANBAPxYOIyWvB7oxEM+jz4fN44soy1iQtkSQFGE
+FZ9D9FakndUzhMMIGhKW4MrCUGR2DSCeUvRzyRyi7Lh7wXPUqAI=
+-----END CERTIFICATE-----`).toLegacyObject();
+  expect(checkServerIdentity('tracker.1', certificate)).toBeUndefined();
+  for (const other of ['tracker.2', 'tracker.lan', '127.0.0.1', '::1'])
+    expect(checkServerIdentity(other, certificate)).toBeInstanceOf(Error);
 });

@@ -2,7 +2,10 @@
  * The HTTP client for `HttpInit.isLenient`. Unlike `fetch`, it accepts credentials in URLs, any port and
  * malformed responses, all of which occur with real trackers.
  */
+import { X509Certificate } from 'node:crypto';
 import { connect, isIP, type LookupFunction, type Socket } from 'node:net';
+import type { PeerCertificate } from 'node:tls';
+import { domainToASCII } from 'node:url';
 import { promisify } from 'node:util';
 import { constants, inflateRaw } from 'node:zlib';
 import { hostOf, isLoopback, parseUrl } from '../address.ts';
@@ -89,7 +92,13 @@ function openSocket(url: URL, outgoingHost: string | undefined, lookup: LookupFu
   const servername = isIP(host) === 0 ? host : '';
   return process
     .getBuiltinModule('node:tls')
-    .connect({ host, port: Number(url.port || 443), servername, lookup, ...origin });
+    .connect({ host, port: Number(url.port || 443), servername, lookup, checkServerIdentity, ...origin });
+}
+
+/** Node's check rejects all names that browsers reject, such as `tracker.1`. OpenSSL checks those. */
+export function checkServerIdentity(name: string, certificate: PeerCertificate): Error | undefined {
+  const isMatch = domainToASCII(name) === '' && new X509Certificate(certificate.raw).checkHost(name);
+  return isMatch ? undefined : process.getBuiltinModule('node:tls').checkServerIdentity(name, certificate);
 }
 
 interface RawResponse {
