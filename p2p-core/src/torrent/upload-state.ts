@@ -28,7 +28,7 @@ export class UploadState implements UploadView {
   amChoking = true;
   lastAskedPiece = -1;
   lastPayloadMs: number;
-  /** Payload that had left the send queue at the last `trackReads`, and the time at which it last grew. */
+  /** Payload that had left the send queue at the last `trackReads`, and when the peer last kept up. */
   #readBytes = 0;
   #readMs: number;
   /** The time of the last unchoke or block. */
@@ -69,10 +69,8 @@ export class UploadState implements UploadView {
 
   trackReads(queuedBytes: number, nowMs: number): void {
     const readBytes = this.meter.total - queuedBytes;
-    // A peer is not idle if it has nothing to read because it is choked or the upload limit delays its
-    // requests.
-    const isWaiting = queuedBytes === 0 && (this.amChoking || this.hasRequests);
-    if (readBytes > this.#readBytes || isWaiting) this.#readMs = nowMs;
+    // Only the time with unread data counts. Otherwise a peer would still look idle when it ends a rest.
+    if (readBytes > this.#readBytes || queuedBytes === 0) this.#readMs = nowMs;
     this.#readBytes = readBytes;
   }
 
