@@ -4,7 +4,7 @@ question: Do downloads continue while the control API is away?
 description: >
   No node can reach the control API for 30 s. It must not take their silence for death.
 
-  Result: Downloads take about 21 s either way, and no node is replaced.
+  Result: Downloads take about 22 s either way, and no node is replaced.
 
 vary:
   - { name: no-fault, set: { timeline: [] } }

@@ -10,7 +10,7 @@ runners: [process]
 
 vary:
   cluster.reputation: [none, own, shares]
-repeats: 5
+repeats: 10
 measure: [attackerSlowdown, attackerDownload, honestDownload]
 
 cluster:
