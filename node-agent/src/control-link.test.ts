@@ -28,6 +28,7 @@ describe('the link to the control API', () => {
   let applied: string[];
   let ends: LinkEnd[];
   let applyFailures: number;
+  let applyMs: number;
   let errors: string[];
   let onRequest: (request: Request) => void;
   let onJoin: () => Response | Promise<Response>;
@@ -61,6 +62,7 @@ describe('the link to the control API', () => {
           report: () => ({ state: 'serving', lamport: 0, dhtNodes: 0, torrents: [], events: [] }),
           apply: async (commands) => {
             applied.push(...commands.map(({ kind }) => kind));
+            if (applyMs > 0) await new Promise<void>((done) => host.clock.setTimer(applyMs, done));
             if (applied.length <= applyFailures) throw new Error('the disk is full');
           },
           onResponse: () => undefined,
@@ -91,6 +93,7 @@ describe('the link to the control API', () => {
     applied = [];
     ends = [];
     applyFailures = 0;
+    applyMs = 0;
     errors = [];
     onRequest = () => undefined;
     onJoin = () => Response.json({ machine: { slot: 'peer-1', generation: 1 } });
@@ -135,6 +138,22 @@ describe('the link to the control API', () => {
     expect(joins).toHaveLength(3);
     expect(new Set(joins.map(({ tokenSha256 }) => tokenSha256)).size).toBe(1);
     expect(reports.length).toBeGreaterThan(0);
+  });
+
+  it('keeps reporting at its interval while commands take long to apply', async () => {
+    applyMs = 10_000;
+    onReport = (report) =>
+      report.revision === 'a'
+        ? held(report)
+        : answer({ revision: 'a', commands: [{ kind: 'stop', reason: 'drained' }] });
+    link.start();
+    await world.run({ untilMs: 9_900 });
+    expect(reports.length).toBeGreaterThanOrEqual(9);
+    expect(reports.length).toBeLessThanOrEqual(11);
+    expect(reports.at(-1)!.revision).toBe('');
+    await world.run({ untilMs: 10_200 });
+    expect(reports.at(-1)!.revision).toBe('a');
+    expect(applied).toEqual(['stop']);
   });
 
   it('applies each revision of the commands once', async () => {

@@ -69,6 +69,8 @@ export class ControlLink {
   #lastResponseMs: number;
   #failures = 0;
   #applyFailed = false;
+  /** Set while the subject applies commands. `done` is aborted when it has finished. */
+  #applying: { readonly finished: Promise<void>; readonly done: AbortSignal } | undefined;
   #running: Promise<void> = Promise.resolve();
 
   constructor(
@@ -120,6 +122,7 @@ export class ControlLink {
     this.#urgentReportTimer?.cancel();
     this.#longPoll?.abort();
     await this.#running;
+    await this.#applying?.finished;
   }
 
   async #run(): Promise<void> {
@@ -161,7 +164,12 @@ export class ControlLink {
 
   /** Resolves without a response if `reportNow` interrupts the long poll. */
   async #reportOnce(): Promise<void> {
-    const waitMs = this.#reportIsUrgent ? 0 : this.#options.reportIntervalMs;
+    const { reportIntervalMs } = this.#options;
+    // Slow commands must not stop the reports, because the control API replaces a silent node.
+    if (this.#applying !== undefined) await sleep(this.#host.clock, reportIntervalMs, this.#applying.done);
+    if (this.#closing.signal.aborted) return;
+    const isApplying = this.#applying !== undefined;
+    const waitMs = this.#reportIsUrgent || isApplying ? 0 : reportIntervalMs;
     this.#reportIsUrgent = false;
     const poll = waitMs > 0 ? new AbortController() : undefined;
     this.#longPoll = poll;
@@ -177,13 +185,22 @@ export class ControlLink {
       this.#failures = 0;
       this.#subject.reachable(true);
       this.#subject.onResponse(answer);
-      if (answer.commands !== undefined) await this.#apply(answer.commands, answer.revision);
+      if (answer.commands !== undefined && !isApplying) this.#startApplying(answer.commands, answer.revision);
     } catch (error) {
       const interrupted = poll?.signal.aborted && !(error instanceof ApiError);
       if (!interrupted) throw error;
     } finally {
       this.#longPoll = undefined;
     }
+  }
+
+  #startApplying(commands: readonly Command[], revision: string): void {
+    const done = new AbortController();
+    const finished = this.#apply(commands, revision).then(() => {
+      this.#applying = undefined;
+      done.abort();
+    });
+    this.#applying = { finished, done: done.signal };
   }
 
   /** A failure here is local, so it does not count as an outage of the control API. */
