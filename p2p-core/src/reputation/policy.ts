@@ -7,6 +7,8 @@ import type { Shares } from './witnesses.ts';
 export interface Evidence {
   /** Milliseconds since the Unix epoch. */
   readonly nowMs: number;
+  /** Whether the priority is for a torrent that the node seeds. */
+  readonly isSeeding: boolean;
   /** The node's own measurements. */
   accountOf(peer: PeerName): Account;
   /** The number of witnesses in the address group of a witness, including itself. */

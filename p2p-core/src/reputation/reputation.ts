@@ -33,7 +33,7 @@ export interface ReputationView {
   readonly policyName: string;
   /** Bytes of `sk_credit` messages, including their headers and the messages that the node ignored. */
   readonly traffic: { readonly sentBytes: number; readonly receivedBytes: number };
-  /** The peers that the node has traded with or heard of, highest priority first. Omits banned peers. */
+  /** The peers that the node has traded with or heard of, highest priority first, as a seed rates them. Omits banned peers. */
   standings(limit?: number): Standing[];
   /** The current bans, oldest first. */
   bans(): Ban[];
@@ -115,8 +115,8 @@ export class Reputation implements ReputationView {
   }
 
   /** Returns 0 for a stranger. */
-  priorityOf(peer: PeerName): number {
-    const { direct, witnesses } = this.#rate(peer, this.#nowMs);
+  priorityOf(peer: PeerName, { isSeeding = true } = {}): number {
+    const { direct, witnesses } = this.#rate(peer, this.#nowMs, isSeeding);
     return direct + totalOf(witnesses);
   }
 
@@ -129,7 +129,7 @@ export class Reputation implements ReputationView {
     return [...peers]
       .filter((peer) => !this.isBanned(peer))
       .map((peer): Standing => {
-        const { direct, witnesses } = this.#rate(peer, nowMs);
+        const { direct, witnesses } = this.#rate(peer, nowMs, true);
         const reported = totalOf(witnesses);
         return {
           peer,
@@ -145,9 +145,10 @@ export class Reputation implements ReputationView {
       .slice(0, limit);
   }
 
-  #rate(peer: PeerName, nowMs: number): Rating {
+  #rate(peer: PeerName, nowMs: number, isSeeding: boolean): Rating {
     const rating = this.#policy.rate(peer, {
       nowMs,
+      isSeeding,
       accountOf: (name) => this.#ledger.accountOf(name, nowMs),
       groupSizeOf: (witness) => this.#witnesses.groupSizeOf(witness),
       reports: this.#witnesses.shares,

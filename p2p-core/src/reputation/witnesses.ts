@@ -4,7 +4,7 @@ import type { PeerName } from './peer-name.ts';
 /** Bounds both the memory and the look-ups for one priority. */
 export const MAX_WITNESSES = 80;
 const MAX_SWARMS_PER_WITNESS = 8;
-/** One block. It gives witnesses to a seed, which receives nothing, but hardly matters to a leech. */
+/** One block. It gives witnesses to a seed, which receives nothing. */
 const GROUP_VOTE_BYTES = 16 * 1024;
 
 /** The part of a witness's download that came from each peer. The parts add up to 1, unless there are none. */

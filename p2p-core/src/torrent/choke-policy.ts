@@ -42,6 +42,12 @@ export interface ChokePolicy {
   rank<P extends RankedPeer>(peers: readonly P[], round: ChokeRound<P>): readonly P[];
 }
 
+/** A connection's rate counts in full from this age on. A short burst would otherwise look like a high rate. */
+const PROVEN_RATE_MS = 5_000;
+
+const provenRateOf = (peer: RankedPeer, nowMs: number) =>
+  peer.downloadRate(nowMs) * Math.min(1, (nowMs - peer.connectedMs) / PROVEN_RATE_MS);
+
 const TURN_ORDER: Record<Turn, number> = { running: 0, waiting: 1, over: 2 };
 
 /**
@@ -54,7 +60,7 @@ export const defaultChokePolicy: ChokePolicy = {
     if (!isSeeding)
       return peers
         .filter((peer) => !peer.isSnubbed)
-        .map((peer) => ({ peer, rate: peer.downloadRate(nowMs) }))
+        .map((peer) => ({ peer, rate: provenRateOf(peer, nowMs) }))
         .sort((a, b) => b.rate - a.rate || b.peer.unchokePriority - a.peer.unchokePriority)
         .map(({ peer }) => peer);
     return peers

@@ -305,3 +305,42 @@ test.each(['isInterested', 'isReading'] as const)(
     expect(names(choker)).toEqual(['ann', 'bob', 'eve.1']);
   },
 );
+
+test('a leech gives one group at most one slot for praise alone, while other groups wait', () => {
+  const choker = makeChoker(0.99);
+  const sybils = [1, 2, 3, 4].map((number) => peer(`eve.${number}`, { unchokePriority: 1 }));
+  choker.tick([...sybils, peer('ann'), peer('bob')], false, 0);
+  expect(names(choker)).toEqual(['ann', 'bob', 'eve.1']);
+});
+
+test('a leech gives one group several slots if its peers send data', () => {
+  const choker = makeChoker(0.99);
+  const classroom = [1, 2].map((number) => peer(`class.${number}`, { down: 1 }));
+  choker.tick([...classroom, peer('ann'), peer('bob')], false, 0);
+  expect(names(choker)).toEqual(['bob', 'class.1', 'class.2']);
+});
+
+test('a burst on a new connection does not beat a steady sender', () => {
+  const choker = makeChoker(0.99);
+  const bursts = [1, 2].map((number) => peer(`burst${number}`, { down: 100, connectedMs: -300 }));
+  choker.tick([...bursts, peer('ann', { down: 10 }), peer('bob', { down: 10 }), peer('last')], false, 0);
+  expect(names(choker)).toEqual(['ann', 'bob', 'last']);
+});
+
+test('a peer that pauses at the end of its turn still loses its points', () => {
+  let points: number[] = [];
+  const choker = makeChoker(0.99, {
+    rank(peers, round) {
+      points = peers.map(round.pointsOf);
+      return defaultChokePolicy.rank(peers, round);
+    },
+  });
+  const peers = [...'abcde'].map((name) => peer(name, { unchokePriority: 1 }));
+  for (let nowMs = 0; nowMs < 60_000; nowMs += 10_000) choker.tick(peers, true, nowMs);
+  // Peers a and b end their turns together, but a pauses and so stays unchoked.
+  peers[0]!.isReading = false;
+  choker.tick(peers, true, 60_000);
+  peers[0]!.isReading = true;
+  choker.tick(peers, true, 70_000);
+  expect(points[0]).toBe(points[1]);
+});

@@ -1,7 +1,7 @@
 /**
  * Chooses the peers to upload to. Only a few are unchoked at a time, so that each gets a useful rate:
- * - The regular slots go to the peers that the `ChokePolicy` ranks highest. A seed gives an address group a
- *   second slot only if every group has one.
+ * - The regular slots go to the peers that the `ChokePolicy` ranks highest. An address group gets a second
+ *   slot only if every group has one, or for a peer that sends us data.
  * - One optimistic slot goes to a random address group, and then to a random peer in it, so more identities in
  *   one group win nothing. New peers are three times as likely to get it (BEP 3, "Choking and Optimistic
  *   Unchoking").
@@ -109,15 +109,15 @@ export class Choker<P extends ChokerPeer> {
     return surplus;
   }
 
-  /** Moves each group's second peer behind the first peers of all groups, and so on. */
-  #alternateGroups(peers: readonly P[]): P[] {
+  /** Moves each group's second peer behind the first peers of all groups, and so on. Exempt peers stay. */
+  #alternateGroups(peers: readonly P[], isExempt = (_peer: P) => false): P[] {
     const counts = new Map<string, number>();
     return peers
       .map((peer) => {
         const group = this.#groupOf(peer);
         const place = counts.get(group) ?? 0;
         counts.set(group, place + 1);
-        return { peer, place };
+        return { peer, place: isExempt(peer) ? 0 : place };
       })
       .sort((a, b) => a.place - b.place)
       .map(({ peer }) => peer);
@@ -131,8 +131,7 @@ export class Choker<P extends ChokerPeer> {
     return this.#servedMs.get(peer) ?? -1;
   }
 
-  #choke(peer: P, nowMs: number): void {
-    this.#unchoked.delete(peer);
+  #endTurn(peer: P, nowMs: number): void {
     this.#servedMs.set(peer, nowMs);
     // One round's points keep the peer ahead of strangers.
     this.#points.set(peer, peer.unchokePriority);
@@ -166,8 +165,9 @@ export class Choker<P extends ChokerPeer> {
       pointsOf: (peer) => this.#pointsOf(peer),
       lastServedMs: (peer) => this.#waitingSince(peer),
     });
-    // A seed ranks by hearsay and order of arrival. Both are easy to forge, so one group must not win all slots.
-    const chosen = new Set((isSeeding ? this.#alternateGroups(ranked) : ranked).slice(0, this.#slots));
+    // Hearsay and order of arrival are easy to forge, so one group must not win all slots with them.
+    const isSender = (peer: P) => !isSeeding && peer.downloadRate(nowMs) > 0;
+    const chosen = new Set(this.#alternateGroups(ranked, isSender).slice(0, this.#slots));
     // A peer that keeps its slot after its turn is over starts a new turn.
     for (const peer of chosen)
       if (isSeeding && this.#turnOf(peer, nowMs) === 'over') this.#unchoked.set(peer, nowMs);
@@ -180,11 +180,15 @@ export class Choker<P extends ChokerPeer> {
       this.#nextOptimisticMs = nowMs + OPTIMISTIC_MS;
     }
     if (this.#optimistic !== undefined) chosen.add(this.#optimistic);
-    this.#chosen = chosen;
 
     for (const peer of this.#unchoked.keys()) {
-      if (!chosen.has(peer) && !(peer.isInterested && peer.isUploadIdle(nowMs))) this.#choke(peer, nowMs);
+      if (chosen.has(peer)) continue;
+      const staysUnchoked = peer.isInterested && peer.isUploadIdle(nowMs);
+      // A pause at the end of a turn must not save the peer's points.
+      if (!staysUnchoked || this.#chosen.has(peer)) this.#endTurn(peer, nowMs);
+      if (!staysUnchoked) this.#unchoked.delete(peer);
     }
+    this.#chosen = chosen;
     for (const peer of chosen) if (!this.#unchoked.has(peer)) this.#unchoked.set(peer, nowMs);
     return true;
   }

@@ -175,7 +175,8 @@ export class Transfer {
   #updatePriorities(): void {
     const { peers, reputation } = this.#parts;
     for (const [name, connections] of Map.groupBy(peers, (peer) => peer.name)) {
-      const priority = reputation.priorityOf(name) / connections.length;
+      const priority =
+        reputation.priorityOf(name, { isSeeding: this.picker.isComplete }) / connections.length;
       for (const peer of connections) peer.setUnchokePriority(priority);
     }
   }
