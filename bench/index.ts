@@ -79,6 +79,8 @@ try {
       times.push(performance.now() - startMs);
       const { user, system } = process.threadCpuUsage(cpu);
       cpuTimes.push((user + system) / 1_000);
+      // The node rests for as long as it worked. The next search must not count that rest.
+      await new Promise((resolve) => setTimeout(resolve, times.at(-1)));
     }
     const p95 = (all: number[]) => all.sort((a, b) => a - b)[189]!.toFixed(1);
     console.log(`search for ${label} (goal: 20 ms): p95 ${p95(times)} ms (${p95(cpuTimes)} ms of CPU)`);

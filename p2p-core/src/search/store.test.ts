@@ -179,3 +179,9 @@ it('keeps a file that fails to open for another reason', async () => {
   await store.close();
   expect((await open()).rowCount).toBe(1);
 });
+
+it.each([1, 16, 17, 19])('finds all %d words that share a long prefix', async (count) => {
+  const names = Array.from({ length: count }, (_, at) => `linux${at}`);
+  const { store } = await start('linu', 'linux', ...names, 'linuy');
+  expect(found(store, 'linux')).toEqual(['linux', ...names].reverse());
+});

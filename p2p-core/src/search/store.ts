@@ -29,12 +29,16 @@ const EXPIRY_MS = 24 * 3_600_000;
 const MIN_RENEWAL_MS = 3 * 3_600_000;
 /** A commit blocks the main thread, so it must be short. */
 const ROWS_PER_COMMIT = 100;
+/** The table `words` has its own index for prefixes up to this length. */
+const MAX_INDEXED_PREFIX = 3;
+const MAX_COMPLETIONS = 16;
 
 const SCHEMA = [
   `CREATE TABLE torrents (id INTEGER PRIMARY KEY, hash BLOB NOT NULL UNIQUE, change INTEGER NOT NULL UNIQUE,
      announcedAt INTEGER, length INTEGER, fileCount INTEGER, name TEXT, fileNames TEXT)`,
   `CREATE VIRTUAL TABLE words USING fts5(text, content='', contentless_delete=1, detail=none,
      tokenize=ascii, prefix='1 2 3')`,
+  'CREATE VIRTUAL TABLE terms USING fts5vocab(words, instance)',
   'CREATE TABLE uids (uid TEXT PRIMARY KEY, last INTEGER) WITHOUT ROWID',
   'CREATE TABLE cursors (partner TEXT PRIMARY KEY, store TEXT, after INTEGER) WITHOUT ROWID',
   'CREATE TABLE blocked (hash BLOB PRIMARY KEY) WITHOUT ROWID',
@@ -137,7 +141,7 @@ export class IndexStore {
     const found = this.#database.read(
       `SELECT torrents.* FROM words(?) CROSS JOIN torrents ON id = words.rowid
        WHERE words.rowid < ? AND hash NOT IN blocked ORDER BY words.rowid DESC LIMIT ${ROWS_PER_PAGE + 1}`,
-      parseQuery(query),
+      parseQuery(query, (prefix) => this.#completionsOf(prefix)),
       before,
     );
     const page = found.slice(0, ROWS_PER_PAGE);
@@ -145,6 +149,22 @@ export class IndexStore {
       rows: page.map(toRow),
       before: found.length > page.length ? Number(page.at(-1)!.id) : undefined,
     };
+  }
+
+  /**
+   * Lists the longer words that start with `prefix`, if they are few. FTS5 reads all matches of a long prefix, but
+   * only the newest matches of a whole word.
+   */
+  #completionsOf(prefix: string): string[] | undefined {
+    if ([...prefix].length <= MAX_INDEXED_PREFIX) return undefined;
+    const words: string[] = [];
+    while (words.length <= MAX_COMPLETIONS) {
+      const after = `${words.at(-1) ?? prefix}\x01`;
+      const next = this.#database.read('SELECT term FROM terms WHERE term >= ? LIMIT 1', after)[0]?.term;
+      if (typeof next !== 'string' || !next.startsWith(prefix)) return words;
+      words.push(next);
+    }
+    return undefined;
   }
 
   /** Replaces the list of torrents that searches hide. Their rows stay, so an operator can undo a block. */

@@ -30,8 +30,10 @@ export function wordsOf({ name, fileNames }: IndexRow): string {
 /**
  * Turns a query into an FTS5 expression. All words must match, and the last one may be a prefix. Throws
  * IndexError `bad-query` unless the query has 1 to 8 words and at most 256 characters.
+ *
+ * `completionsOf` may list all indexed words that start with a prefix. The expression then names them instead.
  */
-export function parseQuery(query: string): string {
+export function parseQuery(query: string, completionsOf?: (prefix: string) => string[] | undefined): string {
   if (query.length > MAX_QUERY_LENGTH || query.trim().split(/\s+/).length > MAX_QUERY_WORDS)
     throw new IndexError(
       'bad-query',
@@ -41,11 +43,16 @@ export function parseQuery(query: string): string {
   if (terms.length === 0)
     throw new IndexError('bad-query', 'The search has no words. Use letters or digits.');
   const quote = (word: string) => `"${foldCase(word)}"`;
+  const quotePrefix = (word: string) => {
+    const completions = completionsOf?.(foldCase(word));
+    return completions ? `(${[word, ...completions].map(quote).join(' OR ')})` : `${quote(word)}*`;
+  };
   const expressions = terms.map((term, index) => {
-    const star = index === terms.length - 1 ? '*' : '';
-    const parts = [...new Set(term.split(PART_BOUNDARY).map(quote))].slice(0, MAX_TERMS);
-    const whole = quote(term) + star;
-    return parts.length === 1 ? whole : `(${whole} OR (${parts.join(' AND ')}${star}))`;
+    const quoteLast = index === terms.length - 1 ? quotePrefix : quote;
+    const parts = [...new Set(term.split(PART_BOUNDARY).map(foldCase))].slice(0, MAX_TERMS);
+    if (parts.length === 1) return quoteLast(term);
+    const allParts = [...parts.slice(0, -1).map(quote), quoteLast(parts.at(-1)!)].join(' AND ');
+    return `(${quoteLast(term)} OR (${allParts}))`;
   });
   return [...new Set(expressions)].join(' AND ');
 }
