@@ -268,6 +268,17 @@ export const NewTorrent = z
   .meta({ id: 'NewTorrent' });
 export type NewTorrent = z.infer<typeof NewTorrent>;
 
+const RateLimit = z.int().min(0).default(0);
+
+export const TorrentSettings = z
+  .strictObject({
+    stopped: z.boolean().default(false).describe('A stopped torrent keeps its data, but transfers nothing.'),
+    uploadBytesPerSecond: RateLimit.describe('Max upload rate. 0 means unlimited.'),
+    downloadBytesPerSecond: RateLimit.describe('Max download rate. 0 means unlimited.'),
+  })
+  .meta({ id: 'TorrentSettings' });
+export type TorrentSettings = z.infer<typeof TorrentSettings>;
+
 export const TorrentView = z
   .object({
     infoHash: z.string(),
@@ -276,6 +287,9 @@ export const TorrentView = z
     lengthBytes: z.number(),
     seeds: z.array(SlotName),
     leeches: z.union([z.literal('all'), z.array(SlotName)]),
+    settings: TorrentSettings.optional().describe(
+      'The limits apply to each node. Absent until they are set.',
+    ),
   })
   .meta({ id: 'Torrent' });
 export type TorrentView = z.infer<typeof TorrentView>;

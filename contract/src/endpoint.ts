@@ -29,6 +29,7 @@ export interface Endpoint {
     | 'text/csv'
     | 'text/event-stream'
     | 'image/svg+xml'
+    | 'application/octet-stream'
     | 'none';
 }
 

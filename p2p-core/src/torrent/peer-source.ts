@@ -35,3 +35,22 @@ export interface PeerSourceKind {
   readonly isPublic: boolean;
   readonly start: (feed: SourceFeed) => PeerSource;
 }
+
+/** Starts the allowed kinds that are not in `running`. A private torrent uses only its trackers (BEP 27). */
+export function updateSources(
+  running: Map<PeerSourceKind, PeerSource>,
+  kinds: readonly PeerSourceKind[],
+  feed: Parameters<PeerSourceKind['start']>[0],
+  isPrivate: boolean,
+): void {
+  for (const kind of kinds) {
+    const started = running.get(kind);
+    const isAllowed = !kind.isPublic || !isPrivate;
+    if (isAllowed && started === undefined) running.set(kind, kind.start(feed));
+    // A magnet can turn out to be private when its metadata arrives.
+    if (!isAllowed && started !== undefined) {
+      running.delete(kind);
+      void started.stop();
+    }
+  }
+}

@@ -1,6 +1,6 @@
 /** Collects a torrent's statistics for its status, its peer sources and its resume state. */
 import { toHex } from '../bytes.ts';
-import type { Clock } from '../host/host.ts';
+import type { Address, Clock } from '../host/host.ts';
 import type { LocalContent } from './local-content.ts';
 import type { Peer } from './peer.ts';
 import type { PeerSource, SourceTotals } from './peer-source.ts';
@@ -66,6 +66,23 @@ export class TorrentStats {
       },
       trackers: this.#parts.sources().flatMap((source) => source.trackers?.() ?? []),
     };
+  }
+
+  /** Whether the piece is verified and on disk. */
+  hasPiece(index: number): boolean {
+    return this.#parts.content.store?.have.has(index) ?? false;
+  }
+
+  /** The peers that send us data now, fastest first. `address` has the listening port, if that is known. */
+  senders(): { address: Address; bytesPerSecond: number }[] {
+    const nowMs = this.#parts.clock.now();
+    return [...this.#parts.swarm.peers]
+      .map((peer) => ({
+        address: peer.listenAddress ?? peer.address,
+        bytesPerSecond: peer.downloadRate(nowMs),
+      }))
+      .filter(({ bytesPerSecond }) => bytesPerSecond > 0)
+      .sort((a, b) => b.bytesPerSecond - a.bytesPerSecond);
   }
 
   totals(): SourceTotals {

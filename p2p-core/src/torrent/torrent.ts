@@ -14,7 +14,7 @@ import { type Greeting, greet, sendExtensions } from './greeting.ts';
 import { LocalContent } from './local-content.ts';
 import { Peer, type PeerSwarm } from './peer.ts';
 import type { PeerConnection } from './peer-connection.ts';
-import type { PeerSource, PeerSourceKind } from './peer-source.ts';
+import { type PeerSource, type PeerSourceKind, updateSources } from './peer-source.ts';
 import type { PieceStore } from './piece-store.ts';
 import type { ContentChange } from './piece-store-types.ts';
 import { RateLimit, TokenBucket } from './rate.ts';
@@ -122,6 +122,11 @@ export class Torrent implements PeerSwarm {
 
   status(): TorrentStatus {
     return { ...this.#stats.lazyStatus(this.#state, this.#error) };
+  }
+
+  /** The pieces on disk, and the peers that send data. */
+  get detail(): Pick<TorrentStats, 'hasPiece' | 'senders'> {
+    return this.#stats;
   }
 
   /**
@@ -276,7 +281,6 @@ export class Torrent implements PeerSwarm {
     this.#waiters.notify();
   }
 
-  /** Starts the allowed peer sources. A private torrent uses only its trackers (BEP 27). */
   #startSources(): void {
     const { peerId, listenPort, sources } = this.#parts;
     const feed = {
@@ -286,16 +290,7 @@ export class Torrent implements PeerSwarm {
       onPeers: this.addPeers.bind(this),
       totals: () => this.#stats.totals(),
     };
-    for (const kind of sources) {
-      const started = this.#sources.get(kind);
-      const isAllowed = !kind.isPublic || this.#content.info?.private !== true;
-      if (isAllowed && started === undefined) this.#sources.set(kind, kind.start(feed));
-      // A magnet can turn out to be private when its metadata arrives.
-      if (!isAllowed && started !== undefined) {
-        this.#sources.delete(kind);
-        void started.stop();
-      }
-    }
+    updateSources(this.#sources, sources, feed, this.#content.info?.private === true);
   }
 
   #tick(): void {

@@ -1,0 +1,63 @@
+/** The pieces and transfers of one torrent. Nodes report them only while a caller asks. */
+import * as z from 'zod';
+import { Address, InfoHash, SlotName } from './identity.ts';
+import { Amount } from './torrent-holding.ts';
+
+export const maxPieceBits = 2_048;
+/** Max torrents of a cluster whose detail is reported at the same time. */
+export const maxDetailedTorrents = 4;
+export const maxSourcesPerNode = 16;
+
+export const PieceMap = z
+  .object({
+    pieceCount: z.int().min(0).describe('0 while the node has no metadata.'),
+    bitfield: z
+      .base64()
+      .max(4 * Math.ceil(maxPieceBits / 24))
+      .describe(
+        'One bit per piece, highest bit first, in base64. Above 2,048 pieces, each of 2,048 bits stands ' +
+          'for a run of pieces, and is set if the node has them all.',
+      ),
+  })
+  .meta({ id: 'PieceMap' });
+export type PieceMap = z.infer<typeof PieceMap>;
+
+export function encodePieceMap(pieceCount: number, has: (index: number) => boolean): PieceMap {
+  const bits = Math.min(pieceCount, maxPieceBits);
+  const bytes = new Uint8Array(Math.ceil(bits / 8));
+  for (let bit = 0, index = 0; bit < bits; bit++) {
+    let hasAll = true;
+    for (const end = Math.floor(((bit + 1) * pieceCount) / bits); index < end; index++) hasAll &&= has(index);
+    if (hasAll) bytes[bit >> 3]! |= 0x80 >> (bit & 7);
+  }
+  return { pieceCount, bitfield: btoa(String.fromCharCode(...bytes)) };
+}
+
+/** Returns one flag per bit. */
+export function decodePieceMap({ pieceCount, bitfield }: PieceMap): boolean[] {
+  const bytes = atob(bitfield);
+  return Array.from(
+    { length: Math.min(pieceCount, maxPieceBits) },
+    (_, bit) => (bytes.charCodeAt(bit >> 3) & (0x80 >> (bit & 7))) !== 0,
+  );
+}
+
+/** A node's part of the detail. `sources` are the peers that send it the most. */
+export const TorrentDetail = z.object({
+  infoHash: InfoHash,
+  pieces: PieceMap,
+  sources: z.array(z.object({ address: Address, bytesPerSecond: Amount })).max(maxSourcesPerNode),
+});
+export type TorrentDetail = z.infer<typeof TorrentDetail>;
+
+export const NodePieces = PieceMap.extend({ slot: SlotName }).meta({ id: 'NodePieces' });
+export type NodePieces = z.infer<typeof NodePieces>;
+
+export const Link = z
+  .object({
+    from: SlotName.optional().describe('Absent if the sender is not a node of the cluster.'),
+    to: SlotName,
+    bytesPerSecond: Amount,
+  })
+  .meta({ id: 'Link', description: 'A transfer, as its receiver reports it.' });
+export type Link = z.infer<typeof Link>;
