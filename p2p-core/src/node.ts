@@ -34,7 +34,7 @@ import type { Extension } from './torrent/extensions/extension.ts';
 import { BUILT_IN_EXTENSIONS } from './torrent/extensions/index.ts';
 import { skCredit } from './torrent/extensions/sk-credit.ts';
 import { PeerConnection } from './torrent/peer-connection.ts';
-import { TokenBucket } from './torrent/rate.ts';
+import { type RateLimits, TokenBucket } from './torrent/rate.ts';
 import { TorrentError } from './torrent/status.ts';
 import { Torrent } from './torrent/torrent.ts';
 import type { HandshakeFlags } from './wire/peer-messages.ts';
@@ -115,8 +115,13 @@ export interface Node {
    * invalid options, a duplicate torrent or a closed node.
    */
   add(options: AddOptions): Promise<Torrent>;
-  /** Stops a torrent and deletes its resume state. The content stays on disk. */
-  remove(torrent: Torrent): Promise<void>;
+  /**
+   * Stops a torrent and deletes its resume state. The content stays on disk. With `keepState`, a later `add`
+   * continues without hashing the content again.
+   */
+  remove(torrent: Torrent, options?: { readonly keepState?: boolean }): Promise<void>;
+  /** Changes the rate limits for all torrents together, at once. */
+  setLimits(limits: RateLimits): void;
   /** Stops all torrents, saves their state and closes all sockets. */
   close(): Promise<void>;
 }
@@ -318,14 +323,21 @@ class TorrentNode implements Node {
     return torrent;
   }
 
-  async remove(torrent: Torrent): Promise<void> {
+  async remove(torrent: Torrent, { keepState = false } = {}): Promise<void> {
     const key = toHex(torrent.infoHash);
     try {
       // Keep the entry until the state is deleted, so that the torrent cannot be added again too early.
-      await torrent.remove();
+      await (keepState ? torrent.stop() : torrent.remove());
     } finally {
       if (this.torrents.get(key) === torrent) this.torrents.delete(key);
     }
+  }
+
+  setLimits(limits: RateLimits): void {
+    const nowMs = this.#host.clock.now();
+    this.#uploadLimit.setRate(limits.uploadBytesPerSecond, nowMs);
+    this.#downloadLimit.setRate(limits.downloadBytesPerSecond, nowMs);
+    for (const torrent of this.torrents.values()) torrent.transfer?.onLimitsChanged();
   }
 
   close(): Promise<void> {

@@ -424,7 +424,7 @@ export interface Content {
     algorithm: HashAlgorithm,
     digest: Uint8Array,
   ): Promise<'stored' | 'corrupt'>;
-  /** Reads a range into a new array. Only for `withTransport`: protocol code uses `sendBlocks`. */
+  /** Reads a range into a new array. Protocol code must use `sendBlocks` instead. */
   read(offset: number, length: number): Promise<Uint8Array>;
   /** Reopens the files with these layout indexes. Call it after they were replaced or removed. */
   reopen(files: readonly number[]): void;

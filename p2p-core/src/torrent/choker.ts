@@ -42,7 +42,7 @@ export class Choker<P extends ChokerPeer> {
   readonly #random: Random;
   readonly #policy: ChokePolicy;
   readonly #groupOf: (peer: P) => string;
-  readonly #slots: number;
+  #slots: number;
   /** Maps each unchoked peer to the time at which its turn started. */
   readonly #unchoked = new Map<P, number>();
   /** The time at which each peer was last choked. */
@@ -63,6 +63,11 @@ export class Choker<P extends ChokerPeer> {
     this.#policy = components.policy;
     this.#groupOf = components.groupOf;
     this.#slots = slotsFor(options.uploadBytesPerSecond);
+  }
+
+  /** The number of slots follows the new limit in the next round. */
+  setUploadLimit(bytesPerSecond: number): void {
+    this.#slots = slotsFor(bytesPerSecond);
   }
 
   /** The caller must unchoke these peers and choke all others. */

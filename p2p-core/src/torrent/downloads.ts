@@ -169,6 +169,13 @@ export class Downloads {
     }
   }
 
+  /** Ends a wait that the old limit caused. */
+  onLimitChanged(): void {
+    if (this.#limitTimer === undefined) return;
+    this.#limitTimer.cancel();
+    this.#limitLifted();
+  }
+
   #limitLifted(): void {
     this.#limitTimer = undefined;
     this.fillAll();
@@ -328,6 +335,7 @@ export class Downloads {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#limitTimer?.cancel();
+    this.#limitTimer = undefined;
     this.#fillTimer?.cancel();
     if (this.#storing > 0) await new Promise<void>((resolve) => this.#whenIdle.push(resolve));
     for (const piece of this.#unstored.splice(0)) piece.buffer.release();

@@ -98,6 +98,12 @@ export class TokenBucket {
   }
 }
 
+/** Payload rate limits. Infinity means unlimited. */
+export interface RateLimits {
+  readonly uploadBytesPerSecond: number;
+  readonly downloadBytesPerSecond: number;
+}
+
 /** Applies several limits together, such as the node's and the torrent's. */
 export class RateLimit {
   readonly #buckets: readonly TokenBucket[];
@@ -114,6 +120,11 @@ export class RateLimit {
 
   spend(bytes: number): void {
     for (const bucket of this.#buckets) bucket.spend(bytes);
+  }
+
+  /** Changes the last bucket, which is the torrent's own. */
+  setOwnRate(rateBytesPerSecond: number, nowMs: number): void {
+    this.#buckets.at(-1)!.setRate(rateBytesPerSecond, nowMs);
   }
 
   /** The lowest limit. Infinity means unlimited. */

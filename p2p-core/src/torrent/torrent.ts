@@ -17,7 +17,7 @@ import type { PeerConnection } from './peer-connection.ts';
 import { type PeerSource, type PeerSourceKind, updateSources } from './peer-source.ts';
 import type { PieceStore } from './piece-store.ts';
 import type { ContentChange } from './piece-store-types.ts';
-import { RateLimit, TokenBucket } from './rate.ts';
+import { RateLimit, type RateLimits, TokenBucket } from './rate.ts';
 import { runFinalCheck } from './rechecks.ts';
 import { TorrentStats } from './stats.ts';
 import {
@@ -143,6 +143,13 @@ export class Torrent implements PeerSwarm {
       for (const peer of addresses) this.#swarm.book.retrySoon(peer, this.#parts.host.clock.now());
     this.#addToBook(addresses);
     this.#swarm.connect();
+  }
+
+  /** Changes this torrent's own rate limits at once. */
+  setLimits(limits: RateLimits): void {
+    this.#uploadLimit.setOwnRate(limits.uploadBytesPerSecond, this.#parts.host.clock.now());
+    this.#downloadLimit.setOwnRate(limits.downloadBytesPerSecond, this.#parts.host.clock.now());
+    this.#transfer?.onLimitsChanged();
   }
 
   /** Handles a completed handshake. Returns the new peer, or the reason to reject it. */

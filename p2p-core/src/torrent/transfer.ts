@@ -139,6 +139,12 @@ export class Transfer {
     for (const peer of this.#choker.fill(peers, nowMs)) this.#unchoke(peer);
   }
 
+  onLimitsChanged(): void {
+    this.#choker.setUploadLimit(this.#parts.uploadLimit.rateBytesPerSecond);
+    this.uploads.onLimitChanged();
+    this.downloads.onLimitChanged();
+  }
+
   /** Downloads pieces again that were lost from disk. */
   refetch(pieces: readonly number[]): void {
     for (const index of pieces) this.picker.vanished(index);

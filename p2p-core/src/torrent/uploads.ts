@@ -180,6 +180,13 @@ export class Uploads {
     };
   }
 
+  /** Ends a wait that the old limit caused. */
+  onLimitChanged(): void {
+    if (this.#limitTimer === undefined) return;
+    this.#limitTimer.cancel();
+    this.#limitLifted();
+  }
+
   #limitLifted(): void {
     this.#limitTimer = undefined;
     for (const peer of [...this.#waiting]) {
@@ -193,6 +200,7 @@ export class Uploads {
 
   close(): void {
     this.#limitTimer?.cancel();
+    this.#limitTimer = undefined;
     this.#waiting.clear();
     this.#postponed.length = 0;
   }
