@@ -177,12 +177,15 @@ describe('ingress rules', () => {
     }
   });
 
-  it('let the control API reach only the index port of the nodes', () => {
+  it('let the control API reach only the BitTorrent and index ports of the nodes', () => {
     const rules = ingress(template).filter((rule) =>
       /Control/.test(JSON.stringify(rule.SourceSecurityGroupId)),
     );
-    expect(rules).toMatchObject([{ IpProtocol: 'tcp', FromPort: 6882, ToPort: 6882 }]);
-    expect(JSON.stringify(rules[0].GroupId)).toMatch(/Fleet/);
+    expect(rules).toMatchObject([
+      { IpProtocol: 'tcp', FromPort: 6881, ToPort: 6881 },
+      { IpProtocol: 'tcp', FromPort: 6882, ToPort: 6882 },
+    ]);
+    for (const rule of rules) expect(JSON.stringify(rule.GroupId)).toMatch(/Fleet/);
   });
 
   it('open only HTTPS to the internet if a domain is set', () => {

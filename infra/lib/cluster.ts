@@ -145,7 +145,7 @@ export class Cluster extends Construct {
       ...(props.domain === undefined ? {} : { domain: props.domain }),
       ...(props.expiresAt === undefined ? {} : { expiresAt: props.expiresAt }),
     });
-    this.fleet.allowSearchesFrom(this.controlPlane.securityGroup);
+    this.fleet.allowControlFrom(this.controlPlane.securityGroup);
     connectFunctions({
       functions: this.functions,
       fleet: this.fleet,

@@ -117,8 +117,9 @@ export class NodeFleet extends Construct {
     return Stack.of(this).toJsonString(selectNodeSubnets(this.network));
   }
 
-  /** Lets the members of `group` connect to the index nodes. */
-  allowSearchesFrom(group: ec2.ISecurityGroup): void {
+  /** Lets the members of `group` search the index nodes, and exchange files with the peers. */
+  allowControlFrom(group: ec2.ISecurityGroup): void {
+    this.securityGroup.addIngressRule(group, ec2.Port.tcp(nodePort), 'imports and copies');
     this.securityGroup.addIngressRule(group, ec2.Port.tcp(ringPort), 'searches');
   }
 
