@@ -3,6 +3,7 @@
 import * as z from 'zod';
 import { AttackCommand, AttackConfig } from './attackers.ts';
 import { ClientName, RunningClient } from './clients.ts';
+import { TorrentSettings } from './cluster.ts';
 import { Conditions } from './conditions.ts';
 import { AppliedFaults, FaultId, maxFaults } from './fault-id.ts';
 import {
@@ -228,11 +229,12 @@ export const Command = z
        * The .torrent file, sent only to seeds. `Seed` describes the three sources of their content.
        */
       metainfo: z.base64().optional(),
-      /** The .torrent file for a leech in a mix of clients, which uses it instead of the magnet link. */
+      /** Replaces the magnet link in a mix of clients, and for an imported torrent. */
       leechMetainfo: z.base64().optional(),
       contentRoot: z.string().optional(),
       contentUrl: z.string().optional(),
       contentSeed: z.string().optional(),
+      settings: TorrentSettings.optional(),
     }),
     UseIndex,
     ServeIndex,

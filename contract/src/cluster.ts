@@ -279,6 +279,14 @@ export const TorrentSettings = z
   .meta({ id: 'TorrentSettings' });
 export type TorrentSettings = z.infer<typeof TorrentSettings>;
 
+/** Converts the limits for p2p-core, where Infinity means unlimited. */
+export function rateLimitsOf(settings: Omit<TorrentSettings, 'stopped'>) {
+  return {
+    uploadBytesPerSecond: settings.uploadBytesPerSecond || Infinity,
+    downloadBytesPerSecond: settings.downloadBytesPerSecond || Infinity,
+  };
+}
+
 export const TorrentView = z
   .object({
     infoHash: z.string(),

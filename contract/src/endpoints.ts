@@ -17,6 +17,7 @@ import { endpoint } from './endpoint.ts';
 import { ClusterEvent } from './events.ts';
 import { Fault, FaultView } from './fault.ts';
 import { FaultId } from './fault-id.ts';
+import { fileEndpoints } from './file-endpoints.ts';
 import { ClusterName, InfoHash, SlotName } from './identity.ts';
 import { RedeploymentId, RedeploymentView } from './redeployment.ts';
 import { ReputationView } from './reputation.ts';
@@ -312,6 +313,7 @@ export const endpoints = {
     status: 200,
     response: 'text/event-stream',
   }),
+  ...fileEndpoints,
   ...searchEndpoints,
   ...studyEndpoints,
 } as const;

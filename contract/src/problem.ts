@@ -16,6 +16,8 @@ export const ProblemCode = z.enum([
   'no-index',
   'index-unavailable',
   'fault-not-possible',
+  'files-not-possible',
+  'clusters-not-possible',
   'runs-not-possible',
   'study-exists',
   'no-results',

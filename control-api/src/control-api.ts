@@ -11,6 +11,7 @@ import { hashText, joinSecret, ringKeys, trackerPasskey } from './credentials.ts
 import type { ClusterState } from './decisions/decision.ts';
 import { decideDelete } from './decisions/deletion.ts';
 import { Faults } from './faults.ts';
+import type { FileComponents } from './file-handlers.ts';
 import { createHandlers } from './handlers.ts';
 import { Healing } from './healing.ts';
 import { Liveness } from './liveness.ts';
@@ -27,7 +28,7 @@ import { SelfTests } from './self-tests.ts';
 import { Silence } from './silence.ts';
 import { viewTopic, Wakeups } from './wakeups.ts';
 
-export interface ControlApiComponents {
+export interface ControlApiComponents extends FileComponents {
   readonly host: Host;
   readonly store: Store;
   readonly journal: Journal;
@@ -147,6 +148,7 @@ export async function createControlApi(
   const streams = { clock, journal, liveness, wakeups, now: () => clusters.now() };
   const handlers = createHandlers(
     {
+      ...components,
       host,
       store,
       journal,
@@ -186,6 +188,7 @@ export async function createControlApi(
       healing.start();
       ringChanges.start();
       selfTests.start();
+      await components.gateway?.start({ clusters, liveness });
     },
     refresh: () => clusters.refresh(),
     async stop() {

@@ -11,7 +11,6 @@ import {
 } from '@skep/contract';
 import { fromBase64, toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
-import { formatMagnet, type Metainfo, MetainfoError, parseMetainfo } from '@skep/p2p-core/metainfo';
 import type * as z from 'zod';
 import type { AgentReports } from './agent-reports.ts';
 import type { Allowance } from './allowance.ts';
@@ -25,18 +24,13 @@ import { decideDelete } from './decisions/deletion.ts';
 import { decideBlock } from './decisions/index-nodes.ts';
 import { decideJoin } from './decisions/join.ts';
 import { decideLease } from './decisions/lease.ts';
-import { maxPartsPerCommit, splitMetainfo } from './decisions/metainfo-parts.ts';
 import { decideCancelRedeployment } from './decisions/operator.ts';
 import { decideAddNode } from './decisions/ring-change.ts';
-import type { Attempt, MachineRow, SlotRow, TorrentRow } from './decisions/rows.ts';
-import {
-  decideAddTorrent,
-  decidePutMetainfo,
-  decideRemoveTorrent,
-  decideSetLeeches,
-} from './decisions/torrents.ts';
+import type { Attempt, MachineRow, SlotRow } from './decisions/rows.ts';
+import { decideRemoveTorrent, decideSetLeeches } from './decisions/torrents.ts';
 import { type EventStreamComponents, eventStream } from './event-stream.ts';
 import type { Faults } from './faults.ts';
+import { createFileHandlers, type FileComponents } from './file-handlers.ts';
 import type { Healing } from './healing.ts';
 import type { Liveness } from './liveness.ts';
 import { spaceTimeDiagram } from './page/space-time.ts';
@@ -47,7 +41,9 @@ import type { Studies } from './ports/studies.ts';
 import { ProblemError, tooMany } from './problems.ts';
 import type { RingChanges } from './ring-changes.ts';
 import { searchCluster } from './search.ts';
+import { describeTorrent, readMetainfo } from './seedbox/sources.ts';
 import type { SelfTests } from './self-tests.ts';
+import { storeTorrent } from './store-torrent.ts';
 import { createStudyHandlers } from './study-handlers.ts';
 import {
   clusterView,
@@ -56,6 +52,7 @@ import {
   nodeView,
   nodeViews,
   redeploymentView,
+  reportedTorrentView,
   selfTestRun,
   torrentView,
 } from './views.ts';
@@ -86,7 +83,7 @@ export type Handlers = {
   readonly [N in EndpointName]: (call: Call<Endpoints[N]>) => Promise<Answer<Endpoints[N]>>;
 };
 
-export interface HandlerComponents {
+export interface HandlerComponents extends FileComponents {
   readonly host: Host;
   readonly store: Store;
   readonly journal: Journal;
@@ -161,6 +158,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
 
   return {
     ...createStudyHandlers(components.studies),
+    ...createFileHandlers(components, options.masterSecret),
     async health() {
       await store.get('name/');
       return { ok: true, version: options.version, wallTimeMs: host.clock.wallTime() };
@@ -170,6 +168,10 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
     },
 
     async createCluster({ body }) {
+      if (components.seedbox !== undefined) {
+        const detail = 'This server belongs to `skep ui` and runs no clusters. Start one with `skep up`.';
+        throw new ProblemError({ code: 'clusters-not-possible', detail });
+      }
       const support = body.clients && launcher.clientSupport?.();
       const refusal = clientRefusal(body, support) ?? reputationRefusal(body, launcher)?.message;
       if (refusal !== undefined) throw new ProblemError({ code: 'bad-request', detail: refusal });
@@ -311,39 +313,20 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
 
     async addTorrent({ params, body }) {
       const record = find(params.cluster);
-      const metainfo = readMetainfo(host, body.metainfo);
-      const { info, trackers } = metainfo;
+      const metainfo = readMetainfo(host, fromBase64(body.metainfo));
+      const { info } = metainfo;
       if (info.files.length > 1 && body.seeds.some((seed) => !('contentRoot' in seed))) {
         throw new ProblemError({
           code: 'bad-request',
           detail: `${info.name} has several files, so its seeds need a contentRoot`,
         });
       }
-      const infoHash = toHex(info.infoHash);
-      const { held, parts } = splitMetainfo(infoHash, body.metainfo);
-      const row: TorrentRow = {
-        infoHash,
-        name: info.name,
-        magnet: formatMagnet({
-          infoHash: info.infoHash,
-          displayName: info.name,
-          trackers: trackers.flat(),
-          peers: [],
-        }),
-        lengthBytes: info.length,
-        ...held,
-        seeds: body.seeds,
-        leeches: body.leeches,
-      };
-      for (let first = 0; first < parts.length; first += maxPartsPerCommit) {
-        const some = parts.slice(first, first + maxPartsPerCommit);
-        await clusters.transact(record, (state) => decidePutMetainfo(state, row, some));
-      }
-      return torrentView(await clusters.transact(record, (state) => decideAddTorrent(state, row)));
+      return torrentView(await storeTorrent(clusters, record, { ...body, ...describeTorrent(metainfo) }));
     },
 
     async listTorrents({ params }) {
-      return [...find(params.cluster).torrents.values()].map(torrentView);
+      const record = find(params.cluster);
+      return [...record.torrents.values()].map((row) => reportedTorrentView(record, row, liveness));
     },
 
     async setLeeches({ params, body }) {
@@ -435,23 +418,8 @@ function slotOf(record: ClusterRecord, name: string): SlotRow {
   throw new ProblemError({ code: 'node-not-found', detail: `${record.about.name} has no slot ${name}` });
 }
 
-/**
- * Max files in a torrent. Processing more would block the control API and the nodes for so long that the
- * leader's lease would expire.
- */
-const maxFiles = 100_000;
-
 function requireOwnMachine(caller: MachineRow | undefined, named: MachineId): void {
   if (caller?.slot === named.slot && caller.generation === named.generation) return;
   const detail = `This token does not belong to ${formatMachineId(named)}. An agent can act only for its own machine.`;
   throw new ProblemError({ code: 'forbidden', detail });
-}
-
-function readMetainfo(host: Host, base64: string): Metainfo {
-  try {
-    return parseMetainfo(host.compute, fromBase64(base64), { maxFiles });
-  } catch (error) {
-    if (!(error instanceof MetainfoError)) throw error;
-    throw new ProblemError({ code: 'bad-metainfo', detail: error.message }, { cause: error });
-  }
 }

@@ -41,6 +41,10 @@
  * - SKEP_EVENTS_QUEUE: the queue that reports instance exits.
  * - SKEP_SUBNETS: the subnets for instances, as JSON.
  *
+ * Seedbox:
+ * - SKEP_SEEDBOX: the network options of a seedbox, as JSON (see main/files.ts). The control API then runs
+ *   the downloads of `skep ui`, and refuses clusters and studies.
+ *
  * When ready, it prints one line of JSON with `url`, `localUrl`, `adminTokenFile`, `viewerTokenFile` and
  * `pid`. Errors go to stderr.
  *
@@ -57,6 +61,7 @@ import { createControlApi } from './control-api.ts';
 import { EngineError } from './launchers/docker-engine-error.ts';
 import { DeploymentTasks } from './main/deployment-tasks.ts';
 import { addressIn, stateDirectoryIn } from './main/environment.ts';
+import { openFiles } from './main/files.ts';
 import { openHome } from './main/home.ts';
 import { inProcessClient } from './main/in-process-client.ts';
 import { Listeners } from './main/listeners.ts';
@@ -125,18 +130,20 @@ async function main(createStudies: CreateStudies): Promise<void> {
   const { launcher } = runner;
   let baseUrl = env.SKEP_PUBLIC_URL ?? '';
   const client = inProcessClient({ handler: onceStarted('handler') }, adminToken);
+  const files = await openFiles(host, env, log);
   // A runner that determines the size of its one cluster has no machines for runs.
-  const studies = runner.follow
-    ? undefined
-    : await createStudies({
-        host,
-        api: client,
-        runner: env.SKEP_RUNNER ?? 'process',
-        slowMachines: runner.joinTimeoutMs !== undefined,
-        version,
-        stateDirectory: stateDirectoryIn(env),
-        onError: log,
-      });
+  const studies =
+    runner.follow || files.seedbox
+      ? undefined
+      : await createStudies({
+          host,
+          api: client,
+          runner: env.SKEP_RUNNER ?? 'process',
+          slowMachines: runner.joinTimeoutMs !== undefined,
+          version,
+          stateDirectory: stateDirectoryIn(env),
+          onError: log,
+        });
   const api = await createControlApi(
     {
       host,
@@ -144,6 +151,7 @@ async function main(createStudies: CreateStudies): Promise<void> {
       journal: store,
       launcher,
       studies,
+      ...files,
       pages: createPages(
         host.compute,
         {
@@ -205,6 +213,7 @@ async function main(createStudies: CreateStudies): Promise<void> {
     following?.stop();
     await studies?.stop();
     const left = await api.deleteEphemeralClusters(shutdownTimeoutMs);
+    await Promise.all(Object.values(files).map((part) => part.close()));
     await api.stop();
     await listeners.close();
     launcher.close();

@@ -16,6 +16,8 @@ const titles: Record<ProblemCode, readonly [status: number, title: string]> = {
   'fault-not-possible': [409, 'This fault is not possible here'],
   'torrent-exists': [409, 'The torrent exists'],
   'no-index': [409, 'The cluster has no index'],
+  'files-not-possible': [409, 'This file operation is not possible here'],
+  'clusters-not-possible': [409, 'Clusters are not possible here'],
   'runs-not-possible': [409, 'Runs are not possible here'],
   'study-exists': [409, 'The study exists'],
   'no-results': [409, 'There are no results'],

@@ -52,6 +52,9 @@ const bodyBytes: Partial<Record<EndpointName, number>> = {
   requestRedeployment: 4 * 1024,
   // Large, because the body contains a .torrent file in base64.
   addTorrent: 16 * 1024 * 1024,
+  importTorrent: 16 * 1024 * 1024,
+  addDownload: 16 * 1024 * 1024,
+  uploadPart: 5 * 1024 * 1024,
 };
 /**
  * Rate limit per machine, in bytes. Each request costs `requestCost` plus the size of its body. This allows

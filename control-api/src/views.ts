@@ -102,6 +102,7 @@ export function torrentView({
   lengthBytes,
   seeds,
   leeches,
+  settings,
 }: TorrentRow): TorrentView {
   return {
     infoHash,
@@ -110,7 +111,20 @@ export function torrentView({
     lengthBytes,
     seeds: seeds.map((seed) => seed.slot),
     leeches: leeches === 'all' ? 'all' : [...leeches],
+    ...(settings && { settings }),
   };
+}
+
+/** For an imported magnet link, takes the name and length from a node that has the metadata. */
+export function reportedTorrentView(state: ClusterState, row: TorrentRow, liveness: Liveness): TorrentView {
+  for (const slot of row.lengthBytes === 0 ? state.slots.values() : []) {
+    const held = liveness
+      .of(state.about.uid, slot)
+      ?.report.torrents.find(({ infoHash }) => infoHash === row.infoHash);
+    if (held?.lengthBytes)
+      return torrentView({ ...row, name: held.name ?? row.name, lengthBytes: held.lengthBytes });
+  }
+  return torrentView(row);
 }
 
 export function faultView({ machines: _, left: _1, ...view }: FaultRow): FaultView {

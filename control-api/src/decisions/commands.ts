@@ -157,15 +157,18 @@ function silences(silent: readonly Silent[], now: number) {
 }
 
 function holdTorrent(state: ClusterState, torrent: TorrentRow, slot: string): PublicCommand | undefined {
-  const { infoHash, magnet } = torrent;
+  const { infoHash, magnet, settings } = torrent;
+  const hold = { kind: 'hold-torrent', infoHash, magnet, ...(settings && { settings }) } as const;
   const seed = torrent.seeds.find((candidate) => candidate.slot === slot);
   if (seed !== undefined) {
     const { slot: _, ...content } = seed;
-    return { kind: 'hold-torrent', infoHash, magnet, metainfo: metainfoOf(state, torrent), ...content };
+    return { ...hold, metainfo: metainfoOf(state, torrent), ...content };
   }
   if (torrent.leeches === 'all' || torrent.leeches.includes(slot)) {
-    const file = state.about.spec.clients && { leechMetainfo: metainfoOf(state, torrent) };
-    return { kind: 'hold-torrent', infoHash, magnet, ...file };
+    // Without a seed in the cluster, there may be no peer that serves the metadata.
+    const needsFile = state.about.spec.clients !== undefined || torrent.seeds.length === 0;
+    const leechMetainfo = needsFile && metainfoOf(state, torrent);
+    return { ...hold, ...(leechMetainfo && { leechMetainfo }) };
   }
   return undefined;
 }

@@ -43,7 +43,7 @@ export function lengthOfMetainfo({ metainfo, metainfoParts = 0 }: TorrentRow): n
   return metainfo?.length ?? metainfoParts * partCharacters;
 }
 
-/** Returns the .torrent file in base64. */
+/** Returns the .torrent file in base64, or an empty string for an imported magnet link. */
 export function metainfoOf(state: ClusterState, torrent: TorrentRow): string {
   if (torrent.metainfo !== undefined) return torrent.metainfo;
   const known = whole.get(torrent);

@@ -10,6 +10,7 @@ import type {
   Script,
   Seed,
   SelfTestResult,
+  TorrentSettings,
 } from '@skep/contract';
 import type { SlotAddresses } from '../ports/launcher.ts';
 import type { Actor, LeaseHolder } from './actor.ts';
@@ -88,13 +89,15 @@ export interface TorrentRow {
   readonly infoHash: string;
   readonly name: string;
   readonly magnet: string;
+  /** 0 for an imported magnet link. */
   readonly lengthBytes: number;
-  /** The .torrent file in base64. Missing if it is split into parts. */
+  /** The .torrent file in base64. Missing if it is split into parts, and for an imported magnet link. */
   readonly metainfo?: string;
   /** Number of `MetainfoPartRow`s that hold the .torrent file. */
   readonly metainfoParts?: number;
   readonly seeds: readonly Seed[];
   readonly leeches: 'all' | readonly string[];
+  readonly settings?: TorrentSettings;
 }
 
 /** One part of a large .torrent file. */

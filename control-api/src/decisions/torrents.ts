@@ -1,4 +1,5 @@
 /** Decisions that add, change and remove a cluster's torrents. */
+import type { TorrentSettings } from '@skep/contract';
 import { type ClusterState, type Decision, put, type Refused, refuse, remove } from './decision.ts';
 import { hasAllParts, lengthOfMetainfo, putParts, removeParts } from './metainfo-parts.ts';
 import type { MetainfoPartRow, TorrentRow } from './rows.ts';
@@ -47,9 +48,11 @@ function refusalOf(state: ClusterState, torrent: TorrentRow): Refused | undefine
       `${about.name} already has torrent ${torrent.infoHash}. To change it, remove it first.`,
     );
   }
-  const full = torrent.seeds.find(({ slot }) => {
-    const others = [...state.torrents.values()].filter(({ seeds }) =>
-      seeds.some((seed) => seed.slot === slot),
+  // Every peer receives the .torrent file of a torrent without seeds.
+  const receivers = torrent.seeds.length === 0 ? [{ slot: 'Each peer' }] : torrent.seeds;
+  const full = receivers.find(({ slot }) => {
+    const others = [...state.torrents.values()].filter(
+      ({ seeds }) => seeds.length === 0 || seeds.some((seed) => seed.slot === slot),
     );
     return [torrent, ...others].reduce((sum, each) => sum + lengthOfMetainfo(each), 0) > maxCharactersPerSeed;
   });
@@ -88,6 +91,17 @@ export function decideSetLeeches(
   return (
     refuseNonPeers(state, torrent) ?? { answer: torrent, changes: [put.torrent(torrent)], guards: ['about'] }
   );
+}
+
+export function decideSetSettings(
+  state: ClusterState,
+  infoHash: string,
+  settings: TorrentSettings,
+): Decision<TorrentRow> {
+  const known = state.torrents.get(infoHash);
+  if (known === undefined) return refuse('not-found', `${state.about.name} has no torrent ${infoHash}`);
+  const torrent = { ...known, settings };
+  return { answer: torrent, changes: [put.torrent(torrent)], guards: ['about'] };
 }
 
 export function decideRemoveTorrent(state: ClusterState, infoHash: string): Decision<undefined> {

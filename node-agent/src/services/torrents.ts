@@ -1,5 +1,5 @@
 /** Adds and removes torrents as commanded, and reports their state. */
-import type { Command, TorrentHolding } from '@skep/contract';
+import type { Command, TorrentHolding, TorrentSettings } from '@skep/contract';
 import type { AddOptions } from '@skep/p2p-core';
 import { fromBase64 } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
@@ -20,6 +20,8 @@ export type Holder = (
 
 export interface Holding {
   report(): TorrentHolding;
+  /** Stops, resumes or limits the torrent. Other clients than Skep's own node lack this method. */
+  configure?(settings: TorrentSettings): Promise<void>;
   /** Removes the torrent from the client. */
   remove(): Promise<void>;
   /** Cancels timers. The client closes the torrent itself. */
@@ -58,6 +60,7 @@ export class TorrentService implements Service {
   readonly #options: TorrentServiceOptions;
   readonly #held = new Map<string, Holding>();
   readonly #fetching = new Map<string, Fetching>();
+  #wanted: readonly HoldTorrent[] = [];
 
   constructor(components: { host: Host; holder: Holder }, options: TorrentServiceOptions) {
     this.#host = components.host;
@@ -71,6 +74,7 @@ export class TorrentService implements Service {
    */
   async apply(commands: readonly Command[]): Promise<void> {
     const wanted = commands.filter((command) => command.kind === 'hold-torrent');
+    this.#wanted = wanted;
     const names = new Set(wanted.map((command) => command.infoHash));
     for (const [infoHash, holding] of [...this.#held]) {
       if (names.has(infoHash)) continue;
@@ -84,8 +88,10 @@ export class TorrentService implements Service {
     }
     const failures: unknown[] = [];
     for (const command of wanted) {
-      if (this.#held.has(command.infoHash) || this.#fetching.has(command.infoHash)) continue;
-      await this.#hold(command).catch((error) => failures.push(error));
+      if (this.#fetching.has(command.infoHash)) continue;
+      const holding = this.#held.get(command.infoHash);
+      const work = holding ? command.settings && holding.configure?.(command.settings) : this.#hold(command);
+      if (work !== undefined) await work.catch((error) => failures.push(error));
     }
     if (failures.length > 0) throw failures[0];
   }
@@ -163,6 +169,8 @@ export class TorrentService implements Service {
       this.#options.onEvent('content-complete', { infoHash, ...result }),
     );
     this.#held.set(infoHash, holding);
+    const settings = this.#wanted.find((command) => command.infoHash === infoHash)?.settings;
+    if (settings !== undefined) await holding.configure?.(settings);
   }
 }
 

@@ -1,0 +1,36 @@
+/** Creates the parts of the control API that store files. */
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import type { Host } from '@skep/p2p-core/host';
+import { createNodeHost } from '@skep/p2p-core/host/node';
+import * as z from 'zod';
+import type { FileComponents } from '../file-handlers.ts';
+import { Gateway } from '../seedbox/gateway.ts';
+import { Seedbox } from '../seedbox/seedbox.ts';
+import { Uploads } from '../seedbox/uploads.ts';
+import { type Environment, jsonIn, stateDirectoryIn } from './environment.ts';
+
+const HostAndPort = z.object({ host: z.string(), port: z.int() });
+/** The value of SKEP_SEEDBOX. */
+const Network = z.object({
+  listen: HostAndPort,
+  dht: z.union([z.literal(false), z.object({ bootstrap: z.array(HostAndPort) })]),
+  localDiscovery: z.boolean(),
+});
+
+/** Rejects with HostError if the seedbox cannot listen. */
+export async function openFiles(
+  host: Host,
+  env: Environment,
+  onError: (message: string) => void,
+): Promise<FileComponents> {
+  const state = stateDirectoryIn(env);
+  const uploads = new Uploads(host, join(state, 'uploads'));
+  if (!env.SKEP_SEEDBOX) return { uploads, gateway: new Gateway(host, join(state, 'gateway'), onError) };
+  const network = jsonIn(env, 'SKEP_SEEDBOX', Network);
+  const outgoingHost = network.listen.host;
+  // Connect from the listen address, because trackers record the source address of an announce.
+  const own = ['0.0.0.0', '::'].includes(outgoingHost) ? host : createNodeHost({ outgoingHost });
+  const options = { directory: join(state, 'seedbox'), defaultFolder: join(homedir(), 'Downloads') };
+  return { uploads, seedbox: await Seedbox.open(own, { ...options, network, onError }) };
+}

@@ -1,0 +1,151 @@
+/**
+ * Moves files into clusters and out of them. It starts a seedbox on first use. That seedbox has no DHT and no
+ * trackers, and listens only on loopback, so it reaches only the peers that the gateway names.
+ */
+import type { NodeView } from '@skep/contract';
+import { fromBase64 } from '@skep/p2p-core/bytes';
+import { type Host, sleep } from '@skep/p2p-core/host';
+import type { ClusterRecord } from '../cluster-record.ts';
+import type { Clusters } from '../clusters.ts';
+import { metainfoOf } from '../decisions/metainfo-parts.ts';
+import type { TorrentRow } from '../decisions/rows.ts';
+import { KeyedQueue } from '../keyed-queue.ts';
+import type { Liveness } from '../liveness.ts';
+import { nodeViews } from '../views.ts';
+import { Seedbox } from './seedbox.ts';
+import { type ResolvedSource, readMetainfo } from './sources.ts';
+
+interface Watched {
+  readonly clusters: Clusters;
+  readonly liveness: Liveness;
+}
+
+const tickMs = 1_000;
+/** Max peers that a copy is fetched from. */
+const maxSources = 20;
+
+export class Gateway {
+  readonly #host: Host;
+  readonly #directory: string;
+  readonly #onError: (message: string) => void;
+  readonly #queue = new KeyedQueue();
+  readonly #end = new AbortController();
+  #watched!: Watched;
+  #opening: Promise<Seedbox> | undefined;
+  #ticking: Promise<void> | undefined;
+
+  constructor(host: Host, directory: string, onError: (message: string) => void) {
+    this.#host = host;
+    this.#directory = directory;
+    this.#onError = onError;
+  }
+
+  /** Continues the imports and copies of an earlier process. A failure does not affect the clusters. */
+  async start(watched: Watched): Promise<void> {
+    this.#watched = watched;
+    if (await this.#host.files.stat(this.#directory)) await this.seedbox().catch(this.#report);
+  }
+
+  seedbox(): Promise<Seedbox> {
+    this.#opening ??= Seedbox.open(this.#host, {
+      directory: this.#directory,
+      defaultFolder: this.#directory,
+      network: { listen: { host: '127.0.0.1', port: 0 }, dht: false },
+      onError: this.#onError,
+    }).then((seedbox) => {
+      this.#ticking = this.#run(seedbox);
+      return seedbox;
+    });
+    return this.#opening;
+  }
+
+  /** Seeds content to the clusters that have its torrent. With `copies`, it keeps its own copy. */
+  async share(source: ResolvedSource, copies: boolean): Promise<void> {
+    const seedbox = await this.seedbox();
+    const { infoHash } = source;
+    await this.#queue.run(infoHash, async () => {
+      await this.#drop(seedbox, infoHash);
+      await seedbox.add(source, { folder: this.#folderOf(infoHash), copies });
+    });
+  }
+
+  /** Starts to fetch a torrent from the peers, unless the gateway has it already. */
+  async copy(record: ClusterRecord, row: TorrentRow): Promise<Seedbox> {
+    const seedbox = await this.seedbox();
+    const { infoHash, name, lengthBytes } = row;
+    await this.#queue.run(infoHash, async () => {
+      const mode = seedbox.modeOf(infoHash);
+      if (mode === 'download') return;
+      // If an imported path has changed or gone, the peers still have the original.
+      if (mode === 'seed' && seedbox.view(infoHash).message === undefined) return;
+      await this.#drop(seedbox, infoHash);
+      const file = metainfoOf(record, row);
+      const metainfo = file
+        ? { ...readMetainfo(this.#host, fromBase64(file)), trackers: [], nodes: [] }
+        : undefined;
+      const source = { infoHash, name, lengthBytes, metainfo, magnet: `magnet:?xt=urn:btih:${infoHash}` };
+      await seedbox.add(source, { folder: this.#folderOf(infoHash) });
+    });
+    return seedbox;
+  }
+
+  async close(): Promise<void> {
+    this.#end.abort();
+    const seedbox = await this.#opening?.catch(() => undefined);
+    await this.#ticking;
+    await seedbox?.close();
+  }
+
+  /** The last round follows the abort, and deletes the data of clusters that ended during the shutdown. */
+  async #run(seedbox: Seedbox): Promise<void> {
+    const { signal } = this.#end;
+    for (let isLast = false; !isLast; ) {
+      await sleep(this.#host.clock, tickMs, signal).catch(() => undefined);
+      isLast = signal.aborted;
+      for (const { infoHash } of seedbox.list())
+        await this.#queue.run(infoHash, () => this.#tend(seedbox, infoHash)).catch(this.#report);
+    }
+  }
+
+  /** Connects a torrent to the peers that it needs now, or deletes it if no cluster has it. */
+  async #tend(seedbox: Seedbox, infoHash: string): Promise<void> {
+    const { clusters, liveness } = this.#watched;
+    const records = clusters.all().filter((record) => record.torrents.has(infoHash));
+    if (records.length === 0) return this.#drop(seedbox, infoHash);
+    const torrent = seedbox.running(infoHash);
+    if (torrent === undefined) return;
+    const isImport = seedbox.modeOf(infoHash) === 'seed';
+    const { state, settings } = seedbox.view(infoHash);
+    // A finished copy must not act as an extra seed of the cluster.
+    if (!isImport && state === 'seeding')
+      return void (await seedbox.set(infoHash, { ...settings, stopped: true }));
+    const holding = (node: NodeView) => node.torrents.find((held) => held.infoHash === infoHash);
+    for (const record of records) {
+      const peers = nodeViews(record, liveness, clusters.now()).filter(
+        (node) => node.role === 'peer' && node.state === 'serving' && !node.silent,
+      );
+      const seeds = peers.filter((node) => holding(node)?.state === 'seeding');
+      const active = peers.filter((node) => !['stopped', 'error'].includes(holding(node)?.state ?? ''));
+      // An import goes to one peer only, so that the swarm does the spreading.
+      const chosen = isImport
+        ? active.slice(0, seeds.length === 0 ? 1 : 0)
+        : [...seeds, ...active].slice(0, maxSources);
+      torrent.addPeers(
+        chosen.filter(holding).map(({ address }) => address),
+        { isFirstHand: true },
+      );
+    }
+  }
+
+  /** Deletes only the gateway's own data, never an imported path. */
+  async #drop(seedbox: Seedbox, infoHash: string): Promise<void> {
+    if (seedbox.modeOf(infoHash) !== undefined) await seedbox.remove(infoHash);
+    await this.#host.files.remove(this.#folderOf(infoHash));
+  }
+
+  #folderOf(infoHash: string): string {
+    return `${this.#directory}/content/${infoHash}`;
+  }
+
+  readonly #report = (error: Error) => this.#onError(`gateway: ${error.message}`);
+}

@@ -1,0 +1,180 @@
+/** Tests two seedboxes on loopback, with real files. */
+import { randomBytes } from 'node:crypto';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { DownloadSettings, decodePieceMap } from '@skep/contract';
+import { createNodeHost } from '@skep/p2p-core/host/node';
+import { encodeMetainfo } from '@skep/p2p-core/metainfo';
+import { afterAll, afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { fileResponse } from './content.ts';
+import { Seedbox } from './seedbox.ts';
+import { resolveContent, resolveSource } from './sources.ts';
+import { Uploads } from './uploads.ts';
+
+const real = createNodeHost();
+let hashedRanges = 0;
+/** Counts hashing, and notes the ports that the seedboxes get. */
+const host: typeof real = {
+  ...real,
+  net: {
+    ...real.net,
+    connectTcp: (...args) => real.net.connectTcp(...args),
+    async listenTcp(...args) {
+      const listener = await real.net.listenTcp(...args);
+      ports.push(listener.local.port);
+      return listener;
+    },
+  },
+  payload: {
+    allocatePiece: (length) => real.payload.allocatePiece(length),
+    fillPiece: (...args) => real.payload.fillPiece(...args),
+    async openContent(layout) {
+      const content = await real.payload.openContent(layout);
+      const hashRange = content.hashRange.bind(content);
+      content.hashRange = (...args) => {
+        hashedRanges++;
+        return hashRange(...args);
+      };
+      return content;
+    },
+  },
+};
+const bytes = randomBytes(300_000);
+const boxes: Seedbox[] = [];
+const ports: number[] = [];
+const errors: string[] = [];
+const slowly = { timeout: 20_000, interval: 20 };
+let root = '';
+const at = (path: string) => join(root, path);
+const settings = (some: Partial<DownloadSettings>) => DownloadSettings.parse(some);
+
+async function open(name: string): Promise<Seedbox> {
+  const network = { listen: { host: '127.0.0.1', port: 0 }, dht: false } as const;
+  const onError = (message: string) => errors.push(message);
+  boxes.push(
+    await Seedbox.open(host, { directory: at(`${name}-state`), defaultFolder: at(name), network, onError }),
+  );
+  return boxes.at(-1)!;
+}
+
+/** Shares a.bin from a new seedbox. */
+async function share() {
+  const seed = await open('seed');
+  const source = await resolveContent(host, at('a.bin'));
+  await seed.add(source);
+  await expect.poll(() => seed.view(source.infoHash).state, slowly).toBe('seeding');
+  const link = await resolveSource(host, {
+    kind: 'magnet',
+    magnet: `${source.magnet}&x.pe=127.0.0.1:${ports.at(-1)}`,
+  });
+  return { seed, source, link, hash: source.infoHash };
+}
+
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), 'skep-seedbox-'));
+  writeFileSync(at('a.bin'), bytes);
+  errors.length = 0;
+});
+afterEach(async () => {
+  for (const box of boxes.splice(0)) await box.close();
+  rmSync(root, { recursive: true });
+});
+afterAll(() => real.close());
+
+it('lifts limits at once, stops at the ratio, and resumes without hashing', async () => {
+  const { seed, link, hash } = await share();
+  const leech = await open('leech');
+  await seed.set(hash, settings({ uploadBytesPerSecond: 1, ratio: 1 }));
+  await leech.configure({ ...leech.settings, downloadBytesPerSecond: 1 });
+  await leech.add(link);
+  for (const lift of [
+    () => leech.configure({ ...leech.settings, downloadBytesPerSecond: 0 }),
+    () => seed.set(hash, settings({ ratio: 1 })),
+  ]) {
+    await expect.poll(() => leech.view(hash).haveBytes, slowly).toBeGreaterThan(0);
+    await new Promise((resolve) => setTimeout(resolve, 200));
+    expect(leech.view(hash).haveBytes).toBeLessThanOrEqual(16_384);
+    await lift();
+  }
+  await expect.poll(() => leech.view(hash).state, slowly).toBe('seeding');
+  expect(readFileSync(at('leech/a.bin'))).toEqual(bytes);
+  await expect.poll(() => seed.view(hash).state, slowly).toBe('stopped');
+  expect((await seed.set(hash, settings({ ratio: 1 }))).settings.ratio).toBe(0);
+  await seed.close();
+
+  await leech.set(hash, settings({ stopped: true }));
+  await leech.close();
+  hashedRanges = 0;
+  const again = await open('leech');
+  expect(again.list()).toMatchObject([
+    { state: 'stopped', haveBytes: bytes.length, path: at('leech/a.bin') },
+  ]);
+  expect(decodePieceMap(again.pieces(hash))).toEqual(Array(19).fill(true));
+  expect(await again.content(hash)).toBeDefined();
+  await again.set(hash, settings({}));
+  await expect.poll(() => again.view(hash).state, slowly).toBe('seeding');
+  expect([hashedRanges, errors]).toEqual([0, []]);
+});
+
+it('overwrites no file with a download or an upload', async () => {
+  const { link, source, hash } = await share();
+  const leech = await open('leech');
+  mkdirSync(at('leech'));
+  writeFileSync(at('leech/a.bin'), 'mine');
+  await leech.add(link);
+  await expect.poll(() => leech.view(hash).message, slowly).toMatch('already exists');
+  expect(await leech.content(hash)).toBeUndefined();
+  await leech.remove(hash);
+  const { path } = await leech.add(source, { copies: true });
+  expect(readFileSync(path)).toEqual(bytes);
+  expect(readFileSync(at('leech/a.bin'), 'utf8')).toBe('mine');
+});
+
+it('sends no bytes that differ from the torrent', async () => {
+  const { seed, hash } = await share();
+  const stored = (await seed.content(hash))!;
+  writeFileSync(at('a.bin'), Buffer.concat([bytes.subarray(0, -1), Buffer.of(bytes.at(-1)! ^ 1)]));
+  await expect((await fileResponse(host, stored, 0)).bytes()).rejects.toThrow('differs');
+  writeFileSync(at('a.bin'), randomBytes(bytes.length));
+  await expect(fileResponse(host, stored, 0)).rejects.toThrow('differs');
+});
+
+it('adds a watched file once it is whole, and not again after its removal', async () => {
+  const { metainfo, infoHash } = await resolveContent(host, at('a.bin'));
+  const file = encodeMetainfo(metainfo!);
+  const box = await open('box');
+  await box.configure({ ...box.settings, watchFolder: at('inbox') });
+  writeFileSync(at('inbox/a.torrent'), file.subarray(0, 100));
+  await expect.poll(() => errors, slowly).toEqual([expect.stringContaining('a.torrent')]);
+  writeFileSync(at('inbox/a.torrent'), file);
+  await expect.poll(() => box.list(), slowly).toMatchObject([{ infoHash }]);
+  await box.remove(infoHash);
+  await box.close();
+  // The error for this file shows that the seedbox has looked at the folder again.
+  writeFileSync(at('inbox/z.torrent'), 'bad');
+  const again = await open('box');
+  await expect.poll(() => errors, slowly).toHaveLength(2);
+  expect(again.list()).toEqual([]);
+});
+
+it('accepts repeated parts, refuses gaps and folders, and deletes old uploads', async () => {
+  const uploads = new Uploads(host, at('uploads'));
+  uploads.close();
+  for (const [from, to] of [
+    [0, 10],
+    [0, 10],
+    [5, 20],
+    [0, 5],
+  ])
+    await uploads.store('old', 'a', from!, bytes.subarray(from, to));
+  expect(readFileSync(at('uploads/old/a'))).toEqual(bytes.subarray(0, 20));
+  await expect(uploads.store('old', 'a', 21, bytes)).rejects.toThrow('has 20 bytes');
+  await expect(uploads.store('old', 'b', 0, bytes)).rejects.toThrow('another name');
+  await expect(uploads.store('new', '../a', 0, bytes)).rejects.toThrow('not a file name');
+  await uploads.store('new', 'a', 0, bytes);
+  utimesSync(at('uploads/old/a'), 1, 1);
+  new Uploads(host, at('uploads')).close();
+  await vi.waitFor(() => expect(existsSync(at('uploads/old'))).toBe(false), slowly);
+  expect(existsSync(at('uploads/new/a'))).toBe(true);
+});

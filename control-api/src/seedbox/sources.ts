@@ -1,0 +1,103 @@
+/** Turns a `TorrentSource` into a torrent that a seedbox or a cluster can add. */
+import type { TorrentSource } from '@skep/contract';
+import { fromBase64, toHex } from '@skep/p2p-core/bytes';
+import { type Host, HostError } from '@skep/p2p-core/host';
+import {
+  createMetainfo,
+  formatMagnet,
+  type Metainfo,
+  MetainfoError,
+  parseMagnet,
+  parseMetainfo,
+} from '@skep/p2p-core/metainfo';
+import { ProblemError } from '../problems.ts';
+
+export interface ResolvedSource {
+  readonly infoHash: string;
+  readonly name: string;
+  readonly magnet: string;
+  /** 0 for a magnet link. */
+  readonly lengthBytes: number;
+  readonly metainfo?: Metainfo;
+  /** The folder that holds the content to share. Absent for a download. */
+  readonly contentRoot?: string;
+}
+
+/**
+ * Max files in a torrent. Processing more would block the control API and the nodes for so long that the
+ * leader's lease would expire.
+ */
+const maxFiles = 100_000;
+export const maxMetainfoBytes = 10_000_000;
+
+/** Hashes content to share, which can take minutes. Rejects with ProblemError. */
+export function resolveSource(
+  host: Host,
+  source: Exclude<TorrentSource, { kind: 'upload' }>,
+  signal?: AbortSignal,
+): Promise<ResolvedSource> {
+  const download = (bytes: Uint8Array) => {
+    const metainfo = readMetainfo(host, bytes);
+    return { ...describeTorrent(metainfo), metainfo };
+  };
+  return refuseOnFailure(async () => {
+    if (source.kind === 'metainfo') return download(fromBase64(source.metainfo));
+    if (source.kind === 'magnet') {
+      const link = parseMagnet(source.magnet);
+      const infoHash = toHex(link.infoHash);
+      const name = link.displayName?.slice(0, 255) ?? infoHash;
+      return { infoHash, name, magnet: formatMagnet(link), lengthBytes: 0 };
+    }
+    const path = absolutePath(source.path);
+    const isTorrentFile = /\.torrent$/i.test(path) && (await host.files.stat(path))?.kind === 'file';
+    if (isTorrentFile) return download(await host.files.read(path, maxMetainfoBytes));
+    return resolveContent(host, path, signal);
+  });
+}
+
+/** Hashes the file or folder at `path`. Rejects with ProblemError. */
+export async function resolveContent(
+  host: Host,
+  path: string,
+  signal?: AbortSignal,
+): Promise<ResolvedSource> {
+  const metainfo = await refuseOnFailure(() => createMetainfo(host, path, { signal })).catch((error) => {
+    throw signal?.aborted ? badRequest('The request was cancelled.') : error;
+  });
+  if (metainfo.info.files.length > maxFiles)
+    throw badRequest(`${path} has more than ${maxFiles} files. Share a smaller folder.`);
+  return { ...describeTorrent(metainfo), metainfo, contentRoot: path.slice(0, path.lastIndexOf('/')) || '/' };
+}
+
+export function describeTorrent({ info, trackers }: Metainfo) {
+  const { infoHash, name } = info;
+  const magnet = formatMagnet({ infoHash, displayName: name, trackers: trackers.flat(), peers: [] });
+  return { infoHash: toHex(infoHash), name, magnet, lengthBytes: info.length };
+}
+
+export function readMetainfo(host: Host, bytes: Uint8Array): Metainfo {
+  try {
+    return parseMetainfo(host.compute, bytes, { maxFiles });
+  } catch (error) {
+    if (!(error instanceof MetainfoError)) throw error;
+    throw new ProblemError({ code: 'bad-metainfo', detail: error.message }, { cause: error });
+  }
+}
+
+/** Removes trailing slashes. Throws ProblemError for any other form than a plain absolute path. */
+export function absolutePath(path: string): string {
+  if (path.startsWith('/') && !/\0|\/\.\.?(\/|$)/.test(path))
+    return `/${path.split('/').filter(Boolean).join('/')}`;
+  throw badRequest(`${path} is not a plain absolute path. Start it with '/', and leave out '.' and '..'.`);
+}
+
+/** Converts failures that the caller can correct, such as a missing file or a full disk, to ProblemError. */
+export async function refuseOnFailure<T>(work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    throw error instanceof HostError || error instanceof MetainfoError ? badRequest(error.message) : error;
+  }
+}
+
+export const badRequest = (detail: string) => new ProblemError({ code: 'bad-request', detail });
