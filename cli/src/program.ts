@@ -45,6 +45,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
     torrent: async () => (await import('./commands/torrent.ts')).torrentCommand,
     seed: async () => (await import('./commands/seed.ts')).seedCommand,
     get: async () => (await import('./commands/get.ts')).getCommand,
+    ui: async () => (await import('./commands/ui.ts')).uiCommand,
   },
 };
 

@@ -69,7 +69,8 @@ export async function ensureDaemon(
 ): Promise<DaemonRecord> {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   return locked(directory, clock, signal, async () => {
-    const saved = readRunner(directory);
+    // A seedbox that failed to start has no nodes that depend on its saved settings.
+    const saved = requested?.seedbox && !isWanted(directory) ? undefined : readRunner(directory);
     if (saved !== undefined && requested !== undefined && !isDeepStrictEqual(requested, saved))
       throw otherRunner(saved);
     return readDaemonRecord(directory) ?? startDaemon(directory, saved ?? requested ?? { name: 'process' });
@@ -146,14 +147,15 @@ function readSupervisor(directory: string): ProcessIdentity | undefined {
 /** Stops a daemon that has no clusters, and waits for it to exit. Keeps its token, log and stored data. */
 export async function stopDaemon(
   directory: string,
-  record: DaemonRecord,
+  known: DaemonRecord | undefined,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<void> {
   await locked(directory, clock, signal, async () => {
-    signalProcess(record.process, 'SIGTERM');
+    const record = known ?? readDaemonRecord(directory);
+    if (record !== undefined) signalProcess(record.process, 'SIGTERM');
     const killAt = clock.now() + 10_000;
-    while (isAlive(record.process)) {
+    while (record !== undefined && isAlive(record.process)) {
       if (clock.now() > killAt) signalProcess(record.process, 'SIGKILL');
       await sleep(clock, 50, signal);
     }
@@ -169,7 +171,11 @@ function readRunner(directory: string): RunnerChoice | undefined {
   return saved.success ? saved.data : undefined;
 }
 
-function otherRunner({ name, image, content = [] }: RunnerChoice): CliError {
+function otherRunner({ name, image, content = [], seedbox }: RunnerChoice): CliError {
+  if (seedbox !== undefined) {
+    const message = 'The seedbox is running with other network options. Run `skep ui --stop` first.';
+    return new CliError('usage', exitCodes.usage, message);
+  }
   const paths = content.map((path) => ` with ${path}`).join('');
   const how = image === undefined ? `on the ${name} runner` : `as containers of ${image}${paths}`;
   return new CliError(

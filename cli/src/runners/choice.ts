@@ -6,14 +6,17 @@ export const RunnerChoice = z.strictObject({
   image: z.string().min(1).optional(),
   /** Files and folders that the nodes may read. Undefined if access is not restricted. */
   content: z.array(z.string()).optional(),
+  /** The value of SKEP_SEEDBOX. Only the daemon of `skep ui` has it. */
+  seedbox: z.string().optional(),
 });
 export type RunnerChoice = z.infer<typeof RunnerChoice>;
 
 /** The environment variables that pass the settings to the control API. */
-export function runnerEnvironment({ name, image, content }: RunnerChoice): Record<string, string> {
+export function runnerEnvironment({ name, image, content, seedbox }: RunnerChoice): Record<string, string> {
   return {
     SKEP_RUNNER: name,
     ...(image !== undefined && { SKEP_IMAGE: image }),
     ...(content !== undefined && { SKEP_CONTENT: JSON.stringify(content) }),
+    ...(seedbox !== undefined && { SKEP_SEEDBOX: seedbox }),
   };
 }

@@ -1,0 +1,159 @@
+/** Moves files through `skep ui` and through a cluster of real processes, and compares their bytes. */
+import { hash, randomBytes } from 'node:crypto';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type ApiClient, createApiClient, type FileList } from '@skep/contract';
+import { runCli, startCli } from 'skep/testing';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+
+vi.setConfig({ testTimeout: 120_000 });
+
+const slowly = { timeout: 60_000, interval: 100 };
+const bytes = randomBytes(4_000_000);
+let root = '';
+const at = (path: string) => join(root, path);
+
+async function skep(...args: string[]) {
+  const env = { HOME: root, DISPLAY: ':0', PATH: `${at('bin')}:${process.env.PATH}` };
+  const { code, stdout, stderr } = await runCli([...args, '--json'], at('state'), env);
+  expect(code, stderr).toBe(0);
+  return JSON.parse(stdout);
+}
+
+function connect(state: string) {
+  const { url, pid } = JSON.parse(readFileSync(at(`${state}/control-api.json`), 'utf8'));
+  const token = readFileSync(at(`${state}/admin-token`), 'utf8').trim();
+  return { url, pid, api: createApiClient({ baseUrl: url, token, fetch }) };
+}
+
+async function upload(api: ApiClient, name: string) {
+  const params = { upload: randomBytes(8).toString('hex') };
+  for (let offset = 0; offset < bytes.length; offset += 3 * 2 ** 20) {
+    const data = bytes.subarray(offset, offset + 3 * 2 ** 20).toString('base64');
+    await api.uploadPart({ params, body: { name, offset, data } });
+  }
+  return { kind: 'upload', ...params } as const;
+}
+
+/** Waits for the file list, and downloads each file without a token. */
+async function fetchAll(url: string, list: () => Promise<FileList>) {
+  await expect.poll(async () => (await list()).files, slowly).not.toEqual([]);
+  const found: Record<string, Buffer> = {};
+  for (const file of (await list()).files) {
+    const response = await fetch(url + file.url);
+    expect(response.headers.get('content-length')).toBe(String(file.lengthBytes));
+    expect(response.headers.get('content-disposition')).toMatch(/^attachment; filename\*=UTF-8''[\w.%]+$/);
+    found[file.path] = Buffer.from(await response.arrayBuffer());
+    expect((await fetch(url + file.url.replace(/\.\d+\./, '.7.'))).status).toBe(403);
+  }
+  return found;
+}
+
+const digests = (files: Record<string, Buffer>) =>
+  Object.entries(files).map(([path, data]) => [path, hash('sha256', data)]);
+const album = {
+  'album/a.bin': bytes.subarray(0, 70_001),
+  'album/empty': Buffer.of(),
+  'album/é "b".bin': bytes.subarray(5, 900_000),
+};
+
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), 'skep-files-'));
+  for (const folder of ['album', 'bin']) mkdirSync(at(folder));
+  for (const [path, data] of Object.entries(album)) writeFileSync(at(path), data);
+  for (const name of ['xdg-open', 'open'])
+    writeFileSync(at(`bin/${name}`), '#!/bin/sh\necho "$@" > "$HOME/opened"\n', { mode: 0o755 });
+});
+
+afterEach(async () => {
+  if (existsSync(at('state/ui/control-api.json'))) await skep('ui', '--stop');
+  if (existsSync(at('state/control-api.json'))) await skep('down');
+  rmSync(root, { recursive: true });
+});
+
+it('skep ui continues a download after --stop, and serves its files', async () => {
+  const network = ['--host', '127.0.0.1', '--no-dht', '--no-lsd'];
+  const seed = startCli(['seed', at('album'), ...network, '--json'], at('state'));
+  onTestFinished(async () => {
+    seed.child.kill('SIGINT');
+    await seed.finished;
+  });
+  const { page } = await skep('ui', ...network, '--download-limit', '32K');
+  const first = connect('state/ui');
+  const { magnet } = JSON.parse(await seed.line());
+  const { infoHash } = await first.api.addDownload({ body: { kind: 'magnet', magnet } });
+  await expect.poll(() => readFileSync(at('opened'), 'utf8').trim(), slowly).toBe(at('state/ui/open.html'));
+  expect(statSync(at('state/ui/open.html')).mode & 0o777).toBe(0o600);
+  expect(page).toContain(first.url);
+  await expect.poll(async () => (await first.api.listDownloads({}))[0]!.haveBytes, slowly).toBeGreaterThan(0);
+  expect((await first.api.listDownloadFiles({ params: { infoHash } })).files).toEqual([]);
+  await expect(first.api.createCluster({ body: { name: 'bees' } })).rejects.toThrow('skep up');
+  await expect(first.api.createRun({ body: { scenario: 'name: a' } })).rejects.toMatchObject({ status: 409 });
+
+  expect(await skep('ui', '--stop')).toEqual({ stopped: true });
+  await expect(fetch(first.url)).rejects.toThrow();
+  expect((await skep('ui', ...network, '--no-open')).settings.downloadBytesPerSecond).toBe(32_768);
+  const { api, url, pid } = connect('state/ui');
+  await skep('ui', '--no-open', '--download-limit', '0');
+  expect(connect('state/ui').pid).toBe(pid);
+  expect(digests(await fetchAll(url, () => api.listDownloadFiles({ params: { infoHash } })))).toEqual(
+    digests(album),
+  );
+  expect(readFileSync(at('Downloads/album/a.bin'))).toEqual(album['album/a.bin']);
+
+  await api.addDownload({ body: await upload(api, 'up.bin') });
+  expect(readFileSync(at('Downloads/up.bin'))).toEqual(bytes);
+  expect(readdirSync(at('state/ui/control-api/uploads'))).toEqual([]);
+});
+
+it('imports files into a cluster, survives the death of the first peer, and copies them out', async () => {
+  await skep('up', '--bootstrap', '1', '--peers', '2');
+  const { api, url } = connect('state');
+  const cluster = (await api.listClusters({}))[0]!.name;
+  const holdings = async (infoHash: string) =>
+    (await api.listNodes({ params: { cluster } }))
+      .flatMap((node) => node.torrents)
+      .filter((held) => held.infoHash === infoHash);
+  const allReach = (infoHash: string, view: object) =>
+    expect.poll(() => holdings(infoHash), slowly).toMatchObject([view, view]);
+  await expect(api.listDownloads({})).rejects.toThrow('skep ui');
+
+  const one = await api.importTorrent({ params: { cluster }, body: await upload(api, 'up.bin') });
+  const params = { cluster, infoHash: one.infoHash };
+  await api.setTorrentSettings({ params, body: { downloadBytesPerSecond: 50_000 } });
+  await expect.poll(async () => (await holdings(one.infoHash))[0]?.haveBytes, slowly).toBeGreaterThan(0);
+  await api.killNode({ params: { cluster, slot: 'peer-1' } });
+  await api.setTorrentSettings({ params, body: {} });
+  const two = await api.importTorrent({
+    params: { cluster },
+    body: { kind: 'path', path: `${at('album')}/` },
+  });
+  await allReach(one.infoHash, { state: 'seeding', sha256: hash('sha256', bytes) });
+  await allReach(two.infoHash, { state: 'seeding' });
+  await api.setTorrentSettings({ params, body: { stopped: true } });
+  await allReach(one.infoHash, { state: 'stopped', haveBytes: bytes.length, peers: 0 });
+  await api.setTorrentSettings({ params, body: {} });
+  await allReach(one.infoHash, { state: 'seeding' });
+
+  // Without the original, the copy must come from the peers.
+  rmSync(at('album'), { recursive: true });
+  const copy = () => api.copyTorrent({ params: { cluster, infoHash: two.infoHash } });
+  const content = at('state/control-api/gateway/content');
+  await expect.poll(() => copy().then(() => readdirSync(content)), slowly).toContain(two.infoHash);
+  expect(digests(await fetchAll(url, copy))).toEqual(digests(album));
+
+  await api.removeTorrent({ params });
+  await expect.poll(() => readdirSync(content), slowly).toEqual([two.infoHash]);
+  await skep('down');
+  expect(readdirSync(content)).toEqual([]);
+});
