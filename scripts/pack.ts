@@ -59,6 +59,7 @@ async function prepare(): Promise<void> {
     await addDeploymentFiles();
     exports['./cdk.json'] = `${output}cdk.json`;
   }
+  if (manifest.name === 'skep') cpSync(join(root, 'scenarios'), `${output}scenarios`, { recursive: true });
   cpSync(join(root, 'LICENSE'), 'LICENSE');
   cpSync('package.json', savedManifest);
   const bin = manifest.bin && compiledPaths(manifest.bin, output);

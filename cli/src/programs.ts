@@ -14,6 +14,13 @@ export const supervisorProgram = (): string =>
 export const simWorkerProgram = (): string =>
   pathOf('sim-worker.mjs', new URL(`./run/sim-worker-main${extname(import.meta.url)}`, import.meta.url).href);
 
+/** The example scenarios. An installed package has a copy of them next to `src`. */
+export const scenariosDirectory = (): string =>
+  pathOf(
+    '../../../scenarios',
+    new URL(import.meta.url.endsWith('.js') ? '../scenarios' : '../../scenarios', import.meta.url).href,
+  );
+
 /** Updates the bundle's modification time, so that it is not deleted while in use. */
 export function keepBundle(now: Date): void {
   if (isBundled) utimesSync(dirname(fileURLToPath(import.meta.url)), now, now);

@@ -8,7 +8,7 @@ export const StudyAnswer = z
     verdict: Verdict,
     headline: z.string().describe('The verdict with its reason, such as "All 30 runs passed."'),
     sentence: z.string().describe('The answer to the question, in numbers.'),
-    warnings: z.array(z.string()),
+    warnings: z.array(z.string()).describe('Empty until the study has ended.'),
     expectations: z.array(ExpectationOutcome),
     scenario: z.string().describe('The text of the scenario file.'),
     command: z.string().describe('The command that runs the study again.'),

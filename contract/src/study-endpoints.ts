@@ -4,7 +4,9 @@ import { RunEvent, RunRecord, RunSample, Verdict } from './bundle.ts';
 import { endpoint } from './endpoint.ts';
 import { ClusterName } from './identity.ts';
 import type { Problem } from './problem.ts';
+import { RunnerName } from './scenario.ts';
 import { maxRepeats, VaryParameters } from './scenario-vary.ts';
+import { ScenarioView, StudyAnswer } from './study-answer.ts';
 
 export const StudyId = z.string().regex(/^[a-z0-9]{1,24}$/, 'use 1 to 24 lower-case letters and digits');
 const RunId = z.string().regex(/^[a-z0-9]{1,24}-[1-9][0-9]{0,5}$/, 'use STUDY-NUMBER, such as 5f3a9c01-2');
@@ -17,6 +19,7 @@ export const NewRun = z
       .regex(/^[0-9]{1,21}$/)
       .default('1')
       .describe('Random seed of the first repeat.'),
+    runner: RunnerName.optional().describe('`sim`, or the runner of the control API, which is the default.'),
     id: StudyId.optional().describe('Id of the study. Choose one to make the request safe to repeat.'),
   })
   .meta({ id: 'NewRun' });
@@ -55,7 +58,7 @@ export const RunView = z
     variant: z.string(),
     seed: z.string(),
     state: RunState,
-    cluster: ClusterName.describe('The cluster exists only while the run is in progress.'),
+    cluster: ClusterName.describe('Exists only while the run is in progress, and never for `sim`.'),
     attempts: z.int().describe('Number of starts. A run starts again if the control API stops during it.'),
     progress: RunProgress.optional(),
     verdict: Verdict.optional(),
@@ -69,6 +72,8 @@ export const StudyView = z
   .object({
     id: StudyId,
     name: z.string(),
+    question: z.string().describe('The question of the scenario, or its name if it has none.'),
+    runner: RunnerName,
     createdAtMs: z.number(),
     state: RunState,
     runs: z.record(RunState, z.int()).describe('Number of runs in each state.'),
@@ -115,7 +120,7 @@ export const studyEndpoints = {
   createStudy: endpoint({
     ...create,
     path: '/v1/studies',
-    summary: 'Queues a study. Runs take turns, each on a new cluster.',
+    summary: 'Queues a study. Runs take turns, each on a new cluster or in the simulator.',
     body: NewStudy,
     response: StudyView,
   }),
@@ -140,6 +145,13 @@ export const studyEndpoints = {
     params: study,
     response: StudyView,
   }),
+  getStudyAnswer: endpoint({
+    ...read,
+    path: '/v1/studies/{study}/answer',
+    summary: 'Returns the answer to a study’s question, from the runs that have finished so far.',
+    params: study,
+    response: StudyAnswer,
+  }),
   getStudyReport: endpoint({
     ...read,
     path: '/v1/studies/{study}/report',
@@ -153,6 +165,12 @@ export const studyEndpoints = {
     summary: 'Returns a table with one row per finished run.',
     params: study,
     response: 'text/csv',
+  }),
+  listScenarios: endpoint({
+    ...read,
+    path: '/v1/scenarios',
+    summary: 'Lists the example scenarios. The list is empty if this installation has none.',
+    response: z.array(ScenarioView),
   }),
   createRun: endpoint({
     ...create,

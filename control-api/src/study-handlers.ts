@@ -1,4 +1,4 @@
-/** The handlers of /v1/studies and /v1/runs. They pass each request to the `Studies` port. */
+/** The handlers of /v1/studies, /v1/runs and /v1/scenarios. They pass each request to the `Studies` port. */
 import type { Page, PageQuery, studyEndpoints } from '@skep/contract';
 import type { Handlers } from './handlers.ts';
 import type { Studies } from './ports/studies.ts';
@@ -15,10 +15,12 @@ export function createStudyHandlers(port: Studies | undefined): Pick<Handlers, k
     listStudies: async ({ query }) => pageOf(port?.studies() ?? [], query),
     getStudy: async ({ params }) => studies().study(params.study),
     cancelStudy: async ({ params }) => studies().cancelStudy(params.study),
+    getStudyAnswer: async ({ params }) => studies().answer(params.study),
     getStudyReport: async ({ params }) =>
       document('text/html', await studies().studyFile(params.study, 'report')),
     getStudyTable: async ({ params }) =>
       document('text/csv', await studies().studyFile(params.study, 'table')),
+    listScenarios: async () => port?.scenarios() ?? [],
     createRun: async ({ body }) => studies().createRun(body),
     listRuns: async ({ query }) => pageOf(port?.runs(query.study) ?? [], query),
     getRun: async ({ params }) => studies().run(params.run),

@@ -48,7 +48,7 @@ async function checkFile(context: Context, file: string, flags: RunnerFlags): Pr
     const { variants, runs } = await planFile(context.host, absolutePath(file), {
       seed: '1',
       runner: runner.name,
-      check: (plan) => (flags.runner === undefined ? [] : runnerIssues(context, runner, plan, flags)),
+      check: (plan) => (flags.runner === undefined ? [] : runnerIssues(runner, plan, flags)),
     });
     context.output.line(
       `${printable(file)}: valid, ${countOf(variants.length, 'variant')}, ${countOf(runs.length, 'run')}`,

@@ -7,7 +7,7 @@ import { closeSync, openSync, readFileSync } from 'node:fs';
 import * as z from 'zod';
 import { type ExitCode, exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
-import { controlApiProgram } from '../programs.ts';
+import { controlApiProgram, scenariosDirectory, simWorkerProgram } from '../programs.ts';
 
 export interface ControlApiLaunch {
   readonly stateDirectory: string;
@@ -69,6 +69,8 @@ function environmentOf(launch: ControlApiLaunch): Record<string, string> {
     // Only local processes need a loopback port. Agents in containers connect through their Docker network.
     ...(launch.runner.SKEP_RUNNER === 'process' && { SKEP_AGENT_LISTEN: '127.0.0.1:0' }),
     SKEP_ADMIN_TOKEN_FILE: launch.adminTokenFile,
+    SKEP_SIM_WORKER: simWorkerProgram(),
+    SKEP_SCENARIOS: scenariosDirectory(),
     ...launch.runner,
     ...(launch.viewerTokenFile === undefined ? {} : { SKEP_VIEWER_TOKEN_FILE: launch.viewerTokenFile }),
     ...(launch.ephemeralRoot === undefined ? {} : { SKEP_EPHEMERAL_ROOT: launch.ephemeralRoot }),

@@ -73,14 +73,13 @@ function scriptWarning({ variants }: StudyPlan): string | undefined {
 
 /** The reasons why a runner cannot run a plan. */
 export function runnerIssues(
-  context: Context,
   runner: Runner,
   plan: ScenarioPlan,
   flags: { readonly image?: string },
 ): readonly ScenarioIssue[] {
   const limits = runnerLimits(plan, runner.name);
   if (limits.length > 0) return limits;
-  return [...(runner.check?.(plan, context) ?? []), ...clientIssues(plan, () => runner.clientPlace?.(flags))];
+  return clientIssues(plan, () => runner.clientPlace?.(flags));
 }
 
 function decode(bytes: Uint8Array): string {

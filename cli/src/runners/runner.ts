@@ -1,4 +1,4 @@
-import type { RunRecord, ScenarioIssue, ScenarioPlan } from '@skep/contract';
+import type { RunRecord, ScenarioPlan } from '@skep/contract';
 import type { PlannedRun, Workload } from '@skep/experiments';
 import type { StudyFolder } from '@skep/experiments/node';
 import type { RegionFlags } from '../aws/flags.ts';
@@ -23,8 +23,6 @@ export interface Runner {
   readonly usesImage?: boolean;
   /** Whether the runner accepts --stack, --region and --profile. */
   readonly usesStack?: boolean;
-  /** Returns the parts of a scenario that the runner cannot do. `skep run` then refuses to start. */
-  check?(plan: ScenarioPlan, context: Context): readonly ScenarioIssue[];
   /** Implemented by runners whose peers can run other BitTorrent clients. */
   clientPlace?(flags: { readonly image?: string }): ClientPlace;
   /** Runs a scenario for `skep run`. */

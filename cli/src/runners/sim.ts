@@ -1,3 +1,4 @@
+import { simWorkerProgram } from '../programs.ts';
 import { version } from '../version.ts';
 import { estimateInSim } from './estimates.ts';
 import type { Runner } from './runner.ts';
@@ -6,14 +7,16 @@ export const simRunner: Runner = {
   name: 'sim',
   nodeIs: 'simulated',
   hasTrace: true,
-  check({ timeline }) {
-    const message = 'The simulator cannot run scripts. Use --runner process or --runner docker.';
-    return timeline.flatMap(({ script }, index) =>
-      script ? [{ path: ['timeline', index, 'script'], message }] : [],
-    );
-  },
   estimate: estimateInSim,
-  worker: async () => new (await import('../run/sim-worker.ts')).SimWorker(),
+  async worker() {
+    const { SimWorker } = await import('@skep/experiments/node');
+    const worker = new SimWorker({ program: simWorkerProgram(), memoryAdvice: 'use fewer --jobs' });
+    return {
+      run: ({ interrupts }, plan, { seed, listener }) =>
+        worker.run({ plan, seed }, listener, interrupts.signal),
+      close: () => worker.close(),
+    };
+  },
   async run({ interrupts }, plan, { seed, listener }) {
     const { runInSim } = await import('@skep/sim');
     return runInSim(plan, {

@@ -63,7 +63,7 @@ export async function assign(context: Context, source: string, given: RunFlags):
   const isPicked = (name: string) => patterns?.some((pattern) => matchesVariant(name, pattern)) ?? true;
   const study = await loadStudy(context, file, {
     ...{ seed, vary, repeats, image, runner: runner.name },
-    check: (plan, name) => (isPicked(name) ? runnerIssues(context, runner, plan, flags) : []),
+    check: (plan, name) => (isPicked(name) ? runnerIssues(runner, plan, flags) : []),
   });
   const names = study.variants.map(({ name }) => name);
   const unknown = patterns?.find((pattern) => !names.some((name) => matchesVariant(name, pattern)));

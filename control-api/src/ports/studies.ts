@@ -6,6 +6,8 @@ import type {
   RunEvent,
   RunSample,
   RunView,
+  ScenarioView,
+  StudyAnswer,
   StudyView,
 } from '@skep/contract';
 
@@ -25,6 +27,8 @@ export interface Studies {
   /** The runs of one study or of all, oldest first. */
   runs(study?: string): RunView[];
   study(id: string): StudyView;
+  answer(id: string): Promise<StudyAnswer>;
+  scenarios(): Promise<ScenarioView[]>;
   run(id: string): Promise<RunView>;
   cancelStudy(id: string): Promise<StudyView>;
   cancelRun(id: string): Promise<RunView>;

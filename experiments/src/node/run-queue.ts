@@ -6,12 +6,13 @@
 import { join } from 'node:path';
 import { type ApiClient, hasEnded, type RunRecord, type RunView } from '@skep/contract';
 import { type Host, sleep } from '@skep/p2p-core/host';
-import { type ExperimentProgress, runExperiment } from '../experiment.ts';
+import { type ExperimentListener, type ExperimentProgress, runExperiment } from '../experiment.ts';
 import { generatedContent } from '../generated-content.ts';
 import { analyse } from '../statistics/analyse.ts';
 import type { PlannedRun } from '../study/plan.ts';
 import { inconclusiveRecord } from '../study/results.ts';
 import { messageOf, Subject } from '../subject.ts';
+import { SimWorker } from './sim-worker.ts';
 import type { StudyFolder } from './study-folder.ts';
 import type { Job, StudyStore } from './study-store.ts';
 
@@ -28,6 +29,8 @@ export interface RunQueueOptions {
   readonly directory: string;
   /** See `ExperimentOptions.slowMachines`. */
   readonly slowMachines?: boolean;
+  /** The program that performs simulated runs. Absent if this installation has no simulator. */
+  readonly simWorker?: string;
   readonly onError: (message: string) => void;
 }
 
@@ -50,6 +53,7 @@ export class RunQueue {
   readonly #parts: RunQueueComponents;
   readonly #options: RunQueueOptions;
   readonly #stop = new AbortController();
+  readonly #simulator: SimWorker | undefined;
   #changed = Promise.withResolvers<void>();
   #lastChange: Promise<unknown> = Promise.resolve();
   #working: Promise<void> | undefined;
@@ -58,6 +62,9 @@ export class RunQueue {
   constructor(components: RunQueueComponents, options: RunQueueOptions) {
     this.#parts = components;
     this.#options = options;
+    const { simWorker: program } = options;
+    if (program)
+      this.#simulator = new SimWorker({ program, memoryAdvice: 'use fewer nodes', lowPriority: true });
   }
 
   async start(): Promise<void> {
@@ -71,6 +78,7 @@ export class RunQueue {
     this.#stop.abort();
     this.#changed.resolve();
     await this.#working;
+    this.#simulator?.close();
   }
 
   /** Applies changes to the jobs one at a time, so that an older state never overwrites a newer one. */
@@ -104,19 +112,21 @@ export class RunQueue {
         run: job.runs.find((run) => !hasEnded(run))!,
         cancel: new AbortController(),
       };
+      // An idle simulator would keep the memory of its last run.
+      if (job?.runner !== 'sim') this.#simulator?.close();
       await (this.#turn === undefined ? this.#changed.promise : this.#take(this.#turn));
     }
   }
 
   async #take(turn: Turn): Promise<void> {
     const { job, run } = turn;
-    if (run.attempts > 0) await this.#removeCluster(run);
+    await this.#removeCluster(turn);
     const { verdict, problem } = await this.#produceResults(turn).catch((error): Outcome => {
       this.#stop.signal.throwIfAborted();
       job.verdict = 'inconclusive';
       return { verdict: 'inconclusive', problem: `The run could not be completed: ${messageOf(error)}` };
     });
-    if (run.attempts > 0) await this.#removeCluster(run);
+    await this.#removeCluster(turn);
     await this.#insist(`save run ${run.id}`, () =>
       this.#update(turn, () =>
         isCancelled(run) ? { state: 'cancelled' } : { state: 'finished', verdict, problem },
@@ -132,7 +142,9 @@ export class RunQueue {
     const planned = folder.study.runs[run.number - 1]!;
     // The bundle already exists if the control API stopped just after the run.
     const record = folder.recordOf(planned) ?? (await this.#attempt(turn, folder, planned));
-    job.verdict = analyse(folder.publish()).verdict;
+    // Publishing a large study takes longer than simulating a run, and it blocks the control API.
+    const isLast = job.runs.every((other) => other === run || hasEnded(other));
+    if (isLast || job.runner !== 'sim') job.verdict = analyse(folder.publish()).verdict;
     await this.#insist(`archive run ${run.id}`, async () => {
       await store.archive(folder.bundleOf(planned));
       await store.archive(folder.path);
@@ -141,37 +153,25 @@ export class RunQueue {
   }
 
   async #attempt(turn: Turn, folder: StudyFolder, planned: PlannedRun): Promise<RunRecord> {
-    const { run } = turn;
-    const { host, api } = this.#parts;
-    const { runner, version, directory, slowMachines } = this.#options;
-    const { cluster, seed, attempts } = run;
+    const { job, run } = turn;
+    const { attempts } = run;
     const signal = AbortSignal.any([this.#stop.signal, turn.cancel.signal]);
     await this.#update(turn, () => {
       if (isCancelled(run)) throw new Error('it was cancelled');
       return { state: 'running', attempts: Math.min(attempts + 1, maxAttempts) };
     });
     const bundle = folder.begin(planned);
+    const listener: ExperimentListener = {
+      onEvent: (event) => bundle.event(event),
+      onSample: (sample) => bundle.sample(sample),
+      onProgress: (progress) => {
+        turn.progress = progress;
+      },
+    };
     const measure = () =>
-      runExperiment(
-        planned.variant.plan,
-        {
-          api,
-          clock: host.clock,
-          compute: host.compute,
-          content: generatedContent(
-            { host, api },
-            { cluster, seed, scratch: join(directory, 'content'), signal },
-          ),
-          listener: {
-            onEvent: (event) => bundle.event(event),
-            onSample: (sample) => bundle.sample(sample),
-            onProgress: (progress) => {
-              turn.progress = progress;
-            },
-          },
-        },
-        { seed, runner, version, cluster, ephemeral: true, slowMachines, signal },
-      );
+      job.runner === 'sim'
+        ? this.#simulate(folder, planned, listener, signal)
+        : this.#runOnCluster(run, planned, listener, signal);
     try {
       if (bundle.failure !== undefined) throw new Error(bundle.failure);
       const problem = `The control API stopped during all ${maxAttempts} attempts. Check its log and its memory.`;
@@ -184,6 +184,48 @@ export class RunQueue {
     }
   }
 
+  #runOnCluster(
+    { cluster, seed }: RunView,
+    { variant }: PlannedRun,
+    listener: ExperimentListener,
+    signal: AbortSignal,
+  ): Promise<RunRecord> {
+    const { host, api } = this.#parts;
+    const { runner, version, directory, slowMachines } = this.#options;
+    const content = generatedContent(
+      { host, api },
+      { cluster, seed, scratch: join(directory, 'content'), signal },
+    );
+    return runExperiment(
+      variant.plan,
+      { api, clock: host.clock, compute: host.compute, content, listener },
+      { seed, runner, version, cluster, ephemeral: true, slowMachines, signal },
+    );
+  }
+
+  /** A crash of the simulator makes the run inconclusive, as in `skep run`. */
+  async #simulate(
+    { study }: StudyFolder,
+    planned: PlannedRun,
+    listener: ExperimentListener,
+    signal: AbortSignal,
+  ): Promise<RunRecord> {
+    if (this.#simulator === undefined) throw new Error('this control API has no simulator');
+    const onProgress = ({
+      phase,
+      atMs = 0,
+      nodes = 0,
+      serving = 0,
+      downloads = [],
+    }: Partial<ExperimentProgress>) =>
+      phase && listener.onProgress({ phase, atMs, nodes, serving, downloads });
+    const request = { plan: planned.variant.plan, seed: planned.seed };
+    return this.#simulator.run(request, { ...listener, onProgress }, signal).catch((error) => {
+      signal.throwIfAborted();
+      return inconclusiveRecord(study, planned, messageOf(error));
+    });
+  }
+
   /** Clients see the new fields only after they are saved. */
   #update({ job, run }: Turn, decide: () => Partial<RunView>): Promise<void> {
     return this.change(async () => {
@@ -193,7 +235,8 @@ export class RunQueue {
     });
   }
 
-  #removeCluster({ cluster }: RunView): Promise<void> {
+  async #removeCluster({ job, run: { cluster, attempts } }: Turn): Promise<void> {
+    if (attempts === 0 || job.runner === 'sim') return;
     const { host, api } = this.#parts;
     const subject = new Subject({ api, clock: host.clock, signal: this.#stop.signal }, cluster);
     return this.#insist(`delete cluster ${cluster}`, () => subject.remove());

@@ -14,28 +14,42 @@ import {
   type RunSample,
   type RunState,
   type RunView,
+  type ScenarioPlan,
+  type ScenarioView,
+  type StudyAnswer,
   StudyRefusal,
   type StudyView,
   studyFiles,
 } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
-import { planStudy, type StudyOptions, type StudyPlan } from '../study/plan.ts';
+import { planStudy, type StudyPlan } from '../study/plan.ts';
+import { runnerLimits } from '../study/runner-limits.ts';
 import { describeMistake, ScenarioError } from '../study/scenario-source.ts';
 import { RunQueue, type RunQueueComponents, type RunQueueOptions } from './run-queue.ts';
+import { readScenarios } from './scenario-list.ts';
+import { StudyAnswers } from './study-answers.ts';
 import { type Archive, type Job, readPage, StudyStore } from './study-store.ts';
 
 const maxRunsPerStudy = 1_000;
 const maxOpenStudies = 100;
 const maxIssues = 20;
 
-export type StudyServiceOptions = RunQueueOptions & Pick<StudyOptions, 'check'>;
+export interface StudyServiceOptions extends RunQueueOptions {
+  /** The directory of the example scenarios. */
+  readonly scenarios?: string;
+}
 
 export class StudyService {
   readonly #host: Host;
   readonly #options: StudyServiceOptions;
   readonly #store: StudyStore;
   readonly #queue: RunQueue;
+  readonly #answers: StudyAnswers;
+  readonly #runners: readonly string[];
+  /** By study, the number of finished runs when `studyFile` last published it. */
+  readonly #published = new Map<string, number>();
+  #scenarios: Promise<ScenarioView[]> | undefined;
 
   constructor(
     { host, api, archive }: Omit<RunQueueComponents, 'store'> & { readonly archive?: Archive },
@@ -45,6 +59,8 @@ export class StudyService {
     this.#options = options;
     this.#store = new StudyStore(options.directory, archive);
     this.#queue = new RunQueue({ host, api, store: this.#store }, options);
+    this.#answers = new StudyAnswers(this.#store);
+    this.#runners = options.simWorker ? ['sim', options.runner] : [options.runner];
   }
 
   start(): Promise<void> {
@@ -56,7 +72,7 @@ export class StudyService {
   }
 
   async createStudy(request: NewStudy): Promise<StudyView> {
-    return viewOf(await this.#accept(request, this.#plan(request)));
+    return this.#viewOf(await this.#accept(request, this.#plan(request)));
   }
 
   async createRun(request: NewRun): Promise<RunView> {
@@ -69,7 +85,7 @@ export class StudyService {
   }
 
   studies(): StudyView[] {
-    return [...this.#queue.jobs.values()].map(viewOf);
+    return [...this.#queue.jobs.values()].map((job) => this.#viewOf(job));
   }
 
   runs(study?: string): RunView[] {
@@ -78,7 +94,22 @@ export class StudyService {
   }
 
   study(id: string): StudyView {
-    return viewOf(this.#job(id));
+    return this.#viewOf(this.#job(id));
+  }
+
+  async answer(id: string): Promise<StudyAnswer> {
+    return this.#answers.of(this.#job(id));
+  }
+
+  async scenarios(): Promise<ScenarioView[]> {
+    const { scenarios: directory, onError } = this.#options;
+    if (!directory) return [];
+    this.#scenarios ??= readScenarios(directory, {
+      runners: this.#runners,
+      maxRuns: maxRunsPerStudy,
+      onError,
+    });
+    return this.#scenarios;
   }
 
   async run(id: string): Promise<RunView> {
@@ -91,7 +122,7 @@ export class StudyService {
   async cancelStudy(id: string): Promise<StudyView> {
     const job = this.#job(id);
     await this.#queue.cancel(job, job.runs);
-    return viewOf(job);
+    return this.#viewOf(job);
   }
 
   async cancelRun(id: string): Promise<RunView> {
@@ -101,7 +132,14 @@ export class StudyService {
   }
 
   async studyFile(id: string, file: 'report' | 'table'): Promise<string> {
-    const path = join((await this.#store.folder(this.#job(id).id)).path, studyFiles[file]);
+    const { runner, state, runs } = this.study(id);
+    const folder = await this.#store.folder(id);
+    // The queue publishes a simulated study only after its last run.
+    if (runner === 'sim' && state !== 'finished' && runs.finished > (this.#published.get(id) ?? 0)) {
+      folder.publish();
+      this.#published.set(id, runs.finished);
+    }
+    const path = join(folder.path, studyFiles[file]);
     if (existsSync(path)) return readFile(path, 'utf8');
     throw new StudyRefusal('no-results', `Study ${id} has no results. Wait until a run has finished.`);
   }
@@ -118,9 +156,24 @@ export class StudyService {
     return readPage(await this.#bundleFile(id, bundleFiles.samples), page);
   }
 
-  #plan({ scenario, seed, vary, repeats, only }: NewStudy): StudyPlan {
-    const { runner, version, check } = this.#options;
-    const options = { seed, vary, repeats, runner, version };
+  #viewOf(job: Job): StudyView {
+    const { id, name, question = name, runner = this.#options.runner, createdAtMs, verdict } = job;
+    const runs = { queued: 0, running: 0, cancelling: 0, finished: 0, cancelled: 0 };
+    for (const { state } of job.runs) runs[state] += 1;
+    const state = stateOf(runs);
+    return { id, name, question, runner, createdAtMs, state, runs, ...(state === 'finished' && { verdict }) };
+  }
+
+  #plan({ scenario, seed, vary, repeats, only, runner = this.#options.runner }: NewStudy): StudyPlan {
+    if (!this.#runners.includes(runner)) {
+      const missing = runner === 'sim' ? 'has no simulator' : `cannot use the ${runner} runner`;
+      throw new StudyRefusal(
+        'runs-not-possible',
+        `This control API ${missing}. Set \`runner\` to ${this.#runners.join(' or ')}.`,
+      );
+    }
+    const check = (plan: ScenarioPlan) => runnerLimits(plan, runner);
+    const options = { seed, vary, repeats, runner, version: this.#options.version };
     try {
       if (only === undefined) return planStudy(scenario, { ...options, check });
       // The runner needs to support only the variants of the chosen runs.
@@ -134,7 +187,7 @@ export class StudyService {
       }
       return planStudy(scenario, {
         ...options,
-        check: (plan, name) => (check && chosen.has(name) ? check(plan, name) : []),
+        check: (plan, name) => (chosen.has(name) ? check(plan) : []),
       });
     } catch (error) {
       if (!(error instanceof ScenarioError)) throw error;
@@ -161,7 +214,9 @@ export class StudyService {
         );
       }
       const createdAtMs = this.#host.clock.wallTime();
-      const job = { id, name: plan.name, createdAtMs, request, runs: queuedRuns(id, plan, request) };
+      const { name, question } = plan.variants[0]!.plan;
+      const { runner } = plan.manifest;
+      const job = { id, name, question, runner, createdAtMs, request, runs: queuedRuns(id, plan, request) };
       await this.#store.create(job, plan);
       jobs.set(id, job);
       return job;
@@ -211,13 +266,6 @@ function queuedRuns(study: string, plan: StudyPlan, { only }: NewStudy): RunView
       attempts: 0,
     };
   });
-}
-
-function viewOf({ id, name, createdAtMs, verdict, runs: all }: Job): StudyView {
-  const runs = { queued: 0, running: 0, cancelling: 0, finished: 0, cancelled: 0 };
-  for (const { state } of all) runs[state] += 1;
-  const state = stateOf(runs);
-  return { id, name, createdAtMs, state, runs, ...(state === 'finished' && { verdict }) };
 }
 
 function stateOf({ queued, running, cancelling, finished, cancelled }: StudyView['runs']): RunState {

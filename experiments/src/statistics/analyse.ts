@@ -48,19 +48,22 @@ export function measuredMetrics(variants: readonly VariantSummary[]): RunMetricN
   return runMetricNames.filter((name) => variants.some(({ metrics }) => name in metrics));
 }
 
+/** Computes each summary on first use, because the intervals are slow and many callers need only a few. */
 function summariseMetrics(variant: VariantResults, baseline: VariantResults): VariantSummary['metrics'] {
   const summaries: Partial<Record<RunMetricName, MetricSummary>> = {};
   for (const metric of runMetricNames) {
     const values = valuesOf(variant, metric);
     if (values.length === 0) continue;
     const others = variant === baseline ? [] : valuesOf(baseline, metric);
-    summaries[metric] = {
+    let summary: MetricSummary | undefined;
+    const summarise = (): MetricSummary => ({
       n: values.length,
       unfinished: values.filter((value) => value === Infinity).length,
       median: estimate(values),
       p90: estimate(values, 0.9),
       ...(others.length > 0 && { difference: difference(values, others) }),
-    };
+    });
+    Object.defineProperty(summaries, metric, { enumerable: true, get: () => (summary ??= summarise()) });
   }
   return summaries;
 }

@@ -13,6 +13,14 @@ const maxSteps = 50;
  * runs did not reach. By default, the curve has one step per download, up to 50.
  */
 export function completionCurve(runs: readonly RunRecord[], steps?: number): CompletionPoint[] {
+  return completionTimes(runs, steps).map(({ share, times }) => ({ share, ...estimate(times) }));
+}
+
+/** For each step of `completionCurve`, the time of every run. */
+export function completionTimes(
+  runs: readonly RunRecord[],
+  steps?: number,
+): { share: number; times: number[] }[] {
   const swarms = runs
     .map(({ downloads }) => ({
       size: downloads.reduce((sum, { leeches }) => sum + leeches, 0),
@@ -23,8 +31,6 @@ export function completionCurve(runs: readonly RunRecord[], steps?: number): Com
   const length = steps ?? Math.min(maxSteps, Math.max(...swarms.map(({ size }) => size)));
   return Array.from({ length }, (_, index) => ({
     share: (index + 1) / length,
-    ...estimate(
-      swarms.map(({ size, times }) => times[Math.ceil(((index + 1) * size) / length) - 1] ?? Infinity),
-    ),
+    times: swarms.map(({ size, times }) => times[Math.ceil(((index + 1) * size) / length) - 1] ?? Infinity),
   }));
 }

@@ -19,9 +19,15 @@ export function runnerLimits(plan: ScenarioPlan, runner: string): ScenarioIssue[
   );
   if (unmet !== undefined)
     return [{ path: ['cluster', fileField(unmet.field).name], message: unmet.message }];
-  if (runner !== 'aws') return [];
+  if (runner !== 'sim' && runner !== 'aws') return [];
   const refusal = clientRefusal(plan.cluster, undefined);
   if (refusal !== undefined) return [{ path: ['cluster', 'peers'], message: refusal }];
+  if (runner === 'sim') {
+    const message = 'The simulator cannot run scripts. Use --runner process or --runner docker.';
+    return plan.timeline.flatMap(({ script }, index) =>
+      script ? [{ path: ['timeline', index, 'script'], message }] : [],
+    );
+  }
   const message = 'EC2 cannot pause an instance. Use a partition, or another runner.';
   return plan.timeline.flatMap(({ fault }, index) =>
     fault?.kind === 'pause' ? [{ path: ['timeline', index, 'fault'], message }] : [],

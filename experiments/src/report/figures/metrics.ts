@@ -92,7 +92,8 @@ export function dotsOf(variant: VariantResults, metric: RunMetricName): Dot[] {
   });
 }
 
-function limitsOf({ expect }: ScenarioPlan, metric: RunMetricName): number[] {
+/** The limits that the scenario sets for the metric in each run. */
+export function limitsOf({ expect }: ScenarioPlan, metric: RunMetricName): number[] {
   const builtIn: Partial<Record<RunMetricName, number>> = {
     downloadLast: expect.downloads?.share === 1 ? expect.downloads.withinMs : undefined,
     healingTime: expect.healed?.withinMs,

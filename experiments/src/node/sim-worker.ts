@@ -3,11 +3,12 @@
  * process, and the other runs must survive that.
  */
 import { type ChildProcess, fork } from 'node:child_process';
+import { constants, setPriority } from 'node:os';
 import type { RunEvent, RunRecord, RunSample, ScenarioPlan } from '@skep/contract';
-import type { SimProgress } from '@skep/sim';
-import type { Context } from '../context.ts';
-import { simWorkerProgram } from '../programs.ts';
-import type { RunOptions, RunWorker } from './run-options.ts';
+import type { ExperimentProgress } from '../experiment.ts';
+
+/** Has only `virtualMs` until the experiment has reported its progress. */
+type SimProgress = Partial<ExperimentProgress> & { readonly virtualMs: number };
 
 export interface SimRequest {
   readonly plan: ScenarioPlan;
@@ -22,23 +23,34 @@ export interface SimUpdate {
   readonly record?: RunRecord;
 }
 
+export interface SimListener {
+  onEvent(event: RunEvent): void;
+  onSample(sample: RunSample): void;
+  onProgress(progress: Partial<ExperimentProgress>, virtualMs: number): void;
+}
+
+export interface SimWorkerOptions {
+  /** Path of cli/src/run/sim-worker-main.ts, or of its compiled form. */
+  readonly program: string;
+  /** Tells the user how to need less memory, such as "use fewer --jobs". */
+  readonly memoryAdvice: string;
+  readonly lowPriority?: boolean;
+}
+
 const keptErrorChars = 16_384;
 
-export class SimWorker implements RunWorker {
+export class SimWorker {
+  readonly #options: SimWorkerOptions;
   #child: ChildProcess | undefined;
 
-  /** Rejects if the process dies. The next run then starts another. */
-  run(
-    { interrupts: { signal } }: Context,
-    plan: ScenarioPlan,
-    { seed, listener }: RunOptions,
-  ): Promise<RunRecord> {
-    if (!this.#child?.connected) {
-      this.#child = fork(simWorkerProgram(), {
-        stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
-        serialization: 'advanced',
-      });
-    }
+  constructor(options: SimWorkerOptions) {
+    this.#options = options;
+  }
+
+  /** Rejects if the signal aborts or the process dies. The next run then starts another process. */
+  async run({ plan, seed }: SimRequest, listener: SimListener, signal: AbortSignal): Promise<RunRecord> {
+    signal.throwIfAborted();
+    if (!this.#child?.connected) this.#child = this.#start();
     const child = this.#child;
     const { promise, resolve, reject } = Promise.withResolvers<RunRecord>();
     let errors = '';
@@ -51,7 +63,7 @@ export class SimWorker implements RunWorker {
       if (progress !== undefined) listener.onProgress(progress, progress.virtualMs);
       if (record !== undefined) resolve(record);
     };
-    const onClose = () => reject(new Error(describeCrash(child, errors)));
+    const onClose = () => reject(new Error(describeCrash(child, errors, this.#options.memoryAdvice)));
     const stop = () => this.close();
     child.on('message', onUpdate).on('close', onClose).on('error', reject).stderr?.on('data', onErrorText);
     signal.addEventListener('abort', stop);
@@ -69,10 +81,22 @@ export class SimWorker implements RunWorker {
 
   close(): void {
     this.#child?.kill('SIGKILL');
+    this.#child = undefined;
+  }
+
+  #start(): ChildProcess {
+    const { program, lowPriority } = this.#options;
+    const child = fork(program, { stdio: ['ignore', 'ignore', 'pipe', 'ipc'], serialization: 'advanced' });
+    try {
+      if (lowPriority && child.pid) setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL);
+    } catch {
+      // The process has already exited, or it inherited an even lower priority.
+    }
+    return child;
   }
 }
 
-function describeCrash({ signalCode, exitCode }: ChildProcess, errors: string): string {
-  const reason = /^[\w ]*error\b.{0,300}/im.exec(errors)?.[0] ?? 'If memory ran out, use fewer --jobs.';
+function describeCrash({ signalCode, exitCode }: ChildProcess, errors: string, advice: string): string {
+  const reason = /^[\w ]*error\b.{0,300}/im.exec(errors)?.[0] ?? `If memory ran out, ${advice}.`;
   return `The simulator's process crashed (${signalCode ?? `exit status ${exitCode}`}). ${reason}`;
 }

@@ -1,0 +1,91 @@
+/** The main results of a study as data, for a page that draws them itself. */
+import { type RunMetricName, type RunRecord, runMetrics, type StudyAnswer } from '@skep/contract';
+import { analyse } from '../statistics/analyse.ts';
+import { quantile } from '../statistics/bootstrap.ts';
+import { completionTimes } from '../statistics/completion.ts';
+import { formatEstimate, formatSigned } from '../statistics/format.ts';
+import type { VariantSummary } from '../statistics/summary.ts';
+import { conclusiveRuns } from '../statistics/values.ts';
+import type { StudyResults, VariantResults } from '../study/results.ts';
+import { limitsOf } from './figures/metrics.ts';
+
+type AnswerVariant = StudyAnswer['variants'][number];
+
+/** Every number in the answer is finite. `scenario` is the text of the study's file. */
+export function studyAnswer(
+  results: StudyResults,
+  scenario: string,
+  idOf: (run: RunRecord) => string,
+): StudyAnswer {
+  const { question, verdict, headline, sentence, keyMetrics, ...summary } = analyse(results);
+  const plans = results.variants.map(({ plan }) => plan);
+  // The cases of an overview have different workloads, so the report compares neither curves nor medians.
+  const isComparable = summary.overview === undefined;
+  return {
+    ...{ question, verdict, headline, sentence, scenario },
+    warnings: [...summary.warnings],
+    expectations: [...summary.expectations],
+    command: results.command,
+    metrics: keyMetrics.map((name) => ({
+      name,
+      label: runMetrics[name].label,
+      limit: common(plans.map((plan) => common(limitsOf(plan, name)))),
+    })),
+    downloadLimitMs: common(plans.map(({ expect }) => expect.downloads?.withinMs)),
+    variants: results.variants.map((variant, index) => ({
+      name: variant.name,
+      estimates: estimatesOf(summary.variants[index]!, keyMetrics, isComparable),
+      curve: isComparable ? curveOf(variant) : [],
+      runs: variant.runs.map((run) => ({
+        id: idOf(run),
+        seed: run.seed,
+        verdict: run.verdict,
+        values: valuesOf(run, keyMetrics),
+      })),
+    })),
+  };
+}
+
+/** The value that all entries have, if they agree. */
+const common = (values: readonly (number | undefined)[]) =>
+  new Set(values).size === 1 ? values[0] : undefined;
+
+function estimatesOf(
+  { metrics }: VariantSummary,
+  names: readonly RunMetricName[],
+  isComparable: boolean,
+): AnswerVariant['estimates'] {
+  const estimates: AnswerVariant['estimates'] = {};
+  for (const name of names.filter((each) => each in metrics)) {
+    const { median, difference } = metrics[name]!;
+    const { unit } = runMetrics[name];
+    estimates[name] = {
+      median: formatEstimate(median, unit),
+      ...(isComparable && difference && { difference: formatEstimate(difference, unit, formatSigned) }),
+    };
+  }
+  return estimates;
+}
+
+/** The measurements of an inconclusive run cannot be trusted, so it has none. */
+function valuesOf({ verdict, metrics }: RunRecord, names: readonly RunMetricName[]): Record<string, number> {
+  if (verdict === 'inconclusive') return {};
+  return Object.fromEntries(names.filter((name) => name in metrics).map((name) => [name, metrics[name]!]));
+}
+
+function curveOf(variant: VariantResults): AnswerVariant['curve'] {
+  const runs = conclusiveRuns(variant);
+  const endMs = Math.max(...runs.map(({ durationMs = 0 }) => durationMs));
+  return completionTimes(runs).flatMap(({ share, times }) => {
+    const ms = quantile(times, 0.5);
+    if (!Number.isFinite(ms)) return [];
+    // If the slow runs did not reach this share, the range extends to the end of the longest run.
+    const high = quantile(times, 0.9);
+    return {
+      share,
+      ms,
+      lowMs: quantile(times, 0.1),
+      highMs: Number.isFinite(high) ? high : Math.max(ms, endMs),
+    };
+  });
+}
