@@ -1,4 +1,5 @@
 /** `skep down` deletes a cluster. After the last cluster, it also stops the local control API. */
+import { type ApiClient, hasEnded } from '@skep/contract';
 import { Command } from 'commander';
 import { parseInteger } from '../arguments.ts';
 import type { Perform } from '../context.ts';
@@ -33,13 +34,34 @@ export function downCommand(perform: Perform): Command {
         const clusters = await api.listClusters({});
         const directory = stateDirectory(env);
         const own = readDaemonRecord(directory);
-        const stopsDaemon = own?.url === connection.url && clusters.length === 0;
+        const isOwn = own?.url === connection.url;
+        const stopsDaemon = isOwn && clusters.length === 0;
+        const unfinishedStudies = isOwn ? await listUnfinishedStudies(api) : [];
         if (stopsDaemon) await stopDaemon(directory, own!, host.clock, interrupts.signal);
-        output.result({ cluster: name, controlApiStopped: stopsDaemon });
+        output.result({
+          cluster: name,
+          controlApiStopped: stopsDaemon,
+          ...(unfinishedStudies.length > 0 && { unfinishedStudies }),
+        });
         output.line(
           `Deleted cluster ${name}.${stopsDaemon ? ' Stopped the control API, because no clusters remain.' : ''}`,
         );
+        if (unfinishedStudies.length > 0) {
+          const noun = unfinishedStudies.length === 1 ? 'study' : 'studies';
+          const studies = `the unfinished ${noun} ${unfinishedStudies.join(', ')}`;
+          output.line(
+            stopsDaemon
+              ? `Paused ${studies}. The finished runs are saved, and the next \`skep up\` continues the others.`
+              : `The control API keeps running and continues ${studies}.`,
+          );
+        }
         return undefined;
       }),
     );
+}
+
+async function listUnfinishedStudies(api: ApiClient, cursor = 0): Promise<string[]> {
+  const { items, next } = await api.listStudies({ query: { cursor } });
+  const ids = items.filter((study) => !hasEnded(study)).map(({ id }) => id);
+  return next === undefined ? ids : [...ids, ...(await listUnfinishedStudies(api, next))];
 }
