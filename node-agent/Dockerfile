@@ -7,6 +7,18 @@
 # Any Debian image with Node 24 and npm.
 ARG BASE_IMAGE=node:24-slim
 
+FROM ${BASE_IMAGE} AS dashboard
+ENV NODE_USE_SYSTEM_CA=1
+WORKDIR /skep
+COPY package.json package-lock.json ./
+COPY p2p-core/package.json p2p-core/
+COPY contract/package.json contract/
+COPY dashboard/package.json dashboard/
+RUN npm ci --workspace dashboard --workspace contract
+COPY contract contract
+COPY dashboard dashboard
+RUN node -e "import('@skep/dashboard').then(async (it) => fs.writeFileSync('page.html', await it.dashboardHtml()))"
+
 FROM ${BASE_IMAGE} AS build
 # Use the system's CA certificates, so that a base image can supply the certificate of a proxy.
 ENV NODE_USE_SYSTEM_CA=1
@@ -18,6 +30,7 @@ COPY contract/package.json contract/
 COPY node-agent/package.json node-agent/
 COPY control-api/package.json control-api/
 COPY experiments/package.json experiments/
+COPY dashboard/package.json dashboard/
 COPY server/package.json server/
 # Remove files that are not needed at run time: TypeScript, source maps and docs (three quarters of the size),
 # code for other runtimes and for bundlers, and the Swagger UI bundles that we do not serve.
@@ -32,6 +45,8 @@ COPY contract contract
 COPY node-agent node-agent
 COPY control-api control-api
 COPY experiments experiments
+COPY dashboard/src dashboard/src
+COPY --from=dashboard /skep/page.html dashboard/src/
 COPY server server
 # Fill Node's compile cache now, because it is read-only at run time. The cache is per user, so setpriv runs
 # the programs as user 10001. They exit immediately because they have no configuration.

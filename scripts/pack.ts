@@ -18,6 +18,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { dashboardHtml } from '@skep/dashboard';
 
 interface Workspace {
   readonly folder: string;
@@ -52,7 +53,9 @@ async function prepare(): Promise<void> {
   const isLibrary = manifest.bin === undefined;
   for (const workspace of workspaces) {
     const { name } = workspace.manifest;
-    compile(workspace, resolve(output, name === manifest.name ? '.' : `node_modules/${name}`), isLibrary);
+    const outDir = resolve(output, name === manifest.name ? '.' : `node_modules/${name}`);
+    compile(workspace, outDir, isLibrary);
+    if (name === '@skep/dashboard') writeFileSync(join(outDir, 'src/page.html'), await dashboardHtml());
   }
   const exports = isLibrary ? compiledPaths(manifest.exports, output) : {};
   if (manifest.name === '@skep/infra') {

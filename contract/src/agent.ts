@@ -22,6 +22,7 @@ import { PolicyName, ReputationTally, ReputationView } from './reputation.ts';
 import { RingConfiguration } from './ring.ts';
 import { Script, scriptLimits } from './script.ts';
 import { SelfTestId, SelfTestReport } from './self-test.ts';
+import { maxDetailedTorrents, TorrentDetail } from './swarm-detail.ts';
 import { TorrentHolding } from './torrent-holding.ts';
 
 /**
@@ -131,6 +132,8 @@ export const Report = z
         configurationVersion: z.int().min(0),
         /** Ring members that this node considers dead because they are silent. */
         dead: z.array(MachineId).max(128),
+        /** Ring members that have missed a probe, but whose grace period has not ended. */
+        suspected: z.array(MachineId).max(128).optional(),
       })
       .optional(),
     client: RunningClient.optional(),
@@ -138,6 +141,8 @@ export const Report = z
     reputation: ReputationView.optional(),
     tally: ReputationTally.optional(),
     torrents: z.array(TorrentHolding).max(1_000),
+    /** Present only after a response with `wantsDetail`. */
+    details: z.array(TorrentDetail).max(maxDetailedTorrents).optional(),
     /** Result of the finished self-test. Every report repeats it until the command is withdrawn. */
     selfTest: SelfTestReport.optional(),
     /** Results of finished scripts, repeated in the same way. */
@@ -271,6 +276,8 @@ export const ReportAnswer = z
     commands: z.array(Command).optional(),
     /** Asks the node to include its reputation table in the next report. */
     wantsReputation: z.literal(true).optional(),
+    /** Asks the node to include the pieces and senders of these torrents in the next report. */
+    wantsDetail: z.array(InfoHash).max(maxDetailedTorrents).optional(),
     /** Events up to this sequence are in the journal and need not be sent again. */
     eventsTaken: z.int().min(0),
     /** The control API's Lamport time, which the node merges into its own. */

@@ -6,7 +6,7 @@
 import * as z from 'zod';
 import { ClientName, RunningClient, Shaping } from './clients.ts';
 import { Generation, InfoHash, SlotName } from './identity.ts';
-import { RunnerName } from './scenario.ts';
+import { RunnerName } from './runner-name.ts';
 
 export const bundleFiles = {
   /** An exact copy of the scenario file. */

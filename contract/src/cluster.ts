@@ -178,6 +178,8 @@ export const LeaseView = z
     holder: z.string().optional(),
     /** True until the lease expires, by the control API's clock. */
     held: z.boolean(),
+    /** When the lease expires unless its holder renews it. Missing before the first lease. */
+    untilMs: z.number().optional(),
   })
   .meta({ id: 'Lease' });
 export type LeaseView = z.infer<typeof LeaseView>;
@@ -203,6 +205,9 @@ export const NodeView = z
     heardAgoMs: z.number().optional(),
     /** A report is overdue. The node may be paused, partitioned or dead. */
     silent: z.literal(true).optional(),
+    /** The ring members that suspect this node or consider it dead, and when the first one reported that. */
+    suspectedBy: z.array(SlotName).optional(),
+    suspectedSinceMs: z.number().optional(),
     lamport: z.number().optional(),
     dhtNodes: z.int().optional(),
     index: IndexStatus.optional(),

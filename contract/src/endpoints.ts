@@ -25,6 +25,7 @@ import { Script } from './script.ts';
 import { searchEndpoints } from './search-endpoints.ts';
 import { SelfTestId, SelfTestRun } from './self-test.ts';
 import { studyEndpoints } from './study-endpoints.ts';
+import { watchEndpoints } from './watch-endpoints.ts';
 
 const cluster = z.object({ cluster: ClusterName });
 const clusterSlot = z.object({ cluster: ClusterName, slot: SlotName });
@@ -35,12 +36,13 @@ const clusterTorrent = z.object({ cluster: ClusterName, infoHash: InfoHash });
 
 export const endpoints = {
   ...agentEndpoints,
+  ...watchEndpoints,
   getViewerToken: endpoint({
     method: 'GET',
     path: '/v1/viewer-token',
     access: 'admin',
     summary:
-      'Returns the viewer token (read-only), if there is one. You can share it or put it in the live page’s URL.',
+      'Returns the viewer token (read-only), if there is one. You can share it or put it in the dashboard’s URL.',
     status: 200,
     response: z.object({ token: z.string().optional() }),
   }),
@@ -307,9 +309,12 @@ export const endpoints = {
     path: '/v1/clusters/{cluster}/events/stream',
     access: 'viewer',
     summary:
-      'Streams server-sent events: `event` (a ClusterEvent) and `nodes` (the full node list when it changes, at most four times per second). To resume, pass an event’s id as Last-Event-ID or `after`.',
+      'Streams server-sent events: `event` (a ClusterEvent), `nodes` (`nowMs`, `lease`, and the `changed` and `removed` nodes, at most four times per second) and `samples` (a list). To resume, pass an event’s id as Last-Event-ID or `after`.',
     params: cluster,
-    query: z.object({ after: z.coerce.number().int().min(0).optional() }),
+    query: z.object({
+      after: z.coerce.number().int().min(0).optional(),
+      samplesAfter: z.coerce.number().min(0).optional().describe('Also sends the samples after this time.'),
+    }),
     status: 200,
     response: 'text/event-stream',
   }),

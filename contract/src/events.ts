@@ -17,6 +17,7 @@ export const eventKinds = [
   'node-launch-failed',
   'node-joined',
   'node-serving',
+  'node-killed',
   'node-dead',
   'node-stopped',
   'lease-granted',

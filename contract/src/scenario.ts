@@ -8,14 +8,11 @@ import * as z from 'zod';
 import { ClientMix, clientTurns } from './clients.ts';
 import { ClusterSpec } from './cluster.ts';
 import { SlotName } from './identity.ts';
+import { RunnerName } from './runner-name.ts';
 import { Measure, VariantExpectations } from './scenario-answers.ts';
 import { MetricExpectation, TimeMs } from './scenario-conditions.ts';
 import { ContentName, TimelineEntry } from './scenario-timeline.ts';
 import { studyFields } from './scenario-vary.ts';
-
-/** The command line checks the name against its registry of runners. */
-export const RunnerName = z.string().regex(/^[a-z][a-z0-9-]{0,31}$/, 'the name of a runner, such as sim');
-export type RunnerName = z.infer<typeof RunnerName>;
 
 const Share = z.number().min(0).max(1);
 

@@ -4,7 +4,7 @@ import { RunEvent, RunRecord, RunSample, Verdict } from './bundle.ts';
 import { endpoint } from './endpoint.ts';
 import { ClusterName } from './identity.ts';
 import type { Problem } from './problem.ts';
-import { RunnerName } from './scenario.ts';
+import { RunnerName } from './runner-name.ts';
 import { maxRepeats, VaryParameters } from './scenario-vary.ts';
 import { ScenarioView, StudyAnswer } from './study-answer.ts';
 

@@ -1,6 +1,6 @@
 /** A study runs each variant of a scenario several times, each time with another random seed. */
 import * as z from 'zod';
-import { RunnerName } from './scenario.ts';
+import { RunnerName } from './runner-name.ts';
 import { VaryParameters } from './scenario-vary.ts';
 
 export const studyFiles = {

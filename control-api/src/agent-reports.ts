@@ -15,6 +15,7 @@ import { ProblemError } from './problems.ts';
 import { ReputationQuestions } from './reputation-questions.ts';
 import type { SelfTests } from './self-tests.ts';
 import type { Silence } from './silence.ts';
+import type { SwarmWatch } from './swarm-watch.ts';
 import { machineTopic, rowsTopic, silenceTopic, viewTopic, type Wakeups } from './wakeups.ts';
 
 export interface AgentReportsComponents {
@@ -24,6 +25,7 @@ export interface AgentReportsComponents {
   readonly silence: Silence;
   readonly selfTests: SelfTests;
   readonly wakeups: Wakeups;
+  readonly swarmWatch: SwarmWatch;
   readonly commitAllowance: Allowance;
   /** Limits how many characters each machine adds to the journal. */
   readonly journalAllowance: Allowance;
@@ -78,7 +80,7 @@ export class AgentReports {
    * `not-found` if the cluster was deleted.
    */
   async answer(record: ClusterRecord, report: Report, signal: AbortSignal): Promise<ReportAnswer> {
-    const { clusters, liveness, selfTests, wakeups } = this.#components;
+    const { clusters, liveness, selfTests, swarmWatch, wakeups } = this.#components;
     const eventsTaken = await this.#take(record, report);
     if (report.selfTest !== undefined) await selfTests.take(record, report.machine, report.selfTest);
     for (const script of report.scripts ?? []) await selfTests.take(record, report.machine, script);
@@ -91,8 +93,10 @@ export class AgentReports {
     const topic = machineTopic(record.uid, report.machine);
     if (report.reputation !== undefined) this.reputation.answer(topic, report.reputation);
     const answer = await this.#whenDue(record, report, eventsTaken, signal);
+    const wantsDetail = swarmWatch.wanted(record);
     return {
       ...answer,
+      ...(wantsDetail.length > 0 && { wantsDetail }),
       lamport: record.lamport,
       ...(this.reputation.isOpen(topic) && { wantsReputation: true }),
     };

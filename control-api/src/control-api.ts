@@ -25,7 +25,9 @@ import { Reconciler } from './reconciler.ts';
 import { RingChanges } from './ring-changes.ts';
 import { createRoutes } from './routes.ts';
 import { SelfTests } from './self-tests.ts';
+import { SignIns } from './sign-ins.ts';
 import { Silence } from './silence.ts';
+import { SwarmWatch } from './swarm-watch.ts';
 import { viewTopic, Wakeups } from './wakeups.ts';
 
 export interface ControlApiComponents extends FileComponents {
@@ -131,7 +133,14 @@ export async function createControlApi(
   const hash = (text: string) => hashText(compute, text);
   const journalAllowance = new Allowance(clock, journalLimit);
   const commitAllowance = new Allowance(clock, commitLimit);
+  const signIns = new SignIns(host);
+  const swarmWatch = new SwarmWatch({ clock, liveness, wakeups });
+  const features = {
+    hasSeedbox: components.seedbox !== undefined,
+    hasStudies: components.studies !== undefined,
+  };
   const reports = new AgentReports({
+    swarmWatch,
     clock,
     commitAllowance,
     journalAllowance,
@@ -153,6 +162,9 @@ export async function createControlApi(
       store,
       journal,
       launcher,
+      signIns,
+      swarmWatch,
+      features,
       clusters,
       liveness,
       healing,
@@ -169,7 +181,7 @@ export async function createControlApi(
   );
   const routesOf = (isClosed: boolean) =>
     createRoutes(
-      { clock, compute, clusters, handlers, pages: components.pages },
+      { clock, compute, clusters, handlers, signIns, pages: components.pages },
       { ...options, isClosed, onError },
     );
   const routes = routesOf(false);

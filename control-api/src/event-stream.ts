@@ -2,11 +2,12 @@
  * Streams a cluster's events and nodes as server-sent events. The stream reads the journal on demand, so a
  * slow client needs no buffer and misses no events.
  */
+import type { NodeChanges } from '@skep/contract';
 import type { Clock } from '@skep/p2p-core/host';
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Liveness } from './liveness.ts';
 import type { Journal } from './ports/journal.ts';
-import { nodeViews } from './views.ts';
+import { leaseView, nodeViews } from './views.ts';
 import { viewTopic, type Wakeups } from './wakeups.ts';
 
 export interface EventStreamComponents {
@@ -17,16 +18,20 @@ export interface EventStreamComponents {
   readonly now: () => number;
 }
 
-const nodesIntervalMs = 250;
 const keepAliveMs = 15_000;
 const eventsPerPull = 100;
+const samplesPerPull = 2_000;
 const encoder = new TextEncoder();
 
-/** Sends the events after sequence number `after`, and the node list whenever it changes. */
+/**
+ * Sends the events after sequence number `after`, and the changes to the nodes and the lease. With `samplesAfterMs`,
+ * it also sends the samples after that time.
+ */
 export function eventStream(
   components: EventStreamComponents,
   record: ClusterRecord,
   after: number,
+  samplesAfterMs?: number,
 ): ReadableStream<Uint8Array> {
   const { clock, journal, liveness, wakeups, now } = components;
   const closing = new AbortController();
@@ -38,9 +43,32 @@ export function eventStream(
     wakeups.wake(topic);
   });
   let cursor = after;
-  let shown = '';
+  let shown = new Map<string, string>();
+  let shownLease = '';
   let shownAtMs = Number.NEGATIVE_INFINITY;
   let sentAtMs = clock.now();
+  let hasMoreSamples = false;
+
+  function nodeChanges(): string {
+    const nodes = nodeViews(record, liveness, now());
+    const lease = leaseView(record.lease, now());
+    // Compare the nodes without `heardAgoMs`, which changes constantly.
+    const texts = new Map(nodes.map((node) => [node.slot, JSON.stringify({ ...node, heardAgoMs: 0 })]));
+    const changed = nodes.filter(({ slot }) => texts.get(slot) !== shown.get(slot));
+    const removed = [...shown.keys()].filter((slot) => !texts.has(slot));
+    if (changed.length + removed.length === 0 && JSON.stringify(lease) === shownLease) return '';
+    shown = texts;
+    shownLease = JSON.stringify(lease);
+    return format('nodes', JSON.stringify({ nowMs: now(), lease, changed, removed } satisfies NodeChanges));
+  }
+
+  function newSamples(): string {
+    if (samplesAfterMs === undefined) return '';
+    const samples = liveness.history(record.uid)?.after(samplesAfterMs, samplesPerPull) ?? [];
+    samplesAfterMs = samples.at(-1)?.atMs ?? samplesAfterMs;
+    hasMoreSamples = samples.length === samplesPerPull;
+    return samples.length === 0 ? '' : format('samples', JSON.stringify(samples));
+  }
 
   async function next(): Promise<string | undefined> {
     while (!closing.signal.aborted && !wakeups.closed) {
@@ -54,16 +82,12 @@ export function eventStream(
       if (unread) continue;
       if (record.ended) return undefined;
       const sinceShownMs = clock.now() - shownAtMs;
-      if (sinceShownMs >= nodesIntervalMs) {
-        const nodes = nodeViews(record, liveness, now());
-        // Compare the node lists without `heardAgoMs`, which changes constantly.
-        const text = JSON.stringify(nodes, (key, value) => (key === 'heardAgoMs' ? undefined : value));
-        if (text !== shown) {
-          shown = text;
-          shownAtMs = clock.now();
-          return format('nodes', JSON.stringify(nodes));
-        }
-      }
+      // Comparing the nodes takes time, so a large cluster does it less often.
+      const nodesIntervalMs = Math.max(250, record.slots.size);
+      const isDue = sinceShownMs >= nodesIntervalMs;
+      const text = (isDue ? nodeChanges() : '') + (isDue || hasMoreSamples ? newSamples() : '');
+      if (isDue && text !== '') shownAtMs = clock.now();
+      if (text !== '') return text;
       const quietMs = clock.now() - sentAtMs;
       if (quietMs >= keepAliveMs) return ': still here\n\n';
       const untilNodesMs = sinceShownMs < nodesIntervalMs ? nodesIntervalMs - sinceShownMs : keepAliveMs;

@@ -32,7 +32,6 @@ import { type EventStreamComponents, eventStream } from './event-stream.ts';
 import type { Faults } from './faults.ts';
 import { createFileHandlers, type FileComponents } from './file-handlers.ts';
 import type { Healing } from './healing.ts';
-import type { Liveness } from './liveness.ts';
 import { spaceTimeDiagram } from './page/space-time.ts';
 import type { Journal } from './ports/journal.ts';
 import { LaunchError, type Launcher, machineRef, type SlotAddresses } from './ports/launcher.ts';
@@ -56,6 +55,7 @@ import {
   selfTestRun,
   torrentView,
 } from './views.ts';
+import { createWatchHandlers, type WatchComponents } from './watch-handlers.ts';
 
 type Output<T> = T extends z.ZodType ? z.output<T> : undefined;
 type Part<E, K extends string> = E extends { readonly [P in K]: infer S } ? Output<S> : undefined;
@@ -67,6 +67,7 @@ export interface Call<E = unknown> {
   readonly body: Part<E, 'body'>;
   /** The calling machine. Set only for agent endpoints. */
   readonly machine: MachineRow | undefined;
+  readonly isAdmin: boolean;
   readonly request: Request;
 }
 
@@ -83,13 +84,12 @@ export type Handlers = {
   readonly [N in EndpointName]: (call: Call<Endpoints[N]>) => Promise<Answer<Endpoints[N]>>;
 };
 
-export interface HandlerComponents extends FileComponents {
+export interface HandlerComponents extends FileComponents, WatchComponents {
   readonly host: Host;
   readonly store: Store;
   readonly journal: Journal;
   readonly launcher: Launcher;
   readonly clusters: Clusters;
-  readonly liveness: Liveness;
   readonly healing: Healing;
   readonly ringChanges: RingChanges;
   readonly faults: Faults;
@@ -159,6 +159,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
   return {
     ...createStudyHandlers(components.studies),
     ...createFileHandlers(components, options.masterSecret),
+    ...createWatchHandlers(components, find),
     async health() {
       await store.get('name/');
       return { ok: true, version: options.version, wallTimeMs: host.clock.wallTime() };
@@ -227,7 +228,14 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
     async killNode({ params }) {
       const record = find(params.cluster);
       const slot = slotOf(record, params.slot);
-      await launcher.kill(refOf(record, currentMachine(record, slot)));
+      const machine = currentMachine(record, slot);
+      const killedMs = now();
+      await launcher.kill(refOf(record, machine));
+      const event = { kind: 'node-killed', slot: slot.slot, generation: machine.generation };
+      // The kill has happened, so it must not fail for the lack of its event.
+      await clusters
+        .transact(record, (_, at) => ({ answer: undefined, events: [{ ...event, ageMs: at - killedMs }] }))
+        .catch(() => undefined);
       return nodeView(record, slot, liveness, now());
     },
 
@@ -405,7 +413,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
       const record = find(params.cluster);
       const resumed = Number(request.headers.get('last-event-id') ?? Number.NaN);
       const after = Number.isSafeInteger(resumed) && resumed >= 0 ? resumed : (query.after ?? 0);
-      return new Response(eventStream(components.streams, record, after), {
+      return new Response(eventStream(components.streams, record, after, query.samplesAfter), {
         headers: { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' },
       });
     },

@@ -1,17 +1,21 @@
 /**
  * Keeps the latest report from the newest generation of each slot. Reports are not persisted, because they
- * would be outdated after a restart.
+ * would be outdated after a restart. Also keeps the history of the reported counters.
  */
-import type { Report } from '@skep/contract';
+import { formatMachineId, type Report } from '@skep/contract';
+import { SampleHistory } from './sample-history.ts';
 
 interface Cluster {
   readonly slots: Map<string, LatestReport>;
+  readonly history: SampleHistory;
   newestMs: number;
 }
 
 interface LatestReport {
   readonly atMs: number;
   readonly report: Report;
+  /** The ring members that this machine suspects or considers dead, and since when it reports that. */
+  readonly suspicions: ReadonlyMap<string, number> | undefined;
 }
 
 export class Liveness {
@@ -20,7 +24,7 @@ export class Liveness {
   /** `atMs` must come from `Clusters.now`. */
   record(clusterUid: string, report: Report, atMs: number): void {
     const known = this.#clusters.get(clusterUid);
-    const cluster = known ?? { slots: new Map<string, LatestReport>(), newestMs: atMs };
+    const cluster: Cluster = known ?? { slots: new Map(), history: new SampleHistory(), newestMs: atMs };
     if (known === undefined) this.#clusters.set(clusterUid, cluster);
     cluster.newestMs = Math.max(cluster.newestMs, atMs);
     const { slots } = cluster;
@@ -28,7 +32,12 @@ export class Liveness {
     if ((slots.get(slot)?.report.machine.generation ?? 0) <= generation) {
       // Do not keep events and self-test results in memory, because they are written to the store.
       const { selfTest: _selfTest, scripts: _scripts, reputation: _reputation, ...rest } = report;
-      slots.set(slot, { atMs, report: { ...rest, events: [] } });
+      const before = slots.get(slot)?.suspicions;
+      const suspects =
+        report.ring && [...(report.ring.suspected ?? []), ...report.ring.dead].map(formatMachineId);
+      const suspicions = suspects && new Map(suspects.map((name) => [name, before?.get(name) ?? atMs]));
+      slots.set(slot, { atMs, report: { ...rest, events: [] }, suspicions });
+      cluster.history.record(report, atMs);
     }
   }
 
@@ -36,6 +45,10 @@ export class Liveness {
   of(clusterUid: string, machine: { slot: string; generation: number }): LatestReport | undefined {
     const latest = this.#clusters.get(clusterUid)?.slots.get(machine.slot);
     return latest?.report.machine.generation === machine.generation ? latest : undefined;
+  }
+
+  history(clusterUid: string): SampleHistory | undefined {
+    return this.#clusters.get(clusterUid)?.history;
   }
 
   /** Time of the latest report from any machine of the cluster, or 0. */

@@ -100,7 +100,7 @@ export type CreateStudies = (context: {
   readonly onError: (message: string) => void;
 }) => Promise<Studies>;
 
-async function main(createStudies: CreateStudies): Promise<void> {
+async function main(dashboard: () => Promise<string>, createStudies: CreateStudies): Promise<void> {
   const address = addressIn(env, 'SKEP_LISTEN', { host: loopback, port: defaultPort });
   const { version } = JSON.parse(readText('@skep/control-api/package.json')) as { version: string };
   const home = await openHome(host, env, log);
@@ -155,7 +155,7 @@ async function main(createStudies: CreateStudies): Promise<void> {
       pages: createPages(
         host.compute,
         {
-          index: readText('@skep/control-api/page/index.html'),
+          dashboard,
           docs: readText('@skep/control-api/page/docs.html'),
         },
         (name) => readText(`swagger-ui-dist/${name}`),
@@ -246,8 +246,8 @@ function fail(error: unknown): never {
 }
 
 /** Serves until the process gets a signal. Ends the process after any error. */
-export function serve(createStudies: CreateStudies): void {
+export function serve(dashboard: () => Promise<string>, createStudies: CreateStudies): void {
   process.on('uncaughtException', (error) => fail(error));
   process.on('unhandledRejection', (error) => fail(error));
-  main(createStudies).catch(fail);
+  main(dashboard, createStudies).catch(fail);
 }

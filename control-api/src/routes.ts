@@ -24,12 +24,14 @@ import { type Pages, type SwaggerUiFile, swaggerUiFiles } from './page/pages.ts'
 import { StoreError } from './ports/store.ts';
 import { ProblemError, problemResponse, tooMany } from './problems.ts';
 import { parseRequest } from './requests.ts';
+import type { SignIns } from './sign-ins.ts';
 
 export interface RouteComponents {
   readonly clock: Clock;
   readonly compute: Compute;
   readonly clusters: Clusters;
   readonly handlers: Handlers;
+  readonly signIns: SignIns;
   readonly pages: Pages | undefined;
 }
 
@@ -48,6 +50,7 @@ const defaultBodyBytes = 1024 * 1024;
 const bodyBytes: Partial<Record<EndpointName, number>> = {
   // Small, because the body is read before the sender is authenticated.
   join: 4 * 1024,
+  signIn: 1024,
   requestLease: 4 * 1024,
   requestRedeployment: 4 * 1024,
   // Large, because the body contains a .torrent file in base64.
@@ -87,7 +90,7 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
     app.on(endpoint.method, path, async (context) => {
       const request = context.req.raw;
       const params = context.req.param() as Record<string, string>;
-      const machine = authorise(endpoint.access, request, params.cluster);
+      const { machine, isAdmin = false } = authorise(endpoint.access, request, params.cluster);
       const record = clusters.byName(params.cluster ?? '');
       const spend = (cost: number): void => {
         if (record === undefined || machine === undefined) return;
@@ -103,8 +106,8 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
           parseRequest(endpoint, request, params, { ...limits, hold }),
         );
         // Check again: the cluster or the machine may have been replaced while the body arrived.
-        const caller = machine && authorise(endpoint.access, request, params.cluster);
-        const answer = await handler({ ...parsed, machine: caller, request } as unknown as Call);
+        const caller = machine && authorise(endpoint.access, request, params.cluster).machine;
+        const answer = await handler({ ...parsed, machine: caller, isAdmin, request } as unknown as Call);
         return respond(endpoint, answer);
       };
       if (record === undefined || !usesLamport.has(endpoint.access)) return act();
@@ -158,7 +161,7 @@ function isValidUrl(url: string): boolean {
 function documentsOf(
   version: string,
   pages: Pages | undefined,
-): readonly (readonly [path: string, answer: () => Response])[] {
+): readonly (readonly [path: string, answer: () => Response | Promise<Response>])[] {
   const document = JSON.stringify(openApiDocument(version));
   const openApi = () => new Response(document, { headers: { 'content-type': 'application/json' } });
   return [
@@ -166,7 +169,7 @@ function documentsOf(
     ...(pages === undefined
       ? []
       : ([
-          ['/', pages.index],
+          ['/', pages.dashboard],
           ['/docs', pages.docs],
           ...Object.keys(swaggerUiFiles).map(
             (name) => [`/docs/${name}`, () => pages.swaggerUi(name as SwaggerUiFile)] as const,
@@ -195,19 +198,20 @@ function createErrorHandler(onError: (message: string) => void): (error: Error) 
   };
 }
 
-/**
- * Creates the access check. It throws ProblemError on failure, and returns the caller for agent endpoints.
- */
-function authoriser({ compute, clusters }: RouteComponents, options: RouteOptions) {
+/** `machine` is set for agent endpoints. */
+type Caller = { readonly machine?: MachineRow; readonly isAdmin?: boolean };
+
+/** Creates the access check. It throws ProblemError on failure. */
+function authoriser({ compute, clusters, signIns }: RouteComponents, options: RouteOptions) {
   const admin = hashText(compute, options.adminToken);
   const viewer = options.viewerToken === undefined ? undefined : hashText(compute, options.viewerToken);
-  return (access: Access, request: Request, cluster: string | undefined): MachineRow | undefined => {
-    if (access === 'anyone' || access === 'joiner') return undefined;
+  return (access: Access, request: Request, cluster: string | undefined): Caller => {
+    if (access === 'anyone' || access === 'joiner') return {};
     const [, token] =
       /^Bearer +([\x21-\x7e]{1,512})$/i.exec(request.headers.get('authorization') ?? '') ?? [];
     if (token === undefined) throw unauthorized('send a token as `authorization: Bearer …`');
     const hash = hashText(compute, token);
-    const isAdmin = equalSecrets(hash, admin);
+    const isAdmin = equalSecrets(hash, admin) || signIns.hasSession(hash);
     const isViewer = viewer !== undefined && equalSecrets(hash, viewer);
     if (access === 'agent') {
       if (isAdmin || isViewer) throw forbidden('this endpoint requires an agent token');
@@ -217,9 +221,9 @@ function authoriser({ compute, clusters }: RouteComponents, options: RouteOption
       if (record === undefined) throw noCluster(cluster ?? '');
       const machine = record.machineByToken(hash);
       if (machine === undefined) throw unauthorized('Unknown token. Join the cluster first.');
-      return machine;
+      return { machine };
     }
-    if (isAdmin || (isViewer && access === 'viewer')) return undefined;
+    if (isAdmin || (isViewer && access === 'viewer')) return { isAdmin };
     if (isViewer) throw forbidden('The viewer token is read-only. Use the admin token.');
     throw unauthorized('unknown token');
   };

@@ -3,6 +3,7 @@ import {
   ClusterSpec,
   type ClusterView,
   type FaultView,
+  formatMachineId,
   type LeaseView,
   type NodeView,
   type RedeploymentView,
@@ -24,7 +25,7 @@ export function leaseView(lease: LeaseRow, now: number): LeaseView {
   return {
     term: lease.term,
     held: isHeld(lease, now),
-    ...(lease.holder === undefined ? {} : { holder: formatActor(lease.holder) }),
+    ...(lease.holder === undefined ? {} : { holder: formatActor(lease.holder), untilMs: lease.untilMs }),
   };
 }
 
@@ -54,6 +55,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     ...(shouldReport && heardAgoMs !== undefined && heardAgoMs > maxReportGapMs(state)
       ? { silent: true as const }
       : {}),
+    ...(slot.role === 'bootstrap' && suspicionOf(state, formatMachineId(machine), liveness)),
     ...(report === undefined ? {} : { lamport: report.lamport, dhtNodes: report.dhtNodes }),
     ...(report?.index && slot.role === 'index' && { index: report.index }),
     ...(report?.appliedFaults && { appliedFaults: report.appliedFaults }),
@@ -63,6 +65,18 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     ...(report?.client && { client: report.client }),
     ...(report?.tally && { tally: report.tally }),
     torrents: report?.torrents ?? [],
+  };
+}
+
+function suspicionOf({ about, ring }: ClusterState, suspect: string, liveness: Liveness) {
+  const accusers = ring.members.flatMap((member) => {
+    const sinceMs = liveness.of(about.uid, member)?.suspicions?.get(suspect);
+    return sinceMs === undefined ? [] : [{ slot: member.slot, sinceMs }];
+  });
+  if (accusers.length === 0) return {};
+  return {
+    suspectedBy: accusers.map(({ slot }) => slot),
+    suspectedSinceMs: Math.min(...accusers.map(({ sinceMs }) => sinceMs)),
   };
 }
 

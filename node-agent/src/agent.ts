@@ -23,6 +23,7 @@ import {
   type Service,
   type ServiceContext,
 } from './services/service.ts';
+import { torrentDetails } from './torrent-details.ts';
 
 /**
  * The reason why an agent exited:
@@ -81,6 +82,7 @@ class Machine implements Agent {
   #health!: HttpServer;
   #state: Report['state'] = 'joined';
   #isReputationWanted = false;
+  #detailed: readonly string[] = [];
 
   constructor({ host, log, programs, eigenTrust, startAttackingNode }: AgentComponents, config: AgentConfig) {
     this.#healthHost = host;
@@ -181,11 +183,13 @@ class Machine implements Agent {
       lamport: this.#lamport.time,
       ...combinedReport(this.#services.all),
       ...(this.#isReputationWanted && { reputation: reputationTable(this.#node, this.#host.clock) }),
+      ...(this.#detailed.length > 0 && { details: torrentDetails(this.#node, this.#detailed) }),
       events: this.#outbox.next(this.#host.clock.now()),
     };
   }
 
-  onResponse({ eventsTaken, lamport, wantsReputation }: ReportAnswer): void {
+  onResponse({ eventsTaken, lamport, wantsReputation, wantsDetail = [] }: ReportAnswer): void {
+    this.#detailed = wantsDetail;
     this.#isReputationWanted = wantsReputation === true;
     const madeProgress = this.#outbox.acknowledge(eventsTaken);
     this.#lamport.merge(lamport);

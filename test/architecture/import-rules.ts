@@ -8,7 +8,8 @@ export const allowedImports: Readonly<Record<string, readonly string[]>> = {
   'node-agent': ['p2p-core', 'contract'],
   'control-api': ['p2p-core', 'contract'],
   experiments: ['p2p-core', 'contract'],
-  server: ['control-api', 'experiments'],
+  dashboard: ['contract'],
+  server: ['control-api', 'experiments', 'dashboard'],
   sim: ['p2p-core', 'contract', 'node-agent', 'control-api', 'experiments'],
   lambdas: ['p2p-core', 'contract', 'control-api'],
   infra: ['lambdas'],
@@ -29,7 +30,7 @@ export const directIo = [
   '^control-api/src/launchers/(process|docker-engine|traffic-control)',
   '^sim/src/host/(real-world|real-world-trap|sim-host|digests)\\.ts$',
   '^lambdas/src/[a-z-]+/handler\\.ts$',
-  '^(infra|cli|server)/',
+  '^(infra|cli|server|dashboard/src)/',
 ].join('|');
 
 const inAnyOf = (folders: readonly string[]) => `^(${folders.join('|')})/`;

@@ -41,12 +41,12 @@ describe.skipIf(!isRequired && !hasEngine())('the image (needs a Docker engine)'
 
   it('contains the runtime packages but no tests or development tools', () => {
     expect(shell('ls /skep').split(/\s+/)).toEqual([
-      ...['compiled', 'contract', 'control-api', 'experiments', 'node-agent', 'node_modules'],
+      ...['compiled', 'contract', 'control-api', 'dashboard', 'experiments', 'node-agent', 'node_modules'],
       ...['p2p-core', 'package.json', 'server'],
     ]);
     const packages = shell('ls /skep/node_modules').split(/\s+/);
     expect(packages).toEqual(expect.arrayContaining(['bencode', 'dockerode', 'hono', 'zod']));
-    for (const name of ['node', 'vitest', 'typescript', '@biomejs', 'commander', 'cpu-features'])
+    for (const name of ['node', 'vitest', 'typescript', '@biomejs', 'commander', 'cpu-features', 'esbuild'])
       expect(packages).not.toContain(name);
     expect(
       shell('find /skep -name "*.test.ts" -o -name "*compliance*" -o -name .npmrc -o -name vitest'),

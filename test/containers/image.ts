@@ -41,7 +41,15 @@ const unneededPaths = [
 
 /** The files and workspaces that determine the image's content. */
 const sources = ['package.json', 'package-lock.json', '.dockerignore', 'node-agent/Dockerfile'];
-const workspaces = ['p2p-core', 'contract', 'node-agent', 'control-api', 'experiments', 'server'];
+const workspaces = [
+  'p2p-core',
+  'contract',
+  'node-agent',
+  'control-api',
+  'experiments',
+  'dashboard',
+  'server',
+];
 
 type Flavor = 'plain' | 'clients';
 

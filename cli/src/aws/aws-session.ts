@@ -60,7 +60,6 @@ export class AwsSession {
   #deployment: TargetDeployment | undefined;
   #outputs: StackOutputs | undefined;
   #remote: RemoteApi | undefined;
-  #viewerToken = '';
   #uploaded: UploadedContent | undefined;
   #clusterRequested = false;
   #deployStarted = false;
@@ -80,10 +79,6 @@ export class AwsSession {
 
   get api(): ApiClient {
     return this.#connection.api;
-  }
-
-  get viewerToken(): string {
-    return this.#viewerToken;
   }
 
   /** Finds or creates the deployment, and connects to its control API. Rejects with `CliError`. */
@@ -106,7 +101,6 @@ export class AwsSession {
     this.#remote = remote;
     await this.#open(remote);
     void remote.hold(this.#ended.signal);
-    this.#viewerToken = (await remote.api.getViewerToken({})).token ?? '';
   }
 
   /** Call this before creating the cluster, so that `end` deletes it even if the response was lost. */

@@ -9,7 +9,7 @@ import { type StackFlags, withStackOptions } from '../aws/flags.ts';
 import { RemoteApi } from '../aws/remote-api.ts';
 import { requireSessionManager } from '../aws/session-manager.ts';
 import type { Context, Perform } from '../context.ts';
-import { pageAddress } from '../daemon/connect.ts';
+import { pageAddress, readOnlyAddress } from '../daemon/connect.ts';
 import { shareApi, sharedTokenFile, unshareApi } from '../daemon/shared-apis.ts';
 import { exitCodeHelp } from '../exit-codes.ts';
 import { stateDirectory } from '../state-directory.ts';
@@ -53,11 +53,11 @@ async function runTunnel(context: Context, flags: ConnectFlags): Promise<undefin
       region,
       instanceId,
       api: url,
-      page,
+      page: readOnlyAddress(page),
       tokenFile: sharedTokenFile(directory, 'connect'),
     });
     output.line(`control API  ${url} (stack ${stack} in ${region}, instance ${instanceId})`);
-    output.line(`live page    ${page}`);
+    output.line(`dashboard    ${page}`);
     output.line(
       'Other skep commands can now use this API. Press Ctrl-C to disconnect; the cluster keeps running.',
     );

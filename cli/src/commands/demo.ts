@@ -4,6 +4,7 @@ import { absolutePath, parseInteger } from '../arguments.ts';
 import { parseContext } from '../aws/app-context.ts';
 import { withOptionalStack } from '../aws/flags.ts';
 import type { Context, Perform } from '../context.ts';
+import { pageAddress } from '../daemon/connect.ts';
 import { requireContent } from '../demo/content.ts';
 import { Demo } from '../demo/demo.ts';
 import type { Staged, StageFlags } from '../demo/stages.ts';
@@ -100,7 +101,7 @@ async function stayUp(
   signal: AbortSignal,
 ): Promise<void> {
   output.note('The cluster keeps running until you press Ctrl-C:');
-  output.note(`  live page  ${session.url}/#token=${session.viewerToken}&cluster=${cluster}`);
+  output.note(`  dashboard  ${await pageAddress(session, cluster)}`);
   output.note(`  API        ${session.url}`);
   output.note(`  API docs   ${session.url}/docs`);
   await aborted(signal);

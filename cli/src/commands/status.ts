@@ -1,7 +1,7 @@
 import type { ClusterView, NodeView, RedeploymentView } from '@skep/contract';
 import { Command } from 'commander';
 import type { Perform } from '../context.ts';
-import { type ApiFlags, connect, pageAddress, withApiOptions } from '../daemon/connect.ts';
+import { type ApiFlags, connect, pageAddress, readOnlyAddress, withApiOptions } from '../daemon/connect.ts';
 import { exitCodeHelp } from '../exit-codes.ts';
 import { countOf } from '../terminal/format.ts';
 
@@ -22,9 +22,9 @@ export function statusCommand(perform: Perform): Command {
           clusters.map((cluster) => api.listRedeployments({ params: { cluster: cluster.name } })),
         );
         const page = await pageAddress(connection, clusters[0]?.name);
-        context.output.result({ api: url, page, clusters });
+        context.output.result({ api: url, page: readOnlyAddress(page), clusters });
         context.output.line(`control API  ${url}`);
-        context.output.line(`live page    ${page}`);
+        context.output.line(`dashboard    ${page}`);
         if (clusters.length === 0) context.output.line('No clusters. Create one with `skep up`.');
         for (const [index, cluster] of clusters.entries()) {
           for (const line of describeCluster(cluster, healing[index] ?? [])) context.output.line(line);

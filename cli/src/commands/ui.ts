@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
 import { absolutePath, collected, parseHostAndPort, parsePort, parseRate } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
-import { apiClient, pageAddress } from '../daemon/connect.ts';
+import { apiClient, pageAddress, readOnlyAddress } from '../daemon/connect.ts';
 import { ensureDaemon, isWanted, stopDaemon, writePrivately } from '../daemon/daemon.ts';
 import { exitCodeHelp } from '../exit-codes.ts';
 import { stateDirectory } from '../state-directory.ts';
@@ -86,7 +86,7 @@ async function start(
   const isChanged = Object.entries(body).some(([key, value]) => saved[key as keyof typeof body] !== value);
   const settings = isChanged ? await api.setSeedboxSettings({ body }) : saved;
   const page = await pageAddress({ api, url, token }, undefined);
-  output.result({ url, page, settings });
+  output.result({ url, page: readOnlyAddress(page), settings });
   output.line(`page      ${page}`);
   output.line(`folder    ${printable(settings.folder)}`);
   if (settings.watchFolder !== undefined) output.line(`watching  ${printable(settings.watchFolder)}`);

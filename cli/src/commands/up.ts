@@ -15,6 +15,7 @@ import {
   type Connection,
   connect,
   pageAddress,
+  readOnlyAddress,
   withApiOptions,
 } from '../daemon/connect.ts';
 import { ensureDaemon, stopDaemon } from '../daemon/daemon.ts';
@@ -72,10 +73,10 @@ export function upCommand(perform: Perform): Command {
         const { connection } = target;
         const { name, cluster } = await create(context, target, spec, flags.timeout * 1000);
         const page = await pageAddress(connection, name);
-        context.output.result({ api: connection.url, page, cluster });
+        context.output.result({ api: connection.url, page: readOnlyAddress(page), cluster });
         context.output.line(`Cluster ${name} is up: ${countOf(cluster.nodes.length, 'node')} serving`);
         context.output.line(`control API  ${connection.url}`);
-        context.output.line(`live page    ${page}`);
+        context.output.line(`dashboard    ${page}`);
         return undefined;
       }),
     );

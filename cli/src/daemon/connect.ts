@@ -92,22 +92,28 @@ export async function connect(context: Context, flags: ApiFlags): Promise<Connec
   return connectTo(only.url, only.token);
 }
 
-/** Returns the URL of the live page, including the read-only viewer token. */
+/**
+ * Returns the URL of the dashboard, with the read-only viewer token. For an admin, it also has a code that signs
+ * in one browser as the admin.
+ */
 export async function pageAddress(
   { api, url, token: own }: Omit<Connection, 'token'> & Partial<Connection>,
   cluster: string | undefined,
 ): Promise<string> {
-  const { token } = await api.getViewerToken({}).catch((error) => {
-    // Only admins may request the viewer token. A 403 means that our own token is the viewer token.
-    if (error instanceof ApiError && error.status === 403) return { token: own };
-    throw error;
-  });
-  const anchor = new URLSearchParams({
-    ...(token === undefined ? {} : { token }),
-    ...(cluster === undefined ? {} : { cluster }),
-  });
-  return `${url}/#${anchor}`;
+  const secrets = await Promise.all([api.getViewerToken({}), api.createSignInCode({})]).then(
+    ([{ token }, { code }]) => ({ token, code }),
+    (error) => {
+      // A 403 means that our own token is the viewer token.
+      if (error instanceof ApiError && error.status === 403) return { token: own };
+      throw error;
+    },
+  );
+  const fields = Object.entries({ ...secrets, cluster }).filter(([, value]) => value !== undefined);
+  return `${url}/#${new URLSearchParams(fields as [string, string][])}`;
 }
+
+/** Removes the sign-in code from the dashboard's URL. JSON output often ends up in logs, so it has no code. */
+export const readOnlyAddress = (page: string): string => page.replace(/&?code=\w+/, '');
 
 /**
  * Creates a client that converts connection errors to `CliError`. For the daemon, pass its state `directory`.

@@ -2,43 +2,8 @@
  * Follows a cluster's server-sent events. A broken stream resumes after the last event, so a restart of the
  * control API does not lose or repeat events.
  */
-import { type ApiClient, ApiError, ClusterEvent } from '@skep/contract';
+import { type ApiClient, ApiError, ClusterEvent, EventStreamParser } from '@skep/contract';
 import { type Clock, sleep } from '@skep/p2p-core/host';
-
-export interface ServerSentEvent {
-  readonly type: string;
-  readonly data: string;
-}
-
-const maxLineLength = 4_194_304;
-
-/** Incremental parser for text/event-stream (HTML standard). Ignores comments, `id` and `retry`. */
-export class EventStreamParser {
-  #rest = '';
-  #type = '';
-  #data: string[] = [];
-
-  /** Returns the events that this chunk completes. Throws `RangeError` for a line longer than 4 MiB. */
-  push(chunk: string): ServerSentEvent[] {
-    const lines = (this.#rest + chunk).split(/\r\n|\n|\r(?!$)/);
-    this.#rest = lines.pop() ?? '';
-    if (this.#rest.length > maxLineLength) throw new RangeError('a line of the event stream is too long');
-    const events: ServerSentEvent[] = [];
-    for (const line of lines) {
-      if (line === '') {
-        if (this.#data.length > 0)
-          events.push({ type: this.#type || 'message', data: this.#data.join('\n') });
-        this.#type = '';
-        this.#data = [];
-        continue;
-      }
-      const [, field, value = ''] = /^([^:]*):? ?(.*)$/s.exec(line) ?? [];
-      if (field === 'event') this.#type = value;
-      if (field === 'data') this.#data.push(value);
-    }
-    return events;
-  }
-}
 
 export interface FollowOptions {
   readonly api: ApiClient;

@@ -15,6 +15,7 @@ import {
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';
+import { pageAddress } from '../daemon/connect.ts';
 import { followEvents } from '../daemon/event-stream.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError, isTransient } from '../failure.ts';
@@ -59,8 +60,6 @@ export type OfferedContent = { readonly contentRoot: string } | { readonly conte
 /** The control API and the temporary cluster that the demo uses. */
 export interface DemoSession {
   readonly url: string;
-  /** Read-only token, which may appear in printed URLs. */
-  readonly viewerToken: string;
   readonly api: ApiClient;
   readonly isEphemeral: boolean;
   start(): Promise<void>;
@@ -193,7 +192,7 @@ export class Demo {
       }
       return true;
     });
-    this.#print(`Live page:   ${session.url}/#token=${session.viewerToken}&cluster=${cluster}`);
+    this.#print(`Dashboard:   ${await pageAddress(session, cluster)}`);
     const indexing = index === 0 ? '' : `, ${index} index ${index === 1 ? 'node' : 'nodes'}`;
     this.#print(
       `Starting ${bootstrap} bootstrap nodes${indexing}, 1 seed and ${peers - 1} ${peers === 2 ? 'leech' : 'leeches'}; each node is ${nodeIs}`,

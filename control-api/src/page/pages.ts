@@ -1,11 +1,11 @@
 /**
- * The live page and the API reference (Swagger UI). Their Content Security Policy allows only their own
+ * The dashboard and the API reference (Swagger UI). Their Content Security Policy allows only their own
  * scripts, and connections only to this server.
  */
 import type { Compute } from '@skep/p2p-core/host';
 
 export interface Pages {
-  readonly index: () => Response;
+  readonly dashboard: () => Promise<Response>;
   readonly docs: () => Response;
   /** Serves a Swagger UI asset. */
   readonly swaggerUi: (name: SwaggerUiFile) => Response;
@@ -23,7 +23,7 @@ const chunkBytes = 64 * 1_024;
 /** Creates the pages from HTML, which may have inline scripts and styles. `readSwaggerUi` loads an asset. */
 export function createPages(
   compute: Pick<Compute, 'hash'>,
-  html: { readonly index: string; readonly docs: string },
+  html: { readonly dashboard: () => Promise<string>; readonly docs: string },
   readSwaggerUi: (name: SwaggerUiFile) => string,
 ): Pages {
   // The assets are large, so load them on first use and cache them.
@@ -33,8 +33,12 @@ export function createPages(
     files.set(name, bytes);
     return bytes;
   };
+  let dashboard: Promise<() => Response> | undefined;
   return {
-    index: page(compute, html.index),
+    async dashboard() {
+      dashboard ??= html.dashboard().then((text) => page(compute, text));
+      return (await dashboard)();
+    },
     docs: page(compute, html.docs, { script: "'self'", style: "'self' 'unsafe-inline'" }),
     swaggerUi: (name) =>
       new Response(inChunks(fileOf(name)), { headers: { 'content-type': swaggerUiFiles[name] } }),
@@ -73,7 +77,7 @@ function page(
     `script-src ${allowed('script')}`,
     `style-src ${allowed('style')}`,
     "connect-src 'self'",
-    "img-src 'self' data:",
+    "img-src 'self' data: blob:",
     "base-uri 'none'",
     "form-action 'none'",
     "frame-ancestors 'none'",
@@ -84,7 +88,8 @@ function page(
     'referrer-policy': 'no-referrer',
     'x-content-type-options': 'nosniff',
   };
-  return () => new Response(html, { headers });
+  const bytes = new TextEncoder().encode(html);
+  return () => new Response(inChunks(bytes), { headers });
 }
 
 function base64(bytes: Uint8Array): string {

@@ -38,6 +38,8 @@ const callTimeoutMs = 3_000;
 
 /** Events that trigger an immediate report. */
 const urgent: ReadonlySet<RingEvent['type']> = new Set([
+  'member-suspected',
+  'member-refuted',
   'member-dead',
   'elected',
   'lease-granted',
@@ -166,12 +168,16 @@ export class RingService implements Service {
   report(): Pick<Report, 'ring'> {
     const status = this.#ring?.status();
     if (status === undefined) return {};
+    const membersThatAre = (wanted: string) =>
+      status.members.filter(({ state }) => state === wanted).map(({ member }) => member);
+    const suspected = membersThatAre('suspect');
     return {
       ring: {
         role: status.role === 'pre-candidate' ? 'candidate' : status.role,
         term: status.term,
         configurationVersion: status.configurationVersion,
-        dead: status.members.filter((member) => member.state === 'dead').map((member) => member.member),
+        dead: membersThatAre('dead'),
+        ...(suspected.length > 0 && { suspected }),
       },
     };
   }

@@ -1,0 +1,45 @@
+/** Keeps the history of one cluster's byte counters in memory. */
+import { compactSamples, type Report, type Sample, thinSamples } from '@skep/contract';
+
+/** About 10 MB. */
+const keptSamples = 50_000;
+const minCompactionGap = 10_000;
+/** A node that reports more often than this gets no extra samples, so it cannot push out the others' history. */
+const minStepMs = 200;
+
+export class SampleHistory {
+  #samples: Sample[] = [];
+  #compactAt = minCompactionGap;
+  /** By slot: the last report that was compared with the one before it. */
+  readonly #compared = new Map<string, { readonly atMs: number; readonly torrents: Report['torrents'] }>();
+
+  /** Adds a sample for each torrent whose counters have changed. */
+  record({ machine: { slot }, torrents }: Report, nowMs: number): void {
+    const previous = this.#compared.get(slot);
+    if (previous !== undefined && nowMs - previous.atMs < minStepMs) return;
+    this.#compared.set(slot, { atMs: nowMs, torrents });
+    const known = new Map(previous?.torrents.map((torrent) => [torrent.infoHash, torrent]));
+    for (const { infoHash, haveBytes, downloadedBytes, uploadedBytes } of torrents) {
+      const old = known.get(infoHash);
+      const isSame =
+        old?.haveBytes === haveBytes &&
+        old.downloadedBytes === downloadedBytes &&
+        old.uploadedBytes === uploadedBytes;
+      if (isSame) continue;
+      // Distinct times let a caller continue after any sample.
+      const atMs = Math.max(nowMs, (this.#samples.at(-1)?.atMs ?? 0) + 1 / 1_024);
+      const sinceMs = previous?.atMs ?? nowMs;
+      this.#samples.push({ slot, infoHash, sinceMs, atMs, haveBytes, downloadedBytes, uploadedBytes });
+    }
+    if (this.#samples.length < this.#compactAt) return;
+    this.#samples = compactSamples(this.#samples, nowMs, keptSamples);
+    this.#compactAt = Math.max(1.5 * this.#samples.length, this.#samples.length + minCompactionGap);
+  }
+
+  /** Returns up to `limit` samples after the time `afterMs`, oldest first. */
+  after(afterMs: number, limit: number, stepMs = 0): Sample[] {
+    const first = this.#samples.findLastIndex(({ atMs }) => atMs <= afterMs) + 1;
+    if (stepMs === 0) return this.#samples.slice(first, first + limit);
+    return thinSamples(this.#samples.slice(first), () => stepMs).slice(0, limit);
+  }
+}

@@ -1,0 +1,29 @@
+/** The handlers of the endpoints with which the dashboard signs in and watches a cluster. */
+import type { Session, watchEndpoints } from '@skep/contract';
+import type { ClusterRecord } from './cluster-record.ts';
+import type { Handlers } from './handlers.ts';
+import type { Liveness } from './liveness.ts';
+import type { SignIns } from './sign-ins.ts';
+import type { SwarmWatch } from './swarm-watch.ts';
+
+export interface WatchComponents {
+  readonly liveness: Liveness;
+  readonly signIns: SignIns;
+  readonly swarmWatch: SwarmWatch;
+  readonly features: Omit<Session, 'role'>;
+}
+
+export function createWatchHandlers(
+  { liveness, signIns, swarmWatch, features }: WatchComponents,
+  find: (cluster: string) => ClusterRecord,
+): Pick<Handlers, keyof typeof watchEndpoints> {
+  return {
+    getSession: async ({ isAdmin }) => ({ role: isAdmin ? 'admin' : 'viewer', ...features }),
+    createSignInCode: async () => ({ code: signIns.createCode() }),
+    signIn: async ({ body }) => ({ token: signIns.redeem(body.code) }),
+    listSamples: async ({ params, query }) =>
+      liveness.history(find(params.cluster).uid)?.after(query.after, query.limit, query.step) ?? [],
+    listPieces: async ({ params }) => swarmWatch.pieces(find(params.cluster), params.infoHash),
+    listLinks: async ({ params }) => swarmWatch.links(find(params.cluster), params.infoHash),
+  };
+}

@@ -1,0 +1,199 @@
+/** Chooses what the page shows. */
+import { computed, useComputed } from '@preact/signals';
+import type { Session } from '@skep/contract';
+import type { ComponentChildren } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import { ClusterView } from './cluster/cluster-view.tsx';
+import { createCluster } from './cluster/operations.tsx';
+import type { Player } from './cluster/player.ts';
+import { Refresher, usePlayer } from './cluster/use-player.ts';
+import { ExperimentsView } from './experiments/experiments-view.tsx';
+import { ClusterFiles } from './files/cluster-files.tsx';
+import { OwnFiles } from './files/own-files.tsx';
+import { formatDuration } from './model/format.ts';
+import { Bar } from './shell/bar.tsx';
+import { Action, notice, openDialog, Problem } from './shell/dialog.tsx';
+import { usePoll } from './shell/hooks.ts';
+import { route, visit, visitCluster } from './shell/route.ts';
+import { api, isAdmin, session } from './shell/session.ts';
+import { SignInPage } from './shell/sign-in.tsx';
+
+const viewNames = { cluster: 'Cluster', files: 'Files', experiments: 'Experiments' };
+const newCluster = '+';
+// Separate signals, so that a moving playhead does not redraw the whole page.
+const view = computed(() => route.value.view ?? 'cluster');
+const wantedCluster = computed(() => route.value.cluster);
+const wantedRun = computed(() => route.value.run);
+
+export const App = () => (
+  <>
+    <Page />
+    <Overlays />
+  </>
+);
+
+const Overlays = () => (
+  <>
+    {openDialog.value}
+    <p class="notice" role="status">
+      {notice.value}
+    </p>
+  </>
+);
+
+function Page() {
+  const current = session.value;
+  if (typeof current === 'object' && !current.hasSeedbox) return <Clusters session={current} />;
+  const waiting = (
+    <Empty title={current === 'loading' ? 'Loading…' : 'The server does not answer'}>
+      {current === 'unreachable' && <p>The page keeps trying.</p>}
+    </Empty>
+  );
+  return (
+    <>
+      <Bar />
+      <main>
+        {typeof current === 'object' ? <OwnFiles /> : current === 'refused' ? <SignInPage /> : waiting}
+      </main>
+    </>
+  );
+}
+
+const Empty = ({ title, children }: { title: string; children?: ComponentChildren }) => (
+  <section class="empty" id="stage">
+    <h1>{title}</h1>
+    {children}
+  </section>
+);
+
+function Clusters({ session: { hasStudies } }: { session: Session }) {
+  const [everyMs, setEveryMs] = useState(2_000);
+  const { value: clusters, error: listError, refresh } = usePoll('', () => api.listClusters({}), everyMs);
+  // The list contains every node, so large clusters need a lower rate.
+  const nodeCount = clusters?.reduce((sum, { nodes }) => sum + nodes.length, 0) ?? 0;
+  useEffect(() => {
+    if (nodeCount > 200 === everyMs > 2_000) return;
+    setEveryMs(nodeCount > 200 ? 30_000 : 2_000);
+    refresh();
+  }, [nodeCount]);
+  const [name, run] = [wantedCluster.value, wantedRun.value];
+  const cluster = name === undefined ? clusters?.[0] : clusters?.find((each) => each.name === name);
+  const { player, error } = usePlayer(run, cluster);
+
+  function choose({ currentTarget: select }: { currentTarget: HTMLSelectElement }) {
+    if (select.value !== newCluster) return visitCluster({ cluster: select.value });
+    select.value = run === undefined ? (cluster?.name ?? '') : '';
+    createCluster(refresh);
+  }
+
+  function linked() {
+    if (player === undefined || view.peek() === 'experiments') return {};
+    return { cluster: run === undefined ? player.recording.name : undefined };
+  }
+
+  const noCluster = (
+    <Empty title={name === undefined ? 'No cluster is running' : `There is no cluster ${name}`}>
+      <p>
+        {name === undefined ? '' : 'It may have been deleted. '}
+        {isAdmin.value ? 'Start one here, or with' : 'Start one with'} <code>skep up</code>.
+      </p>
+      <div class="row">
+        {isAdmin.value && (
+          <Action kind="strong" onClick={() => createCluster(refresh)}>
+            Start one
+          </Action>
+        )}
+        {clusters?.[0] && (
+          <Action onClick={() => visitCluster({ cluster: clusters[0]!.name })}>
+            Show {clusters[0].name}
+          </Action>
+        )}
+        {hasStudies && <Action onClick={() => visit({ view: 'experiments' })}>Open the experiments</Action>}
+      </div>
+    </Empty>
+  );
+  const loading = (
+    <Empty title={error ? 'This run cannot be replayed' : 'Loading…'}>
+      <Problem text={error ?? listError} />
+    </Empty>
+  );
+  const hasNothing = run === undefined && clusters !== undefined && cluster === undefined;
+  return (
+    <>
+      <Bar {...{ linked }}>
+        <select
+          class="which"
+          aria-label="Cluster"
+          value={run === undefined ? (cluster?.name ?? '') : ''}
+          onChange={choose}
+        >
+          {(run !== undefined || cluster === undefined) && (
+            <option value="">{run ? `Replay: ${player?.recording.name ?? run}` : 'No cluster'}</option>
+          )}
+          {clusters?.map((each) => (
+            <option key={each.uid}>{each.name}</option>
+          ))}
+          {isAdmin.value && <option value={newCluster}>New cluster…</option>}
+        </select>
+        <nav aria-label="Views">
+          {Object.entries(viewNames).map(
+            ([each, label]) =>
+              (each !== 'experiments' || hasStudies) && (
+                <button
+                  type="button"
+                  key={each}
+                  aria-current={each === view.value}
+                  onClick={() => visit({ view: each })}
+                >
+                  {label}
+                </button>
+              ),
+          )}
+        </nav>
+      </Bar>
+      <main>
+        {player?.live && <Refresher key={cluster?.uid} player={player} live={player.live} />}
+        {view.value === 'experiments' ? (
+          <ExperimentsView />
+        ) : player ? (
+          <Playing key={run ?? cluster?.uid} {...{ player, loading }} />
+        ) : hasNothing ? (
+          noCluster
+        ) : (
+          loading
+        )}
+      </main>
+    </>
+  );
+}
+
+function Playing({ player, loading }: { player: Player; loading: ComponentChildren }) {
+  const isReady = useComputed(() => player.source.version.value > 0).value;
+  const lostAtMs = player.live?.lostAtMs.value;
+  return (
+    <div class={lostAtMs === undefined ? 'playing' : 'playing stale'}>
+      {lostAtMs !== undefined && <ConnectionLost {...{ lostAtMs }} />}
+      {!isReady ? (
+        loading
+      ) : view.value === 'files' ? (
+        <ClusterFiles {...{ player }} />
+      ) : (
+        <ClusterView {...{ player }} />
+      )}
+    </div>
+  );
+}
+
+function ConnectionLost({ lostAtMs }: { lostAtMs: number }) {
+  const ageMs = usePoll(
+    '',
+    async () => 1_000 * Math.round((performance.now() - lostAtMs) / 1_000),
+    1_000,
+  ).value;
+  return (
+    <p class="lost">
+      <b role="alert">The connection is lost.</b>{' '}
+      {ageMs ? `This picture is ${formatDuration(ageMs)} old.` : ''} The page keeps trying.
+    </p>
+  );
+}

@@ -1,0 +1,164 @@
+/** The honeycomb of peers. Each cell fills up with the peer's part of the torrent. */
+import type { Link } from '@skep/contract';
+import { useLayoutEffect, useRef } from 'preact/hooks';
+import { type NodeMoment, states } from '../model/moment.ts';
+import { numberOf } from '../model/recording.ts';
+import { hexagon } from '../shell/sign.tsx';
+import { freshContext, palette, prefersStillness } from '../shell/theme.ts';
+import { along, bendOf, type Layout, type Point, pair } from './comb.ts';
+import { buttonProps, selected, toggleSelected, wordOf } from './node-button.ts';
+
+/** Above this number of peers, a canvas draws bare cells. */
+export const maxDetailedCells = 60;
+/** Above this number of peers, each cell stands for several peers in the same state. */
+const maxCells = 300;
+const maxDots = 14;
+
+export const peersPerCell = (peerCount: number) => Math.max(1, Math.ceil(peerCount / maxCells));
+
+/** Returns one peer per cell. A peer in trouble stands for its group, so that it cannot vanish among the others. */
+export function representatives(peers: readonly NodeMoment[]): readonly NodeMoment[] {
+  const size = peersPerCell(peers.length);
+  if (size === 1) return peers;
+  const rank = ({ state, share = -1 }: NodeMoment) => (state === 'serving' ? share : 2);
+  return peers.toSorted((a, b) => rank(b) - rank(a)).filter((_, place) => place % size === 0);
+}
+
+interface CellsProps {
+  readonly peers: readonly NodeMoment[];
+  readonly layout: Layout;
+}
+
+export function Cells({ peers, layout: { cells, cellRadius } }: CellsProps) {
+  const radius = cellRadius - Math.min(2.5, cellRadius / 12);
+  const shape = hexagon(radius);
+  const hasWords = cellRadius >= 22;
+  const fontSize = Math.min(14, Math.max(9, 0.36 * cellRadius));
+  return (
+    <g class="cells" font-size={fontSize}>
+      {peers.map((node, place) => {
+        const isWell = node.state === 'serving';
+        const level = `inset(${(100 * (1 - (node.share ?? 0))).toFixed(1)}% 0 0)`;
+        const word = hasWords ? wordOf(node) : '';
+        const words = (
+          <>
+            <text y={word ? -1 : fontSize / 3}>{numberOf(node.slot)}</text>
+            <text class="word" y={fontSize}>
+              {word}
+            </text>
+          </>
+        );
+        // The words appear twice, so that they have the right colour both above and below the level.
+        return (
+          <g
+            key={node.slot}
+            class={`cell is-${states[node.state].colour}`}
+            transform={`translate(${pair(cells[place]!)})`}
+            {...buttonProps(node)}
+          >
+            <path class="empty" d={shape} />
+            {words}
+            <g class={isWell ? 'honey' : 'honey faded'} style={{ clipPath: level }} aria-hidden="true">
+              <path d={shape} />
+              {isWell && words}
+            </g>
+            <path class="edge" d={shape} />
+          </g>
+        );
+      })}
+    </g>
+  );
+}
+
+interface TransfersProps {
+  readonly links: readonly Link[];
+  readonly placeOf: (slot: string | undefined) => Point | undefined;
+  readonly cellRadius: number;
+  readonly timeMs: number;
+}
+
+/** Draws a moving dot on the fastest transfers, and lines for the fastest of the selected peer. */
+export function Transfers({ links, placeOf, cellRadius, timeMs }: TransfersProps) {
+  const drawn = links.flatMap(({ from, to }) => {
+    const [a, b] = [placeOf(from), placeOf(to)];
+    return a && b && from !== to ? { from, to, a, b } : [];
+  });
+  const own = (['from', 'to'] as const).flatMap((end) =>
+    drawn.filter((link) => link[end] === selected.value).slice(0, 3),
+  );
+  const dotted = prefersStillness.value ? [] : drawn.slice(0, maxDots);
+  return (
+    <g class="transfers">
+      {own.map(({ from, to, a, b }) => {
+        const cut = (0.55 * cellRadius) / Math.hypot(a.x - b.x, a.y - b.y);
+        const end = along(a, b, 1 - cut);
+        return (
+          <g key={`${from} ${to}`}>
+            <path d={`M${pair(along(a, b, cut))}Q${pair(bendOf(a, b))} ${pair(end)}`} />
+            <circle class="end" cx={end.x} cy={end.y} r="3.6" />
+          </g>
+        );
+      })}
+      {dotted.map(({ from = '', to, a, b }) => {
+        const part = (timeMs / 2_000 + 0.37 * (numberOf(from) || 0) + 0.61 * numberOf(to)) % 1;
+        const { x, y } = along(a, b, part * part * (3 - 2 * part));
+        return <circle key={`${from}>${to}`} cx={x} cy={y} r="3.2" opacity={7 * Math.min(part, 1 - part)} />;
+      })}
+    </g>
+  );
+}
+
+export function CanvasCells({
+  peers,
+  layout,
+  width,
+  height,
+}: CellsProps & { width: number; height: number }) {
+  const ref = useRef<HTMLCanvasElement>(null);
+  const { cells, cellRadius } = layout;
+  const colour = palette.value;
+  const chosen = selected.value;
+  useLayoutEffect(() => {
+    const context = freshContext(ref.current!, width, height);
+    const radius = 0.9 * cellRadius;
+    const trace = (place: number, share: number) => {
+      const corners = filledCorners(share);
+      for (const [at, [dx, dy]] of corners.entries())
+        context[at === 0 ? 'moveTo' : 'lineTo'](cells[place]!.x + dx * radius, cells[place]!.y + dy * radius);
+    };
+    const fill = (name: string, shareOf: (node: NodeMoment) => number) => {
+      context.beginPath();
+      for (const [place, node] of peers.entries()) if (shareOf(node) > 0) trace(place, shareOf(node));
+      context.fillStyle = colour(name);
+      context.fill();
+    };
+    fill('cell', ({ share }) => Number(share !== 1));
+    fill('honey', ({ share = 0 }) => share);
+    for (const name of ['dead', 'doubt', 'new'])
+      fill(name, ({ state }) => Number(states[state].colour === name));
+    const place = peers.findIndex(({ slot }) => slot === chosen);
+    if (place < 0) return;
+    context.beginPath();
+    trace(place, 1);
+    context.closePath();
+    Object.assign(context, { strokeStyle: colour('ink'), lineWidth: 2 }).stroke();
+  });
+
+  function select({ offsetX, offsetY }: MouseEvent) {
+    const place = cells.findIndex(({ x, y }) => Math.hypot(x - offsetX, y - offsetY) < 0.9 * cellRadius);
+    if (peers[place]) toggleSelected(peers[place].slot);
+  }
+
+  // The list of nodes offers the same to keyboards and screen readers.
+  return <canvas ref={ref} style={{ width: `${width}px`, height: `${height}px` }} onClick={select} />;
+}
+
+/** The corners of the lower part of a hexagon with radius 1. */
+function filledCorners(share: number): [number, number][] {
+  const level = 1 - 2 * share;
+  const right = [level, ...[-0.5, 0.5, 1].filter((y) => y > level)].map((y): [number, number] => [
+    Math.sqrt(3) * Math.min(0.5, 1 - Math.abs(y)),
+    y,
+  ]);
+  return [...right, ...right.map(([x, y]): [number, number] => [-x, y]).reverse()];
+}

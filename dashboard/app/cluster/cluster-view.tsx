@@ -1,0 +1,168 @@
+/** The Cluster view. */
+import { useEffect, useRef } from 'preact/hooks';
+import { headlineOf } from '../model/headline.ts';
+import type { SignName } from '../model/lines.ts';
+import { Action, Dialog, show } from '../shell/dialog.tsx';
+import { amend } from '../shell/route.ts';
+import { isAdmin } from '../shell/session.ts';
+import { Sign } from '../shell/sign.tsx';
+import { ActiveFaults, Feed, HealingCard } from './cards.tsx';
+import { askFault, refusalOf } from './faults.tsx';
+import { askTests, showDiagram } from './inspect.tsx';
+import { selected } from './node-button.ts';
+import { NodeCard } from './node-card.tsx';
+import { NodeList } from './node-list.tsx';
+import { addNode, deleteCluster } from './operations.tsx';
+import { Picture } from './picture.tsx';
+import type { Player } from './player.ts';
+import { Timeline } from './timeline.tsx';
+
+const announceEveryMs = 5_000;
+const legend: readonly (readonly [SignName, string])[] = [
+  ['lead', 'leads'],
+  ['doubt', 'suspected'],
+  ['dead', 'dead'],
+  ['new', 'starting'],
+  ['done', 'has the data'],
+];
+
+export function ClusterView({ player }: { player: Player }) {
+  useKeys(player);
+  return (
+    <div class="cluster">
+      <section class="stage" id="stage" tabIndex={-1} aria-label="The cluster">
+        <Headline {...{ player }} />
+        <Picture {...{ player }} />
+        <div class="toolbar">{player.live && <Toolbar {...{ player }} />}</div>
+        <ul class="legend" aria-label="Legend">
+          {legend.map(([name, text]) => (
+            <li key={name}>
+              <Sign name={name} /> {text}
+            </li>
+          ))}
+        </ul>
+      </section>
+      <Side {...{ player }} />
+      <NodeList {...{ player }} />
+      <Timeline {...{ player }} />
+    </div>
+  );
+}
+
+function Headline({ player }: { player: Player }) {
+  const { headline, background } = headlineOf(player.moment.value);
+  const announcer = useRef<HTMLParagraphElement>(null);
+  // Screen readers get only the main sentence, and not too often.
+  useEffect(() => {
+    const timer = setInterval(() => {
+      const text = headlineOf(player.moment.peek()).headline;
+      if (announcer.current!.textContent !== text) announcer.current!.textContent = text;
+    }, announceEveryMs);
+    return () => clearInterval(timer);
+  }, [player]);
+  return (
+    <header>
+      <h1>{headline}</h1>
+      <p class="background">{background}</p>
+      <p ref={announcer} class="unseen" aria-live="polite" />
+    </header>
+  );
+}
+
+function Side({ player }: { player: Player }) {
+  const node = player.moment.value.nodes.find(({ slot }) => slot === selected.value);
+  return (
+    <aside class="side" aria-label="Details and events">
+      {node ? <NodeCard {...{ player, node }} /> : <HealingCard {...{ player }} />}
+      <ActiveFaults {...{ player }} />
+      <Feed {...{ player }} />
+    </aside>
+  );
+}
+
+/** The serving nodes of the present. The selected one comes first, so that dialogs propose it. */
+function targets({ recording }: Player, role?: string): string[] {
+  const leader = recording.story.leaderships.at(-1)?.leader;
+  const rank = (slot: string) =>
+    slot === selected.peek() ? 0 : slot === leader || slot === 'peer-1' ? 2 : 1;
+  return [...recording.nodes.values()]
+    .filter((node) => node.state === 'serving' && (role === undefined || node.role === role))
+    .map(({ slot }) => slot)
+    .sort((a, b) => rank(a) - rank(b));
+}
+
+function killLeader(player: Player): void {
+  const leader = player.recording.story.leaderships.at(-1)?.leader;
+  askFault(
+    player,
+    'crash',
+    targets(player).filter((slot) => slot === leader),
+  );
+}
+
+const cutOff = (player: Player) => askFault(player, 'partition', targets(player));
+
+function Toolbar({ player }: { player: Player }) {
+  const cluster = player.recording.name;
+  if (!isAdmin.value) return <Action onClick={() => showDiagram(cluster)}>Space-time diagram</Action>;
+  const more = (
+    <Dialog title={`Cluster ${cluster}`}>
+      <p>Select a node to see the actions for that node.</p>
+      <div class="menu">
+        <Action onClick={() => addNode(player, 'peer')}>Add a peer</Action>
+        <Action onClick={() => addNode(player, 'bootstrap')}>Add a bootstrap node</Action>
+        <Action onClick={() => addNode(player, 'index')}>Add an index node</Action>
+        <Action onClick={() => askTests(cluster)}>Test the nodes</Action>
+        <Action onClick={() => showDiagram(cluster)}>Space-time diagram</Action>
+        <Action kind="harm" onClick={() => deleteCluster(cluster)}>
+          Delete the cluster
+        </Action>
+      </div>
+    </Dialog>
+  );
+  return (
+    <>
+      <Action kind="harm" shortcut="K" onClick={() => killLeader(player)}>
+        Kill the leader
+      </Action>
+      <Action kind="harm" onClick={() => askFault(player, 'crash', targets(player, 'peer'))}>
+        Kill a peer
+      </Action>
+      <Action
+        kind="harm"
+        shortcut="C"
+        refusal={refusalOf(player, 'partition')}
+        onClick={() => cutOff(player)}
+      >
+        Cut a node off
+      </Action>
+      <Action onClick={() => show(more)}>More…</Action>
+    </>
+  );
+}
+
+/** Space plays, the arrows go from event to event, and Esc closes the node's card. K and C open dialogs. */
+export function useKeys(player: Player): void {
+  useEffect(() => {
+    function onKey(event: KeyboardEvent) {
+      const target = event.target as Element;
+      const isTyping = target.closest('dialog, textarea, select, input:not([type=range])');
+      if (isTyping || event.defaultPrevented || event.ctrlKey || event.metaKey || event.altKey) return;
+      const canAct = player.live !== undefined && isAdmin.peek();
+      const actions: Record<string, (() => void) | false> = {
+        ' ': !target.closest('button, a') && (() => player.togglePlaying()),
+        arrowleft: () => player.step(-1),
+        arrowright: () => player.step(1),
+        escape: () => amend({ node: undefined }),
+        k: canAct && (() => killLeader(player)),
+        c: canAct && (() => cutOff(player)),
+      };
+      const action = actions[event.key.toLowerCase()];
+      if (!action) return;
+      event.preventDefault();
+      action();
+    }
+    addEventListener('keydown', onKey);
+    return () => removeEventListener('keydown', onKey);
+  }, [player]);
+}

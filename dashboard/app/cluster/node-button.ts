@@ -1,0 +1,37 @@
+/** What the picture and the list have in common for a node. */
+import { computed } from '@preact/signals';
+import { formatShare } from '../model/format.ts';
+import type { SignName } from '../model/lines.ts';
+import { type NodeMoment, states } from '../model/moment.ts';
+import { amend, route } from '../shell/route.ts';
+
+export const selected = computed(() => route.value.node);
+export const toggleSelected = (slot: string) => amend({ node: selected.peek() === slot ? undefined : slot });
+
+/** One or two words on the node's state. Empty for a node that only serves. */
+export function wordOf({ state, leads, share, isSeed }: NodeMoment): string {
+  if (state !== 'serving') return states[state].word;
+  if (leads) return 'leads';
+  return share === undefined ? '' : isSeed ? 'seed' : share === 1 ? 'done' : formatShare(share);
+}
+
+export function signOf({ state, leads, role, share }: NodeMoment): SignName {
+  if (state !== 'serving') return states[state].sign;
+  return leads ? 'lead' : role !== 'peer' ? 'ok' : share === 1 ? 'done' : 'wait';
+}
+
+export const labelOf = (node: NodeMoment) => `${node.slot}, ${wordOf(node) || 'serves'}`;
+
+/** Makes an SVG group act as the node's button. */
+export const buttonProps = (node: NodeMoment) => ({
+  role: 'button' as const,
+  tabindex: 0,
+  'aria-label': labelOf(node),
+  'aria-pressed': selected.value === node.slot,
+  onClick: () => toggleSelected(node.slot),
+  onKeyDown(event: KeyboardEvent) {
+    if (event.key !== 'Enter' && event.key !== ' ') return;
+    event.preventDefault();
+    toggleSelected(node.slot);
+  },
+});

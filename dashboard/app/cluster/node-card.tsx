@@ -1,0 +1,96 @@
+/** The card of the selected node: its pieces, rates, transfers and actions. */
+
+import { PieceBars } from '../files/piece-bars.tsx';
+import { formatRate, formatShare } from '../model/format.ts';
+import { type NodeMoment, rateWindowMs, states } from '../model/moment.ts';
+import { Action, Problem } from '../shell/dialog.tsx';
+import { amend } from '../shell/route.ts';
+import { isAdmin } from '../shell/session.ts';
+import { askFault, faultActions, refusalOf } from './faults.tsx';
+import { showLog, showReputation } from './inspect.tsx';
+import { redeployNode, removeNode } from './operations.tsx';
+import type { Player } from './player.ts';
+
+export function NodeCard({ player, node }: { player: Player; node: NodeMoment }) {
+  const { recording, live } = player;
+  const { slot, role, state, generation, share } = node;
+  const { torrent, timeMs, rateMs, term } = player.moment.value;
+  const series = recording.series.get(torrent?.infoHash ?? '')?.get(slot);
+  const rateOf = (name: 'downloadedBytes' | 'uploadedBytes') =>
+    series && formatRate(series.rate(name, rateMs - rateWindowMs, rateMs));
+  const detail = recording.detailAt(torrent?.infoHash, timeMs);
+  const pieces = detail?.pieces.find((each) => each.slot === slot);
+  const sources = detail?.links.filter(({ to }) => to === slot).slice(0, 3) ?? [];
+  const current = player.isFollowing.value ? recording.nodes.get(slot) : undefined;
+  const facts = {
+    State: node.leads && state === 'serving' ? `leads, term ${term}` : states[state].word,
+    Machine: `no. ${generation}`,
+    Has: share !== undefined && formatShare(share),
+    In: rateOf('downloadedBytes'),
+    Out: rateOf('uploadedBytes'),
+    'DHT nodes': current?.dhtNodes?.toString(),
+    Rows: current?.index?.rows.toString(),
+    Client: current?.client?.name,
+  };
+  const holding = current?.torrents.find(({ infoHash }) => infoHash === torrent?.infoHash);
+  return (
+    <section class="card" aria-label={slot}>
+      <h2>
+        {slot}
+        <Action kind="plain" onClick={() => amend({ node: undefined })}>
+          Close
+        </Action>
+      </h2>
+      {current && (
+        <p>
+          {[`${current.address.host}:${current.address.port}`, current.machine, current.placement?.zone]
+            .filter(Boolean)
+            .join(', ')}
+        </p>
+      )}
+      {pieces && <PieceBars rows={[pieces]} label={`The pieces that ${slot} has`} />}
+      <dl class="facts">
+        {Object.entries(facts).map(
+          ([name, value]) =>
+            value && (
+              <div key={name}>
+                <dt>{name}</dt> <dd>{value}</dd>
+              </div>
+            ),
+        )}
+      </dl>
+      {sources.length > 0 && (
+        <p>
+          Gets{' '}
+          {sources
+            .map(({ from = 'outside', bytesPerSecond }) => `${formatRate(bytesPerSecond)} from ${from}`)
+            .join(', ')}
+          .
+        </p>
+      )}
+      {current?.suspectedBy && <p>Suspected by {current.suspectedBy.join(', ')}.</p>}
+      <Problem text={current?.reason ?? holding?.message} />
+      {live && (
+        <div class="row">
+          {isAdmin.value &&
+            faultActions.map(([kind, label]) => (
+              <Action
+                key={kind}
+                kind={kind === 'crash' ? 'harm' : undefined}
+                refusal={refusalOf(player, kind)}
+                onClick={() => askFault(player, kind, [slot])}
+              >
+                {label}
+              </Action>
+            ))}
+          {isAdmin.value && <Action onClick={() => redeployNode(player, slot)}>Redeploy</Action>}
+          {isAdmin.value && <Action onClick={() => removeNode(player, slot)}>Remove</Action>}
+          <Action onClick={() => showLog(recording.name, slot, generation)}>Log</Action>
+          {role === 'peer' && (
+            <Action onClick={() => showReputation(recording.name, slot)}>Reputation</Action>
+          )}
+        </div>
+      )}
+    </section>
+  );
+}

@@ -1,0 +1,73 @@
+/** The list of all nodes. It renders only the rows in view, because a cluster can have thousands. */
+import { useState } from 'preact/hooks';
+import { type Moment, type NodeMoment, states } from '../model/moment.ts';
+import { useSize } from '../shell/hooks.ts';
+import { Meter, Sign } from '../shell/sign.tsx';
+import { isPhone } from '../shell/theme.ts';
+import { labelOf, selected, signOf, toggleSelected, wordOf } from './node-button.ts';
+import type { Player } from './player.ts';
+
+/** Extra rows above and below the view, so that the Tab key always finds a next row. */
+const spareRows = 4;
+const titles = { bootstrap: 'Ring', index: 'Index', peer: 'Swarm' };
+
+type Heading = { readonly title: string; readonly summary: string };
+
+function rowsOf({ nodes, spread }: Moment): (NodeMoment | Heading)[] {
+  return Object.entries(titles).flatMap(([wanted, title]) => {
+    const group = nodes.filter(({ role }) => role === wanted);
+    const summary =
+      wanted === 'peer' && spread.leeches > 0
+        ? `${spread.complete} of ${spread.leeches} done`
+        : `${group.filter(({ state }) => state === 'serving').length} of ${group.length} serve`;
+    return group.length === 0 ? [] : [{ title, summary }, ...group];
+  });
+}
+
+export function NodeList({ player }: { player: Player }) {
+  const { ref, height } = useSize<HTMLElement>();
+  const [scrolled, setScrolled] = useState(0);
+  const rowHeight = isPhone.value ? 40 : 24;
+  const rows = rowsOf(player.moment.value);
+  const first = Math.max(0, Math.floor(scrolled / rowHeight) - spareRows);
+  const visible = rows.slice(first, first + Math.ceil(height / rowHeight) + 2 * spareRows);
+  return (
+    <aside ref={ref} class="nodes" aria-label="Nodes" onScroll={() => setScrolled(ref.current!.scrollTop)}>
+      <div style={{ height: `${rows.length * rowHeight}px`, paddingTop: `${first * rowHeight}px` }}>
+        {visible.map((row) =>
+          'title' in row ? (
+            <h2 key={row.title}>
+              {row.title} <span>{row.summary}</span>
+            </h2>
+          ) : (
+            <Row key={row.slot} node={row} />
+          ),
+        )}
+      </div>
+    </aside>
+  );
+}
+
+function Row({ node }: { node: NodeMoment }) {
+  const { slot, generation, state, share = 1 } = node;
+  return (
+    <button
+      type="button"
+      class="node"
+      aria-label={labelOf(node)}
+      aria-pressed={selected.value === slot}
+      onClick={() => toggleSelected(slot)}
+    >
+      <Sign name={signOf(node)} />
+      <span>
+        {slot}
+        {generation > 1 && <span class="generation">@{generation}</span>}
+      </span>
+      {state === 'serving' && share < 1 ? (
+        <Meter share={share} />
+      ) : (
+        <small class={`in-${states[state].colour}`}>{wordOf(node)}</small>
+      )}
+    </button>
+  );
+}

@@ -1,0 +1,97 @@
+/** The actions that change a cluster's size, and that create and delete clusters. */
+import type { Role } from '@skep/contract';
+import { attempt, Dialog, Field, show, type Values } from '../shell/dialog.tsx';
+import { amend, visitCluster } from '../shell/route.ts';
+import { api } from '../shell/session.ts';
+import type { Player } from './player.ts';
+
+export const addNode = ({ recording }: Player, role: Role) =>
+  attempt(async () => {
+    const { slot } = await api.addNode({ params: { cluster: recording.name }, body: { role } });
+    amend({ t: undefined });
+    return `Added ${slot}. It is starting.`;
+  });
+
+/** Asks, acts, and then shows the present. */
+function confirmThen(
+  question: { title: string; confirm: string },
+  text: string,
+  act: () => Promise<unknown>,
+) {
+  show(
+    <Dialog
+      {...question}
+      isHarmful
+      onConfirm={() => act().then(() => amend({ t: undefined, node: undefined }))}
+    >
+      <p>{text}</p>
+    </Dialog>,
+  );
+}
+
+export const removeNode = ({ recording }: Player, slot: string) =>
+  confirmThen(
+    { title: `Remove ${slot}?`, confirm: 'Remove it' },
+    'It stops, and nothing replaces it. Data that only this node has is lost to the cluster.',
+    () => api.removeNode({ params: { cluster: recording.name, slot } }),
+  );
+
+export const redeployNode = ({ recording }: Player, slot: string) =>
+  confirmThen(
+    { title: `Redeploy ${slot}?`, confirm: 'Redeploy it' },
+    'Its machine stops, and a new one starts at the same address.',
+    () => api.redeployNode({ params: { cluster: recording.name, slot } }),
+  );
+
+export const cancelRedeployment = ({ recording }: Player, slot: string, generation: number) =>
+  confirmThen(
+    { title: `Cancel the replacement of ${slot}?`, confirm: 'Cancel it' },
+    'The new machine stops. The slot stays empty until you redeploy it.',
+    () =>
+      api.cancelRedeployment({ params: { cluster: recording.name, redeployment: `${slot}@${generation}` } }),
+  );
+
+export function deleteCluster(cluster: string): void {
+  async function confirm({ text }: Values) {
+    if (text('name') !== cluster) throw new Error(`Type ${cluster} to confirm.`);
+    await api.deleteCluster({ params: { cluster } });
+  }
+  show(
+    <Dialog title={`Delete the cluster ${cluster}?`} confirm="Delete it" onConfirm={confirm} isHarmful>
+      <p>All its nodes stop. Their downloads and the events are deleted. You cannot undo this.</p>
+      <Field label="Name of the cluster" name="name" />
+    </Dialog>,
+  );
+}
+
+export function createCluster(onCreated: () => void): void {
+  async function confirm({ text, number, rate }: Values) {
+    const { name } = await api.createCluster({
+      body: {
+        ...{
+          name: text('name'),
+          bootstrap: number('bootstrap'),
+          index: number('index'),
+          peers: number('peers'),
+        },
+        uploadBytesPerSecond: rate('upload'),
+        ...(text('network') !== '' && { network: { latencyMs: 0 } }),
+      },
+    });
+    onCreated();
+    visitCluster({ cluster: name });
+  }
+  show(
+    <Dialog title="New cluster" confirm="Start it" onConfirm={confirm}>
+      <p>Each node is a real process, container or machine.</p>
+      <Field label="Name" name="name" value="lab" />
+      <Field label="Bootstrap nodes" name="bootstrap" value={3} range={[1, 100]} />
+      <Field label="Index nodes" name="index" value={1} range={[0, 100]} />
+      <Field label="Peers" name="peers" value={7} range={[0, 10_000]} />
+      <Field label="Upload limit per node" name="upload" value="2 MB/s" placeholder="no limit" isOptional />
+      <label class="check">
+        <input type="checkbox" name="network" defaultChecked /> Allow network, clock and disk faults
+      </label>
+    </Dialog>,
+  );
+}

@@ -1,0 +1,123 @@
+/** The playhead. It sets the moment for everything on the page. */
+import { computed, effect, signal } from '@preact/signals';
+import { momentOf } from '../model/moment.ts';
+import { amend, route } from '../shell/route.ts';
+import { prefersStillness } from '../shell/theme.ts';
+import { LiveSource, type Source } from './source.ts';
+
+export const speeds = ['auto', 1, 4, 16, 0.1] as const;
+/** The automatic speed during an election, which is too quick to follow otherwise. */
+const electionSpeed = 0.1;
+const maxSlowedMs = 600;
+/** Above this number of nodes, the picture has no moving dots, so a live page needs fewer frames. */
+const maxAnimatedNodes = 80;
+
+export class Player {
+  readonly source: Source;
+  /** Set for a live cluster, which also allows actions. */
+  readonly live: LiveSource | undefined;
+  readonly nowMs = signal(0);
+  readonly isPlaying = signal(false);
+  readonly speed = signal<(typeof speeds)[number]>('auto');
+  readonly #t = computed(() => route.value.t);
+  readonly #torrent = computed(() => route.value.torrent);
+  readonly #stopEffect: () => void;
+  #frame = 0;
+
+  /** Whether the playhead follows the present. */
+  readonly isFollowing = computed(() => this.live !== undefined && this.#t.value === undefined);
+
+  readonly timeMs = computed(() => {
+    if (this.isFollowing.value) return this.nowMs.value;
+    const wantedMs = 1_000 * (Number(this.#t.value) || 0);
+    return Math.min(this.nowMs.value, this.recording.startMs + Math.max(0, wantedMs));
+  });
+
+  /** The present, as far as it matters to the moment. A playhead in the past then needs no redraw for each tick. */
+  readonly #nearNowMs = computed(() => Math.min(this.nowMs.value, this.timeMs.value + 61_000));
+
+  readonly moment = computed(() => {
+    void this.source.version.value;
+    return momentOf(this.recording, this.timeMs.value, this.#nearNowMs.value, this.#torrent.value);
+  });
+
+  constructor(source: Source) {
+    this.source = source;
+    this.live = source instanceof LiveSource ? source : undefined;
+    this.isPlaying.value = this.live === undefined && this.#t.peek() === undefined;
+    this.#stopEffect = effect(() => {
+      void source.version.value;
+      this.nowMs.value = source.nowMs();
+    });
+    this.#tick(performance.now());
+  }
+
+  get recording() {
+    return this.source.recording;
+  }
+
+  /** Seconds of the recording per second. */
+  get pace(): number {
+    const speed = this.speed.value;
+    if (speed !== 'auto') return speed;
+    const timeMs = this.timeMs.value;
+    const isElection = this.recording.story.healings.some(
+      ({ steps: { elected = -Infinity, noticed = 0 } }) =>
+        timeMs > Math.max(noticed - 50, elected - maxSlowedMs) && timeMs < elected + 100,
+    );
+    return isElection ? electionSpeed : 1;
+  }
+
+  /** Moves the playhead. At the right end, a cluster is live again. */
+  seek(timeMs: number): void {
+    const { startMs } = this.recording;
+    const nowMs = this.nowMs.peek();
+    if (timeMs >= nowMs) this.isPlaying.value = false;
+    const seconds = Math.ceil(Math.min(nowMs, Math.max(startMs, timeMs)) - startMs) / 1_000;
+    amend({ t: this.live && timeMs >= nowMs ? undefined : String(seconds) });
+  }
+
+  stopAt(timeMs: number): void {
+    this.isPlaying.value = false;
+    this.seek(timeMs);
+  }
+
+  playFrom(timeMs: number): void {
+    this.seek(timeMs);
+    this.isPlaying.value = true;
+  }
+
+  togglePlaying(): void {
+    const timeMs = this.timeMs.peek();
+    if (this.isFollowing.peek() || this.isPlaying.peek())
+      this.stopAt(this.isFollowing.peek() ? timeMs - 2 : timeMs);
+    else this.playFrom(timeMs >= this.recording.endMs ? this.recording.startMs : timeMs);
+  }
+
+  /** Goes to the next or the previous event. */
+  step(direction: 1 | -1): void {
+    const timeMs = this.timeMs.peek();
+    const times = this.recording.lines.filter(({ isDetail }) => !isDetail).map(({ atMs }) => atMs);
+    const next =
+      direction > 0 ? times.find((atMs) => atMs > timeMs) : times.findLast((atMs) => atMs < timeMs - 1);
+    this.stopAt(next ?? direction * Infinity);
+  }
+
+  close(): void {
+    cancelAnimationFrame(this.#frame);
+    this.#stopEffect();
+    this.live?.close();
+  }
+
+  #tick(sinceMs: number): void {
+    this.#frame = requestAnimationFrame((frameMs) => {
+      const isPlaying = this.isPlaying.peek() && !this.isFollowing.peek();
+      const isAnimated = this.isFollowing.peek() && this.recording.slots.length <= maxAnimatedNodes;
+      const everyMs = isPlaying ? 16 : isAnimated && !prefersStillness.peek() ? 40 : 250;
+      if (frameMs - sinceMs < everyMs) return this.#tick(sinceMs);
+      this.nowMs.value = this.source.nowMs();
+      if (isPlaying) this.seek(this.timeMs.peek() + Math.min(250, frameMs - sinceMs) * this.pace);
+      this.#tick(frameMs);
+    });
+  }
+}

@@ -1,0 +1,191 @@
+/** Fills a `Recording` from a live cluster or from a finished run. */
+import { signal } from '@preact/signals';
+import type { ClusterEvent, ClusterView, NodeChanges, Page, RunSample, Sample } from '@skep/contract';
+import { seriesOf } from '@skep/contract/samples';
+import { EventStreamParser } from '@skep/contract/server-sent-events';
+import { Recording } from '../model/recording.ts';
+import { pause } from '../shell/hooks.ts';
+import { api, hasStatus } from '../shell/session.ts';
+
+/** The stream has a message at least every 15 s. */
+const maxSilenceMs = 20_000;
+const retryMs = 1_000;
+const redrawMs = 100;
+
+export interface Source {
+  readonly recording: Recording;
+  /** Increases when the recording has changed. */
+  readonly version: { readonly value: number };
+  /** The present of a live cluster, or the end of a run. It stands still while the connection is lost. */
+  nowMs(): number;
+}
+
+export class LiveSource implements Source {
+  readonly recording: Recording;
+  readonly version = signal(0);
+  /** When the connection was lost, by `performance.now`. */
+  readonly lostAtMs = signal<number | undefined>(undefined);
+  readonly #params: { cluster: string };
+  readonly #closing = new AbortController();
+  /** The control API's clock minus `performance.now`. */
+  #offsetMs: number | undefined;
+  #lastSequence = 0;
+  #lastSampleMs = 0;
+  #redrawTimer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor({ name, createdAtMs, spec }: ClusterView) {
+    this.recording = new Recording({ name, startMs: createdAtMs, spec });
+    this.#params = { cluster: name };
+    void this.#follow();
+  }
+
+  nowMs(): number {
+    if (this.#offsetMs === undefined) return this.recording.startMs;
+    return (this.lostAtMs.peek() ?? performance.now()) + this.#offsetMs;
+  }
+
+  close(): void {
+    this.#closing.abort();
+  }
+
+  /** Reads the list of torrents again. Their settings cause no events. */
+  async refreshTorrents(): Promise<void> {
+    for (const torrent of await api.listTorrents({ params: this.#params }))
+      this.recording.setTorrent(torrent);
+    this.#redrawSoon();
+  }
+
+  /** Records the pieces and transfers of a torrent. */
+  async refreshDetail(infoHash: string): Promise<void> {
+    const params = { ...this.#params, infoHash };
+    const [pieces, links] = await Promise.all([api.listPieces({ params }), api.listLinks({ params })]);
+    this.recording.addDetail({ atMs: this.nowMs(), infoHash, pieces, links });
+    this.#redrawSoon();
+  }
+
+  async #follow(): Promise<void> {
+    while (!this.#closing.signal.aborted) {
+      try {
+        await this.#read();
+      } catch (error) {
+        // The list of clusters will drop it soon.
+        if (hasStatus(error, 404)) return;
+      }
+      this.lostAtMs.value ??= performance.now();
+      await pause(retryMs);
+    }
+  }
+
+  /** Continues after the last event and the last sample, so that a new connection loses and repeats nothing. */
+  async #read(): Promise<void> {
+    const silence = new AbortController();
+    let timer = setTimeout(() => silence.abort(), maxSilenceMs);
+    try {
+      const response = await api.streamEvents({
+        params: this.#params,
+        query: { after: this.#lastSequence, samplesAfter: this.#lastSampleMs },
+        timeoutMs: Infinity,
+        signal: AbortSignal.any([this.#closing.signal, silence.signal]),
+      });
+      const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
+      const parser = new EventStreamParser();
+      for (let isFirst = true, chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+        clearTimeout(timer);
+        timer = setTimeout(() => silence.abort(), maxSilenceMs);
+        for (const { type, data } of parser.push(chunk.value)) {
+          if (type === 'event') this.#onEvent(JSON.parse(data));
+          if (type === 'samples') this.#onSamples(JSON.parse(data));
+          if (type !== 'nodes') continue;
+          this.#onNodes(JSON.parse(data), isFirst);
+          isFirst = false;
+        }
+        this.#redrawSoon();
+      }
+    } finally {
+      clearTimeout(timer);
+      silence.abort();
+    }
+  }
+
+  #onEvent({ sequence, atMs, happenedAtMs = atMs, kind, slot, generation, data }: ClusterEvent): void {
+    if (sequence > this.#lastSequence + 1) this.recording.gapsMs.push(atMs);
+    this.#lastSequence = sequence;
+    this.recording.addEvent({ atMs: happenedAtMs, kind, slot, generation, data });
+    if (kind === 'torrent-added' && this.#offsetMs !== undefined) void this.refreshTorrents().catch(() => {});
+  }
+
+  #onSamples(samples: readonly Sample[]): void {
+    for (const sample of samples) this.recording.addSample(sample);
+    this.#lastSampleMs = samples.at(-1)?.atMs ?? this.#lastSampleMs;
+  }
+
+  #onNodes({ nowMs, lease, changed, removed }: NodeChanges, isFirst: boolean): void {
+    const { recording } = this;
+    if (isFirst) recording.nodes.clear();
+    recording.setNodes(changed, removed);
+    // The message with the least delay gives the best estimate. `performance.now` may stop while a laptop sleeps.
+    this.#offsetMs = Math.max(isFirst ? -Infinity : this.#offsetMs!, nowMs - performance.now());
+    if (lease.untilMs !== undefined && lease.untilMs !== recording.leases.at(-1)?.untilMs)
+      recording.leases.push({ atMs: nowMs, untilMs: lease.untilMs });
+    if (recording.leases.length > 10_000) recording.leases.splice(0, 1_000);
+    this.lostAtMs.value = undefined;
+  }
+
+  #redrawSoon(): void {
+    // The first `nodes` message follows the old events. Before it, the picture would be out of date.
+    if (this.#offsetMs === undefined) return;
+    this.#redrawTimer ??= setTimeout(
+      () => {
+        this.#redrawTimer = undefined;
+        this.version.value += 1;
+      },
+      this.version.peek() === 0 ? 0 : redrawMs,
+    );
+  }
+}
+
+export async function* pagesOf<T>(read: (query: { cursor: number; limit: number }) => Promise<Page<T>>) {
+  for (let cursor: number | undefined = 0; cursor !== undefined; ) {
+    const page: Page<T> = await read({ cursor, limit: 5_000 });
+    yield* page.items;
+    cursor = page.next;
+  }
+}
+
+/** Loads a finished run. Rejects if it has no results. */
+export async function loadRun(run: string): Promise<Source> {
+  const params = { run };
+  const { record, variant, seed, problem } = await api.getRun({ params });
+  if (record === undefined)
+    throw new Error(problem ?? `Run ${run} has not finished, so it cannot be replayed.`);
+  const recording = new Recording({
+    name: [record.scenario, variant === record.scenario ? '' : variant, `seed ${seed}`]
+      .filter(Boolean)
+      .join(', '),
+    startMs: 0,
+    endMs: Math.max(1_000, record.durationMs ?? 0),
+  });
+  for (const { infoHash, content, lengthBytes } of record.downloads)
+    recording.setTorrent({ infoHash, name: content, lengthBytes });
+  for await (const event of pagesOf((query) => api.listRunEvents({ params, query })))
+    recording.addEvent(event);
+  const addSample = sampleAdder(recording);
+  for await (const sample of pagesOf((query) => api.listRunSamples({ params, query }))) addSample(sample);
+  return { recording, version: { value: 1 }, nowMs: () => recording.endMs };
+}
+
+/** A run has a sample of every node at regular times. A recording needs only the changes. */
+function sampleAdder(recording: Recording): (sample: RunSample) => void {
+  const sampledMs = new Map<string, number>();
+  const counters = new Map<string, string>();
+  return ({ slot, atMs, torrents }) => {
+    for (const { infoHash, haveBytes, downloadedBytes, uploadedBytes } of torrents) {
+      const series = seriesOf({ slot, infoHash });
+      const values = { haveBytes, downloadedBytes, uploadedBytes };
+      if (counters.get(series) === JSON.stringify(values)) continue;
+      counters.set(series, JSON.stringify(values));
+      recording.addSample({ slot, infoHash, sinceMs: sampledMs.get(slot) ?? atMs, atMs, ...values });
+    }
+    sampledMs.set(slot, atMs);
+  };
+}

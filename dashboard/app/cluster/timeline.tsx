@@ -1,0 +1,273 @@
+/** The timeline at the bottom: the playhead, the faults, the swarm's rate and the progress of each copy. */
+import { useMemo, useState } from 'preact/hooks';
+import { formatClock, formatRate, roundStep } from '../model/format.ts';
+import { faultLabel } from '../model/lines.ts';
+import { rateWindowMs } from '../model/moment.ts';
+import type { RecordedTorrent, Recording } from '../model/recording.ts';
+import { Action } from '../shell/dialog.tsx';
+import { useSize } from '../shell/hooks.ts';
+import { SignPath } from '../shell/sign.tsx';
+import { type Player, speeds } from './player.ts';
+
+const spans = { '10 min': 600_000, '1 min': 60_000, '1 hour': 3_600_000, all: Infinity };
+const maxCopyLines = 24;
+/** The rate sums at most this many series and scales the sum up, so that a large cluster stays quick to draw. */
+const maxSummedSeries = 200;
+const maxMarks = 60;
+
+interface Frame {
+  readonly width: number;
+  readonly height: number;
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+const margin = 10;
+const xOf = ({ width, fromMs, toMs }: Frame, timeMs: number) =>
+  margin + ((timeMs - fromMs) / (toMs - fromMs)) * (width - 3 * margin);
+
+export function Timeline({ player }: { player: Player }) {
+  const { ref, width, height } = useSize<HTMLDivElement>();
+  const [span, setSpan] = useState<keyof typeof spans>(player.live ? '10 min' : 'all');
+  const { recording } = player;
+  const { timeMs, spread, torrent } = player.moment.value;
+  const nowMs = player.nowMs.value;
+  const frame = { width, height, ...rangeOf(recording, timeMs, nowMs, spans[span]) };
+  // A live cluster changes many times a second, but the tracks need only one redraw per second.
+  const second = Math.floor(nowMs / 1_000);
+  const marks = recording.story.faults.length + recording.story.healings.length;
+  const tracks = useMemo(
+    () => <Tracks {...{ recording, frame, torrent, nowMs }} />,
+    [
+      recording,
+      width,
+      height,
+      frame.fromMs,
+      frame.toMs,
+      torrent,
+      second,
+      marks,
+      player.source.version.value > 0,
+    ],
+  );
+  const x = xOf(frame, timeMs);
+  const isFollowing = player.isFollowing.value;
+  const isRunning = isFollowing || player.isPlaying.value;
+  const speed = player.speed.value;
+  const nextOf = <T,>(all: readonly T[], one: T) => all[(all.indexOf(one) + 1) % all.length]!;
+  return (
+    <section class="dock" aria-label="Time">
+      <div class="deck">
+        <div class="controls">
+          <button
+            type="button"
+            class="play"
+            aria-label={isRunning ? 'Pause' : 'Play'}
+            onClick={() => player.togglePlaying()}
+          >
+            <svg width="12" height="12" aria-hidden="true">
+              <path
+                d={isRunning ? 'M2 1h3v10H2zM7 1h3v10H7z' : 'M2.5.5 11 6l-8.5 5.5z'}
+                fill="currentColor"
+              />
+            </svg>
+          </button>
+          <span class="clock">{formatClock(timeMs - recording.startMs)}</span>
+          {isFollowing ? (
+            <span class="live">live</span>
+          ) : (
+            <Action kind="plain" onClick={() => (player.speed.value = nextOf(speeds, speed))}>
+              <span class="unseen">Speed: </span>
+              {speed !== 'auto' ? `${speed}×` : player.pace < 1 ? 'slowed' : 'auto'}
+            </Action>
+          )}
+        </div>
+        <p class="figure">
+          <b>{formatRate(spread.downloadRate)}</b>received by the swarm
+        </p>
+        <p class="figure">
+          <b>
+            {spread.complete} of {spread.leeches}
+          </b>
+          copies complete
+        </p>
+        <div class="ranges">
+          <Action kind="plain" onClick={() => setSpan(nextOf(Object.keys(spans), span) as typeof span)}>
+            Range: {span}
+          </Action>
+          {player.live && !isFollowing && (
+            <Action kind="plain" onClick={() => player.seek(Infinity)}>
+              Go live
+            </Action>
+          )}
+        </div>
+      </div>
+      <div class="tracks" ref={ref}>
+        <input
+          type="range"
+          aria-label="Moment shown"
+          aria-valuetext={isFollowing ? 'live' : formatClock(timeMs - recording.startMs)}
+          max={frame.toMs - frame.fromMs}
+          value={Math.round(timeMs - frame.fromMs)}
+          onInput={({ currentTarget }) => player.stopAt(frame.fromMs + currentTarget.valueAsNumber)}
+        />
+        {width > 0 && (
+          <svg {...{ width, height }} aria-hidden="true">
+            {tracks}
+            <rect
+              class="veil"
+              x={x}
+              width={isFollowing ? 0 : Math.max(0, width - x)}
+              height={height < 90 ? height : height - 21}
+            />
+            <path class="playhead" d={`M${x} 0V${height}`} />
+            <circle class="knob" cx={x} cy="6" r="6" />
+          </svg>
+        )}
+      </div>
+    </section>
+  );
+}
+
+/** The range moves in steps, so that it stands still while the user drags. */
+function rangeOf({ startMs, endMs }: Recording, timeMs: number, nowMs: number, spanMs: number) {
+  const stepMs = roundStep(Math.max(30_000, Math.min(spanMs, nowMs - startMs)), 6);
+  const roundUp = (ms: number) => startMs + stepMs * Math.ceil((ms - startMs + 1) / stepMs);
+  let toMs = Math.min(endMs, Math.max(startMs + 30_000, roundUp(nowMs)));
+  if (timeMs < toMs - spanMs) toMs -= spanMs * Math.ceil((toMs - spanMs - timeMs) / spanMs);
+  return {
+    fromMs: Math.max(startMs, toMs - spanMs),
+    toMs: Math.min(endMs, Math.max(toMs, startMs + Math.min(spanMs, 30_000))),
+  };
+}
+
+interface TracksProps {
+  readonly recording: Recording;
+  readonly frame: Frame;
+  readonly torrent: RecordedTorrent | undefined;
+  readonly nowMs: number;
+}
+
+function Tracks({ recording, frame, torrent, nowMs }: TracksProps) {
+  const { width, height, fromMs, toMs } = frame;
+  const isSmall = height < 90;
+  const [bottom, base, tall] = isSmall ? [height, height - 4, 28] : [height - 22, 108, 48];
+  const all = [...(recording.series.get(torrent?.infoHash ?? '')?.values() ?? [])];
+  const some = (count: number) => all.filter((_, place) => place % Math.ceil(all.length / count) === 0);
+  const summed = some(maxSummedSeries);
+  const stepMs = (toMs - fromMs) / Math.min(all.length > maxSummedSeries ? 60 : 160, width / 4);
+  const times = Array.from(
+    { length: (Math.min(toMs, nowMs) - fromMs) / stepMs + 1 },
+    (_, step) => fromMs + step * stepMs,
+  );
+  const windowMs = Math.max(rateWindowMs, stepMs);
+  const rates = times.map((ms) => {
+    const endMs = Math.min(ms + windowMs / 2, nowMs - recording.lagMs);
+    const sum = summed.reduce(
+      (total, series) => total + series.rate('downloadedBytes', endMs - windowMs, endMs),
+      0,
+    );
+    return (sum * all.length) / (summed.length || 1);
+  });
+  const peak = Math.max(0, ...rates);
+  const line = (yOf: (ms: number, step: number) => number) =>
+    times.map((ms, step) => `${xOf(frame, ms).toFixed(1)} ${yOf(ms, step).toFixed(1)}`).join('L');
+  const rateLine = line((_, step) => base - (tall * rates[step]!) / (peak || 1));
+  const tickMs = roundStep(toMs - fromMs, Math.max(2, width / 80));
+  const firstTick = Math.ceil((fromMs - recording.startMs) / tickMs);
+  const ticks = Array.from(
+    { length: (toMs - recording.startMs) / tickMs - firstTick + 1 },
+    (_, at) => (firstTick + at) * tickMs,
+  );
+  return (
+    <g>
+      <Marks {...{ recording, frame, nowMs, bottom }} />
+      {peak > 0 && <path class="rate-area" d={`M${margin} ${base}L${rateLine}V${base}Z`} />}
+      {peak > 0 && <path class="rate" d={`M${rateLine}`} />}
+      {!isSmall && (
+        <>
+          <path
+            class="grid"
+            d={`M${margin} ${base}H${width - 2 * margin}M${margin} ${bottom}H${width - 2 * margin}`}
+          />
+          <path
+            class="copies"
+            d={some(maxCopyLines)
+              .map(
+                (series) =>
+                  `M${line((ms) => bottom - 1 - (36 * (series.at(ms)?.haveBytes ?? 0)) / (torrent?.lengthBytes || Infinity))}`,
+              )
+              .join('')}
+          />
+          {ticks.map((ms) => (
+            <text
+              key={ms}
+              class="axis"
+              x={xOf(frame, recording.startMs + ms)}
+              y={height - 7}
+              text-anchor={ms ? 'middle' : 'start'}
+            >
+              {formatClock(ms).replace(/\.0$/, '')}
+            </text>
+          ))}
+        </>
+      )}
+    </g>
+  );
+}
+
+/** A band for each fault and each healing, and a note for each gap in the journal. */
+function Marks({ recording, frame, nowMs, bottom }: Omit<TracksProps, 'torrent'> & { bottom: number }) {
+  const { faults, healings } = recording.story;
+  const starts = new Set(faults.map(({ fromMs }) => fromMs));
+  const ends = new Map(healings.map(({ fromMs, endMs = nowMs }) => [fromMs, endMs]));
+  const marks = [
+    ...faults.map((fault) => ({
+      fromMs: fault.fromMs,
+      toMs: Math.max(fault.untilMs, ends.get(fault.fromMs) ?? 0),
+      look: fault.kind === 'crash' || fault.kind === 'restart' ? ('dead' as const) : ('doubt' as const),
+      label: faultLabel(fault),
+    })),
+    ...healings
+      .filter(({ fromMs }) => !starts.has(fromMs))
+      .map(({ slot, fromMs, endMs = nowMs }) => ({
+        fromMs,
+        toMs: endMs,
+        look: 'dead' as const,
+        label: `${slot} down`,
+      })),
+    ...recording.gapsMs.map((ms) => ({
+      fromMs: ms,
+      toMs: ms,
+      look: 'doubt' as const,
+      label: 'Earlier events are missing',
+    })),
+  ]
+    .filter(({ fromMs, toMs }) => toMs >= frame.fromMs && fromMs <= frame.toMs)
+    .sort((a, b) => a.fromMs - b.fromMs)
+    .slice(-maxMarks);
+  // A label takes the first of two rows that has room.
+  const rowEnds = frame.height < 90 ? [0] : [0, 0];
+  const drawn = marks.map(({ fromMs, toMs, look, label }) => {
+    const x = Math.max(0, xOf(frame, fromMs));
+    const row = rowEnds.findIndex((end) => end <= x);
+    const labelWidth = 34 + 6.6 * label.length;
+    const labelX = Math.min(x, frame.width - labelWidth);
+    if (row >= 0) rowEnds[row] = x + labelWidth;
+    return (
+      <g key={`${fromMs} ${label}`} class={`mark is-${look}`}>
+        <rect x={x} width={Math.max(0, xOf(frame, Math.min(toMs, frame.toMs)) - x)} height={bottom} />
+        <path class="start" d={`M${x} 0V${bottom}`} />
+        {row >= 0 && (
+          <g transform={`translate(${labelX + 13} ${14 + 18 * row})`}>
+            <SignPath name={look === 'dead' ? 'dead' : 'cut'} />
+            <text x="11" y="4.5">
+              {label}
+            </text>
+          </g>
+        )}
+      </g>
+    );
+  });
+  return <g>{drawn}</g>;
+}

@@ -1,0 +1,40 @@
+import { useComputed } from '@preact/signals';
+import type { ClusterView } from '@skep/contract';
+import { useEffect, useState } from 'preact/hooks';
+import { usePoll } from '../shell/hooks.ts';
+import { messageOf } from '../shell/session.ts';
+import { Player } from './player.ts';
+import { LiveSource, loadRun } from './source.ts';
+
+/** Returns the player of a recorded run, or else of a live cluster. It is undefined while it loads. */
+export function usePlayer(run: string | undefined, cluster: ClusterView | undefined) {
+  const key = run ?? cluster?.uid;
+  const [state, setState] = useState<{ key?: string; player?: Player; error?: string }>({});
+  useEffect(() => {
+    if (key === undefined) return;
+    let isCurrent = true;
+    let player: Player | undefined;
+    (run === undefined ? Promise.resolve(new LiveSource(cluster!)) : loadRun(run)).then(
+      (source) => {
+        player = new Player(source);
+        if (isCurrent) setState({ key, player });
+        else player.close();
+      },
+      (error) => isCurrent && setState({ key, error: messageOf(error) }),
+    );
+    return () => {
+      isCurrent = false;
+      player?.close();
+    };
+  }, [key]);
+  return state.key === key ? state : {};
+}
+
+/** Keeps the torrents, and the pieces and transfers of the shown one, up to date. It renders nothing. */
+export function Refresher({ player, live }: { player: Player; live: LiveSource }) {
+  const infoHash = useComputed(() => player.moment.value.torrent?.infoHash).value;
+  const refreshDetail = async () => (document.hidden ? undefined : live.refreshDetail(infoHash!));
+  usePoll(infoHash, refreshDetail, Math.min(4_000, Math.max(1_000, 4 * player.recording.nodes.size)));
+  usePoll('', () => live.refreshTorrents(), 5_000);
+  return null;
+}

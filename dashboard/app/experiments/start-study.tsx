@@ -1,0 +1,61 @@
+import { useState } from 'preact/hooks';
+import { Choice, Dialog, Field, randomId, type Values } from '../shell/dialog.tsx';
+import { visit } from '../shell/route.ts';
+import { api } from '../shell/session.ts';
+
+const runnerNames: Readonly<Record<string, string>> = {
+  sim: 'The simulator',
+  process: 'Real processes',
+  docker: 'Containers',
+  aws: 'AWS (costs money)',
+};
+
+export const runnerName = (runner: string) => runnerNames[runner] ?? runner;
+
+export interface Draft {
+  readonly title: string;
+  /** The scenario file. */
+  readonly text: string;
+  readonly runners: readonly string[];
+}
+
+/** Lets the user edit a scenario and start it. */
+export function StartStudy({ title, text, runners, onStarted }: Draft & { onStarted: () => void }) {
+  // The same id makes a repeated request harmless.
+  const [id] = useState(randomId);
+
+  async function start(values: Values) {
+    await api.createStudy({
+      body: {
+        ...{ id, scenario: values.all('scenario')[0]!.replaceAll('\r\n', '\n'), seed: values.text('seed') },
+        runner: (values.text('runner') || undefined) as 'sim' | undefined,
+        repeats: values.number('repeats') || undefined,
+      },
+    });
+    onStarted();
+    visit({ view: 'experiments', study: id, compare: undefined });
+  }
+
+  return (
+    <Dialog {...{ title }} confirm="Run it" onConfirm={start} isWide>
+      <div class="fields">
+        {runners.length > 0 && (
+          <Choice
+            label="Run on"
+            name="runner"
+            options={Object.fromEntries(runners.map((runner) => [runner, runnerName(runner)]))}
+          />
+        )}
+        <Field
+          label="Repeats"
+          name="repeats"
+          placeholder="as in the scenario"
+          range={[1, 1_000]}
+          isOptional
+        />
+        <Field label="First seed" name="seed" value={1} range={[0, 2 ** 31]} />
+      </div>
+      <textarea name="scenario" aria-label="Scenario" spellcheck={false} defaultValue={text} />
+    </Dialog>
+  );
+}

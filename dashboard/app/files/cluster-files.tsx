@@ -1,0 +1,188 @@
+/** The Files view of a cluster or a recorded run. */
+import type { TorrentSettings, TorrentSource } from '@skep/contract';
+import { useKeys } from '../cluster/cluster-view.tsx';
+import type { Player } from '../cluster/player.ts';
+import { Timeline } from '../cluster/timeline.tsx';
+import { countOf } from '../model/format.ts';
+import { spreadOf } from '../model/moment.ts';
+import type { RecordedTorrent } from '../model/recording.ts';
+import { Action, attempt, copy, Dialog, Field, Problem, show, type Values } from '../shell/dialog.tsx';
+import { amend } from '../shell/route.ts';
+import { api, isAdmin } from '../shell/session.ts';
+import { AddBox } from './add-box.tsx';
+import { PieceBars } from './piece-bars.tsx';
+import { Search } from './search.tsx';
+import {
+  FilesLayout,
+  LimitFields,
+  limitsOf,
+  SaveDialog,
+  stalledWords,
+  type TorrentRow,
+} from './torrent-list.tsx';
+
+const maxBars = 60;
+
+export function ClusterFiles({ player }: { player: Player }) {
+  useKeys(player);
+  const { recording, live } = player;
+  const { torrents, torrent } = player.moment.value;
+  const cluster = recording.name;
+  const canAct = live !== undefined && isAdmin.value;
+
+  async function add(body: TorrentSource) {
+    const { infoHash } = await api.importTorrent({ params: { cluster }, body, timeoutMs: Infinity });
+    amend({ torrent: infoHash, t: undefined });
+  }
+
+  return (
+    <div class="docked">
+      <FilesLayout
+        rows={torrents.map((each) => rowOf(player, each))}
+        selected={torrent?.infoHash}
+        header={canAct && <AddBox {...{ add }} />}
+        emptyText={
+          canAct
+            ? 'The cluster has no files. Add one, and all peers download it.'
+            : 'The cluster has no files at this moment.'
+        }
+      >
+        {torrent && <Selected {...{ player, torrent }} />}
+        {live && (
+          <Search {...{ cluster }} hasIndex={recording.slots.some((slot) => slot.startsWith('index'))} />
+        )}
+      </FilesLayout>
+      <Timeline {...{ player }} />
+    </div>
+  );
+}
+
+/** The first error that a node reports for the torrent. Only the present has them. */
+function problemOf({ recording, isFollowing }: Player, wanted: string): string | undefined {
+  for (const { slot, torrents } of isFollowing.value ? recording.nodes.values() : [])
+    for (const { infoHash, state, message } of torrents)
+      if (infoHash === wanted && state === 'error') return `${slot}: ${message}`;
+  return undefined;
+}
+
+function rowOf(player: Player, torrent: RecordedTorrent): TorrentRow {
+  const moment = player.moment.value;
+  const spread = torrent === moment.torrent ? moment.spread : spreadOf(player.recording, torrent, moment);
+  const { leeches, complete, stalledMs, uploadRate } = spread;
+  const isStopped = player.isFollowing.value && torrent.settings?.stopped;
+  const isComplete = complete === leeches && (leeches > 0 || torrent.seeds?.length !== 0);
+  const hasError = problemOf(player, torrent.infoHash) !== undefined;
+  const group = isStopped ? 'stopped' : isComplete ? 'complete' : 'active';
+  const activity =
+    stalledMs > 0 ? stalledWords(stalledMs) : torrent.lengthBytes === 0 ? 'looks for peers' : 'spreads';
+  return {
+    ...{ ...torrent, ...spread, group, uploadRate },
+    share: isComplete ? 1 : spread.share,
+    progress: `${complete} of ${countOf(leeches, 'copy', 'copies')}`,
+    state: hasError ? 'error on a node' : group === 'active' ? activity : group,
+    hasProblem: hasError || (group === 'active' && stalledMs > 0),
+  };
+}
+
+function Selected({ player, torrent }: { player: Player; torrent: RecordedTorrent }) {
+  const { recording, live } = player;
+  const { nodes, timeMs } = player.moment.value;
+  const { name, infoHash, magnet } = torrent;
+  const shares = new Map(nodes.map(({ slot, share = 0 }) => [slot, share]));
+  const all =
+    recording
+      .detailAt(infoHash, timeMs)
+      ?.pieces.toSorted((a, b) => shares.get(b.slot)! - shares.get(a.slot)!) ?? [];
+  const rows = all.filter((_, place) => place % Math.ceil(all.length / maxBars) === 0);
+  const which = rows.length < all.length ? `${rows.length} of ${all.length} nodes` : 'node';
+  return (
+    <figure>
+      <figcaption>
+        Pieces of {name}{' '}
+        {rows[0] && <span>{`${countOf(rows[0].pieceCount, 'piece')}; the fullest ${which} first`}</span>}
+      </figcaption>
+      <div class="row">
+        {live && isAdmin.value && <Actions {...{ player, torrent }} />}
+        {magnet && <Action onClick={() => copy(magnet, 'the magnet link')}>Copy magnet link</Action>}
+      </div>
+      <Problem text={problemOf(player, infoHash)} />
+      {rows.length > 0 ? (
+        <PieceBars
+          {...{ rows }}
+          label="A row for each node, with a mark for each piece that it has"
+          hasNames
+        />
+      ) : (
+        <p class="hint">
+          {player.isFollowing.value
+            ? 'Waiting for the peers to report their pieces…'
+            : 'Pieces are recorded only while this page shows a live cluster.'}
+        </p>
+      )}
+    </figure>
+  );
+}
+
+function Actions({ player: { recording, live }, torrent }: { player: Player; torrent: RecordedTorrent }) {
+  const { name, infoHash, settings, leeches = 'all' } = torrent;
+  const params = { cluster: recording.name, infoHash };
+
+  async function change(changes: Partial<TorrentSettings>) {
+    await api.setTorrentSettings({ params, body: { ...settings, ...changes } });
+    await live!.refreshTorrents();
+  }
+
+  async function setLeeches({ text }: Values) {
+    const named = text('leeches').match(/[^\s,]+/g) ?? [];
+    await api.setLeeches({ params, body: { leeches: named[0] === 'all' ? 'all' : named } });
+    await live!.refreshTorrents();
+  }
+
+  const limitDialog = (
+    <Dialog title={`Limit ${name}`} confirm="Apply" onConfirm={(values) => change(limitsOf(values))}>
+      <p>The limits apply to each node.</p>
+      <LimitFields limits={settings} />
+    </Dialog>
+  );
+  const leechDialog = (
+    <Dialog title={`Peers that download ${name}`} confirm="Apply" onConfirm={setLeeches}>
+      <p>Write all, or names such as peer-2, peer-3.</p>
+      <Field
+        label="Peers"
+        name="leeches"
+        value={leeches === 'all' ? leeches : leeches.join(', ')}
+        isOptional
+      />
+    </Dialog>
+  );
+  const removeDialog = (
+    <Dialog
+      title={`Remove ${name}?`}
+      confirm="Remove it"
+      onConfirm={() => api.removeTorrent({ params })}
+      isHarmful
+    >
+      <p>All peers stop sharing it. Their data stays on their disks.</p>
+    </Dialog>
+  );
+  const stopped = !settings?.stopped;
+  return (
+    <>
+      <Action onClick={() => show(<SaveDialog {...{ name }} load={() => api.copyTorrent({ params })} />)}>
+        Save to this computer
+      </Action>
+      <Action
+        onClick={() =>
+          attempt(() => change({ stopped }).then(() => `${stopped ? 'Stopping' : 'Resuming'} ${name}.`))
+        }
+      >
+        {stopped ? 'Stop' : 'Resume'}
+      </Action>
+      <Action onClick={() => show(limitDialog)}>Limit</Action>
+      <Action onClick={() => show(leechDialog)}>Choose peers</Action>
+      <Action kind="harm" onClick={() => show(removeDialog)}>
+        Remove
+      </Action>
+    </>
+  );
+}

@@ -1,0 +1,5 @@
+import './shell/no-eval.ts';
+import { render } from 'preact';
+import { App } from './app.tsx';
+
+render(<App />, document.getElementById('app')!);

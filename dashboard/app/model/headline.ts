@@ -1,0 +1,119 @@
+/** The sentence that says what matters now, and a second one with the background. */
+import { countOf, formatDuration, formatShare } from './format.ts';
+import { faultWords } from './lines.ts';
+import { isOpen, type Moment, type NodeMoment, states } from './moment.ts';
+import type { Healing } from './story.ts';
+
+/** How long a finished healing stays in the headline. */
+const newsMs = 8_000;
+
+type Words = readonly [headline: string, background?: string];
+
+export function headlineOf(moment: Moment): { headline: string; background: string } {
+  const [headline, background] = mainWords(moment);
+  return { headline, background: [background, downloadWords(moment)].filter(Boolean).join(' ') };
+}
+
+/** Completes "The leader …" or "peer-3 …". */
+export function fateOf({ cause, steps }: Healing): string {
+  if (cause === 'operator') return 'was redeployed';
+  if (cause !== 'unknown') return `was ${faultWords[cause]}`;
+  return steps.suspected === undefined ? 'died' : 'fell silent';
+}
+
+const leaderWords = ({ leader }: Moment) =>
+  leader === undefined ? 'Nobody leads.' : `${leader === 'watchdog' ? 'The control API' : leader} leads.`;
+
+function mainWords(moment: Moment): Words {
+  const { nodes, healings, timeMs } = moment;
+  const open = healings.filter((healing) => isOpen(healing, timeMs));
+  const troubled = nodes.filter(({ state }) => state !== 'serving');
+  const healing = open.findLast(({ wasLeader }) => wasLeader) ?? open.at(-1);
+  const subject = nodes.find(({ slot }) => slot === healing?.slot);
+  if (healing && subject && !['paused', 'cut', 'suspected'].includes(subject.state)) {
+    const [headline, background] = healingWords(healing, subject, moment);
+    const others =
+      open.length > 1 ? ` ${countOf(open.length - 1, 'other node is', 'other nodes are')} down too.` : '';
+    return [headline, background + others];
+  }
+  const odd = troubled.find(({ state }) => state !== 'starting' && state !== 'joining');
+  if (odd) return troubleWords(odd, troubled.length);
+  if (moment.term === 0 || troubled.length > 1) {
+    const serving = `${nodes.length - troubled.length} of ${countOf(nodes.length, 'node')} serve.`;
+    return [
+      moment.term === 0 ? 'The cluster is starting.' : `${troubled.length} nodes are starting.`,
+      serving,
+    ];
+  }
+  if (troubled[0]) return [`${troubled[0].slot} is starting.`, leaderWords(moment)];
+  if (moment.leader === undefined) return ['Nobody leads. The ring must elect a leader.'];
+  const [fault] = moment.faults;
+  if (fault) {
+    const subject = fault.slots.length > 1 ? `${fault.slots.length} nodes were` : `${fault.slots[0]} was`;
+    return [
+      `${subject} ${faultWords[fault.kind]}.`,
+      `That ends in ${formatDuration(fault.untilMs - timeMs)}.`,
+    ];
+  }
+  return calmWords(moment);
+}
+
+function healingWords(healing: Healing, { slot, state }: NodeMoment, moment: Moment): Words {
+  const event = `${healing.wasLeader ? 'The leader' : slot} ${fateOf(healing)}`;
+  const progress =
+    state === 'killed' || state === 'dead'
+      ? `No replacement for ${slot} has been ordered yet.`
+      : state === 'failed'
+        ? `The replacement for ${slot} could not start.`
+        : `A replacement for ${slot} is starting.`;
+  if (state === 'killed') return [`${event}, and no other node knows it yet.`, ''];
+  if (!healing.wasLeader) return [`${event}.`, progress];
+  if (moment.leader !== undefined)
+    return [`${event}. ${leaderWords(moment).replace('.', ' now.')}`, progress];
+  const ring = moment.nodes.filter(({ role }) => role === 'bootstrap');
+  return 2 * ring.filter((member) => member.state === 'serving').length > ring.length
+    ? [`${event}. The others elect a new one.`, '']
+    : [`${event}. Too few are left to elect a new one.`, 'The control API will step in after a while.'];
+}
+
+function troubleWords({ slot, state, leads }: NodeMoment, count: number): Words {
+  const name = leads ? `${slot}, the leader,` : slot;
+  const others =
+    count > 1 ? ` ${countOf(count - 1, 'other node does', 'other nodes do')} not serve either.` : '';
+  if (state === 'suspected' || state === 'silent')
+    return [
+      `${name} is silent. The others wait.`,
+      `It may only be slow, so it gets a grace period.${others}`,
+    ];
+  const outlook =
+    state === 'paused' || state === 'cut' ? 'A silence that outlasts the grace period counts as death.' : '';
+  return [`${name} is ${states[state].word}.`, outlook + others];
+}
+
+function calmWords(moment: Moment): Words {
+  const { nodes, timeMs } = moment;
+  const healed = moment.healings.filter(({ steps }) => steps.serving !== undefined);
+  const tookOf = ({ steps, fromMs }: Healing) => formatDuration(steps.serving! - fromMs);
+  const recent = healed.filter(({ endMs }) => timeMs - endMs! < newsMs);
+  const news = recent.findLast(({ wasLeader }) => wasLeader) ?? recent.at(-1);
+  if (news?.wasLeader) {
+    const background = `The new ${news.slot} serves, ${tookOf(news)} after the old one was lost. ${leaderWords(moment)}`;
+    return [`The leader ${fateOf(news)}, and the ring is whole again.`, background];
+  }
+  if (news) return [`${news.slot} is back, ${tookOf(news)} after it ${fateOf(news)}.`, leaderWords(moment)];
+  const past = healed.findLast(({ wasLeader }) => wasLeader);
+  return [
+    `${nodes.length === 1 ? 'The only node is' : `All ${countOf(nodes.length, 'node')} are`} well. ${leaderWords(moment)}`,
+    past && `Earlier, the leader ${past.slot} ${fateOf(past)}. Its replacement served ${tookOf(past)} later.`,
+  ];
+}
+
+function downloadWords({ torrent, spread: { leeches, complete, share, stalledMs } }: Moment): string {
+  if (torrent === undefined || leeches === 0) return '';
+  if (complete === leeches)
+    return `${leeches === 1 ? 'The copy' : `All ${leeches} copies`} of ${torrent.name} ${leeches === 1 ? 'is' : 'are'} complete.`;
+  if (torrent.settings?.stopped) return `${torrent.name} is stopped at ${formatShare(share)}.`;
+  if (stalledMs > 0)
+    return `The downloads of ${torrent.name} have received nothing for ${formatDuration(stalledMs)}.`;
+  return `The downloads of ${torrent.name} are at ${formatShare(share)}.`;
+}

@@ -1,0 +1,163 @@
+/** Puts events into words. */
+import { countOf, formatDuration } from './format.ts';
+import { faultNodesOf, machineOf, type Story, type StoryEvent } from './story.ts';
+
+/** A symbol. Each has its own shape, so that colour never has to carry a meaning alone. */
+export type SignName = 'lead' | 'ok' | 'dead' | 'gone' | 'doubt' | 'new' | 'cut' | 'done' | 'seed' | 'wait';
+
+export interface Line {
+  readonly atMs: number;
+  readonly sign: SignName;
+  readonly text: string;
+  /** The page shows a detail only on request. */
+  readonly isDetail: boolean;
+}
+
+/** Completes "peer-1 was …" for each kind of fault. */
+export const faultWords: Readonly<Record<string, string>> = {
+  crash: 'killed',
+  restart: 'restarted',
+  pause: 'paused',
+  partition: 'cut off',
+  degrade: 'slowed down',
+  clock: 'given a wrong clock',
+  disk: 'given a bad disk',
+};
+
+type Words = readonly [SignName, string];
+
+/** Returns one line per event. `nameOf` returns the name of a torrent. */
+export function linesOf(
+  events: readonly StoryEvent[],
+  story: Story,
+  nameOf: (infoHash: string) => string,
+): Line[] {
+  const told = new Set<string>();
+  const context: Context = {
+    nameOf,
+    healed: new Map(
+      story.healings.map((healing) => [`${healing.slot} ${healing.steps.serving}`, healing.fromMs]),
+    ),
+    leaderHitMs: new Set(story.faults.filter(({ hitLeader }) => hitLeader).map(({ fromMs }) => fromMs)),
+    // Every ring member reports the same death, and the first report is enough.
+    isFirst: (key) => told.size < told.add(key).size,
+    forget: (key) => told.delete(key),
+  };
+  return events.map((event) => {
+    const words = wordsOf(event, context);
+    const [sign, text] = words ?? ['ok', rawText(event)];
+    return { atMs: event.atMs, sign, text, isDetail: words === undefined };
+  });
+}
+
+interface Context {
+  nameOf(infoHash: string): string;
+  /** Maps "SLOT TIME" of each finished healing to its start. */
+  readonly healed: ReadonlyMap<string, number>;
+  readonly leaderHitMs: ReadonlySet<number>;
+  isFirst(key: string): boolean;
+  forget(key: string): boolean;
+}
+
+/** The form of `skep events`. */
+function rawText({ slot, generation, kind, data }: StoryEvent): string {
+  const facts = Object.entries(data).map(([name, value]) => `${name}=${value}`);
+  return [...(slot ? [`${slot}@${generation ?? 1}`] : []), kind, ...facts].join(' ');
+}
+
+function wordsOf(event: StoryEvent, context: Context): Words | undefined {
+  const { kind, slot, generation = 1, data, atMs } = event;
+  const member = machineOf(data.member).slot;
+  const torrent = context.nameOf(String(data.infoHash));
+  switch (kind) {
+    case 'cluster-created':
+      return ['new', 'The cluster was created.'];
+    case 'cluster-deleting':
+      return ['gone', 'The cluster is being deleted.'];
+    case 'node-added':
+      return ['new', `${slot} was added.`];
+    case 'node-removed':
+      return ['gone', `${slot} was removed.`];
+    case 'lease-granted':
+      return ['lead', `${slot ?? 'The control API'} leads now, in term ${data.term}.`];
+    case 'lease-lost':
+      return ['doubt', `${slot} lost its lease.`];
+    case 'election-started':
+      return data.phase === 'vote' ? ['ok', `${slot} asks the others for their votes.`] : undefined;
+    case 'node-killed':
+      return faultLine('crash', [slot!], 0, context.leaderHitMs.has(atMs));
+    case 'fault-injected':
+      return faultLine(
+        String(data.kind),
+        faultNodesOf(event),
+        Number(data.forMs),
+        context.leaderHitMs.has(atMs),
+      );
+    case 'fault-ended':
+      return data.kind === 'crash' || data.kind === 'restart'
+        ? undefined
+        : ['ok', `The ${data.kind} fault ${data.cancelled ? 'was ended early' : 'is over'}.`];
+    case 'member-suspected':
+      return context.isFirst(`suspected ${data.member}`)
+        ? ['doubt', `${slot} suspects ${member}: no answer.`]
+        : undefined;
+    case 'member-refuted':
+      context.forget(`dead ${data.member}`);
+      return context.forget(`suspected ${data.member}`) ? ['ok', `${member} answers again.`] : undefined;
+    case 'member-dead':
+      if (!context.isFirst(`dead ${data.member}`)) return undefined;
+      return data.cause === 'silence'
+        ? ['dead', `${slot} declares ${member} dead: it was silent for too long.`]
+        : ['dead', `${slot} noticed that ${member} is dead.`];
+    case 'node-dead':
+      return context.isFirst(`dead ${slot}@${generation}`)
+        ? ['dead', `${slot} has exited: ${data.evidence}.`]
+        : undefined;
+    case 'redeployment-accepted':
+      return ['new', `${requesterOf(String(data.by))} asked for a new ${slot}.`];
+    case 'redeployment-cancelled':
+      return ['gone', `The replacement of ${slot} was cancelled.`];
+    case 'generation-gone':
+      return ['gone', `The old ${slot} is gone for certain.`];
+    case 'node-launched':
+      return generation > 1 ? ['new', `A new machine runs for ${slot}.`] : undefined;
+    case 'node-launch-failed':
+      return ['dead', `${slot} could not start${data.reason ? `: ${data.reason}` : ''}.`];
+    case 'node-serving': {
+      const fromMs = context.healed.get(`${slot} ${atMs}`);
+      return fromMs === undefined
+        ? undefined
+        : ['ok', `${slot} serves again after ${formatDuration(atMs - fromMs)}.`];
+    }
+    case 'torrent-added':
+      return ['seed', `${torrent} was added.`];
+    case 'torrent-removed':
+      return ['gone', `${torrent} was removed.`];
+    case 'content-complete':
+      return ['done', `${slot} has a verified copy of ${torrent}.`];
+    case 'peer-banned':
+      return ['cut', `${slot} banned a peer. ${data.reason}`];
+    case 'events-lost':
+      return ['doubt', `${countOf(Number(data.count), 'event')} of ${slot} did not arrive.`];
+    default:
+      return undefined;
+  }
+}
+
+function requesterOf(name: string): string {
+  if (name.includes('@')) return machineOf(name).slot;
+  return name === 'watchdog' ? 'The control API' : name === 'operator' ? 'An operator' : 'A fault';
+}
+
+function faultLine(kind: string, slots: readonly string[], forMs: number, hitLeader: boolean): Words {
+  const subject =
+    slots.length > 1 ? `${slots.join(', ')} were` : `${slots[0]}${hitLeader ? ', the leader,' : ''} was`;
+  const duration = forMs > 0 ? ` for ${formatDuration(forMs)}` : '';
+  return [forMs > 0 ? 'cut' : 'dead', `${subject} ${faultWords[kind] ?? kind}${duration}.`];
+}
+
+/** A short label for the timeline, such as "Leader killed". */
+export function faultLabel({ slots, kind, hitLeader }: Story['faults'][number]): string {
+  const subject = slots.length > 1 ? countOf(slots.length, 'node') : hitLeader ? 'Leader' : slots[0];
+  return `${subject} ${faultWords[kind] ?? kind}`;
+}

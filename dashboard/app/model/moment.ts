@@ -1,0 +1,158 @@
+/** The state of a cluster at one time. Everything on the page is drawn from a moment. */
+import type { NodeView } from '@skep/contract';
+import type { SignName } from './lines.ts';
+import { type RecordedTorrent, type Recording, roleOf } from './recording.ts';
+import { countWhile, type Series } from './series.ts';
+import type { Change, FaultSpan, Healing, Life } from './story.ts';
+
+/** `paused` and `cut` come from faults. A `silent` node's reports are overdue. */
+export type State = Exclude<Life, 'removed'> | 'paused' | 'cut' | 'silent';
+
+export interface NodeMoment {
+  readonly slot: string;
+  readonly role: string;
+  readonly state: State;
+  readonly sinceMs: number;
+  readonly generation: number;
+  readonly leads: boolean;
+  /** The part of the shown torrent that the node has. Undefined if it does not hold that torrent. */
+  readonly share: number | undefined;
+  /** The node has the whole torrent without having downloaded any of it. */
+  readonly isSeed: boolean;
+}
+
+/** One torrent, summed over the nodes that hold it. */
+export interface Spread {
+  readonly leeches: number;
+  readonly complete: number;
+  /** The part of the data that the leeches have. */
+  readonly share: number;
+  readonly downloadRate: number;
+  readonly uploadRate: number;
+  readonly uploadedBytes: number;
+  /** How long the unfinished leeches have received nothing. 0 unless that is at least 20 s. */
+  readonly stalledMs: number;
+}
+
+export interface Moment {
+  readonly timeMs: number;
+  /** Rates end at this time. Near the present it lags, because the newest reports have not arrived yet. */
+  readonly rateMs: number;
+  readonly nodes: readonly NodeMoment[];
+  readonly leader: string | undefined;
+  readonly term: number;
+  readonly faults: readonly FaultSpan[];
+  /** The healings that have begun, oldest first. */
+  readonly healings: readonly Healing[];
+  readonly torrents: readonly RecordedTorrent[];
+  /** The torrent that the picture shows. */
+  readonly torrent: RecordedTorrent | undefined;
+  readonly spread: Spread;
+}
+
+export const rateWindowMs = 2_000;
+const minStalledMs = 20_000;
+
+export const states: Readonly<Record<State, { word: string; sign: SignName; colour: string }>> = {
+  serving: { word: 'serves', sign: 'ok', colour: 'soft' },
+  starting: { word: 'starting', sign: 'new', colour: 'new' },
+  joining: { word: 'joining', sign: 'new', colour: 'new' },
+  ending: { word: 'replaced', sign: 'new', colour: 'new' },
+  suspected: { word: 'suspected', sign: 'doubt', colour: 'doubt' },
+  silent: { word: 'silent', sign: 'doubt', colour: 'doubt' },
+  paused: { word: 'paused', sign: 'cut', colour: 'doubt' },
+  cut: { word: 'cut off', sign: 'cut', colour: 'dead' },
+  killed: { word: 'killed', sign: 'dead', colour: 'dead' },
+  dead: { word: 'dead', sign: 'dead', colour: 'dead' },
+  failed: { word: 'failed', sign: 'dead', colour: 'dead' },
+  stopped: { word: 'stopped', sign: 'gone', colour: 'soft' },
+};
+
+const lifeByNodeState: Readonly<Record<NodeView['state'], Life>> = {
+  ...{ launching: 'starting', joined: 'joining', serving: 'serving', stopping: 'stopped' },
+  ...{ dead: 'dead', failed: 'failed', stopped: 'stopped' },
+} as const;
+
+export const isOpen = (healing: Healing, timeMs: number) => timeMs < (healing.endMs ?? Infinity);
+
+/** `nowMs` is the present of a live cluster. `infoHash` selects a torrent; the default is the newest. */
+export function momentOf(recording: Recording, timeMs: number, nowMs: number, infoHash?: string): Moment {
+  const { story } = recording;
+  const { leader, term = 0 } = story.leaderships.findLast(({ atMs }) => atMs <= timeMs) ?? {};
+  const faults = story.faults.filter(({ fromMs, untilMs }) => fromMs <= timeMs && timeMs < untilMs);
+  const torrents = [...recording.torrents.values()].filter((each) => {
+    const { fromMs = -Infinity, untilMs = Infinity } = story.torrents.get(each.infoHash) ?? {};
+    return fromMs <= timeMs && timeMs < untilMs;
+  });
+  const torrent = torrents.find((each) => each.infoHash === infoHash) ?? torrents.at(-1);
+  const series = recording.series.get(torrent?.infoHash ?? '');
+  const isPresent = recording.isLive && timeMs >= nowMs;
+  const nodes: NodeMoment[] = [];
+  for (const slot of recording.slots) {
+    const change = changeAt(recording, slot, timeMs);
+    if (change === undefined || change.life === 'removed') continue;
+    let { life: state, atMs: sinceMs }: { life: State; atMs: number } = change as Change & { life: State };
+    const live = isPresent ? recording.nodes.get(slot) : undefined;
+    if (state === 'serving') {
+      const fault = faults.find(
+        ({ kind, slots }) => (kind === 'pause' || kind === 'partition') && slots.includes(slot),
+      );
+      if (fault) [state, sinceMs] = [fault.kind === 'pause' ? 'paused' : 'cut', fault.fromMs];
+      else if (live?.suspectedSinceMs) [state, sinceMs] = ['suspected', live.suspectedSinceMs];
+      else if (live?.silent) state = 'silent';
+    }
+    const { generation } = change;
+    const holding = holdingAt(series?.get(slot), torrent, timeMs);
+    nodes.push({ slot, role: roleOf(slot), state, sinceMs, generation, leads: slot === leader, ...holding });
+  }
+  const rateMs = Math.min(timeMs, nowMs - recording.lagMs);
+  const healings = story.healings.filter(({ fromMs }) => fromMs <= timeMs);
+  const spread = spreadOf(recording, torrent, { nodes, timeMs, rateMs });
+  return { timeMs, rateMs, nodes, leader, term, faults, healings, torrents, torrent, spread };
+}
+
+function changeAt({ story, nodes, gapsMs }: Recording, slot: string, timeMs: number): Change | undefined {
+  const changes = story.lives.get(slot) ?? [];
+  const change = changes[countWhile(changes, ({ atMs }) => atMs <= timeMs) - 1];
+  const node = nodes.get(slot);
+  if (change !== undefined || (changes.length > 0 && gapsMs.length === 0)) return change;
+  // The events that tell how this node started are missing.
+  if (changes.length > 0) return { atMs: -Infinity, life: 'serving', generation: changes[0]!.generation };
+  return node && { atMs: -Infinity, life: lifeByNodeState[node.state], generation: node.generation };
+}
+
+export function holdingAt(series: Series | undefined, torrent: RecordedTorrent | undefined, timeMs: number) {
+  const counters = series?.at(timeMs);
+  if (counters === undefined || torrent === undefined) return { share: undefined, isSeed: false };
+  const share = torrent.lengthBytes > 0 ? Math.min(1, counters.haveBytes / torrent.lengthBytes) : 0;
+  return { share, isSeed: share > 0 && counters.downloadedBytes === 0 };
+}
+
+export function spreadOf(
+  recording: Recording,
+  torrent: RecordedTorrent | undefined,
+  { nodes, timeMs, rateMs }: Pick<Moment, 'nodes' | 'timeMs' | 'rateMs'>,
+): Spread {
+  const spread = { leeches: 0, complete: 0, share: 0, downloadRate: 0, uploadRate: 0, uploadedBytes: 0 };
+  const bySlot = recording.series.get(torrent?.infoHash ?? '');
+  let receivedMs = -Infinity;
+  for (const { slot } of nodes) {
+    const series = bySlot?.get(slot);
+    const { share, isSeed } = holdingAt(series, torrent, timeMs);
+    if (series === undefined || share === undefined) continue;
+    spread.uploadRate += series.rate('uploadedBytes', rateMs - rateWindowMs, rateMs);
+    spread.uploadedBytes += series.at(timeMs)!.uploadedBytes;
+    if (isSeed) continue;
+    spread.downloadRate += series.rate('downloadedBytes', rateMs - rateWindowMs, rateMs);
+    spread.leeches += 1;
+    spread.share += share;
+    if (share === 1) spread.complete += 1;
+    else receivedMs = Math.max(receivedMs, series.lastReceivedMs(timeMs));
+  }
+  const quietMs = spread.complete < spread.leeches ? timeMs - receivedMs : 0;
+  return {
+    ...spread,
+    share: spread.share / (spread.leeches || 1),
+    stalledMs: quietMs >= minStalledMs ? quietMs : 0,
+  };
+}

@@ -1,0 +1,158 @@
+/** Everything that the page knows about one cluster or one recorded run. Times are by the control API's clock. */
+import type { ClusterSpec, Link, NodePieces, NodeView, Sample, TorrentView } from '@skep/contract';
+import { type Line, linesOf } from './lines.ts';
+import { countWhile, Series } from './series.ts';
+import { type Story, type StoryEvent, storyOf } from './story.ts';
+
+export type RecordedTorrent = Pick<TorrentView, 'infoHash' | 'name' | 'lengthBytes'> & Partial<TorrentView>;
+
+export interface Detail {
+  readonly atMs: number;
+  readonly infoHash: string;
+  readonly pieces: readonly NodePieces[];
+  readonly links: readonly Link[];
+}
+
+/** These limits keep the page's memory below 150 MB. */
+const maxPoints = 200_000;
+const maxEvents = 30_000;
+const maxDetailEntries = 40_000;
+/** A detail describes the time after it only for this long. */
+const detailLifeMs = 6_000;
+const roleOrder = ['bootstrap', 'index', 'peer'];
+
+export const roleOf = (slot: string) => slot.slice(0, slot.indexOf('-'));
+export const numberOf = (slot: string) => Number(slot.slice(slot.indexOf('-') + 1));
+
+export class Recording {
+  readonly name: string;
+  readonly startMs: number;
+  /** Infinite for a live cluster. */
+  readonly endMs: number;
+  /** Known for a live cluster. */
+  readonly spec: ClusterSpec | undefined;
+  /** The newest state of a live cluster's nodes. */
+  readonly nodes = new Map<string, NodeView>();
+  readonly torrents = new Map<string, RecordedTorrent>();
+  /** By infohash, then by slot. */
+  readonly series = new Map<string, Map<string, Series>>();
+  /** The lease's expiry times, as they were seen. */
+  readonly leases: { readonly atMs: number; readonly untilMs: number }[] = [];
+  /** Events are missing before these times. */
+  readonly gapsMs: number[] = [];
+  #events: StoryEvent[] = [];
+  #details: Detail[] = [];
+  #pointCount = 0;
+  #derived: { story: Story; lines: Line[]; slots: string[] } | undefined;
+
+  constructor(about: { name: string; startMs: number; endMs?: number; spec?: ClusterSpec }) {
+    this.name = about.name;
+    this.startMs = about.startMs;
+    this.endMs = about.endMs ?? Infinity;
+    this.spec = about.spec;
+  }
+
+  get isLive(): boolean {
+    return this.endMs === Infinity;
+  }
+
+  /** The newest reports are still on their way, so rates are known only up to this long before the present. */
+  get lagMs(): number {
+    return this.spec === undefined ? 0 : this.spec.reportIntervalMs + 500;
+  }
+
+  get story(): Story {
+    return this.#derive().story;
+  }
+
+  /** Oldest first. */
+  get lines(): readonly Line[] {
+    return this.#derive().lines;
+  }
+
+  /** All slots that the cluster ever had, by role and number. */
+  get slots(): readonly string[] {
+    return this.#derive().slots;
+  }
+
+  /** Events may arrive out of order, because nodes report them late. */
+  addEvent(event: StoryEvent): void {
+    this.#events.splice(
+      countWhile(this.#events, ({ atMs }) => atMs <= event.atMs),
+      0,
+      event,
+    );
+    if (event.kind === 'events-lost') this.gapsMs.push(event.atMs);
+    if (event.kind === 'torrent-added' && !this.torrents.has(String(event.data.infoHash)))
+      this.setTorrent({
+        infoHash: String(event.data.infoHash),
+        name: String(event.data.name),
+        lengthBytes: 0,
+      });
+    if (this.#events.length > maxEvents) {
+      this.#events = this.#events.slice(maxEvents / 3);
+      this.gapsMs.push(this.#events[0]!.atMs);
+    }
+    this.#derived = undefined;
+  }
+
+  /** A magnet link has no length at first, and perhaps no name. They then come from the nodes. */
+  setTorrent(torrent: RecordedTorrent): void {
+    const known = this.torrents.get(torrent.infoHash);
+    const { name, lengthBytes } = torrent.lengthBytes === 0 && known?.lengthBytes ? known : torrent;
+    this.torrents.set(torrent.infoHash, { ...known, ...torrent, name, lengthBytes });
+    if (name !== known?.name) this.#derived = undefined;
+  }
+
+  setNodes(changed: readonly NodeView[], removed: readonly string[]): void {
+    for (const slot of removed) this.nodes.delete(slot);
+    for (const node of changed) {
+      if (!this.nodes.has(node.slot)) this.#derived = undefined;
+      this.nodes.set(node.slot, node);
+      for (const { infoHash, name, lengthBytes } of node.torrents)
+        if (name && lengthBytes > 0 && !this.torrents.get(infoHash)?.lengthBytes)
+          this.setTorrent({ infoHash, name, lengthBytes });
+    }
+  }
+
+  addSample(sample: Sample): void {
+    const bySlot = this.series.get(sample.infoHash) ?? new Map<string, Series>();
+    const series = bySlot.get(sample.slot) ?? new Series();
+    this.series.set(sample.infoHash, bySlot.set(sample.slot, series));
+    series.add(sample);
+    if (++this.#pointCount < maxPoints) return;
+    const all = [...this.series.values()].flatMap((each) => [...each.values()]);
+    for (const each of all) each.thin();
+    // Series that are too short to thin must not cause a pass for every sample.
+    this.#pointCount = Math.min(
+      0.9 * maxPoints,
+      all.reduce((sum, { points }) => sum + points.length, 0),
+    );
+  }
+
+  addDetail(detail: Detail): void {
+    this.#details.push(detail);
+    const entries = this.#details.reduce(
+      (sum, { pieces, links }) => sum + 1 + pieces.length + links.length,
+      0,
+    );
+    if (entries > maxDetailEntries) this.#details = this.#details.slice(Math.floor(this.#details.length / 4));
+  }
+
+  /** The pieces and transfers at a time. The page knows them only for times at which it watched the torrent. */
+  detailAt(infoHash: string | undefined, timeMs: number): Detail | undefined {
+    const detail = this.#details.findLast((each) => each.atMs <= timeMs && each.infoHash === infoHash);
+    return detail && timeMs - detail.atMs < detailLifeMs ? detail : undefined;
+  }
+
+  #derive() {
+    if (this.#derived !== undefined) return this.#derived;
+    const story = storyOf(this.#events);
+    const nameOf = (infoHash: string) => this.torrents.get(infoHash)?.name ?? 'a torrent';
+    const slots = [...new Set([...story.lives.keys(), ...this.nodes.keys()])].sort(
+      (a, b) => roleOrder.indexOf(roleOf(a)) - roleOrder.indexOf(roleOf(b)) || numberOf(a) - numberOf(b),
+    );
+    this.#derived = { story, slots, lines: linesOf(this.#events, story, nameOf) };
+    return this.#derived;
+  }
+}

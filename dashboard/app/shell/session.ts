@@ -1,0 +1,119 @@
+/** The typed client, and the tokens that it uses. */
+import { computed, effect, signal } from '@preact/signals';
+import type { Fetch, Session } from '@skep/contract';
+import { createApiClient } from '@skep/contract/api-client';
+import { ApiError } from '@skep/contract/api-error';
+import { linkSecrets } from './route.ts';
+
+const requestTimeoutMs = 30_000;
+const retryMs = 1_000;
+
+/** `unreachable` lasts until the first answer. */
+export const session = signal<Session | 'loading' | 'unreachable' | 'refused'>('loading');
+export const isAdmin = computed(() => typeof session.value === 'object' && session.value.role === 'admin');
+/** Why the last link did not sign in as the admin. */
+export const signInProblem = signal<string | undefined>(undefined);
+
+/**
+ * Other tabs share the tokens. They are safe to keep: a session ends with the control API's process, and the viewer
+ * token can only read. The admin token itself is never kept.
+ */
+const tokenKeys = ['skep-session', 'skep-viewer'] as const;
+let token: string | undefined;
+
+function fetchWith(tokenOf: () => string | undefined): Fetch {
+  return (url, { timeoutMs = requestTimeoutMs, signal: given, headers, ...init }) => {
+    const timeout = Number.isFinite(timeoutMs) ? AbortSignal.timeout(timeoutMs) : undefined;
+    const signal = AbortSignal.any([given, timeout].filter((each) => each !== undefined));
+    return fetch(url, {
+      ...init,
+      signal,
+      headers: { ...headers, authorization: `Bearer ${tokenOf() ?? ''}` },
+    });
+  };
+}
+
+const clientWith = (given: string | undefined) =>
+  createApiClient({ baseUrl: '', fetch: fetchWith(() => given) });
+const send = fetchWith(() => token);
+
+export const api = createApiClient({
+  baseUrl: '',
+  async fetch(url, init) {
+    const response = await send(url, init);
+    if (response.status === 401) void resume();
+    return response;
+  },
+});
+
+export const hasStatus = (error: unknown, status: number) =>
+  error instanceof ApiError && error.status === status;
+
+/** The text that the page shows for a failed call. */
+export function messageOf(error: unknown): string {
+  if (error instanceof TypeError || error instanceof DOMException)
+    return 'The server did not answer. Check that Skep is running.';
+  return error instanceof Error ? error.message : String(error);
+}
+
+let resuming: Promise<void> | undefined;
+
+/** Uses the best kept token that the server still accepts. */
+function resume(): Promise<void> {
+  resuming ??= tryTokens().finally(() => {
+    resuming = undefined;
+  });
+  return resuming;
+}
+
+async function tryTokens(): Promise<void> {
+  for (const key of tokenKeys) {
+    const kept = localStorage.getItem(key);
+    if (kept === null) continue;
+    try {
+      const granted = await clientWith(kept).getSession({});
+      token = kept;
+      session.value = granted;
+      return;
+    } catch (error) {
+      if (hasStatus(error, 401)) {
+        localStorage.removeItem(key);
+        continue;
+      }
+      if (session.peek() === 'loading') session.value = 'unreachable';
+      setTimeout(resume, retryMs);
+      return;
+    }
+  }
+  session.value = 'refused';
+}
+
+/** Signs in with a viewer token or an admin token. Rejects if the server refuses it. */
+export async function signInWithToken(given: string): Promise<void> {
+  const client = clientWith(given);
+  if ((await client.getSession({})).role === 'admin') await redeem((await client.createSignInCode({})).code);
+  else localStorage.setItem('skep-viewer', given);
+  await resume();
+}
+
+async function redeem(code: string): Promise<void> {
+  localStorage.setItem('skep-session', (await clientWith(undefined).signIn({ body: { code } })).token);
+  signInProblem.value = undefined;
+}
+
+export function signOut(): void {
+  for (const key of tokenKeys) localStorage.removeItem(key);
+  token = undefined;
+  session.value = 'refused';
+}
+
+async function useLink({ token: given, code }: typeof linkSecrets.value): Promise<void> {
+  const fail = (error: unknown) => {
+    signInProblem.value = messageOf(error);
+  };
+  if (code !== undefined) await redeem(code).catch(fail);
+  if (given !== undefined) await signInWithToken(given).catch(fail);
+  await resume();
+}
+
+effect(() => void useLink(linkSecrets.value));

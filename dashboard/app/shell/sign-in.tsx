@@ -1,0 +1,73 @@
+import { useState } from 'preact/hooks';
+import { Action, copy, Dialog, Problem, show } from './dialog.tsx';
+import { linkTo } from './route.ts';
+import { api, hasStatus, isAdmin, messageOf, signInProblem, signInWithToken, signOut } from './session.ts';
+
+const advice = (
+  <p>
+    Open the link that <code>skep status</code> or <code>skep ui</code> prints, or paste a token.
+  </p>
+);
+const tokenInput = (
+  <input type="password" name="token" aria-label="Token" placeholder="Token" autocomplete="off" required />
+);
+
+async function submitToken(token: string): Promise<void> {
+  await signInWithToken(token.trim()).catch((error) => {
+    throw hasStatus(error, 401) || /[^!-~]/.test(token.trim())
+      ? new Error('The server does not know this token.')
+      : error;
+  });
+}
+
+/** Fills the page while the server accepts no token. */
+export function SignInPage() {
+  const [error, setError] = useState<string | undefined>(undefined);
+  function submit(event: SubmitEvent) {
+    event.preventDefault();
+    submitToken(String(new FormData(event.target as HTMLFormElement).get('token'))).catch((failure) =>
+      setError(messageOf(failure)),
+    );
+  }
+  return (
+    <section class="empty" id="stage">
+      <h1>Sign in</h1>
+      {advice}
+      <form class="add" onSubmit={submit}>
+        {tokenInput}
+        <button type="submit" class="btn strong">
+          Sign in
+        </button>
+      </form>
+      <Problem text={error ?? signInProblem.value} />
+    </section>
+  );
+}
+
+/** Shows the user's role, and lets the user change it. */
+export function RoleButton() {
+  async function copyViewerLink() {
+    const { token } = await api.getViewerToken({});
+    await copy(`${linkTo()}&token=${token}`, 'a link with the read-only token');
+  }
+  const dialog = isAdmin.value ? (
+    <Dialog title="You are an admin" confirm="Sign out" onConfirm={async () => signOut()}>
+      <p>
+        “Copy link” never includes a token. To let others watch, give them a link that has the read-only
+        token.
+      </p>
+      <Action onClick={copyViewerLink}>Copy a link for viewers</Action>
+    </Dialog>
+  ) : (
+    <Dialog title="You can only watch" confirm="Sign in" onConfirm={({ text }) => submitToken(text('token'))}>
+      {signInProblem.value && <p>{signInProblem.value}</p>}
+      {advice}
+      <div class="add">{tokenInput}</div>
+    </Dialog>
+  );
+  return (
+    <button type="button" class="chip" onClick={() => show(dialog)}>
+      {isAdmin.value ? 'Admin' : 'Viewer'}
+    </button>
+  );
+}

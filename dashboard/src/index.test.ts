@@ -1,0 +1,9 @@
+import { gzipSync } from 'node:zlib';
+import { expect, it } from 'vitest';
+import { dashboardHtml } from './index.ts';
+
+it('builds one page that stays within 100 kB when compressed', async () => {
+  const html = await dashboardHtml();
+  expect(html.match(/<\/script/g)).toHaveLength(1);
+  expect(gzipSync(html).length).toBeLessThan(100_000);
+});

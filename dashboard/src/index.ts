@@ -1,0 +1,26 @@
+/**
+ * Provides the dashboard as one HTML file. A clone builds it from `../app` on demand. Packs and container images
+ * have no build tools, so they contain the result as `page.html`.
+ */
+import { existsSync, readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+
+/** Resolved by name, because this module can be part of a bundle in another folder. */
+const pathOf = (relative: string) => fileURLToPath(new URL(relative, import.meta.resolve('@skep/dashboard')));
+
+/** Rejects if the sources have an error. */
+export async function dashboardHtml(): Promise<string> {
+  if (existsSync(pathOf('page.html'))) return readFileSync(pathOf('page.html'), 'utf8');
+  const esbuild = await import('esbuild');
+  const { outputFiles } = await esbuild.build({
+    entryPoints: [pathOf('../app/main.tsx'), pathOf('../app/styles/index.css')],
+    ...{ bundle: true, minify: true, format: 'iife', target: 'es2023', legalComments: 'eof' },
+    ...{ outdir: 'page', write: false, logLevel: 'silent' },
+  });
+  // Otherwise esbuild's child process would run until this process exits.
+  await esbuild.stop();
+  const textOf = (extension: string) => outputFiles.find(({ path }) => path.endsWith(extension))!.text;
+  return readFileSync(pathOf('../app/index.html'), 'utf8')
+    .replace('<!-- styles -->', () => `<style>${textOf('.css')}</style>`)
+    .replace('<!-- script -->', () => `<script>${textOf('.js')}</script>`);
+}

@@ -1,0 +1,27 @@
+import type { TorrentDetail } from '@skep/contract';
+import { Address } from '@skep/contract/identity';
+import { encodePieceMap, maxSourcesPerNode } from '@skep/contract/swarm-detail';
+import type { Node } from '@skep/p2p-core';
+
+/** The pieces and fastest senders of these torrents. Skips the torrents that the node does not have. */
+export function torrentDetails(node: Node, infoHashes: readonly string[]): TorrentDetail[] {
+  return infoHashes.flatMap((infoHash) => {
+    const torrent = node.torrents.get(infoHash);
+    if (torrent === undefined) return [];
+    const { detail, info } = torrent;
+    const sources = detail
+      .senders()
+      // One odd address, such as an IPv6 address with a scope, would make the whole report invalid.
+      .filter(({ address }) => Address.safeParse(address).success)
+      .slice(0, maxSourcesPerNode)
+      .map(({ address: { host, port }, bytesPerSecond }) => ({
+        address: { host, port },
+        bytesPerSecond: Math.round(bytesPerSecond),
+      }));
+    return {
+      infoHash,
+      pieces: encodePieceMap(info?.pieceCount ?? 0, (index) => detail.hasPiece(index)),
+      sources,
+    };
+  });
+}
