@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import {
   ClusterSpec,
   type Endpoint,
+  type EndpointName,
   endpoints,
   Fault,
   type Metric,
@@ -14,6 +15,8 @@ import {
   sampledMetrics,
   scenarioJsonSchema,
 } from '@skep/contract';
+import { ownProblems } from '@skep/contract/openapi/problems';
+import { problemType } from '@skep/contract/problem-types';
 import type { Command } from 'commander';
 import * as z from 'zod';
 import { exitCodeHelp } from '../cli/src/exit-codes.ts';
@@ -42,11 +45,15 @@ function commandSections(parent: Command, prefix: string): string[] {
   });
 }
 
-function endpointItem({ method, path, access, summary, query, body, status }: Endpoint): string {
+function endpointItem(name: EndpointName): string {
+  const { method, path, access, summary, query, body, status }: Endpoint = endpoints[name];
   const facts = [`Access: ${access}.`];
   if (query) facts.push(`Query: ${Object.keys(query.shape).map(code).join(', ')}.`);
   if (body?.meta()?.id) facts.push(`Body: ${code(body.meta()?.id)}.`);
-  return `- **${code(`${method} ${path}`)}**\\\n${wrap(summary, '  ')}\\\n  ${facts.join(' ')} Status: ${status}.`;
+  facts.push(`Status: ${status}.`);
+  const errors = ownProblems[name].map((problem) => `${code(problem)} (${problemType(problem).status})`);
+  if (errors.length > 0) facts.push(`Errors: ${errors.toSorted().join(', ')}.`);
+  return `- **${code(`${method} ${path}`)}**\\\n${wrap(summary, '  ')}\\\n${wrap(facts.join(' '), '  ')}`;
 }
 
 function metricList(metrics: Readonly<Record<string, Metric>>): string {
@@ -114,7 +121,7 @@ export async function renderReference(): Promise<Map<string, string>> {
   const sections: Record<string, string> = {
     commands: commandSections(program, 'skep').join('\n\n'),
     'exit-status': codeBlock(exitCodeHelp),
-    endpoints: Object.values(endpoints).map(endpointItem).join('\n'),
+    endpoints: (Object.keys(endpoints) as EndpointName[]).map(endpointItem).join('\n'),
     'error-codes': wrap(ProblemCode.options.map(code).join(', ')),
     'sampled-metrics': metricList(sampledMetrics),
     'run-metrics': metricList(runMetrics),

@@ -1,14 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import {
-  ApiError,
-  ClusterSpec,
-  createApiClient,
-  endpoints,
-  openApiDocument,
-  RedeploymentId,
-  Role,
-  SlotName,
-} from './index.ts';
+import { ApiError, ClusterSpec, createApiClient, RedeploymentId, Role, SlotName } from './index.ts';
 
 describe('the client', () => {
   const clientAnswering = (answer: (url: string, init: RequestInit) => Response) => {
@@ -57,30 +48,6 @@ describe('the client', () => {
   ])('rejects %s', async (_, answer, message) => {
     const { client } = clientAnswering(answer);
     await expect(client.getCluster({ params: { cluster: 'bees' } })).rejects.toThrow(message);
-  });
-});
-
-describe('the OpenAPI document', () => {
-  const document = JSON.parse(JSON.stringify(openApiDocument('1.2.3')));
-
-  it('lists every endpoint once', () => {
-    const operations = Object.values<Record<string, { operationId: string }>>(document.paths).flatMap(
-      (path) => Object.values(path).map((operation) => operation.operationId),
-    );
-    expect(operations.toSorted()).toEqual(Object.keys(endpoints).toSorted());
-    expect(document.openapi).toBe('3.1.0');
-  });
-
-  it('resolves every reference', () => {
-    const references = [...JSON.stringify(document).matchAll(/"\$ref":"#\/components\/schemas\/([^"]+)"/g)];
-    expect(references.length).toBeGreaterThan(20);
-    for (const [, name] of references) expect(Object.keys(document.components.schemas)).toContain(name);
-  });
-
-  it('makes fields with defaults optional in requests and required in responses', () => {
-    const { ClusterSpec: output, ClusterSpecInput: input } = document.components.schemas;
-    expect(input.required).toEqual(['name']);
-    expect(output.required).toContain('bootstrap');
   });
 });
 

@@ -25,7 +25,6 @@ export * from './lamport.ts';
 export * from './merged-order.ts';
 export * from './metrics.ts';
 export * from './network.ts';
-export * from './openapi.ts';
 export * from './problem.ts';
 export * from './quantities.ts';
 export * from './redeployment.ts';

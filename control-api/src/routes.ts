@@ -9,9 +9,9 @@ import {
   endpoints,
   lamportHeader,
   lamportOf,
-  openApiDocument,
   StudyRefusal,
 } from '@skep/contract';
+import { openApiDocument } from '@skep/contract/openapi';
 import type { Clock, Compute, HttpHandler } from '@skep/p2p-core/host';
 import { Hono } from 'hono';
 import { Allowance } from './allowance.ts';
@@ -162,8 +162,11 @@ function documentsOf(
   version: string,
   pages: Pages | undefined,
 ): readonly (readonly [path: string, answer: () => Response | Promise<Response>])[] {
-  const document = JSON.stringify(openApiDocument(version));
-  const openApi = () => new Response(document, { headers: { 'content-type': 'application/json' } });
+  let document: string | undefined;
+  const openApi = () => {
+    document ??= JSON.stringify(openApiDocument(version));
+    return new Response(document, { headers: { 'content-type': 'application/json' } });
+  };
   return [
     ['/openapi.json', openApi],
     ...(pages === undefined

@@ -1,0 +1,170 @@
+/** The examples of each endpoint. The types require one for every parameter, body and response. */
+import type * as z from 'zod';
+import type { EndpointName, Endpoints } from '../endpoints.ts';
+import * as the from './schema-examples.ts';
+
+type FieldsOf<E, Part extends string> = E extends Record<Part, z.ZodObject> ? keyof E[Part]['shape'] : never;
+type ParameterName = FieldsOf<Endpoints[EndpointName], 'params'> | FieldsOf<Endpoints[EndpointName], 'query'>;
+
+type BodyExample<E> = E extends { body: infer Body } ? { body: z.input<Body> } : { body?: never };
+type ResponseExample<R> = R extends 'none'
+  ? { response?: never }
+  : { response: R extends string ? string : z.output<R> };
+type Examples = {
+  [N in EndpointName]: BodyExample<Endpoints[N]> & ResponseExample<Endpoints[N]['response']>;
+};
+
+const { atMs, infoHash, machine, secret } = the;
+
+/** Parameters with the same name share an example. */
+export const parameterExamples = {
+  cluster: the.cluster.name,
+  slot: the.node.slot,
+  infoHash,
+  fault: the.fault.id,
+  redeployment: the.redeployment.id,
+  test: the.testRun.id,
+  upload: '3d8b06f1a47c92e5',
+  ticket: the.ticket,
+  study: the.study.id,
+  run: the.run.id,
+  generation: 1,
+  tailBytes: 4_096,
+  after: 0,
+  samplesAfter: atMs,
+  step: 1_000,
+  cursor: 0,
+  limit: 100,
+  q: 'hello',
+  node: 'index-1',
+  page: 'index-1@1:20',
+} satisfies Record<ParameterName, string | number>;
+
+const report = '<!doctype html><title>one-leech</title>…';
+
+export const examples: Examples = {
+  health: { response: { ok: true, version: '0.1.0', wallTimeMs: atMs } },
+  join: {
+    body: { machine, attempt: 1, joinSecret: secret, tokenSha256: 'a3f19c60'.repeat(8) },
+    response: { machine },
+  },
+  report: {
+    body: {
+      machine,
+      attempt: 1,
+      state: 'serving',
+      lamport: 12,
+      revision: '',
+      waitMs: 1_000,
+      dhtNodes: 1,
+      torrents: [],
+      events: [],
+    },
+    response: {
+      revision: '6b1d',
+      commands: [{ kind: 'hold-torrent', infoHash, magnet: the.magnet }],
+      eventsTaken: 0,
+      lamport: 13,
+    },
+  },
+  requestLease: {
+    body: { action: 'renew', holder: machine, term: 1 },
+    response: { granted: true, term: 1, durationMs: 5_000 },
+  },
+  requestRedeployment: {
+    body: { slot: 'peer-1', generation: 1, term: 1, reason: the.redeployment.reason },
+    response: the.redeployment,
+  },
+  getSession: { response: { role: 'admin', hasSeedbox: false, hasStudies: true } },
+  createSignInCode: { response: { code: secret } },
+  signIn: { body: { code: secret }, response: { token: '70c4e2b8'.repeat(8) } },
+  listSamples: { response: [{ slot: 'peer-1', infoHash, sinceMs: atMs - 1_000, atMs, ...the.counters }] },
+  listPieces: { response: [{ slot: 'peer-1', ...the.pieces }] },
+  listLinks: { response: [{ from: 'peer-1', to: 'peer-2', bytesPerSecond: 250_000 }] },
+  getViewerToken: { response: { token: secret } },
+  createCluster: { body: the.spec, response: the.cluster },
+  listClusters: { response: [the.cluster] },
+  getCluster: { response: the.cluster },
+  deleteCluster: { response: { name: the.cluster.name } },
+  listNodes: { response: the.cluster.nodes },
+  addNode: { body: { role: 'peer' }, response: { ...the.node, state: 'launching', torrents: [] } },
+  removeNode: { response: { ...the.node, state: 'stopping' } },
+  killNode: { response: the.node },
+  nodeLogs: { response: 'peer-1@1 is serving\n' },
+  getReputation: { response: the.reputation },
+  getLease: { response: the.lease },
+  listRedeployments: { response: [the.redeployment] },
+  cancelRedeployment: { response: { ...the.redeployment, state: 'cancelled' } },
+  redeployNode: { response: { ...the.redeployment, askedBy: 'operator', cause: 'operator' } },
+  addTorrent: {
+    body: { metainfo: the.metainfo, seeds: [{ slot: 'peer-1', contentRoot: '/srv/content' }] },
+    response: the.torrent,
+  },
+  listTorrents: { response: [the.torrent] },
+  setLeeches: { body: { leeches: ['peer-2'] }, response: { ...the.torrent, leeches: ['peer-2'] } },
+  removeTorrent: {},
+  injectFault: { body: the.fault.fault, response: the.fault },
+  listFaults: { response: [the.fault] },
+  cancelFault: { response: { ...the.fault, state: 'cancelled' } },
+  runTests: { response: the.testRun },
+  runScript: {
+    body: { file: 'disk.sh', source: 'df -h .\n' },
+    response: { ...the.testRun, script: 'disk.sh' },
+  },
+  getTests: { response: the.testRun },
+  listEvents: { response: [the.event] },
+  drawEvents: { response: '<svg xmlns="http://www.w3.org/2000/svg">…</svg>' },
+  streamEvents: {
+    response: `event: event\nid: ${the.event.sequence}\ndata: ${JSON.stringify(the.event)}\n\n`,
+  },
+  uploadPart: {
+    body: { name: the.file.name, offset: 0, data: btoa(the.content) },
+    response: { lengthBytes: the.file.lengthBytes },
+  },
+  importTorrent: { body: the.source, response: { ...the.torrent, seeds: [] } },
+  setTorrentSettings: { body: the.settings, response: { ...the.torrent, settings: the.settings } },
+  copyTorrent: { response: the.fileList },
+  getFile: { response: the.content },
+  listDownloads: { response: [the.download] },
+  addDownload: { body: the.source, response: the.download },
+  setDownloadSettings: { body: the.settings, response: the.download },
+  removeDownload: {},
+  getDownloadPieces: { response: the.pieces },
+  listDownloadFiles: { response: the.fileList },
+  getSeedboxSettings: { response: the.seedbox },
+  setSeedboxSettings: { body: the.seedbox, response: the.seedbox },
+  search: {
+    response: {
+      results: [{ ...the.file, fileCount: 1, seeds: 1, magnet: the.magnet }],
+      answeredBy: { slot: 'index-1', generation: 1 },
+      isPartial: false,
+    },
+  },
+  listBlocked: { response: [infoHash] },
+  blockTorrent: {},
+  unblockTorrent: {},
+  createStudy: { body: { scenario: the.scenario, runner: 'sim', repeats: 1 }, response: the.study },
+  listStudies: { response: { items: [the.study] } },
+  getStudy: { response: the.study },
+  cancelStudy: {
+    response: { ...the.study, state: 'cancelled', runs: { ...the.study.runs, queued: 0, cancelled: 1 } },
+  },
+  getStudyAnswer: { response: the.answer },
+  getStudyReport: { response: report },
+  getStudyTable: { response: 'run,variant,seed,verdict,…\n1,one-leech,1,passed,…\n' },
+  listScenarios: { response: [{ ...the.about, text: the.scenario, runs: 1, runners: ['sim', 'process'] }] },
+  createRun: { body: { scenario: the.scenario, runner: 'sim' }, response: the.run },
+  listRuns: { response: { items: [the.run] } },
+  getRun: { response: the.run },
+  cancelRun: { response: { ...the.run, state: 'cancelled' } },
+  listRunEvents: {
+    response: {
+      items: [{ atMs: 850, source: 'cluster', kind: 'node-serving', ...machine, data: {} }],
+      next: 1,
+    },
+  },
+  listRunSamples: {
+    response: { items: [{ atMs: 1_000, ...machine, state: 'serving', torrents: [] }], next: 1 },
+  },
+  getRunReport: { response: report },
+};

@@ -1,0 +1,150 @@
+/** The errors of each endpoint. `test/api/` checks that the control API responds with no others. */
+import type { Endpoint } from '../endpoint.ts';
+import { type EndpointName, endpoints } from '../endpoints.ts';
+import type { ProblemCode } from '../problem.ts';
+import { problemType } from '../problem-types.ts';
+
+const newTorrent = ['bad-metainfo', 'torrent-exists', 'cluster-deleting', 'node-not-found'] as const;
+const newStudy = ['runs-not-possible', 'study-exists', 'too-many-requests'] as const;
+const redeployment = ['cluster-deleting', 'node-not-found', 'held', 'not-healed'] as const;
+const files = ['files-not-possible'] as const;
+const study = ['runs-not-possible'] as const;
+const results = [...study, 'no-results'] as const;
+
+/** The errors that `commonProblems` does not derive from the endpoint table. */
+export const ownProblems: Record<EndpointName, readonly ProblemCode[]> = {
+  health: ['store-unavailable'],
+  join: ['join-refused', 'generation-over', 'cluster-deleting'],
+  report: ['generation-over'],
+  requestLease: ['generation-over', 'cluster-deleting'],
+  requestRedeployment: [
+    ...redeployment,
+    'old-term',
+    'wrong-generation',
+    'still-reporting',
+    'generation-over',
+    'budget-exhausted',
+  ],
+  getSession: [],
+  createSignInCode: [],
+  signIn: ['unauthorized'],
+  listSamples: [],
+  listPieces: [],
+  listLinks: [],
+  getViewerToken: [],
+  createCluster: ['cluster-exists', 'clusters-not-possible', 'no-free-address'],
+  listClusters: [],
+  getCluster: [],
+  deleteCluster: [],
+  listNodes: [],
+  addNode: ['cluster-deleting', 'node-not-found', 'ring-changing', 'ring-size', 'no-free-address'],
+  removeNode: ['cluster-deleting', 'node-not-found', 'ring-changing', 'ring-size'],
+  killNode: ['node-not-found'],
+  nodeLogs: ['node-not-found'],
+  getReputation: ['node-not-found', 'node-silent'],
+  getLease: [],
+  listRedeployments: [],
+  cancelRedeployment: [],
+  redeployNode: redeployment,
+  addTorrent: newTorrent,
+  listTorrents: [],
+  setLeeches: ['node-not-found'],
+  removeTorrent: [],
+  injectFault: ['cluster-deleting', 'node-not-found', 'fault-not-possible'],
+  listFaults: [],
+  cancelFault: [],
+  runTests: ['cluster-deleting', 'node-not-found'],
+  runScript: ['cluster-deleting', 'node-not-found', 'test-conflict'],
+  getTests: [],
+  listEvents: [],
+  drawEvents: [],
+  streamEvents: [],
+  uploadPart: files,
+  importTorrent: [...files, 'bad-metainfo', 'torrent-exists', 'cluster-deleting'],
+  setTorrentSettings: files,
+  copyTorrent: files,
+  getFile: [...files, 'forbidden'],
+  listDownloads: files,
+  addDownload: [...files, 'bad-metainfo', 'torrent-exists', 'not-found'],
+  setDownloadSettings: files,
+  removeDownload: files,
+  getDownloadPieces: files,
+  listDownloadFiles: files,
+  getSeedboxSettings: files,
+  setSeedboxSettings: files,
+  search: ['no-index', 'node-not-found', 'index-unavailable'],
+  listBlocked: [],
+  blockTorrent: ['cluster-deleting', 'too-large'],
+  unblockTorrent: ['cluster-deleting'],
+  createStudy: newStudy,
+  listStudies: [],
+  getStudy: study,
+  cancelStudy: study,
+  getStudyAnswer: study,
+  getStudyReport: results,
+  getStudyTable: results,
+  listScenarios: [],
+  createRun: newStudy,
+  listRuns: ['not-found'],
+  getRun: study,
+  cancelRun: study,
+  listRunEvents: results,
+  listRunSamples: results,
+  getRunReport: results,
+};
+
+/** docs/reference/api.md repeats these rules. */
+function commonProblems({ access, path, params, body }: Endpoint): ProblemCode[] {
+  const codes: ProblemCode[] = ['bad-request', 'internal'];
+  if (access !== 'anyone' && access !== 'joiner') codes.push('unauthorized');
+  if (access === 'admin' || access === 'agent') codes.push('forbidden');
+  if (params !== undefined) codes.push('not-found');
+  if (body !== undefined) codes.push('too-large');
+  if (access === 'agent') codes.push('too-many-requests');
+  if (path.startsWith('/v1/clusters')) codes.push('store-unavailable');
+  return codes;
+}
+
+/** All problem codes of an endpoint, by status. */
+export function problemsOf(name: EndpointName): Map<number, ProblemCode[]> {
+  const codes = [...commonProblems(endpoints[name]), ...ownProblems[name]];
+  return Map.groupBy(codes.toSorted(), (code) => problemType(code).status);
+}
+
+export const exampleDetails: Record<ProblemCode, string> = {
+  'bad-request': 'the body is not valid JSON',
+  'bad-metainfo': 'The torrent has no info dictionary.',
+  unauthorized: 'unknown token',
+  forbidden: 'The viewer token is read-only. Use the admin token.',
+  'join-refused': 'peer-1@1 has already joined with another token',
+  'not-found': 'there is no cluster bees',
+  'node-not-found': 'bees has no slot peer-9',
+  'method-not-allowed': 'PUT is not allowed here. Use GET.',
+  'cluster-exists': 'Cluster bees already exists. Delete it or choose another name.',
+  'cluster-deleting': 'bees is being deleted.',
+  'fault-not-possible': 'This fault needs a cluster with `network`.',
+  'torrent-exists': 'The seedbox already has hello.txt.',
+  'no-index': 'Cluster bees has no index nodes. Add one with `skep nodes add --role index`.',
+  'files-not-possible': 'This control API has no seedbox. Start one with `skep ui`.',
+  'clusters-not-possible': 'This server belongs to `skep ui` and runs no clusters. Start one with `skep up`.',
+  'runs-not-possible': 'This control API has no simulator. Set `runner` to aws.',
+  'study-exists': 'A different study has the id first. Choose another id.',
+  'no-results': 'Study first has no results. Wait until a run has finished.',
+  'old-term': 'Term 1 has ended. The lease is in term 2.',
+  'wrong-generation': 'peer-1 is in generation 2.',
+  'not-healed': 'bees does not heal peers.',
+  'still-reporting': 'peer-1@1 still reports to the control API.',
+  held: 'peer-1 is being removed and cannot be redeployed',
+  'ring-changing': 'Another change of the ring is in progress.',
+  'ring-size': 'bootstrap-1 is the last voter of bees and cannot be removed',
+  'test-conflict': '8 scripts are already running. Wait for one to finish.',
+  'generation-over': 'peer-1@1 has been replaced and must stop',
+  'too-large': 'the body is longer than the 1048576 bytes allowed here',
+  'too-many-requests': 'peer-1 has sent too many requests. Wait 1 s.',
+  'budget-exhausted': 'peer-1 was redeployed 4 times in the last minute.',
+  internal: 'The control API failed unexpectedly. Please report this with its log.',
+  'store-unavailable': 'The store failed (the disk is full). Check it, then try again.',
+  'node-silent': 'peer-1@1 did not answer in 5 s. Check that it is serving, and try again.',
+  'index-unavailable': 'No index node is serving. Try again in a few seconds, or check `skep nodes`.',
+  'no-free-address': 'Another request took the address. Try again.',
+};

@@ -1,0 +1,46 @@
+/** The fixed status and title of each problem code. Clients do not need them, so index.ts omits this file. */
+import type { ProblemCode } from './problem.ts';
+
+const problemTypes: Record<ProblemCode, readonly [status: number, title: string]> = {
+  'bad-request': [400, 'The request is malformed'],
+  'bad-metainfo': [400, 'The torrent file is invalid'],
+  unauthorized: [401, 'A token is needed'],
+  forbidden: [403, 'The token does not allow this'],
+  'join-refused': [403, 'The join was refused'],
+  'not-found': [404, 'Not found'],
+  'node-not-found': [404, 'No such node'],
+  'method-not-allowed': [405, 'Method not allowed'],
+  'cluster-exists': [409, 'The cluster exists'],
+  'cluster-deleting': [409, 'The cluster is being deleted'],
+  'fault-not-possible': [409, 'This fault is not possible here'],
+  'torrent-exists': [409, 'The torrent exists'],
+  'no-index': [409, 'The cluster has no index'],
+  'files-not-possible': [409, 'This file operation is not possible here'],
+  'clusters-not-possible': [409, 'Clusters are not possible here'],
+  'runs-not-possible': [409, 'Runs are not possible here'],
+  'study-exists': [409, 'The study exists'],
+  'no-results': [409, 'There are no results'],
+  'old-term': [409, 'The term is outdated'],
+  'wrong-generation': [409, 'Another generation has the slot'],
+  'not-healed': [409, 'This node cannot be redeployed'],
+  'still-reporting': [409, 'This node is still reporting'],
+  held: [409, 'An operator holds this slot'],
+  'ring-changing': [409, 'The ring cannot change now'],
+  'ring-size': [409, 'The ring cannot have this size'],
+  'test-conflict': [409, 'The test conflicts with other tests'],
+  'generation-over': [410, 'The machine has been replaced'],
+  'too-large': [413, 'The request is too large'],
+  'too-many-requests': [429, 'Too many requests'],
+  'budget-exhausted': [429, 'Too many redeployments'],
+  internal: [500, 'Internal error'],
+  'store-unavailable': [503, 'The store is unavailable'],
+  'node-silent': [504, 'The node did not answer'],
+  'index-unavailable': [503, 'The index is unavailable'],
+  'no-free-address': [503, 'No free address'],
+};
+
+/** The fields that all problem documents with this code share. */
+export function problemType(code: ProblemCode) {
+  const [status, title] = problemTypes[code];
+  return { type: `urn:skep:problem:${code}`, title, status };
+}
