@@ -1,4 +1,5 @@
 /** `npm run soak -- NAME [OPTIONS]` runs long searches for bugs. Add a regression test for each bug found. */
+import { soakApi } from './api.ts';
 import { soakChaos } from './chaos.ts';
 import { soakIndex } from './index.ts';
 import { soakModel } from './model.ts';
@@ -40,6 +41,12 @@ const searches: Readonly<Record<string, Search>> = {
     options:
       '[--rounds N] [--kind follower|leader|both|majority|api-down|pause5|pause60|zombie|cut] [--jobs CLUSTERS] [--seed SEED]',
     run: soakChaos,
+  },
+  api: {
+    description:
+      'fuzz the control API with Schemathesis, and check its responses against the OpenAPI document',
+    options: '[--minutes N] [--seed SEED]',
+    run: soakApi,
   },
 };
 

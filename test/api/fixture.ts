@@ -1,0 +1,142 @@
+/**
+ * Two control APIs in the simulator: one with a cluster, and one with a seedbox. Their disks, network and
+ * machines are simulated, so no request can touch a real path, host or process. They contain the resources
+ * that the examples of the OpenAPI document name.
+ */
+import { type ApiClient, createApiClient } from '@skep/contract';
+import { examples, parameterExamples } from '@skep/contract/openapi/examples';
+import * as the from '@skep/contract/openapi/schema-examples';
+import {
+  type ControlApiComponents,
+  createControlApi,
+  LaunchError,
+  MemoryStore,
+  type SlotAddresses,
+  type Studies,
+} from '@skep/control-api';
+import { type HttpHandler, sleep } from '@skep/p2p-core/host';
+import { Fleet, fleetPresets, type SimHost, SimLauncher, SimWorld } from '@skep/sim';
+import { Gateway } from '../../control-api/src/seedbox/gateway.ts';
+import { Seedbox } from '../../control-api/src/seedbox/seedbox.ts';
+import { Uploads } from '../../control-api/src/seedbox/uploads.ts';
+
+export const adminToken = 'admin-token-of-the-fuzzer';
+export const remote = { host: '127.0.0.1', port: 1 };
+const port = 7700;
+const maxSlots = 200;
+
+export interface Fixture {
+  readonly world: SimWorld;
+  readonly clusterApi: HttpHandler;
+  readonly seedboxApi: HttpHandler;
+  /** The token and the join request of the leader. */
+  readonly agent: { authorization: string; join: Record<string, string> };
+  /** The real values for the examples that cannot be chosen. */
+  readonly infoHash: string;
+  readonly ticket: string;
+  readonly signInCode: string;
+}
+
+/** Refuses large clusters, which would take minutes to simulate. */
+class SmallLauncher extends SimLauncher {
+  override async allocate(count: number, taken: readonly SlotAddresses[]) {
+    if (count + taken.length > maxSlots)
+      throw new LaunchError('no-free-address', 'The test network is full.');
+    return super.allocate(count, taken);
+  }
+}
+
+export function createFixture(studies: Studies, onError: (message: string) => void): Promise<Fixture> {
+  // The guard is off, because the studies use the real disk.
+  const world = new SimWorld({ seed: 1, guard: false });
+  return world.complete(populate(world, studies, onError), { untilMs: 120_000 });
+}
+
+async function populate(
+  world: SimWorld,
+  studies: Studies,
+  onError: (message: string) => void,
+): Promise<Fixture> {
+  const fleet = new Fleet({ world, seed: 1 }, fleetPresets.process);
+  const start = async (host: SimHost, components: Partial<ControlApiComponents>) => {
+    const store = new MemoryStore();
+    const launcher = new SmallLauncher({ fleet, host });
+    const api = await createControlApi(
+      { host, store, journal: store, launcher, uploads: new Uploads(host, '/uploads'), ...components },
+      {
+        adminToken,
+        viewerToken: 'viewer-token-of-the-fuzzer',
+        version: '0.1.0',
+        baseUrl: () => `http://${host.address}:${port}`,
+        masterSecret: new Uint8Array(32).fill(7),
+        alwaysShaped: true,
+        onError,
+      },
+    );
+    await api.start();
+    return api.handler;
+  };
+
+  const home = world.createHost({ address: '10.0.0.2' });
+  const network = { listen: { host: home.address, port: 6881 }, dht: false } as const;
+  const seedbox = await Seedbox.open(home, {
+    directory: '/seedbox',
+    defaultFolder: '/downloads',
+    network,
+    onError,
+  });
+  const seedboxApi = await start(home, { seedbox });
+  const host = world.createHost({ address: '10.0.0.1' });
+  const clusterApi = await start(host, { studies, gateway: new Gateway(host, '/gateway', onError) });
+
+  const agent = { authorization: '', join: {} };
+  await host.http.serve({ host: host.address, port }, async (request, from) => {
+    if (request.url.endsWith('/lease')) agent.authorization = request.headers.get('authorization')!;
+    if (request.url.endsWith('/join')) {
+      const body = (await request.clone().json()) as typeof examples.join.body;
+      if (body.machine.slot === the.machine.slot) agent.join = body;
+    }
+    return clusterApi(request, from);
+  });
+
+  const until = async (isReady: () => Promise<boolean>) => {
+    while (!(await isReady())) await sleep(host.clock, 250, new AbortController().signal);
+  };
+  const [client, seedboxClient] = [clientOf(clusterApi), clientOf(seedboxApi)];
+  const params = { cluster: the.cluster.name };
+  await client.createCluster({ body: { ...the.spec, index: 1, peers: 2 } });
+  const isServing = async () => {
+    const { lease, nodes } = await client.getCluster({ params });
+    return lease.held && nodes.every(({ state }) => state === 'serving');
+  };
+  await until(isServing);
+  await client.redeployNode({ params: { ...params, slot: the.node.slot } });
+  await until(isServing);
+
+  // The name differs from the example's, so that adding the example creates a new torrent.
+  const part = {
+    params: { upload: parameterExamples.upload },
+    body: { ...examples.uploadPart.body, name: 'hello.md' },
+  };
+  const upload = { kind: 'upload', ...part.params } as const;
+  for (const each of [client, seedboxClient]) await each.uploadPart(part);
+  const { infoHash } = await client.importTorrent({ params, body: upload });
+  await seedboxClient.addDownload({ body: upload });
+  const listFiles = async () => (await seedboxClient.listDownloadFiles({ params: { infoHash } })).files;
+  await until(async () => (await listFiles()).length > 0);
+  const ticket = (await listFiles())[0]!.url.split('/').at(-1)!;
+
+  await client.runScript({ params: { ...params, test: the.testRun.id }, body: examples.runScript.body });
+  await client.injectFault({ params, body: the.fault.fault });
+  const { code: signInCode } = await client.createSignInCode({});
+  return { world, clusterApi, seedboxApi, agent, infoHash, ticket, signInCode };
+}
+
+function clientOf(handler: HttpHandler): ApiClient {
+  return createApiClient({
+    baseUrl: 'http://control-api.invalid',
+    token: adminToken,
+    fetch: async (url, { method, headers, body }) =>
+      handler(new Request(url, { method, headers, body }), remote),
+  });
+}

@@ -1,0 +1,12 @@
+import { describe, expect, it } from 'vitest';
+import { runsAll } from '../thorough.ts';
+import { fuzz, hasSchemathesis } from './fuzz.ts';
+
+describe.skipIf(!hasSchemathesis() && !runsAll)('Schemathesis', { timeout: 240_000 }, () => {
+  it('reaches every operation, and finds no server error and no undocumented response', async () => {
+    const args = ['--phases', 'examples,fuzzing', '--max-examples', '5', '--seed', '1'];
+    const { findings, unreached } = await fuzz([{ args, pinsPaths: true }]);
+    expect(findings.join('\n')).toBe('');
+    expect(unreached).toEqual([]);
+  });
+});

@@ -1,0 +1,148 @@
+/** Serves the simulated control APIs of fixture.ts over real HTTP, and counts their responses. */
+import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import { type Endpoint, type EndpointName, endpoints, hasEnded } from '@skep/contract';
+import { examples } from '@skep/contract/openapi/examples';
+import * as the from '@skep/contract/openapi/schema-examples';
+import { StudyService } from '@skep/experiments/node';
+import type { Host } from '@skep/p2p-core/host';
+import { adminToken, createFixture, type Fixture, remote } from './fixture.ts';
+
+/** Longer than any long poll, in virtual time. */
+const maxWaitMs = 120_000;
+/** Lets an agent's rate limit recover, in virtual time. */
+const recoveryMs = 10_000;
+/** The fixture is rebuilt after this many successful writes, so that it stays small and usable. */
+const maxWrites = 50;
+/** Besides deletions, these operations can keep others from succeeding. */
+const harmful: readonly EndpointName[] = ['killNode', 'injectFault', 'addTorrent', 'importTorrent', 'report'];
+const seedboxPaths = /^\/v1\/(downloads|seedbox|files)/;
+const routes = (Object.entries(endpoints) as [EndpointName, Endpoint][]).map(([name, endpoint]) => ({
+  ...endpoint,
+  name,
+  pattern: new RegExp(`^${endpoint.path.replace(/\{\w+\}/g, '[^/]+')}$`),
+}));
+type Route = (typeof routes)[number];
+
+/**
+ * Performs the example study in the simulator. Then stops the queue, so that the fuzzer's studies are planned
+ * and saved in `directory`, but never run.
+ */
+export async function finishedStudies(host: Host, directory: string, onError: (message: string) => void) {
+  const root = join(import.meta.dirname, '../..');
+  const studies = new StudyService(
+    // Only runs outside the simulator use the API client.
+    { host, api: undefined as never },
+    {
+      runner: 'sim',
+      version: '0.1.0',
+      directory,
+      simWorker: join(root, 'cli/src/run/sim-worker-main.ts'),
+      scenarios: join(root, 'scenarios'),
+      onError,
+    },
+  );
+  await studies.start();
+  try {
+    await studies.createStudy({ ...examples.createStudy.body, id: the.study.id, seed: '1' });
+    while (!hasEnded(studies.study(the.study.id))) await setTimeout(100);
+  } finally {
+    await studies.stop();
+  }
+  return studies;
+}
+
+export class Target {
+  requests = 0;
+  /** The operations that have responded with 2xx. */
+  readonly succeeded = new Set<EndpointName>();
+  /** Whether the next operation gets a new fixture after a harmful one. */
+  isolatesOperations = true;
+  readonly #studies: Promise<StudyService>;
+  readonly #onError: (message: string) => void;
+  #fixture: Fixture | undefined;
+  #writes = 0;
+  #harmedBy: EndpointName | undefined;
+  #queue: Promise<unknown> = Promise.resolve();
+
+  constructor(studies: Promise<StudyService>, onError: (message: string) => void) {
+    this.#studies = studies;
+    this.#onError = onError;
+  }
+
+  /** Handles one request at a time, because only one simulation can run. */
+  handle(request: Request): Promise<Response> {
+    const response = this.#queue
+      .then(() => this.#handle(request))
+      .catch((error) => {
+        this.#onError(`${request.method} ${request.url}: ${error.stack}`);
+        this.#fixture = undefined;
+        return new Response(null, { status: 500 });
+      });
+    this.#queue = response;
+    return response;
+  }
+
+  async #handle(request: Request): Promise<Response> {
+    const { pathname } = new URL(request.url);
+    const route = routes.find(({ method, pattern }) => method === request.method && pattern.test(pathname));
+    const isHarmed = this.#harmedBy !== undefined && route !== undefined && route.name !== this.#harmedBy;
+    if (this.#fixture === undefined || this.#writes >= maxWrites || (isHarmed && this.isolatesOperations)) {
+      this.#fixture = await createFixture(await this.#studies, this.#onError);
+      this.#writes = 0;
+      this.#harmedBy = undefined;
+    }
+    const { world, clusterApi, seedboxApi } = this.#fixture;
+    const handler = seedboxPaths.test(pathname) ? seedboxApi : clusterApi;
+    const translated = await withRealValues(request, route, this.#fixture);
+    const answer = async () => buffered(await handler(translated, remote));
+    // Studies wait for the real disk, so virtual time must stand still meanwhile.
+    const response = /^\/v1\/(studies|runs|scenarios)/.test(pathname)
+      ? await answer()
+      : await world.complete(answer(), { untilMs: world.nowMs + maxWaitMs });
+    this.requests += 1;
+    if (route !== undefined && response.ok) this.succeeded.add(route.name);
+    if (route !== undefined && response.ok && route.method !== 'GET') {
+      this.#writes += 1;
+      if (route.method === 'DELETE' || harmful.includes(route.name)) this.#harmedBy = route.name;
+      // Give the nodes time to act on the change.
+      await world.run({ untilMs: world.nowMs + 100 });
+    }
+    if (response.status === 429) await world.run({ untilMs: world.nowMs + recoveryMs });
+    return response;
+  }
+}
+
+/** Replaces the examples of secrets and hashes, and gives agent calls the leader's token. */
+async function withRealValues(
+  request: Request,
+  route: Route | undefined,
+  fixture: Fixture,
+): Promise<Request> {
+  const { agent, infoHash, ticket, signInCode } = fixture;
+  const url = request.url.replace(the.ticket, ticket).replace(the.infoHash, infoHash);
+  const headers = new Headers(request.headers);
+  if (route?.access === 'agent' && headers.get('authorization') === `Bearer ${adminToken}`)
+    headers.set('authorization', agent.authorization);
+  // Latin-1 preserves bytes that are not valid UTF-8.
+  const text = Buffer.from(await request.arrayBuffer())
+    .toString('latin1')
+    .replace(the.secret, route?.name === 'join' ? agent.join.joinSecret! : signInCode)
+    .replace(examples.join.body.tokenSha256, agent.join.tokenSha256!);
+  return new Request(url, {
+    method: request.method,
+    headers,
+    body: text ? Buffer.from(text, 'latin1') : null,
+  });
+}
+
+/** Reads the body while the simulation runs. An event stream never ends, so it is cut after its first part. */
+async function buffered(response: Response): Promise<Response> {
+  if (response.body === null) return response;
+  if (response.headers.get('content-type') !== 'text/event-stream')
+    return new Response(await response.arrayBuffer(), response);
+  const reader = response.body.getReader();
+  const { value } = await reader.read();
+  await reader.cancel();
+  return new Response(value, response);
+}
