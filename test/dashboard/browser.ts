@@ -1,5 +1,6 @@
 /** Drives the dashboard in Debian's Chromium, or with SKEP_BROWSER=firefox in its Firefox. */
-import { existsSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type axe from 'axe-core';
 import { type Browser, type ElementHandle, launch, type Page } from 'puppeteer-core';
@@ -7,8 +8,6 @@ import { type Browser, type ElementHandle, launch, type Page } from 'puppeteer-c
 export const isFirefox = process.env.SKEP_BROWSER === 'firefox';
 const executablePath = isFirefox ? '/usr/bin/firefox-esr' : '/usr/bin/chromium';
 const timeout = 45_000;
-
-export const hasBrowser = existsSync(executablePath);
 
 /** Reduced motion saves the processor time of the moving dots. */
 export function startBrowser({ hasMotion = false, downloads = '' } = {}): Promise<Browser> {
@@ -74,13 +73,16 @@ export class Tab {
     }
   }
 
-  /** Clicks the button whose name starts with the text. While a dialog is open, only its buttons count. */
+  /** Clicks the button with this name, or else one whose name starts with it. While a dialog is open, only its buttons count. */
   async click(name: string): Promise<void> {
     const found = await this.page.waitForFunction(
-      (wanted) =>
-        [...(document.querySelector('dialog') ?? document).querySelectorAll('button, a')].find((each) =>
-          (each.getAttribute('aria-label') ?? each.textContent).startsWith(wanted),
-        ),
+      (wanted) => {
+        const all = [...(document.querySelector('dialog') ?? document).querySelectorAll('button, a')];
+        const nameOf = (each: Element) => each.getAttribute('aria-label') ?? each.textContent;
+        return (
+          all.find((each) => nameOf(each) === wanted) ?? all.find((each) => nameOf(each).startsWith(wanted))
+        );
+      },
       { polling: 100 },
       name,
     );
@@ -122,6 +124,10 @@ export class Tab {
     });
   }
 }
+
+/** The content of each file in the browser's download folder. */
+export const savedFiles = (folder: string): Buffer[] =>
+  readdirSync(folder).map((name) => readFileSync(join(folder, name)));
 
 /** The dashboard's link in the output of `skep`. */
 export const linkIn = (output: string): string => /http:\S+#token=\S+/.exec(output)![0];

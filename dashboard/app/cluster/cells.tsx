@@ -20,8 +20,14 @@ export const peersPerCell = (peerCount: number) => Math.max(1, Math.ceil(peerCou
 export function representatives(peers: readonly NodeMoment[]): readonly NodeMoment[] {
   const size = peersPerCell(peers.length);
   if (size === 1) return peers;
-  const rank = ({ state, share = -1 }: NodeMoment) => (state === 'serving' ? share : 2);
-  return peers.toSorted((a, b) => rank(b) - rank(a)).filter((_, place) => place % size === 0);
+  // Sorting plain numbers is several times faster than sorting the peers.
+  const serving = peers.filter(({ state }) => state === 'serving');
+  const keys = new Float64Array(serving.length);
+  for (let place = 0; place < keys.length; place++)
+    keys[place] = Math.round(1_000 * (1 - (serving[place]!.share ?? -1))) * keys.length + place;
+  const sorted = peers.filter(({ state }) => state !== 'serving');
+  for (const key of keys.sort()) sorted.push(serving[key % keys.length]!);
+  return sorted.filter((_, place) => place % size === 0);
 }
 
 interface CellsProps {
@@ -54,15 +60,17 @@ export function Cells({ peers, layout: { cells, cellRadius } }: CellsProps) {
             key={node.slot}
             class={`cell is-${states[node.state].colour}`}
             transform={`translate(${pair(cells[place]!)})`}
-            {...buttonProps(node)}
           >
-            <path class="empty" d={shape} />
-            {words}
-            <g class={isWell ? 'honey' : 'honey faded'} style={{ clipPath: level }} aria-hidden="true">
-              <path d={shape} />
-              {isWell && words}
+            <path d={shape} {...buttonProps(node)} />
+            <g aria-hidden="true">
+              <path class="empty" d={shape} />
+              {words}
+              <g class={isWell ? 'honey' : 'honey faded'} style={{ clipPath: level }}>
+                <path d={shape} />
+                {isWell && words}
+              </g>
+              <path class="edge" d={shape} />
             </g>
-            <path class="edge" d={shape} />
           </g>
         );
       })}
@@ -121,14 +129,10 @@ export function CanvasCells({
   useLayoutEffect(() => {
     const context = freshContext(ref.current!, width, height);
     const radius = 0.9 * cellRadius;
-    const trace = (place: number, share: number) => {
-      const corners = filledCorners(share);
-      for (const [at, [dx, dy]] of corners.entries())
-        context[at === 0 ? 'moveTo' : 'lineTo'](cells[place]!.x + dx * radius, cells[place]!.y + dy * radius);
-    };
+    const trace = (place: number, share: number) => traceCell(context, cells[place]!, radius, share);
     const fill = (name: string, shareOf: (node: NodeMoment) => number) => {
       context.beginPath();
-      for (const [place, node] of peers.entries()) if (shareOf(node) > 0) trace(place, shareOf(node));
+      for (let place = 0; place < peers.length; place++) trace(place, shareOf(peers[place]!));
       context.fillStyle = colour(name);
       context.fill();
     };
@@ -153,12 +157,17 @@ export function CanvasCells({
   return <canvas ref={ref} style={{ width: `${width}px`, height: `${height}px` }} onClick={select} />;
 }
 
-/** The corners of the lower part of a hexagon with radius 1. */
-function filledCorners(share: number): [number, number][] {
+/** Adds the lower part of a hexagon to the path. */
+function traceCell(context: CanvasRenderingContext2D, { x, y }: Point, radius: number, share: number): void {
+  if (share === 0) return;
   const level = 1 - 2 * share;
-  const right = [level, ...[-0.5, 0.5, 1].filter((y) => y > level)].map((y): [number, number] => [
-    Math.sqrt(3) * Math.min(0.5, 1 - Math.abs(y)),
-    y,
-  ]);
-  return [...right, ...right.map(([x, y]): [number, number] => [-x, y]).reverse()];
+  const side = (Math.sqrt(3) / 2) * radius;
+  const half = side * Math.min(1, 2 - 2 * Math.abs(level));
+  context.moveTo(x - half, y + level * radius);
+  context.lineTo(x + half, y + level * radius);
+  if (level < -0.5) context.lineTo(x + side, y - radius / 2);
+  if (level < 0.5) context.lineTo(x + side, y + radius / 2);
+  context.lineTo(x, y + radius);
+  if (level < 0.5) context.lineTo(x - side, y + radius / 2);
+  if (level < -0.5) context.lineTo(x - side, y - radius / 2);
 }

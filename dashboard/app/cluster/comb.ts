@@ -22,7 +22,7 @@ export function layOut(width: number, height: number, ringSize: number, cellCoun
   const ringRadius = Math.max(60, Math.min((height - above - below) / 2, width / 2 - beside));
   const centre = { x: width / 2, y: (height + above - below) / 2 };
   const nodeRadius = Math.min(isSmall ? 15 : 21, (2.2 * ringRadius) / Math.max(1, ringSize));
-  const places = spiral(cellCount);
+  const places = centred(spiral(cellCount));
   const reach = Math.max(0, ...places.map(({ x, y }) => Math.hypot(x, y))) + 1;
   const cellRadius = Math.min(0.24 * ringRadius, (0.9 * ringRadius - nodeRadius - 8) / reach);
   const cells = places.map(({ x, y }) => ({ x: centre.x + x * cellRadius, y: centre.y + y * cellRadius }));
@@ -40,6 +40,12 @@ function spiral(count: number): Point[] {
       places.push({ x, y, turn, distance: column * column + column * row + row * row });
     }
   return places.sort((a, b) => a.distance - b.distance || a.turn - b.turn).slice(0, count);
+}
+
+function centred(places: readonly Point[]): Point[] {
+  const meanOf = (axis: keyof Point) => places.reduce((sum, place) => sum + place[axis], 0) / places.length;
+  const [left, top] = [meanOf('x'), meanOf('y')];
+  return places.map(({ x, y }) => ({ x: x - left, y: y - top }));
 }
 
 export const polar = (centre: Point, radius: number, angle: number): Point => ({

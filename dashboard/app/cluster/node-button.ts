@@ -20,10 +20,11 @@ export function signOf({ state, leads, role, share }: NodeMoment): SignName {
   return leads ? 'lead' : role !== 'peer' ? 'ok' : share === 1 ? 'done' : 'wait';
 }
 
-export const labelOf = (node: NodeMoment) => `${node.slot}, ${wordOf(node) || 'serves'}`;
+const labelOf = (node: NodeMoment) => `${node.slot}, ${wordOf(node) || 'serves'}`;
 
-/** Makes an SVG group act as the node's button. */
+/** Makes an invisible shape over a drawn node act as its button. The drawing is hidden from screen readers. */
 export const buttonProps = (node: NodeMoment) => ({
+  class: 'hit',
   role: 'button' as const,
   tabindex: 0,
   'aria-label': labelOf(node),

@@ -1,10 +1,10 @@
 /** The list of all nodes. It renders only the rows in view, because a cluster can have thousands. */
-import { useState } from 'preact/hooks';
+import { useMemo, useState } from 'preact/hooks';
 import { type Moment, type NodeMoment, states } from '../model/moment.ts';
 import { useSize } from '../shell/hooks.ts';
-import { Meter, Sign } from '../shell/sign.tsx';
+import { Sign } from '../shell/sign.tsx';
 import { isPhone } from '../shell/theme.ts';
-import { labelOf, selected, signOf, toggleSelected, wordOf } from './node-button.ts';
+import { selected, signOf, toggleSelected, wordOf } from './node-button.ts';
 import type { Player } from './player.ts';
 
 /** Extra rows above and below the view, so that the Tab key always finds a next row. */
@@ -14,14 +14,16 @@ const titles = { bootstrap: 'Ring', index: 'Index', peer: 'Swarm' };
 type Heading = { readonly title: string; readonly summary: string };
 
 function rowsOf({ nodes, spread }: Moment): (NodeMoment | Heading)[] {
-  return Object.entries(titles).flatMap(([wanted, title]) => {
+  let rows: (NodeMoment | Heading)[] = [];
+  for (const [wanted, title] of Object.entries(titles)) {
     const group = nodes.filter(({ role }) => role === wanted);
     const summary =
       wanted === 'peer' && spread.leeches > 0
         ? `${spread.complete} of ${spread.leeches} done`
         : `${group.filter(({ state }) => state === 'serving').length} of ${group.length} serve`;
-    return group.length === 0 ? [] : [{ title, summary }, ...group];
-  });
+    if (group.length > 0) rows = rows.concat({ title, summary }, group);
+  }
+  return rows;
 }
 
 export function NodeList({ player }: { player: Player }) {
@@ -48,26 +50,24 @@ export function NodeList({ player }: { player: Player }) {
   );
 }
 
+/** Redraws only when its look changes. */
 function Row({ node }: { node: NodeMoment }) {
   const { slot, generation, state, share = 1 } = node;
-  return (
-    <button
-      type="button"
-      class="node"
-      aria-label={labelOf(node)}
-      aria-pressed={selected.value === slot}
-      onClick={() => toggleSelected(slot)}
-    >
-      <Sign name={signOf(node)} />
-      <span>
-        {slot}
-        {generation > 1 && <span class="generation">@{generation}</span>}
-      </span>
-      {state === 'serving' && share < 1 ? (
-        <Meter share={share} />
-      ) : (
-        <small class={`in-${states[state].colour}`}>{wordOf(node)}</small>
-      )}
-    </button>
+  const [word, isSelected] = [wordOf(node), selected.value === slot];
+  const hasMeter = state === 'serving' && share < 1;
+  return useMemo(
+    () => (
+      <button type="button" class="node" aria-pressed={isSelected} onClick={() => toggleSelected(slot)}>
+        <Sign name={signOf(node)} />
+        <span>
+          {slot}
+          {generation > 1 && <span class="generation">@{generation}</span>}
+        </span>
+        <small class={hasMeter ? 'meter-text' : `in-${states[state].colour}`} style={{ '--share': share }}>
+          {word}
+        </small>
+      </button>
+    ),
+    [generation, word, isSelected],
   );
 }

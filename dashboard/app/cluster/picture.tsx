@@ -16,11 +16,8 @@ const maxIndexNodes = 6;
 export function Picture({ player }: { player: Player }) {
   const { ref, width, height } = useSize<HTMLDivElement>();
   const moment = player.moment.value;
-  const {
-    bootstrap: members = [],
-    index = [],
-    peer: all = [],
-  } = Object.groupBy(moment.nodes, ({ role }) => role);
+  const nodesOf = (wanted: string) => moment.nodes.filter(({ role }) => role === wanted);
+  const [members, index, all] = [nodesOf('bootstrap'), nodesOf('index'), nodesOf('peer')];
   const peers = representatives(all);
   const layout = useMemo(
     () => layOut(width, height, members.length, peers.length),
@@ -35,7 +32,7 @@ export function Picture({ player }: { player: Player }) {
     ...members.map(
       ({ slot }, place) => [slot, polar(centre, ringRadius, angleOf(place, members.length))] as const,
     ),
-    ...peers.map(({ slot }, place) => [slot, layout.cells[place]!] as const),
+    ...(isDetailed ? peers : []).map(({ slot }, place) => [slot, layout.cells[place]!] as const),
   ]);
   const links = player.recording.detailAt(moment.torrent?.infoHash, moment.timeMs)?.links ?? [];
   return (
@@ -136,17 +133,18 @@ function IndexNodes({
           key={node.slot}
           class={`member is-${states[node.state].colour}`}
           transform={`translate(${left + 42 * (place % 2)} ${top + 42 * (place >> 1)})`}
-          {...buttonProps(node)}
         >
-          <circle class="reach" r="20" />
-          <rect class="disc" x="-15" y="-15" width="30" height="30" rx="7" />
-          {node.state === 'serving' ? (
-            <text class="face" y="4.5" font-size="13">
-              {numberOf(node.slot)}
-            </text>
-          ) : (
-            <SignPath name={states[node.state].sign} transform="scale(1.3)" />
-          )}
+          <circle r="20" {...buttonProps(node)} />
+          <g aria-hidden="true">
+            <rect class="disc" x="-15" y="-15" width="30" height="30" rx="7" />
+            {node.state === 'serving' ? (
+              <text class="face" y="4.5" font-size="13">
+                {numberOf(node.slot)}
+              </text>
+            ) : (
+              <SignPath name={states[node.state].sign} transform="scale(1.3)" />
+            )}
+          </g>
         </g>
       ))}
     </g>

@@ -34,7 +34,9 @@ export class Player {
   });
 
   /** The present, as far as it matters to the moment. A playhead in the past then needs no redraw for each tick. */
-  readonly #nearNowMs = computed(() => Math.min(this.nowMs.value, this.timeMs.value + 61_000));
+  readonly #nearNowMs = computed(() =>
+    Math.min(this.nowMs.value, this.timeMs.value + this.recording.lagMs + 1),
+  );
 
   readonly moment = computed(() => {
     void this.source.version.value;

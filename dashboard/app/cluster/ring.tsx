@@ -64,36 +64,39 @@ export function Ring({ members, layout, moment, leaseLeft }: RingProps) {
         key={node.slot}
         class={`member is-${look}`}
         transform={`translate(${pair(polar(centre, ringRadius, angle))})`}
-        {...buttonProps(node)}
       >
-        <circle class="reach" r={Math.max(20, r)} />
-        <circle class="disc" r={r} />
-        {node.leads && (
-          <path class="lease" d={arc(origin, r + 5.5, top, top + 2 * Math.PI * leaseLeft - 0.01)} />
-        )}
-        {step !== undefined &&
-          [0, 1, 2, 3].map((quarter) => {
-            const from = top + (quarter * Math.PI) / 2 + 0.13;
-            const look = quarter < step ? 'past' : quarter === step ? 'now' : '';
-            return <path key={quarter} class={`quarter ${look}`} d={arc(origin, r + 6, from, from + 1.31)} />;
-          })}
-        {isDead ? (
-          <path class="cross" d="M-7-7 7 7M7-7-7 7" transform={`scale(${r / 21})`} />
-        ) : (
-          <text class="face" y={0.27 * r} font-size={0.78 * r}>
-            {numberOf(node.slot)}
-          </text>
-        )}
-        {(members.length <= maxNamed || wordOf(node) !== '') && (
-          <>
-            <text class="name" {...label} y={nameY}>
-              {node.slot}
+        <circle r={Math.max(20, r)} {...buttonProps(node)} />
+        <g aria-hidden="true">
+          <circle class="disc" r={r} />
+          {node.leads && (
+            <path class="lease" d={arc(origin, r + 5.5, top, top + 2 * Math.PI * leaseLeft - 0.01)} />
+          )}
+          {step !== undefined &&
+            [0, 1, 2, 3].map((quarter) => {
+              const from = top + (quarter * Math.PI) / 2 + 0.13;
+              const look = quarter < step ? 'past' : quarter === step ? 'now' : '';
+              return (
+                <path key={quarter} class={`quarter ${look}`} d={arc(origin, r + 6, from, from + 1.31)} />
+              );
+            })}
+          {isDead ? (
+            <path class="cross" d="M-7-7 7 7M7-7-7 7" transform={`scale(${r / 21})`} />
+          ) : (
+            <text class="face" y={0.27 * r} font-size={0.78 * r}>
+              {numberOf(node.slot)}
             </text>
-            <text class="said" {...label} y={nameY + (isSmall ? 12 : 16)}>
-              {captionOf(node, moment, isSmall)}
-            </text>
-          </>
-        )}
+          )}
+          {(members.length <= maxNamed || wordOf(node) !== '') && (
+            <>
+              <text class="name" {...label} y={nameY}>
+                {node.slot}
+              </text>
+              <text class="said" {...label} y={nameY + (isSmall ? 12 : 16)}>
+                {captionOf(node, moment, isSmall)}
+              </text>
+            </>
+          )}
+        </g>
       </g>
     );
   });

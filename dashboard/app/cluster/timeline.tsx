@@ -195,7 +195,7 @@ function Tracks({ recording, frame, torrent, nowMs }: TracksProps) {
             d={some(maxCopyLines)
               .map(
                 (series) =>
-                  `M${line((ms) => bottom - 1 - (36 * (series.at(ms)?.haveBytes ?? 0)) / (torrent?.lengthBytes || Infinity))}`,
+                  `M${line((ms) => bottom - 1 - (36 * (series.at('haveBytes', ms) ?? 0)) / (torrent?.lengthBytes || Infinity))}`,
               )
               .join('')}
           />

@@ -1,6 +1,6 @@
 import { useComputed } from '@preact/signals';
 import type { ClusterView } from '@skep/contract';
-import { useEffect, useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 import { usePoll } from '../shell/hooks.ts';
 import { messageOf } from '../shell/session.ts';
 import { Player } from './player.ts';
@@ -10,7 +10,8 @@ import { LiveSource, loadRun } from './source.ts';
 export function usePlayer(run: string | undefined, cluster: ClusterView | undefined) {
   const key = run ?? cluster?.uid;
   const [state, setState] = useState<{ key?: string; player?: Player; error?: string }>({});
-  useEffect(() => {
+  // A layout effect stops the old player before its next frame, in which it would move the new playhead.
+  useLayoutEffect(() => {
     if (key === undefined) return;
     let isCurrent = true;
     let player: Player | undefined;

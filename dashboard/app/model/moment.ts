@@ -2,7 +2,7 @@
 import type { NodeView } from '@skep/contract';
 import type { SignName } from './lines.ts';
 import { type RecordedTorrent, type Recording, roleOf } from './recording.ts';
-import { countWhile, type Series } from './series.ts';
+import type { Series } from './series.ts';
 import type { Change, FaultSpan, Healing, Life } from './story.ts';
 
 /** `paused` and `cut` come from faults. A `silent` node's reports are overdue. */
@@ -85,15 +85,16 @@ export function momentOf(recording: Recording, timeMs: number, nowMs: number, in
     return fromMs <= timeMs && timeMs < untilMs;
   });
   const torrent = torrents.find((each) => each.infoHash === infoHash) ?? torrents.at(-1);
-  const series = recording.series.get(torrent?.infoHash ?? '');
+  const bySlot = recording.series.get(torrent?.infoHash ?? '');
   const isPresent = recording.isLive && timeMs >= nowMs;
   const nodes: NodeMoment[] = [];
   for (const slot of recording.slots) {
     const change = changeAt(recording, slot, timeMs);
     if (change === undefined || change.life === 'removed') continue;
-    let { life: state, atMs: sinceMs }: { life: State; atMs: number } = change as Change & { life: State };
+    let state: State = change.life;
+    let sinceMs = change.atMs;
     const live = isPresent ? recording.nodes.get(slot) : undefined;
-    if (state === 'serving') {
+    if (state === 'serving' && (live || faults.length > 0)) {
       const fault = faults.find(
         ({ kind, slots }) => (kind === 'pause' || kind === 'partition') && slots.includes(slot),
       );
@@ -102,8 +103,19 @@ export function momentOf(recording: Recording, timeMs: number, nowMs: number, in
       else if (live?.silent) state = 'silent';
     }
     const { generation } = change;
-    const holding = holdingAt(series?.get(slot), torrent, timeMs);
-    nodes.push({ slot, role: roleOf(slot), state, sinceMs, generation, leads: slot === leader, ...holding });
+    const series = bySlot?.get(slot);
+    const share = shareAt(series, torrent, timeMs);
+    const isSeed = isSeedAt(series, share, timeMs);
+    nodes.push({
+      slot,
+      role: roleOf(slot),
+      state,
+      sinceMs,
+      generation,
+      leads: slot === leader,
+      share,
+      isSeed,
+    });
   }
   const rateMs = Math.min(timeMs, nowMs - recording.lagMs);
   const healings = story.healings.filter(({ fromMs }) => fromMs <= timeMs);
@@ -113,20 +125,21 @@ export function momentOf(recording: Recording, timeMs: number, nowMs: number, in
 
 function changeAt({ story, nodes, gapsMs }: Recording, slot: string, timeMs: number): Change | undefined {
   const changes = story.lives.get(slot) ?? [];
-  const change = changes[countWhile(changes, ({ atMs }) => atMs <= timeMs) - 1];
-  const node = nodes.get(slot);
+  const change = changes.findLast(({ atMs }) => atMs <= timeMs);
   if (change !== undefined || (changes.length > 0 && gapsMs.length === 0)) return change;
   // The events that tell how this node started are missing.
   if (changes.length > 0) return { atMs: -Infinity, life: 'serving', generation: changes[0]!.generation };
+  const node = nodes.get(slot);
   return node && { atMs: -Infinity, life: lifeByNodeState[node.state], generation: node.generation };
 }
 
-export function holdingAt(series: Series | undefined, torrent: RecordedTorrent | undefined, timeMs: number) {
-  const counters = series?.at(timeMs);
-  if (counters === undefined || torrent === undefined) return { share: undefined, isSeed: false };
-  const share = torrent.lengthBytes > 0 ? Math.min(1, counters.haveBytes / torrent.lengthBytes) : 0;
-  return { share, isSeed: share > 0 && counters.downloadedBytes === 0 };
+function shareAt(series: Series | undefined, torrent: RecordedTorrent | undefined, timeMs: number) {
+  const haveBytes = series?.at('haveBytes', timeMs);
+  return haveBytes === undefined ? undefined : Math.min(1, haveBytes / (torrent!.lengthBytes || Infinity));
 }
+
+const isSeedAt = (series: Series | undefined, share: number | undefined, timeMs: number) =>
+  Boolean(share) && series!.at('downloadedBytes', timeMs) === 0;
 
 export function spreadOf(
   recording: Recording,
@@ -135,21 +148,24 @@ export function spreadOf(
 ): Spread {
   const spread = { leeches: 0, complete: 0, share: 0, downloadRate: 0, uploadRate: 0, uploadedBytes: 0 };
   const bySlot = recording.series.get(torrent?.infoHash ?? '');
-  let receivedMs = -Infinity;
+  const unfinished: Series[] = [];
   for (const { slot } of nodes) {
     const series = bySlot?.get(slot);
-    const { share, isSeed } = holdingAt(series, torrent, timeMs);
+    const share = shareAt(series, torrent, timeMs);
     if (series === undefined || share === undefined) continue;
     spread.uploadRate += series.rate('uploadedBytes', rateMs - rateWindowMs, rateMs);
-    spread.uploadedBytes += series.at(timeMs)!.uploadedBytes;
-    if (isSeed) continue;
+    spread.uploadedBytes += series.at('uploadedBytes', timeMs)!;
+    if (isSeedAt(series, share, timeMs)) continue;
     spread.downloadRate += series.rate('downloadedBytes', rateMs - rateWindowMs, rateMs);
     spread.leeches += 1;
     spread.share += share;
     if (share === 1) spread.complete += 1;
-    else receivedMs = Math.max(receivedMs, series.lastReceivedMs(timeMs));
+    else unfinished.push(series);
   }
-  const quietMs = spread.complete < spread.leeches ? timeMs - receivedMs : 0;
+  const isQuiet = spread.downloadRate === 0 && unfinished.length > 0;
+  const quietMs = isQuiet
+    ? timeMs - Math.max(...unfinished.map((series) => series.lastReceivedMs(timeMs)))
+    : 0;
   return {
     ...spread,
     share: spread.share / (spread.leeches || 1),

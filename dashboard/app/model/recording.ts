@@ -1,5 +1,5 @@
 /** Everything that the page knows about one cluster or one recorded run. Times are by the control API's clock. */
-import type { ClusterSpec, Link, NodePieces, NodeView, Sample, TorrentView } from '@skep/contract';
+import type { ClusterSpec, Link, NodePieces, NodeView, Role, Sample, TorrentView } from '@skep/contract';
 import { type Line, linesOf } from './lines.ts';
 import { countWhile, Series } from './series.ts';
 import { type Story, type StoryEvent, storyOf } from './story.ts';
@@ -21,7 +21,8 @@ const maxDetailEntries = 40_000;
 const detailLifeMs = 6_000;
 const roleOrder = ['bootstrap', 'index', 'peer'];
 
-export const roleOf = (slot: string) => slot.slice(0, slot.indexOf('-'));
+export const roleOf = (slot: string): Role =>
+  slot[0] === 'p' ? 'peer' : slot[0] === 'b' ? 'bootstrap' : 'index';
 export const numberOf = (slot: string) => Number(slot.slice(slot.indexOf('-') + 1));
 
 export class Recording {

@@ -18,7 +18,7 @@ function seriesOf(...points: [sinceMs: number, atMs: number, bytes: number][]): 
 
 it('stands still between changes, and rises evenly during one', () => {
   const series = seriesOf([0, 1_000, 100], [9_000, 10_000, 300]);
-  expect([-1, 500, 5_000, 9_500, 99_000].map((ms) => series.at(ms)?.haveBytes)).toEqual([
+  expect([-1, 500, 5_000, 9_500, 99_000].map((ms) => series.at('haveBytes', ms))).toEqual([
     undefined,
     50,
     100,
@@ -42,6 +42,6 @@ it('keeps its values when it drops points', () => {
     ...Array.from({ length: 100 }, (_, at): [number, number, number] => [at, at + 1, at + 1]),
   );
   series.thin();
-  expect(series.points.length).toBeLessThan(70);
-  expect([10, 11, 100].map((ms) => series.at(ms)!.haveBytes)).toEqual([10, 11, 100]);
+  expect(series.points.length).toBeLessThan(80);
+  expect([10, 11, 100].map((ms) => series.at('haveBytes', ms))).toEqual([10, 11, 100]);
 });

@@ -26,6 +26,8 @@ export function countWhile<T>(items: readonly T[], isEarlier: (item: T) => boole
 export class Series {
   points: Point[] = [];
   #reported = nothing;
+  /** Where the last search ended. The next one is usually close by. */
+  #lastCount = 0;
 
   /** Samples must arrive in order of time. */
   add(sample: Sample): void {
@@ -38,42 +40,56 @@ export class Series {
     this.#reported = sample;
   }
 
-  /** Interpolates between samples. Undefined before the node had the torrent. */
-  at(timeMs: number): Counters | undefined {
-    const count = countWhile(this.points, ({ atMs }) => atMs <= timeMs);
-    const [before, after] = [this.points[count - 1], this.points[count]];
-    if (after === undefined || timeMs <= after.sinceMs) return before;
-    const part = (timeMs - after.sinceMs) / (after.atMs - after.sinceMs);
-    const from = before ?? nothing;
-    const between = (name: keyof Counters) => from[name] + part * (after[name] - from[name]);
-    return {
-      haveBytes: between('haveBytes'),
-      downloadedBytes: between('downloadedBytes'),
-      uploadedBytes: between('uploadedBytes'),
-    };
+  /**
+   * Interpolates between samples. Undefined before the node had the torrent. The page calls this thousands of times
+   * per frame, so it allocates nothing.
+   */
+  at(name: keyof Counters, timeMs: number): number | undefined {
+    const { points } = this;
+    let count = Math.min(this.#lastCount, points.length);
+    while (count > 0 && points[count - 1]!.atMs > timeMs) count--;
+    while (count < points.length && points[count]!.atMs <= timeMs) count++;
+    this.#lastCount = count;
+    const before = count === 0 ? undefined : points[count - 1]![name];
+    if (count === points.length) return before;
+    const after = points[count]!;
+    if (timeMs <= after.sinceMs) return before;
+    const from = before ?? 0;
+    return from + ((after[name] - from) * (timeMs - after.sinceMs)) / (after.atMs - after.sinceMs);
   }
 
   /** Bytes per second between two times. */
   rate(name: 'downloadedBytes' | 'uploadedBytes', fromMs: number, toMs: number): number {
     const first = this.points[0]!;
     // Without an earlier report, nobody knows when the first sample's bytes moved.
-    const base = first.sinceMs >= first.atMs - 1 ? first : nothing;
-    const valueAt = (timeMs: number) => (this.at(timeMs) ?? base)[name];
-    return (1_000 * (valueAt(toMs) - valueAt(fromMs))) / (toMs - fromMs);
+    const base = first.sinceMs >= first.atMs - 1 ? first[name] : 0;
+    const from = this.at(name, fromMs) ?? base;
+    return (1_000 * ((this.at(name, toMs) ?? base) - from)) / (toMs - fromMs);
   }
 
   /** The time of the last sample up to `timeMs` that brought data, or of the first sample. */
   lastReceivedMs(timeMs: number): number {
-    const { downloadedBytes } = this.at(timeMs) ?? nothing;
-    return this.points[countWhile(this.points, (point) => point.downloadedBytes < downloadedBytes)]!.atMs;
+    const bytes = this.at('downloadedBytes', timeMs) ?? 0;
+    return this.points[countWhile(this.points, ({ downloadedBytes }) => downloadedBytes < bytes)]!.atMs;
   }
 
-  /** Merges every second point of the older three quarters into its successor. */
+  /** Drops up to half of the points: those that are closest to their neighbours, relative to their age. */
   thin(): void {
-    const isDropped = (place: number) => place % 2 === 1 && place < 0.75 * this.points.length - 1;
-    this.points = this.points.flatMap((point, place) => {
-      if (isDropped(place)) return [];
-      return isDropped(place - 1) ? { ...point, sinceMs: this.points[place - 1]!.sinceMs } : point;
+    const { points } = this;
+    if (points.length < 4) return;
+    const newestMs = points.at(-1)!.atMs;
+    // The root lets old times keep a useful number of points.
+    const worths = points.map(({ atMs }, place) =>
+      place === 0 || place === points.length - 1
+        ? Infinity
+        : (points[place + 1]!.atMs - points[place - 1]!.atMs) / Math.sqrt(newestMs - atMs + 1),
+    );
+    const limit = worths.toSorted((a, b) => a - b)[points.length >> 1]!;
+    let dropped: Point | undefined;
+    this.points = points.flatMap((point, place) => {
+      const kept = dropped ? { ...point, sinceMs: dropped.sinceMs } : point;
+      dropped = dropped === undefined && worths[place]! < limit ? point : undefined;
+      return dropped ? [] : kept;
     });
   }
 }

@@ -1,0 +1,23 @@
+import { expect, it } from 'vitest';
+import { Recording } from './recording.ts';
+
+it('keeps a bounded number of points when 1,000 nodes download for an hour', () => {
+  const recording = new Recording({ name: 'hive', startMs: 0 });
+  const slots = Array.from({ length: 1_000 }, (_, place) => `peer-${place + 1}`);
+  for (let atMs = 1_000; atMs <= 3_600_000; atMs += 1_000)
+    for (const slot of slots)
+      recording.addSample({
+        slot,
+        infoHash: 'a',
+        sinceMs: atMs - 1_000,
+        atMs,
+        haveBytes: atMs,
+        downloadedBytes: atMs,
+        uploadedBytes: 0,
+      });
+  const all = [...recording.series.get('a')!.values()];
+  // A point takes about 150 bytes.
+  expect(all.reduce((sum, { points }) => sum + points.length, 0)).toBeLessThanOrEqual(200_000);
+  expect(all[0]!.at('haveBytes', 1_800_000)).toBeCloseTo(1_800_000);
+  expect(all[0]!.points.filter(({ atMs }) => atMs < 1_800_000).length).toBeGreaterThan(20);
+});
