@@ -1,5 +1,5 @@
 # Runs a cluster with one node per container. Start it with: docker compose up (or docker-compose up)
-# The live page is at http://127.0.0.1:7700/.
+# The dashboard is at http://127.0.0.1:7700/.
 #
 # Print the page's token:  docker compose exec control-api cat /state/viewer-token
 # Resize the cluster:      docker compose up --scale leech=8

@@ -36,7 +36,7 @@ function pageOf<T>(all: readonly T[], { cursor, limit }: PageQuery): Page<T> {
   return { items: all.slice(cursor, next), ...(next < all.length && { next }) };
 }
 
-/** Results quote the nodes' output, so a browser must not give them the rights of the live page. */
+/** Results quote the nodes' output, so a browser must not give them the rights of the dashboard. */
 function document(type: string, text: string): Response {
   return new Response(text, {
     headers: { 'content-type': `${type}; charset=utf-8`, 'content-security-policy': 'sandbox' },

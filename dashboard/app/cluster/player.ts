@@ -9,7 +9,7 @@ export const speeds = ['auto', 1, 4, 16, 0.1] as const;
 /** The automatic speed during an election, which is too quick to follow otherwise. */
 const electionSpeed = 0.1;
 const maxSlowedMs = 600;
-/** Above this number of nodes, the picture has no moving dots, so a live page needs fewer frames. */
+/** Above this number of nodes, the picture has no moving dots, so a dashboard needs fewer frames. */
 const maxAnimatedNodes = 80;
 
 export class Player {

@@ -23,6 +23,8 @@ interface Frame {
 }
 
 const margin = 10;
+/** A phone has no room for the axis. */
+const bottomOf = ({ height }: Frame) => (height < 90 ? height : height - 22);
 const xOf = ({ width, fromMs, toMs }: Frame, timeMs: number) =>
   margin + ((timeMs - fromMs) / (toMs - fromMs)) * (width - 3 * margin);
 
@@ -35,20 +37,13 @@ export function Timeline({ player }: { player: Player }) {
   const frame = { width, height, ...rangeOf(recording, timeMs, nowMs, spans[span]) };
   // A live cluster changes many times a second, but the tracks need only one redraw per second.
   const second = Math.floor(nowMs / 1_000);
-  const marks = recording.story.faults.length + recording.story.healings.length;
-  const tracks = useMemo(
-    () => <Tracks {...{ recording, frame, torrent, nowMs }} />,
-    [
-      recording,
-      width,
-      height,
-      frame.fromMs,
-      frame.toMs,
-      torrent,
-      second,
-      marks,
-      player.source.version.value > 0,
+  const markCount = recording.story.faults.length + recording.story.healings.length;
+  const [tracks, marks] = useMemo(
+    () => [
+      <Tracks key="tracks" {...{ recording, frame, torrent, nowMs }} />,
+      <Marks key="marks" {...{ recording, frame, nowMs }} />,
     ],
+    [recording, width, height, frame.fromMs, frame.toMs, torrent, second, markCount],
   );
   const x = xOf(frame, timeMs);
   const isFollowing = player.isFollowing.value;
@@ -118,9 +113,10 @@ export function Timeline({ player }: { player: Player }) {
               class="veil"
               x={x}
               width={isFollowing ? 0 : Math.max(0, width - x)}
-              height={height < 90 ? height : height - 21}
+              height={bottomOf(frame) + 1}
             />
             <path class="playhead" d={`M${x} 0V${height}`} />
+            {marks}
             <circle class="knob" cx={x} cy="6" r="6" />
           </svg>
         )}
@@ -151,7 +147,8 @@ interface TracksProps {
 function Tracks({ recording, frame, torrent, nowMs }: TracksProps) {
   const { width, height, fromMs, toMs } = frame;
   const isSmall = height < 90;
-  const [bottom, base, tall] = isSmall ? [height, height - 4, 28] : [height - 22, 108, 48];
+  const bottom = bottomOf(frame);
+  const [base, tall] = isSmall ? [height - 4, 28] : [108, 48];
   const all = [...(recording.series.get(torrent?.infoHash ?? '')?.values() ?? [])];
   const some = (count: number) => all.filter((_, place) => place % Math.ceil(all.length / count) === 0);
   const summed = some(maxSummedSeries);
@@ -181,7 +178,6 @@ function Tracks({ recording, frame, torrent, nowMs }: TracksProps) {
   );
   return (
     <g>
-      <Marks {...{ recording, frame, nowMs, bottom }} />
       {peak > 0 && <path class="rate-area" d={`M${margin} ${base}L${rateLine}V${base}Z`} />}
       {peak > 0 && <path class="rate" d={`M${rateLine}`} />}
       {!isSmall && (
@@ -205,7 +201,7 @@ function Tracks({ recording, frame, torrent, nowMs }: TracksProps) {
               class="axis"
               x={xOf(frame, recording.startMs + ms)}
               y={height - 7}
-              text-anchor={ms ? 'middle' : 'start'}
+              text-anchor={xOf(frame, recording.startMs + ms) < 30 ? 'start' : 'middle'}
             >
               {formatClock(ms).replace(/\.0$/, '')}
             </text>
@@ -217,7 +213,8 @@ function Tracks({ recording, frame, torrent, nowMs }: TracksProps) {
 }
 
 /** A band for each fault and each healing, and a note for each gap in the journal. */
-function Marks({ recording, frame, nowMs, bottom }: Omit<TracksProps, 'torrent'> & { bottom: number }) {
+function Marks({ recording, frame, nowMs }: Omit<TracksProps, 'torrent'>) {
+  const bottom = bottomOf(frame);
   const { faults, healings } = recording.story;
   const starts = new Set(faults.map(({ fromMs }) => fromMs));
   const ends = new Map(healings.map(({ fromMs, endMs = nowMs }) => [fromMs, endMs]));
@@ -259,7 +256,7 @@ function Marks({ recording, frame, nowMs, bottom }: Omit<TracksProps, 'torrent'>
         <rect x={x} width={Math.max(0, xOf(frame, Math.min(toMs, frame.toMs)) - x)} height={bottom} />
         <path class="start" d={`M${x} 0V${bottom}`} />
         {row >= 0 && (
-          <g transform={`translate(${labelX + 13} ${14 + 18 * row})`}>
+          <g transform={`translate(${labelX + 13} ${(frame.height < 90 ? 14 : 21) + 18 * row})`}>
             <SignPath name={look === 'dead' ? 'dead' : 'cut'} />
             <text x="11" y="4.5">
               {label}

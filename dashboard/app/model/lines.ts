@@ -79,11 +79,15 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
     case 'node-removed':
       return ['gone', `${slot} was removed.`];
     case 'lease-granted':
+      context.isFirst(`term ${data.term}`);
       return ['lead', `${slot ?? 'The control API'} leads now, in term ${data.term}.`];
     case 'lease-lost':
       return ['doubt', `${slot} lost its lease.`];
     case 'election-started':
-      return data.phase === 'vote' ? ['ok', `${slot} asks the others for their votes.`] : undefined;
+      // A delayed report can make an election seem to begin after its result.
+      return data.phase === 'vote' && context.isFirst(`term ${data.term}`)
+        ? ['ok', `${slot} asks the others for their votes.`]
+        : undefined;
     case 'node-killed':
       return faultLine('crash', [slot!], 0, context.leaderHitMs.has(atMs));
     case 'fault-injected':
