@@ -34,6 +34,7 @@ import type { Extension } from './torrent/extensions/extension.ts';
 import { BUILT_IN_EXTENSIONS } from './torrent/extensions/index.ts';
 import { skCredit } from './torrent/extensions/sk-credit.ts';
 import { PeerConnection } from './torrent/peer-connection.ts';
+import { PieceBudget } from './torrent/piece-budget.ts';
 import { type RateLimits, TokenBucket } from './torrent/rate.ts';
 import { TorrentError } from './torrent/status.ts';
 import { Torrent } from './torrent/torrent.ts';
@@ -168,6 +169,7 @@ class TorrentNode implements Node {
   readonly #supports: HandshakeFlags;
   readonly #uploadLimit: TokenBucket;
   readonly #downloadLimit: TokenBucket;
+  readonly #pieceBudget = new PieceBudget();
   readonly #pendingConnections = new Set<PeerConnection>();
   #listener!: TcpListener;
   #dht: Dht | undefined;
@@ -288,6 +290,7 @@ class TorrentNode implements Node {
         clientName: CLIENT_NAME,
         uploadLimit: this.#uploadLimit,
         downloadLimit: this.#downloadLimit,
+        pieceBudget: this.#pieceBudget,
         sources: [
           ...tiers.map((tier) => trackerSource(this.#host, [tier])),
           ...(dht === undefined ? [] : [dhtSource(dht)]),

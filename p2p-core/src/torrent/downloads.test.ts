@@ -6,6 +6,7 @@ import { Peer, type PeerSwarm } from './peer.ts';
 import type { PeerConnection } from './peer-connection.ts';
 import { Picker } from './picker.ts';
 import { BLOCK_LENGTH } from './picks.ts';
+import { PieceBudget } from './piece-budget.ts';
 import type { PieceStore } from './piece-store.ts';
 import { RateLimit } from './rate.ts';
 
@@ -22,7 +23,12 @@ function setUp(pieceCount = 1, pieceLength = BLOCK_LENGTH) {
   const clock = { now: () => time.nowMs, wallTime: () => 0, setTimer } satisfies Clock;
   const allocate = (length: number): PieceBuffer => ({ length, release: () => {} });
   const picker = new Picker<Peer>(
-    { random: { bytes: (n) => new Uint8Array(n), float: () => 0 }, allocate, have: new Bitfield(pieceCount) },
+    {
+      random: { bytes: (n) => new Uint8Array(n), float: () => 0 },
+      allocate,
+      budget: new PieceBudget(),
+      have: new Bitfield(pieceCount),
+    },
     { pieceCount, pieceLength, length: pieceCount * pieceLength, maxPieces: pieceCount + 1 },
   );
   const storeErrors: unknown[] = [];

@@ -5,6 +5,7 @@ import type { Block } from '../wire/peer-messages.ts';
 import { Bitfield } from './bitfield.ts';
 import { Picker } from './picker.ts';
 import { BLOCK_LENGTH, type PickerPeer } from './picks.ts';
+import { PieceBudget } from './piece-budget.ts';
 
 type P = PickerPeer<string>;
 
@@ -38,7 +39,7 @@ class World {
       return { length, release: () => this.buffers-- };
     };
     this.picker = new Picker<string>(
-      { random: seededRandom(options.seed ?? 1), allocate, have: this.have },
+      { random: seededRandom(options.seed ?? 1), allocate, budget: new PieceBudget(), have: this.have },
       {
         pieceCount: options.pieces,
         pieceLength,

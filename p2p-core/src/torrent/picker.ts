@@ -25,6 +25,7 @@ import {
   type PickerPeer,
   type Progress,
 } from './picks.ts';
+import type { PieceBudget } from './piece-budget.ts';
 import { RarityOrder } from './rarity-order.ts';
 
 /** Pieces are picked at random until we have this many. */
@@ -34,6 +35,8 @@ const END_GAME_PEERS = 2;
 /** Max number of end game requests per peer. It is small because each block may arrive twice. */
 const END_GAME_BLOCKS = 4;
 const MAX_SUGGESTED = 64;
+/** A torrent may hold this many pieces even if other torrents have used up the budget. */
+const FREE_PIECES = 2;
 
 export interface PickerOptions extends ContentSize {
   /** Max number of pieces in memory, including those being stored. At least 1. */
@@ -42,6 +45,8 @@ export interface PickerOptions extends ContentSize {
 
 export class Picker<Owner> {
   readonly #maxPieces: number;
+  readonly #pieceLength: number;
+  readonly #budget: PieceBudget;
   readonly #layout: BlockLayout;
   readonly #have: Bitfield;
   readonly #order: RarityOrder;
@@ -49,15 +54,22 @@ export class Picker<Owner> {
   readonly #ledger: BlockLedger<Owner>;
   readonly #storing = new Set<number>();
   readonly #singleSourcePieces = new Set<number>();
-  /** `maxPieces` has prevented a piece from starting. */
+  /** `maxPieces` or the budget has prevented a piece from starting. */
   #isAtMemoryLimit = false;
 
   /** `have` is shared with the caller, and `stored` updates it. */
   constructor(
-    components: { random: Random; allocate: (length: number) => PieceBuffer; have: Bitfield },
+    components: {
+      random: Random;
+      allocate: (length: number) => PieceBuffer;
+      budget: PieceBudget;
+      have: Bitfield;
+    },
     options: PickerOptions,
   ) {
-    const { random, allocate, have } = components;
+    const { random, allocate, budget, have } = components;
+    this.#budget = budget;
+    this.#pieceLength = options.pieceLength;
     this.#maxPieces = options.maxPieces;
     this.#have = have;
     this.#layout = new BlockLayout(options);
@@ -75,6 +87,14 @@ export class Picker<Owner> {
 
   get isComplete(): boolean {
     return this.#have.isFull;
+  }
+
+  get bufferedBytes(): number {
+    return this.#bufferedPieces * this.#pieceLength;
+  }
+
+  get #bufferedPieces(): number {
+    return this.#ledger.partials.size + this.#storing.size;
   }
 
   // -------------------------------------------------------------- peers
@@ -235,7 +255,9 @@ export class Picker<Owner> {
   }
 
   #begin(peer: PickerPeer<Owner>, index: number): PartialPiece<Owner> | undefined {
-    if (this.#ledger.partials.size + this.#storing.size >= this.#maxPieces && !this.#ledger.evictIdle()) {
+    const count = this.#bufferedPieces;
+    const hasRoom = count < this.#maxPieces && (this.#budget.hasRoomFor(this) || count < FREE_PIECES);
+    if (!hasRoom && !this.#ledger.evictIdle()) {
       this.#isAtMemoryLimit = true;
       return undefined;
     }
@@ -341,6 +363,7 @@ export class Picker<Owner> {
   /** Releases the buffers of all partial pieces. */
   close(): void {
     this.#ledger.close();
+    this.#budget.forget(this);
   }
 }
 

@@ -6,6 +6,7 @@ import type { HandshakeFlags } from '../wire/peer-messages.ts';
 import type { ChokePolicy } from './choke-policy.ts';
 import type { Extension } from './extensions/extension.ts';
 import type { PeerSourceKind } from './peer-source.ts';
+import type { PieceBudget } from './piece-budget.ts';
 import type { TokenBucket } from './rate.ts';
 
 /** Dependencies that the node provides. */
@@ -18,6 +19,7 @@ export interface TorrentComponents {
   readonly clientName: string;
   readonly uploadLimit: TokenBucket;
   readonly downloadLimit: TokenBucket;
+  readonly pieceBudget: PieceBudget;
   readonly sources: readonly PeerSourceKind[];
   readonly extensions: readonly Extension[];
   readonly chokePolicy: ChokePolicy;

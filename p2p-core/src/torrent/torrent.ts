@@ -228,6 +228,7 @@ export class Torrent implements PeerSwarm {
       suggests: this.#options.suggests,
       uploadLimit: this.#uploadLimit,
       downloadLimit: this.#downloadLimit,
+      pieceBudget: this.#parts.pieceBudget,
       peers: this.#swarm.peers,
       events: {
         onPiece: () => {

@@ -12,13 +12,13 @@ import { Downloads } from './downloads.ts';
 import { Haves } from './haves.ts';
 import type { Peer } from './peer.ts';
 import { Picker } from './picker.ts';
+import type { PieceBudget } from './piece-budget.ts';
 import type { PieceStore } from './piece-store.ts';
 import type { RateLimit } from './rate.ts';
 import type { TorrentError } from './status.ts';
 import { Uploads } from './uploads.ts';
 
-/** Memory limit for pieces that are being fetched or stored. */
-const MAX_BUFFERED_BYTES = 256 * 1024 * 1024;
+/** Max number of pieces that are being fetched or stored. `PieceBudget` limits their memory. */
 const MAX_BUFFERED_PIECES = 512;
 /** Interval between checks for stalled peers. */
 const CHECK_INTERVAL_MS = 2_000;
@@ -44,6 +44,7 @@ export interface TransferComponents {
   readonly suggests: boolean;
   readonly uploadLimit: RateLimit;
   readonly downloadLimit: RateLimit;
+  readonly pieceBudget: PieceBudget;
   /** All connected peers, including those that have not joined yet. */
   readonly peers: ReadonlySet<Peer>;
   readonly events: TransferEvents;
@@ -63,17 +64,17 @@ export class Transfer {
   constructor(components: TransferComponents) {
     const { host, info, store, suggests, uploadLimit, downloadLimit, reputation, events } = components;
     const { clock, random, payload } = host;
-    const maxPieces = Math.floor(MAX_BUFFERED_BYTES / info.pieceLength);
+    const budget = components.pieceBudget;
     this.#parts = components;
     this.info = info;
     this.store = store;
     const picker = new Picker<Peer>(
-      { random, allocate: (length) => payload.allocatePiece(length), have: store.have },
+      { random, allocate: (length) => payload.allocatePiece(length), budget, have: store.have },
       {
         pieceCount: info.pieceCount,
         pieceLength: info.pieceLength,
         length: info.length,
-        maxPieces: Math.max(2, Math.min(MAX_BUFFERED_PIECES, maxPieces)),
+        maxPieces: MAX_BUFFERED_PIECES,
       },
     );
     this.picker = picker;
