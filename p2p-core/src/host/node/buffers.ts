@@ -7,6 +7,8 @@ import type { PieceBuffer } from '../host.ts';
 /** Maximum free memory that each pool keeps for reuse. */
 const KEPT_BYTES = 64 * 2 ** 20;
 const MIN_BUFFER_BYTES = 2 ** 14;
+/** Larger than a node's `PieceBudget`, to allow for gaps between pieces. */
+const ARENA_BYTES = 256 * 2 ** 20;
 
 /** Recycles buffers in power-of-two size classes. */
 class Pool<T extends { readonly byteLength: number }> {
@@ -43,32 +45,45 @@ export class ReadBuffers extends Pool<Uint8Array<ArrayBuffer>> {
   }
 }
 
-export class PiecePool extends Pool<SharedArrayBuffer> {
-  constructor() {
-    super((length) => new SharedArrayBuffer(length));
-  }
+/**
+ * Cuts pieces from one arena, whose pages take memory only once they are used. Separate buffers would pile up:
+ * the garbage collector does not count shared memory, and idle workers rarely collect their references to it.
+ */
+export class PiecePool {
+  #arena: SharedArrayBuffer | undefined;
+  /** One byte for each `MIN_BUFFER_BYTES` of the arena: 1 if a piece uses them. */
+  readonly #used = Buffer.alloc(ARENA_BYTES / MIN_BUFFER_BYTES);
+  readonly #overflow = new Pool((length) => new SharedArrayBuffer(length));
 
+  /** The piece may contain old data. */
   allocate(length: number): SharedPiece {
     if (!Number.isSafeInteger(length) || length < 0)
       throw new RangeError(`a piece cannot have ${length} bytes`);
-    return new SharedPiece(this, length);
+    const units = Math.ceil(length / MIN_BUFFER_BYTES);
+    const at = this.#used.indexOf(new Uint8Array(units));
+    if (at < 0) {
+      const memory = this.#overflow.take(length);
+      return new SharedPiece(new Uint8Array(memory, 0, length), () => this.#overflow.recycle(memory));
+    }
+    this.#arena ??= new SharedArrayBuffer(ARENA_BYTES);
+    this.#used.fill(1, at, at + units);
+    const bytes = new Uint8Array(this.#arena, at * MIN_BUFFER_BYTES, length);
+    return new SharedPiece(bytes, () => this.#used.fill(0, at, at + units));
   }
 }
 
 /** A piece in shared memory. Its memory goes back to the pool once it is released and no job uses it. */
 export class SharedPiece implements PieceBuffer {
   readonly length: number;
-  readonly memory: SharedArrayBuffer;
   readonly bytes: Uint8Array<SharedArrayBuffer>;
-  readonly #pool: PiecePool;
+  readonly #recycle: () => void;
   #released = false;
   #users = 1;
 
-  constructor(pool: PiecePool, length: number) {
-    this.#pool = pool;
-    this.length = length;
-    this.memory = pool.take(length);
-    this.bytes = new Uint8Array(this.memory, 0, length);
+  constructor(bytes: Uint8Array<SharedArrayBuffer>, recycle: () => void) {
+    this.length = bytes.length;
+    this.bytes = bytes;
+    this.#recycle = recycle;
   }
 
   get released(): boolean {
@@ -87,6 +102,6 @@ export class SharedPiece implements PieceBuffer {
   }
 
   unpin(): void {
-    if (--this.#users === 0) this.#pool.recycle(this.memory);
+    if (--this.#users === 0) this.#recycle();
   }
 }

@@ -268,15 +268,15 @@ test('the memory of a released piece is not reused until its job finishes', asyn
   const content = new NodeContent(context, { root: directory, files: [{ path: 'file', length: 100_000 }] });
   const bytes = pattern(100_000);
   const piece = pieceOf(bytes);
-  const { memory } = piece;
+  const { byteOffset } = piece.bytes;
   const stored = content.storePiece(piece, 0, 'sha1', sha1(bytes));
   piece.release();
   const other = pieces.allocate(100_000);
-  expect(other.memory).not.toBe(memory);
+  expect(other.bytes.byteOffset).not.toBe(byteOffset);
   other.bytes.fill(0);
   expect(await stored).toBe('stored');
   const again = pieces.allocate(100_000);
-  expect(again.memory).toBe(memory);
+  expect(again.bytes.byteOffset).toBe(byteOffset);
   for (const used of [other, again]) used.release();
 });
 

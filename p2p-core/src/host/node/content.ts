@@ -386,13 +386,13 @@ export class NodeContent implements Content {
   }
 
   async #write(
-    { memory, length }: SharedPiece,
+    { bytes }: SharedPiece,
     spans: readonly Span[],
     writes: readonly FileRange[],
     expected?: Checksum,
     start = 0,
   ): Promise<'stored' | 'corrupt'> {
-    const job = { kind: 'store', memory, length, expected, start, writes } as const;
+    const job = { kind: 'store', bytes, expected, start, writes } as const;
     if ((await this.#context.workers.run(job)) === 'corrupt') return 'corrupt';
     for (const { file } of spans) if (!file.isPadding && file.protection !== 'all') this.#unsynced.add(file);
     return 'stored';

@@ -22,14 +22,13 @@ export interface Checksum {
 }
 
 /**
- * A `store` job verifies `length` bytes of `memory` against `expected`, if set. It then writes consecutive
+ * A `store` job verifies `bytes` against `expected`, if set. It then writes consecutive
  * bytes, beginning at `start`, to the ranges in `writes`.
  */
 export type Job =
   | {
       readonly kind: 'store';
-      readonly memory: SharedArrayBuffer;
-      readonly length: number;
+      readonly bytes: Uint8Array<SharedArrayBuffer>;
       readonly expected: Checksum | undefined;
       readonly start: number;
       readonly writes: readonly FileRange[];
@@ -74,8 +73,7 @@ function perform(job: Job): JobResult {
     readRanges(job, (bytes) => parts.push(bytes.slice()));
     return new Uint8Array(Buffer.concat(parts));
   }
-  const bytes = new Uint8Array(job.memory, 0, job.length);
-  const { expected } = job;
+  const { bytes, expected } = job;
   if (expected !== undefined && !hash(expected.algorithm, bytes, 'buffer').equals(expected.digest))
     return 'corrupt';
   const parts: [FileRange, Uint8Array][] = [];
