@@ -83,6 +83,6 @@ function startSession(connection: PeerConnection, extensions: ExtensionRouter): 
     onBlockArrived: () => {},
     onTurnEnd: () => {},
     onDrain: () => {},
-    onClose: () => {},
+    onClose: () => extensions.onPeerLeft(peer),
   };
 }

@@ -169,6 +169,12 @@ export class MetadataExchange<P> {
     }
   }
 
+  /** Drops all received pieces, so that they are requested again. */
+  restart(): void {
+    for (const [size, { wantsSolo }] of this.#assemblies)
+      this.#assemblies.set(size, newAssembly(size, wantsSolo));
+  }
+
   /** Handles a reject. Returns false if the piece was not requested from this peer. */
   rejected(peer: P, piece: number, nowMs: number): boolean {
     const source = this.#sources.get(peer);

@@ -49,3 +49,30 @@ test.each([
   session.onHandshake!({} as ExtensionPeer, new Map([['metadata_size', size]]));
   expect(requests).toBe(expected);
 });
+
+test('unfinished metadata takes limited memory over all torrents of a Host', () => {
+  const host = { clock: { now: () => 0 } };
+  const data = new Uint8Array(16_384);
+  /** Sends 8 MiB of unfinished metadata. Returns a function that lists the requests after one more piece. */
+  function stall() {
+    const peer = {} as ExtensionPeer;
+    const asked: number[] = [];
+    const send = (_: unknown, bytes: Uint8Array) => asked.push(decodeMetadataMessage(bytes)!.piece);
+    const session = utMetadata.start({ host, info: () => undefined, send } as unknown as ExtensionContext);
+    session.onHandshake!(peer, new Map([['metadata_size', 9_000_000]]));
+    const answer = () =>
+      session.onMessage(
+        peer,
+        encodeMetadataMessage({ type: 'data', piece: asked.shift()!, totalSize: 1, data }),
+      );
+    for (let piece = 0; piece < 512; piece++) answer();
+    return () => {
+      answer();
+      return asked;
+    };
+  }
+  const torrents = Array.from({ length: 10 }, stall);
+  // The oldest torrents have lost their pieces, and start again.
+  expect(torrents[1]!()).toContain(0);
+  expect(torrents[9]!()).not.toContain(0);
+});
