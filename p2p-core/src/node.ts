@@ -34,6 +34,7 @@ import type { Extension } from './torrent/extensions/extension.ts';
 import { BUILT_IN_EXTENSIONS } from './torrent/extensions/index.ts';
 import { skCredit } from './torrent/extensions/sk-credit.ts';
 import { PeerConnection } from './torrent/peer-connection.ts';
+import { PeerQuota } from './torrent/peer-quota.ts';
 import { PieceBudget } from './torrent/piece-budget.ts';
 import { type RateLimits, TokenBucket } from './torrent/rate.ts';
 import { TorrentError } from './torrent/status.ts';
@@ -52,7 +53,7 @@ export interface NodeOptions {
   /** Payload rate limits for all torrents together. @default unlimited */
   readonly uploadBytesPerSecond?: number;
   readonly downloadBytesPerSecond?: number;
-  /** Max number of connected peers per torrent. @default 80 */
+  /** Max number of connected peers per torrent. All torrents share 1,000, unless this is higher. @default 80 */
   readonly maxPeers?: number;
   /** First bytes of the peer id, at most 20 ASCII characters; the rest is random (BEP 20). @default '-SK0100-' */
   readonly peerIdPrefix?: string;
@@ -169,6 +170,7 @@ class TorrentNode implements Node {
   readonly #supports: HandshakeFlags;
   readonly #uploadLimit: TokenBucket;
   readonly #downloadLimit: TokenBucket;
+  readonly #peerQuota: PeerQuota;
   readonly #pieceBudget = new PieceBudget();
   readonly #pendingConnections = new Set<PeerConnection>();
   #listener!: TcpListener;
@@ -181,6 +183,7 @@ class TorrentNode implements Node {
   constructor(host: Host, options: NodeOptions) {
     this.#host = host;
     this.#options = options;
+    this.#peerQuota = new PeerQuota(options.maxPeers ?? DEFAULT_MAX_PEERS);
     const policy = policyOf(options);
     this.reputation = new Reputation({ clock: host.clock, policy });
     this.#extensions = [
@@ -280,7 +283,7 @@ class TorrentNode implements Node {
 
     const dht = this.#dht;
     const tiers = trackerTiers(options.trackers ?? [], metainfo?.trackers ?? [], magnet?.trackers ?? []);
-    const { dataDirectory, maxPeers } = this.#options;
+    const { dataDirectory } = this.#options;
     const torrent = new Torrent(
       {
         host: this.#host,
@@ -290,6 +293,7 @@ class TorrentNode implements Node {
         clientName: CLIENT_NAME,
         uploadLimit: this.#uploadLimit,
         downloadLimit: this.#downloadLimit,
+        peerQuota: this.#peerQuota,
         pieceBudget: this.#pieceBudget,
         sources: [
           ...tiers.map((tier) => trackerSource(this.#host, [tier])),
@@ -311,7 +315,6 @@ class TorrentNode implements Node {
         mode: options.mode,
         overwrite: options.overwrite ?? false,
         peers: peers.filter(isLiteral),
-        maxPeers: maxPeers ?? DEFAULT_MAX_PEERS,
         suggests: options.suggest ?? true,
         uploadBytesPerSecond: options.uploadBytesPerSecond ?? Infinity,
         downloadBytesPerSecond: options.downloadBytesPerSecond ?? Infinity,

@@ -33,10 +33,15 @@ export class Crowding<P extends CrowdedPeer> {
    */
   surplusFor(host: string): P | undefined {
     const neighbours = this.#groups.get(this.#groupOf(host)) ?? [];
-    if (neighbours.length + 1 < this.#largest) return newestStranger(this.#mostCrowded());
+    if (neighbours.length + 1 < this.#largest) return this.leastUseful();
     const machines = byMachine(neighbours);
     const own = machines.get(machineOf(host))?.length ?? 0;
     return own + 1 < largestSize(machines) ? newestStranger(inLargest(machines)) : undefined;
+  }
+
+  /** Returns the peer with the lowest priority in the most crowded groups. */
+  leastUseful(): P | undefined {
+    return newestStranger(this.#mostCrowded());
   }
 
   /** Returns the longest-idle peer of the most crowded groups, if it has been idle for a minute. */

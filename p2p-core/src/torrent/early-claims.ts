@@ -3,8 +3,8 @@
  */
 import { Bitfield } from './bitfield.ts';
 
-/** Piece indices from this value up are ignored, to limit memory use. */
-const MAX_EARLY_PIECES = 1 << 20;
+/** Piece indices from this value up are ignored. The largest info dictionary has 500,000 pieces. */
+const MAX_EARLY_PIECES = 1 << 19;
 
 export class EarlyClaims {
   isChoking = true;

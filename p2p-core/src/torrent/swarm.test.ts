@@ -161,3 +161,21 @@ test('a local attacker cannot delay the next call to a seed by failing under its
   expect(torrent.status().peers.failed).toEqual({});
   await torrent.waitFor(isDone);
 });
+
+test('all torrents together keep 1,000 connections, and the largest makes room', async () => {
+  const node = await swarm.makeNode({ maxPeers: 999 });
+  const add = (digit: string) =>
+    node.add({
+      magnet: `magnet:?xt=urn:btih:${digit.repeat(40)}`,
+      contentRoot: swarm.scratch,
+      mode: 'download',
+    });
+  const torrents = [await add('a'), await add('b')] as const;
+  const counts = () => torrents.map((torrent) => torrent.status().peers.connected);
+  for (const torrent of torrents) await torrent.waitFor(({ state }) => state === 'metadata');
+  for (let count = 0; count < 990; count++) await occupy(node, torrents[0].infoHash);
+  for (let count = 0; count < 30; count++) await occupy(node, torrents[1].infoHash);
+  expect(counts()).toEqual([970, 30]);
+  await occupy(node, torrents[0].infoHash);
+  expect(counts()).toEqual([970, 30]);
+});

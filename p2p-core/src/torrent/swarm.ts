@@ -9,6 +9,7 @@ import { Crowding } from './crowding.ts';
 import type { Peer } from './peer.ts';
 import { PeerBook } from './peer-book.ts';
 import { PeerConnection } from './peer-connection.ts';
+import type { PeerQuota } from './peer-quota.ts';
 import type { PeerFailure } from './status.ts';
 
 const BANNED = 'The peer is banned.';
@@ -30,7 +31,6 @@ export interface SwarmOptions {
   /** 20 bytes, our own. */
   readonly peerId: Uint8Array;
   readonly supports: HandshakeFlags;
-  readonly maxPeers: number;
 }
 
 /** Callbacks into the torrent. */
@@ -54,6 +54,7 @@ export class Swarm {
   readonly #byId = new Map<string, Peer>();
   readonly #host: Host;
   readonly #reputation: Reputation;
+  readonly #quota: PeerQuota;
   readonly #events: SwarmEvents;
   readonly #options: SwarmOptions;
   readonly #connecting = new Set<PeerConnection>();
@@ -61,11 +62,12 @@ export class Swarm {
   #nextRebalanceMs = 0;
 
   constructor(
-    components: { host: Host; reputation: Reputation; events: SwarmEvents },
+    components: { host: Host; reputation: Reputation; quota: PeerQuota; events: SwarmEvents },
     options: SwarmOptions,
   ) {
     this.#host = components.host;
     this.#reputation = components.reputation;
+    this.#quota = components.quota;
     this.#events = components.events;
     this.#options = options;
   }
@@ -79,7 +81,7 @@ export class Swarm {
     if (this.#ticksWithoutSource >= PAROLE_TICKS)
       for (const address of this.book.addresses) this.#reputation.parole(peerNameOf(address));
     this.connect();
-    if (this.peers.size < this.#options.maxPeers || nowMs < this.#nextRebalanceMs) return;
+    if (nowMs < this.#nextRebalanceMs || this.#quota.roomFor(this) > 0) return;
     // If an attacker has filled the connections of two honest nodes, one of them must still call the other.
     this.#nextRebalanceMs = nowMs + REBALANCE_MS;
     const crowding = new Crowding(this.peers, this.#reputation.groupOf);
@@ -95,7 +97,7 @@ export class Swarm {
 
   /** Connects to known addresses, up to the connection limits. */
   connect(): void {
-    this.#dial(this.#options.maxPeers - this.peers.size, () => true);
+    this.#dial(this.#quota.roomFor(this), () => true);
   }
 
   #dial(room: number, fits: (address: Address) => boolean): void {
@@ -134,6 +136,7 @@ export class Swarm {
     if (!this.#makeRoom(address.host)) return 'There is no room for more peers.';
     this.#connecting.delete(connection);
     const peer = this.#events.makePeer(connection);
+    this.#quota.joining(this);
     this.peers.add(peer);
     this.#byId.set(identityOf(connection), peer);
     this.noteListening(peer);
@@ -159,13 +162,18 @@ export class Swarm {
 
   /** Returns whether a new peer from `host` fits. At the limit, it may replace another peer. */
   #makeRoom(host: string): boolean {
-    if (this.peers.size < this.#options.maxPeers) return true;
+    if (this.#quota.roomFor(this) > 0) return true;
     const crowding = new Crowding(this.peers, this.#reputation.groupOf);
     const leaving = crowding.surplusFor(host) ?? crowding.idlePeer(this.#host.clock.now());
     if (leaving === undefined) return false;
+    this.evict(leaving);
+    return true;
+  }
+
+  /** Disconnects a peer to make room. The default is the least useful peer of the most crowded address. */
+  evict(leaving = new Crowding(this.peers, this.#reputation.groupOf).leastUseful()!): void {
     leaving.connection.close('The peer was disconnected to make room for a new one.');
     this.#forget(leaving);
-    return true;
   }
 
   /** Marks the peer's listen address, if known, as connected in the peer book. */
@@ -221,6 +229,7 @@ export class Swarm {
 
   #forget(peer: Peer): void {
     if (!this.peers.delete(peer)) return;
+    this.#quota.left(this);
     this.#byId.delete(identityOf(peer.connection));
     this.#events.onLeft(peer);
   }

@@ -5,6 +5,7 @@ import type { Reputation } from '../reputation/reputation.ts';
 import type { HandshakeFlags } from '../wire/peer-messages.ts';
 import type { ChokePolicy } from './choke-policy.ts';
 import type { Extension } from './extensions/extension.ts';
+import type { PeerQuota } from './peer-quota.ts';
 import type { PeerSourceKind } from './peer-source.ts';
 import type { PieceBudget } from './piece-budget.ts';
 import type { TokenBucket } from './rate.ts';
@@ -19,6 +20,7 @@ export interface TorrentComponents {
   readonly clientName: string;
   readonly uploadLimit: TokenBucket;
   readonly downloadLimit: TokenBucket;
+  readonly peerQuota: PeerQuota;
   readonly pieceBudget: PieceBudget;
   readonly sources: readonly PeerSourceKind[];
   readonly extensions: readonly Extension[];
@@ -42,7 +44,6 @@ export interface TorrentOptions {
   /** Allows writes to existing files that Skep did not create. Their valid pieces are kept. */
   readonly overwrite: boolean;
   readonly peers: readonly Address[];
-  readonly maxPeers: number;
   /** Whether to suggest pieces while seeding (BEP 6). */
   readonly suggests: boolean;
   /** Rate limits for this torrent only. Infinity means unlimited. */

@@ -100,9 +100,9 @@ export class Torrent implements PeerSwarm {
       peers: () => this.#swarm.peers,
       provideInfo: (infoBytes) => this.#onInfo(infoBytes),
     });
-    const { peerId, supports, reputation } = components;
-    const { infoHash, maxPeers } = options;
-    this.#swarm = new Swarm({ host, reputation, events }, { infoHash, peerId, supports, maxPeers });
+    const { peerId, supports, reputation, peerQuota: quota } = components;
+    const { infoHash } = options;
+    this.#swarm = new Swarm({ host, reputation, quota, events }, { infoHash, peerId, supports });
     this.#stats = new TorrentStats(
       {
         clock: host.clock,

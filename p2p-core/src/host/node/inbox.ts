@@ -7,6 +7,8 @@ import { HostError } from '../host.ts';
 import { SharedPiece } from './buffers.ts';
 
 const MAX_LEFTOVER_BYTES = 2 * 2 ** 20;
+/** An empty buffer for leftovers is kept up to this size. No limit counts its memory. */
+const KEPT_BYTES = 32 * 2 ** 10;
 /** Space for leftovers at the start of the read buffer, so that they form one view with the new bytes. */
 export const HEADROOM = 64 * 2 ** 10;
 export const READ_BYTES = 256 * 2 ** 10;
@@ -138,7 +140,7 @@ export class Inbox {
         `the peer sent more than ${MAX_LEFTOVER_BYTES} bytes without completing a message`,
       );
     // Large messages are rare, so free the large buffer.
-    if (this.#leftLength === 0 && this.#left.length > HEADROOM) this.#left = new Uint8Array(0);
+    if (this.#leftLength === 0 && this.#left.length > KEPT_BYTES) this.#left = new Uint8Array(0);
   }
 
   #reserve(length: number): void {
