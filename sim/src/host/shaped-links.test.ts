@@ -88,6 +88,19 @@ describe('links', () => {
       expect(client.closed).toBeUndefined();
     }));
 
+  test("a few streams on a very slow link do not delay a machine's requests for long", () =>
+    bench(async ({ a, b, now, pause }) => {
+      const pairs = [];
+      while (pairs.length < 15) pairs.push(await connect(a, b, B));
+      const api = await b.http.serve({ host: B, port: 0 }, () => new Response('ok'));
+      a.setConditions({ link: { upBytesPerSecond: 8_000 } });
+      for (const { client } of pairs) client.connection.send(new Uint8Array(3e4));
+      await pause(100);
+      const startMs = now();
+      await (await a.http.fetch(`http://${B}:${api.local.port}/`)).text();
+      expect(now() - startMs).toBeLessThan(1_000);
+    }));
+
   test('a new rate applies immediately, including to queued data', () =>
     bench(async ({ a, b, now, pause }) => {
       const { client, server } = await connect(a, b, B);

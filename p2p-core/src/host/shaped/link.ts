@@ -29,8 +29,9 @@ const MAX_CHUNK_BYTES = 65_536;
 const MAX_GAP_MS = 5;
 /** Maximum time that the link catches up on after the process stalls. Longer stalls reduce throughput. */
 const MAX_CATCH_UP_MS = 100;
-/** A link is crowded if more flows than this are waiting. */
+/** A link is crowded if more flows than this are waiting, or if their next chunks take longer than `CROWD_MS`. */
 const CROWD_FLOWS = 16;
+const CROWD_MS = 500;
 
 export class Link {
   readonly #clock: Clock;
@@ -113,7 +114,7 @@ export class Link {
 
   #beginNext(): boolean {
     while (this.#waiting.size > 0) {
-      const isOwnTurn = !this.#wasOwnTurn && this.#ownWaiting.size > 0 && this.#waiting.size > CROWD_FLOWS;
+      const isOwnTurn = !this.#wasOwnTurn && this.#ownWaiting.size > 0 && this.#isCrowded();
       const flow = (isOwnTurn ? this.#ownWaiting : this.#waiting).values().next().value!;
       this.#wasOwnTurn = isOwnTurn;
       this.leave(flow);
@@ -124,6 +125,11 @@ export class Link {
       return true;
     }
     return false;
+  }
+
+  #isCrowded(): boolean {
+    const { size } = this.#waiting;
+    return size > CROWD_FLOWS || (size * this.#chunkBytes() * 1_000) / this.#bytesPerSecond > CROWD_MS;
   }
 
   #chunkBytes(): number {
