@@ -156,6 +156,14 @@ describe('the link to the control API', () => {
     expect(applied).toEqual(['stop']);
   });
 
+  it('is not orphaned while responses begin, even if their commands take too long to arrive', async () => {
+    onReport = () => new Response(new ReadableStream(), { headers: { [lamportHeader]: '1' } });
+    link.start();
+    await world.run({ untilMs: 3 * orphanMs });
+    expect(errors).toHaveLength(1);
+    expect(ends).toEqual([]);
+  });
+
   it('applies each revision of the commands once', async () => {
     onReport = (report) =>
       report.revision === 'r1'

@@ -262,7 +262,10 @@ export class ControlLink {
     const headers = { ...init.headers, [lamportHeader]: String(this.#lamport.tick()) };
     const response = await this.#host.http.fetch(url, { ...init, headers });
     const seen = lamportOf(response.headers);
-    if (seen !== undefined) this.#lamport.merge(seen);
+    if (seen === undefined) return response;
+    this.#lamport.merge(seen);
+    // The control API is running, even if a crowded link makes the body time out.
+    this.#lastResponseMs = this.#host.clock.now();
     return response;
   }
 

@@ -101,6 +101,18 @@ describe('links', () => {
       expect(now() - startMs).toBeLessThan(1_000);
     }));
 
+  test("a machine's request gets half of the link, even next to only a few streams", () =>
+    bench(async ({ a, b, now }) => {
+      const pairs = [];
+      while (pairs.length < 15) pairs.push(await connect(a, b, B));
+      const api = await b.http.serve({ host: B, port: 0 }, () => new Response(new Uint8Array(250_000)));
+      a.setConditions({ link: { downBytesPerSecond: 250_000 } });
+      for (const { server } of pairs) server.connection.send(new Uint8Array(3e5));
+      const startMs = now();
+      await (await a.http.fetch(`http://${B}:${api.local.port}/`)).bytes();
+      expect(now() - startMs).toBeLessThan(2_500);
+    }));
+
   test('a new rate applies immediately, including to queued data', () =>
     bench(async ({ a, b, now, pause }) => {
       const { client, server } = await connect(a, b, B);

@@ -6,8 +6,9 @@
  * end time of the previous one, even if the timer fires late. This keeps the average rate exact with coarse
  * timers.
  *
- * Other machines can open any number of flows. On a crowded link, the machine's own flows therefore get every
- * second turn. Otherwise its reports would wait for seconds, and the cluster would replace it.
+ * Other machines can open any number of flows. The machine's own flows therefore get every second turn while
+ * the link is crowded or one of its requests waits. Otherwise its reports would time out, and the cluster would
+ * replace it.
  */
 import type { Clock, Timer } from '../host.ts';
 
@@ -29,9 +30,8 @@ const MAX_CHUNK_BYTES = 65_536;
 const MAX_GAP_MS = 5;
 /** Maximum time that the link catches up on after the process stalls. Longer stalls reduce throughput. */
 const MAX_CATCH_UP_MS = 100;
-/** A link is crowded if more flows than this are waiting, or if their next chunks take longer than `CROWD_MS`. */
+/** A link is crowded if more flows than this are waiting. */
 const CROWD_FLOWS = 16;
-const CROWD_MS = 500;
 
 export class Link {
   readonly #clock: Clock;
@@ -114,7 +114,7 @@ export class Link {
 
   #beginNext(): boolean {
     while (this.#waiting.size > 0) {
-      const isOwnTurn = !this.#wasOwnTurn && this.#ownWaiting.size > 0 && this.#isCrowded();
+      const isOwnTurn = !this.#wasOwnTurn && this.#favoursOwnFlows();
       const flow = (isOwnTurn ? this.#ownWaiting : this.#waiting).values().next().value!;
       this.#wasOwnTurn = isOwnTurn;
       this.leave(flow);
@@ -127,9 +127,10 @@ export class Link {
     return false;
   }
 
-  #isCrowded(): boolean {
-    const { size } = this.#waiting;
-    return size > CROWD_FLOWS || (size * this.#chunkBytes() * 1_000) / this.#bytesPerSecond > CROWD_MS;
+  #favoursOwnFlows(): boolean {
+    for (const flow of this.#ownWaiting)
+      if (flow instanceof Crossing || this.#waiting.size > CROWD_FLOWS) return true;
+    return false;
   }
 
   #chunkBytes(): number {
