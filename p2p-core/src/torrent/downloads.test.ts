@@ -92,6 +92,23 @@ test.each(['leave', 'time out'])('searches once per peer for new requests when m
   expect(fill.mock.calls.length).toBeLessThanOrEqual(85);
 });
 
+test('searches once per peer for new requests when many pieces are corrupt', async () => {
+  const { timers, downloads, connect, store, culprits } = setUp(1_000);
+  store.store = async () => 'corrupt';
+  const peers = Array.from({ length: 20 }, () => connect());
+  const requests = vi.spyOn(Picker.prototype, 'pick');
+  downloads.fillAll();
+  for (const [{ owner }, , [first]] of requests.mock.calls.slice()) {
+    downloads.arriving(owner as Peer, first!);
+    downloads.arrived(owner as Peer);
+  }
+  requests.mockRestore();
+  const fill = vi.spyOn(downloads, 'fill');
+  await expect.poll(() => culprits).toHaveLength(peers.length);
+  for (const callback of timers) callback();
+  expect(fill).toHaveBeenCalledTimes(peers.length);
+});
+
 test('accepts a block that a peer sends after choking us', () => {
   const { downloads, connect } = setUp();
   const peer = connect();

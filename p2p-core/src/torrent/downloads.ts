@@ -81,7 +81,12 @@ export class Downloads {
   removePeer(peer: Peer): void {
     if (!this.#peers.delete(peer)) return;
     this.#parts.picker.removePeer(picksOf(peer));
-    // Many peers can leave at once, and each `fill` may search all pieces.
+    this.#fillSoon();
+  }
+
+  /** Many peers can leave or many pieces can fail at once, and each `fill` may search all pieces. */
+  #fillSoon(): void {
+    if (this.#isClosed) return;
     this.#fillTimer ??= this.#parts.clock.setTimer(0, () => {
       this.#fillTimer = undefined;
       this.fillAll();
@@ -286,7 +291,7 @@ export class Downloads {
     } finally {
       this.#storing--;
       if (this.#storing === 0) for (const settle of this.#whenIdle.splice(0)) settle();
-      if (isMoreToAsk) this.fillAll();
+      if (isMoreToAsk) this.#fillSoon();
     }
   }
 
