@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Clock, TcpConnection } from '../host/host.ts';
+import { HEADROOM, Inbox } from '../host/node/inbox.ts';
 import { encodeHandshake, encodeMessage } from '../wire/peer-messages.ts';
 import { MAX_STATE_MESSAGES, MAX_UNREAD_BYTES, PeerConnection, type PeerSession } from './peer-connection.ts';
 
@@ -93,4 +94,27 @@ test('disconnects a peer that floods us with interest messages', () => {
   connection.onBytes(many(2 * MAX_STATE_MESSAGES));
   expect(calls).toEqual(['destroy']);
   expect(received).toHaveLength(4 * MAX_STATE_MESSAGES);
+});
+
+// The end of a turn may search all pieces for every peer.
+test.each([
+  ['unknown', Uint8Array.of(0, 0, 0, 2, 99, 0)],
+  ['piece', Uint8Array.of(0, 0, 0, 10, 7, ...new Uint8Array(9))],
+])('many tiny %s messages in one read do not each end a turn', (_, message) => {
+  const clock = { now: () => 0, wallTime: () => 0, setTimer: () => ({ cancel: () => {} }) } satisfies Clock;
+  let turns = 0;
+  const session = { onBlock: () => undefined, onTurnEnd: () => void turns++ } as unknown as PeerSession;
+  const connection = new PeerConnection(
+    { clock },
+    { peerId: new Uint8Array(20), supports, welcome: () => session },
+  );
+  const inbox = new Inbox(connection, () => true);
+  connection.attach({
+    send: () => {},
+    receivePayload: inbox.receivePayload.bind(inbox),
+  } as unknown as TcpConnection);
+  const handshake = encodeHandshake({ infoHash: new Uint8Array(20), peerId: new Uint8Array(20), supports });
+  const buffer = Buffer.concat([new Uint8Array(HEADROOM), handshake, ...Array(500).fill(message)]);
+  inbox.feedRead(buffer, buffer.length - HEADROOM);
+  expect(turns).toBe(1);
 });

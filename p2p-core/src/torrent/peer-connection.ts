@@ -202,8 +202,10 @@ export class PeerConnection implements TcpHandler {
     this.#cursor.offset = 0;
     try {
       if (this.#session === undefined && !this.#readHandshake(view)) return this.isClosed ? view.length : 0;
-      this.#readMessages(view);
-      if (!this.isClosed) this.#session?.onTurnEnd();
+      const payloadBytes = this.#readMessages(view);
+      // The Host calls again for the bytes after a payload. Ending a turn can be costly, so wait for that call.
+      const hasMore = payloadBytes !== undefined && this.#cursor.offset + payloadBytes < view.length;
+      if (!this.isClosed && !hasMore) this.#session?.onTurnEnd();
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       this.close(error.message, 'protocol');
@@ -279,26 +281,28 @@ export class PeerConnection implements TcpHandler {
     this.sendBytes(encodeHandshake({ infoHash, peerId, supports }));
   }
 
-  #readMessages(view: Uint8Array): void {
+  /** Stops at the first payload, and returns its length. */
+  #readMessages(view: Uint8Array): number | undefined {
     while (!this.isClosed) {
       const message = decodeMessage(view, this.#cursor);
-      if (message === undefined) return;
+      if (message === undefined) break;
       if (STATE_MESSAGES.has(message.type) && ++this.#stateMessages > MAX_STATE_MESSAGES) {
         this.close('The peer sent too many state messages.');
-        return;
+        break;
       }
       if (message.type === 'piece') {
         const target = this.#session!.onBlock(message);
         this.#isBlockComing = target !== undefined;
         this.#tcp.receivePayload(message.length, target?.buffer, target?.offset ?? 0);
-        return;
+        return message.length;
       }
       if (message.type === 'unknown') {
         if (message.length === 0) continue;
         this.#tcp.receivePayload(message.length, undefined, 0);
-        return;
+        return message.length;
       }
       if (message.type !== 'keep-alive') this.#session!.onMessage(message);
     }
+    return undefined;
   }
 }
