@@ -33,7 +33,7 @@ export class DownloadState<P> implements DownloadView<P> {
   picks: PickerPeer<P> | undefined;
   amInterested = false;
   isSnubbed = false;
-  /** The peer announced pieces that we have not considered yet. */
+  /** The peer announced pieces or unchoked us, and we have not searched for requests yet. */
   hasNewPieces = false;
   lastPayloadMs: number;
   /** Start of the wait for the next block. */

@@ -109,6 +109,15 @@ test('searches once per peer for new requests when many pieces are corrupt', asy
   expect(fill).toHaveBeenCalledTimes(peers.length);
 });
 
+test('searches once for new requests when a peer unchokes us many times in one turn', () => {
+  const { downloads, connect } = setUp();
+  const peer = connect();
+  const fill = vi.spyOn(downloads, 'fill');
+  for (let count = 0; count < 100; count++) downloads.onChoking(peer, false);
+  downloads.turnEnded(peer);
+  expect(fill).toHaveBeenCalledOnce();
+});
+
 test('accepts a block that a peer sends after choking us', () => {
   const { downloads, connect } = setUp();
   const peer = connect();

@@ -199,7 +199,8 @@ export class Downloads {
   onChoking(peer: Peer, isChoking: boolean): void {
     this.#parts.picker.setChoking(picksOf(peer), isChoking);
     if (isChoking) this.#choked(peer);
-    else this.fill(peer);
+    // A peer can send hundreds of unchokes at once, so wait for `turnEnded` before searching for requests.
+    else stateOf(peer).hasNewPieces = true;
   }
 
   /** Releases our requests to a peer that choked us. Some peers still send those blocks. */

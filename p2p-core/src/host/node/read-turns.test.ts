@@ -1,5 +1,6 @@
 import { connect, type Socket } from 'node:net';
 import { expect, test } from 'vitest';
+import type { TcpConnection } from '../host.ts';
 import { createNodeHost } from './index.ts';
 
 test('timers still fire while peers send faster than the process can handle', async () => {
@@ -51,6 +52,38 @@ test('a connection that uses up every turn does not starve the others', async ()
     );
   send(new Uint8Array(30_000_000));
   expect(await newcomerRead.promise).toBeLessThan(10);
+  for (const socket of sockets) socket.destroy();
+  await host.close();
+});
+
+test('timers still fire while many connections resume their input', async () => {
+  const host = createNodeHost({ workers: 1 });
+  const held: TcpConnection[] = [];
+  let consumed = 0;
+  const listener = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, (connection) => ({
+    onBytes: (view) => {
+      if (!held.includes(connection)) {
+        held.push(connection);
+        connection.holdInput(true);
+        return 0;
+      }
+      const untilMs = performance.now() + 30;
+      while (performance.now() < untilMs);
+      consumed++;
+      return view.length;
+    },
+    onClose: () => {},
+  }));
+  const sockets = Array.from({ length: 20 }, () =>
+    connect(listener.local)
+      .on('error', () => {})
+      .end('x'),
+  );
+  await expect.poll(() => held).toHaveLength(20);
+  for (const connection of held) connection.holdInput(false);
+  await new Promise((resolve) => setTimeout(resolve));
+  expect(consumed).toBeLessThan(10);
+  await expect.poll(() => consumed, { timeout: 10_000 }).toBe(20);
   for (const socket of sockets) socket.destroy();
   await host.close();
 });

@@ -17,6 +17,10 @@ export class ReadTurns {
   /** The reader that used up this turn. While it is set, all readers are paused. */
   #lastReader: Reader | undefined;
 
+  get isUsedUp(): boolean {
+    return this.#lastReader !== undefined;
+  }
+
   add(reader: Reader): void {
     this.#readers.add(reader);
   }

@@ -68,6 +68,8 @@ export class NodeTcpConnection implements TcpConnection, Reader {
   #closing = false;
   #destroyed = false;
   #inputHeld = false;
+  /** The leftovers wait for the next turn. The socket stays paused until then. */
+  #isResuming = false;
   #error: HostError | undefined;
   #uncork: (() => void) | undefined;
 
@@ -171,7 +173,7 @@ export class NodeTcpConnection implements TcpConnection, Reader {
   }
 
   resumeReading(): void {
-    if (!this.#inputHeld && !this.#destroyed) this.#socket.resume();
+    if (!this.#inputHeld && !this.#isResuming && !this.#destroyed) this.#socket.resume();
   }
 
   /**
@@ -216,8 +218,10 @@ export class NodeTcpConnection implements TcpConnection, Reader {
 
   /** Delivers the leftover bytes first, then resumes the socket. */
   #resumeInput(): void {
+    this.#isResuming = readTurns.isUsedUp;
     if (this.#inputHeld || this.#destroyed) return;
-    this.#callHandler(() => this.#inbox.offerAgain());
+    if (this.#isResuming) return void setImmediate(() => this.#resumeInput());
+    readTurns.run(this, () => this.#callHandler(() => this.#inbox.offerAgain()));
     if (!this.#inputHeld) this.#socket.resume();
   }
 
