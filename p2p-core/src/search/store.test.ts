@@ -1,6 +1,7 @@
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
 import { createNodeHost } from '../host/node/index.ts';
@@ -184,4 +185,13 @@ it.each([1, 16, 17, 19])('finds all %d words that share a long prefix', async (c
   const names = Array.from({ length: count }, (_, at) => `linux${at}`);
   const { store } = await start('linu', 'linux', ...names, 'linuy');
   expect(found(store, 'linux')).toEqual(['linux', ...names].reverse());
+});
+
+it('searches a file from before the table `terms` existed', async () => {
+  const { store, open, directory } = await start('precious');
+  await store.close();
+  const file = new DatabaseSync(join(directory, 'index'));
+  file.exec('DROP TABLE terms');
+  file.close();
+  expect(found(await open(), 'preci')).toEqual(['precious']);
 });
