@@ -38,6 +38,11 @@ export class DownloadState<P> implements DownloadView<P> {
   lastPayloadMs: number;
   /** Start of the wait for the next block. */
   waitingSinceMs: number;
+  /**
+   * How long we had waited for a block when the peer last choked or rejected us. The wait goes on with the next
+   * request. Otherwise the peer could restart its timeout for ever.
+   */
+  waitedMs = 0;
   /** The time at which the current block's header arrived. */
   blockBegunMs: number;
   #droppedBytes = 0;
@@ -57,6 +62,7 @@ export class DownloadState<P> implements DownloadView<P> {
   blockReceived(bytes: number, nowMs: number): void {
     this.meter.add(bytes, nowMs);
     this.waitingSinceMs = nowMs;
+    this.waitedMs = 0;
     this.lastPayloadMs = nowMs;
     this.isSnubbed = false;
     this.pipeline.blockArrived(nowMs);
@@ -71,6 +77,7 @@ export class DownloadState<P> implements DownloadView<P> {
   snub(nowMs: number): void {
     this.isSnubbed = true;
     this.pipeline.stalled();
+    this.waitedMs = 0;
     this.waitingSinceMs = nowMs;
   }
 }

@@ -157,3 +157,28 @@ test.each([
   expect(downloads.corruptBytes).toBe(2 * BLOCK_LENGTH);
   expect(culprits).toHaveLength(count);
 });
+
+test.each(['choke', 'reject'])('times out a peer that sends a %s every 3 s instead of data', (trick) => {
+  const { time, downloads, connect } = setUp();
+  const peer = connect();
+  for (time.nowMs = 0; time.nowMs <= 21_000; time.nowMs += 3_000) {
+    if (trick === 'reject') downloads.rejected(peer, block);
+    else downloads.onChoking(peer, true);
+    downloads.onChoking(peer, false);
+    downloads.turnEnded(peer);
+    downloads.tick(time.nowMs);
+  }
+  expect(peer.isSnubbed).toBe(true);
+});
+
+test('does not count the time in which a peer chokes us as waiting', () => {
+  const { time, downloads, connect } = setUp();
+  const peer = connect();
+  downloads.fill(peer);
+  downloads.onChoking(peer, true);
+  time.nowMs = 60_000;
+  downloads.onChoking(peer, false);
+  downloads.turnEnded(peer);
+  downloads.tick(61_000);
+  expect(peer.isSnubbed).toBe(false);
+});

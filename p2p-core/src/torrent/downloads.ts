@@ -153,7 +153,7 @@ export class Downloads {
     const room = state.pipeline.depth - picks.asked.size;
     if (room < Math.min(MAX_REFILL_BLOCKS, Math.ceil(state.pipeline.depth / REFILL_DIVISOR))) return;
     const blocks: Block[] = [];
-    if (picks.asked.size === 0) state.waitingSinceMs = this.#parts.clock.now();
+    if (picks.asked.size === 0) state.waitingSinceMs = this.#parts.clock.now() - state.waitedMs;
     if (this.#parts.limit.isUnlimited) this.#parts.picker.pick(picks, room, blocks);
     else this.#pickWithinLimit(peer, room, blocks);
     if (blocks.length > 0) peer.connection.sendBytes(encodeBlocks('request', blocks));
@@ -207,12 +207,18 @@ export class Downloads {
   #choked(peer: Peer): void {
     // Keep the requests if the peer has the fast extension: it answers each with a block or a reject (BEP 6).
     if (peer.connection.isFast) return;
+    if (picksOf(peer).asked.size > 0) this.#noteWait(peer);
     this.#parts.picker.releaseAll(picksOf(peer));
     this.#hasFreedBlocks = true;
   }
 
+  #noteWait(peer: Peer): void {
+    stateOf(peer).waitedMs = this.#parts.clock.now() - stateOf(peer).waitingSinceMs;
+  }
+
   rejected(peer: Peer, block: Block): void {
     if (!this.#parts.picker.rejected(picksOf(peer), block)) return;
+    this.#noteWait(peer);
     this.#parts.limit.spend(-block.length);
     this.#refusing.add(peer);
     this.#hasFreedBlocks = true;
