@@ -113,7 +113,7 @@ beforeAll(async () => {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   // Packing rewrites package.json for a moment, so it runs in a copy that other tests do not use.
   const rootFiles = [...globSync('*.json', { cwd: root }), '.dockerignore', '.gitignore', 'LICENSE'];
-  for (const name of [...workspaces, 'scripts', ...rootFiles]) {
+  for (const name of [...workspaces, 'scripts', 'scenarios', ...rootFiles]) {
     cpSync(join(root, name), join(clone, name), {
       recursive: true,
       filter: (path) => !/\/(dist|node_modules)$/.test(path),

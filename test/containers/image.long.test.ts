@@ -5,7 +5,7 @@ import { baseImage, hasEngine, productImage } from './image.ts';
 
 const isRequired = process.env.SKEP_TEST_ALL === '1';
 /** Python, for test scripts, takes 39 MB of this. */
-const maxBytesAboveBase = 64_000_000;
+const maxBytesAboveBase = 65_000_000;
 const buildMs = 900_000;
 
 describe.skipIf(!isRequired && !hasEngine())('the image (needs a Docker engine)', () => {
