@@ -24,6 +24,7 @@ const legend: readonly (readonly [SignName, string])[] = [
   ['dead', 'dead'],
   ['new', 'starting'],
   ['done', 'has the data'],
+  ['data', 'data on its way'],
 ];
 
 export function ClusterView({ player }: { player: Player }) {

@@ -73,7 +73,7 @@ export function Timeline({ player }: { player: Player }) {
           ) : (
             <Action kind="plain" onClick={() => (player.speed.value = nextOf(speeds, speed))}>
               <span class="unseen">Speed: </span>
-              {speed !== 'auto' ? `${speed}×` : player.pace < 1 ? 'slowed' : 'auto'}
+              {speed !== 'auto' ? `${speed}×` : player.pace < 1 ? 'slowed' : 'replay'}
             </Action>
           )}
         </div>

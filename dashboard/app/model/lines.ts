@@ -3,7 +3,18 @@ import { countOf, formatDuration } from './format.ts';
 import { faultNodesOf, machineOf, type Story, type StoryEvent } from './story.ts';
 
 /** A symbol. Each has its own shape, so that colour never has to carry a meaning alone. */
-export type SignName = 'lead' | 'ok' | 'dead' | 'gone' | 'doubt' | 'new' | 'cut' | 'done' | 'seed' | 'wait';
+export type SignName =
+  | 'lead'
+  | 'ok'
+  | 'dead'
+  | 'gone'
+  | 'doubt'
+  | 'new'
+  | 'cut'
+  | 'done'
+  | 'seed'
+  | 'wait'
+  | 'data';
 
 export interface Line {
   readonly atMs: number;

@@ -46,10 +46,10 @@ export const stepNames = {
   suspected: 'Suspected',
   noticed: 'Noticed',
   elected: 'New leader',
-  decided: 'Decided',
+  decided: 'New one ordered',
   gone: 'Old one gone',
   launched: 'New one runs',
-  joined: 'Joined',
+  joined: 'Joins',
   serving: 'Serves',
 } as const;
 export type Step = keyof typeof stepNames;

@@ -23,6 +23,7 @@ const shapes: Readonly<Record<SignName, string>> = {
   done: hexagon(5.6),
   seed: hexagon(5),
   wait: hexagon(5),
+  data: circle(3.2),
 };
 
 /** For use inside an SVG. */
