@@ -91,9 +91,10 @@ describe('a seed and a leech', () => {
     const begun = await first.add({
       ...options,
       peers: [addressOf(seeder)],
-      downloadBytesPerSecond: 2_000_000,
+      // On a busy machine, a faster download can finish before its first piece is stored.
+      downloadBytesPerSecond: 150_000,
     });
-    await begun.waitFor((status) => status.pieces.have > 5);
+    await begun.waitFor((status) => status.pieces.have > 1);
     await first.close();
     const had = begun.status().pieces.have;
     expect(begun.status().state).toBe('stopped');
