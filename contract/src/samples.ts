@@ -11,12 +11,12 @@ export const Sample = z
     haveBytes: z.number(),
     downloadedBytes: z.number().describe('It can fall when the slot gets a new machine.'),
     uploadedBytes: z.number().describe('It can fall when the slot gets a new machine.'),
+    dropped: z.literal(true).optional().describe('The node no longer holds the torrent.'),
   })
   .meta({ id: 'Sample', description: 'The counters of one torrent on one node.' });
 export type Sample = z.infer<typeof Sample>;
 
-export const seriesOf = ({ slot, infoHash }: Pick<Sample, 'slot' | 'infoHash'>): string =>
-  `${slot} ${infoHash}`;
+const seriesOf = ({ slot, infoHash }: Pick<Sample, 'slot' | 'infoHash'>): string => `${slot} ${infoHash}`;
 
 /**
  * Keeps the last sample of each node and torrent in each step of time. `stepAt` returns the length of the step

@@ -54,6 +54,14 @@ export const watchEndpoints = {
     status: 201,
     response: z.object({ token: Secret }),
   }),
+  signOut: endpoint({
+    method: 'DELETE',
+    path: '/v1/session',
+    access: 'admin',
+    summary: 'Ends the session of the caller’s token. It has no effect on the admin token.',
+    status: 204,
+    response: 'none',
+  }),
   listSamples: endpoint({
     ...read,
     path: '/v1/clusters/{cluster}/samples',

@@ -18,7 +18,6 @@ export interface EventStreamComponents {
   readonly now: () => number;
 }
 
-const keepAliveMs = 15_000;
 const eventsPerPull = 100;
 const samplesPerPull = 2_000;
 const encoder = new TextEncoder();
@@ -34,6 +33,8 @@ export function eventStream(
   samplesAfterMs?: number,
 ): ReadableStream<Uint8Array> {
   const { clock, journal, liveness, wakeups, now } = components;
+  // A page that draws samples must soon notice that the control API hangs.
+  const keepAliveMs = samplesAfterMs === undefined ? 15_000 : 2_000;
   const closing = new AbortController();
   const topic = viewTopic(record.uid);
   /** Set when the journal grows. A wakeup alone would be lost if it came during a read. */

@@ -23,7 +23,7 @@ function simulate(
     if (stallMs.length > 0 && now > stallMs[0]! && now < stallMs[1]!) continue;
     while (due[0] !== undefined && due[0] <= now) {
       const machine = { slot: 'peer-1' as const, generation: 1 };
-      liveness.record('u', { machine, events: [] as Report['events'] } as Report, due.shift()!);
+      liveness.record('u', { machine, torrents: [], events: [] } as unknown as Report, due.shift()!);
     }
     reachability.tick(now);
     last = reachability.of(record, now);

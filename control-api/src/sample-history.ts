@@ -1,11 +1,12 @@
 /** Keeps the history of one cluster's byte counters in memory. */
-import { compactSamples, type Report, type Sample, thinSamples } from '@skep/contract';
+import { compactSamples, type Report, type Sample, type TorrentHolding, thinSamples } from '@skep/contract';
 
 /** About 10 MB. */
 const keptSamples = 50_000;
 const minCompactionGap = 10_000;
 /** A node that reports more often than this gets no extra samples, so it cannot push out the others' history. */
 const minStepMs = 200;
+const counterNames = ['haveBytes', 'downloadedBytes', 'uploadedBytes'] as const;
 
 export class SampleHistory {
   #samples: Sample[] = [];
@@ -13,24 +14,34 @@ export class SampleHistory {
   /** By slot: the last report that was compared with the one before it. */
   readonly #compared = new Map<string, { readonly atMs: number; readonly torrents: Report['torrents'] }>();
 
-  /** Adds a sample for each torrent whose counters have changed. */
-  record({ machine: { slot }, torrents }: Report, nowMs: number): void {
+  /** Adds a sample for each torrent whose counters have changed, or that the node has dropped. */
+  record({ machine: { slot }, state, torrents }: Report, nowMs: number): void {
     const previous = this.#compared.get(slot);
-    if (previous !== undefined && nowMs - previous.atMs < minStepMs) return;
+    // A new machine gets its torrents only after its first report.
+    if (state === 'joined' || (previous !== undefined && nowMs - previous.atMs < minStepMs)) return;
     this.#compared.set(slot, { atMs: nowMs, torrents });
-    const known = new Map(previous?.torrents.map((torrent) => [torrent.infoHash, torrent]));
-    for (const { infoHash, haveBytes, downloadedBytes, uploadedBytes } of torrents) {
-      const old = known.get(infoHash);
-      const isSame =
-        old?.haveBytes === haveBytes &&
-        old.downloadedBytes === downloadedBytes &&
-        old.uploadedBytes === uploadedBytes;
-      if (isSame) continue;
+    const add = ({ infoHash, haveBytes, downloadedBytes, uploadedBytes }: TorrentHolding, more = {}) => {
       // Distinct times let a caller continue after any sample.
       const atMs = Math.max(nowMs, (this.#samples.at(-1)?.atMs ?? 0) + 1 / 1_024);
       const sinceMs = previous?.atMs ?? nowMs;
-      this.#samples.push({ slot, infoHash, sinceMs, atMs, haveBytes, downloadedBytes, uploadedBytes });
+      this.#samples.push({
+        slot,
+        infoHash,
+        sinceMs,
+        atMs,
+        haveBytes,
+        downloadedBytes,
+        uploadedBytes,
+        ...more,
+      });
+    };
+    const known = new Map(previous?.torrents.map((torrent) => [torrent.infoHash, torrent]));
+    for (const torrent of torrents) {
+      const old = known.get(torrent.infoHash);
+      known.delete(torrent.infoHash);
+      if (counterNames.some((name) => old?.[name] !== torrent[name])) add(torrent);
     }
+    for (const torrent of known.values()) add(torrent, { dropped: true });
     if (this.#samples.length < this.#compactAt) return;
     this.#samples = compactSamples(this.#samples, nowMs, keptSamples);
     this.#compactAt = Math.max(1.5 * this.#samples.length, this.#samples.length + minCompactionGap);

@@ -25,3 +25,9 @@ it('refuses an invented code, and one that is older than an hour', async () => {
   await world.advance(3_600_001);
   await expect(signIn(code)).rejects.toMatchObject({ status: 401 });
 });
+
+it('refuses a token after its sign-out', async () => {
+  const client = world.client((await signIn(await newCode())).token);
+  await client.signOut({});
+  await expect(client.getSession({})).rejects.toMatchObject({ status: 401 });
+});

@@ -42,6 +42,10 @@ export class SignIns {
     return token;
   }
 
+  end(token: string): void {
+    this.#tokenHashes.delete(hashText(this.#host.compute, token));
+  }
+
   hasSession(tokenHash: string): boolean {
     return this.#tokenHashes.has(tokenHash);
   }

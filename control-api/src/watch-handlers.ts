@@ -21,6 +21,8 @@ export function createWatchHandlers(
     getSession: async ({ isAdmin }) => ({ role: isAdmin ? 'admin' : 'viewer', ...features }),
     createSignInCode: async () => ({ code: signIns.createCode() }),
     signIn: async ({ body }) => ({ token: signIns.redeem(body.code) }),
+    signOut: async ({ request }) =>
+      void signIns.end(request.headers.get('authorization')!.split(' ').at(-1)!),
     listSamples: async ({ params, query }) =>
       liveness.history(find(params.cluster).uid)?.after(query.after, query.limit, query.step) ?? [],
     listPieces: async ({ params }) => swarmWatch.pieces(find(params.cluster), params.infoHash),

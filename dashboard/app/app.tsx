@@ -112,6 +112,18 @@ function Clusters({ session: { hasStudies } }: { session: Session }) {
       </div>
     </Empty>
   );
+  // The cluster of a run exists only while the run is in progress.
+  const endedRun = /^run-(\w+-\d+)$/.exec(name ?? '')?.[1];
+  const runEnded = (
+    <Empty title="This run has ended">
+      <div class="row">
+        <Action kind="strong" onClick={() => visit({ view: 'experiments', cluster: undefined })}>
+          Show the results
+        </Action>
+        <Action onClick={() => visitCluster({ run: endedRun, cluster: undefined })}>Replay it</Action>
+      </div>
+    </Empty>
+  );
   const loading = (
     <Empty title={error ? 'This run cannot be replayed' : 'Loading…'}>
       <Problem text={error ?? listError} />
@@ -158,7 +170,11 @@ function Clusters({ session: { hasStudies } }: { session: Session }) {
         ) : player ? (
           <Playing key={run ?? cluster?.uid} {...{ player, loading }} />
         ) : hasNothing ? (
-          noCluster
+          endedRun ? (
+            runEnded
+          ) : (
+            noCluster
+          )
         ) : (
           loading
         )}

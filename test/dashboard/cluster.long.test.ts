@@ -1,6 +1,6 @@
 /** Uses the dashboard in a real browser, on a cluster of real processes. The tests share the cluster, in order. */
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -223,6 +223,29 @@ describe('the dashboard', { timeout: 180_000 }, () => {
     await tab.confirm('Start it');
     await tab.sees('h1', 'All 2 nodes are well.');
     expect(await nodes()).toHaveLength(2);
+  });
+
+  it('ends the session on the server and in other tabs when the user signs out', async () => {
+    const { origin } = new URL(viewerLink);
+    const other = await Tab.open(browser, origin);
+    await other.sees('.chip', 'Admin');
+    const token = await other.page.evaluate(() => localStorage.getItem('skep-session'));
+    await other.click('Admin');
+    await other.confirm('Sign out');
+    await tab.sees('h1', 'Sign in');
+    expect(
+      (await fetch(`${origin}/v1/session`, { headers: { authorization: `Bearer ${token}` } })).status,
+    ).toBe(401);
+  });
+
+  it('leaves a control API without clusters that `skep down` can stop', async () => {
+    const authorization = `Bearer ${readFileSync(join(directory, 'state/admin-token'), 'utf8').trim()}`;
+    await fetch(`${new URL(viewerLink).origin}/v1/clusters/lab`, {
+      method: 'DELETE',
+      headers: { authorization },
+    });
+    await vi.waitFor(async () => expect(await skep('status')).toContain('No clusters.'), patiently);
+    expect(await skep('down')).toContain('Stopped the control API');
   });
 });
 

@@ -41,8 +41,15 @@ it('downloads a pasted magnet link, and saves the file through the browser', {
   await vi.waitFor(() => expect(savedFiles(saved)).toEqual([content]), { timeout: 30_000 });
   await tab.confirm('Close');
 
+  rmSync(join(folder, 'film.bin'));
+  await tab.sees('.torrents tr', 'error');
+  await tab.click('Stop');
+  await tab.click('Resume');
+  await tab.sees('.torrents tr', /100 %.*complete/);
+  expect(readFileSync(join(folder, 'film.bin'))).toEqual(content);
+
   await tab.click('Settings');
-  await tab.fill('[name=up]', '500 kB/s');
+  await tab.fill('[name=up]', '500000');
   await tab.confirm('Apply');
   await tab.sees('.about', 'Sends at most 488 KiB/s');
   await tab.page.setViewport({ width: 390, height: 800 });

@@ -42,6 +42,10 @@ it('reports the pieces, links and counters of a download', async () => {
   expect(await run(client.listSamples({ params, query: { after: samples[9]!.atMs } }))).toEqual(
     samples.slice(10),
   );
+
+  await run(client.setLeeches({ params, body: { leeches: ['peer-3'] } }));
+  await world.pass(3_000);
+  expect((await run(client.listSamples({ params }))).at(-1)).toMatchObject({ slot: 'peer-2', dropped: true });
 });
 
 it('names the members that suspect a node, until it answers again', async () => {

@@ -25,16 +25,15 @@ export function downCommand(perform: Perform): Command {
         const { host, interrupts, output, env } = context;
         const connection = await connect(context, flags);
         const { api } = connection;
-        const { name } = await chooseCluster(connection, named);
-        await deleteCluster(api, name, {
-          clock: host.clock,
-          signal: interrupts.signal,
-          timeoutMs: flags.timeout * 1000,
-        });
-        const clusters = await api.listClusters({});
         const directory = stateDirectory(env);
         const own = readDaemonRecord(directory);
         const isOwn = own?.url === connection.url;
+        // The dashboard or the API may have deleted the daemon's last cluster.
+        const isIdle = isOwn && named === undefined && (await api.listClusters({})).length === 0;
+        const name = isIdle ? undefined : (await chooseCluster(connection, named)).name;
+        const limits = { clock: host.clock, signal: interrupts.signal, timeoutMs: flags.timeout * 1000 };
+        if (name !== undefined) await deleteCluster(api, name, limits);
+        const clusters = await api.listClusters({});
         const stopsDaemon = isOwn && clusters.length === 0;
         const unfinishedStudies = isOwn ? await listUnfinishedStudies(api) : [];
         if (stopsDaemon) await stopDaemon(directory, own!, host.clock, interrupts.signal);
@@ -43,9 +42,8 @@ export function downCommand(perform: Perform): Command {
           controlApiStopped: stopsDaemon,
           ...(unfinishedStudies.length > 0 && { unfinishedStudies }),
         });
-        output.line(
-          `Deleted cluster ${name}.${stopsDaemon ? ' Stopped the control API, because no clusters remain.' : ''}`,
-        );
+        const stopped = stopsDaemon && 'Stopped the control API, because no clusters remain.';
+        output.line([name && `Deleted cluster ${name}.`, stopped].filter(Boolean).join(' '));
         if (unfinishedStudies.length > 0) {
           const noun = unfinishedStudies.length === 1 ? 'study' : 'studies';
           const studies = `the unfinished ${noun} ${unfinishedStudies.join(', ')}`;

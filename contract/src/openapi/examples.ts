@@ -78,6 +78,7 @@ export const examples: Examples = {
   getSession: { response: { role: 'admin', hasSeedbox: false, hasStudies: true } },
   createSignInCode: { response: { code: secret } },
   signIn: { body: { code: secret }, response: { token: '70c4e2b8'.repeat(8) } },
+  signOut: {},
   listSamples: { response: [{ slot: 'peer-1', infoHash, sinceMs: atMs - 1_000, atMs, ...the.counters }] },
   listPieces: { response: [{ slot: 'peer-1', ...the.pieces }] },
   listLinks: { response: [{ from: 'peer-1', to: 'peer-2', bytesPerSecond: 250_000 }] },

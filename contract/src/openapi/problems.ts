@@ -28,6 +28,7 @@ export const ownProblems: Record<EndpointName, readonly ProblemCode[]> = {
   getSession: [],
   createSignInCode: [],
   signIn: ['unauthorized'],
+  signOut: [],
   listSamples: [],
   listPieces: [],
   listLinks: [],

@@ -157,15 +157,15 @@ function consequences(
   const isHealed = spec!.heal.some((role) => role === roleOf(slot));
   if (kind !== 'crash') {
     const fate = isHealed ? 'it is replaced' : 'it counts as dead';
-    return `No other node hears from it. If that lasts longer than the grace period of ${formatDuration(spec!.graceMs)}, ${fate}.`;
+    return `No other node hears from it. If that lasts longer than the grace period of ${formatDuration(spec!.graceMs)}, ${fate}.${kind === 'partition' && isHealed ? ' A replacement is cut off too, until the fault ends.' : ''}`;
   }
   const ring = [...nodes.values()].filter(({ role }) => role === 'bootstrap');
   const left = ring.filter((node) => node.state === 'serving' && node.slot !== slot).length;
   const leadership =
     2 * left <= ring.length
-      ? `The ring has no majority without it. The control API steps in after about ${formatDuration(spec!.watchdogMs)}. `
+      ? 'The ring has no majority without it, so the control API steps in. '
       : isLeader && 'The others elect a new leader. ';
-  return `${leadership || ''}${isHealed ? 'A new machine replaces it.' : 'This cluster does not replace such nodes.'}`;
+  return `${leadership || ''}${isHealed ? 'The cluster then asks for a new machine.' : 'This cluster does not replace such nodes.'}`;
 }
 
 /** A fault request is not idempotent. After a lost answer, this looks for the fault before it sends it again. */

@@ -12,7 +12,7 @@ export const toggleSelected = (slot: string) => amend({ node: selected.peek() ==
 export function wordOf({ state, leads, share, isSeed }: NodeMoment): string {
   if (state !== 'serving') return states[state].word;
   if (leads) return 'leads';
-  return share === undefined ? '' : isSeed ? 'seed' : share === 1 ? 'done' : formatShare(share);
+  return share === undefined ? '' : share < 1 ? formatShare(share) : isSeed ? 'seed' : 'done';
 }
 
 export function signOf({ state, leads, role, share }: NodeMoment): SignName {

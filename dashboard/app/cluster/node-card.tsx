@@ -1,5 +1,6 @@
 /** The card of the selected node: its pieces, rates, transfers and actions. */
 
+import { useLayoutEffect, useRef } from 'preact/hooks';
 import { PieceBars } from '../files/piece-bars.tsx';
 import { formatRate, formatShare } from '../model/format.ts';
 import { type NodeMoment, rateWindowMs, states } from '../model/moment.ts';
@@ -13,6 +14,9 @@ import type { Player } from './player.ts';
 
 export function NodeCard({ player, node }: { player: Player; node: NodeMoment }) {
   const { recording, live } = player;
+  const ref = useRef<HTMLElement>(null);
+  // On a phone, the card is below the picture.
+  useLayoutEffect(() => ref.current!.scrollIntoView({ block: 'nearest' }), [node.slot]);
   const { slot, role, state, generation, share } = node;
   const { torrent, timeMs, rateMs, term } = player.moment.value;
   const series = recording.series.get(torrent?.infoHash ?? '')?.get(slot);
@@ -34,7 +38,7 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
   };
   const holding = current?.torrents.find(({ infoHash }) => infoHash === torrent?.infoHash);
   return (
-    <section class="card" aria-label={slot}>
+    <section ref={ref} class="card" aria-label={slot}>
       <h2>
         {slot}
         <Action kind="plain" onClick={() => amend({ node: undefined })}>

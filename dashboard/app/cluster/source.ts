@@ -1,14 +1,13 @@
 /** Fills a `Recording` from a live cluster or from a finished run. */
 import { signal } from '@preact/signals';
 import type { ClusterEvent, ClusterView, NodeChanges, Page, RunSample, Sample } from '@skep/contract';
-import { seriesOf } from '@skep/contract/samples';
 import { EventStreamParser } from '@skep/contract/server-sent-events';
 import { Recording } from '../model/recording.ts';
 import { pause } from '../shell/hooks.ts';
 import { api, hasStatus } from '../shell/session.ts';
 
-/** The stream has a message at least every 15 s. */
-const maxSilenceMs = 20_000;
+/** A stream with samples has a message at least every 2 s. */
+const maxSilenceMs = 6_000;
 const retryMs = 1_000;
 const redrawMs = 100;
 
@@ -29,6 +28,7 @@ export class LiveSource implements Source {
   readonly #closing = new AbortController();
   /** The control API's clock minus `performance.now`. */
   #offsetMs: number | undefined;
+  #heardAtMs = performance.now();
   #lastSequence = 0;
   #lastSampleMs = 0;
   #redrawTimer: ReturnType<typeof setTimeout> | undefined;
@@ -71,7 +71,7 @@ export class LiveSource implements Source {
         // The list of clusters will drop it soon.
         if (hasStatus(error, 404)) return;
       }
-      this.lostAtMs.value ??= performance.now();
+      this.lostAtMs.value ??= this.#heardAtMs;
       await pause(retryMs);
     }
   }
@@ -90,6 +90,7 @@ export class LiveSource implements Source {
       const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
       const parser = new EventStreamParser();
       for (let isFirst = true, chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+        this.#heardAtMs = performance.now();
         clearTimeout(timer);
         timer = setTimeout(() => silence.abort(), maxSilenceMs);
         for (const { type, data } of parser.push(chunk.value)) {
@@ -176,16 +177,19 @@ export async function loadRun(run: string): Promise<Source> {
 
 /** A run has a sample of every node at regular times. A recording needs only the changes. */
 function sampleAdder(recording: Recording): (sample: RunSample) => void {
-  const sampledMs = new Map<string, number>();
-  const counters = new Map<string, string>();
-  return ({ slot, atMs, torrents }) => {
-    for (const { infoHash, haveBytes, downloadedBytes, uploadedBytes } of torrents) {
-      const series = seriesOf({ slot, infoHash });
-      const values = { haveBytes, downloadedBytes, uploadedBytes };
-      if (counters.get(series) === JSON.stringify(values)) continue;
-      counters.set(series, JSON.stringify(values));
-      recording.addSample({ slot, infoHash, sinceMs: sampledMs.get(slot) ?? atMs, atMs, ...values });
-    }
-    sampledMs.set(slot, atMs);
+  const previous = new Map<string, RunSample>();
+  return (sample) => {
+    const { slot, atMs, state, torrents } = sample;
+    if (state !== 'serving') return;
+    const { atMs: sinceMs = atMs, torrents: before = [] } = previous.get(slot) ?? {};
+    previous.set(slot, sample);
+    const countersOf = (torrent?: RunSample['torrents'][number]) =>
+      torrent && [torrent.haveBytes, torrent.downloadedBytes, torrent.uploadedBytes].join();
+    for (const torrent of torrents)
+      if (countersOf(torrent) !== countersOf(before.find(({ infoHash }) => infoHash === torrent.infoHash)))
+        recording.addSample({ ...torrent, slot, sinceMs, atMs });
+    for (const torrent of before)
+      if (!torrents.some(({ infoHash }) => infoHash === torrent.infoHash))
+        recording.addSample({ ...torrent, slot, sinceMs, atMs, dropped: true });
   };
 }

@@ -39,11 +39,13 @@ export function ExperimentsView() {
       () => true,
     ).value ?? [];
   const scenarios = isAdmin.value ? all.filter(({ runners }) => runners.length > 0) : [];
-  const study = studies?.find(({ id }) => id === route.value.study) ?? studies?.[0];
-  const edit = (draft: Omit<Draft, 'runners'>) => {
-    const runners = [...new Set([study?.runner ?? [], ...all.map((each) => each.runners)].flat())];
+  const study = studies?.find(({ id }) => id === (route.value.study ?? id));
+  async function edit(draft: Omit<Draft, 'runners'>) {
+    // The scenarios name the runners of this control API. They may not have arrived yet.
+    const known = all.length > 0 ? all : await api.listScenarios({}).catch(() => []);
+    const runners = [...new Set([draft.runner ?? [], ...known.map((each) => each.runners)].flat())];
     show(<StartStudy runners={runners} {...draft} onStarted={refresh} />);
-  };
+  }
   const start = (scenario: ScenarioView) => edit({ ...scenario, title: scenario.question });
   return (
     <div class="split">
@@ -85,7 +87,13 @@ export function ExperimentsView() {
           />
         ) : (
           <>
-            <h1>{studies ? 'No experiments yet' : 'Experiments'}</h1>
+            <h1>
+              {!studies
+                ? 'Experiments'
+                : route.value.study
+                  ? 'There is no such experiment'
+                  : 'No experiments yet'}
+            </h1>
             <p class="hint">
               {isAdmin.value ? 'Start with one of these questions.' : 'An admin can start one here.'}
             </p>

@@ -17,10 +17,21 @@ export interface Draft {
   /** The scenario file. */
   readonly text: string;
   readonly runners: readonly string[];
+  /** The settings of an earlier study. */
+  readonly runner?: string;
+  readonly seed?: string | undefined;
+  readonly repeats?: string | undefined;
 }
 
 /** Lets the user edit a scenario and start it. */
-export function StartStudy({ title, text, runners, onStarted }: Draft & { onStarted: () => void }) {
+export function StartStudy({
+  title,
+  text,
+  runners,
+  seed = '1',
+  repeats,
+  onStarted,
+}: Draft & { onStarted: () => void }) {
   // The same id makes a repeated request harmless.
   const [id] = useState(randomId);
 
@@ -49,11 +60,12 @@ export function StartStudy({ title, text, runners, onStarted }: Draft & { onStar
         <Field
           label="Repeats"
           name="repeats"
-          placeholder="as in the scenario"
+          value={repeats}
+          placeholder="default"
           range={[1, 1_000]}
           isOptional
         />
-        <Field label="First seed" name="seed" value={1} range={[0, 2 ** 31]} />
+        <Field label="First seed" name="seed" value={seed} range={[0, 2 ** 31]} />
       </div>
       <textarea name="scenario" aria-label="Scenario" spellcheck={false} defaultValue={text} />
     </Dialog>

@@ -59,14 +59,17 @@ export function Study({ study, others, edit }: StudyProps) {
           </span>
         </p>
       )}
-      {study.state === 'cancelled' && <p class="hint">This experiment was cancelled.</p>}
+      {study.state === 'cancelled' && (
+        <p class="hint">{countOf(study.runs.cancelled, 'run was', 'runs were')} cancelled.</p>
+      )}
       {answer && (
         <>
           <div class={hasCurves ? 'two' : ''}>
             {hasCurves && (
               <figure>
                 <figcaption>
-                  Complete downloads <span>by time. Line: the median run. Band: 8 of 10 runs.</span>
+                  Complete downloads{' '}
+                  <span>by time. Line: the median run. Band: the middle 80 % of the runs.</span>
                 </figcaption>
                 <Curves {...{ variants, lit }} limitMs={answer.downloadLimitMs} />
               </figure>
@@ -76,7 +79,7 @@ export function Study({ study, others, edit }: StudyProps) {
           <Variants {...{ variants, lit, setLit }} metrics={answer.metrics} />
           {answer.warnings.map((warning) => (
             <p key={warning} class="hint">
-              {warning}
+              {warning.replace(/ If the study has stopped.*/, '').replace('--repeats', 'repeats of')}
             </p>
           ))}
         </>
@@ -137,7 +140,9 @@ function Asked({ study, answer, others, edit }: StudyProps & { answer: StudyAnsw
   const params = { study: study.id };
   const download = (call: typeof api.getStudyTable, name: string) =>
     attempt(async () => save(await call({ params }), name).then(() => `Your browser saves ${name}.`));
-  const refusal = study.runs.finished === 0 && 'Wait until a run has finished.';
+  const refusal = study.runs.finished === 0 && 'No run has finished, so there are no results.';
+  const optionOf = (name: string) => new RegExp(`--${name} (\\d+)`).exec(answer.command)?.[1];
+  const settings = { runner: study.runner, seed: optionOf('seed'), repeats: optionOf('repeats') };
   return (
     <div class="asked">
       {answer.expectations.length > 0 && <h2>What was expected</h2>}
@@ -157,7 +162,7 @@ function Asked({ study, answer, others, edit }: StudyProps & { answer: StudyAnsw
       <pre>{answer.command}</pre>
       <div class="row">
         {isAdmin.value && (
-          <Action onClick={() => edit({ title: 'Change and run', text: answer.scenario })}>
+          <Action onClick={() => edit({ title: 'Change and run', text: answer.scenario, ...settings })}>
             Change and run
           </Action>
         )}

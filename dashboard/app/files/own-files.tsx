@@ -50,17 +50,13 @@ export function OwnFiles() {
   );
 }
 
+/** Another program has changed or deleted the files of a complete torrent. */
+const isDamaged = ({ state, haveBytes, lengthBytes }: DownloadView) =>
+  state === 'seeding' && haveBytes < lengthBytes;
+
 function rowOf(download: DownloadView): TorrentRow {
-  const {
-    infoHash,
-    name = infoHash,
-    state,
-    haveBytes,
-    lengthBytes,
-    downloadRate,
-    peers,
-    stalledMs = 0,
-  } = download;
+  const { infoHash, name = infoHash, haveBytes, lengthBytes, downloadRate, peers, stalledMs = 0 } = download;
+  const state = isDamaged(download) ? 'error' : download.state;
   const share = haveBytes / (lengthBytes || Infinity);
   const isStalled = stalledMs >= minStalledMs;
   const timeLeft =
@@ -202,7 +198,13 @@ function Selected({ download, refresh }: { download: DownloadView; refresh: () =
         )}
         <Action onClick={() => copy(magnet, 'the magnet link')}>Copy magnet link</Action>
       </div>
-      <Problem text={message} />
+      <Problem
+        text={
+          isDamaged(download)
+            ? 'The files have changed on disk. Restore them, or stop and resume the torrent to check them again.'
+            : message
+        }
+      />
       {pieces && pieces.pieceCount > 0 && <PieceBars rows={[pieces]} label="The pieces that are on disk" />}
     </figure>
   );

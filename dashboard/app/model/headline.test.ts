@@ -86,6 +86,14 @@ it('does not believe the suspicions of a node that was cut off', async () => {
   expect(healings).toEqual([]);
 });
 
+it('does not call the replacement of a paused node paused', async () => {
+  const { headlines } = await watch((_, follower) => ({ kind: 'pause', nodes: [follower], forMs: 60_000 }));
+  expect(headlines.slice(-2)).toEqual([
+    'FOLLOWER is back, TIME after it was paused.',
+    'All 5 nodes are well. OLD leads.',
+  ]);
+});
+
 it('says that a ring without a majority cannot elect, and that it recovers', async () => {
   const { headlines } = await watch((leader, follower) => ({ kind: 'crash', nodes: [leader, follower] }));
   expect(headlines).toContain('The leader was killed. Too few are left to elect a new one.');

@@ -1,7 +1,7 @@
 /** The sentence that says what matters now, and a second one with the background. */
 import { countOf, formatDuration, formatShare } from './format.ts';
 import { faultWords } from './lines.ts';
-import { isOpen, type Moment, type NodeMoment, states } from './moment.ts';
+import { isOpen, type Moment, type NodeMoment, type State, states } from './moment.ts';
 import type { Healing } from './story.ts';
 
 /** How long a finished healing stays in the headline. */
@@ -26,6 +26,7 @@ const leaderWords = ({ leader }: Moment) =>
 
 function mainWords(moment: Moment): Words {
   const { nodes, healings, timeMs } = moment;
+  if (moment.isDeleting) return ['The cluster is shutting down.'];
   const open = healings.filter((healing) => isOpen(healing, timeMs));
   const troubled = nodes.filter(({ state }) => state !== 'serving');
   const healing = open.findLast(({ wasLeader }) => wasLeader) ?? open.at(-1);
@@ -60,12 +61,7 @@ function mainWords(moment: Moment): Words {
 
 function healingWords(healing: Healing, { slot, state }: NodeMoment, moment: Moment): Words {
   const event = `${healing.wasLeader ? 'The leader' : slot} ${fateOf(healing)}`;
-  const progress =
-    state === 'killed' || state === 'dead'
-      ? `No replacement for ${slot} has been ordered yet.`
-      : state === 'failed'
-        ? `The replacement for ${slot} could not start.`
-        : `A replacement for ${slot} is starting.`;
+  const progress = progressWords(healing, state, moment);
   if (state === 'killed') return [`${event}, and no other node knows it yet.`, ''];
   if (!healing.wasLeader) return [`${event}.`, progress];
   if (moment.leader !== undefined)
@@ -73,7 +69,21 @@ function healingWords(healing: Healing, { slot, state }: NodeMoment, moment: Mom
   const ring = moment.nodes.filter(({ role }) => role === 'bootstrap');
   return 2 * ring.filter((member) => member.state === 'serving').length > ring.length
     ? [`${event}. The others elect a new one.`, '']
-    : [`${event}. Too few are left to elect a new one.`, 'The control API will step in after a while.'];
+    : [`${event}. Too few are left to elect a new one.`, 'The control API will step in.'];
+}
+
+function progressWords(
+  { slot, refusedMs = Infinity }: Healing,
+  state: State,
+  { timeMs, faults }: Moment,
+): string {
+  if (state === 'failed') return `The replacement for ${slot} could not start.`;
+  if (state === 'killed' || state === 'dead')
+    return refusedMs <= timeMs
+      ? 'Its replacement must wait, because there were too many in the last minute.'
+      : `No replacement for ${slot} has been ordered yet.`;
+  const isCut = faults.some(({ kind, slots }) => kind === 'partition' && slots.includes(slot));
+  return `A replacement for ${slot} is starting${isCut ? ', but it is cut off too' : ''}.`;
 }
 
 function troubleWords({ slot, state, leads }: NodeMoment, count: number): Words {
@@ -101,7 +111,7 @@ function calmWords(moment: Moment): Words {
     return [`The leader ${fateOf(news)}, and the ring is whole again.`, background];
   }
   if (news) return [`${news.slot} is back, ${tookOf(news)} after it ${fateOf(news)}.`, leaderWords(moment)];
-  const past = healed.findLast(({ wasLeader }) => wasLeader);
+  const past = healed.slice(-2).findLast(({ wasLeader }) => wasLeader);
   return [
     `${nodes.length === 1 ? 'The only node is' : `All ${countOf(nodes.length, 'node')} are`} well. ${leaderWords(moment)}`,
     past && `Earlier, the leader ${past.slot} ${fateOf(past)}. Its replacement served ${tookOf(past)} later.`,
@@ -112,6 +122,7 @@ function downloadWords({ torrent, spread: { leeches, complete, share, stalledMs 
   if (torrent === undefined || leeches === 0) return '';
   if (complete === leeches)
     return `${leeches === 1 ? 'The copy' : `All ${leeches} copies`} of ${torrent.name} ${leeches === 1 ? 'is' : 'are'} complete.`;
+  if (share === 1) return `${complete} of ${leeches} copies of ${torrent.name} are on running machines.`;
   if (torrent.settings?.stopped) return `${torrent.name} is stopped at ${formatShare(share)}.`;
   if (stalledMs > 0)
     return `The downloads of ${torrent.name} have received nothing for ${formatDuration(stalledMs)}.`;

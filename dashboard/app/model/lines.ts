@@ -130,6 +130,10 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
         : undefined;
     case 'redeployment-accepted':
       return ['new', `${requesterOf(String(data.by))} asked for a new ${slot}.`];
+    case 'redeployment-refused':
+      return data.code === 'budget-exhausted' && context.isFirst(`refused ${slot}@${generation}`)
+        ? ['doubt', `${slot} must wait: there were too many replacements in the last minute.`]
+        : undefined;
     case 'redeployment-cancelled':
       return ['gone', `The replacement of ${slot} was cancelled.`];
     case 'generation-gone':

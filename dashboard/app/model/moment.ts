@@ -24,6 +24,7 @@ export interface NodeMoment {
 /** One torrent, summed over the nodes that hold it. */
 export interface Spread {
   readonly leeches: number;
+  /** Counts only the copies on running machines. */
   readonly complete: number;
   /** The part of the data that the leeches have. */
   readonly share: number;
@@ -41,6 +42,7 @@ export interface Moment {
   readonly nodes: readonly NodeMoment[];
   readonly leader: string | undefined;
   readonly term: number;
+  readonly isDeleting: boolean;
   readonly faults: readonly FaultSpan[];
   /** The healings that have begun, oldest first. */
   readonly healings: readonly Healing[];
@@ -95,8 +97,12 @@ export function momentOf(recording: Recording, timeMs: number, nowMs: number, in
     let sinceMs = change.atMs;
     const live = isPresent ? recording.nodes.get(slot) : undefined;
     if (state === 'serving' && (live || faults.length > 0)) {
+      // A pause affects only the machine of its time. A cut also affects a replacement.
       const fault = faults.find(
-        ({ kind, slots }) => (kind === 'pause' || kind === 'partition') && slots.includes(slot),
+        ({ kind, slots, fromMs }) =>
+          slots.includes(slot) &&
+          (kind === 'partition' ||
+            (kind === 'pause' && changeAt(recording, slot, fromMs)?.generation === change.generation)),
       );
       if (fault) [state, sinceMs] = [fault.kind === 'pause' ? 'paused' : 'cut', fault.fromMs];
       else if (live?.suspectedSinceMs) [state, sinceMs] = ['suspected', live.suspectedSinceMs];
@@ -120,7 +126,8 @@ export function momentOf(recording: Recording, timeMs: number, nowMs: number, in
   const rateMs = Math.min(timeMs, nowMs - recording.lagMs);
   const healings = story.healings.filter(({ fromMs }) => fromMs <= timeMs);
   const spread = spreadOf(recording, torrent, { nodes, timeMs, rateMs });
-  return { timeMs, rateMs, nodes, leader, term, faults, healings, torrents, torrent, spread };
+  const isDeleting = timeMs >= story.deletingMs;
+  return { timeMs, rateMs, isDeleting, nodes, leader, term, faults, healings, torrents, torrent, spread };
 }
 
 function changeAt({ story, nodes, gapsMs }: Recording, slot: string, timeMs: number): Change | undefined {
@@ -134,7 +141,7 @@ function changeAt({ story, nodes, gapsMs }: Recording, slot: string, timeMs: num
 }
 
 function shareAt(series: Series | undefined, torrent: RecordedTorrent | undefined, timeMs: number) {
-  const haveBytes = series?.at('haveBytes', timeMs);
+  const haveBytes = series?.isHeldAt(timeMs) ? series.at('haveBytes', timeMs) : undefined;
   return haveBytes === undefined ? undefined : Math.min(1, haveBytes / (torrent!.lengthBytes || Infinity));
 }
 
@@ -149,7 +156,7 @@ export function spreadOf(
   const spread = { leeches: 0, complete: 0, share: 0, downloadRate: 0, uploadRate: 0, uploadedBytes: 0 };
   const bySlot = recording.series.get(torrent?.infoHash ?? '');
   const unfinished: Series[] = [];
-  for (const { slot } of nodes) {
+  for (const { slot, state } of nodes) {
     const series = bySlot?.get(slot);
     const share = shareAt(series, torrent, timeMs);
     if (series === undefined || share === undefined) continue;
@@ -159,8 +166,9 @@ export function spreadOf(
     spread.downloadRate += series.rate('downloadedBytes', rateMs - rateWindowMs, rateMs);
     spread.leeches += 1;
     spread.share += share;
-    if (share === 1) spread.complete += 1;
-    else unfinished.push(series);
+    if (share < 1) unfinished.push(series);
+    else if (states[state].sign !== 'dead' && state !== 'stopped' && states[state].sign !== 'new')
+      spread.complete += 1;
   }
   const isQuiet = spread.downloadRate === 0 && unfinished.length > 0;
   const quietMs = isQuiet

@@ -45,3 +45,11 @@ it('keeps its values when it drops points', () => {
   expect(series.points.length).toBeLessThan(80);
   expect([10, 11, 100].map((ms) => series.at('haveBytes', ms))).toEqual([10, 11, 100]);
 });
+
+it('knows when the node did not hold the torrent', () => {
+  const series = seriesOf([0, 1_000, 100]);
+  const sample = { slot: 'peer-1', infoHash: '', haveBytes: 100, downloadedBytes: 100, uploadedBytes: 0 };
+  series.add({ ...sample, sinceMs: 1_000, atMs: 2_000, dropped: true });
+  series.add({ ...sample, sinceMs: 4_000, atMs: 5_000 });
+  expect([1_500, 3_000, 6_000].map((ms) => series.isHeldAt(ms))).toEqual([true, false, true]);
+});

@@ -25,6 +25,8 @@ export function countWhile<T>(items: readonly T[], isEarlier: (item: T) => boole
 
 export class Series {
   points: Point[] = [];
+  /** The times at which the node dropped the torrent or took it up again, in turn. */
+  readonly #switchesMs: number[] = [];
   #reported = nothing;
   /** Where the last search ended. The next one is usually close by. */
   #lastCount = 0;
@@ -38,6 +40,12 @@ export class Series {
     const [downloadedBytes, uploadedBytes] = [total('downloadedBytes'), total('uploadedBytes')];
     this.points.push({ sinceMs, atMs, haveBytes, downloadedBytes, uploadedBytes });
     this.#reported = sample;
+    if (this.isHeldAt(atMs) === (sample.dropped === true)) this.#switchesMs.push(atMs);
+  }
+
+  /** False while the node has dropped the torrent. */
+  isHeldAt(timeMs: number): boolean {
+    return this.#switchesMs.length === 0 || countWhile(this.#switchesMs, (atMs) => atMs <= timeMs) % 2 === 0;
   }
 
   /**

@@ -65,6 +65,8 @@ export interface Healing {
   readonly steps: Partial<Record<Step, number>>;
   /** When the slot served again, or when the healing was called off. */
   endMs?: number;
+  /** When the control API first refused the replacement because its budget was used up. */
+  refusedMs?: number;
 }
 
 export interface Story {
@@ -74,6 +76,8 @@ export interface Story {
   readonly healings: Healing[];
   /** When each torrent was added and removed, by infohash. */
   readonly torrents: Map<string, { fromMs: number; untilMs: number }>;
+  /** When the deletion of the cluster began. */
+  deletingMs: number;
 }
 
 /** Faults that can silence a node. */
@@ -103,6 +107,7 @@ class Teller {
     faults: [],
     healings: [],
     torrents: new Map(),
+    deletingMs: Infinity,
   };
   /** The unfinished healing of each slot. */
   readonly #open = new Map<string, Healing>();
@@ -113,6 +118,13 @@ class Teller {
     const { faults, torrents } = this.story;
     this.#nowMs = atMs;
     if (kind === 'cluster-created') this.#create(data);
+    else if (kind === 'cluster-deleting') this.story.deletingMs = atMs;
+    else if (
+      kind === 'redeployment-refused' &&
+      data.code === 'budget-exhausted' &&
+      this.#isCurrent({ slot, generation })
+    )
+      this.#healing(slot).refusedMs ??= atMs;
     else if (kind === 'node-added') this.#set(slot, 'starting', generation);
     else if (kind === 'node-launched') this.#advance(slot, generation, 'starting', 'launched');
     else if (kind === 'node-launch-failed') this.#advance(slot, generation, 'failed');
@@ -261,6 +273,10 @@ class Teller {
   #replace(slot: string, generation: number, cause: string): void {
     this.#healing(slot, cause === 'operator' ? cause : undefined).steps.decided ??= this.#nowMs;
     this.#set(slot, 'ending', generation);
+    // The new machine is not paused.
+    for (const fault of this.story.faults)
+      if (fault.kind === 'pause' && fault.slots.join() === slot)
+        fault.untilMs = Math.min(fault.untilMs, this.#nowMs);
     this.#depose(slot);
   }
 

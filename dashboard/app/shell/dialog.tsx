@@ -54,8 +54,11 @@ export class Values {
   all = (name: string) => this.#data.getAll(name).map(String);
   file = (name: string) => this.#data.get(name) as File;
   ms = (name: string) => this.#parse(Duration, this.text(name));
-  /** Bytes per second. An empty field gives 0. */
-  rate = (name: string) => (/^0?$/.test(this.text(name)) ? 0 : this.#parse(Rate, this.text(name)));
+  /** Bytes per second. An empty field gives 0. `1M` works as on the command line. */
+  rate = (name: string) =>
+    /^\d*$/.test(this.text(name))
+      ? this.number(name)
+      : this.#parse(Rate, this.text(name).replace(/(?<=[KMG])$/, 'iB/s'));
 
   #parse(schema: z.ZodType<number>, text: string): number {
     const result = schema.safeParse(text);

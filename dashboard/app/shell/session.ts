@@ -53,6 +53,9 @@ export const hasStatus = (error: unknown, status: number) =>
 export function messageOf(error: unknown): string {
   if (error instanceof TypeError || error instanceof DOMException)
     return 'The server did not answer. Check that Skep is running.';
+  const issues = error instanceof ApiError ? error.problem?.issues : undefined;
+  if (issues)
+    return issues.map(({ path, message }) => `Check ${path.replace('body.', '')}: ${message}`).join('\n');
   return error instanceof Error ? error.message : String(error);
 }
 
@@ -78,6 +81,7 @@ async function tryTokens(): Promise<void> {
     } catch (error) {
       if (hasStatus(error, 401)) {
         localStorage.removeItem(key);
+        signInProblem.value ??= 'Your session has ended, perhaps because the control API restarted.';
         continue;
       }
       if (session.peek() === 'loading') session.value = 'unreachable';
@@ -101,8 +105,11 @@ async function redeem(code: string): Promise<void> {
   signInProblem.value = undefined;
 }
 
-export function signOut(): void {
-  for (const key of tokenKeys) localStorage.removeItem(key);
+export async function signOut(): Promise<void> {
+  // The viewer token goes first, so that no tab falls back on it.
+  localStorage.removeItem('skep-viewer');
+  await api.signOut({});
+  localStorage.removeItem('skep-session');
   token = undefined;
   session.value = 'refused';
 }
@@ -117,3 +124,5 @@ async function useLink({ token: given, code }: typeof linkSecrets.value): Promis
 }
 
 effect(() => void useLink(linkSecrets.value));
+// Another tab has signed in or out.
+addEventListener('storage', () => Promise.resolve(resuming).then(resume));

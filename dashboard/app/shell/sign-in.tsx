@@ -51,7 +51,7 @@ export function RoleButton() {
     await copy(`${linkTo()}&token=${token}`, 'a link with the read-only token');
   }
   const dialog = isAdmin.value ? (
-    <Dialog title="You are an admin" confirm="Sign out" onConfirm={async () => signOut()}>
+    <Dialog title="You are an admin" confirm="Sign out" onConfirm={signOut}>
       <p>
         “Copy link” never includes a token. To let others watch, give them a link that has the read-only
         token.
