@@ -55,7 +55,7 @@ export class Tab {
   /** The visible text of each matching element, with ordinary spaces. */
   texts(selector: string): Promise<string[]> {
     return this.page.$$eval(selector, (all) =>
-      all.map((each) => ((each as HTMLElement).innerText ?? each.textContent).replace(/\s+/g, ' ').trim()),
+      all.map((each) => ((each as HTMLElement).innerText || each.textContent).replace(/\s+/g, ' ').trim()),
     );
   }
 
