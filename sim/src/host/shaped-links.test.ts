@@ -156,6 +156,21 @@ describe('links', () => {
       await pause(20_000);
       expect(got).toBe(212);
     }));
+
+  test('a burst of datagrams occupies a slow link for only a few seconds', () =>
+    bench(async ({ a, b, now, pause }) => {
+      let lastMs = 0;
+      const receiver = await b.net.bindUdp({ host: B, port: 0 }, () => {
+        lastMs = now();
+      });
+      const sender = await a.net.bindUdp({ host: A, port: 0 }, () => undefined);
+      b.setConditions({ link: { downBytesPerSecond: 8_000 } });
+      const startMs = now();
+      for (let message = 0; message < 200; message++) sender.send(new Uint8Array(972), receiver.local);
+      await pause(30_000);
+      expect(lastMs - startMs).toBeGreaterThan(2_000);
+      expect(lastMs - startMs).toBeLessThan(3_000);
+    }));
 });
 
 describe('paths', () => {

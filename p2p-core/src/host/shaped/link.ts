@@ -56,6 +56,10 @@ export class Link {
     return this.#bytesPerSecond !== Number.POSITIVE_INFINITY;
   }
 
+  get bytesPerSecond(): number {
+    return this.#bytesPerSecond;
+  }
+
   /** Sets the rate, also for the rest of the current chunk. Infinity means no limit. */
   setRate(bytesPerSecond: number): void {
     const now = this.#clock.now();

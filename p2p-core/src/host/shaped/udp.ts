@@ -5,6 +5,10 @@ import type { Shape } from './shape.ts';
 
 /** Capacity of a link queue, equal to Linux's default send buffer. Excess datagrams are dropped. */
 const QUEUE_BYTES = 212_992;
+/** A slow link queues only this much time. Otherwise one burst could silence a ring member until it is replaced. */
+const QUEUE_SECONDS = 2.5;
+/** Even the slowest link queues a full-sized datagram. */
+const MIN_QUEUE_BYTES = 1_500;
 /** A reordered datagram waits for the path's delay a second time, and at least this long. */
 const MIN_REORDER_DELAY_MS = 5;
 /** Maximum bytes in flight per socket. Excess datagrams are dropped. */
@@ -98,7 +102,8 @@ class DatagramQueue implements Flow {
 
   push(message: Uint8Array, address: Address): void {
     const bytes = datagramWireBytes(message.length);
-    if (this.#bytes + bytes > QUEUE_BYTES) return;
+    const timelyBytes = Math.max(MIN_QUEUE_BYTES, this.#link.bytesPerSecond * QUEUE_SECONDS);
+    if (this.#bytes + bytes > Math.min(QUEUE_BYTES, timelyBytes)) return;
     this.#bytes += bytes;
     this.#queue.push({ message, address });
     if (this.#crossing === 0) this.#link.enter(this);
