@@ -2,12 +2,11 @@
 import { expect, test } from 'vitest';
 import { median, type Others, runSwarm, type SwarmResult } from './reputation-swarm.ts';
 
-const SEEDS = [1, 2];
 const options = { timeout: 300_000 };
 
-async function measure(policy: 'none' | 'shares', others: Others) {
+async function measure(policy: 'none' | 'shares', others: Others, seeds = 2) {
   const runs: SwarmResult[] = [];
-  for (const seed of SEEDS) runs.push(await runSwarm(policy, others, seed));
+  for (let seed = 1; seed <= seeds; seed++) runs.push(await runSwarm(policy, others, seed));
   return {
     honestMs: median(runs.map((run) => run.honestMs)),
     othersMs: median(runs.map((run) => run.othersMs)),
@@ -28,12 +27,20 @@ test('without an attack, reputation costs at most 3 % of time and 0.5 % of traff
   expect(shares.creditShare).toBeLessThanOrEqual(0.005);
 });
 
-test('free riders take 1.9 times as long, and colluders cannot exploit the policy', options, async () => {
+test('free riders take 1.9 times as long', options, async () => {
   const { none, shares } = await compare('free-ride');
   expect(shares.slowdown).toBeGreaterThanOrEqual(Math.max(1.9, none.slowdown));
   expect(shares.honestMs).toBeLessThanOrEqual(1.05 * none.honestMs);
+});
+
+test('colluders cannot exploit the policy', options, async () => {
+  // Their slowdown ranges from 1 to 2.7 between seeds, so two seeds would say nothing.
+  const seeds = 10;
   // `none` reads no reports, so its free riders are also the baseline for colluders.
-  expect((await measure('shares', 'collude')).slowdown).toBeGreaterThanOrEqual(0.95 * none.slowdown);
+  const baseline = await measure('none', 'free-ride', seeds);
+  expect((await measure('shares', 'collude', seeds)).slowdown).toBeGreaterThanOrEqual(
+    0.95 * baseline.slowdown,
+  );
 });
 
 test('honest peers that join late lose at most 10 %', options, async () => {
