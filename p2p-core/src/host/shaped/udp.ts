@@ -9,6 +9,8 @@ const QUEUE_BYTES = 212_992;
 const QUEUE_SECONDS = 2.5;
 /** Even the slowest link queues a full-sized datagram. */
 const MIN_QUEUE_BYTES = 1_500;
+/** A remote host's share of one round. A larger datagram takes several rounds, as its fragments would. */
+const TURN_BYTES = 1_500;
 /** A reordered datagram waits for the path's delay a second time, and at least this long. */
 const MIN_REORDER_DELAY_MS = 5;
 /** Maximum bytes in flight per socket. Excess datagrams are dropped. */
@@ -85,15 +87,33 @@ export class ShapedUdp implements UdpSocket {
   }
 }
 
-/** Datagrams that wait for a link, oldest first. */
+interface Datagram {
+  readonly message: Uint8Array;
+  readonly address: Address;
+  readonly wireBytes: number;
+  /** The bytes that have not started to cross the link. */
+  leftBytes: number;
+}
+
+/** The waiting datagrams of one remote host, oldest first. */
+interface HostQueue {
+  readonly datagrams: Datagram[];
+  bytes: number;
+}
+
+/**
+ * Datagrams that wait for a link. Remote hosts take turns, and a full queue drops from the host with the most
+ * bytes, as Linux's fq_codel does (RFC 8290, 4.1). A flood from one host therefore cannot silence the ring.
+ */
 class DatagramQueue implements Flow {
   readonly isOwn = true;
   readonly #link: Link;
   readonly #crossed: (message: Uint8Array, address: Address, atMs: number) => void;
-  #queue: { readonly message: Uint8Array; readonly address: Address }[] = [];
-  #head = 0;
+  /** In the order of the hosts' next turns. */
+  readonly #hosts = new Map<string, HostQueue>();
+  /** The datagrams that end in the current chunk. Undefined between chunks. */
+  #crossing: Datagram[] | undefined;
   #bytes = 0;
-  #crossing = 0;
 
   constructor(link: Link, crossed: (message: Uint8Array, address: Address, atMs: number) => void) {
     this.#link = link;
@@ -101,43 +121,69 @@ class DatagramQueue implements Flow {
   }
 
   push(message: Uint8Array, address: Address): void {
-    const bytes = datagramWireBytes(message.length);
+    const wireBytes = datagramWireBytes(message.length);
+    const queue = this.#hosts.get(address.host) ?? { datagrams: [], bytes: 0 };
+    if (!this.#makeRoom(wireBytes, queue)) return;
+    queue.datagrams.push({ message, address, wireBytes, leftBytes: wireBytes });
+    queue.bytes += wireBytes;
+    this.#bytes += wireBytes;
+    this.#hosts.set(address.host, queue);
+    if (this.#crossing === undefined) this.#link.enter(this);
+  }
+
+  /** Drops the newest datagrams of hosts that have queued more than `own`. Returns whether `bytes` fit. */
+  #makeRoom(bytes: number, own: HostQueue): boolean {
     const timelyBytes = Math.max(MIN_QUEUE_BYTES, this.#link.bytesPerSecond * QUEUE_SECONDS);
-    if (this.#bytes + bytes > Math.min(QUEUE_BYTES, timelyBytes)) return;
-    this.#bytes += bytes;
-    this.#queue.push({ message, address });
-    if (this.#crossing === 0) this.#link.enter(this);
+    while (this.#bytes + bytes > Math.min(QUEUE_BYTES, timelyBytes)) {
+      let largest = own;
+      for (const queue of this.#hosts.values()) if (queue.bytes > largest.bytes) largest = queue;
+      if (largest.bytes <= own.bytes + bytes) return false;
+      const { wireBytes, address } = largest.datagrams.pop()!;
+      largest.bytes -= wireBytes;
+      this.#bytes -= wireBytes;
+      if (largest.bytes === 0) this.#hosts.delete(address.host);
+    }
+    return true;
   }
 
   drop(): void {
     this.#link.leave(this);
-    this.#queue = [];
-    this.#head = this.#bytes = this.#crossing = 0;
+    this.#hosts.clear();
+    this.#crossing = undefined;
+    this.#bytes = 0;
   }
 
-  /** Takes as many datagrams as fit into a chunk, and at least one. */
   begin(maxBytes: number): number {
+    const crossing: Datagram[] = [];
     let bytes = 0;
-    let end = this.#head;
-    for (; end < this.#queue.length; end++) {
-      const more = datagramWireBytes(this.#queue[end]!.message.length);
-      if (bytes > 0 && bytes + more > maxBytes) break;
-      bytes += more;
+    // The loop also visits a host again after it has moved to the end of the map.
+    for (const [host, queue] of this.#hosts) {
+      const turnEnd = Math.min(maxBytes, bytes + TURN_BYTES);
+      while (bytes < turnEnd && queue.bytes > 0) {
+        const datagram = queue.datagrams[0]!;
+        const part = Math.min(datagram.leftBytes, turnEnd - bytes);
+        bytes += part;
+        datagram.leftBytes -= part;
+        if (datagram.leftBytes > 0) break;
+        queue.bytes -= datagram.wireBytes;
+        crossing.push(queue.datagrams.shift()!);
+      }
+      this.#hosts.delete(host);
+      if (queue.bytes > 0) this.#hosts.set(host, queue);
+      if (bytes === maxBytes) break;
     }
-    this.#crossing = end - this.#head;
+    if (bytes > 0) this.#crossing = crossing;
     return bytes;
   }
 
   crossed(atMs: number): void {
-    for (; this.#crossing > 0; this.#crossing--) {
-      const { message, address } = this.#queue[this.#head++]!;
-      this.#bytes -= datagramWireBytes(message.length);
+    for (const { message, address, wireBytes } of this.#crossing ?? []) {
+      // A receiver may close the socket.
+      if (this.#crossing === undefined) return;
+      this.#bytes -= wireBytes;
       this.#crossed(message, address, atMs);
     }
-    if (this.#head === this.#queue.length) this.#queue = [];
-    else if (this.#head > 256) this.#queue = this.#queue.slice(this.#head);
-    else return void this.#link.enter(this);
-    this.#head = 0;
-    if (this.#queue.length > 0) this.#link.enter(this);
+    this.#crossing = undefined;
+    if (this.#hosts.size > 0) this.#link.enter(this);
   }
 }
