@@ -5,10 +5,14 @@ import type { Finding, Invariant } from './invariants.ts';
 
 export function oldGenerationsAreRefused(): Invariant {
   const stopRevisions = new Set<string>();
+  /** The time of each slot's last replacement. */
+  const replacedAtMs = new Map<string, number>();
   const currentOf = (world: ClusterWorld, slot: string) => world.ledger.slots.get(slot)?.generation ?? 0;
   return {
     id: 'old generations are rejected',
     onCommit(world, change) {
+      if (change.table === 'slots' && change.after && change.after.generation !== change.before?.generation)
+        replacedAtMs.set(change.after.slot, world.nowMs);
       if (change.table === 'lease' && change.after?.holder?.kind === 'machine') {
         const { slot, generation } = change.after.holder;
         if (generation === currentOf(world, slot)) return undefined;
@@ -37,6 +41,9 @@ export function oldGenerationsAreRefused(): Invariant {
             const stops = commands?.length === 1 && commands[0].kind === 'stop';
             if (stops) stopRevisions.add(revision);
             if (!fenced || stops || (commands === undefined && stopRevisions.has(revision))) return undefined;
+            // Most reports write nothing. The control API answers them from memory, so it knows of a
+            // replacement only after the store has confirmed the commit.
+            if (world.nowMs - replacedAtMs.get(slot)! <= world.rows.maxLatencyMs) return undefined;
             return `a report from ${name} was accepted, but its slot is at generation ${currentOf(world, slot)}`;
           }
           case 'lease':

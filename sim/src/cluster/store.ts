@@ -66,7 +66,7 @@ export class DurableRows {
         const fails = this.#random.chance(failureRate);
         const backMs = this.#latencyMs();
         await sleep(host, this.#latencyMs());
-        if (fails && backMs * 2 < this.#longestMs) throw lost();
+        if (fails && backMs * 2 < this.maxLatencyMs) throw lost();
         await this.#untilReached(host);
         const made = await rows.commit(writes, events);
         if (made) for (const listener of this.#listeners) listener({ writes, events });
@@ -92,7 +92,8 @@ export class DurableRows {
     }
   }
 
-  get #longestMs(): number {
+  /** The longest time from a commit to its response. */
+  get maxLatencyMs(): number {
     return (this.#options.latencyMs ?? [0.2, 4])[1];
   }
 
