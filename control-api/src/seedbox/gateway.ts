@@ -23,6 +23,11 @@ interface Watched {
 const tickMs = 1_000;
 /** Max peers that a copy is fetched from. */
 const maxSources = 20;
+/**
+ * An import goes to this many peers, and the swarm does the rest. With only one, a peer could block the import by
+ * never taking it, or by claiming to have it.
+ */
+const importCopies = 2;
 
 export class Gateway {
   readonly #host: Host;
@@ -119,19 +124,10 @@ export class Gateway {
     // A finished copy must not act as an extra seed of the cluster.
     if (!isImport && state === 'seeding')
       return void (await seedbox.set(infoHash, { ...settings, stopped: true }));
-    const holding = (node: NodeView) => node.torrents.find((held) => held.infoHash === infoHash);
     for (const record of records) {
-      const peers = nodeViews(record, liveness, clusters.now()).filter(
-        (node) => node.role === 'peer' && node.state === 'serving' && !node.silent,
-      );
-      const seeds = peers.filter((node) => holding(node)?.state === 'seeding');
-      const active = peers.filter((node) => !['stopped', 'error'].includes(holding(node)?.state ?? ''));
-      // An import goes to one peer only, so that the swarm does the spreading.
-      const chosen = isImport
-        ? active.slice(0, seeds.length === 0 ? 1 : 0)
-        : [...seeds, ...active].slice(0, maxSources);
+      const peers = peersToCall(nodeViews(record, liveness, clusters.now()), infoHash, isImport);
       torrent.addPeers(
-        chosen.filter(holding).map(({ address }) => address),
+        peers.map(({ address }) => address),
         { isFirstHand: true },
       );
     }
@@ -148,4 +144,17 @@ export class Gateway {
   }
 
   readonly #report = (error: Error) => this.#onError(`gateway: ${error.message}`);
+}
+
+/** Chooses the peers that get an import from the gateway, or that send it a copy. */
+export function peersToCall(nodes: readonly NodeView[], infoHash: string, isImport: boolean): NodeView[] {
+  const stateOf = (node: NodeView) => node.torrents.find((held) => held.infoHash === infoHash)?.state;
+  const active = nodes
+    .filter((node) => node.role === 'peer' && node.state === 'serving' && !node.silent)
+    .filter((node) => ![undefined, 'stopped', 'error'].includes(stateOf(node)));
+  const seeds = active.filter((node) => stateOf(node) === 'seeding');
+  const leeches = active.filter((node) => stateOf(node) !== 'seeding');
+  return isImport
+    ? leeches.slice(0, Math.max(0, importCopies - seeds.length))
+    : [...seeds, ...leeches].slice(0, maxSources);
 }
