@@ -85,7 +85,11 @@ function readText(path: string): string {
   return readFileSync(fileURLToPath(import.meta.resolve(path)), 'utf8');
 }
 
-const host = createNodeHost({ onUncaught: (error) => log(`uncaught: ${String(error)}`) });
+const host = createNodeHost({
+  onUncaught: (error) => log(`uncaught: ${String(error)}`),
+  // The gateway talks to peers in this thread. Their messages must leave time for reports and lease renewals.
+  inputShare: env.SKEP_SEEDBOX ? undefined : 0.25,
+});
 
 /** Creates the implementation of the `Studies` port. */
 export type CreateStudies = (context: {

@@ -29,6 +29,21 @@ test('a slow name server does not delay the start, and its answer is used', asyn
 
 const addressOf = (node: Node): Address => node.listen;
 
+test('a node that accepts no connections uploads only to the peers that it calls', async () => {
+  const metainfo = await makeContent({ 'a.bin': 100_000 });
+  const [seeder, leech] = [await makeNode({ acceptsConnections: false }), await makeNode()];
+  const shared = await seed(seeder, metainfo);
+  const stranger = connect(seeder.listen).on('error', () => {});
+  const supports = { extensions: false, fast: false, dht: false };
+  stranger.write(encodeHandshake({ infoHash: metainfo.info.infoHash, peerId: randomBytes(20), supports }));
+  await new Promise((resolve) => stranger.once('data', resolve).once('close', resolve));
+  expect(stranger.destroy().bytesRead).toBe(0);
+
+  const torrent = await leech.add({ metainfo, contentRoot: join(swarm.scratch, 'leech'), mode: 'download' });
+  shared.addPeers([addressOf(leech)]);
+  await torrent.waitFor(isDone);
+});
+
 describe('a seed and a leech', () => {
   test('transfer several files, including an empty file and a short last piece', async () => {
     const metainfo = await makeContent({ 'a.bin': 300_001, 'empty/nothing': 0, 'z/b.bin': 70_123, one: 1 });

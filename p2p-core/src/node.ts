@@ -44,6 +44,8 @@ import type { HandshakeFlags } from './wire/peer-messages.ts';
 export interface NodeOptions {
   /** The address to listen on, for both TCP and UDP. Port 0 picks a free port. */
   readonly listen: Address;
+  /** With `false`, the node closes incoming connections, and has only the peers that it calls. @default true */
+  readonly acceptsConnections?: boolean;
   /** Directory for resume states, reputation and known DHT nodes. Without it, they are not saved. */
   readonly dataDirectory?: string;
   /** `false` disables the DHT. `bootstrap` may contain host names. @default a DHT without bootstrap nodes */
@@ -378,6 +380,10 @@ class TorrentNode implements Node {
       onEnd: (ended) => this.#pendingConnections.delete(ended),
     });
     connection.attach(tcp);
+    if (this.#options.acceptsConnections === false) {
+      connection.close('The node accepts no connections.');
+      return connection;
+    }
     this.#pendingConnections.add(connection);
     if (this.#pendingConnections.size > MAX_PENDING_CONNECTIONS || this.#closing !== undefined) {
       const [oldest] = this.#pendingConnections;

@@ -1,6 +1,6 @@
 /**
  * Moves files into clusters and out of them. It starts a seedbox on first use. That seedbox has no DHT and no
- * trackers, and listens only on loopback, so it reaches only the peers that the gateway names.
+ * trackers, and accepts no connections, so it reaches only the peers that the gateway names.
  */
 import type { NodeView } from '@skep/contract';
 import { fromBase64 } from '@skep/p2p-core/bytes';
@@ -55,7 +55,7 @@ export class Gateway {
     this.#opening ??= Seedbox.open(this.#host, {
       directory: this.#directory,
       defaultFolder: this.#directory,
-      network: { listen: { host: '127.0.0.1', port: 0 }, dht: false },
+      network: { listen: { host: '127.0.0.1', port: 0 }, dht: false, acceptsConnections: false },
       onError: this.#onError,
     }).then((seedbox) => {
       this.#ticking = this.#run(seedbox);

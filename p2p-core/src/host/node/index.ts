@@ -12,6 +12,7 @@ import { serveHttp } from './http-server.ts';
 import { NodeNetwork } from './network.ts';
 import { isOffline, publicAddresses } from './offline.ts';
 import { OpenFiles } from './open-files.ts';
+import { ReadTurns } from './read-turns.ts';
 import { Semaphore } from './semaphore.ts';
 import type { TcpContext } from './tcp.ts';
 import { WorkerPool } from './worker-pool.ts';
@@ -42,12 +43,17 @@ export interface NodeHostOptions {
    * @default true if the environment has SKEP_OFFLINE=1
    */
   readonly isOffline?: boolean;
+  /** The fraction of time that handling TCP input may take. HTTP does not count. @default 1 */
+  readonly inputShare?: number;
 }
 
 export interface NodeHost extends Host {
   /** Closes all connections, listeners, servers and files, and stops the worker threads. */
   close(): Promise<void>;
 }
+
+/** Shared by all Hosts in this thread that have no `inputShare`. */
+const sharedReadTurns = new ReadTurns();
 
 /** Creates a Host for this machine. Only sockets, servers, timers and pending work keep the process alive. */
 export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
@@ -65,6 +71,7 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
   const sockets: TcpContext = {
     buffers: new ReadBuffers(),
     memory: new HeldMemory(),
+    readTurns: options.inputShare === undefined ? sharedReadTurns : new ReadTurns(options.inputShare),
     guard,
     report,
     open: new Set(),

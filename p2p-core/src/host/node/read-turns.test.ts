@@ -87,3 +87,33 @@ test('timers still fire while many connections resume their input', async () => 
   for (const socket of sockets) socket.destroy();
   await host.close();
 });
+
+test('input takes only its share of the time, also over new connections', async () => {
+  const host = createNodeHost({ workers: 1, inputShare: 0.25 });
+  let busyMs = 0;
+  const listener = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, () => ({
+    onBytes: (view) => {
+      const startMs = performance.now();
+      while (performance.now() < startMs + 10);
+      busyMs += performance.now() - startMs;
+      return view.length;
+    },
+    onClose: () => {},
+  }));
+  const flood = new Uint8Array(30_000_000);
+  const sockets: Socket[] = [];
+  const startMs = performance.now();
+  while (sockets.length < 10) {
+    sockets.push(
+      connect(listener.local)
+        .on('error', () => {})
+        .end(flood),
+    );
+    await new Promise((resolve) => setTimeout(resolve, 150));
+  }
+  const share = busyMs / (performance.now() - startMs);
+  for (const socket of sockets) socket.destroy();
+  await host.close();
+  expect(share).toBeGreaterThan(0.05);
+  expect(share).toBeLessThan(0.45);
+});

@@ -19,7 +19,7 @@ import { NodeContent } from './content.ts';
 import { hostErrorFrom } from './errors.ts';
 import { HEADROOM, Inbox, READ_BYTES } from './inbox.ts';
 import { HIGH_WATER_BYTES, Outbox } from './outbox.ts';
-import { type Reader, ReadTurns } from './read-turns.ts';
+import type { Reader, ReadTurns } from './read-turns.ts';
 
 const CONNECT_TIMEOUT_MS = 10_000;
 /** Idle timeout after `close`, for peers that neither read nor close their side. */
@@ -35,13 +35,11 @@ function newReadBuffer(): Uint8Array {
   return new Uint8Array(HEADROOM + READ_BYTES);
 }
 
-/** Shared by all Hosts in this thread. */
-const readTurns = new ReadTurns();
-
 /** State shared by the sockets of one Host. */
 export interface TcpContext {
   readonly buffers: ReadBuffers;
   readonly memory: HeldMemory;
+  readonly readTurns: ReadTurns;
   readonly guard: Guard;
   readonly report: (error: unknown) => void;
   /** Open sockets and listeners, which the Host destroys when it closes. */
@@ -108,7 +106,7 @@ export class NodeTcpConnection implements TcpConnection, Reader {
     this.#inbox = new Inbox(this.#handler, () => !this.#destroyed && !this.#inputHeld);
     this.#listen();
     context.open.add(this);
-    readTurns.add(this);
+    context.readTurns.add(this);
   }
 
   get local(): Address {
@@ -157,7 +155,9 @@ export class NodeTcpConnection implements TcpConnection, Reader {
   }
 
   #read(length: number): boolean {
-    readTurns.run(this, () => this.#callHandler(() => this.#inbox.feedRead(this.#readBuffer, length)));
+    this.#context.readTurns.run(this, () =>
+      this.#callHandler(() => this.#inbox.feedRead(this.#readBuffer, length)),
+    );
     this.#countMemory();
     return true;
   }
@@ -211,17 +211,17 @@ export class NodeTcpConnection implements TcpConnection, Reader {
       this.#outbox.stop();
       this.#context.open.delete(this);
       this.#countMemory();
-      readTurns.remove(this);
+      this.#context.readTurns.remove(this);
       this.#context.guard(() => this.#handler.onClose(this.#error));
     });
   }
 
   /** Delivers the leftover bytes first, then resumes the socket. */
   #resumeInput(): void {
-    this.#isResuming = readTurns.isUsedUp;
+    this.#isResuming = this.#context.readTurns.isUsedUp;
     if (this.#inputHeld || this.#destroyed) return;
     if (this.#isResuming) return void setImmediate(() => this.#resumeInput());
-    readTurns.run(this, () => this.#callHandler(() => this.#inbox.offerAgain()));
+    this.#context.readTurns.run(this, () => this.#callHandler(() => this.#inbox.offerAgain()));
     if (!this.#inputHeld) this.#socket.resume();
   }
 
