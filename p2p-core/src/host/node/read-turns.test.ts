@@ -117,3 +117,31 @@ test('input takes only its share of the time, also over new connections', async 
   expect(share).toBeGreaterThan(0.05);
   expect(share).toBeLessThan(0.45);
 });
+
+test.each([1, 0.5])(
+  'several busy connections do not starve a later one, at a share of %s',
+  async (inputShare) => {
+    const host = createNodeHost({ workers: 1, inputShare });
+    const laterRead = Promise.withResolvers<number>();
+    let [accepted, busyReads] = [0, 0];
+    const listener = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, () => {
+      accepted++;
+      return {
+        onBytes: (view) => {
+          if (view[0] === 1) laterRead.resolve(busyReads);
+          else if (++busyReads === 5) sockets.at(-1)!.write(Uint8Array.of(1));
+          const untilMs = performance.now() + 60;
+          while (performance.now() < untilMs);
+          return view.length;
+        },
+        onClose: () => {},
+      };
+    });
+    const sockets: Socket[] = Array.from({ length: 4 }, () => connect(listener.local).on('error', () => {}));
+    await expect.poll(() => accepted).toBe(4);
+    for (const socket of sockets.slice(0, -1)) socket.write(new Uint8Array(8_000_000));
+    expect(await laterRead.promise).toBeLessThan(15);
+    for (const socket of sockets) socket.destroy();
+    await host.close();
+  },
+);

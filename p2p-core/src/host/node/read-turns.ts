@@ -15,6 +15,7 @@ export interface Reader {
 }
 
 export class ReadTurns {
+  /** Readers resume in this order, which is also the order in which the operating system then reports them. */
   readonly #readers = new Set<Reader>();
   readonly #share: number;
   #begunMs: number | undefined;
@@ -55,6 +56,7 @@ export class ReadTurns {
     if (this.isUsedUp) current.pauseReading();
     if (this.isUsedUp || Math.max(nowMs - this.#begunMs, this.#restedMs - nowMs) < MAX_TURN_MS) return;
     this.#lastReader = current;
+    if (this.#readers.delete(current)) this.#readers.add(current);
     for (const reader of this.#readers) reader.pauseReading();
   }
 
