@@ -262,3 +262,11 @@ it('shows only the torrents of the cluster, once each, even if a machine reports
   await peer.client.report({ params, body: { ...reportOf('peer-1', 1, 'serving'), torrents } });
   expect((await world.node('bees', 'peer-1')).torrents).toEqual([real]);
 });
+
+it('gives one turn to each valid token, however it is written, and none to an invented one', () => {
+  const { callerOf } = world.api;
+  const callers = [leader.token, peer.token, viewerToken].map((token) => callerOf(`Bearer ${token}`));
+  expect(new Set([...callers, undefined]).size).toBe(4);
+  expect(callerOf(`bEARER   ${peer.token}`)).toBe(callers[1]);
+  expect(['Bearer invented', peer.token, ''].map(callerOf)).toEqual([undefined, undefined, undefined]);
+});

@@ -124,6 +124,7 @@ async function main(dashboard: () => Promise<string>, createStudies: CreateStudi
     host,
     onceStarted('handler'),
     tls && { identity: tls.identity, handler: onceStarted(tlsHandler) },
+    (authorization) => api.callerOf(authorization),
   );
   const runner = await createRunner(host, {
     env,

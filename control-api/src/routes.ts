@@ -204,14 +204,30 @@ function createErrorHandler(onError: (message: string) => void): (error: Error) 
 /** `machine` is set for agent endpoints. */
 type Caller = { readonly machine?: MachineRow; readonly isAdmin?: boolean };
 
+const bearerToken = (authorization: string) => /^Bearer +([\x21-\x7e]{1,512})$/i.exec(authorization)?.[1];
+
+/** Creates the function for `HttpServerOptions.callerOf`. It names a caller by the hash of its token. */
+export function createCallerOf(
+  { compute, clusters, signIns }: Pick<RouteComponents, 'compute' | 'clusters' | 'signIns'>,
+  { adminToken, viewerToken = adminToken }: Pick<RouteOptions, 'adminToken' | 'viewerToken'>,
+): (authorization: string) => string | undefined {
+  const operators = new Set([adminToken, viewerToken].map((token) => hashText(compute, token)));
+  return (authorization) => {
+    const token = bearerToken(authorization);
+    if (token === undefined) return undefined;
+    const hash = hashText(compute, token);
+    if (operators.has(hash) || signIns.hasSession(hash)) return hash;
+    return clusters.all().some((record) => record.machineByToken(hash) !== undefined) ? hash : undefined;
+  };
+}
+
 /** Creates the access check. It throws ProblemError on failure. */
 function authoriser({ compute, clusters, signIns }: RouteComponents, options: RouteOptions) {
   const admin = hashText(compute, options.adminToken);
   const viewer = options.viewerToken === undefined ? undefined : hashText(compute, options.viewerToken);
   return (access: Access, request: Request, cluster: string | undefined): Caller => {
     if (access === 'anyone' || access === 'joiner') return {};
-    const [, token] =
-      /^Bearer +([\x21-\x7e]{1,512})$/i.exec(request.headers.get('authorization') ?? '') ?? [];
+    const token = bearerToken(request.headers.get('authorization') ?? '');
     if (token === undefined) throw unauthorized('send a token as `authorization: Bearer …`');
     const hash = hashText(compute, token);
     const isAdmin = equalSecrets(hash, admin) || signIns.hasSession(hash);

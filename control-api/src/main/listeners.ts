@@ -10,6 +10,7 @@ import {
   type Host,
   type HttpHandler,
   type HttpServer,
+  type HttpServerOptions,
   type ServerIdentity,
   sleep,
 } from '@skep/p2p-core/host';
@@ -36,11 +37,18 @@ export class Listeners {
   readonly #handler: HttpHandler;
   readonly #servers = new Set<HttpServer>();
   readonly #endpoint: TlsEndpoint | undefined;
+  readonly #callerOf: HttpServerOptions['callerOf'];
   #main: Address | undefined;
   #delayedRejections = 0;
 
-  constructor(host: Host, handler: HttpHandler, endpoint?: TlsEndpoint) {
+  constructor(
+    host: Host,
+    handler: HttpHandler,
+    endpoint?: TlsEndpoint,
+    callerOf?: HttpServerOptions['callerOf'],
+  ) {
     this.#host = host;
+    this.#callerOf = callerOf;
     this.#handler = handler;
     this.#endpoint = endpoint;
   }
@@ -90,7 +98,7 @@ export class Listeners {
   }
 
   async #serve(address: Address, endpoint?: TlsEndpoint): Promise<HttpServer> {
-    const options = endpoint && { tls: endpoint.identity };
+    const options = { tls: endpoint?.identity, callerOf: this.#callerOf };
     const handler: HttpHandler = async (request, from) => {
       const response = await (endpoint?.handler ?? this.#handler)(request, from);
       const waitMs = Math.min(maxRejectionDelayMs, Number(response.headers.get('retry-after')) * 1_000);

@@ -244,6 +244,11 @@ export interface HttpServerOptions {
   readonly tls?: ServerIdentity;
   /** Bounds a real server's memory. At the limit, a new connection replaces an idle one. @default 4096 */
   readonly maxConnections?: number;
+  /**
+   * Names the caller with this `authorization` header, or returns undefined for a stranger. On a real server, callers
+   * take turns, and the strangers of one address share a turn. It must not throw. @default all are strangers
+   */
+  readonly callerOf?: (authorization: string) => string | undefined;
 }
 
 /** The server's TLS key and certificate, in PEM format. */

@@ -211,3 +211,28 @@ test('limits the pipelined requests of all connections together', async () => {
   }
   expect(handled).toBeLessThan(200);
 });
+
+test('a known caller does not wait for a backlog of requests with invented tokens', async () => {
+  const served: (string | null)[] = [];
+  const handler: HttpHandler = ({ headers }) => {
+    served.push(headers.get('authorization'));
+    return new Response();
+  };
+  const callerOf = (token: string) => (token === 'leader' ? token : undefined);
+  const server = await host.http.serve({ host: LOOPBACK, port: 0 }, handler, { callerOf });
+  const sockets = Array.from({ length: 51 }, () => connect(server.local).on('error', () => {}));
+  const sendAll = (tokenOf: (place: number) => string) =>
+    Promise.all(
+      sockets.map((socket, place) => {
+        socket.write(`GET / HTTP/1.1\r\nHost: h\r\nAuthorization: ${tokenOf(place)}\r\n\r\n`);
+        return new Promise((resolve) => socket.once('data', resolve));
+      }),
+    );
+  // After this round, the server has accepted all connections.
+  await sendAll(() => 'nobody');
+  served.length = 0;
+  await sendAll((place) => (place === 25 ? 'leader' : `guess ${place}`));
+  await expect.poll(() => served).toHaveLength(51);
+  expect(served.indexOf('leader')).toBeLessThan(5);
+  for (const socket of sockets) socket.destroy();
+});

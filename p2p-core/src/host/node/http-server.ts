@@ -16,8 +16,6 @@ const FREE_CHUNKS = 100;
 const MIN_CHUNK_BYTES = 64;
 /** Each header takes about 300 bytes of memory, however short it is. Browsers send about 20. */
 const MAX_HEADERS = 64;
-/** A client cannot get more turns than this by inventing tokens. */
-const LANES_PER_CLIENT = 64;
 /** Allows only short ASCII hosts, because a long international name takes milliseconds to parse. */
 const PLAIN_ORIGIN = /^https?:\/\/[\w.:[\]-]{1,260}(\/|$)/i;
 
@@ -26,7 +24,7 @@ export async function serveHttp(
   local: Address,
   handler: HttpHandler,
   report: (error: unknown) => void,
-  { tls, maxConnections }: HttpServerOptions = {},
+  { tls, maxConnections, callerOf }: HttpServerOptions = {},
 ): Promise<HttpServer> {
   const queue = new FairQueue();
   const onRequest = (request: IncomingMessage, response: ServerResponse): void => {
@@ -36,7 +34,7 @@ export async function serveHttp(
     if (isPipelined && queue.isOverloaded) return void request.socket.destroy();
     limitTinyChunks(request);
     const serving = { handler, report, scheme: tls === undefined ? 'http' : 'https' };
-    const remove = queue.add(laneOf(request), () => {
+    const remove = queue.add(laneOf(request, callerOf), () => {
       if (request.destroyed || request.socket.destroyed) return;
       answer(request, response, serving).catch((error: unknown) => {
         report(error);
@@ -82,10 +80,10 @@ export async function serveHttp(
   return { local: plainAddress(address, port), close };
 }
 
-/** Tells callers apart by address and token, because the nodes of a local cluster share one address. */
-function laneOf({ socket, headers }: IncomingMessage): string {
-  const hash = process.getBuiltinModule('node:zlib').crc32(headers.authorization ?? '');
-  return `${clientOf(socket)} ${hash % LANES_PER_CLIENT}`;
+/** The address is not enough to tell callers apart, because the nodes of a local cluster share one. */
+function laneOf({ socket, headers }: IncomingMessage, callerOf: HttpServerOptions['callerOf']): string {
+  const caller = headers.authorization === undefined ? undefined : callerOf?.(headers.authorization);
+  return caller === undefined ? `address ${clientOf(socket)}` : `caller ${caller}`;
 }
 
 /** Counts chunks as Node parses them, because Node buffers them until the handler reads the body. */
