@@ -39,21 +39,29 @@ const publicRouters: readonly HostAndPort[] = [
 ];
 
 export function withNodeOptions(command: Command): Command {
+  return withLimitOptions(withNetworkOptions(command))
+    .option('--tracker <url>', 'also announce to this tracker; repeatable', collected(parseTracker))
+    .option('--peer <host:port>', 'connect to this peer; repeatable', collected(parseHostAndPort))
+    .option('--json', 'print the result as JSON');
+}
+
+export function withNetworkOptions(command: Command): Command {
   return command
     .option('--host <ip>', 'address to listen on and connect from', parseIpLiteral, '0.0.0.0')
     .option('--port <port>', 'TCP and UDP port to listen on; 0 picks a free one', parsePort, 0)
-    .option('--tracker <url>', 'also announce to this tracker; repeatable', collected(parseTracker))
-    .option('--peer <host:port>', 'connect to this peer; repeatable', collected(parseHostAndPort))
     .option(
       '--dht-bootstrap <host:port>',
       'join the DHT through this node instead of the public routers; repeatable',
       collected(parseHostAndPort),
     )
     .option('--no-dht', 'disable the DHT')
-    .option('--no-lsd', 'disable peer discovery on the local network')
+    .option('--no-lsd', 'disable peer discovery on the local network');
+}
+
+export function withLimitOptions(command: Command): Command {
+  return command
     .option('--upload-limit <rate>', 'bytes per second, such as 512K or 2M; 0 is unlimited', parseRate)
-    .option('--download-limit <rate>', 'bytes per second, such as 512K or 2M; 0 is unlimited', parseRate)
-    .option('--json', 'print the result as JSON');
+    .option('--download-limit <rate>', 'bytes per second, such as 512K or 2M; 0 is unlimited', parseRate);
 }
 
 /** The nodes through which Skep joins the DHT. */
@@ -95,7 +103,7 @@ export async function openNode(
   return node;
 }
 
-export function parseIpLiteral(text: string): string {
+function parseIpLiteral(text: string): string {
   if (addressFamily(text) === undefined)
     throw new InvalidArgumentError('Use an IP address such as 127.0.0.1.');
   return text;

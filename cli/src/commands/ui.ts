@@ -2,14 +2,14 @@
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
-import { absolutePath, collected, parseHostAndPort, parsePort, parseRate } from '../arguments.ts';
+import { absolutePath } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
 import { apiClient, pageAddress, readOnlyAddress } from '../daemon/connect.ts';
 import { ensureDaemon, isWanted, stopDaemon, writePrivately } from '../daemon/daemon.ts';
 import { exitCodeHelp } from '../exit-codes.ts';
 import { stateDirectory } from '../state-directory.ts';
 import { printable } from '../terminal/format.ts';
-import { bootstrapNodes, type NodeFlags, parseIpLiteral } from './torrent-options.ts';
+import { bootstrapNodes, type NodeFlags, withLimitOptions, withNetworkOptions } from './torrent-options.ts';
 
 interface UiFlags extends NodeFlags {
   readonly stop?: boolean;
@@ -23,7 +23,7 @@ interface UiFlags extends NodeFlags {
 const networkFlags = ['host', 'port', 'dhtBootstrap', 'dht', 'lsd'];
 
 export function uiCommand(perform: Perform): Command {
-  return new Command('ui')
+  const ui = new Command('ui')
     .description('Run your downloads in the background, and open their web page')
     .option('--stop', 'stop the background process; the next start continues the downloads')
     .option('--no-open', 'only print the address of the page')
@@ -36,19 +36,9 @@ export function uiCommand(perform: Perform): Command {
       '--ratio <number>',
       'stop a torrent after it has uploaded this many times its size; 0 is never',
       parseRatio,
-    )
-    .option('--upload-limit <rate>', 'bytes per second, such as 512K or 2M; 0 is unlimited', parseRate)
-    .option('--download-limit <rate>', 'bytes per second, such as 512K or 2M; 0 is unlimited', parseRate)
-    .optionsGroup('Network options, which last until --stop:')
-    .option('--host <ip>', 'address that BitTorrent listens on and connects from', parseIpLiteral, '0.0.0.0')
-    .option('--port <port>', 'TCP and UDP port for BitTorrent; 0 picks a free one', parsePort, 0)
-    .option(
-      '--dht-bootstrap <host:port>',
-      'join the DHT through this node instead of the public routers; repeatable',
-      collected(parseHostAndPort),
-    )
-    .option('--no-dht', 'disable the DHT')
-    .option('--no-lsd', 'disable peer discovery on the local network')
+    );
+  withLimitOptions(ui).optionsGroup('Network options, which last until --stop:');
+  return withNetworkOptions(ui)
     .addHelpText('after', exitCodeHelp)
     .action((flags: UiFlags, command: Command) =>
       perform(flags, async (context) => {
