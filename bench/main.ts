@@ -11,6 +11,11 @@ interface Benchmark {
 }
 
 const benchmarks: Readonly<Record<string, Benchmark>> = {
+  dashboard: {
+    description:
+      'size, first picture, frame time and memory of the dashboard with 1,000 nodes (needs Chromium)',
+    options: '[--minutes N]',
+  },
   healing: {
     description: 'how fast a simulated ring detects and replaces a dead node, compared with memberlist',
     options:

@@ -2,7 +2,7 @@
 import type * as z from 'zod';
 import { ApiError } from './api-error.ts';
 import type { Endpoint } from './endpoint.ts';
-import { Problem } from './problem.ts';
+import type { Problem } from './problem.ts';
 
 type Input<T> = T extends z.ZodType ? z.input<T> : never;
 
@@ -49,17 +49,28 @@ export interface ApiClientOptions {
   readonly fetch: Fetch;
 }
 
+/** The part of a schema that the client needs. */
+export interface Parser<T = unknown> {
+  safeParse(json: unknown): { readonly success: true; readonly data: T } | { readonly success: false };
+}
+
+/** The part of an `Endpoint` that the client needs. */
+export interface Route extends Pick<Endpoint, 'method' | 'path'> {
+  readonly response: string | Parser;
+}
+
 /**
- * Creates a client for an endpoint table. A call rejects with ApiError if the API returns an error. If the
- * API is unreachable, it rejects with the error from `fetch` (a HostError).
+ * Creates a client for an endpoint table. `problem` parses the API's errors. A call rejects with ApiError if the
+ * API returns an error. If the API is unreachable, it rejects with the error from `fetch` (a HostError).
  */
 export function createClient<E extends Readonly<Record<string, Endpoint>>>(
-  endpoints: E,
+  endpoints: Readonly<Record<keyof E, Route>>,
+  problem: Parser<Problem>,
   options: ApiClientOptions,
 ): ClientOf<E> {
   const methods = Object.entries(endpoints).map(([name, endpoint]) => [
     name,
-    (input: LooseInput) => call(options, endpoint, input),
+    (input: LooseInput) => call(options, endpoint, problem, input),
   ]);
   return Object.fromEntries(methods) as ClientOf<E>;
 }
@@ -72,7 +83,12 @@ interface LooseInput {
   readonly signal?: AbortSignal;
 }
 
-async function call(options: ApiClientOptions, endpoint: Endpoint, input: LooseInput): Promise<unknown> {
+async function call(
+  options: ApiClientOptions,
+  endpoint: Route,
+  problem: Parser<Problem>,
+  input: LooseInput,
+): Promise<unknown> {
   const headers: Record<string, string> = {};
   if (options.token !== undefined) headers.authorization = `Bearer ${options.token}`;
   if (input.body !== undefined) headers['content-type'] = 'application/json';
@@ -83,7 +99,7 @@ async function call(options: ApiClientOptions, endpoint: Endpoint, input: LooseI
     ...(input.timeoutMs === undefined ? {} : { timeoutMs: input.timeoutMs }),
     ...(input.signal === undefined ? {} : { signal: input.signal }),
   });
-  if (!response.ok) throw await apiErrorOf(response);
+  if (!response.ok) throw await apiErrorOf(response, problem);
   if (endpoint.response === 'none') {
     await response.body?.cancel();
     return undefined;
@@ -108,8 +124,8 @@ function pathOf(template: string, input: LooseInput): string {
   return query.size > 0 ? `${path}?${query}` : path;
 }
 
-async function apiErrorOf(response: Response): Promise<ApiError> {
-  const problem = Problem.safeParse(await jsonOf(response));
+async function apiErrorOf(response: Response, parser: Parser<Problem>): Promise<ApiError> {
+  const problem = parser.safeParse(await jsonOf(response));
   return problem.success
     ? new ApiError(response.status, problem.data.detail, problem.data)
     : new ApiError(

@@ -4,15 +4,6 @@ import * as z from 'zod';
 export const ClientName = z.enum(['skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom']);
 export type ClientName = z.infer<typeof ClientName>;
 
-export const clientLabels: Readonly<Record<ClientName, string>> = {
-  skep: 'Skep',
-  transmission: 'Transmission',
-  qbittorrent: 'qBittorrent',
-  aria2: 'aria2',
-  libtorrent: 'libtorrent',
-  custom: 'Custom command',
-};
-
 const maxPeers = 10_000;
 const Count = z.int().min(0).max(maxPeers);
 const ShellCommand = z.string().min(1).max(4_096);

@@ -60,6 +60,9 @@ export const endpoints = {
     path: '/v1/clusters',
     access: 'viewer',
     summary: 'Lists all clusters.',
+    query: z.object({
+      nodes: z.enum(['all', 'none']).default('all').describe('With `none`, the lists of nodes are empty.'),
+    }),
     status: 200,
     response: z.array(ClusterView),
   }),

@@ -8,10 +8,9 @@ import { endpoint } from './endpoint.ts';
 import { ClusterName, InfoHash } from './identity.ts';
 import { PieceMap } from './swarm-detail.ts';
 import { TorrentHolding } from './torrent-holding.ts';
+import { maxUploadPartBytes } from './upload-parts.ts';
 
 export const UploadId = z.string().regex(/^[0-9a-f]{16}$/, 'use 16 hex digits');
-/** Max bytes in one part of an upload. */
-export const maxUploadPartBytes = 3 * 2 ** 20;
 
 export const UploadPart = z
   .strictObject({

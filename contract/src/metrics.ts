@@ -1,5 +1,7 @@
 /** The catalogue of metrics. Scenarios, run records, reports and the reference docs all use these names. */
-import { ClientName, clientLabels } from './clients.ts';
+
+import { clientLabels } from './client-labels.ts';
+import type { ClientName } from './clients.ts';
 
 /** A `share` ranges from 0 to 1. A `ratio` is a multiple of another quantity. */
 export type MetricUnit = 'ms' | 'bytes' | 'bytesPerSecond' | 'share' | 'ratio' | 'count';
@@ -75,7 +77,7 @@ export type ClientMetricName = `${ClientName}Download` | `${Exclude<ClientName, 
 
 function clientMetrics() {
   const all = {} as Record<ClientMetricName, Metric>;
-  for (const name of ClientName.options) {
+  for (const name of Object.keys(clientLabels) as ClientName[]) {
     const [label, leeches] = [clientLabels[name], `the \`${name}\` leeches in a mix of clients`];
     all[`${name}Download`] = metric(
       `${label} download time`,

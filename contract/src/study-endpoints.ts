@@ -36,10 +36,6 @@ export type NewStudy = z.infer<typeof NewStudy>;
 export const RunState = z.enum(['queued', 'running', 'cancelling', 'finished', 'cancelled']);
 export type RunState = z.infer<typeof RunState>;
 
-/** Whether a run or a study has reached a final state. */
-export const hasEnded = ({ state }: { readonly state: RunState }): boolean =>
-  state === 'finished' || state === 'cancelled';
-
 const RunProgress = z.object({
   phase: z.enum(['starting', 'running', 'ending']),
   atMs: z.number(),

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { decodePieceMap, encodePieceMap, PieceMap } from './swarm-detail.ts';
+import { decodePieceMap, encodePieceMap } from './piece-map.ts';
+import { PieceMap } from './swarm-detail.ts';
 
 it('keeps every piece of a small torrent', () => {
   fc.assert(

@@ -1,9 +1,9 @@
 /** The pieces and transfers of one torrent. Nodes report them only while a caller asks. */
 import * as z from 'zod';
 import { Address, InfoHash, SlotName } from './identity.ts';
+import { maxPieceBits } from './piece-map.ts';
 import { Amount } from './torrent-holding.ts';
 
-export const maxPieceBits = 2_048;
 /** Max torrents of a cluster whose detail is reported at the same time. */
 export const maxDetailedTorrents = 4;
 export const maxSourcesPerNode = 16;
@@ -21,26 +21,6 @@ export const PieceMap = z
   })
   .meta({ id: 'PieceMap' });
 export type PieceMap = z.infer<typeof PieceMap>;
-
-export function encodePieceMap(pieceCount: number, has: (index: number) => boolean): PieceMap {
-  const bits = Math.min(pieceCount, maxPieceBits);
-  const bytes = new Uint8Array(Math.ceil(bits / 8));
-  for (let bit = 0, index = 0; bit < bits; bit++) {
-    let hasAll = true;
-    for (const end = Math.floor(((bit + 1) * pieceCount) / bits); index < end; index++) hasAll &&= has(index);
-    if (hasAll) bytes[bit >> 3]! |= 0x80 >> (bit & 7);
-  }
-  return { pieceCount, bitfield: btoa(String.fromCharCode(...bytes)) };
-}
-
-/** Returns one flag per bit. */
-export function decodePieceMap({ pieceCount, bitfield }: PieceMap): boolean[] {
-  const bytes = atob(bitfield);
-  return Array.from(
-    { length: Math.min(pieceCount, maxPieceBits) },
-    (_, bit) => (bytes.charCodeAt(bit >> 3) & (0x80 >> (bit & 7))) !== 0,
-  );
-}
 
 /** A node's part of the detail. `sources` are the peers that send it the most. */
 export const TorrentDetail = z.object({

@@ -18,7 +18,7 @@ export interface EventStreamComponents {
   readonly now: () => number;
 }
 
-const eventsPerPull = 100;
+const eventsPerPull = 500;
 const samplesPerPull = 2_000;
 const encoder = new TextEncoder();
 

@@ -195,8 +195,9 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
       return clusterView(record, liveness, now());
     },
 
-    async listClusters() {
-      return clusters.all().map((record) => clusterView(record, liveness, now()));
+    async listClusters({ query }) {
+      const nodes = query.nodes === 'none' ? [] : undefined;
+      return clusters.all().map((record) => clusterView(record, liveness, now(), nodes));
     },
 
     async getCluster({ params }) {

@@ -96,7 +96,12 @@ export function nodeViews(state: ClusterState, liveness: Liveness, now: number):
     .map((slot) => nodeView(state, slot, liveness, now));
 }
 
-export function clusterView(state: ClusterState, liveness: Liveness, now: number): ClusterView {
+export function clusterView(
+  state: ClusterState,
+  liveness: Liveness,
+  now: number,
+  nodes = nodeViews(state, liveness, now),
+): ClusterView {
   const { name, uid, state: stage, spec, createdAtMs } = state.about;
   return {
     name,
@@ -105,7 +110,7 @@ export function clusterView(state: ClusterState, liveness: Liveness, now: number
     spec: StoredSpec.parse(spec),
     createdAtMs,
     lease: leaseView(state.lease, now),
-    nodes: nodeViews(state, liveness, now),
+    nodes,
   };
 }
 

@@ -2,10 +2,9 @@
 import { computed, useComputed } from '@preact/signals';
 import type { Session } from '@skep/contract';
 import type { ComponentChildren } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
 import { ClusterView } from './cluster/cluster-view.tsx';
 import { createCluster } from './cluster/operations.tsx';
-import type { Player } from './cluster/player.ts';
+import { type Player, runOf } from './cluster/player.ts';
 import { Refresher, usePlayer } from './cluster/use-player.ts';
 import { ExperimentsView } from './experiments/experiments-view.tsx';
 import { ClusterFiles } from './files/cluster-files.tsx';
@@ -67,15 +66,8 @@ const Empty = ({ title, children }: { title: string; children?: ComponentChildre
 );
 
 function Clusters({ session: { hasStudies } }: { session: Session }) {
-  const [everyMs, setEveryMs] = useState(2_000);
-  const { value: clusters, error: listError, refresh } = usePoll('', () => api.listClusters({}), everyMs);
-  // The list contains every node, so large clusters need a lower rate.
-  const nodeCount = clusters?.reduce((sum, { nodes }) => sum + nodes.length, 0) ?? 0;
-  useEffect(() => {
-    if (nodeCount > 200 === everyMs > 2_000) return;
-    setEveryMs(nodeCount > 200 ? 30_000 : 2_000);
-    refresh();
-  }, [nodeCount]);
+  const listClusters = () => api.listClusters({ query: { nodes: 'none' } });
+  const { value: clusters, error: listError, refresh } = usePoll('', listClusters, 2_000);
   const [name, run] = [wantedCluster.value, wantedRun.value];
   const cluster = name === undefined ? clusters?.[0] : clusters?.find((each) => each.name === name);
   const { player, error } = usePlayer(run, cluster);
@@ -112,8 +104,7 @@ function Clusters({ session: { hasStudies } }: { session: Session }) {
       </div>
     </Empty>
   );
-  // The cluster of a run exists only while the run is in progress.
-  const endedRun = /^run-(\w+-\d+)$/.exec(name ?? '')?.[1];
+  const endedRun = runOf(name);
   const runEnded = (
     <Empty title="This run has ended">
       <div class="row">

@@ -1,4 +1,3 @@
-import './shell/no-eval.ts';
 import { render } from 'preact';
 import { App } from './app.tsx';
 

@@ -5,5 +5,7 @@ import { dashboardHtml } from './index.ts';
 it('builds one page that stays within 100 kB when compressed', async () => {
   const html = await dashboardHtml();
   expect(html.match(/<\/script/g)).toHaveLength(1);
+  // A schema would bring in all of zod. Import values only from the contract's modules that have none.
+  expect(html).not.toContain('ZodError');
   expect(gzipSync(html).length).toBeLessThan(100_000);
 });

@@ -4,6 +4,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { endpoints } from '@skep/contract/endpoints';
 
 /** Resolved by name, because this module can be part of a bundle in another folder. */
 const pathOf = (relative: string) => fileURLToPath(new URL(relative, import.meta.resolve('@skep/dashboard')));
@@ -12,8 +13,13 @@ const pathOf = (relative: string) => fileURLToPath(new URL(relative, import.meta
 export async function dashboardHtml(): Promise<string> {
   if (existsSync(pathOf('page.html'))) return readFileSync(pathOf('page.html'), 'utf8');
   const esbuild = await import('esbuild');
+  const routes = Object.entries(endpoints).map(([name, { method, path, response }]) => [
+    name,
+    { method, path, response: typeof response === 'string' ? response : undefined },
+  ]);
   const { outputFiles } = await esbuild.build({
     entryPoints: [pathOf('../app/main.tsx'), pathOf('../app/styles/index.css')],
+    define: { SKEP_ROUTES: JSON.stringify(Object.fromEntries(routes)) },
     ...{ bundle: true, minify: true, format: 'iife', target: 'es2023', legalComments: 'eof' },
     ...{ outdir: 'page', write: false, logLevel: 'silent' },
   });

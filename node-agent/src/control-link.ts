@@ -8,6 +8,7 @@ import { type AgentClient, agentEndpoints } from '@skep/contract/agent-endpoints
 import { ApiError } from '@skep/contract/api-error';
 import { createClient } from '@skep/contract/client';
 import { lamportHeader, lamportOf } from '@skep/contract/lamport';
+import { Problem } from '@skep/contract/problem';
 import { toHex as hex } from '@skep/p2p-core/bytes';
 import type { Files, Host, Random, Timer } from '@skep/p2p-core/host';
 import type { LamportClock } from '@skep/p2p-core/ring';
@@ -270,7 +271,7 @@ export class ControlLink {
   }
 
   #clientWith(token: string | undefined): AgentClient {
-    return createClient(agentEndpoints, {
+    return createClient<typeof agentEndpoints>(agentEndpoints, Problem, {
       baseUrl: this.#options.apiUrl,
       fetch: (url, init) => this.#stampedFetch(url, init),
       ...(token === undefined ? {} : { token }),

@@ -1,131 +1,60 @@
-/**
- * Checks the dashboard's budgets with 1,000 nodes. The control API is real, but scripts stand in for the agents.
- * The test measures the processor time of the page's thread, and prints its figures.
- */
+/** Uses the dashboard with 1,000 nodes. `npm run bench -- dashboard` has the exact figures for its budgets. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { encodePieceMap } from '@skep/contract';
-import { createPages } from '@skep/control-api';
-import { adminToken, createWorld } from '@skep/control-api/testing';
-import { dashboardHtml } from '@skep/dashboard';
-import { createNodeHost } from '@skep/p2p-core/host/node';
-import { expect, it, onTestFinished } from 'vitest';
-import { isFirefox, startBrowser, Tab } from './browser.ts';
+import type { Browser } from 'puppeteer-core';
+import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
+import { startBrowser, Tab } from './browser.ts';
+import { measureFrames, metricsOf, startLargeCluster } from './large-cluster.ts';
 
-const peers = 997;
-const lengthBytes = 2 ** 30;
-const roundMs = 4_000;
-const params = { cluster: 'hive' };
+let cluster: Awaited<ReturnType<typeof startLargeCluster>>;
+let browser: Browser;
+let tab: Tab;
 
-async function startCluster() {
-  const world = await createWorld(1, { joinTimeoutMs: 600_000 });
-  const admin = world.client(adminToken);
-  const patient = { graceMs: 600_000, leaseMs: 600_000, reportIntervalMs: roundMs };
-  await admin.createCluster({ body: { name: 'hive', bootstrap: 3, peers, ...patient } });
-  const agents = [];
-  for (const { slot } of await world.nodes('hive')) agents.push(await (await world.agent(slot)).serve());
-  await agents[0]!.acquire(1);
-  const metainfo = `d4:infod6:lengthi${lengthBytes}e4:name4:film12:piece lengthi${2 ** 22}e6:pieces5120:${'x'.repeat(5_120)}ee`;
-  const seeds = [{ slot: 'peer-1', contentRoot: '/data' }];
-  const { infoHash } = await admin.addTorrent({ params, body: { metainfo: btoa(metainfo), seeds } });
-  const [ring, leeches] = [agents.slice(0, 3), agents.slice(3)];
-  let round = 0;
+beforeAll(async () => {
+  cluster = await startLargeCluster();
+  browser = await startBrowser({ hasMotion: true });
+  tab = await Tab.open(browser, await cluster.link());
+}, 180_000);
 
-  async function reportAll() {
-    await world.advance(roundMs);
-    round += 1;
-    for (const agent of ring) await agent.report();
-    for (const [place, agent] of leeches.entries()) {
-      const share = Math.min(1, (round * (1 + (place % 17))) / 200);
-      const bytes = Math.round(share * lengthBytes);
-      const counters = { haveBytes: bytes, downloadedBytes: bytes, uploadedBytes: bytes, wastedBytes: 0 };
-      const holding = {
-        infoHash,
-        state: 'downloading',
-        lengthBytes,
-        downloadRate: 0,
-        uploadRate: 0,
-        peers: 9,
-      } as const;
-      const pieces = encodePieceMap(256, (index) => ((index * 37 + place) % 256) / 256 < share);
-      const { revision } = await agent.client.report({
-        params,
-        body: {
-          ...{ machine: agent.id, attempt: 1, state: 'serving', lamport: 1, revision: agent.revision },
-          ...{ waitMs: 0, dhtNodes: 9, events: [], torrents: [{ ...holding, ...counters }] },
-          details: [{ infoHash, pieces, sources: [] }],
-        },
-      });
-      agent.revision = revision;
-    }
-  }
+afterEach(() => expect(tab.problems).toEqual([]));
 
-  const host = createNodeHost();
-  const pages = createPages(host.compute, { dashboard: dashboardHtml, docs: '' }, () => '');
-  await pages.dashboard();
-  const server = await host.http.serve({ host: '127.0.0.1', port: 0 }, (request, remote) =>
-    new URL(request.url).pathname === '/' ? pages.dashboard() : world.api.handler(request, remote),
-  );
-  onTestFinished(async () => {
-    await Promise.all([world.api.stop(), world.advance(2_000)]);
-    await host.close();
-  });
-  return { reportAll, url: `http://127.0.0.1:${server.local.port}/#token=${adminToken}` };
-}
+afterAll(async () => {
+  await browser?.close();
+  await cluster?.close();
+});
 
-it('stays within its budgets while a user scrolls, selects and drags', { timeout: 240_000 }, async () => {
-  const { reportAll, url } = await startCluster();
-  for (let round = 0; round < 10; round++) await reportAll();
-  const browser = await startBrowser({ hasMotion: true });
-  onTestFinished(() => browser.close());
-  const tab = await Tab.open(browser, url);
-  const { page } = tab;
-  await page.waitForSelector('.picture canvas');
-  const firstPictureMs = await page.evaluate(() => performance.now());
+it('stays within its budgets while a user scrolls, selects and drags', { timeout: 180_000 }, async () => {
   await tab.sees('.stage header', /All 1,000 nodes are well.*downloads of film/);
   expect((await tab.texts('.node')).length).toBeLessThan(50);
-  await reportAll();
-
-  // Only Chromium reports processor time and memory.
-  const devTools = isFirefox ? undefined : await page.createCDPSession();
-  await devTools?.send('Performance.enable', { timeDomain: 'threadTicks' });
-  const metric = async (wanted: string) =>
-    (await devTools?.send('Performance.getMetrics'))?.metrics.find(({ name }) => name === wanted)?.value ?? 0;
-  /** The better of two rounds, because the first one also compiles the code. */
-  async function scriptMsPer(step: (count: number) => Promise<unknown>): Promise<number> {
-    const steps = 40;
-    let bestMs = Infinity;
-    for (let round = 0; round < 2; round++) {
-      const before = await metric('ScriptDuration');
-      for (let count = 0; count < steps; count++) {
-        await step(count);
-        await page.evaluate(() => new Promise(requestAnimationFrame));
-      }
-      bestMs = Math.min(bestMs, (1_000 * ((await metric('ScriptDuration')) - before)) / steps);
-    }
-    return bestMs;
-  }
-
-  await page.mouse.move(300, 820);
-  await page.mouse.down();
-  const drag = (count: number) => page.mouse.move(300 + 20 * count, 820);
-  const dragMs = await scriptMsPer(drag);
-  await page.mouse.up();
-  const scrollMs = await scriptMsPer((count) =>
-    page.$eval('.nodes', (list, top) => list.scrollTo(0, top), 700 * count),
-  );
-  await tab.sees('.node', 'peer-997');
-  const selectMs = await scriptMsPer((count) => page.mouse.click(100, 200 + 24 * (count % 10)));
-  await tab.sees('.card h2', /^peer-9\d\d/);
-  await tab.click('Go live');
-  await tab.click('Files');
-  await reportAll();
-  await sleep(500);
-  await reportAll();
-  await tab.sees('figcaption', 'of 997 nodes');
-  const heapMb = (await metric('JSHeapUsedSize')) / 1e6;
-  console.log({ firstPictureMs, dragMs, scrollMs, selectMs, heapMb });
+  await cluster.reportAll();
   // The budget is 8 ms. An overloaded machine almost doubles the thread's time, so the test allows a whole frame.
-  expect(Math.max(dragMs, scrollMs, selectMs)).toBeLessThan(16);
-  expect(heapMb).toBeLessThan(150);
-  expect(tab.problems).toEqual([]);
+  expect(Math.max(...Object.values(await measureFrames(tab)))).toBeLessThan(16);
+  await tab.click('Files');
+  await cluster.reportAll();
+  await sleep(500);
+  await cluster.reportAll();
+  await tab.sees('figcaption', 'of 997 nodes');
+  expect(await (await metricsOf(tab.page))('JSHeapUsedSize')).toBeLessThan(150e6);
+});
+
+// No script stands in for the new machine, so the replacement stays open.
+it('redeploys a node, and cancels the replacement', { timeout: 180_000 }, async () => {
+  const redeployments = () => cluster.admin.listRedeployments({ params: { cluster: 'hive' } });
+  await tab.click('Cluster');
+  await tab.click('peer-1');
+  await tab.click('Redeploy');
+  await tab.confirm('Redeploy it');
+  await tab.sees('.card h2', 'Healing peer-1');
+  await tab.click('Cancel the replacement');
+  await tab.confirm('Cancel it');
+  await tab.sees('.card h2', 'Did not replace peer-1');
+  expect(await redeployments()).toMatchObject([{ slot: 'peer-1', state: 'cancelled' }]);
+});
+
+it('offers no actions on the cluster of a run', async () => {
+  await cluster.admin.createCluster({ body: { name: 'run-abc-1', bootstrap: 1, peers: 1 } });
+  await tab.sees('.which option', 'run-abc-1');
+  await tab.page.select('.which', 'run-abc-1');
+  await tab.click('bootstrap-1');
+  await tab.sees('.card h2', 'bootstrap-1');
+  expect(await tab.texts('.toolbar button, .card .row button')).toEqual(['Space-time diagram', 'Log']);
 });

@@ -30,6 +30,7 @@ export const parameterExamples = {
   run: the.run.id,
   generation: 1,
   tailBytes: 4_096,
+  nodes: 'none',
   after: 0,
   samplesAfter: atMs,
   step: 1_000,

@@ -1,4 +1,4 @@
 /** Test helpers for other packages: a control API with fake machines and a virtual clock. */
 export { MemoryLauncher } from './memory-launcher.ts';
 export { createVirtualHost } from './virtual-host.ts';
-export { adminToken, createWorld, type World } from './world.ts';
+export { adminToken, createWorld, viewerToken, type World } from './world.ts';

@@ -7,7 +7,6 @@ import { isOpen } from '../model/moment.ts';
 import { countWhile } from '../model/series.ts';
 import { type Healing, type Step, stepNames } from '../model/story.ts';
 import { Action } from '../shell/dialog.tsx';
-import { isAdmin } from '../shell/session.ts';
 import { Sign } from '../shell/sign.tsx';
 import { isPhone } from '../shell/theme.ts';
 import { endFault } from './faults.tsx';
@@ -35,7 +34,8 @@ export function HealingCard({ player }: { player: Player }) {
   const { slot, fromMs, endMs = Infinity, steps, generation } = healing;
   const isOver = endMs <= timeMs;
   const title = !isOver ? 'Healing' : steps.serving === undefined ? 'Did not replace' : 'Healed';
-  const canCancel = !isOver && steps.decided !== undefined && isAdmin.value && player.isFollowing.value;
+  const canCancel =
+    !isOver && steps.decided !== undefined && player.allowsActions && player.isFollowing.value;
   return (
     <div class="card">
       <h2>
@@ -108,7 +108,7 @@ export function ActiveFaults({ player }: { player: Player }) {
           <span>
             {faultLabel(fault)}, {formatDuration(fault.untilMs - timeMs)} left
           </span>
-          {isAdmin.value && player.isFollowing.value && (
+          {player.allowsActions && player.isFollowing.value && (
             <Action onClick={() => endFault(player, fault.id!)}>End it</Action>
           )}
         </li>

@@ -4,7 +4,6 @@ import { headlineOf } from '../model/headline.ts';
 import type { SignName } from '../model/lines.ts';
 import { Action, Dialog, show } from '../shell/dialog.tsx';
 import { amend } from '../shell/route.ts';
-import { isAdmin } from '../shell/session.ts';
 import { Sign } from '../shell/sign.tsx';
 import { ActiveFaults, Feed, HealingCard } from './cards.tsx';
 import { askFault, refusalOf } from './faults.tsx';
@@ -105,7 +104,7 @@ const cutOff = (player: Player) => askFault(player, 'partition', targets(player)
 
 function Toolbar({ player }: { player: Player }) {
   const cluster = player.recording.name;
-  if (!isAdmin.value) return <Action onClick={() => showDiagram(cluster)}>Space-time diagram</Action>;
+  if (!player.allowsActions) return <Action onClick={() => showDiagram(cluster)}>Space-time diagram</Action>;
   const more = (
     <Dialog title={`Cluster ${cluster}`}>
       <p>Select a node to see the actions for that node.</p>
@@ -149,7 +148,7 @@ export function useKeys(player: Player): void {
       const target = event.target as Element;
       const isTyping = target.closest('dialog, textarea, select, input:not([type=range])');
       if (isTyping || event.defaultPrevented || event.ctrlKey || event.metaKey || event.altKey) return;
-      const canAct = player.live !== undefined && isAdmin.peek();
+      const canAct = player.allowsActions;
       const actions: Record<string, (() => void) | false> = {
         ' ': !target.closest('button, a') && (() => player.togglePlaying()),
         arrowleft: () => player.step(-1),

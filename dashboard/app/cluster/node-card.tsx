@@ -6,7 +6,6 @@ import { formatRate, formatShare } from '../model/format.ts';
 import { type NodeMoment, rateWindowMs, states } from '../model/moment.ts';
 import { Action, Problem } from '../shell/dialog.tsx';
 import { amend } from '../shell/route.ts';
-import { isAdmin } from '../shell/session.ts';
 import { askFault, faultActions, refusalOf } from './faults.tsx';
 import { showLog, showReputation } from './inspect.tsx';
 import { redeployNode, removeNode } from './operations.tsx';
@@ -76,7 +75,7 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
       <Problem text={current?.reason ?? holding?.message} />
       {live && (
         <div class="row">
-          {isAdmin.value &&
+          {player.allowsActions &&
             faultActions.map(([kind, label]) => (
               <Action
                 key={kind}
@@ -87,8 +86,8 @@ export function NodeCard({ player, node }: { player: Player; node: NodeMoment })
                 {label}
               </Action>
             ))}
-          {isAdmin.value && <Action onClick={() => redeployNode(player, slot)}>Redeploy</Action>}
-          {isAdmin.value && <Action onClick={() => removeNode(player, slot)}>Remove</Action>}
+          {player.allowsActions && <Action onClick={() => redeployNode(player, slot)}>Redeploy</Action>}
+          {player.allowsActions && <Action onClick={() => removeNode(player, slot)}>Remove</Action>}
           <Action onClick={() => showLog(recording.name, slot, generation)}>Log</Action>
           {role === 'peer' && (
             <Action onClick={() => showReputation(recording.name, slot)}>Reputation</Action>

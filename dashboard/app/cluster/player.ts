@@ -2,6 +2,7 @@
 import { computed, effect, signal } from '@preact/signals';
 import { momentOf } from '../model/moment.ts';
 import { amend, route } from '../shell/route.ts';
+import { isAdmin } from '../shell/session.ts';
 import { prefersStillness } from '../shell/theme.ts';
 import { LiveSource, type Source } from './source.ts';
 
@@ -12,9 +13,12 @@ const maxSlowedMs = 600;
 /** Above this number of nodes, the picture has no moving dots, so a dashboard needs fewer frames. */
 const maxAnimatedNodes = 80;
 
+/** Returns the id of the run that owns a cluster, if any. Such a cluster exists only during its run. */
+export const runOf = (cluster = '') => /^run-(\w+-\d+)$/.exec(cluster)?.[1];
+
 export class Player {
   readonly source: Source;
-  /** Set for a live cluster, which also allows actions. */
+  /** Set for a live cluster. */
   readonly live: LiveSource | undefined;
   readonly nowMs = signal(0);
   readonly isPlaying = signal(false);
@@ -56,6 +60,11 @@ export class Player {
 
   get recording() {
     return this.source.recording;
+  }
+
+  /** Whether the user may change the cluster. A change to the cluster of a run would spoil its results. */
+  get allowsActions(): boolean {
+    return this.live !== undefined && isAdmin.value && runOf(this.recording.name) === undefined;
   }
 
   /** Seconds of the recording per second. */

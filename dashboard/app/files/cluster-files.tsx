@@ -8,7 +8,7 @@ import { spreadOf } from '../model/moment.ts';
 import type { RecordedTorrent } from '../model/recording.ts';
 import { Action, attempt, copy, Dialog, Field, Problem, show, type Values } from '../shell/dialog.tsx';
 import { amend } from '../shell/route.ts';
-import { api, isAdmin } from '../shell/session.ts';
+import { api } from '../shell/session.ts';
 import { AddBox } from './add-box.tsx';
 import { PieceBars } from './piece-bars.tsx';
 import { Search } from './search.tsx';
@@ -28,7 +28,7 @@ export function ClusterFiles({ player }: { player: Player }) {
   const { recording, live } = player;
   const { torrents, torrent } = player.moment.value;
   const cluster = recording.name;
-  const canAct = live !== undefined && isAdmin.value;
+  const canAct = player.allowsActions;
 
   async function add(body: TorrentSource) {
     const { infoHash } = await api.importTorrent({ params: { cluster }, body, timeoutMs: Infinity });
@@ -85,7 +85,7 @@ function rowOf(player: Player, torrent: RecordedTorrent): TorrentRow {
 }
 
 function Selected({ player, torrent }: { player: Player; torrent: RecordedTorrent }) {
-  const { recording, live } = player;
+  const { recording } = player;
   const { nodes, timeMs } = player.moment.value;
   const { name, infoHash, magnet } = torrent;
   const shares = new Map(nodes.map(({ slot, share = 0 }) => [slot, share]));
@@ -102,7 +102,7 @@ function Selected({ player, torrent }: { player: Player; torrent: RecordedTorren
         {rows[0] && <span>{`${countOf(rows[0].pieceCount, 'piece')}; the fullest ${which} first`}</span>}
       </figcaption>
       <div class="row">
-        {live && isAdmin.value && <Actions {...{ player, torrent }} />}
+        {player.allowsActions && <Actions {...{ player, torrent }} />}
         {magnet && <Action onClick={() => copy(magnet, 'the magnet link')}>Copy magnet link</Action>}
       </div>
       <Problem text={problemOf(player, infoHash)} />

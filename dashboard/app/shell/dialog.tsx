@@ -1,9 +1,8 @@
 /** Dialogs, form fields and short notices. The page shows one dialog at a time. */
 import { signal } from '@preact/signals';
-import { Duration, Rate } from '@skep/contract/quantities';
+import { rates, times, type Units } from '@skep/contract/units';
 import type { ComponentChildren, VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import type * as z from 'zod';
 import { messageOf } from './session.ts';
 
 export const openDialog = signal<VNode | undefined>(undefined);
@@ -53,17 +52,16 @@ export class Values {
   number = (name: string) => Number(this.text(name));
   all = (name: string) => this.#data.getAll(name).map(String);
   file = (name: string) => this.#data.get(name) as File;
-  ms = (name: string) => this.#parse(Duration, this.text(name));
+  ms = (name: string) => this.#parse(times, this.text(name));
   /** Bytes per second. An empty field gives 0. `1M` works as on the command line. */
   rate = (name: string) =>
     /^\d*$/.test(this.text(name))
       ? this.number(name)
-      : this.#parse(Rate, this.text(name).replace(/(?<=[KMG])$/, 'iB/s'));
+      : this.#parse(rates, this.text(name).replace(/(?<=[KMG])$/, 'iB/s'));
 
-  #parse(schema: z.ZodType<number>, text: string): number {
-    const result = schema.safeParse(text);
-    if (result.success) return result.data;
-    throw new Error(result.error.issues[0]!.message);
+  #parse({ pattern, hint, parse }: Units, text: string): number {
+    if (!pattern.test(text)) throw new Error(hint);
+    return parse(text);
   }
 }
 

@@ -1,4 +1,4 @@
-import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { messageOf } from './session.ts';
 
 export const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
@@ -19,7 +19,8 @@ export function usePoll<T>(
 ): Polled<T> {
   const [state, setState] = useState<{ key?: string; value?: T; error?: string }>({});
   const [round, setRound] = useState(0);
-  useEffect(() => {
+  // An ordinary effect would wait for the next frame before it sends the first request.
+  useLayoutEffect(() => {
     let isCurrent = key !== undefined;
     void (async () => {
       while (isCurrent) {

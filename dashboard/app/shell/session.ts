@@ -1,8 +1,8 @@
 /** The typed client, and the tokens that it uses. */
 import { computed, effect, signal } from '@preact/signals';
 import type { Fetch, Session } from '@skep/contract';
-import { createApiClient } from '@skep/contract/api-client';
 import { ApiError } from '@skep/contract/api-error';
+import { clientOver } from './client.ts';
 import { linkSecrets } from './route.ts';
 
 const requestTimeoutMs = 30_000;
@@ -33,17 +33,13 @@ function fetchWith(tokenOf: () => string | undefined): Fetch {
   };
 }
 
-const clientWith = (given: string | undefined) =>
-  createApiClient({ baseUrl: '', fetch: fetchWith(() => given) });
+const clientWith = (given: string | undefined) => clientOver(fetchWith(() => given));
 const send = fetchWith(() => token);
 
-export const api = createApiClient({
-  baseUrl: '',
-  async fetch(url, init) {
-    const response = await send(url, init);
-    if (response.status === 401) void resume();
-    return response;
-  },
+export const api = clientOver(async (url, init) => {
+  const response = await send(url, init);
+  if (response.status === 401) void resume();
+  return response;
 });
 
 export const hasStatus = (error: unknown, status: number) =>
@@ -94,10 +90,14 @@ async function tryTokens(): Promise<void> {
 
 /** Signs in with a viewer token or an admin token. Rejects if the server refuses it. */
 export async function signInWithToken(given: string): Promise<void> {
+  await keep(given);
+  await resume();
+}
+
+async function keep(given: string): Promise<void> {
   const client = clientWith(given);
   if ((await client.getSession({})).role === 'admin') await redeem((await client.createSignInCode({})).code);
   else localStorage.setItem('skep-viewer', given);
-  await resume();
 }
 
 async function redeem(code: string): Promise<void> {
@@ -118,8 +118,7 @@ async function useLink({ token: given, code }: typeof linkSecrets.value): Promis
   const fail = (error: unknown) => {
     signInProblem.value = messageOf(error);
   };
-  if (code !== undefined) await redeem(code).catch(fail);
-  if (given !== undefined) await signInWithToken(given).catch(fail);
+  await Promise.all([code && redeem(code).catch(fail), given && keep(given).catch(fail)]);
   await resume();
 }
 

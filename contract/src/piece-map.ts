@@ -1,0 +1,24 @@
+/** The codec of `PieceMap`. */
+import type { PieceMap } from './swarm-detail.ts';
+
+export const maxPieceBits = 2_048;
+
+export function encodePieceMap(pieceCount: number, has: (index: number) => boolean): PieceMap {
+  const bits = Math.min(pieceCount, maxPieceBits);
+  const bytes = new Uint8Array(Math.ceil(bits / 8));
+  for (let bit = 0, index = 0; bit < bits; bit++) {
+    let hasAll = true;
+    for (const end = Math.floor(((bit + 1) * pieceCount) / bits); index < end; index++) hasAll &&= has(index);
+    if (hasAll) bytes[bit >> 3]! |= 0x80 >> (bit & 7);
+  }
+  return { pieceCount, bitfield: btoa(String.fromCharCode(...bytes)) };
+}
+
+/** Returns one flag per bit. */
+export function decodePieceMap({ pieceCount, bitfield }: PieceMap): boolean[] {
+  const bytes = atob(bitfield);
+  return Array.from(
+    { length: Math.min(pieceCount, maxPieceBits) },
+    (_, bit) => (bytes.charCodeAt(bit >> 3) & (0x80 >> (bit & 7))) !== 0,
+  );
+}

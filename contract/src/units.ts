@@ -1,0 +1,52 @@
+/** Parses sizes, rates and times with units into bytes, bytes per second and milliseconds. */
+
+type Factors = Readonly<Record<string, number>>;
+
+const byteUnits: Factors = {
+  B: 1,
+  kB: 1e3,
+  MB: 1e6,
+  GB: 1e9,
+  TB: 1e12,
+  KiB: 2 ** 10,
+  MiB: 2 ** 20,
+  GiB: 2 ** 30,
+  TiB: 2 ** 40,
+};
+const bitUnits: Factors = {
+  'bit/s': 1 / 8,
+  'kbit/s': 1e3 / 8,
+  'Mbit/s': 1e6 / 8,
+  'Gbit/s': 1e9 / 8,
+};
+const rateUnits: Factors = {
+  ...bitUnits,
+  ...Object.fromEntries(Object.entries(byteUnits).map(([unit, bytes]) => [`${unit}/s`, bytes])),
+};
+const timeUnits: Factors = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
+
+export interface Units {
+  /** Matches exactly the texts that `parse` accepts. */
+  readonly pattern: RegExp;
+  /** Tells the user how to write a value. */
+  readonly hint: string;
+  /** Returns a whole number of base units, or NaN if the text does not match. */
+  parse(text: string): number;
+}
+
+function units(factors: Factors, hint: string, sign = ''): Units {
+  const pattern = new RegExp(`^(${sign}\\d{1,15}(?:\\.\\d{1,6})?) ?(${Object.keys(factors).join('|')})$`);
+  function parse(text: string) {
+    const [, number, unit = ''] = pattern.exec(text) ?? [];
+    return Math.round(Number(number) * (factors[unit] ?? Number.NaN));
+  }
+  return { pattern, hint, parse };
+}
+
+export const sizes = units(byteUnits, 'Write a size such as 64 MiB, 1.5 GB or 16384 (bytes).');
+export const rates = units(
+  rateUnits,
+  'Write a rate such as 10 Mbit/s, 500 kB/s or 1250000 (bytes per second).',
+);
+export const times = units(timeUnits, 'Write a time with its unit, such as 250ms, 1.5s, 2m or 1h.');
+export const signedTimes = units(timeUnits, times.hint, '-?');

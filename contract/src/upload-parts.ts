@@ -1,0 +1,2 @@
+/** Max bytes in one part of an upload. */
+export const maxUploadPartBytes = 3 * 2 ** 20;
