@@ -112,6 +112,24 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     );
 
     it(
+      'spreads a file that was uploaded as in the dashboard',
+      async () => {
+        const { api, params } = cluster;
+        const [bytes, upload] = [randomBytes(100_000), '0123456789abcdef'];
+        const body = { name: 'upload.bin', offset: 0, data: bytes.toString('base64') };
+        await api.uploadPart({ params: { upload }, body });
+        const imported = await api.importTorrent({ params, body: { kind: 'upload', upload } });
+        const found = await cluster.until(
+          'the seed to have the upload',
+          async () => torrentOf(await cluster.nodes(), seedSlot, imported.infoHash)?.sha256,
+        );
+        expect(found).toBe(createHash('sha256').update(bytes).digest('hex'));
+        await api.removeTorrent({ params: { ...params, infoHash: imported.infoHash } });
+      },
+      stepMs,
+    );
+
+    it(
       'finds the file by its name',
       async () => {
         const answer = await cluster.api.search({ params: cluster.params, query: { q: 'content' } });

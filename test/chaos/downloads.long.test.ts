@@ -105,15 +105,14 @@ async function runRound({ round, length, kills }: Round): Promise<{ killed: numb
     await sampling.stop();
   }
   expect(ledger.violations(length)).toEqual([]);
-  for (const slot of leeches) {
-    expect(await sha256Of(join(cluster.dataOf(slot), 'content', content.name)), slot).toBe(content.sha256);
-  }
+  const copyOf = (slot: string) => join(cluster.dataOf(slot), 'content', content.infoHash, content.name);
+  for (const slot of leeches) expect(await sha256Of(copyOf(slot)), slot).toBe(content.sha256);
   await settle();
   await cluster.api.removeTorrent({ params: { ...cluster.params, infoHash: content.infoHash } });
   await until('every node to drop the torrent', async () =>
     (await cluster.nodes())?.every(({ torrents }) => torrents.length === 0),
   );
-  for (const slot of leeches) await rm(join(cluster.dataOf(slot), 'content', content.name));
+  for (const slot of leeches) await rm(copyOf(slot));
   await rm(content.root, { recursive: true });
   return ledger.worst();
 }

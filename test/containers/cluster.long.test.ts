@@ -3,11 +3,12 @@
  * with processes and leave no Docker objects behind.
  */
 import { execFileSync } from 'node:child_process';
+import { hash, randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { NodeView } from '@skep/contract';
+import { createApiClient, type NodeView } from '@skep/contract';
 import { type Running, runCli, startCli } from 'skep/testing';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { hasEngine, productImage } from './image.ts';
@@ -169,6 +170,7 @@ limit: 3m
         expect(before.map(({ slot }) => slot)).toEqual([
           ...['bootstrap-1', 'bootstrap-2', 'bootstrap-3', 'index-1', 'peer-1'],
         ]);
+        await expectImportToArrive(state);
         const other = await run('up', '--name', 'other', '--runner', 'process');
         expect([other.code, other.stderr]).toEqual([2, expect.stringContaining('run as containers of')]);
 
@@ -209,6 +211,22 @@ limit: 3m
     testMs,
   );
 });
+
+/** Uploads a file as the dashboard does, and waits until the peer of the cluster `lab` has the same bytes. */
+async function expectImportToArrive(state: string): Promise<void> {
+  const { url } = JSON.parse(readFileSync(join(state, 'control-api.json'), 'utf8'));
+  const token = readFileSync(join(state, 'admin-token'), 'utf8').trim();
+  const api = createApiClient({ baseUrl: url, token, fetch });
+  const [bytes, upload, params] = [randomBytes(100_000), '0123456789abcdef', { cluster: 'lab' }];
+  await api.uploadPart({
+    params: { upload },
+    body: { name: 'a', offset: 0, data: bytes.toString('base64') },
+  });
+  await api.importTorrent({ params, body: { kind: 'upload', upload } });
+  await expect
+    .poll(async () => (await api.listNodes({ params })).at(-1)!.torrents, { timeout: 60_000 })
+    .toMatchObject([{ sha256: hash('sha256', bytes) }]);
+}
 
 /** Polls without a deadline. The test's timeout applies. */
 async function until(condition: () => boolean | Promise<boolean>): Promise<void> {

@@ -4,7 +4,7 @@ import type { AddOptions, Node, Torrent } from '@skep/p2p-core';
 import { SimWorld } from '@skep/sim';
 import { expect, it } from 'vitest';
 import { nodeHolder } from './node-holder.ts';
-import { TorrentService } from './torrents.ts';
+import { type Holder, type Holding, TorrentService } from './torrents.ts';
 
 function holdings(refused: (magnet: string) => boolean) {
   const status = { infoHash: 'ab', state: 'metadata', bytes: { total: 0, have: 0 }, peers: { connected: 0 } };
@@ -37,4 +37,17 @@ it('reports at most 1,000 torrents', async () => {
   const held = holdings(() => false);
   await held.apply(Array.from({ length: 1_001 }, (_, index) => command(index)));
   expect(held.report().torrents).toHaveLength(1_000);
+});
+
+it('gives each torrent its own folder, because two torrents can have the same name', async () => {
+  const folders = new Set<string>();
+  const host = new SimWorld({ seed: 1 }).createHost({ address: '10.0.0.1' });
+  const holder: Holder = async (_infoHash, { contentRoot }) => {
+    folders.add(contentRoot);
+    return {} as Holding;
+  };
+  await new TorrentService({ host, holder }, { dataDirectory: '/data', onEvent() {} }).apply(
+    [1, 2].map(command),
+  );
+  expect(folders.size).toBe(2);
 });

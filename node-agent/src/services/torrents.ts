@@ -112,13 +112,15 @@ export class TorrentService implements Service {
 
   async #hold(command: HoldTorrent): Promise<void> {
     const { infoHash, magnet } = command;
+    // Torrents with the same name would overwrite each other in a shared folder.
+    const contentRoot = `${this.#options.dataDirectory}/content/${infoHash}`;
     if (command.metainfo === undefined) {
       // Overwriting is safe: any files in this directory come from the agent or an earlier generation.
       return this.#add(infoHash, {
         ...(command.leechMetainfo === undefined
           ? { magnet }
           : { metainfo: parseMetainfo(this.#host.compute, fromBase64(command.leechMetainfo)) }),
-        contentRoot: this.#contentRoot,
+        contentRoot,
         mode: 'download',
         overwrite: true,
       });
@@ -128,16 +130,16 @@ export class TorrentService implements Service {
     if (source === undefined) {
       return this.#add(infoHash, {
         metainfo,
-        contentRoot: command.contentRoot ?? this.#contentRoot,
+        contentRoot: command.contentRoot ?? contentRoot,
         mode: 'seed',
       });
     }
     const fetching: Fetching = { metainfo, end: new AbortController(), haveBytes: 0 };
     this.#fetching.set(infoHash, fetching);
-    void this.#fetch(source, fetching)
+    void this.#fetch(source, contentRoot, fetching)
       .then(async () => {
         if (this.#fetching.get(infoHash) !== fetching) return;
-        await this.#add(infoHash, { metainfo, contentRoot: this.#contentRoot, mode: 'seed' });
+        await this.#add(infoHash, { metainfo, contentRoot, mode: 'seed' });
         this.#fetching.delete(infoHash);
       })
       .catch((error) => {
@@ -145,17 +147,13 @@ export class TorrentService implements Service {
       });
   }
 
-  get #contentRoot(): string {
-    return `${this.#options.dataDirectory}/content`;
-  }
-
-  async #fetch(source: ContentSource, fetching: Fetching): Promise<void> {
+  async #fetch(source: ContentSource, contentRoot: string, fetching: Fetching): Promise<void> {
     const { metainfo, end } = fetching;
     const [file, ...others] = metainfo.info.files;
     if (file === undefined || others.length > 0)
       throw new Error('a torrent with several files needs a contentRoot');
     await source({
-      path: `${this.#contentRoot}/${file.path}`,
+      path: `${contentRoot}/${file.path}`,
       lengthBytes: file.length,
       onProgress: (haveBytes) => {
         fetching.haveBytes = haveBytes;
