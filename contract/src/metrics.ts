@@ -273,7 +273,7 @@ export function formatMetric(value: number, unit: MetricUnit): string {
     case 'ms':
       return Math.abs(value) < 1_000 ? `${short(value)} ms` : `${short(value / 1_000)} s`;
     case 'bytes': {
-      const power = Math.min(4, Math.floor(Math.log2(Math.max(1, Math.abs(value))) / 10));
+      const power = [1, 2, 3, 4].findLast((each) => Math.abs(value) >= 1_024 ** each) ?? 0;
       return `${short(value / 1_024 ** power)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
     }
     case 'bytesPerSecond':

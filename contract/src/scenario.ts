@@ -27,7 +27,7 @@ export const ContentPlan = z.strictObject({
     .int()
     .min(2 ** 14)
     .max(2 ** 28)
-    .refine((bytes) => Number.isInteger(Math.log2(bytes)), 'use a power of two, such as 256 KiB')
+    .refine((bytes) => /^10*$/.test(bytes.toString(2)), 'use a power of two, such as 256 KiB')
     .optional()
     .describe('Size of a piece: a power of two from 16 KiB. By default, it depends on the size of the file.'),
   seeders: z

@@ -1,4 +1,5 @@
 /** Resolves a fault's node selectors at injection time. The run's seed determines random choices. */
+
 import {
   type ClusterView,
   choicesOf,
@@ -13,6 +14,7 @@ import {
 } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Compute } from '@skep/p2p-core/host';
+import { log } from '@skep/p2p-core/host';
 
 /** Returns a pseudo-random sort key that depends only on the label and the run's seed. */
 export type Draw = (label: string) => string;
@@ -25,7 +27,7 @@ export function drawBySeed(compute: Pick<Compute, 'hash'>, seed: string): Draw {
 /** Draws from the exponential distribution with the given mean, by inverting its distribution function. */
 export function drawExponential(draw: Draw, label: string, mean: number): number {
   const uniform = Number.parseInt(draw(label).slice(0, 12), 16) / 2 ** 48;
-  return -mean * Math.log1p(-uniform);
+  return -mean * log(1 - uniform);
 }
 
 /** True if the slot has a machine that has started, and is neither known to be dead nor leaving. */

@@ -167,7 +167,7 @@ interface Point {
 
 /** Draws an arrow between two dots, leaving a gap at each end. */
 function arrow(cause: Point, effect: Point, className: string): string {
-  const length = Math.hypot(effect.x - cause.x, effect.y - cause.y);
+  const length = Math.sqrt((effect.x - cause.x) ** 2 + (effect.y - cause.y) ** 2);
   const [ux, uy] = [(effect.x - cause.x) / length, (effect.y - cause.y) / length];
   const at = (along: number, aside = 0) =>
     `${round(cause.x + ux * along - uy * aside)} ${round(cause.y + uy * along + ux * aside)}`;

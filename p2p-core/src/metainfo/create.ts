@@ -2,9 +2,11 @@
  * Creates a torrent from a file or folder. The Host hashes pieces in parallel, off the main thread. The same
  * files and options always produce the same torrent.
  */
+
 import { encodeFileName } from '../bytes.ts';
 import { forEachLimit } from '../host/for-each-limit.ts';
 import { type ContentLayout, type Host, HostError } from '../host/host.ts';
+import { ceilLog2 } from '../host/math.ts';
 import { type EncodableValue, encodeBencode } from '../wire/bencode.ts';
 import { MetainfoError } from './errors.ts';
 import {
@@ -66,7 +68,7 @@ export async function createMetainfo(
 ): Promise<Metainfo> {
   const source = await findSource(host, path, options);
   const pieceLength = options.pieceLength ?? choosePieceLength(source.length);
-  if (pieceLength < 1 || pieceLength > MAX_PIECE_LENGTH || !Number.isInteger(Math.log2(pieceLength))) {
+  if (pieceLength < 1 || pieceLength > MAX_PIECE_LENGTH || 2 ** ceilLog2(pieceLength) !== pieceLength) {
     throw new MetainfoError('invalid', `The piece length must be a power of two up to ${MAX_PIECE_LENGTH}.`);
   }
   let pieceHashes: Uint8Array;

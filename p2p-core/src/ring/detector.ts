@@ -15,7 +15,9 @@
  *
  * A member that no node has seen is assumed to be starting, until the control API reports that it has joined.
  */
+
 import type { Address, Random } from '../host/index.ts';
+import { ceilLog2 } from '../host/math.ts';
 import { AntiEntropy } from './anti-entropy.ts';
 import { type RingConfiguration, successorsOf } from './configuration.ts';
 import { Dissemination } from './dissemination.ts';
@@ -106,7 +108,7 @@ export class Detector {
     this.#timing = options.timing;
     this.#connectForEvidence = options.connectForEvidence;
     this.#gossipQueue = new Dissemination({
-      copies: () => RETRANSMIT_FACTOR * Math.ceil(Math.log2(this.#peers.size + 2)),
+      copies: () => RETRANSMIT_FACTOR * ceilLog2(this.#peers.size + 2),
     });
     const listener = {
       send: (to: MemberId, message: RingMessage) => this.#send(to, message),
@@ -185,7 +187,7 @@ export class Detector {
     }
     this.#incarnation += 1;
     this.#gossipQueue.put(now, this.#ownClaim());
-    this.#sendGossip(this.#prober.pickRandom(Math.ceil(Math.log2(this.#peers.size + 1)) + 2));
+    this.#sendGossip(this.#prober.pickRandom(ceilLog2(this.#peers.size + 1) + 2));
     return this.#take();
   }
 

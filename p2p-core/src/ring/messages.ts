@@ -96,7 +96,7 @@ function memberBytes({ slot, generation }: MemberId): number {
 }
 
 function numberBytes(value: number): number {
-  return 3 + Math.floor(Math.log10(Math.max(1, value)));
+  return 2 + String(Math.floor(Math.max(1, value))).length;
 }
 
 /** The space left for gossip when all other fields have their maximum length. */

@@ -3,6 +3,7 @@
  * its maximum and falls logarithmically as other members confirm the suspicion. The minimum is the grace
  * period, so a member survives a shorter pause no matter how many members accuse it.
  */
+import { log } from '../host/math.ts';
 
 /** Number of confirmations that reduce the timeout to the grace period. */
 const CONFIRMATIONS = 3;
@@ -49,7 +50,7 @@ export class Suspicion {
   /** How long the member must be silent to be declared dead. */
   get timeoutMs(): number {
     if (this.#wanted === 0) return this.#minMs;
-    const share = Math.log(this.confirmations + 1) / Math.log(this.#wanted + 1);
+    const share = log(this.confirmations + 1) / log(this.#wanted + 1);
     return Math.max(this.#minMs, this.#maxMs - (this.#maxMs - this.#minMs) * share);
   }
 

@@ -1,4 +1,5 @@
 /** Rate measurement and rate limits. Callers pass in the current time. */
+import { exp } from '../host/math.ts';
 
 const FOLD_MS = 250;
 const TIME_CONSTANT_MS = 5_000;
@@ -38,7 +39,7 @@ export class RateMeter {
   #fold(nowMs: number): void {
     const elapsed = nowMs - this.#foldedMs;
     const memory = Math.min(TIME_CONSTANT_MS, nowMs - this.#startedMs);
-    const weight = memory <= elapsed ? 1 : 1 - Math.exp(-elapsed / memory);
+    const weight = memory <= elapsed ? 1 : 1 - exp(-elapsed / memory);
     this.#rate += ((this.#pending * 1000) / elapsed - this.#rate) * weight;
     if (this.#rate < 1) this.#rate = 0;
     this.#pending = 0;

@@ -1,4 +1,5 @@
 /** Random distributions for durations, such as boot times and API latencies. */
+import { cosOfTurns, exp, log } from '@skep/p2p-core/host';
 import type { RandomStream } from '../host/index.ts';
 
 /** A distribution of milliseconds. A `[minMs, maxMs]` pair means a uniform distribution. */
@@ -30,14 +31,14 @@ export function drawMs(random: RandomStream, distribution: Distribution): number
   const { maxMs = Number.POSITIVE_INFINITY } = distribution;
   switch (distribution.kind) {
     case 'log-normal':
-      return Math.min(maxMs, distribution.medianMs * Math.exp(distribution.sigma * normal(random)));
+      return Math.min(maxMs, distribution.medianMs * exp(distribution.sigma * normal(random)));
     case 'exponential':
-      return Math.min(maxMs, (distribution.minMs ?? 0) - distribution.meanMs * Math.log(1 - random.float()));
+      return Math.min(maxMs, (distribution.minMs ?? 0) - distribution.meanMs * log(1 - random.float()));
   }
 }
 
 /** Samples the standard normal distribution with the Box-Muller transform. */
 function normal(random: RandomStream): number {
-  const radius = Math.sqrt(-2 * Math.log(1 - random.float()));
-  return radius * Math.cos(2 * Math.PI * random.float());
+  const radius = Math.sqrt(-2 * log(1 - random.float()));
+  return radius * cosOfTurns(random.float());
 }

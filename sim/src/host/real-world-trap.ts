@@ -14,7 +14,7 @@ export class RealWorldAccess extends Error {
   readonly code = 'real-world-access';
   constructor(api: string) {
     super(
-      `${api} was used inside the simulation. Use the Host (clock, random, net, http) instead, and sort and format without a locale.`,
+      `${api} was used inside the simulation. Use the Host (clock, random, net, http) or its math functions instead, and sort and format without a locale.`,
     );
     this.name = 'RealWorldAccess';
   }
