@@ -92,7 +92,9 @@ export function eventStream(
       const quietMs = clock.now() - sentAtMs;
       if (quietMs >= keepAliveMs) return ': still here\n\n';
       const untilNodesMs = sinceShownMs < nodesIntervalMs ? nodesIntervalMs - sinceShownMs : keepAliveMs;
-      await wakeups.wait([topic], Math.min(untilNodesMs, keepAliveMs - quietMs), closing.signal);
+      // A wait that is only a rounding error would never advance a simulated clock.
+      const waitMs = Math.max(1, Math.min(untilNodesMs, keepAliveMs - quietMs));
+      await wakeups.wait([topic], waitMs, closing.signal);
     }
     return undefined;
   }

@@ -3,12 +3,19 @@ import type { MachineId } from '@skep/contract';
 import type { Clock, Timer } from '@skep/p2p-core/host';
 
 const batchMs = 2;
+const viewPrefix = 'view/';
+
+interface Batch {
+  readonly topics: Set<string>;
+  timer?: Timer | undefined;
+}
 
 export class Wakeups {
   readonly #clock: Clock;
   readonly #waiting = new Map<string, Set<() => void>>();
-  readonly #woken = new Set<string>();
-  #timer: Timer | undefined;
+  /** Viewers have their own batch. Otherwise they would change when agents are woken, and so a simulated run. */
+  readonly #viewBatch: Batch = { topics: new Set() };
+  readonly #otherBatch: Batch = { topics: new Set() };
   #closed = false;
 
   constructor(clock: Clock) {
@@ -38,11 +45,12 @@ export class Wakeups {
   /** Wakes the topic's waiters after a short batching delay. */
   wake(topic: string): void {
     if (!this.#waiting.has(topic)) return;
-    this.#woken.add(topic);
-    this.#timer ??= this.#clock.setTimer(batchMs, () => {
-      this.#timer = undefined;
-      const topics = [...this.#woken];
-      this.#woken.clear();
+    const batch = topic.startsWith(viewPrefix) ? this.#viewBatch : this.#otherBatch;
+    batch.topics.add(topic);
+    batch.timer ??= this.#clock.setTimer(batchMs, () => {
+      batch.timer = undefined;
+      const topics = [...batch.topics];
+      batch.topics.clear();
       for (const woken of topics) for (const done of [...(this.#waiting.get(woken) ?? [])]) done();
     });
   }
@@ -54,7 +62,7 @@ export class Wakeups {
   /** Releases all waiters. Later calls to `wait` resolve immediately. */
   close(): void {
     this.#closed = true;
-    this.#timer?.cancel();
+    for (const { timer } of [this.#viewBatch, this.#otherBatch]) timer?.cancel();
     for (const waiting of [...this.#waiting.values()]) for (const done of [...waiting]) done();
   }
 
@@ -70,7 +78,7 @@ export const rowsTopic = (clusterUid: string): string => `rows/${clusterUid}`;
 /** The list of silent machines changed. */
 export const silenceTopic = (clusterUid: string): string => `silence/${clusterUid}`;
 /** A cluster's rows changed, or one of its nodes reported. */
-export const viewTopic = (clusterUid: string): string => `view/${clusterUid}`;
+export const viewTopic = (clusterUid: string): string => viewPrefix + clusterUid;
 /** A machine's pending long poll may have to end. */
 export const machineTopic = (clusterUid: string, { slot, generation }: MachineId): string =>
   `${clusterUid}/${slot}@${generation}`;
