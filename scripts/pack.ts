@@ -19,6 +19,7 @@ import {
 } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { dashboardHtml } from '@skep/dashboard';
+import { writePlayground } from '@skep/playground';
 
 interface Workspace {
   readonly folder: string;
@@ -56,6 +57,7 @@ async function prepare(): Promise<void> {
     const outDir = resolve(output, name === manifest.name ? '.' : `node_modules/${name}`);
     compile(workspace, outDir, isLibrary);
     if (name === '@skep/dashboard') writeFileSync(join(outDir, 'src/page.html'), await dashboardHtml());
+    if (name === '@skep/playground') await writePlayground(join(outDir, 'src/site'));
   }
   const exports = isLibrary ? compiledPaths(manifest.exports, output) : {};
   if (manifest.name === '@skep/infra') {

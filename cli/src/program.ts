@@ -10,6 +10,7 @@ type Loader = () => Promise<(perform: Perform) => Command>;
 const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
   'Clusters:': {
     demo: async () => (await import('./commands/demo.ts')).demoCommand,
+    playground: async () => (await import('./commands/playground.ts')).playgroundCommand,
     up: async () => (await import('./commands/up.ts')).upCommand,
     down: async () => (await import('./commands/down.ts')).downCommand,
     status: async () => (await import('./commands/status.ts')).statusCommand,

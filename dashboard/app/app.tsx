@@ -31,7 +31,7 @@ export const App = () => (
   </>
 );
 
-const Overlays = () => (
+export const Overlays = () => (
   <>
     {openDialog.value}
     <p class="notice" role="status">
@@ -58,7 +58,7 @@ function Page() {
   );
 }
 
-const Empty = ({ title, children }: { title: string; children?: ComponentChildren }) => (
+export const Empty = ({ title, children }: { title: string; children?: ComponentChildren }) => (
   <section class="empty" id="stage">
     <h1>{title}</h1>
     {children}
@@ -138,21 +138,7 @@ function Clusters({ session: { hasStudies } }: { session: Session }) {
           ))}
           {isAdmin.value && <option value={newCluster}>New cluster…</option>}
         </select>
-        <nav aria-label="Views">
-          {Object.entries(viewNames).map(
-            ([each, label]) =>
-              (each !== 'experiments' || hasStudies) && (
-                <button
-                  type="button"
-                  key={each}
-                  aria-current={each === view.value}
-                  onClick={() => visit({ view: each })}
-                >
-                  {label}
-                </button>
-              ),
-          )}
-        </nav>
+        <Views {...{ hasStudies }} />
       </Bar>
       <main>
         {player?.live && <Refresher key={cluster?.uid} player={player} live={player.live} />}
@@ -174,7 +160,25 @@ function Clusters({ session: { hasStudies } }: { session: Session }) {
   );
 }
 
-function Playing({ player, loading }: { player: Player; loading: ComponentChildren }) {
+export const Views = ({ hasStudies }: { hasStudies: boolean }) => (
+  <nav aria-label="Views">
+    {Object.entries(viewNames).map(
+      ([each, label]) =>
+        (each !== 'experiments' || hasStudies) && (
+          <button
+            type="button"
+            key={each}
+            aria-current={each === view.value}
+            onClick={() => visit({ view: each })}
+          >
+            {label}
+          </button>
+        ),
+    )}
+  </nav>
+);
+
+export function Playing({ player, loading }: { player: Player; loading: ComponentChildren }) {
   const isReady = useComputed(() => player.source.version.value > 0).value;
   const lostAtMs = player.live?.lostAtMs.value;
   return (

@@ -12,14 +12,20 @@ const pathOf = (relative: string) => fileURLToPath(new URL(relative, import.meta
 /** Rejects if the sources have an error. */
 export async function dashboardHtml(): Promise<string> {
   if (existsSync(pathOf('page.html'))) return readFileSync(pathOf('page.html'), 'utf8');
+  return bundlePage(pathOf('../app/main.tsx'), pathOf('../app/styles/index.css'));
+}
+
+/** Builds one HTML file from a script that uses the dashboard's parts. It sees each of `constants` as a global. */
+export async function bundlePage(script: string, styles: string, constants: object = {}): Promise<string> {
   const esbuild = await import('esbuild');
   const routes = Object.entries(endpoints).map(([name, { method, path, response }]) => [
     name,
     { method, path, response: typeof response === 'string' ? response : undefined },
   ]);
+  const globals = Object.entries({ ...constants, SKEP_ROUTES: Object.fromEntries(routes) });
   const { outputFiles } = await esbuild.build({
-    entryPoints: [pathOf('../app/main.tsx'), pathOf('../app/styles/index.css')],
-    define: { SKEP_ROUTES: JSON.stringify(Object.fromEntries(routes)) },
+    entryPoints: [script, styles],
+    define: Object.fromEntries(globals.map(([name, value]) => [name, JSON.stringify(value)])),
     ...{ bundle: true, minify: true, format: 'iife', target: 'es2023', legalComments: 'eof' },
     ...{ outdir: 'page', write: false, logLevel: 'silent' },
   });

@@ -11,9 +11,10 @@ export const allowedImports: Readonly<Record<string, readonly string[]>> = {
   dashboard: ['contract'],
   server: ['control-api', 'experiments', 'dashboard'],
   sim: ['p2p-core', 'contract', 'node-agent', 'control-api', 'experiments'],
+  playground: ['contract', 'dashboard', 'sim'],
   lambdas: ['p2p-core', 'contract', 'control-api'],
   infra: ['lambdas'],
-  cli: ['p2p-core', 'contract', 'node-agent', 'control-api', 'experiments', 'server', 'sim'],
+  cli: ['p2p-core', 'contract', 'node-agent', 'control-api', 'experiments', 'server', 'sim', 'playground'],
 };
 
 /** Matches tests and their helpers, which may import anything. */
@@ -30,7 +31,7 @@ export const directIo = [
   '^control-api/src/launchers/(process|docker-engine|traffic-control)',
   '^sim/src/host/(real-world|real-world-trap|sim-host|digests)\\.ts$',
   '^lambdas/src/[a-z-]+/handler\\.ts$',
-  '^(infra|cli|server|dashboard/src)/',
+  '^(infra|cli|server|dashboard/src|playground/src)/',
 ].join('|');
 
 const inAnyOf = (folders: readonly string[]) => `^(${folders.join('|')})/`;

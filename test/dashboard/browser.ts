@@ -44,7 +44,7 @@ export class Tab {
     page.setDefaultTimeout(timeout);
     page.on('pageerror', (error) => tab.problems.push(String(error)));
     page.on('request', (request) => {
-      const isOwn = request.url().startsWith(new URL(url).origin) || /^(data|blob):/.test(request.url());
+      const isOwn = request.url().startsWith(new URL(url).origin) || /^(data|blob|file):/.test(request.url());
       if (!isOwn) tab.problems.push(`A request left the origin: ${request.url()}`);
     });
     await page.setViewport({ width: 1440, height: 900 });

@@ -1,4 +1,5 @@
 /** `skep demo`, which `npm start` also runs. The steps are in ../demo/demo.ts. */
+
 import { Command } from 'commander';
 import { absolutePath, parseInteger } from '../arguments.ts';
 import { parseContext } from '../aws/app-context.ts';
@@ -10,6 +11,7 @@ import { Demo } from '../demo/demo.ts';
 import type { Staged, StageFlags } from '../demo/stages.ts';
 import { exitCodeHelp } from '../exit-codes.ts';
 import { describeFailure } from '../failure.ts';
+import { servePlayground } from '../playground-server.ts';
 import { chosenRunner, type RunnerFlags, withRunnerOptions } from '../runners/registry.ts';
 import { createBoard } from '../terminal/board.ts';
 import { Interrupted } from '../terminal/interrupts.ts';
@@ -96,14 +98,15 @@ async function demonstrate(context: Context, flags: DemoFlags): Promise<undefine
 
 /** Waits for Ctrl-C, which counts as success. Rejects if the control API cannot be restarted. */
 async function stayUp(
-  { output, interrupts }: Context,
+  { host, output, interrupts }: Context,
   { session, cluster }: Staged,
   signal: AbortSignal,
 ): Promise<void> {
   output.note('The cluster keeps running until you press Ctrl-C:');
-  output.note(`  dashboard  ${await pageAddress(session, cluster)}`);
-  output.note(`  API        ${session.url}`);
-  output.note(`  API docs   ${session.url}/docs`);
+  output.note(`  dashboard   ${await pageAddress(session, cluster)}`);
+  output.note(`  API         ${session.url}`);
+  output.note(`  API docs    ${session.url}/docs`);
+  output.note(`  playground  ${await servePlayground(host)}`);
   await aborted(signal);
   if (!interrupts.signal.aborted) throw signal.reason;
 }

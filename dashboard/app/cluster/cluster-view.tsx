@@ -2,6 +2,7 @@
 import { useEffect, useRef } from 'preact/hooks';
 import { headlineOf } from '../model/headline.ts';
 import type { SignName } from '../model/lines.ts';
+import { isRunning, type NodeMoment } from '../model/moment.ts';
 import { Action, Dialog, show } from '../shell/dialog.tsx';
 import { amend } from '../shell/route.ts';
 import { Sign } from '../shell/sign.tsx';
@@ -80,19 +81,18 @@ function Side({ player }: { player: Player }) {
   );
 }
 
-/** The serving nodes of the present. The selected one comes first, so that dialogs propose it. */
-function targets({ recording }: Player, role?: string): string[] {
-  const leader = recording.story.leaderships.at(-1)?.leader;
-  const rank = (slot: string) =>
-    slot === selected.peek() ? 0 : slot === leader || slot === 'peer-1' ? 2 : 1;
-  return [...recording.nodes.values()]
-    .filter((node) => node.state === 'serving' && (role === undefined || node.role === role))
-    .map(({ slot }) => slot)
-    .sort((a, b) => rank(a) - rank(b));
+/** The nodes that a fault can hit. The selected one comes first, so that dialogs propose it. */
+function targets({ actionMoment: { nodes } }: Player, role?: string): string[] {
+  const rank = ({ slot, leads }: NodeMoment) =>
+    slot === selected.peek() ? 0 : leads || slot === 'peer-1' ? 2 : 1;
+  return nodes
+    .filter((node) => isRunning(node) && (role === undefined || node.role === role))
+    .sort((a, b) => rank(a) - rank(b))
+    .map(({ slot }) => slot);
 }
 
 function killLeader(player: Player): void {
-  const leader = player.recording.story.leaderships.at(-1)?.leader;
+  const { leader } = player.actionMoment;
   askFault(
     player,
     'crash',
@@ -114,9 +114,11 @@ function Toolbar({ player }: { player: Player }) {
         <Action onClick={() => addNode(player, 'index')}>Add an index node</Action>
         <Action onClick={() => askTests(cluster)}>Test the nodes</Action>
         <Action onClick={() => showDiagram(cluster)}>Space-time diagram</Action>
-        <Action kind="harm" onClick={() => deleteCluster(cluster)}>
-          Delete the cluster
-        </Action>
+        {!player.isSimulated && (
+          <Action kind="harm" onClick={() => deleteCluster(cluster)}>
+            Delete the cluster
+          </Action>
+        )}
       </div>
     </Dialog>
   );

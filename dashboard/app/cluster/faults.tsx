@@ -103,7 +103,15 @@ export function refusalOf({ recording: { spec } }: Player, kind: Kind): string |
 export function askFault(player: Player, kind: Kind, candidates: readonly string[]): void {
   const refusal = refusalOf(player, kind) ?? (candidates.length === 0 && 'The cluster has no such node now.');
   if (refusal) tell(refusal);
+  else if (kind === 'crash' && player.isSimulated) void attempt(() => killAtOnce(player, candidates[0]!));
   else show(<FaultDialog {...{ player, kind, candidates }} />);
+}
+
+async function killAtOnce({ recording }: Player, slot: string): Promise<string> {
+  await api.injectFault({ params: { cluster: recording.name }, body: { kind: 'crash', nodes: [slot] } });
+  amend({ node: undefined });
+  // The headline tells the result, and a notice would cover it.
+  return '';
 }
 
 function FaultDialog({
@@ -118,7 +126,8 @@ function FaultDialog({
   const [slot, setSlot] = useState(candidates[0]!);
   const [inject] = useState(() => injector(player.recording.name));
   const form = forms[kind];
-  const isLeader = player.recording.story.leaderships.at(-1)?.leader === slot;
+  const { leader } = player.actionMoment;
+  const isLeader = leader === slot;
 
   async function confirm(values: Values) {
     await inject(form.build([slot], values));
@@ -138,7 +147,9 @@ function FaultDialog({
           Node
           <select onChange={({ currentTarget }) => setSlot(currentTarget.value)}>
             {candidates.map((each) => (
-              <option key={each}>{each}</option>
+              <option key={each} value={each}>
+                {each === leader ? `${each}, the leader` : each}
+              </option>
             ))}
           </select>
         </label>

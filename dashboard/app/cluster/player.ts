@@ -1,6 +1,6 @@
 /** The playhead. It sets the moment for everything on the page. */
 import { computed, effect, signal } from '@preact/signals';
-import { momentOf } from '../model/moment.ts';
+import { type Moment, momentOf } from '../model/moment.ts';
 import { amend, route } from '../shell/route.ts';
 import { isAdmin } from '../shell/session.ts';
 import { prefersStillness } from '../shell/theme.ts';
@@ -65,6 +65,17 @@ export class Player {
   /** Whether the user may change the cluster. A change to the cluster of a run would spoil its results. */
   get allowsActions(): boolean {
     return this.live !== undefined && isAdmin.value && runOf(this.recording.name) === undefined;
+  }
+
+  /** In a simulated cluster, the user can undo an action by going back in time. */
+  get isSimulated(): boolean {
+    return this.live?.simulation !== undefined;
+  }
+
+  /** The moment to which an action applies: the playhead in a simulated cluster, and otherwise the present. */
+  get actionMoment(): Moment {
+    const nowMs = this.nowMs.peek();
+    return this.isSimulated ? this.moment.peek() : momentOf(this.recording, nowMs, nowMs);
   }
 
   /** Seconds of the recording per second. */

@@ -24,6 +24,7 @@ export class LiveSource implements Source {
   readonly version = signal(0);
   /** When the connection was lost, by `performance.now`. */
   readonly lostAtMs = signal<number | undefined>(undefined);
+  readonly simulation: Pick<Source, 'nowMs'> | undefined;
   readonly #params: { cluster: string };
   readonly #closing = new AbortController();
   /** The control API's clock minus `performance.now`. */
@@ -33,13 +34,16 @@ export class LiveSource implements Source {
   #lastSampleMs = 0;
   #redrawTimer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor({ name, createdAtMs, spec }: ClusterView) {
+  /** `simulation` is the clock of a simulated cluster. It may stand still, and its connection is never lost. */
+  constructor({ name, createdAtMs, spec }: ClusterView, simulation?: Pick<Source, 'nowMs'>) {
+    this.simulation = simulation;
     this.recording = new Recording({ name, startMs: createdAtMs, spec });
     this.#params = { cluster: name };
     void this.#follow();
   }
 
   nowMs(): number {
+    if (this.simulation !== undefined) return this.simulation.nowMs();
     if (this.#offsetMs === undefined) return this.recording.startMs;
     return (this.lostAtMs.peek() ?? performance.now()) + this.#offsetMs;
   }
@@ -79,7 +83,8 @@ export class LiveSource implements Source {
   /** Continues after the last event and the last sample, so that a new connection loses and repeats nothing. */
   async #read(): Promise<void> {
     const silence = new AbortController();
-    let timer = setTimeout(() => silence.abort(), maxSilenceMs);
+    const watch = () => setTimeout(() => this.simulation ?? silence.abort(), maxSilenceMs);
+    let timer = watch();
     try {
       const response = await api.streamEvents({
         params: this.#params,
@@ -92,7 +97,7 @@ export class LiveSource implements Source {
       for (let isFirst = true, chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
         this.#heardAtMs = performance.now();
         clearTimeout(timer);
-        timer = setTimeout(() => silence.abort(), maxSilenceMs);
+        timer = watch();
         for (const { type, data } of parser.push(chunk.value)) {
           if (type === 'event') this.#onEvent(JSON.parse(data));
           if (type === 'samples') this.#onSamples(JSON.parse(data));

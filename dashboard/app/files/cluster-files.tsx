@@ -28,7 +28,8 @@ export function ClusterFiles({ player }: { player: Player }) {
   const { recording, live } = player;
   const { torrents, torrent } = player.moment.value;
   const cluster = recording.name;
-  const canAct = player.allowsActions;
+  // A simulated cluster cannot take real files or hand them out.
+  const canAdd = player.allowsActions && !player.isSimulated;
 
   async function add(body: TorrentSource) {
     const { infoHash } = await api.importTorrent({ params: { cluster }, body, timeoutMs: Infinity });
@@ -40,9 +41,9 @@ export function ClusterFiles({ player }: { player: Player }) {
       <FilesLayout
         rows={torrents.map((each) => rowOf(player, each))}
         selected={torrent?.infoHash}
-        header={canAct && <AddBox {...{ add }} />}
+        header={canAdd && <AddBox {...{ add }} />}
         emptyText={
-          canAct
+          canAdd
             ? 'The cluster has no files. Add one, and all peers download it.'
             : 'The cluster has no files at this moment.'
         }
@@ -123,7 +124,13 @@ function Selected({ player, torrent }: { player: Player; torrent: RecordedTorren
   );
 }
 
-function Actions({ player: { recording, live }, torrent }: { player: Player; torrent: RecordedTorrent }) {
+function Actions({
+  player: { recording, live, isSimulated },
+  torrent,
+}: {
+  player: Player;
+  torrent: RecordedTorrent;
+}) {
   const { name, infoHash, settings, leeches = 'all' } = torrent;
   const params = { cluster: recording.name, infoHash };
 
@@ -168,9 +175,11 @@ function Actions({ player: { recording, live }, torrent }: { player: Player; tor
   const stopped = !settings?.stopped;
   return (
     <>
-      <Action onClick={() => show(<SaveDialog {...{ name }} load={() => api.copyTorrent({ params })} />)}>
-        Save to this computer
-      </Action>
+      {!isSimulated && (
+        <Action onClick={() => show(<SaveDialog {...{ name }} load={() => api.copyTorrent({ params })} />)}>
+          Save to this computer
+        </Action>
+      )}
       <Action
         onClick={() =>
           attempt(() => change({ stopped }).then(() => `${stopped ? 'Stopping' : 'Resuming'} ${name}.`))

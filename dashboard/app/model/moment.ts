@@ -75,6 +75,10 @@ const lifeByNodeState: Readonly<Record<NodeView['state'], Life>> = {
   ...{ dead: 'dead', failed: 'failed', stopped: 'stopped' },
 } as const;
 
+/** Whether the node has a machine that has started and is not known to be dead. */
+export const isRunning = ({ state }: NodeMoment) =>
+  ['serving', 'suspected', 'silent', 'paused', 'cut'].includes(state);
+
 export const isOpen = (healing: Healing, timeMs: number) => timeMs < (healing.endMs ?? Infinity);
 
 /** `nowMs` is the present of a live cluster. `infoHash` selects a torrent; the default is the newest. */

@@ -13,6 +13,10 @@ export interface Route {
   readonly t?: string;
   readonly node?: string;
   readonly torrent?: string;
+  /** These three describe a run in the playground. */
+  readonly scenario?: string;
+  readonly seed?: string;
+  readonly changes?: string;
 }
 
 /** The secrets of the last link that had any. They never stay in the URL. */
@@ -56,7 +60,8 @@ export function visit(changes: Route): void {
 export const visitCluster = (which: Pick<Route, 'cluster' | 'run' | 't'>) =>
   visit({ view: 'cluster', run: undefined, t: undefined, node: undefined, torrent: undefined, ...which });
 
-export const linkTo = (changes: Route = {}) => location.origin + urlOf({ ...route.peek(), ...changes });
+export const linkTo = (changes: Route = {}) =>
+  new URL(urlOf({ ...route.peek(), ...changes }), location.href).href;
 
 readUrl();
 addEventListener('hashchange', readUrl);

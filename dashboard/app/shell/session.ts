@@ -9,8 +9,10 @@ const requestTimeoutMs = 30_000;
 const retryMs = 1_000;
 
 /** `unreachable` lasts until the first answer. */
-export const session = signal<Session | 'loading' | 'unreachable' | 'refused'>('loading');
-export const isAdmin = computed(() => typeof session.value === 'object' && session.value.role === 'admin');
+export const session = signal<Session | 'loading' | 'unreachable' | 'refused' | 'simulated'>('loading');
+export const isAdmin = computed(() =>
+  typeof session.value === 'object' ? session.value.role === 'admin' : session.value === 'simulated',
+);
 /** Why the last link did not sign in as the admin. */
 export const signInProblem = signal<string | undefined>(undefined);
 
@@ -34,7 +36,7 @@ function fetchWith(tokenOf: () => string | undefined): Fetch {
 }
 
 const clientWith = (given: string | undefined) => clientOver(fetchWith(() => given));
-const send = fetchWith(() => token);
+let send = fetchWith(() => token);
 
 export const api = clientOver(async (url, init) => {
   const response = await send(url, init);
@@ -122,6 +124,15 @@ async function useLink({ token: given, code }: typeof linkSecrets.value): Promis
   await resume();
 }
 
-effect(() => void useLink(linkSecrets.value));
-// Another tab has signed in or out.
-addEventListener('storage', () => Promise.resolve(resuming).then(resume));
+/** Connects the page to the control API that served it. */
+export function connectToServer(): void {
+  effect(() => void useLink(linkSecrets.value));
+  // Another tab has signed in or out.
+  addEventListener('storage', () => Promise.resolve(resuming).then(resume));
+}
+
+/** Connects the page to a simulated control API, which needs no sign-in. */
+export function connectTo(simulated: Fetch): void {
+  send = simulated;
+  session.value = 'simulated';
+}

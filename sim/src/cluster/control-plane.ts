@@ -36,6 +36,8 @@ const adminAddress = '10.0.0.2';
 const secondAddress = '10.0.0.3';
 const port = 7700;
 const adminToken = 'admin-token-of-the-simulation';
+const adminHeaders = { authorization: `Bearer ${adminToken}` };
+const baseUrl = `http://${controlAddress}:${port}`;
 const startRetryMs = 500;
 
 export class ControlPlane {
@@ -45,6 +47,8 @@ export class ControlPlane {
   readonly #options: ControlOptions;
   #host: SimHost;
   #second: SimHost | undefined;
+  /** The handler of the first control API's newest process. */
+  #handler: HttpHandler | undefined;
 
   constructor(components: ControlComponents, options: ControlOptions = {}) {
     this.#components = components;
@@ -64,6 +68,18 @@ export class ControlPlane {
   /** A client of the second control API. Undefined unless that process is running. */
   get secondClient(): ApiClient | undefined {
     return this.#second?.state === 'running' ? this.#clientOf(secondAddress) : undefined;
+  }
+
+  /** Sends a request as the admin, over the simulated network. `body` is JSON. */
+  fetch(path: string, { method, body }: { method: string; body?: string | undefined }): Promise<Response> {
+    const headers = { ...adminHeaders, 'content-type': 'application/json' };
+    return this.adminHost.http.fetch(baseUrl + path, { method, headers, body });
+  }
+
+  /** Hands a GET request of the admin straight to the control API. It leaves no mark in the trace. */
+  async inspect(path: string): Promise<Response> {
+    const request = new Request(baseUrl + path, { headers: adminHeaders });
+    return this.#handler!(request, { host: adminAddress, port });
   }
 
   /** Whether a second control API has ever run. */
@@ -133,12 +149,13 @@ export class ControlPlane {
       {
         adminToken,
         version: 'simulated',
-        baseUrl: () => `http://${controlAddress}:${port}`,
+        baseUrl: () => baseUrl,
         masterSecret: new Uint8Array(32).fill(7),
         onError: (message) => log(`control API: ${message}`),
       },
     );
     await api.start();
+    if (machine !== this.#second) this.#handler = api.handler;
     const handler = this.#delayed(host, hooks.layer?.(api.handler) ?? api.handler);
     await host.http.serve({ host: machine.address, port }, observe(handler));
     log(machine === this.#second ? 'a second control API is listening' : 'the control API is listening');

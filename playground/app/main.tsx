@@ -1,0 +1,134 @@
+/** The dashboard with a simulated cluster, and a lesson beside it. */
+import { computed } from '@preact/signals';
+import { Empty, Overlays, Playing, Views } from '@skep/dashboard/app/app.tsx';
+import { Refresher } from '@skep/dashboard/app/cluster/use-player.ts';
+import { formatClock } from '@skep/dashboard/app/model/format.ts';
+import { Bar } from '@skep/dashboard/app/shell/bar.tsx';
+import { Action, Problem } from '@skep/dashboard/app/shell/dialog.tsx';
+import { amend, route, visit } from '@skep/dashboard/app/shell/route.ts';
+import { connectTo } from '@skep/dashboard/app/shell/session.ts';
+import { render } from 'preact';
+import { current, followUrl, restart, scenarioId, seed, simulatedFetch } from './run.ts';
+import { scenarios } from './scenarios.ts';
+
+const lessons = Object.keys(scenarios).filter((id) => scenarios[id]!.isLesson);
+const labelOf = (id: string) =>
+  `${lessons.includes(id) ? `${lessons.indexOf(id) + 1}. ` : ''}${scenarios[id]!.title}`;
+const fresh = { changes: undefined, t: undefined, node: undefined };
+const open = (scenario: string) => visit({ scenario, view: scenarios[scenario]!.view, ...fresh });
+// These change many times a second, so only their own text is redrawn.
+const time = computed(() => formatClock(current.value!.clock.value.nowMs));
+const traceHash = computed(() => current.value!.clock.value.traceHash);
+
+/** A copied link shows the moment on the screen. */
+function linked() {
+  const player = current.peek()!.player.peek();
+  const t = player && String(Math.floor(player.timeMs.peek() - player.recording.startMs) / 1_000);
+  return { scenario: scenarioId.peek(), seed: seed.peek(), t };
+}
+
+const Playground = () => (
+  <>
+    <Bar {...{ linked }}>
+      <select
+        class="which"
+        aria-label="Scenario"
+        value={scenarioId.value}
+        onChange={({ currentTarget }) => open(currentTarget.value)}
+      >
+        {Object.keys(scenarios).map((id) => (
+          <option key={id} value={id}>
+            {labelOf(id)}
+          </option>
+        ))}
+      </select>
+      <Views hasStudies={false} />
+    </Bar>
+    <main class="playground">
+      <Lesson key={scenarioId.value} />
+      <Stage />
+    </main>
+    <Overlays />
+  </>
+);
+
+function Lesson() {
+  const id = scenarioId.value;
+  const { text, tries, twin, isLesson } = scenarios[id]!;
+  const next = isLesson ? lessons[lessons.indexOf(id) + 1] : undefined;
+  return (
+    <aside class="lesson" aria-label="Lesson">
+      <h2>{labelOf(id)}</h2>
+      {text.map((paragraph) => (
+        <p key={paragraph}>{paragraph}</p>
+      ))}
+      <h3>Try it</h3>
+      <ol>
+        {tries.map(([task, result]) => (
+          <li key={task}>
+            {task}
+            <details>
+              <summary>What happens?</summary>
+              {result}
+            </details>
+          </li>
+        ))}
+      </ol>
+      <div class="row">
+        {twin && <Action onClick={() => open(twin.id)}>{twin.label}</Action>}
+        <Action onClick={restart}>Start again</Action>
+        {next && (
+          <Action kind="strong" onClick={() => open(next)}>
+            Next lesson
+          </Action>
+        )}
+      </div>
+      <footer>
+        <p>
+          This tab runs Skep’s real code on a simulated network. The same seed and changes repeat a run
+          exactly.
+        </p>
+        <label class="field">
+          Random seed
+          <input
+            value={seed.value}
+            onChange={({ currentTarget }) => visit({ seed: currentTarget.value || undefined, ...fresh })}
+          />
+        </label>
+        <p>
+          Trace at {time}: <code>{traceHash}</code>
+        </p>
+      </footer>
+    </aside>
+  );
+}
+
+function Stage() {
+  const run = current.value!;
+  const [player, problem] = [run.player.value, run.problem.value];
+  if (problem !== undefined)
+    return (
+      <Empty title="This run cannot continue">
+        <Problem text={problem} />
+        <Action onClick={restart}>Start again</Action>
+      </Empty>
+    );
+  const loading = (
+    <Empty title="Running the simulation up to this moment…">
+      <p>{time}</p>
+    </Empty>
+  );
+  if (player === undefined) return loading;
+  return (
+    <>
+      <Refresher {...{ player }} live={player.live!} />
+      <Playing {...{ player, loading }} />
+    </>
+  );
+}
+
+if (route.peek().view === undefined) amend({ view: scenarios[scenarioId.peek()]!.view });
+connectTo(simulatedFetch);
+followUrl();
+document.title = 'Skep playground';
+render(<Playground />, document.getElementById('app')!);

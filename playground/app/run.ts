@@ -1,0 +1,158 @@
+/** The run that the URL describes. It follows real time while the playhead is at the present, and rests otherwise. */
+import { computed, effect, signal } from '@preact/signals';
+import type { ClusterView, Fetch } from '@skep/contract';
+import { Player } from '@skep/dashboard/app/cluster/player.ts';
+import { LiveSource } from '@skep/dashboard/app/cluster/source.ts';
+import { amend, route } from '@skep/dashboard/app/shell/route.ts';
+import type { ApiCall, Change } from '@skep/sim';
+import { isChange } from '@skep/sim/playground/changes';
+import type { Clock } from '../worker/protocol.ts';
+import { decodeChanges, encodeChanges } from './link.ts';
+import { scenarios } from './scenarios.ts';
+import { Simulator } from './simulator.ts';
+
+export const scenarioId = computed(() => {
+  const { scenario = '' } = route.value;
+  return Object.hasOwn(scenarios, scenario) ? scenario : 'spread';
+});
+export const seed = computed(() => route.value.seed ?? '1');
+/** The run on the screen. */
+export const current = signal<Run | undefined>(undefined);
+
+/** The page draws a moment from reports that come a little later. */
+const lookAheadMs = 2_000;
+const maxLinkedMs = 3_600_000;
+/** While it catches up, the run shows its progress at this interval of virtual time. */
+const catchUpMs = 1_000;
+/** If frames are further apart than this, as in a hidden tab, the run does not make up for it. */
+const maxLagMs = 250;
+
+const nextFrame = () => new Promise<number>(requestAnimationFrame);
+
+class Run {
+  /** Undefined until the run has reached its first moment. */
+  readonly player = signal<Player | undefined>(undefined);
+  readonly clock = signal<Clock>({ nowMs: 0, startWallTimeMs: 0, traceHash: '' });
+  readonly problem = signal<string | undefined>(undefined);
+  readonly #scenarioId = scenarioId.peek();
+  readonly #seed = seed.peek();
+  readonly #simulator = new Simulator();
+  #encoded = route.peek().changes;
+  #changes: Change[] = [];
+  /** Changes that wait for the end of the current step. */
+  readonly #unsent: (() => void)[] = [];
+  #unansweredCount = 0;
+  /** The virtual time at which the page's timeline starts. */
+  #createdMs = 0;
+  #isClosed = false;
+
+  /** The run hurries to `startMs` of virtual time before it shows anything. */
+  constructor(startMs = 0) {
+    this.#follow(startMs).catch((error: Error) => {
+      this.problem.value = error.message;
+    });
+  }
+
+  /** Whether the URL still describes this run. */
+  get isWanted(): boolean {
+    return (
+      scenarioId.value === this.#scenarioId &&
+      seed.value === this.#seed &&
+      route.value.changes === this.#encoded
+    );
+  }
+
+  fetch(call: ApiCall, signal?: AbortSignal): Promise<Response> {
+    if (!isChange(call)) return this.#simulator.call({ kind: 'read', path: call.path }, signal);
+    const playheadMs = this.#playheadMs();
+    const atMs = Math.min(playheadMs ?? Infinity, this.clock.peek().nowMs);
+    const hasFuture = playheadMs !== undefined || this.#changes.some((change) => change.atMs > atMs);
+    if (call.method === 'GET' || !hasFuture) return this.#change(call);
+    // The change replaces everything that came after this moment.
+    const changes = encodeChanges(this.#changes.filter((change) => change.atMs < atMs));
+    this.#encoded = changes;
+    amend({ changes, t: undefined });
+    return show(new Run(atMs)).#change(call);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.player.peek()?.close();
+    this.#simulator.close();
+  }
+
+  #playheadMs(): number | undefined {
+    const { t } = route.peek();
+    return t === undefined ? undefined : this.#createdMs + Math.min(maxLinkedMs, 1_000 * (Number(t) || 0));
+  }
+
+  async #change(call: ApiCall): Promise<Response> {
+    this.#unansweredCount++;
+    const answer = new Promise<Response>((resolve) =>
+      this.#unsent.push(() => {
+        this.#changes.push({ ...call, atMs: this.clock.peek().nowMs });
+        this.#encoded = encodeChanges(this.#changes);
+        amend({ changes: this.#encoded });
+        resolve(this.#simulator.call({ kind: 'change', call }));
+      }),
+    );
+    return answer.finally(() => this.#unansweredCount--);
+  }
+
+  async #advance(toMs: number): Promise<void> {
+    this.clock.value = await this.#simulator.run({ kind: 'advance', toMs });
+  }
+
+  async #follow(startMs: number): Promise<void> {
+    const { setup } = scenarios[this.#scenarioId]!;
+    const nowMs = () => this.clock.peek().nowMs;
+    this.#changes = decodeChanges(this.#encoded);
+    const order = { setup, seed: this.#seed, changes: this.#changes, pageUrl: location.href };
+    this.clock.value = await this.#simulator.run({ kind: 'open', ...order });
+    const { startWallTimeMs } = this.clock.peek();
+    const cluster: ClusterView = await (
+      await this.fetch({ method: 'GET', path: `/v1/clusters/${setup.cluster.name}` })
+    ).json();
+    this.#createdMs = cluster.createdAtMs - startWallTimeMs;
+    const playheadMs = this.#playheadMs();
+    const firstMs = playheadMs === undefined ? startMs : playheadMs + lookAheadMs;
+    while (nowMs() < firstMs) await this.#advance(Math.min(firstMs, nowMs() + catchUpMs));
+    const player = new Player(new LiveSource(cluster, { nowMs: () => startWallTimeMs + nowMs() }));
+    this.player.value = player;
+
+    for (let dueMs = nowMs(), frameMs = await nextFrame(); !this.#isClosed; ) {
+      for (const send of this.#unsent.splice(0)) send();
+      const [lastFrameMs, speed] = [frameMs, player.speed.peek()];
+      const next = nextFrame();
+      if (dueMs > nowMs()) await this.#advance(dueMs);
+      frameMs = await next;
+      const pace = speed === 'auto' ? 1 : speed;
+      if (player.isFollowing.peek() || this.#unansweredCount > 0)
+        dueMs += pace * Math.min(maxLagMs, frameMs - lastFrameMs);
+    }
+  }
+}
+
+function show(run: Run): Run {
+  current.peek()?.close();
+  current.value = run;
+  return run;
+}
+
+/** Starts the scenario again, without changes. */
+export function restart(): void {
+  const before = current.peek();
+  amend({ changes: undefined, t: undefined, node: undefined });
+  if (current.peek() === before) show(new Run());
+}
+
+/** The dashboard's way to the simulated control API. */
+export const simulatedFetch: Fetch = (path, { method, body, signal }) =>
+  current.peek()!.fetch({ method, path, body }, signal);
+
+/** Shows the run of the URL, now and after each change to the URL. */
+export function followUrl(): void {
+  effect(() => {
+    if (!current.value?.isWanted) show(new Run());
+  });
+}

@@ -1,0 +1,210 @@
+/** The playground's clusters, and the text beside each. scenarios.long.test.ts checks what the texts promise. */
+import type { PlaygroundSetup } from '@skep/sim';
+
+export interface Scenario {
+  readonly title: string;
+  /** The guided lessons come first in the menu, and are numbered. */
+  readonly isLesson: boolean;
+  readonly setup: PlaygroundSetup;
+  /** The view in which the scenario opens. @default 'cluster' */
+  readonly view?: 'files';
+  readonly text: readonly string[];
+  /** Things to try, each with the result that the visitor should see. */
+  readonly tries: readonly (readonly [task: string, result: string])[];
+  /** A scenario that differs in one setting. */
+  readonly twin?: { readonly id: string; readonly label: string };
+}
+
+const [KiB, MiB] = [2 ** 10, 2 ** 20];
+const base = { name: 'hive', bootstrap: 3, network: { latencyMs: 20 } };
+const film = (bytes: number, pieceSize: number, seeders = 1) => ({ name: 'film', bytes, pieceSize, seeders });
+
+const sybilSetup = (reputation: 'none' | 'shares'): PlaygroundSetup => ({
+  cluster: {
+    ...{ ...base, peers: 16, reputation, uploadBytesPerSecond: 40 * KiB },
+    attackers: [{ behaviour: 'sybil', peers: 1, identities: 40, groups: 1 }],
+  },
+  file: film(2 * MiB, 32 * KiB, 3),
+});
+
+export const scenarios: Readonly<Record<string, Scenario>> = {
+  spread: {
+    title: 'How a file spreads',
+    isLesson: true,
+    setup: {
+      cluster: { ...base, peers: 19, uploadBytesPerSecond: 512 * KiB },
+      file: film(24 * MiB, 128 * KiB),
+    },
+    text: [
+      'Each hexagon is a computer, called a peer. At first only peer-1, the seed, has the file. The other 18 peers want it.',
+      'The seed needs 48 s to upload one copy. As a web server, it would need 14 minutes for all 18.',
+      'BitTorrent cuts the file into pieces. A peer that has one piece passes it on at once, so every downloader adds its own upload to the swarm.',
+    ],
+    tries: [
+      ['Watch the hexagons fill.', 'All 18 copies take about a minute, not much longer than one.'],
+      [
+        'Select peer-1, and then another peer. Compare their “Out”.',
+        'A downloader uploads about as fast as the seed.',
+      ],
+      [
+        'Drag the timeline back to 0:20. Select peer-1, and choose “Slow down”.',
+        'The run continues from there with your change, and the whole swarm slows down.',
+      ],
+    ],
+  },
+  rarest: {
+    title: 'Rarest first',
+    isLesson: true,
+    view: 'files',
+    setup: {
+      cluster: { ...base, peers: 11, heal: ['bootstrap'], uploadBytesPerSecond: 256 * KiB },
+      file: film(12 * MiB, 256 * KiB),
+    },
+    text: [
+      'Each row is a peer, and each column is a piece of the file.',
+      'If all peers downloaded from left to right, they would all have the same pieces and nothing to trade. So a peer asks for the piece that the fewest of its neighbours have.',
+      'The seed then sends each piece only about once, and the swarm makes the other copies.',
+    ],
+    tries: [
+      ['Watch the columns.', 'They fill in no order. Each new piece quickly reaches all rows.'],
+      [
+        'In the Cluster view, drag the timeline back to 0:30. Select peer-1 and kill it.',
+        'The downloads stop at less than half. Only the seed had the other pieces, and this cluster does not replace peers.',
+      ],
+    ],
+  },
+  choking: {
+    title: 'What choking does',
+    isLesson: true,
+    setup: {
+      cluster: {
+        ...{ ...base, peers: 35, seedForMs: 0, uploadBytesPerSecond: 40 * KiB },
+        attackers: [{ behaviour: 'free-ride', peers: 10 }],
+      },
+      file: film(3 * MiB, 64 * KiB, 3),
+    },
+    text: [
+      'A peer uploads to only five others at a time. It refuses the rest, which is called choking.',
+      'Four of the five places go to the peers that send it the most. The fifth goes to a random peer, so that newcomers can start.',
+      'Here, peers 26 to 35 are free riders: they download, but never upload. Every peer leaves when it has the file.',
+    ],
+    tries: [
+      [
+        'Compare the last ten peers in the list with the others.',
+        'The free riders fall behind, because they get only the random places and the seeds’ turns.',
+      ],
+      ['Select peer-5, and choose “Reputation”.', 'It has sent the most to the peers that gave it the most.'],
+    ],
+  },
+  silence: {
+    title: 'How silence becomes a verdict',
+    isLesson: true,
+    setup: { cluster: { ...base, bootstrap: 5, peers: 7 } },
+    text: [
+      'The five circles are bootstrap nodes. They form a ring, and keep asking each other “Are you there?”.',
+      'A node that does not answer may be dead, or only slow. Nobody can tell the difference. So the others first suspect it, and ask it again by other routes.',
+      'If it stays silent for the grace period of 6 s, they declare it dead and replace it. A longer grace period makes fewer mistakes, but heals more slowly.',
+    ],
+    tries: [
+      [
+        'Select a circle that does not lead, and pause it for 4s.',
+        'It becomes suspected, and is cleared when it answers again.',
+      ],
+      ['Pause it for 15s.', 'The ring declares it dead and replaces it, although it was only slow.'],
+      [
+        'Now kill one.',
+        'The verdict comes at once. A refused connection proves the death, so nobody has to wait.',
+      ],
+    ],
+  },
+  election: {
+    title: 'How a leader is elected',
+    isLesson: true,
+    setup: {
+      cluster: { ...base, bootstrap: 5, peers: 7, uploadBytesPerSecond: 256 * KiB },
+      file: film(16 * MiB, 64 * KiB),
+    },
+    text: [
+      'The solid circle is the leader. Only the leader may ask for a new machine, so that no dead node is replaced twice.',
+      'When the leader dies, another node starts a new term and asks for votes. Each node votes once per term. With three of the five votes it wins, so a term cannot have two winners.',
+      'The winner then gets the lease from the control API. A lease is the right to act for 5 s, and its arc shows how much is left. Finally, the new leader has the old one replaced.',
+    ],
+    tries: [
+      [
+        'Choose “Kill the leader”, and then “Replay this”.',
+        'The replay slows down for the election. The card on the right shows each step. The downloads do not notice.',
+      ],
+      [
+        'Choose “Cut a node off”, and pick the leader.',
+        'It still runs, but cannot renew its lease. The others wait for that lease to end, and then elect a new leader.',
+      ],
+    ],
+  },
+  sybils: {
+    title: 'What fake identities gain',
+    isLesson: true,
+    setup: sybilSetup('none'),
+    twin: { id: 'sybils-defended', label: 'Run it with the defence' },
+    text: [
+      'Addresses are cheap. Here, peer-16 pretends to be 40 more peers, which take data and give nothing. This is a Sybil attack.',
+      'The honest peers treat every address as a person. So the attacker gets most of the seeds’ turns, and most of the random upload places.',
+      'Skep’s defence counts a whole network of addresses as one. It also divides a peer’s praise among all the peers that it names.',
+    ],
+    tries: [
+      [
+        'Select peer-1, and choose “Reputation”.',
+        'The addresses that start with 100.64 are the fakes. Look at how much the seed has sent them.',
+      ],
+      [
+        'Note how far the downloads are at 1:00. Then run it with the defence.',
+        'Without the defence, they have about two thirds by then. With it, they are done.',
+      ],
+    ],
+  },
+  'sybils-defended': {
+    title: 'Fake identities, with the defence',
+    isLesson: false,
+    setup: sybilSetup('shares'),
+    twin: { id: 'sybils', label: 'Run it without the defence' },
+    text: [
+      'This is the same attack with the same seed. The 40 fakes share one network, so together they count as one peer.',
+      'The defence limits the gain, but does not remove it. The fakes still take every upload place that nobody else wants.',
+    ],
+    tries: [
+      [
+        'Compare the downloads at 1:00 with the run without the defence.',
+        'Here they are done. There they have about two thirds.',
+      ],
+    ],
+  },
+  search: {
+    title: 'Search with index nodes',
+    isLesson: false,
+    view: 'files',
+    setup: { cluster: { ...base, index: 2, peers: 4 }, file: film(4 * MiB, 256 * KiB) },
+    text: [
+      'Two index nodes keep the list of shared files, each in its own SQLite database. They copy changes from each other.',
+    ],
+    tries: [
+      [
+        'Search for “film”. In the Cluster view, kill index-1. Then search again.',
+        'The search still finds the file.',
+      ],
+    ],
+  },
+  large: {
+    title: 'Fifty nodes',
+    isLesson: false,
+    setup: {
+      cluster: { ...base, bootstrap: 5, peers: 45, uploadBytesPerSecond: 256 * KiB },
+      file: film(16 * MiB, 64 * KiB),
+    },
+    text: ['This larger cluster has no lesson. Break it as you like.'],
+    tries: [
+      [
+        'Kill three of the five bootstrap nodes quickly.',
+        'The ring has no majority. After 15 s, the control API replaces them itself.',
+      ],
+    ],
+  },
+};
