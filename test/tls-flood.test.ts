@@ -62,9 +62,12 @@ it('closes a connection that sends invalid TLS after the handshake', async () =>
   await closed(raw);
 });
 
-it('serves another client before a backlog of handshakes', async () => {
+it.each([
+  ['one address', () => '127.0.0.1'],
+  ['many loopback addresses', (place: number) => `127.0.1.${place + 1}`],
+])('serves another client before a backlog of handshakes from %s', async (_, addressOf) => {
   const hello = await recordHello();
-  const flood = Array.from({ length: 200 }, () => open());
+  const flood = Array.from({ length: 200 }, (_, place) => open(addressOf(place)));
   // The server accepts connections in order, so it has accepted them all when it answers this request.
   await post('', {});
   let answered = 0;

@@ -8,6 +8,7 @@ import { Duplex } from 'node:stream';
 import type { SecureContext, TLSSocket } from 'node:tls';
 import type { ServerIdentity } from '../host.ts';
 import { FairQueue } from './fair-queue.ts';
+import { clientOf } from './http-connections.ts';
 
 /** A browser's post-quantum hello has about 2 kB. A HelloRetryRequest makes the client send a second hello. */
 const MAX_HANDSHAKE_BYTES = 8 * 1024;
@@ -52,7 +53,7 @@ export class TlsGate {
       if (encrypted === undefined && raw.readableLength > bytesLeft) return void raw.destroy();
       if (isQueued) return;
       isQueued = true;
-      dequeue = this.#queue.add(raw.remoteAddress ?? '', step);
+      dequeue = this.#queue.add(clientOf(raw), step);
     };
     const step = (): void => {
       isQueued = false;
