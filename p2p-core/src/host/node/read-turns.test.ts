@@ -145,3 +145,24 @@ test.each([1, 0.5])(
     await host.close();
   },
 );
+
+test('two busy connections do not take all turns from the other busy ones', async () => {
+  const host = createNodeHost({ workers: 1 });
+  const readers: TcpConnection[] = [];
+  const listener = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, (connection) => ({
+    onBytes: (view) => {
+      readers.push(connection);
+      const untilMs = performance.now() + 60;
+      while (performance.now() < untilMs);
+      return view.length;
+    },
+    onClose: () => {},
+  }));
+  const flood = new Uint8Array(20_000_000);
+  const sockets = Array.from({ length: 6 }, () => connect(listener.local).on('error', () => {}));
+  for (const socket of sockets) socket.write(flood);
+  await expect.poll(() => readers.length, { timeout: 10_000 }).toBeGreaterThan(24);
+  for (const socket of sockets) socket.destroy();
+  await host.close();
+  expect(new Set(readers).size).toBe(6);
+});

@@ -70,6 +70,9 @@ export class ReadTurns {
     for (const reader of this.#readers) if (reader !== last) reader.resumeReading();
     // The reader that used up this turn skips the next turn. Otherwise the operating system would report its
     // socket first again, and it could starve the other readers.
-    setImmediate(() => last.resumeReading());
+    setImmediate(() => {
+      // After another full turn, it resumes with all others, in its place.
+      if (!this.isUsedUp) last.resumeReading();
+    });
   }
 }
