@@ -21,3 +21,17 @@ it('keeps a bounded number of points when 1,000 nodes download for an hour', () 
   expect(all[0]!.at('haveBytes', 1_800_000)).toBeCloseTo(1_800_000);
   expect(all[0]!.points.filter(({ atMs }) => atMs < 1_800_000).length).toBeGreaterThan(20);
 });
+
+it('still knows the leader after it has dropped old events', () => {
+  const recording = new Recording({ name: 'hive', startMs: 0 });
+  recording.addEvent({
+    atMs: 0,
+    kind: 'lease-granted',
+    slot: 'bootstrap-2',
+    generation: 1,
+    data: { term: 3 },
+  });
+  for (let atMs = 1; atMs < 50_000; atMs++) recording.addEvent({ atMs, kind: 'note', data: {} });
+  expect(recording.gapsMs).not.toEqual([]);
+  expect(recording.story.leaderships.at(-1)).toMatchObject({ leader: 'bootstrap-2', term: 3 });
+});

@@ -91,8 +91,10 @@ export class Recording {
         lengthBytes: 0,
       });
     if (this.#events.length > maxEvents) {
-      this.#events = this.#events.slice(maxEvents / 3);
+      const dropped = this.#events.splice(0, maxEvents / 3);
       this.gapsMs.push(this.#events[0]!.atMs);
+      // A leader can stay for longer than the page keeps events.
+      this.#events.unshift(...dropped.filter(({ kind }) => kind === 'lease-granted').slice(-1));
     }
     this.#derived = undefined;
   }
