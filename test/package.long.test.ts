@@ -170,6 +170,11 @@ describe('the installed packages', { timeout: 180_000 }, () => {
     expect(JSON.parse(await skep('run', 'study.yaml', '--json'))).toMatchObject({ verdict: 'passed' });
   });
 
+  it('write the playground', async () => {
+    await skep('playground', '--build', 'site');
+    expect(read(project, 'site/index.html')).toContain('How a leader is elected');
+  });
+
   it('run the example from the library’s README', async () => {
     await run('node', ['example.ts']);
     expect(read(project, 'copy/data.bin')).toBe(projectFiles['files/data.bin']);
