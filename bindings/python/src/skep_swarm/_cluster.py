@@ -1,0 +1,201 @@
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, cast
+
+from . import models
+from ._api import Api
+from ._command import Daemon, StrPath, options, run
+from ._errors import SkepError
+from ._waiting import poll
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+
+class Cluster:
+    """A running cluster. Get one from `Cluster.start` or `Cluster.connect`. Timeouts are in seconds."""
+
+    def __init__(self, api: Api, name: str, daemon: Daemon | None = None) -> None:
+        self.api = api
+        self.name = name
+        self._daemon = daemon
+
+    @classmethod
+    def start(cls, *, timeout: int = 120, **spec: Unpack[models.ClusterSpecInput]) -> Cluster:
+        """Starts a cluster of local processes, and waits until all nodes are serving.
+
+        The keywords are the fields of a cluster spec, such as `peers=3`. The cluster has its own control API,
+        so it does not affect the clusters of `skep up`.
+        """
+        daemon = Daemon(["up", *options(json=True, timeout=timeout)], ["down"], spec=spec)
+        return cls(daemon.api, daemon.result["cluster"]["name"], daemon)
+
+    @classmethod
+    def connect(
+        cls, name: str | None = None, *, url: str | None = None, token_file: StrPath | None = None
+    ) -> Cluster:
+        """Connects to an existing cluster. `close` leaves it running.
+
+        Without `url`, it finds the control API of `skep up`, `skep demo` or `skep connect`. With `url`, the
+        token comes from `token_file` or SKEP_TOKEN. `name` is optional if there is only one cluster.
+        """
+        if url is None:
+            url = run("status", "--json")["api"]
+            token_file = token_file or _find_token_file(url)
+        api = Api(url, Path(token_file).read_text() if token_file else os.environ.get("SKEP_TOKEN", ""))
+        names = [cluster["name"] for cluster in api.request("GET", "/v1/clusters")]
+        if name is None and len(names) == 1:
+            name = names[0]
+        if name is None or name not in names:
+            advice = (
+                f"Pass one of these names: {', '.join(names)}." if names else "Create one with `skep up`."
+            )
+            raise SkepError(f"No single cluster at {api.url} matches. {advice}", "not-found")
+        return cls(api, name)
+
+    def close(self) -> None:
+        """Stops a cluster from `start` and deletes its data."""
+        if self._daemon is not None:
+            self._daemon.close()
+
+    def __enter__(self) -> Cluster:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    def __repr__(self) -> str:
+        return f"<Cluster {self.name} at {self.api.url}>"
+
+    def status(self) -> models.Cluster:
+        """Returns the spec, the lease and the nodes."""
+        return cast(models.Cluster, self._request("GET", ""))
+
+    def nodes(self, role: models.Role | None = None) -> list[models.Node]:
+        """Lists all nodes, or those with one role."""
+        return [node for node in self.status()["nodes"] if role in (None, node["role"])]
+
+    def leader(self, *, timeout: float | None = 60) -> models.Node:
+        """Returns the ring's leader. Waits during an election."""
+        for _ in poll(timeout, "a leader"):
+            status = self.status()
+            lease = status["lease"]
+            for node in status["nodes"]:
+                machine = f"{node['slot']}@{node['generation']}"
+                if lease["held"] and lease.get("holder") == machine and node["state"] == "serving":
+                    return node
+        raise AssertionError("unreachable")
+
+    def add_node(self, role: models.Role = "peer") -> models.Node:
+        """Adds a slot. Its node starts in the background."""
+        return cast(models.Node, self._request("POST", "/nodes", {"role": role}))
+
+    def remove_node(self, slot: str) -> None:
+        """Stops a node gracefully in the background, then removes its slot."""
+        self._request("DELETE", f"/nodes/{slot}")
+
+    def kill(self, slot: str) -> None:
+        """Kills a slot's machine. The cluster must detect the failure itself."""
+        self._request("POST", f"/nodes/{slot}/kill")
+
+    def inject(self, fault: models.FaultInput) -> models.FaultView:
+        """Injects a fault. Network, clock and disk faults need a cluster with `network={}`."""
+        return cast(models.FaultView, self._request("POST", "/faults", fault))
+
+    def end_fault(self, fault: models.FaultView) -> None:
+        """Ends a fault before it expires."""
+        self._request("DELETE", f"/faults/{fault['id']}")
+
+    def redeployments(self) -> list[models.Redeployment]:
+        """Lists the replacements of machines, newest first."""
+        return cast("list[models.Redeployment]", self._request("GET", "/redeployments"))
+
+    def share(self, path: StrPath) -> models.Torrent:
+        """Makes all peers download a file or folder. The path must be on the control API's computer."""
+        source = {"kind": "path", "path": os.path.abspath(path)}
+        return cast(models.Torrent, self._request("POST", "/imports", source, timeout=None))
+
+    def progress(self, torrent: models.Torrent) -> dict[str, float]:
+        """Returns each peer's verified part of a torrent, from 0 to 1, by slot."""
+        progress = {}
+        for node in self.nodes("peer"):
+            have = sum(
+                held["haveBytes"] for held in node["torrents"] if held["infoHash"] == torrent["infoHash"]
+            )
+            progress[node["slot"]] = have / (torrent["lengthBytes"] or 1)
+        return progress
+
+    def wait_for_downloads(
+        self, torrent: models.Torrent, slots: Sequence[str] | None = None, *, timeout: float | None = 300
+    ) -> None:
+        """Waits until all peers, or the peers in `slots`, have the whole torrent."""
+        for _ in poll(timeout, f"the downloads of {torrent['name']}"):
+            progress = self.progress(torrent)
+            if all(progress.get(slot) == 1 for slot in (progress if slots is None else slots)):
+                return
+
+    def search(self, words: str) -> Iterator[models.SearchResult]:
+        """Yields the matching torrents, newest first. The cluster needs an index node."""
+        page = None
+        while True:
+            answer: models.SearchAnswer = self._request("GET", "/search", q=words, page=page)
+            yield from answer["results"]
+            if (page := answer.get("nextPage")) is None:
+                return
+
+    def events(
+        self, *, after: int = 0, follow: bool = False, timeout: float | None = None
+    ) -> Iterator[models.ClusterEvent]:
+        """Yields the events after a sequence number, oldest first.
+
+        With `follow`, it also waits for new events. It raises `SkepTimeout` when `timeout` has passed.
+        """
+        for _ in poll(timeout, "more events"):
+            while events := self._request("GET", "/events", after=after):
+                after = events[-1]["sequence"]
+                yield from events
+            if not follow:
+                return
+
+    def last_sequence(self) -> int:
+        """Returns the newest event's sequence number. Pass it as `after` to skip the events so far."""
+        return max((event["sequence"] for event in self.events()), default=0)
+
+    def wait_for(
+        self, kind: str, *, slot: str | None = None, after: int = 0, timeout: float | None = 120
+    ) -> models.ClusterEvent:
+        """Returns the first event of a kind after a sequence number. Waits if there is none yet."""
+        for _ in poll(timeout, f"the event {kind}"):
+            for event in self.events(after=after):
+                after = event["sequence"]
+                if event["kind"] == kind and slot in (None, event.get("slot")):
+                    return event
+        raise AssertionError("unreachable")
+
+    def dashboard_url(self) -> str:
+        """Returns a link to the dashboard. The link contains the read-only viewer token."""
+        token = self.api.request("GET", "/v1/viewer-token").get("token", "")
+        return f"{self.api.url}/#token={token}&cluster={self.name}"
+
+    def _request(self, method: str, path: str, body: object = None, **keywords: Any) -> Any:
+        return self.api.request(method, f"/v1/clusters/{self.name}{path}", body, **keywords)
+
+
+def _find_token_file(url: str) -> Path | None:
+    """Finds the token that the command line saved for a control API. See cli/src/state-directory.ts."""
+    home = Path(os.environ.get("XDG_STATE_HOME", ""))
+    default = (home if home.is_absolute() else Path.home() / ".local/state") / "skep"
+    state = Path(os.environ.get("SKEP_STATE") or default)
+    for owner, token in [
+        ("control-api", "admin-token"),
+        ("demo", "demo-token"),
+        ("connect", "connect-token"),
+    ]:
+        record = state / f"{owner}.json"
+        if record.exists() and json.loads(record.read_text())["url"] == url:
+            return state / token
+    return None

@@ -1,0 +1,160 @@
+from __future__ import annotations
+
+import csv
+import importlib
+import json
+import os
+import re
+import tempfile
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Literal, overload
+
+from . import models
+from ._command import StrPath, options, run
+from ._errors import SkepError
+
+if TYPE_CHECKING:
+    import pandas
+    import polars
+
+Library = Literal["pandas", "polars"]
+
+
+class Run:
+    """The results of one run. `Run(path)` opens a bundle, and a `Study` yields its runs."""
+
+    def __init__(self, path: StrPath) -> None:
+        self.path = _result_folder(path, "run.json", "a bundle")
+        self.record: models.RunRecord = json.loads((self.path / "run.json").read_bytes())
+        self.verdict = self.record["verdict"]
+        self.metrics = self.record["metrics"]
+
+    def __repr__(self) -> str:
+        return f"<Run {self.path.name}: {self.verdict}>"
+
+    def events(self) -> Iterator[models.RunEvent]:
+        """Yields the events. `atMs` counts from the moment when the cluster became ready."""
+        return _read_lines(self.path / "events.ndjson")
+
+    @overload
+    def samples(self, library: Literal["pandas"] = ...) -> pandas.DataFrame: ...
+    @overload
+    def samples(self, library: Literal["polars"]) -> polars.DataFrame: ...
+    def samples(self, library: Library = "pandas") -> Any:
+        """Returns one row per time, node and torrent. A node without torrents has empty torrent columns."""
+        module = _import(library)
+        rows = []
+        for sample in _read_lines(self.path / "samples.ndjson"):
+            for torrent in sample.pop("torrents") or [{}]:
+                # Nodes have a state too.
+                renamed = {"torrentState" if key == "state" else key: value for key, value in torrent.items()}
+                rows.append(sample | renamed)
+        if library == "polars":
+            return module.DataFrame(rows, infer_schema_length=None)
+        return module.DataFrame(rows)
+
+
+class Study:
+    """The results of a study. `Study.run` performs one, and `Study(path)` opens a study's folder."""
+
+    def __init__(self, path: StrPath) -> None:
+        self.path = _result_folder(path, "summary.json", "a finished study")
+        self.summary: dict[str, Any] = json.loads((self.path / "summary.json").read_bytes())
+        self.verdict: Literal["passed", "failed", "inconclusive"] = self.summary["verdict"]
+        self.report = self.path / "report.html"
+        with open(self.path / "runs.csv", newline="", encoding="utf-8") as table:
+            self._bundles = [row["bundle"] for row in csv.DictReader(table)]
+
+    @classmethod
+    def run(
+        cls,
+        scenario: StrPath | Mapping[str, object],
+        *,
+        vary: Mapping[str, Sequence[object]] | None = None,
+        repeats: int | None = None,
+        seed: int | None = None,
+        runner: Literal["sim", "process", "docker"] | None = None,
+        out: StrPath | None = None,
+        jobs: int | None = None,
+        fresh: bool = False,
+        progress: bool = False,
+    ) -> Study:
+        """Runs a scenario, given as a file or a dict. The keywords are the options of `skep run`.
+
+        A missed expectation is a result and raises no error, so check `verdict`. After Ctrl-C, the same call
+        continues the study. With `progress`, Skep's messages go to standard error.
+        """
+        flags = options(
+            json=True,
+            # With a shard, even a single run gets a study's folder and table.
+            shard="1/1",
+            vary=json.dumps({field: list(values) for field, values in vary.items()}) if vary else None,
+            repeats=repeats,
+            seed=seed,
+            runner=runner,
+            out=out and os.fspath(out),
+            jobs=jobs,
+            fresh=fresh,
+        )
+        with tempfile.TemporaryDirectory(prefix="skep-python-") as scratch:
+            if isinstance(scenario, Mapping):
+                # JSON is valid YAML.
+                file = Path(scratch, "scenario.yaml")
+                file.write_text(json.dumps(dict(scenario), indent=2, ensure_ascii=False), encoding="utf-8")
+                scenario = file
+            return cls(run("run", *flags, os.path.abspath(scenario), progress=progress)["folder"])
+
+    def __repr__(self) -> str:
+        return f"<Study {self.path.name}: {len(self)} runs, {self.verdict}>"
+
+    def __len__(self) -> int:
+        return len(self._bundles)
+
+    def __getitem__(self, index: int) -> Run:
+        """Returns the run in this row of `runs()`."""
+        return Run(self.path / self._bundles[index])
+
+    def __iter__(self) -> Iterator[Run]:
+        return (Run(self.path / bundle) for bundle in self._bundles)
+
+    @overload
+    def runs(self, library: Literal["pandas"] = ...) -> pandas.DataFrame: ...
+    @overload
+    def runs(self, library: Literal["polars"]) -> polars.DataFrame: ...
+    def runs(self, library: Library = "pandas") -> Any:
+        """Returns one row per run, and one column per parameter and metric.
+
+        Times are in milliseconds. A download that did not finish has an infinite time.
+        """
+        module = _import(library)
+        table = self.path / "runs.csv"
+        if library == "pandas":
+            return module.read_csv(table)
+        # Polars takes a column with "Infinity" for text, but one with "inf" for numbers.
+        data = re.sub(rb"(?<=,)Infinity(?=,)", b"inf", table.read_bytes())
+        return module.read_csv(data, infer_schema_length=None)
+
+
+def _result_folder(path: StrPath, marker: str, kind: str) -> Path:
+    folder = Path(path).absolute()
+    if not (folder / marker).is_file():
+        raise SkepError(
+            f"{folder} is not {kind}, because it has no {marker}. Use a folder that `skep run` has written.",
+            "not-found",
+        )
+    return folder
+
+
+def _read_lines(path: Path) -> Iterator[Any]:
+    with path.open("rb") as lines:
+        yield from map(json.loads, lines)
+
+
+def _import(library: Library) -> Any:
+    if library not in ("pandas", "polars"):
+        raise ValueError(f'{library!r} is not supported. Use "pandas" or "polars".')
+    try:
+        return importlib.import_module(library)
+    except ImportError as error:
+        raise ImportError(f"{library} cannot be imported. Install it with: pip install {library}") from error

@@ -1,0 +1,1411 @@
+# Generated from the OpenAPI document by scripts/generate_models.py. Do not edit.
+
+from __future__ import annotations
+
+from typing import Literal, TypeAlias, TypedDict
+
+from typing_extensions import NotRequired
+
+
+class Address(TypedDict):
+    """
+    An IP literal and a port.
+    """
+
+    host: str
+    port: int
+
+
+ClusterName: TypeAlias = str
+"""
+Name of a cluster. Names can be reused, but uids cannot.
+"""
+
+
+class ClusterSpecClientsCustom(TypedDict):
+    """
+    A shell command that downloads `$TORRENT` into `$FOLDER`. By default, one peer runs it.
+    """
+
+    command: str
+    """
+    The shell command.
+    """
+    peers: int
+    """
+    Number of peers that run the command.
+    """
+
+
+class ClusterSpecClients(TypedDict):
+    """
+    BitTorrent clients that the peers run. They take turns in the slots, and further peers repeat the pattern.
+    """
+
+    skep: NotRequired[int]
+    """
+    Number of peers that run Skep.
+    """
+    transmission: NotRequired[int]
+    """
+    Number of peers that run Transmission.
+    """
+    qbittorrent: NotRequired[int]
+    """
+    Number of peers that run qBittorrent.
+    """
+    aria2: NotRequired[int]
+    """
+    Number of peers that run aria2.
+    """
+    libtorrent: NotRequired[int]
+    """
+    Number of peers that run libtorrent.
+    """
+    custom: NotRequired[str | ClusterSpecClientsCustom]
+    """
+    A shell command that downloads `$TORRENT` into `$FOLDER`. By default, one peer runs it.
+    """
+
+
+class ClusterSpecAttacker(TypedDict):
+    behaviour: Literal[
+        'free-ride',
+        'collude',
+        'slander',
+        'whitewash',
+        'sybil',
+        'hog',
+        'corrupt',
+        'flood',
+        'eclipse',
+    ]
+    """
+    The attack that these peers perform.
+    """
+    peers: int | str
+    """
+    Number of attacking peers, or their share of the initial peers, such as `30%`.
+    """
+    identities: NotRequired[int]
+    """
+    Addresses of each attacker, for `whitewash`, `sybil`, `hog` and `eclipse`. By default, 100.
+    """
+    groups: NotRequired[int]
+    """
+    Address groups (/24 networks) that hold the identities of each attacker. By default, 10.
+    """
+
+
+class ClusterSpecInputClientsCustom(TypedDict):
+    """
+    A shell command that downloads `$TORRENT` into `$FOLDER`. By default, one peer runs it.
+    """
+
+    command: str
+    """
+    The shell command.
+    """
+    peers: int
+    """
+    Number of peers that run the command.
+    """
+
+
+class ClusterSpecInputClients(TypedDict):
+    """
+    BitTorrent clients that the peers run. They take turns in the slots, and further peers repeat the pattern.
+    """
+
+    skep: NotRequired[int]
+    """
+    Number of peers that run Skep.
+    """
+    transmission: NotRequired[int]
+    """
+    Number of peers that run Transmission.
+    """
+    qbittorrent: NotRequired[int]
+    """
+    Number of peers that run qBittorrent.
+    """
+    aria2: NotRequired[int]
+    """
+    Number of peers that run aria2.
+    """
+    libtorrent: NotRequired[int]
+    """
+    Number of peers that run libtorrent.
+    """
+    custom: NotRequired[str | ClusterSpecInputClientsCustom]
+    """
+    A shell command that downloads `$TORRENT` into `$FOLDER`. By default, one peer runs it.
+    """
+
+
+class ClusterSpecInputAttacker(TypedDict):
+    behaviour: Literal[
+        'free-ride',
+        'collude',
+        'slander',
+        'whitewash',
+        'sybil',
+        'hog',
+        'corrupt',
+        'flood',
+        'eclipse',
+    ]
+    """
+    The attack that these peers perform.
+    """
+    peers: NotRequired[int | str]
+    """
+    Number of attacking peers, or their share of the initial peers, such as `30%`.
+    """
+    identities: NotRequired[int]
+    """
+    Addresses of each attacker, for `whitewash`, `sybil`, `hog` and `eclipse`. By default, 100.
+    """
+    groups: NotRequired[int]
+    """
+    Address groups (/24 networks) that hold the identities of each attacker. By default, 10.
+    """
+
+
+class DownloadSettings(TypedDict):
+    stopped: bool
+    """
+    A stopped torrent keeps its data, but transfers nothing.
+    """
+    uploadBytesPerSecond: int
+    """
+    Max upload rate. 0 means unlimited.
+    """
+    downloadBytesPerSecond: int
+    """
+    Max download rate. 0 means unlimited.
+    """
+    ratio: NotRequired[float]
+    """
+    Replaces the ratio of the seedbox for this torrent.
+    """
+
+
+class IndexStatus(TypedDict):
+    rows: int
+    """
+    Number of torrents that the index node knows.
+    """
+    isCaughtUp: bool
+    """
+    False until a new index node has copied the rows of another.
+    """
+
+
+InfoHash: TypeAlias = str
+
+
+class Lease(TypedDict):
+    term: int
+    holder: NotRequired[str]
+    held: bool
+    untilMs: NotRequired[float]
+
+
+class MachinePlacement(TypedDict):
+    instanceType: NotRequired[str]
+    zone: NotRequired[str]
+
+
+class NetworkSpecLatencyMs(TypedDict):
+    """
+    One-way latency between machines. Set one value for all pairs of slots, a range from which each pair gets a fixed value, or a list of AWS regions.
+    """
+
+    minMs: float
+    """
+    Min one-way latency.
+    """
+    maxMs: float
+    """
+    Max one-way latency.
+    """
+
+
+class NetworkSpecLinksDefault(TypedDict):
+    """
+    Link rates for machines that have no entry in `bySlot` or `byRole`.
+    """
+
+    upBytesPerSecond: NotRequired[float]
+    """
+    Max upload rate of the machine's link, including IP headers.
+    """
+    downBytesPerSecond: NotRequired[float]
+    """
+    Max download rate of the machine's link, including IP headers.
+    """
+
+
+class NetworkSpecLinksByRole(TypedDict):
+    upBytesPerSecond: NotRequired[float]
+    """
+    Max upload rate of the machine's link, including IP headers.
+    """
+    downBytesPerSecond: NotRequired[float]
+    """
+    Max download rate of the machine's link, including IP headers.
+    """
+
+
+class NetworkSpecLinksBySlot(TypedDict):
+    upBytesPerSecond: NotRequired[float]
+    """
+    Max upload rate of the machine's link, including IP headers.
+    """
+    downBytesPerSecond: NotRequired[float]
+    """
+    Max download rate of the machine's link, including IP headers.
+    """
+
+
+class NetworkSpecLinks(TypedDict):
+    """
+    Rates of the machines' links. A machine without a matching entry has no limit.
+    """
+
+    default: NotRequired[NetworkSpecLinksDefault]
+    """
+    Link rates for machines that have no entry in `bySlot` or `byRole`.
+    """
+    byRole: NotRequired[dict[Role, NetworkSpecLinksByRole]]
+    """
+    Link rates per role. An entry replaces `default`.
+    """
+    bySlot: NotRequired[dict[SlotName, NetworkSpecLinksBySlot]]
+    """
+    Link rates per slot. An entry replaces `byRole` and `default`.
+    """
+
+
+class NetworkSpecInputLatencyMs(TypedDict):
+    """
+    One-way latency between machines. Set one value for all pairs of slots, a range from which each pair gets a fixed value, or a list of AWS regions.
+    """
+
+    minMs: float
+    """
+    Min one-way latency.
+    """
+    maxMs: float
+    """
+    Max one-way latency.
+    """
+
+
+class NetworkSpecInputLinksDefault(TypedDict):
+    """
+    Link rates for machines that have no entry in `bySlot` or `byRole`.
+    """
+
+    upBytesPerSecond: NotRequired[float]
+    """
+    Max upload rate of the machine's link, including IP headers.
+    """
+    downBytesPerSecond: NotRequired[float]
+    """
+    Max download rate of the machine's link, including IP headers.
+    """
+
+
+class NetworkSpecInputLinksByRole(TypedDict):
+    upBytesPerSecond: NotRequired[float]
+    """
+    Max upload rate of the machine's link, including IP headers.
+    """
+    downBytesPerSecond: NotRequired[float]
+    """
+    Max download rate of the machine's link, including IP headers.
+    """
+
+
+class NetworkSpecInputLinksBySlot(TypedDict):
+    upBytesPerSecond: NotRequired[float]
+    """
+    Max upload rate of the machine's link, including IP headers.
+    """
+    downBytesPerSecond: NotRequired[float]
+    """
+    Max download rate of the machine's link, including IP headers.
+    """
+
+
+class NetworkSpecInputLinks(TypedDict):
+    """
+    Rates of the machines' links. A machine without a matching entry has no limit.
+    """
+
+    default: NotRequired[NetworkSpecInputLinksDefault]
+    """
+    Link rates for machines that have no entry in `bySlot` or `byRole`.
+    """
+    byRole: NotRequired[dict[Role, NetworkSpecInputLinksByRole]]
+    """
+    Link rates per role. An entry replaces `default`.
+    """
+    bySlot: NotRequired[dict[SlotName, NetworkSpecInputLinksBySlot]]
+    """
+    Link rates per slot. An entry replaces `byRole` and `default`.
+    """
+
+
+NodeAppliedFault: TypeAlias = str
+
+
+class NodeClient(TypedDict):
+    name: Literal[
+        'skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom'
+    ]
+    version: NotRequired[str]
+
+
+class NodeTally(TypedDict):
+    sentBytes: float
+    sentToAttackersBytes: float
+    creditBytes: float
+    honestBans: float
+
+
+NodeState: TypeAlias = Literal[
+    'launching', 'joined', 'serving', 'stopping', 'dead', 'failed', 'stopped'
+]
+
+
+PlacementInstanceType: TypeAlias = str
+
+
+PlacementZone: TypeAlias = str
+
+
+class Placement(TypedDict):
+    instanceTypes: NotRequired[list[PlacementInstanceType]]
+    """
+    Instance types, in order of preference.
+    """
+    zones: NotRequired[list[PlacementZone]]
+    """
+    Zones that the slots are assigned to in turn. On AWS, a slot cannot move to another zone later, because it keeps its address.
+    """
+
+
+RedeploymentState: TypeAlias = Literal[
+    'stopping', 'launching', 'booting', 'joining', 'serving', 'complete', 'cancelled'
+]
+
+
+class RedeploymentTimes(TypedDict):
+    askedMs: float
+    acceptedMs: float
+    goneMs: NotRequired[float]
+    launchingMs: NotRequired[float]
+    launchedMs: NotRequired[float]
+    bootedMs: NotRequired[float]
+    joinedMs: NotRequired[float]
+    servingMs: NotRequired[float]
+    completeMs: NotRequired[float]
+    cancelledMs: NotRequired[float]
+
+
+RegionName: TypeAlias = Literal[
+    'af-south-1',
+    'ap-east-1',
+    'ap-east-2',
+    'ap-northeast-1',
+    'ap-northeast-2',
+    'ap-northeast-3',
+    'ap-south-1',
+    'ap-south-2',
+    'ap-southeast-1',
+    'ap-southeast-2',
+    'ap-southeast-3',
+    'ap-southeast-4',
+    'ap-southeast-5',
+    'ap-southeast-7',
+    'ca-central-1',
+    'ca-west-1',
+    'eu-central-1',
+    'eu-central-2',
+    'eu-north-1',
+    'eu-south-1',
+    'eu-south-2',
+    'eu-west-1',
+    'eu-west-2',
+    'eu-west-3',
+    'il-central-1',
+    'me-central-1',
+    'me-south-1',
+    'mx-central-1',
+    'sa-east-1',
+    'us-east-1',
+    'us-east-2',
+    'us-west-1',
+    'us-west-2',
+]
+"""
+An AWS region, for instance eu-central-1.
+"""
+
+
+Role: TypeAlias = Literal['bootstrap', 'index', 'peer']
+
+
+class RunRecordVersions(TypedDict):
+    skep: str
+
+
+class RunRecordExpectation(TypedDict):
+    expectation: str
+    outcome: Literal['passed', 'failed', 'not-judged']
+    detail: str
+
+
+class RunRecordClient(TypedDict):
+    name: Literal[
+        'skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom'
+    ]
+    version: NotRequired[str]
+    downloads: int
+
+
+class RunRecordDownloadCounts(TypedDict):
+    honest: int
+    late: int
+    attacker: int
+
+
+class RunRecordFault(TypedDict):
+    atMs: float
+    kind: str
+    nodes: list[str]
+    forMs: float
+
+
+class RunRecordHealing(TypedDict):
+    faults: int
+    lastFaultEndedMs: float
+    healedAfterMs: NotRequired[float]
+    redeployments: int
+
+
+class RunRecordViolation(TypedDict):
+    invariant: str
+    atMs: float
+    detail: str
+
+
+class RunSampleTorrent(TypedDict):
+    infoHash: InfoHash
+    state: str
+    haveBytes: float
+    downloadRate: float
+    uploadRate: float
+    downloadedBytes: float
+    uploadedBytes: float
+    wastedBytes: float
+    peers: int
+
+
+class SearchResult(TypedDict):
+    infoHash: InfoHash
+    name: str
+    lengthBytes: float
+    fileCount: int
+    seeds: int
+    """
+    Number of the cluster’s peers that seed the torrent now.
+    """
+    magnet: str
+    """
+    Names some of those seeds, so a download needs no tracker or DHT.
+    """
+
+
+SlotName: TypeAlias = str
+"""
+A place in the cluster: role and ordinal, for instance bootstrap-2.
+"""
+
+
+class TorrentHolding(TypedDict):
+    """
+    The state of one torrent on one node.
+    """
+
+    infoHash: str
+    name: NotRequired[str]
+    state: Literal['metadata', 'checking', 'downloading', 'seeding', 'stopped', 'error']
+    message: NotRequired[str]
+    lengthBytes: float
+    haveBytes: float
+    downloadRate: float
+    uploadRate: float
+    downloadedBytes: float
+    uploadedBytes: float
+    wastedBytes: float
+    corruptBytes: NotRequired[float]
+    peers: int
+    seconds: NotRequired[float]
+    firstPeerMs: NotRequired[float]
+    sha256: NotRequired[str]
+
+
+class TorrentSettings(TypedDict):
+    stopped: bool
+    """
+    A stopped torrent keeps its data, but transfers nothing.
+    """
+    uploadBytesPerSecond: int
+    """
+    Max upload rate. 0 means unlimited.
+    """
+    downloadBytesPerSecond: int
+    """
+    Max download rate. 0 means unlimited.
+    """
+
+
+class ClusterEvent(TypedDict):
+    sequence: int
+    cluster: ClusterName
+    atMs: float
+    happenedAtMs: NotRequired[float]
+    kind: str
+    slot: NotRequired[SlotName]
+    generation: NotRequired[int]
+    lamport: int
+    data: dict[str, str | float | bool]
+
+
+class Download(TypedDict):
+    """
+    A torrent of the seedbox.
+    """
+
+    infoHash: str
+    name: NotRequired[str]
+    state: Literal['metadata', 'checking', 'downloading', 'seeding', 'stopped', 'error']
+    message: NotRequired[str]
+    lengthBytes: float
+    haveBytes: float
+    downloadRate: float
+    uploadRate: float
+    downloadedBytes: float
+    uploadedBytes: float
+    wastedBytes: float
+    corruptBytes: NotRequired[float]
+    peers: int
+    seconds: NotRequired[float]
+    firstPeerMs: NotRequired[float]
+    sha256: NotRequired[str]
+    magnet: str
+    path: str
+    """
+    The place of the content on disk.
+    """
+    settings: DownloadSettings
+    stalledMs: NotRequired[float]
+    """
+    How long an unfinished download has received nothing.
+    """
+
+
+class FaultFault5(TypedDict):
+    """
+    A fault to inject into a running cluster. Times are in milliseconds.
+    """
+
+    kind: Literal['clock']
+    """
+    Shifts the wall clock. Monotonic time is not affected.
+    """
+    nodes: list[SlotName]
+    """
+    The affected nodes. This fault does not support the control API.
+    """
+    skewMs: float
+    """
+    Offset added to the wall clock. It may be negative.
+    """
+    forMs: int
+    """
+    Duration of the fault.
+    """
+
+
+class FaultFault6(TypedDict):
+    """
+    A fault to inject into a running cluster. Times are in milliseconds.
+    """
+
+    kind: Literal['disk']
+    """
+    Makes the disk full, slow or unreliable.
+    """
+    nodes: list[SlotName]
+    """
+    The affected nodes. This fault does not support the control API.
+    """
+    forMs: int
+    """
+    Duration of the fault.
+    """
+    full: NotRequired[bool]
+    """
+    If true, writes fail because the disk is full. Reads and deletions still work.
+    """
+    delayMs: NotRequired[float]
+    """
+    Delay added to each disk operation.
+    """
+    bytesPerSecond: NotRequired[float]
+    """
+    Max combined rate of reads and writes.
+    """
+    readErrorRate: NotRequired[float]
+    """
+    Fraction of reads that fail with an I/O error, from 0 to 1.
+    """
+    writeErrorRate: NotRequired[float]
+    """
+    Fraction of writes that fail with an I/O error, from 0 to 1.
+    """
+    corruptReadRate: NotRequired[float]
+    """
+    Fraction of payload reads that return corrupt data, from 0 to 1.
+    """
+
+
+class FaultInputFaultInput5(TypedDict):
+    """
+    A fault to inject into a running cluster. Times are in milliseconds.
+    """
+
+    kind: Literal['clock']
+    """
+    Shifts the wall clock. Monotonic time is not affected.
+    """
+    nodes: list[SlotName]
+    """
+    The affected nodes. This fault does not support the control API.
+    """
+    skewMs: float
+    """
+    Offset added to the wall clock. It may be negative.
+    """
+    forMs: NotRequired[int]
+    """
+    Duration of the fault.
+    """
+
+
+class FaultInputFaultInput6(TypedDict):
+    """
+    A fault to inject into a running cluster. Times are in milliseconds.
+    """
+
+    kind: Literal['disk']
+    """
+    Makes the disk full, slow or unreliable.
+    """
+    nodes: list[SlotName]
+    """
+    The affected nodes. This fault does not support the control API.
+    """
+    forMs: int
+    """
+    Duration of the fault.
+    """
+    full: NotRequired[bool]
+    """
+    If true, writes fail because the disk is full. Reads and deletions still work.
+    """
+    delayMs: NotRequired[float]
+    """
+    Delay added to each disk operation.
+    """
+    bytesPerSecond: NotRequired[float]
+    """
+    Max combined rate of reads and writes.
+    """
+    readErrorRate: NotRequired[float]
+    """
+    Fraction of reads that fail with an I/O error, from 0 to 1.
+    """
+    writeErrorRate: NotRequired[float]
+    """
+    Fraction of writes that fail with an I/O error, from 0 to 1.
+    """
+    corruptReadRate: NotRequired[float]
+    """
+    Fraction of payload reads that return corrupt data, from 0 to 1.
+    """
+
+
+FaultNode: TypeAlias = SlotName | Literal['control-api']
+"""
+A slot, for instance bootstrap-2, or control-api.
+"""
+
+
+class MachineId(TypedDict):
+    """
+    Identifies a machine by its slot and generation.
+    """
+
+    slot: SlotName
+    generation: int
+
+
+class NetworkSpecLatencyMs1(TypedDict):
+    """
+    One-way latency between machines. Set one value for all pairs of slots, a range from which each pair gets a fixed value, or a list of AWS regions.
+    """
+
+    regions: list[RegionName]
+    """
+    AWS regions whose published latencies apply. Slots are assigned to them in turn, and the control API is in the first.
+    """
+
+
+class NetworkSpec(TypedDict):
+    """
+    Network conditions. If set, even to {}, each machine has its own address and supports partition, degrade, clock and disk faults.
+    """
+
+    latencyMs: float | NetworkSpecLatencyMs | NetworkSpecLatencyMs1
+    """
+    One-way latency between machines. Set one value for all pairs of slots, a range from which each pair gets a fixed value, or a list of AWS regions.
+    """
+    jitterMs: NotRequired[float]
+    """
+    Each message gets an extra random delay between 0 and this value.
+    """
+    lossRate: NotRequired[float]
+    """
+    Fraction of sent packets that are lost, from 0 to 1. Datagrams are dropped; streams are delayed by retransmissions.
+    """
+    links: NotRequired[NetworkSpecLinks]
+    """
+    Rates of the machines' links. A machine without a matching entry has no limit.
+    """
+
+
+class NetworkSpecInputLatencyMs1(TypedDict):
+    """
+    One-way latency between machines. Set one value for all pairs of slots, a range from which each pair gets a fixed value, or a list of AWS regions.
+    """
+
+    regions: list[RegionName]
+    """
+    AWS regions whose published latencies apply. Slots are assigned to them in turn, and the control API is in the first.
+    """
+
+
+class NetworkSpecInput(TypedDict):
+    """
+    Network conditions. If set, even to {}, each machine has its own address and supports partition, degrade, clock and disk faults.
+    """
+
+    latencyMs: NotRequired[
+        float | NetworkSpecInputLatencyMs | NetworkSpecInputLatencyMs1
+    ]
+    """
+    One-way latency between machines. Set one value for all pairs of slots, a range from which each pair gets a fixed value, or a list of AWS regions.
+    """
+    jitterMs: NotRequired[float]
+    """
+    Each message gets an extra random delay between 0 and this value.
+    """
+    lossRate: NotRequired[float]
+    """
+    Fraction of sent packets that are lost, from 0 to 1. Datagrams are dropped; streams are delayed by retransmissions.
+    """
+    links: NotRequired[NetworkSpecInputLinks]
+    """
+    Rates of the machines' links. A machine without a matching entry has no limit.
+    """
+
+
+class Node(TypedDict):
+    """
+    A slot and its current machine.
+    """
+
+    slot: SlotName
+    role: Role
+    generation: int
+    attempt: int
+    state: NodeState
+    address: Address
+    placement: NotRequired[MachinePlacement]
+    moving: NotRequired[Literal['joining', 'leaving']]
+    held: NotRequired[Literal[True]]
+    machine: NotRequired[str]
+    reason: NotRequired[str]
+    heardAgoMs: NotRequired[float]
+    silent: NotRequired[Literal[True]]
+    suspectedBy: NotRequired[list[SlotName]]
+    suspectedSinceMs: NotRequired[float]
+    lamport: NotRequired[float]
+    dhtNodes: NotRequired[int]
+    index: NotRequired[IndexStatus]
+    appliedFaults: NotRequired[list[NodeAppliedFault]]
+    ringRole: NotRequired[Literal['follower', 'candidate', 'leader']]
+    term: NotRequired[int]
+    client: NotRequired[NodeClient]
+    tally: NotRequired[NodeTally]
+    torrents: list[TorrentHolding]
+
+
+class Redeployment(TypedDict):
+    id: str
+    slot: SlotName
+    fromGeneration: int
+    toGeneration: int
+    term: int
+    askedBy: str
+    cause: Literal['evidence', 'silence', 'fault', 'operator']
+    reason: str
+    state: RedeploymentState
+    attempts: int
+    times: RedeploymentTimes
+
+
+class RunEvent(TypedDict):
+    atMs: float
+    source: Literal['cluster', 'run']
+    kind: str
+    slot: NotRequired[SlotName]
+    generation: NotRequired[int]
+    data: dict[str, str | float | bool]
+
+
+class RunRecordDownloadFinishedItem(TypedDict):
+    slot: SlotName
+    generation: int
+    tookMs: float
+
+
+class RunRecordDownload(TypedDict):
+    content: str
+    infoHash: InfoHash
+    lengthBytes: float
+    addedAtMs: NotRequired[float]
+    leeches: int
+    complete: int
+    medianMs: NotRequired[float]
+    p95Ms: NotRequired[float]
+    lastMs: NotRequired[float]
+    boundMs: NotRequired[float]
+    finished: list[RunRecordDownloadFinishedItem]
+
+
+class RunRecordPeer(TypedDict):
+    slot: SlotName
+    seeder: bool
+    client: NotRequired[
+        Literal['skep', 'transmission', 'qbittorrent', 'aria2', 'libtorrent', 'custom']
+    ]
+    uploadedBytes: float
+    downloadedBytes: float
+
+
+class RunRecordRedeployment(TypedDict):
+    slot: SlotName
+    generation: int
+    atMs: float
+    detectMs: float
+    electMs: float
+    replaceMs: NotRequired[float]
+    joinMs: NotRequired[float]
+
+
+class RunRecord(TypedDict):
+    format: Literal[1]
+    scenario: str
+    seed: str
+    runner: str
+    image: NotRequired[str]
+    versions: RunRecordVersions
+    verdict: Literal['passed', 'failed', 'inconclusive']
+    problem: NotRequired[str]
+    expectations: list[RunRecordExpectation]
+    startupMs: NotRequired[float]
+    durationMs: NotRequired[float]
+    metrics: dict[str, float]
+    downloads: list[RunRecordDownload]
+    peers: list[RunRecordPeer]
+    clients: NotRequired[list[RunRecordClient]]
+    downloadCounts: NotRequired[RunRecordDownloadCounts]
+    shaping: NotRequired[Literal['kernel', 'client']]
+    faults: list[RunRecordFault]
+    redeployments: list[RunRecordRedeployment]
+    healing: NotRequired[RunRecordHealing]
+    violations: list[RunRecordViolation]
+    traceHash: NotRequired[str]
+
+
+class RunSample(TypedDict):
+    atMs: float
+    slot: SlotName
+    generation: int
+    state: str
+    ringRole: NotRequired[str]
+    term: NotRequired[int]
+    dhtNodes: NotRequired[int]
+    indexRows: NotRequired[int]
+    torrents: list[RunSampleTorrent]
+
+
+class SearchAnswer(TypedDict):
+    results: list[SearchResult]
+    answeredBy: MachineId
+    isPartial: bool
+    """
+    True if the index node is new and may still lack some torrents.
+    """
+    nextPage: NotRequired[str]
+    """
+    Pass this as `page` to get older results.
+    """
+
+
+class Torrent(TypedDict):
+    infoHash: str
+    name: str
+    magnet: str
+    lengthBytes: float
+    seeds: list[SlotName]
+    leeches: Literal['all'] | list[SlotName]
+    settings: NotRequired[TorrentSettings]
+    """
+    The limits apply to each node. Absent until they are set.
+    """
+
+
+class ClusterSpec(TypedDict):
+    """
+    The desired state of a cluster.
+    """
+
+    name: ClusterName
+    """
+    Name of the cluster.
+    """
+    bootstrap: int
+    """
+    Number of bootstrap nodes. Prefer an odd number, because elections need a majority.
+    """
+    index: int
+    """
+    Number of index nodes. They answer searches. With two or more, search survives a failure.
+    """
+    peers: int
+    """
+    Number of peers. Peers seed and download content.
+    """
+    clients: NotRequired[ClusterSpecClients]
+    """
+    BitTorrent clients that the peers run. They take turns in the slots, and further peers repeat the pattern.
+    """
+    shaping: NotRequired[Literal['kernel', 'client']]
+    """
+    Limits the links of a mix of clients with `tc` (`kernel`) or with each client's own rate limits (`client`). By default, `kernel` where the runner supports it.
+    """
+    reputation: NotRequired[
+        Literal['none', 'own', 'max-flow-2', 'eigentrust', 'shares']
+    ]
+    """
+    The policy that decides which peers get upload first. By default, `shares`. Only the simulator can run `eigentrust`.
+    """
+    attackers: NotRequired[list[ClusterSpecAttacker]]
+    """
+    Peers that attack the cluster in an experiment. They take the last peer slots. Requires `network`.
+    """
+    seedForMs: NotRequired[int]
+    """
+    How long a leech seeds a finished download before it leaves the swarm. By default, it stays.
+    """
+    heal: list[Role]
+    """
+    Roles whose dead machines are redeployed. By default, all roles.
+    """
+    graceMs: int
+    """
+    Grace period: how long a node may be silent before it is declared dead. Set it higher than any pause that nodes should survive.
+    """
+    leaseMs: int
+    """
+    How long the leader's lease lasts unless it is renewed.
+    """
+    watchdogMs: int
+    """
+    If no node has held the lease for this long, the control API replaces dead machines itself.
+    """
+    reportIntervalMs: int
+    """
+    Interval between an agent's reports to the control API.
+    """
+    orphanMs: int
+    """
+    An agent exits if it cannot reach the control API for this long.
+    """
+    redeploymentsPerSlot: int
+    """
+    Max redeployments of one slot in any 60 seconds.
+    """
+    redeploymentsPerCluster: int
+    """
+    Max redeployments in the whole cluster in any 60 seconds.
+    """
+    uploadBytesPerSecond: int
+    """
+    Max payload upload rate of each node. 0 means unlimited.
+    """
+    downloadBytesPerSecond: int
+    """
+    Max payload download rate of each node. 0 means unlimited.
+    """
+    network: NotRequired[NetworkSpec]
+    """
+    Network conditions. Partition, degrade, clock and disk faults require this field, but it may be empty.
+    """
+    placement: NotRequired[Placement]
+    """
+    Instance types and zones. By default, the runner chooses. Runners without instance types or zones ignore this field.
+    """
+    ephemeral: bool
+    """
+    If true, the control API deletes the cluster when it shuts down. An agent that exits after `orphanMs` deletes its own data (except on AWS).
+    """
+
+
+class ClusterSpecInput(TypedDict):
+    """
+    The desired state of a cluster.
+    """
+
+    name: NotRequired[ClusterName]
+    """
+    Name of the cluster.
+    """
+    bootstrap: NotRequired[int]
+    """
+    Number of bootstrap nodes. Prefer an odd number, because elections need a majority.
+    """
+    index: NotRequired[int]
+    """
+    Number of index nodes. They answer searches. With two or more, search survives a failure.
+    """
+    peers: NotRequired[int]
+    """
+    Number of peers. Peers seed and download content.
+    """
+    clients: NotRequired[ClusterSpecInputClients]
+    """
+    BitTorrent clients that the peers run. They take turns in the slots, and further peers repeat the pattern.
+    """
+    shaping: NotRequired[Literal['kernel', 'client']]
+    """
+    Limits the links of a mix of clients with `tc` (`kernel`) or with each client's own rate limits (`client`). By default, `kernel` where the runner supports it.
+    """
+    reputation: NotRequired[
+        Literal['none', 'own', 'max-flow-2', 'eigentrust', 'shares']
+    ]
+    """
+    The policy that decides which peers get upload first. By default, `shares`. Only the simulator can run `eigentrust`.
+    """
+    attackers: NotRequired[list[ClusterSpecInputAttacker]]
+    """
+    Peers that attack the cluster in an experiment. They take the last peer slots. Requires `network`.
+    """
+    seedForMs: NotRequired[int]
+    """
+    How long a leech seeds a finished download before it leaves the swarm. By default, it stays.
+    """
+    heal: NotRequired[list[Role]]
+    """
+    Roles whose dead machines are redeployed. By default, all roles.
+    """
+    graceMs: NotRequired[int]
+    """
+    Grace period: how long a node may be silent before it is declared dead. Set it higher than any pause that nodes should survive.
+    """
+    leaseMs: NotRequired[int]
+    """
+    How long the leader's lease lasts unless it is renewed.
+    """
+    watchdogMs: NotRequired[int]
+    """
+    If no node has held the lease for this long, the control API replaces dead machines itself.
+    """
+    reportIntervalMs: NotRequired[int]
+    """
+    Interval between an agent's reports to the control API.
+    """
+    orphanMs: NotRequired[int]
+    """
+    An agent exits if it cannot reach the control API for this long.
+    """
+    redeploymentsPerSlot: NotRequired[int]
+    """
+    Max redeployments of one slot in any 60 seconds.
+    """
+    redeploymentsPerCluster: NotRequired[int]
+    """
+    Max redeployments in the whole cluster in any 60 seconds.
+    """
+    uploadBytesPerSecond: NotRequired[int]
+    """
+    Max payload upload rate of each node. 0 means unlimited.
+    """
+    downloadBytesPerSecond: NotRequired[int]
+    """
+    Max payload download rate of each node. 0 means unlimited.
+    """
+    network: NotRequired[NetworkSpecInput]
+    """
+    Network conditions. Partition, degrade, clock and disk faults require this field, but it may be empty.
+    """
+    placement: NotRequired[Placement]
+    """
+    Instance types and zones. By default, the runner chooses. Runners without instance types or zones ignore this field.
+    """
+    ephemeral: NotRequired[bool]
+    """
+    If true, the control API deletes the cluster when it shuts down. An agent that exits after `orphanMs` deletes its own data (except on AWS).
+    """
+
+
+class FaultFault(TypedDict):
+    """
+    A fault to inject into a running cluster. Times are in milliseconds.
+    """
+
+    kind: Literal['crash']
+    """
+    Kills the machine's process immediately.
+    """
+    nodes: list[FaultNode]
+    """
+    The affected nodes.
+    """
+    power: NotRequired[bool]
+    """
+    If true, also discards writes that were not synced to disk, if the runner supports it.
+    """
+
+
+class FaultFault1(TypedDict):
+    """
+    A fault to inject into a running cluster. Times are in milliseconds.
+    """
+
+    kind: Literal['pause']
+    """
+    Freezes the machine, then resumes it.
+    """
+    nodes: list[FaultNode]
+    """
+    The affected nodes.
+    """
+    forMs: int
+    """
+    Duration of the fault.
+    """
+
+
+class FaultFault2(TypedDict):
+    """
+    A fault to inject into a running cluster. Times are in milliseconds.
+    """
+
+    kind: Literal['restart']
+    """
+    Kills the machine and starts the slot's next generation, even if `heal` excludes its role.
+    """
+    nodes: list[FaultNode]
+    """
+    The affected nodes.
+    """
+    disk: Literal['keep', 'lose']
+    """
+    Whether the new machine keeps or loses the data on the slot's disk.
+    """
+
+
+FaultFault3 = TypedDict(
+    'FaultFault3',
+    {
+        'kind': Literal['partition'],
+        'nodes': list[FaultNode],
+        'from': NotRequired[list[FaultNode]],
+        'way': Literal['both', 'in', 'out'],
+        'forMs': int,
+    },
+)
+
+
+FaultFault4 = TypedDict(
+    'FaultFault4',
+    {
+        'kind': Literal['degrade'],
+        'nodes': list[FaultNode],
+        'with': NotRequired[list[FaultNode]],
+        'forMs': int,
+        'upBytesPerSecond': NotRequired[float],
+        'downBytesPerSecond': NotRequired[float],
+        'delayMs': NotRequired[float],
+        'jitterMs': NotRequired[float],
+        'lossRate': NotRequired[float],
+        'duplicateRate': NotRequired[float],
+        'reorderRate': NotRequired[float],
+    },
+)
+
+
+Fault: TypeAlias = (
+    FaultFault
+    | FaultFault1
+    | FaultFault2
+    | FaultFault3
+    | FaultFault4
+    | FaultFault5
+    | FaultFault6
+)
+"""
+A fault to inject into a running cluster. Times are in milliseconds.
+"""
+
+
+class FaultInputFaultInput(TypedDict):
+    """
+    A fault to inject into a running cluster. Times are in milliseconds.
+    """
+
+    kind: Literal['crash']
+    """
+    Kills the machine's process immediately.
+    """
+    nodes: list[FaultNode]
+    """
+    The affected nodes.
+    """
+    power: NotRequired[bool]
+    """
+    If true, also discards writes that were not synced to disk, if the runner supports it.
+    """
+
+
+class FaultInputFaultInput1(TypedDict):
+    """
+    A fault to inject into a running cluster. Times are in milliseconds.
+    """
+
+    kind: Literal['pause']
+    """
+    Freezes the machine, then resumes it.
+    """
+    nodes: list[FaultNode]
+    """
+    The affected nodes.
+    """
+    forMs: int
+    """
+    Duration of the fault.
+    """
+
+
+class FaultInputFaultInput2(TypedDict):
+    """
+    A fault to inject into a running cluster. Times are in milliseconds.
+    """
+
+    kind: Literal['restart']
+    """
+    Kills the machine and starts the slot's next generation, even if `heal` excludes its role.
+    """
+    nodes: list[FaultNode]
+    """
+    The affected nodes.
+    """
+    disk: Literal['keep', 'lose']
+    """
+    Whether the new machine keeps or loses the data on the slot's disk.
+    """
+
+
+FaultInputFaultInput3 = TypedDict(
+    'FaultInputFaultInput3',
+    {
+        'kind': Literal['partition'],
+        'nodes': list[FaultNode],
+        'from': NotRequired[list[FaultNode]],
+        'way': Literal['both', 'in', 'out'],
+        'forMs': int,
+    },
+)
+
+
+FaultInputFaultInput4 = TypedDict(
+    'FaultInputFaultInput4',
+    {
+        'kind': Literal['degrade'],
+        'nodes': list[FaultNode],
+        'with': NotRequired[list[FaultNode]],
+        'forMs': int,
+        'upBytesPerSecond': NotRequired[float],
+        'downBytesPerSecond': NotRequired[float],
+        'delayMs': NotRequired[float],
+        'jitterMs': NotRequired[float],
+        'lossRate': NotRequired[float],
+        'duplicateRate': NotRequired[float],
+        'reorderRate': NotRequired[float],
+    },
+)
+
+
+FaultInput: TypeAlias = (
+    FaultInputFaultInput
+    | FaultInputFaultInput1
+    | FaultInputFaultInput2
+    | FaultInputFaultInput3
+    | FaultInputFaultInput4
+    | FaultInputFaultInput5
+    | FaultInputFaultInput6
+)
+"""
+A fault to inject into a running cluster. Times are in milliseconds.
+"""
+
+
+class FaultView(TypedDict):
+    """
+    An injected fault and its state.
+    """
+
+    id: str
+    fault: Fault
+    state: Literal['active', 'over', 'cancelled']
+    injectedAtMs: float
+    untilMs: float
+
+
+class Cluster(TypedDict):
+    name: ClusterName
+    uid: str
+    state: Literal['active', 'deleting']
+    spec: ClusterSpec
+    createdAtMs: float
+    lease: Lease
+    nodes: list[Node]
