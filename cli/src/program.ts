@@ -49,6 +49,9 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
     ui: async () => (await import('./commands/ui.ts')).uiCommand,
     dht: async () => (await import('./commands/dht.ts')).dhtCommand,
   },
+  'This computer:': {
+    doctor: async () => (await import('./commands/doctor.ts')).doctorCommand,
+  },
 };
 
 /**

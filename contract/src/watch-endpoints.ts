@@ -92,4 +92,13 @@ export const watchEndpoints = {
     params: clusterTorrent,
     response: z.array(Link),
   }),
+  getMetrics: endpoint({
+    ...read,
+    path: '/metrics',
+    summary: 'Returns the state of all clusters, studies and downloads in the Prometheus text format.',
+    query: z.object({
+      peers: z.enum(['sum', 'each']).default('sum').describe('`each` adds separate series for every peer.'),
+    }),
+    response: 'text/plain',
+  }),
 } as const;

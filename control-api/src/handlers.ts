@@ -1,4 +1,5 @@
 /** The endpoint handlers. `routes.ts` validates and authorises each request before it calls them. */
+
 import {
   type ClusterSpec,
   chooseShaping,
@@ -38,6 +39,7 @@ import { LaunchError, type Launcher, machineRef, type SlotAddresses } from './po
 import type { Store } from './ports/store.ts';
 import type { Studies } from './ports/studies.ts';
 import { ProblemError, tooMany } from './problems.ts';
+import type { Snapshot } from './prometheus.ts';
 import type { RingChanges } from './ring-changes.ts';
 import { searchCluster } from './search.ts';
 import { describeTorrent, readMetainfo } from './seedbox/sources.ts';
@@ -156,10 +158,22 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
     return decision;
   };
 
+  const snapshot = (): Snapshot => ({
+    nowMs: now(),
+    clusters: clusters.all().map((record) => ({
+      ...clusterView(record, liveness, now()),
+      torrents: [...record.torrents.values()].map((row) => reportedTorrentView(record, row, liveness)),
+      faults: [...record.faults.values()].map(faultView),
+      redeployments: [...record.redeployments.values()].map(redeploymentView),
+    })),
+    studies: components.studies?.studies() ?? [],
+    downloads: components.seedbox?.list() ?? [],
+  });
+
   return {
     ...createStudyHandlers(components.studies),
     ...createFileHandlers(components, options.masterSecret),
-    ...createWatchHandlers(components, find),
+    ...createWatchHandlers(components, find, snapshot),
     async health() {
       await store.get('name/');
       return { ok: true, version: options.version, wallTimeMs: host.clock.wallTime() };

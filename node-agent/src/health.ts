@@ -1,5 +1,7 @@
 /** Serves health and Prometheus metrics on loopback. Works without the control API. */
+
 import type { Report } from '@skep/contract';
+import { MetricsText, metricsContentType } from '@skep/contract/metrics-text';
 import type { Address, Host, HttpServer } from '@skep/p2p-core/host';
 
 export interface HealthSource {
@@ -25,7 +27,7 @@ export function serveHealth(host: Host, local: Address, source: HealthSource): P
       return Response.json({ state, slot, generation }, { status: state === 'serving' ? 200 : 503 });
     }
     if (pathname === '/metrics') {
-      return new Response(metricsText(source), { headers: { 'content-type': 'text/plain; version=0.0.4' } });
+      return new Response(metricsText(source), { headers: { 'content-type': metricsContentType } });
     }
     return new Response('try /healthz or /metrics\n', { status: 404 });
   });
@@ -34,67 +36,34 @@ export function serveHealth(host: Host, local: Address, source: HealthSource): P
 /** The node's metrics in the Prometheus text format, in base units (bytes and seconds). */
 export function metricsText(source: HealthSource): string {
   const report = source.report();
-  const lines: string[] = [];
-  const metric = (name: string, type: 'gauge' | 'counter', help: string, samples: [string, number][]) => {
-    if (samples.length === 0) return;
-    lines.push(`# HELP skep_${name} ${help}`, `# TYPE skep_${name} ${type}`);
-    for (const [labels, value] of samples) lines.push(`skep_${name}${labels} ${value}`);
-  };
-  const perTorrent = (value: (torrent: Report['torrents'][number]) => number) =>
-    report.torrents.map((torrent): [string, number] => [`{infohash="${torrent.infoHash}"}`, value(torrent)]);
-
-  metric('serving', 'gauge', 'Whether the node serves its role.', [['', report.state === 'serving' ? 1 : 0]]);
-  metric('generation', 'gauge', 'Generation of this machine.', [
-    [`{slot="${source.slot}"}`, source.generation],
-  ]);
-  metric('lamport_time', 'counter', 'Lamport time of the node.', [['', report.lamport]]);
-  metric('dht_nodes', 'gauge', 'Nodes in the DHT routing table.', [['', report.dhtNodes]]);
-  metric('control_api_silence_seconds', 'gauge', 'Time since the control API last responded.', [
-    ['', source.controlSilentMs() / 1_000],
-  ]);
-  if (report.index !== undefined)
-    metric('index_rows', 'gauge', 'Torrents in the search index.', [['', report.index.rows]]);
-  if (report.ring !== undefined) {
-    metric('ring_term', 'counter', 'Highest term known.', [['', report.ring.term]]);
-    metric('ring_leader', 'gauge', 'Whether this node holds the lease.', [
-      ['', report.ring.role === 'leader' ? 1 : 0],
-    ]);
+  const text = new MetricsText();
+  text.add('serving', 'Whether the node serves its role.', {}, report.state === 'serving');
+  text.add('generation', 'Generation of this machine.', { slot: source.slot }, source.generation);
+  text.add('lamport_time', 'Lamport time of the node.', {}, report.lamport);
+  text.add('dht_nodes', 'Nodes in the DHT routing table.', {}, report.dhtNodes);
+  const silence = source.controlSilentMs() / 1_000;
+  text.add('control_api_silence_seconds', 'Time since the control API last responded.', {}, silence);
+  text.add('index_rows', 'Torrents in the search index.', {}, report.index?.rows);
+  text.add('ring_term', 'Highest term known.', {}, report.ring?.term);
+  text.add(
+    'ring_leader',
+    'Whether this node holds the lease.',
+    {},
+    report.ring && report.ring.role === 'leader',
+  );
+  for (const torrent of report.torrents) {
+    const labels = { infohash: torrent.infoHash };
+    text.add('torrent_length_bytes', 'Length of the content.', labels, torrent.lengthBytes);
+    text.add('torrent_have_bytes', 'Bytes verified on disk.', labels, torrent.haveBytes);
+    text.add('torrent_downloaded_bytes_total', 'Payload received.', labels, torrent.downloadedBytes);
+    text.add('torrent_uploaded_bytes_total', 'Payload sent.', labels, torrent.uploadedBytes);
+    text.add(
+      'torrent_wasted_bytes_total',
+      'Duplicate or unneeded payload received.',
+      labels,
+      torrent.wastedBytes,
+    );
+    text.add('torrent_peers', 'Connected peers.', labels, torrent.peers);
   }
-  metric(
-    'torrent_length_bytes',
-    'gauge',
-    'Length of the content.',
-    perTorrent((t) => t.lengthBytes),
-  );
-  metric(
-    'torrent_have_bytes',
-    'gauge',
-    'Bytes verified on disk.',
-    perTorrent((t) => t.haveBytes),
-  );
-  metric(
-    'torrent_downloaded_bytes_total',
-    'counter',
-    'Payload received.',
-    perTorrent((t) => t.downloadedBytes),
-  );
-  metric(
-    'torrent_uploaded_bytes_total',
-    'counter',
-    'Payload sent.',
-    perTorrent((t) => t.uploadedBytes),
-  );
-  metric(
-    'torrent_wasted_bytes_total',
-    'counter',
-    'Duplicate or unneeded payload received.',
-    perTorrent((t) => t.wastedBytes),
-  );
-  metric(
-    'torrent_peers',
-    'gauge',
-    'Connected peers.',
-    perTorrent((t) => t.peers),
-  );
-  return `${lines.join('\n')}\n`;
+  return text.toString();
 }

@@ -1,9 +1,44 @@
 import { estimateOnAws, priceOnAws } from './estimates.ts';
+import { aptInstall, type Requirement, succeeds } from './requirement.ts';
 import type { Runner } from './runner.ts';
+
+const pluginPackage = 'session-manager-plugin.deb';
+const pluginFolder = `session-manager-downloads/plugin/latest/ubuntu_${process.arch === 'arm64' ? 'arm64' : '64bit'}`;
+
+const requirements: readonly Requirement[] = [
+  {
+    name: 'the CDK',
+    // Only an installed package has .js files.
+    fix: import.meta.url.endsWith('.js') ? 'npm install aws-cdk path/to/skep-infra-*.tgz' : 'npm ci',
+    check: () =>
+      import('../aws/cdk.ts')
+        .then(({ findCdk }) => findCdk())
+        .then(
+          () => ({ state: 'ok' }),
+          () => ({ state: 'missing' }),
+        ),
+  },
+  { name: 'the AWS CLI', fix: aptInstall('awscli'), check: succeeds('command -v aws') },
+  {
+    name: 'the Session Manager plugin',
+    fix: `curl -fO https://s3.amazonaws.com/${pluginFolder}/${pluginPackage} && sudo dpkg -i ${pluginPackage}`,
+    check: succeeds('command -v session-manager-plugin'),
+  },
+  {
+    name: 'an AWS profile or access key (not verified with AWS)',
+    onlyFor: 'computers without an IAM role',
+    fix: 'aws configure',
+    check: succeeds(
+      '[ -n "$AWS_ACCESS_KEY_ID$AWS_CONFIG_FILE$AWS_SHARED_CREDENTIALS_FILE" ] || ' +
+        '[ -s ~/.aws/config ] || [ -s ~/.aws/credentials ]',
+    ),
+  },
+];
 
 export const awsRunner: Runner = {
   name: 'aws',
   nodeIs: 'an EC2 instance',
+  requirements: () => requirements,
   estimate: estimateOnAws,
   price: priceOnAws,
   usesStack: true,

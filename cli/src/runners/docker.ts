@@ -6,6 +6,7 @@ import { CliError } from '../failure.ts';
 import { version } from '../version.ts';
 import { localRunner } from './local.ts';
 import type { OwnMachines } from './own-machines.ts';
+import { aptInstall, type Requirement, succeeds } from './requirement.ts';
 
 export const defaultImage = `skep:${version}`;
 
@@ -13,6 +14,25 @@ export const dockerRunner = localRunner({
   name: 'docker',
   nodeIs: 'a container',
   usesImage: true,
+  requirements: ({ image = defaultImage }) => [
+    { name: 'the docker command', fix: aptInstall('docker.io'), check: succeeds('command -v docker') },
+    {
+      name: 'access to a running Docker engine',
+      fix: 'sudo systemctl start docker && sudo usermod -aG docker "$USER" && newgrp docker',
+      check: engineAccepts('version'),
+    },
+    {
+      name: `the image ${image}`,
+      fix: `docker build -f node-agent/Dockerfile -t ${image} .`,
+      check: engineAccepts('image', 'inspect', '--', image),
+    },
+    {
+      name: 'tc and nsenter',
+      onlyFor: 'kernel shaping, which also needs root',
+      fix: aptInstall('iproute2 util-linux'),
+      check: succeeds('PATH=$PATH:/usr/sbin; command -v tc && command -v nsenter'),
+    },
+  ],
   up: ({ image = defaultImage }, content) => ({ name: 'docker', image, content: [...content] }),
   clientPlace: ({ image = defaultImage }) => ({
     support: { loopback: false, kernel: probeKernel() },
@@ -23,6 +43,20 @@ export const dockerRunner = localRunner({
   }),
   ownMachines: () => new OwnContainers(),
 });
+
+/** Runs a `docker` command on the engine that Skep uses. Skep ignores Docker's contexts. */
+function engineAccepts(...args: string[]): Requirement['check'] {
+  return async (env, signal) => {
+    const engine = env.DOCKER_HOST || 'unix:///var/run/docker.sock';
+    const { isOffline } = await import('@skep/p2p-core/host/node');
+    if (isOffline(env) && !engine.startsWith('unix:'))
+      return {
+        state: 'unknown',
+        note: 'Skipped, because SKEP_OFFLINE is set and DOCKER_HOST is not a socket.',
+      };
+    return succeeds('docker "$@"', '--host', engine, ...args)(env, signal);
+  };
+}
 
 const ownerPattern = /^command\.(\d+)\.(\d+)\.[0-9a-f]+$/;
 

@@ -4,19 +4,16 @@ import type { OwnMachines } from './own-machines.ts';
 import type { Runner } from './runner.ts';
 
 interface LocalRunner
-  extends Required<Pick<Runner, 'name' | 'nodeIs' | 'up' | 'clientPlace'>>,
+  extends Required<Pick<Runner, 'name' | 'nodeIs' | 'up' | 'clientPlace' | 'requirements'>>,
     Pick<Runner, 'usesImage'> {
   ownMachines(clock: Clock): OwnMachines;
 }
 
 /** Builds a runner whose nodes run on this computer. `run` and `demo` start a private control API. */
-export function localRunner({ name, nodeIs, usesImage, up, clientPlace, ownMachines }: LocalRunner): Runner {
+export function localRunner({ ownMachines, ...shared }: LocalRunner): Runner {
+  const { nodeIs, up } = shared;
   return {
-    name,
-    nodeIs,
-    usesImage,
-    up,
-    clientPlace,
+    ...shared,
     estimate: estimateLocally,
     async run(context, plan, options) {
       const { runOnMachines } = await import('../run/machine-runner.ts');

@@ -6,12 +6,37 @@ import {
   type ProcessIdentity,
   signalProcess,
 } from '@skep/p2p-core/process-identity';
+import { stateDirectory } from '../state-directory.ts';
 import { localRunner } from './local.ts';
 import type { OwnMachines } from './own-machines.ts';
+import { type Requirement, succeeds } from './requirement.ts';
+
+/** Skep creates missing folders, so the nearest existing one must be writable. */
+const canWrite = `p=$1; while [ ! -e "$p" ]; do p=\${p%/*}; p=\${p:-/}; done; [ -d "$p" ] && [ -w "$p" ]`;
+
+const requirements: readonly Requirement[] = [
+  {
+    name: 'a writable state folder',
+    fix: 'export SKEP_STATE="$PWD/skep-state"',
+    check: (env, signal) => succeeds(canWrite, stateDirectory(env))(env, signal),
+  },
+  {
+    name: 'esbuild, which bundles the agent',
+    fix: 'npm install',
+    check: () =>
+      import('esbuild')
+        .then(({ transform }) => transform(''))
+        .then(
+          () => ({ state: 'ok' }),
+          () => ({ state: 'missing' }),
+        ),
+  },
+];
 
 export const processRunner = localRunner({
   name: 'process',
   nodeIs: 'a process',
+  requirements: () => requirements,
   up: () => ({ name: 'process' }),
   clientPlace: () => ({
     support: { loopback: true, kernel: 'none' },

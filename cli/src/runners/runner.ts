@@ -8,6 +8,7 @@ import type { RunOptions, RunWorker, StudyRunOptions } from '../run/run-options.
 import type { RunnerChoice } from './choice.ts';
 import type { ClientPlace } from './client-check.ts';
 import type { RunEstimate } from './estimates.ts';
+import type { Requirement } from './requirement.ts';
 
 /**
  * A place where nodes run. Each command offers the runners that have its method. Commands load all runners
@@ -23,6 +24,8 @@ export interface Runner {
   readonly usesImage?: boolean;
   /** Whether the runner accepts --stack, --region and --profile. */
   readonly usesStack?: boolean;
+  /** The programs and settings that the runner needs on this computer, for `skep doctor`. */
+  requirements(flags: { readonly image?: string }): readonly Requirement[];
   /** Implemented by runners whose peers can run other BitTorrent clients. */
   clientPlace?(flags: { readonly image?: string }): ClientPlace;
   /** Runs a scenario for `skep run`. */

@@ -7,6 +7,7 @@ export const simRunner: Runner = {
   name: 'sim',
   nodeIs: 'simulated',
   hasTrace: true,
+  requirements: () => [],
   estimate: estimateInSim,
   async worker() {
     const { SimWorker } = await import('@skep/experiments/node');

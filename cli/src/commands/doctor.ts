@@ -1,0 +1,82 @@
+/** `skep doctor` checks the requirements of each runner and of the other BitTorrent clients. */
+import { clientPrograms } from '@skep/contract';
+import { Argument, Command } from 'commander';
+import { parseInteger } from '../arguments.ts';
+import type { Context, Perform } from '../context.ts';
+import { exitCodeHelp, exitCodes } from '../exit-codes.ts';
+import { runnersFor } from '../runners/registry.ts';
+import { aptInstall, type Finding, type Requirement, succeeds } from '../runners/requirement.ts';
+import { formatTable } from '../terminal/format.ts';
+import { within } from '../timing.ts';
+
+interface DoctorFlags {
+  readonly json?: boolean;
+  readonly image?: string;
+  readonly timeout: number;
+}
+
+const clientRequirements = Object.entries(clientPrograms).map(
+  ([name, { probe, debian }]): Requirement => ({ name, fix: aptInstall(debian), check: succeeds(probe) }),
+);
+const subjects = [...runnersFor('run'), { name: 'clients', requirements: () => clientRequirements }];
+/** These runners work without further programs, so a failure means that the installation is broken. */
+const basicRunners = ['sim', 'process'];
+
+export function doctorCommand(perform: Perform): Command {
+  return new Command('doctor')
+    .description('Check what each runner needs, and print the commands that install the missing parts')
+    .addArgument(
+      new Argument('[name...]', 'check only these runners, or the other BitTorrent clients').choices(
+        subjects.map(({ name }) => name),
+      ),
+    )
+    .option('--image <name>', 'container image to look for, instead of the default one')
+    .option('--timeout <seconds>', 'maximum time for each check', parseInteger(1, 600), 10)
+    .option('--json', 'print the result as JSON')
+    .addHelpText(
+      'after',
+      '\nThe exit status is 1 if a named runner or client is not ready. Without names, only sim and process count.' +
+        `\n${exitCodeHelp}`,
+    )
+    .action((names: string[], flags: DoctorFlags) =>
+      perform(flags, async (context) => {
+        const chosen = subjects.filter(({ name }) => names.length === 0 || names.includes(name));
+        const results = await Promise.all(
+          chosen.map(async ({ name, requirements }) => {
+            const checks = await Promise.all(requirements(flags).map((each) => check(context, each, flags)));
+            const ready = checks.every(({ state, onlyFor }) => state === 'ok' || onlyFor !== undefined);
+            return { name, ready, checks };
+          }),
+        );
+        const required = names.length > 0 ? names : basicRunners;
+        const ok = results.every(({ name, ready }) => ready || !required.includes(name));
+        const { output } = context;
+        output.result({ ok, results });
+        for (const { name, ready, checks } of results) {
+          output.line(`${name}: ${ready ? 'ready' : 'not ready'}`);
+          for (const line of formatTable(['', ''], checks.flatMap(rowsOf)).slice(1)) output.line(`  ${line}`);
+        }
+        return ok ? exitCodes.ok : exitCodes.failed;
+      }),
+    );
+}
+
+async function check({ host, env, interrupts }: Context, requirement: Requirement, { timeout }: DoctorFlags) {
+  const { name, onlyFor, fix } = requirement;
+  const limits = { clock: host.clock, signal: interrupts.signal, timeoutMs: timeout * 1000 };
+  const finding = await within({ ...limits, awaited: () => 'the check' }, (signal) =>
+    requirement.check(env, signal),
+  ).catch((error: Error): Finding => {
+    interrupts.signal.throwIfAborted();
+    return { state: 'unknown', note: error.message };
+  });
+  return { name, onlyFor, ...finding, ...(finding.state === 'missing' && { fix }) };
+}
+
+function rowsOf({ name, onlyFor, state, note, fix }: Awaited<ReturnType<typeof check>>): string[][] {
+  const advice = [note, fix && `Run: ${fix}`].filter((text) => text !== undefined);
+  return [
+    [state, onlyFor ? `${name} (needed only for ${onlyFor})` : name],
+    ...advice.map((text) => ['', text]),
+  ];
+}
