@@ -51,6 +51,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
   },
   'This computer:': {
     doctor: async () => (await import('./commands/doctor.ts')).doctorCommand,
+    service: async () => (await import('./commands/service.ts')).serviceCommand,
   },
 };
 

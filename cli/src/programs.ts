@@ -23,5 +23,9 @@ export const scenariosDirectory = (): string =>
 
 /** Updates the bundle's modification time, so that it is not deleted while in use. */
 export function keepBundle(now: Date): void {
-  if (isBundled) utimesSync(dirname(fileURLToPath(import.meta.url)), now, now);
+  try {
+    if (isBundled) utimesSync(dirname(fileURLToPath(import.meta.url)), now, now);
+  } catch {
+    // A service may run from a folder that its account cannot change.
+  }
 }

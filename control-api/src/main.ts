@@ -31,6 +31,8 @@
  * Runner:
  * - SKEP_RUNNER: `process` (default), `docker`, `compose` or `aws`.
  * - SKEP_AGENT_PROGRAM: a program that the process runner starts instead of the standard agent.
+ * - SKEP_FIRST_NODE: host and port of the process runner's first node. Further nodes get the next ports.
+ *   Default: random ports on 127.0.0.1.
  * - SKEP_IMAGE: container image. Default: skep:VERSION.
  * - SKEP_DOCKER_MEMORY (bytes), SKEP_DOCKER_CPUS: limits per container.
  * - SKEP_DOCKER_ADDRESSES: address range for cluster networks, such as 10.64.0.0/10.

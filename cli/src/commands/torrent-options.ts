@@ -103,7 +103,7 @@ export async function openNode(
   return node;
 }
 
-function parseIpLiteral(text: string): string {
+export function parseIpLiteral(text: string): string {
   if (addressFamily(text) === undefined)
     throw new InvalidArgumentError('Use an IP address such as 127.0.0.1.');
   return text;

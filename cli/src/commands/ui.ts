@@ -1,4 +1,5 @@
 /** `skep ui` runs a second daemon, with its own state folder, whose seedbox owns the user's downloads. */
+
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
@@ -7,6 +8,7 @@ import type { Context, Perform } from '../context.ts';
 import { apiClient, pageAddress, readOnlyAddress } from '../daemon/connect.ts';
 import { ensureDaemon, isWanted, stopDaemon, writePrivately } from '../daemon/daemon.ts';
 import { exitCodeHelp } from '../exit-codes.ts';
+import type { RunnerChoice } from '../runners/choice.ts';
 import { stateDirectory } from '../state-directory.ts';
 import { printable } from '../terminal/format.ts';
 import { bootstrapNodes, type NodeFlags, withLimitOptions, withNetworkOptions } from './torrent-options.ts';
@@ -50,6 +52,16 @@ export function uiCommand(perform: Perform): Command {
     );
 }
 
+/** The settings of a daemon that runs a seedbox. */
+export function seedboxChoice(env: Context['env'], flags: NodeFlags): RunnerChoice {
+  const seedbox = JSON.stringify({
+    listen: { host: flags.host, port: flags.port },
+    dht: flags.dht && { bootstrap: bootstrapNodes(env, flags) },
+    localDiscovery: flags.lsd,
+  });
+  return { name: 'process', seedbox };
+}
+
 async function start(
   context: Context,
   directory: string,
@@ -57,12 +69,7 @@ async function start(
   setsNetwork: boolean,
 ): Promise<void> {
   const { host, env, output, interrupts } = context;
-  const seedbox = JSON.stringify({
-    listen: { host: flags.host, port: flags.port },
-    dht: flags.dht && { bootstrap: bootstrapNodes(env, flags) },
-    localDiscovery: flags.lsd,
-  });
-  const choice = setsNetwork || !isWanted(directory) ? { name: 'process', seedbox } : undefined;
+  const choice = setsNetwork || !isWanted(directory) ? seedboxChoice(env, flags) : undefined;
   const { url, token } = await ensureDaemon(directory, choice, host.clock, interrupts.signal);
   const api = apiClient(host, url, token, interrupts.signal, directory);
   const saved = await api.getSeedboxSettings({});

@@ -104,7 +104,7 @@ async function startDaemon(directory: string, runner: RunnerChoice): Promise<Dae
   const api = await startControlApi({
     stateDirectory: join(directory, 'control-api'),
     // 0 picks a free port. But if clusters exist, the control API reuses the port that their agents know.
-    port: 0,
+    port: runner.apiPort ?? 0,
     adminTokenFile: tokenFile(directory),
     logFile: logFile(directory),
     exitWithParent: false,
@@ -119,12 +119,12 @@ async function startDaemon(directory: string, runner: RunnerChoice): Promise<Dae
     );
   }
   writePrivately(addressFile(directory), JSON.stringify({ url: api.url, ...identity }));
-  supervise(directory);
+  ensureSupervisor(directory);
   return { url: api.url, token, process: identity };
 }
 
 /** Starts the supervisor process unless it is already running. */
-function supervise(directory: string): void {
+function ensureSupervisor(directory: string): void {
   if (readSupervisor(directory) !== undefined) return;
   const log = openSync(logFile(directory), 'a', 0o600);
   const child = spawn(process.execPath, [supervisorProgram(), directory], {
@@ -137,6 +137,11 @@ function supervise(directory: string): void {
   child.unref();
   const identity = child.pid === undefined ? undefined : identifyProcess(child.pid);
   if (identity !== undefined) writePrivately(supervisorFile(directory), JSON.stringify(identity));
+}
+
+/** Records this process as the supervisor, so that no other one starts. */
+export function becomeSupervisor(directory: string): void {
+  writePrivately(supervisorFile(directory), JSON.stringify(identifyProcess(process.pid)));
 }
 
 function readSupervisor(directory: string): ProcessIdentity | undefined {
@@ -161,7 +166,7 @@ export async function stopDaemon(
     }
     for (const file of [addressFile, runnerFile]) rmSync(file(directory), { force: true });
     const supervisor = readSupervisor(directory);
-    if (supervisor !== undefined) signalProcess(supervisor, 'SIGTERM');
+    if (supervisor !== undefined && supervisor.pid !== process.pid) signalProcess(supervisor, 'SIGTERM');
   });
 }
 

@@ -8,15 +8,26 @@ export const RunnerChoice = z.strictObject({
   content: z.array(z.string()).optional(),
   /** The value of SKEP_SEEDBOX. Only the daemon of `skep ui` has it. */
   seedbox: z.string().optional(),
+  /** The value of SKEP_FIRST_NODE. Only the daemon of a ring service has it. */
+  firstNode: z.string().optional(),
+  /** A fixed loopback port for the control API. */
+  apiPort: z.int().optional(),
 });
 export type RunnerChoice = z.infer<typeof RunnerChoice>;
 
 /** The environment variables that pass the settings to the control API. */
-export function runnerEnvironment({ name, image, content, seedbox }: RunnerChoice): Record<string, string> {
+export function runnerEnvironment({
+  name,
+  image,
+  content,
+  seedbox,
+  firstNode,
+}: RunnerChoice): Record<string, string> {
   return {
     SKEP_RUNNER: name,
     ...(image !== undefined && { SKEP_IMAGE: image }),
     ...(content !== undefined && { SKEP_CONTENT: JSON.stringify(content) }),
     ...(seedbox !== undefined && { SKEP_SEEDBOX: seedbox }),
+    ...(firstNode !== undefined && { SKEP_FIRST_NODE: firstNode }),
   };
 }

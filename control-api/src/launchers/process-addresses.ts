@@ -3,9 +3,9 @@
  * ports. In clusters with network conditions or partitions, each slot gets its own loopback address. Linux
  * provides all of 127.0.0.0/8 without setup.
  */
-import { type Clock, type Random, randomInt } from '@skep/p2p-core/host';
+import { type Address, type Clock, type Random, randomInt } from '@skep/p2p-core/host';
 import { LaunchError, type SlotAddresses } from '../ports/launcher.ts';
-import { findFreePorts } from './process-ports.ts';
+import { findFreePorts, isPortFree } from './process-ports.ts';
 
 const portsPerSlot = 3;
 const ownNetwork = '127.77';
@@ -17,6 +17,40 @@ interface Reservation {
   readonly ports: readonly number[];
   readonly hosts: readonly string[];
   readonly untilMs: number;
+}
+
+/** The ring and health ports lie this far and twice this far above, so one firewall rule covers the public ports. */
+const fixedSlots = 100;
+
+/** Returns the lowest addresses from `first` on that no slot has. Rejects if a program uses one of their ports. */
+export async function fixedAddresses(
+  first: Address,
+  count: number,
+  taken: readonly SlotAddresses[],
+): Promise<SlotAddresses[]> {
+  const { host } = first;
+  const ports = Array.from({ length: fixedSlots }, (_, at) => first.port + at)
+    .filter((port) => !taken.some(({ listen }) => listen.port === port))
+    .slice(0, count);
+  if (ports.length < count)
+    throw new LaunchError('no-free-address', `fixed ports allow only ${fixedSlots} nodes: use fewer nodes`);
+  const slots = ports.map((port) => ({
+    listen: { host, port },
+    ringPort: port + fixedSlots,
+    healthPort: port + 2 * fixedSlots,
+  }));
+  for (const port of slots.flatMap(({ listen, ringPort, healthPort }) => [
+    listen.port,
+    ringPort,
+    healthPort,
+  ])) {
+    if (!(await isPortFree(host, port)))
+      throw new LaunchError(
+        'no-free-address',
+        `port ${port} on ${host} is in use: choose another first port`,
+      );
+  }
+  return slots;
 }
 
 export class ProcessAddresses {

@@ -35,7 +35,9 @@ export async function bundleAgent(directory: string): Promise<string> {
     const draft = `${folder}.${process.pid}.new`;
     rmSync(draft, { recursive: true, force: true });
     mkdirSync(draft, { recursive: true });
-    for (const { path, contents } of outputFiles) writeFileSync(join(draft, basename(path)), contents);
+    // Flush, because a power cut could otherwise leave empty files that every later start would use.
+    for (const { path, contents } of outputFiles)
+      writeFileSync(join(draft, basename(path)), contents, { flush: true });
     renameSync(draft, folder);
   }
   return join(folder, 'agent.cjs');

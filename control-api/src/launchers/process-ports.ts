@@ -27,12 +27,16 @@ export async function findFreePorts(
     if (used.has(port)) continue;
     // Reserve the port during the probe, so that concurrent calls skip it.
     used.add(port);
-    if ((await isTcpFree(host, port)) && (await isUdpFree(host, port))) found.push(port);
+    if (await isPortFree(host, port)) found.push(port);
     else used.delete(port);
   }
   if (found.length === count) return found;
   for (const port of found) used.delete(port);
   return undefined;
+}
+
+export async function isPortFree(host: string, port: number): Promise<boolean> {
+  return (await isTcpFree(host, port)) && isUdpFree(host, port);
 }
 
 function isTcpFree(host: string, port: number): Promise<boolean> {

@@ -11,7 +11,7 @@ import { spawn } from 'node:child_process';
 import { closeSync, fstatSync, openSync, readFileSync, readSync, writeFileSync } from 'node:fs';
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import type { AgentConfig, ClientSupport } from '@skep/contract';
-import type { Host, Timer } from '@skep/p2p-core/host';
+import type { Address, Host, Timer } from '@skep/p2p-core/host';
 import {
   identifyProcess,
   isAlive,
@@ -29,7 +29,7 @@ import {
   machineRef,
   type SlotAddresses,
 } from '../ports/launcher.ts';
-import { ProcessAddresses } from './process-addresses.ts';
+import { fixedAddresses, ProcessAddresses } from './process-addresses.ts';
 import { type MachineName, ProcessDirectories } from './process-directories.ts';
 import { isStartedWith } from './process-environments.ts';
 import { rotateLog } from './process-logs.ts';
@@ -43,6 +43,8 @@ export interface ProcessLauncherOptions {
   readonly agentProgram: string | Promise<string>;
   /** @default 127.0.0.1 */
   readonly host?: string;
+  /** Gives slots consecutive ports from this address on, instead of random ports on `host`. */
+  readonly firstNode?: Address;
   /**
    * Directory to remove if the control API dies without cleaning up an ephemeral cluster. The agents then
    * exit after `orphanMs` without contact, and the last agent removes the directory.
@@ -102,6 +104,8 @@ export class ProcessLauncher implements Launcher {
     taken: readonly SlotAddresses[],
     { ownHosts = false }: { clusterUid: string; ownHosts?: boolean },
   ): Promise<readonly SlotAddresses[]> {
+    const { firstNode } = this.#options;
+    if (firstNode !== undefined && !ownHosts) return fixedAddresses(firstNode, count, taken);
     return this.#addresses.allocate(count, taken, ownHosts);
   }
 

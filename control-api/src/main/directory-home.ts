@@ -50,7 +50,7 @@ export function openDirectory(host: Host, env: Environment): Home {
 
 /** Atomically writes a file that only its owner can read. */
 function writeAtomic(path: string, text: string): void {
-  writeFileSync(`${path}.new`, text, { mode: 0o600 });
+  writeFileSync(`${path}.new`, text, { mode: 0o600, flush: true });
   renameSync(`${path}.new`, path);
 }
 

@@ -10,7 +10,7 @@ import type { DockerLauncherOptions } from '../launchers/docker.ts';
 import { ProcessLauncher } from '../launchers/process.ts';
 import { bundleAgent } from '../launchers/process-agent.ts';
 import type { Launcher } from '../ports/launcher.ts';
-import { type Environment, jsonIn, required, stateDirectoryIn } from './environment.ts';
+import { addressIn, type Environment, jsonIn, required, stateDirectoryIn } from './environment.ts';
 
 export interface Runner {
   readonly launcher: Launcher & { close(): void };
@@ -56,6 +56,7 @@ function processRunner(host: Host, { env }: RunnerOptions): Runner {
     {
       directory: join(directory, 'machines'),
       agentProgram,
+      ...(env.SKEP_FIRST_NODE && { firstNode: addressIn(env, 'SKEP_FIRST_NODE', { host: '', port: 0 }) }),
       ...(env.SKEP_EPHEMERAL_ROOT ? { ephemeralRoot: env.SKEP_EPHEMERAL_ROOT } : {}),
       environment: {
         PATH: env.PATH,

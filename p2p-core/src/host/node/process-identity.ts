@@ -28,12 +28,21 @@ export function signalProcess(identity: ProcessIdentity, signal: NodeJS.Signals)
   }
 }
 
+let knownBoot: string | undefined;
+
+/** Linux counts start times from the boot, so a process after a reboot can have an earlier one's PID and time. */
+function bootNumber(): string {
+  const path = '/proc/sys/kernel/random/boot_id';
+  knownBoot ??= existsSync(path) ? readFileSync(path, 'utf8').replace(/\D/g, '') : '';
+  return knownBoot;
+}
+
 function startTimeFromProc(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
     // The command name may contain spaces and parentheses, so count fields after it, starting with the state.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-    return fields[0] === 'Z' || fields[0] === 'X' ? undefined : fields[19];
+    return fields[0] === 'Z' || fields[0] === 'X' ? undefined : `${bootNumber()}${fields[19]}`;
   } catch {
     return undefined;
   }
