@@ -114,3 +114,23 @@ test.each([
   expect(flood.findIndex(({ destroyed }) => !destroyed)).toBe(600 - kept);
   expect(others.map(({ destroyed }) => destroyed)).toEqual([false, false]);
 });
+
+const chunked = 'POST / HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\n';
+
+test.each([
+  ['empty lines before a request', '', '\r\n'],
+  ['empty lines after a request', 'GET / HTTP/1.1\r\nhost: x\r\n\r\n', '\r\n'],
+  ['spaces before a URL', 'GET', ' '],
+  ['spaces before a header value', 'GET / HTTP/1.1\r\nhost:', ' '],
+  ['zeros before the size of a chunk', chunked, '0'],
+])('closes a connection that sends endless %s', async (_, start, filler) => {
+  const connections = new HttpConnections();
+  const server = createServer((request, response) => void connections.serve(request, response));
+  server.on('connection', (socket) => connections.parseInParts(socket));
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  const socket = connect((server.address() as AddressInfo).port, '127.0.0.1').on('error', () => undefined);
+  sockets.push(socket.resume());
+  socket.write(start + filler.repeat(100_000));
+  await expect.poll(() => socket.closed, { timeout: 10_000 }).toBe(true);
+  server.close();
+});

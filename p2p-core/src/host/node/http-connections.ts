@@ -17,6 +17,8 @@ const MAX_PIPELINED = 8;
 /** Maximum connections that use pipelining. Each can hold the memory of `MAX_PIPELINED` requests. */
 const MAX_PIPELINING_CONNECTIONS = 16;
 const PART_BYTES = 1_024;
+/** Node limits headers to 16 KiB, but skips empty lines, spaces and leading zeros without counting them. */
+const MAX_OVERHEAD_BYTES = 32 * 1_024;
 
 export class HttpConnections {
   readonly #maxConnections: number;
@@ -26,6 +28,8 @@ export class HttpConnections {
    * Number of pending requests per socket. For HTTPS, the key is the TLS socket instead of the TCP socket.
    */
   readonly #pending = new WeakMap<Socket, number>();
+  /** The bytes that each socket has sent since its last request or body data. */
+  readonly #overhead = new WeakMap<Socket, number>();
   /** Sockets with more than one pending request. */
   readonly #pipelining = new Set<Socket>();
   /** Idle connections, keyed by client and then by `keyOf`, oldest first. */
@@ -64,9 +68,10 @@ export class HttpConnections {
    * `serve` has closed the connection. Call this after the server has added its own listeners.
    */
   parseInParts(socket: Socket): void {
-    // This empty listener makes the data go through `push`. Without it, Node's parser reads the socket
-    // directly.
-    socket.on('data', () => {});
+    // This listener also makes the data go through `push`. Without it, Node's parser reads the socket directly.
+    socket.on('data', ({ length }: Uint8Array) => {
+      if (this.#addOverhead(socket, length) > MAX_OVERHEAD_BYTES) socket.destroy();
+    });
     const push = socket.push.bind(socket);
     socket.push = (chunk: unknown, encoding) => {
       if (!(chunk instanceof Uint8Array)) return push(chunk, encoding);
@@ -89,6 +94,13 @@ export class HttpConnections {
       return false;
     }
     this.#pending.set(socket, pending);
+    this.#overhead.delete(socket);
+    const push = request.push.bind(request);
+    request.push = (chunk: Uint8Array | null) => {
+      // Body data counts twice, to pay for the framing of its chunks.
+      this.#addOverhead(socket, -2 * (chunk?.length ?? 0));
+      return push(chunk);
+    };
     this.#unread.add(response, socket);
     let isClosed = false;
     const markBusy = (): void => {
@@ -109,6 +121,12 @@ export class HttpConnections {
   destroy(): void {
     // Unlike `server.closeAllConnections`, this includes sockets that are still in the TLS handshake.
     for (const socket of this.#all.values()) socket.destroy();
+  }
+
+  #addOverhead(socket: Socket, bytes: number): number {
+    const total = Math.max(0, (this.#overhead.get(socket) ?? 0) + bytes);
+    this.#overhead.set(socket, total);
+    return total;
   }
 
   #admitPipelining(socket: Socket): boolean {
