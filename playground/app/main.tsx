@@ -14,6 +14,8 @@ import { scenarios } from './scenarios.ts';
 const lessons = Object.keys(scenarios).filter((id) => scenarios[id]!.isLesson);
 const labelOf = (id: string) =>
   `${lessons.includes(id) ? `${lessons.indexOf(id) + 1}. ` : ''}${scenarios[id]!.title}`;
+/** A local file cannot load SQLite, which index nodes need. */
+const isLocalFile = location.protocol === 'file:';
 const fresh = { changes: undefined, t: undefined, node: undefined };
 const open = (scenario: string) => visit({ scenario, view: scenarios[scenario]!.view, ...fresh });
 // These change many times a second, so only their own text is redrawn.
@@ -21,11 +23,7 @@ const time = computed(() => formatClock(current.value!.clock.value.nowMs));
 const traceHash = computed(() => current.value!.clock.value.traceHash);
 
 /** A copied link shows the moment on the screen. */
-function linked() {
-  const player = current.peek()!.player.peek();
-  const t = player && String(Math.floor(player.timeMs.peek() - player.recording.startMs) / 1_000);
-  return { scenario: scenarioId.peek(), seed: seed.peek(), t };
-}
+const linked = () => ({ scenario: scenarioId.peek(), seed: seed.peek(), t: current.peek()!.shownSeconds });
 
 const Playground = () => (
   <>
@@ -37,7 +35,7 @@ const Playground = () => (
         onChange={({ currentTarget }) => open(currentTarget.value)}
       >
         {Object.keys(scenarios).map((id) => (
-          <option key={id} value={id}>
+          <option key={id} value={id} disabled={isLocalFile && Boolean(scenarios[id]!.setup.cluster.index)}>
             {labelOf(id)}
           </option>
         ))}
@@ -74,6 +72,7 @@ function Lesson() {
           </li>
         ))}
       </ol>
+      <p>Your browser’s Back button undoes a change.</p>
       <div class="row">
         {twin && <Action onClick={() => open(twin.id)}>{twin.label}</Action>}
         <Action onClick={restart}>Start again</Action>
@@ -85,18 +84,18 @@ function Lesson() {
       </div>
       <footer>
         <p>
-          This tab runs Skep’s real code on a simulated network. The same seed and changes repeat a run
+          This tab runs Skep’s real code on a simulated network. The same number and changes repeat a run
           exactly.
         </p>
         <label class="field">
-          Random seed
+          Run number (random seed)
           <input
             value={seed.value}
             onChange={({ currentTarget }) => visit({ seed: currentTarget.value || undefined, ...fresh })}
           />
         </label>
         <p>
-          Trace at {time}: <code>{traceHash}</code>
+          Fingerprint of the run at {time}: <code>{traceHash}</code>
         </p>
       </footer>
     </aside>
@@ -116,6 +115,7 @@ function Stage() {
   const loading = (
     <Empty title="Running the simulation up to this moment…">
       <p>{time}</p>
+      <Action onClick={restart}>Start again instead</Action>
     </Empty>
   );
   if (player === undefined) return loading;

@@ -3,7 +3,7 @@ import { computed, effect, signal } from '@preact/signals';
 import type { ClusterView, Fetch } from '@skep/contract';
 import { Player } from '@skep/dashboard/app/cluster/player.ts';
 import { LiveSource } from '@skep/dashboard/app/cluster/source.ts';
-import { amend, route } from '@skep/dashboard/app/shell/route.ts';
+import { amend, linkTo, route } from '@skep/dashboard/app/shell/route.ts';
 import type { ApiCall, Change } from '@skep/sim';
 import { isChange } from '@skep/sim/playground/changes';
 import type { Clock } from '../worker/protocol.ts';
@@ -44,6 +44,7 @@ class Run {
   #unansweredCount = 0;
   /** The virtual time at which the page's timeline starts. */
   #createdMs = 0;
+  #source: LiveSource | undefined;
   #isClosed = false;
 
   /** The run hurries to `startMs` of virtual time before it shows anything. */
@@ -62,12 +63,22 @@ class Run {
     );
   }
 
+  /** The playhead, as a URL has it. */
+  get shownSeconds(): string | undefined {
+    const player = this.player.peek();
+    return player && String(Math.floor(player.timeMs.peek() - player.recording.startMs) / 1_000);
+  }
+
   fetch(call: ApiCall, signal?: AbortSignal): Promise<Response> {
     if (!isChange(call)) return this.#simulator.call({ kind: 'read', path: call.path }, signal);
+    if (call.method === 'GET') return this.#change(call);
+    // The Back button returns to this moment, without the change.
+    history.replaceState(null, '', linkTo({ t: this.shownSeconds }));
+    history.pushState(null, '', location.href);
     const playheadMs = this.#playheadMs();
     const atMs = Math.min(playheadMs ?? Infinity, this.clock.peek().nowMs);
     const hasFuture = playheadMs !== undefined || this.#changes.some((change) => change.atMs > atMs);
-    if (call.method === 'GET' || !hasFuture) return this.#change(call);
+    if (!hasFuture) return this.#change(call);
     // The change replaces everything that came after this moment.
     const changes = encodeChanges(this.#changes.filter((change) => change.atMs < atMs));
     this.#encoded = changes;
@@ -78,6 +89,7 @@ class Run {
   close(): void {
     this.#isClosed = true;
     this.player.peek()?.close();
+    this.#source?.close();
     this.#simulator.close();
   }
 
@@ -116,8 +128,16 @@ class Run {
     this.#createdMs = cluster.createdAtMs - startWallTimeMs;
     const playheadMs = this.#playheadMs();
     const firstMs = playheadMs === undefined ? startMs : playheadMs + lookAheadMs;
-    while (nowMs() < firstMs) await this.#advance(Math.min(firstMs, nowMs() + catchUpMs));
-    const player = new Player(new LiveSource(cluster, { nowMs: () => startWallTimeMs + nowMs() }));
+    const source = new LiveSource(cluster, { nowMs: () => startWallTimeMs + nowMs() });
+    this.#source = source;
+    while (nowMs() < firstMs) {
+      await this.#advance(Math.min(firstMs, nowMs() + catchUpMs));
+      // The control API keeps no history of pieces, so the page collects it on the way.
+      for (const infoHash of source.recording.torrents.keys())
+        await source.refreshDetail(infoHash).catch(() => undefined);
+    }
+    if (this.#isClosed) return;
+    const player = new Player(source);
     this.player.value = player;
 
     for (let dueMs = nowMs(), frameMs = await nextFrame(); !this.#isClosed; ) {

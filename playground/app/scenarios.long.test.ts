@@ -77,6 +77,12 @@ test('a leader that is cut off loses its lease to another node', async () => {
   expect(leaderOf(await run.at(18))).not.toBe(leader);
 });
 
+test('the ring notices a crash in less than a second', async () => {
+  const run = await open('silence');
+  run.inject({ kind: 'crash', nodes: [followerOf(await run.at(6))] });
+  expect(await run.kindsUntil(7)).toContain('member-dead');
+});
+
 test('the defence against fake identities lets the downloads finish within a minute', async () => {
   const honestShare = async (id: string) => mean((await (await open(id)).sharesAt(60)).slice(3, 15));
   expect(await honestShare('sybils')).toBeLessThan(0.8);

@@ -90,10 +90,13 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     ],
     tries: [
       [
-        'Compare the last ten peers in the list with the others.',
-        'The free riders fall behind, because they get only the random places and the seeds’ turns.',
+        'From 1:00 on, scroll down the list, and compare its last ten peers with the others.',
+        'The free riders fall behind. They still get something: the random places, unused places, and a share of the seeds’ upload.',
       ],
-      ['Select peer-5, and choose “Reputation”.', 'It has sent the most to the peers that gave it the most.'],
+      [
+        'Select peer-26, and then peer-5. Compare their “Out”.',
+        'The free rider sends nothing, so it never earns a place.',
+      ],
     ],
   },
   silence: {
@@ -101,20 +104,21 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     isLesson: true,
     setup: { cluster: { ...base, bootstrap: 5, peers: 7 } },
     text: [
-      'The five circles are bootstrap nodes. They form a ring, and keep asking each other “Are you there?”.',
-      'A node that does not answer may be dead, or only slow. Nobody can tell the difference. So the others first suspect it, and ask it again by other routes.',
+      'The five circles are bootstrap nodes, which help new peers to find the others. They keep asking each other “Are you there?”.',
+      'A node that does not answer may be dead, or only slow. Nobody can tell the difference. So the others first only suspect it, and keep asking.',
       'If it stays silent for the grace period of 6 s, they declare it dead and replace it. A longer grace period makes fewer mistakes, but heals more slowly.',
+      'A crash is easier. The computer then refuses connections to the dead program, which is proof, so nobody waits.',
     ],
     tries: [
       [
         'Select a circle that does not lead, and pause it for 4s.',
         'It becomes suspected, and is cleared when it answers again.',
       ],
-      ['Pause it for 15s.', 'The ring declares it dead and replaces it, although it was only slow.'],
       [
-        'Now kill one.',
-        'The verdict comes at once. A refused connection proves the death, so nobody has to wait.',
+        'Select it again, and pause it for 15s.',
+        'The ring declares it dead and replaces it, although it was only slow.',
       ],
+      ['Now kill one.', 'The verdict comes in less than a second.'],
     ],
   },
   election: {
@@ -125,8 +129,8 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
       file: film(16 * MiB, 64 * KiB),
     },
     text: [
-      'The solid circle is the leader. Only the leader may ask for a new machine, so that no dead node is replaced twice.',
-      'When the leader dies, another node starts a new term and asks for votes. Each node votes once per term. With three of the five votes it wins, so a term cannot have two winners.',
+      'The solid circle is the leader. The control API is the server that starts machines. Only the leader may ask it for one, so that no dead node is replaced twice.',
+      'When the leader dies, another node starts a new term, which is a numbered round, and asks for votes. Each node votes once per term. With three of the five votes it wins, so a term cannot have two winners.',
       'The winner then gets the lease from the control API. A lease is the right to act for 5 s, and its arc shows how much is left. Finally, the new leader has the old one replaced.',
     ],
     tries: [
@@ -136,7 +140,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
       ],
       [
         'Choose “Cut a node off”, and pick the leader.',
-        'It still runs, but cannot renew its lease. The others wait for that lease to end, and then elect a new leader.',
+        'It still runs, but nobody hears it. After a few seconds the others elect a new leader. The control API then rejects the old term, so the old leader can do no harm.',
       ],
     ],
   },
@@ -146,15 +150,11 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     setup: sybilSetup('none'),
     twin: { id: 'sybils-defended', label: 'Run it with the defence' },
     text: [
-      'Addresses are cheap. Here, peer-16 pretends to be 40 more peers, which take data and give nothing. This is a Sybil attack.',
-      'The honest peers treat every address as a person. So the attacker gets most of the seeds’ turns, and most of the random upload places.',
-      'Skep’s defence counts a whole network of addresses as one. It also divides a peer’s praise among all the peers that it names.',
+      'Addresses are cheap. Here, peer-16 pretends to be 40 more peers, which take data and give nothing. This is a Sybil attack. The picture does not show the fakes.',
+      'The honest peers treat every address as a person. Each address has the same chance of a free upload place, so the attacker wins many of them.',
+      'Skep’s defence counts all addresses of one network as one peer. More fakes in that network then win no more places.',
     ],
     tries: [
-      [
-        'Select peer-1, and choose “Reputation”.',
-        'The addresses that start with 100.64 are the fakes. Look at how much the seed has sent them.',
-      ],
       [
         'Note how far the downloads are at 1:00. Then run it with the defence.',
         'Without the defence, they have about two thirds by then. With it, they are done.',
@@ -167,7 +167,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     setup: sybilSetup('shares'),
     twin: { id: 'sybils', label: 'Run it without the defence' },
     text: [
-      'This is the same attack with the same seed. The 40 fakes share one network, so together they count as one peer.',
+      'This is the same attack. The 40 fakes share one network, so together they count as one peer.',
       'The defence limits the gain, but does not remove it. The fakes still take every upload place that nobody else wants.',
     ],
     tries: [

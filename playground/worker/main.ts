@@ -1,20 +1,29 @@
 /** Runs one simulated cluster for the page. Time advances only when the page orders it. */
-import { Playground } from '@skep/sim';
+import { type ApiCall, Playground } from '@skep/sim';
 import { builtinModules } from './globals.ts';
 import type { Answer, Order } from './protocol.ts';
 
 let playground: Playground;
+let pageUrl: string;
+/** Changes and time wait for this, in order, so that SQLite is there before an index node starts. */
+let loaded = Promise.resolve();
 const readers = new Map<number, ReadableStreamDefaultReader<Uint8Array>>();
 
-async function loadSqlite(pageUrl: string): Promise<void> {
+async function loadSqlite(): Promise<void> {
   builtinModules['node:sqlite'] = await import(new URL('sqlite.js', pageUrl).href).catch(() => {
-    throw new Error('This scenario needs SQLite, which did not load. Open the playground from a web server.');
+    throw new Error(
+      'Index nodes need a database that did not load. They work only if this page comes from a web server.',
+    );
   });
 }
+
+const addsIndexNode = ({ body }: ApiCall) => body?.includes('"role":"index"') === true;
 
 async function obey(id: number, order: Order, send: (answer: Answer) => void): Promise<void> {
   if (order.kind === 'cancel') return readers.get(id)?.cancel();
   if (order.kind === 'change') {
+    if (addsIndexNode(order.call)) loaded = loadSqlite();
+    await loaded;
     const { status, text } = await playground.change(order.call);
     send({ kind: 'status', status });
     send({ kind: 'part', bytes: new TextEncoder().encode(text) });
@@ -30,9 +39,11 @@ async function obey(id: number, order: Order, send: (answer: Answer) => void): P
     readers.delete(id);
     return send({ kind: 'end' });
   }
+  await loaded;
   if (order.kind === 'advance') await playground.advanceTo(order.toMs);
   else {
-    if (order.setup.cluster.index) await loadSqlite(order.pageUrl);
+    pageUrl = order.pageUrl;
+    if (order.setup.cluster.index || order.changes.some(addsIndexNode)) await loadSqlite();
     playground = await Playground.open(order.setup, order.seed, order.changes);
   }
   const { nowMs, startWallTimeMs, traceHash } = playground;

@@ -42,7 +42,9 @@ const fields = async () => new URLSearchParams(await tab.page.evaluate(() => loc
 async function expectSameRunInNode(): Promise<void> {
   await tab.page.keyboard.press('ArrowLeft');
   await vi.waitFor(async () => expect((await fields()).has('t')).toBe(true), { timeout: 45_000 });
-  const [, minutes, seconds, hash] = /(\d+):([\d.]+): (\w+)/.exec(await tab.sees('.lesson p', 'Trace at'))!;
+  const [, minutes, seconds, hash] = /(\d+):([\d.]+): (\w+)/.exec(
+    await tab.sees('.lesson p', 'Fingerprint'),
+  )!;
   const link = await fields();
   const { setup } = scenarios[link.get('scenario')!]!;
   const twin = await Playground.open(setup, link.get('seed') ?? '1', decodeChanges(link.get('changes')!));
@@ -81,7 +83,18 @@ it('heals a killed leader, reruns a change in the past, and gives the same trace
   const other = await Tab.open(browser, link, { isPrivate: true });
   await other.sees('.feed li', 'peer-2');
   expect(await other.texts(shown)).toEqual(expected);
+  await other.sees('.stage header', 'downloads of film');
+  await other.click('Files');
+  await other.sees('figcaption', '256 pieces');
   await other.page.close();
+
+  // Back undoes the last change, and so brings back the kill that it had replaced.
+  await tab.page.bringToFront();
+  await tab.page.evaluate(() => history.back());
+  await tab.sees('.clock', '0:06');
+  expect(decodeChanges((await fields()).get('changes')!)).toMatchObject([
+    { body: expect.stringContaining('crash') },
+  ]);
 });
 
 it('loads SQLite for index nodes, and finds a file', async () => {
@@ -89,6 +102,13 @@ it('loads SQLite for index nodes, and finds a file', async () => {
   await tab.fill('[name=q]', 'film\n');
   await tab.sees('.search li', 'film');
   await expectSameRunInNode();
+
+  await tab.page.select('.which', 'silence');
+  await tab.sees('h1', 'All 12 nodes are well');
+  await tab.click('More…');
+  await tab.click('Add an index node');
+  await tab.confirm('Close');
+  await tab.sees('h1', 'All 13 nodes are well');
 });
 
 it('works as one local file of less than 350 kB, and passes axe', async () => {

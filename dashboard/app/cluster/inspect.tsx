@@ -4,7 +4,7 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { formatBytes, formatDuration } from '../model/format.ts';
 import { Dialog, Problem, randomId, show, type Values } from '../shell/dialog.tsx';
 import { usePoll } from '../shell/hooks.ts';
-import { api } from '../shell/session.ts';
+import { api, isSimulated } from '../shell/session.ts';
 import { Sign } from '../shell/sign.tsx';
 import { Table } from '../shell/table.tsx';
 
@@ -42,12 +42,12 @@ function Log({ cluster, slot, newest }: { cluster: string; slot: string; newest:
 export const showReputation = (cluster: string, slot: string) => show(<Reputation {...{ cluster, slot }} />);
 
 function Reputation(params: { cluster: string; slot: string }) {
-  const { value, error } = usePoll('', () => api.getReputation({ params }), 5_000);
+  const { value, error } = usePoll('', () => api.getReputation({ params }), 5_000, isSimulated);
   return (
     <Dialog title={`Peers that ${params.slot} trusts`} isWide>
       <p>
         {value
-          ? `The policy is ${value.policy}. Peers with more credit get upload first.`
+          ? `These are the newest figures, by the policy “${value.policy}”. Credit helps a peer to get upload.`
           : 'Asking the node…'}
       </p>
       <Table heads={['Peer', 'Credit', 'From its bytes', 'From reports', 'Sent to it']}>

@@ -4,16 +4,17 @@ import { useState } from 'preact/hooks';
 import { countOf, formatBytes } from '../model/format.ts';
 import { Action, attempt, copy, Problem } from '../shell/dialog.tsx';
 import { usePoll } from '../shell/hooks.ts';
-import { api, isAdmin, messageOf } from '../shell/session.ts';
+import { api, isAdmin, isSimulated, messageOf } from '../shell/session.ts';
 
 export function Search({ cluster, hasIndex }: { cluster: string; hasIndex: boolean }) {
   const [{ q, answer, error }, setState] = useState<{ q: string; answer?: SearchAnswer; error?: string }>({
     q: '',
   });
   const blocked = usePoll(
-    isAdmin.value ? cluster : undefined,
+    isAdmin.value && hasIndex ? cluster : undefined,
     () => api.listBlocked({ params: { cluster } }),
     10_000,
+    isSimulated,
   );
 
   async function search(words: string, earlier?: SearchAnswer) {

@@ -99,6 +99,8 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
       return data.phase === 'vote' && context.isFirst(`term ${data.term}`)
         ? ['ok', `${slot} asks the others for their votes.`]
         : undefined;
+    case 'vote-granted':
+      return ['ok', `${slot} votes for ${machineOf(data.candidate).slot} in term ${data.term}.`];
     case 'node-killed':
       return faultLine('crash', [slot!], 0, context.leaderHitMs.has(atMs));
     case 'fault-injected':

@@ -128,7 +128,10 @@ export function momentOf(recording: Recording, timeMs: number, nowMs: number, in
     });
   }
   const rateMs = Math.min(timeMs, nowMs - recording.lagMs);
-  const healings = story.healings.filter(({ fromMs }) => fromMs <= timeMs);
+  // In a cluster that does not heal its role, a node stays dead unless the user redeploys it.
+  const isHealed = ({ slot, steps }: Healing) =>
+    steps.decided !== undefined || (recording.spec?.heal.includes(roleOf(slot)) ?? true);
+  const healings = story.healings.filter((healing) => healing.fromMs <= timeMs && isHealed(healing));
   const spread = spreadOf(recording, torrent, { nodes, timeMs, rateMs });
   const isDeleting = timeMs >= story.deletingMs;
   return { timeMs, rateMs, isDeleting, nodes, leader, term, faults, healings, torrents, torrent, spread };
