@@ -106,7 +106,7 @@ class Machine implements Agent {
         machine: { slot, generation },
         attempt,
         joinSecret: config.joinSecret,
-        tokenPath: `${config.dataDirectory}/agent/${generation}.${attempt}/token`,
+        tokenDirectory: `${config.dataDirectory}/agent/${generation}.${attempt}`,
         reportIntervalMs: config.reportIntervalMs,
         orphanMs: config.orphanMs,
         onEnd: (end, why) => this.#end(end, why),

@@ -53,7 +53,7 @@ describe('the link to the control API', () => {
       return onReport(report);
     });
 
-  const newLink = (host: SimHost) =>
+  const newLink = (host: SimHost, joinSecret = 'ab'.repeat(32)) =>
     new ControlLink(
       {
         host,
@@ -74,8 +74,8 @@ describe('the link to the control API', () => {
         cluster: 'bees',
         machine: { slot: 'peer-1', generation: 1 },
         attempt: 1,
-        joinSecret: 'ab'.repeat(32),
-        tokenPath: '/machine/token',
+        joinSecret,
+        tokenDirectory: '/machine',
         reportIntervalMs,
         orphanMs,
         onEnd: (end) => ends.push(end),
@@ -126,6 +126,15 @@ describe('the link to the control API', () => {
     expect(second).toBeGreaterThan(1_000);
     expect(third).toBeGreaterThan(2_000);
     expect(lamport.time).toBeGreaterThan(1_000 * (reports.length - 1));
+  });
+
+  it('ignores a token that an earlier machine left on its disk', async () => {
+    link.start();
+    await world.run({ untilMs: 500 });
+    agent.crash();
+    newLink(agent.restart(), 'cd'.repeat(32)).start();
+    await world.run({ untilMs: 1_000 });
+    expect(new Set(joins.map(({ tokenSha256 }) => tokenSha256)).size).toBe(2);
   });
 
   it('retries a failed join with the same token', async () => {

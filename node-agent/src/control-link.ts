@@ -32,8 +32,8 @@ export interface ControlLinkOptions {
   readonly machine: MachineId;
   readonly attempt: number;
   readonly joinSecret: string;
-  /** File that stores the agent's token. */
-  readonly tokenPath: string;
+  /** Folder that stores the agent's token. */
+  readonly tokenDirectory: string;
   readonly reportIntervalMs: number;
   readonly orphanMs: number;
   readonly onEnd: (end: LinkEnd, why: string) => void;
@@ -147,14 +147,17 @@ export class ControlLink {
   /** Saves the token before registering it, so that a retry uses the same token. */
   async #join(): Promise<void> {
     const host = this.#host;
-    const token = await savedToken(host.files, host.random, this.#options.tokenPath);
+    const sha256 = (text: string) => hex(host.compute.hash('sha256', new TextEncoder().encode(text)));
+    // A slot keeps its disk. A hijacked earlier machine cannot guess this name, so it cannot plant a token.
+    const path = `${this.#options.tokenDirectory}/token-${sha256(this.#options.joinSecret).slice(0, 32)}`;
+    const token = await savedToken(host.files, host.random, path);
     await this.#client.join({
       params: { cluster: this.#options.cluster },
       body: {
         machine: this.#options.machine,
         attempt: this.#options.attempt,
         joinSecret: this.#options.joinSecret,
-        tokenSha256: hex(host.compute.hash('sha256', new TextEncoder().encode(token))),
+        tokenSha256: sha256(token),
         runningMs: host.clock.now() - this.#startedAtMs,
       },
       timeoutMs: requestTimeoutMs,

@@ -1,6 +1,15 @@
 /** A cluster for chaos tests. The control API and each machine run as separate processes. */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -260,7 +269,8 @@ export class ChaosCluster {
 
   /** Returns a client that uses a machine's own token. */
   clientOf(slot: string, generation: number): ApiClient {
-    return this.client(readFileSync(join(this.dataOf(slot), `agent/${generation}.1/token`), 'utf8'));
+    const [path] = globSync(join(this.dataOf(slot), `agent/${generation}.1/token-*`));
+    return this.client(readFileSync(path!, 'utf8'));
   }
 
   // ---------------------------------------------------------------- shutdown
