@@ -120,12 +120,17 @@ const chunked = 'POST / HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\
 test.each([
   ['empty lines before a request', '', '\r\n'],
   ['empty lines after a request', 'GET / HTTP/1.1\r\nhost: x\r\n\r\n', '\r\n'],
+  ['data in the body of a GET', 'GET / HTTP/1.1\r\nhost: x\r\ncontent-length: 999999999\r\n\r\n', 'data'],
   ['spaces before a URL', 'GET', ' '],
   ['spaces before a header value', 'GET / HTTP/1.1\r\nhost:', ' '],
   ['zeros before the size of a chunk', chunked, '0'],
 ])('closes a connection that sends endless %s', async (_, start, filler) => {
   const connections = new HttpConnections();
-  const server = createServer((request, response) => void connections.serve(request, response));
+  const server = createServer((request, response) => {
+    if (connections.serve(request, response) && request.method === 'GET') response.end();
+  });
+  // Only the limit on bytes may close the connection.
+  server.keepAliveTimeout = 0;
   server.on('connection', (socket) => connections.parseInParts(socket));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const socket = connect((server.address() as AddressInfo).port, '127.0.0.1').on('error', () => undefined);
