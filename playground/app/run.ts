@@ -1,4 +1,4 @@
-/** The run that the URL describes. It follows real time while the playhead is at the present, and rests otherwise. */
+/** The run that the URL describes. Its clock runs only while the playhead is at the present. */
 import { computed, effect, signal } from '@preact/signals';
 import type { ClusterView, Fetch } from '@skep/contract';
 import { Player } from '@skep/dashboard/app/cluster/player.ts';
@@ -24,7 +24,7 @@ const lookAheadMs = 2_000;
 const maxLinkedMs = 3_600_000;
 /** While it catches up, the run shows its progress at this interval of virtual time. */
 const catchUpMs = 1_000;
-/** If frames are further apart than this, as in a hidden tab, the run does not make up for it. */
+/** Max real time that one frame counts for. A hidden tab therefore pauses the run. */
 const maxLagMs = 250;
 
 const nextFrame = () => new Promise<number>(requestAnimationFrame);
@@ -47,7 +47,7 @@ class Run {
   #source: LiveSource | undefined;
   #isClosed = false;
 
-  /** The run hurries to `startMs` of virtual time before it shows anything. */
+  /** The run advances to `startMs` of virtual time at full speed, before it shows anything. */
   constructor(startMs = 0) {
     this.#follow(startMs).catch((error: Error) => {
       this.problem.value = error.message;
@@ -166,7 +166,7 @@ export function restart(): void {
   if (current.peek() === before) show(new Run());
 }
 
-/** The dashboard's way to the simulated control API. */
+/** Sends the dashboard's calls to the simulated control API. */
 export const simulatedFetch: Fetch = (path, { method, body, signal }) =>
   current.peek()!.fetch({ method, path, body }, signal);
 

@@ -1,4 +1,4 @@
-/** Does what each lesson asks for, and checks the result that it promises. */
+/** Checks the main result that each lesson promises. It does not try every task. */
 import type { ClusterEvent, ClusterView } from '@skep/contract';
 import { Playground } from '@skep/sim';
 import { expect, test, vi } from 'vitest';

@@ -1,4 +1,4 @@
-/** The playground's clusters, and the text beside each. scenarios.long.test.ts checks what the texts promise. */
+/** The playground's clusters, and the text beside each. scenarios.long.test.ts checks the main results. */
 import type { PlaygroundSetup } from '@skep/sim';
 
 export interface Scenario {

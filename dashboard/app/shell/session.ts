@@ -13,7 +13,7 @@ export const session = signal<Session | 'loading' | 'unreachable' | 'refused' | 
 export const isAdmin = computed(() =>
   typeof session.value === 'object' ? session.value.role === 'admin' : session.value === 'simulated',
 );
-/** A call that asks a node changes a simulated run, so the page must not repeat such calls by itself. */
+/** Whether the page is a playground. There, polling a node would change the run. */
 export const isSimulated = () => session.peek() === 'simulated';
 /** Why the last link did not sign in as the admin. */
 export const signInProblem = signal<string | undefined>(undefined);

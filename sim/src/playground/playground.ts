@@ -89,7 +89,7 @@ export class Playground {
     );
   }
 
-  /** Answers a call that is no change. It bypasses the network, so watching a run does not affect it. */
+  /** Answers a call that only reads. It bypasses the network, so watching a run does not affect it. */
   async read(path: string): Promise<Response> {
     // This call would start the nodes' reports of pieces too early.
     if (!this.#isWatching && /\/(pieces|links)$/.test(path)) return new Response('[]');

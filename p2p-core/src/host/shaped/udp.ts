@@ -103,7 +103,7 @@ interface HostQueue {
 
 /**
  * Datagrams that wait for a link. Remote hosts take turns, and a full queue drops from the host with the most
- * bytes, as Linux's fq_codel does (RFC 8290, 4.1). A flood from one host therefore cannot silence the ring.
+ * bytes, as Linux's fq_codel does (RFC 8290, 4.1). One host's flood therefore cannot take the whole link.
  */
 class DatagramQueue implements Flow {
   readonly isOwn = true;
