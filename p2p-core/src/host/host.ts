@@ -105,7 +105,11 @@ export interface Network {
    */
   listenTcp(local: Address, accept: (connection: TcpConnection) => TcpHandler): Promise<TcpListener>;
   /** Port 0 selects a free port. `message` is valid only during the callback; copy it to keep it. */
-  bindUdp(local: Address, onMessage: (message: Uint8Array, from: Address) => void): Promise<UdpSocket>;
+  bindUdp(
+    local: Address,
+    onMessage: (message: Uint8Array, from: Address) => void,
+    options?: { /** Enables `setKnownSenders`. */ readonly hasKnownSenders?: boolean },
+  ): Promise<UdpSocket>;
   /**
    * Joins a multicast group on the interface with address `host`, or on all interfaces for `0.0.0.0` and
    * `::`. The socket sends on the same interfaces and also receives its own messages. Other programs may
@@ -130,6 +134,11 @@ export interface UdpSocket {
   readonly local: Address;
   /** Sends a copy of `message`. Delivery is not guaranteed, and errors are not reported. */
   send(message: Uint8Array, to: Address): void;
+  /**
+   * Gives each of these senders its own receive buffer, so that a flood from others cannot displace their
+   * messages. It has an effect only on a real Host on Linux. It never rejects.
+   */
+  setKnownSenders?(senders: readonly Address[]): Promise<void>;
   close(): void;
 }
 

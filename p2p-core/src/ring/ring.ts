@@ -168,7 +168,10 @@ class RingDriver implements Ring {
   }
 
   async start(): Promise<void> {
-    this.#socket = await this.#host.net.bindUdp(this.#options.local, (datagram) => this.#received(datagram));
+    this.#socket = await this.#host.net.bindUdp(this.#options.local, (datagram) => this.#received(datagram), {
+      hasKnownSenders: true,
+    });
+    this.#protectMembers();
     this.#step({ type: 'wake' });
   }
 
@@ -181,6 +184,7 @@ class RingDriver implements Ring {
     checkKeys({ self: this.#options.self, configuration, keys });
     this.#configuration = configuration;
     this.#codec = createDatagramCodec(this.#host.compute, keys);
+    this.#protectMembers();
     this.#step({ type: 'configure', configuration });
   }
 
@@ -221,6 +225,12 @@ class RingDriver implements Ring {
     for (const deadline of this.#deadlines) deadline.cancel();
     for (const attempt of [...this.#attempts]) attempt.destroy();
     await this.#store.settled();
+  }
+
+  /** Any node can reach the ring's port. Its junk must not displace the members' messages. */
+  #protectMembers(): void {
+    const others = this.#configuration.members.filter(({ slot }) => slot !== this.#options.self.slot);
+    void this.#socket?.setKnownSenders?.(others.map(({ address }) => address));
   }
 
   #finishLeaving(): void {

@@ -1,5 +1,5 @@
 /** NodeHost's implementation of Network. */
-import { createSocket, type Socket } from 'node:dgram';
+import { createSocket, type Socket, type SocketOptions } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { addressFamily, formatAddress, isLoopback } from '../address.ts';
 import type {
@@ -13,6 +13,7 @@ import type {
 } from '../host.ts';
 import { HostError } from '../host.ts';
 import { hostErrorFrom } from './errors.ts';
+import { KnownSenders } from './known-senders.ts';
 import { isMulticast, joinGroup, sendFromEach } from './multicast.ts';
 import { refusePublicLookup } from './offline.ts';
 import { connectTcp, listenTcp, plainAddress, type TcpContext } from './tcp.ts';
@@ -21,6 +22,7 @@ import { connectTcp, listenTcp, plainAddress, type TcpContext } from './tcp.ts';
 const UDP_BUFFER_BYTES = 2 ** 20;
 
 type OnMessage = (message: Uint8Array, from: Address) => void;
+type Sharing = Pick<SocketOptions, 'reuseAddr' | 'reusePort'>;
 
 export class NodeNetwork implements Network {
   readonly #context: TcpContext;
@@ -36,8 +38,14 @@ export class NodeNetwork implements Network {
     return listenTcp(this.#context, local, accept);
   }
 
-  async bindUdp(local: Address, onMessage: OnMessage): Promise<UdpSocket> {
-    return (await this.#bind(local, onMessage)).bound;
+  async bindUdp(local: Address, onMessage: OnMessage, { hasKnownSenders = false } = {}): Promise<UdpSocket> {
+    const exclusive = await this.#open(local, onMessage);
+    if (!hasKnownSenders || process.platform !== 'linux') return this.#wrap(exclusive);
+    // The first bind has proved that the port is free. Only the same user can share it through `reusePort`.
+    const bound = { host: local.host, port: exclusive.address().port };
+    exclusive.close();
+    const bind = () => this.#open(bound, onMessage, { reusePort: true });
+    return this.#wrap(await bind(), { known: new KnownSenders(bind) });
   }
 
   async joinMulticast(group: Address, host: string, onMessage: OnMessage): Promise<UdpSocket> {
@@ -48,7 +56,8 @@ export class NodeNetwork implements Network {
     const filter: OnMessage = (message, from) => {
       if (!onlyLoopback || isLoopback(from.host)) onMessage(message, from);
     };
-    const { socket, bound } = await this.#bind(local, filter, true);
+    const socket = await this.#open(local, filter, { reuseAddr: true });
+    const bound = this.#wrap(socket, { isGroup: true });
     const scope = { group: group.host, host, onlyLoopback };
     if (!joinGroup(socket, scope)) {
       bound.close();
@@ -57,18 +66,15 @@ export class NodeNetwork implements Network {
     return { ...bound, send: (message, to) => sendFromEach(socket, scope, () => bound.send(message, to)) };
   }
 
-  async #bind(
-    local: Address,
-    onMessage: OnMessage,
-    isShared = false,
-  ): Promise<{ socket: Socket; bound: UdpSocket }> {
+  /** Opens a socket that passes its messages to `onMessage`. */
+  async #open(local: Address, onMessage: OnMessage, sharing: Sharing = {}): Promise<Socket> {
     const family = addressFamily(local.host);
     if (family === undefined)
       throw new HostError('address-unavailable', `${local.host} is not an IP literal; resolve names first`);
     const socket = createSocket({
       type: family === 4 ? 'udp4' : 'udp6',
       ipv6Only: family === 6,
-      reuseAddr: isShared,
+      ...sharing,
       recvBufferSize: UDP_BUFFER_BYTES,
       sendBlockList: this.#context.blockList,
       // Addresses are IP literals. A synchronous lookup lets `send` transmit immediately.
@@ -97,27 +103,36 @@ export class NodeNetwork implements Network {
         ),
       ),
     );
+    return socket;
+  }
+
+  #wrap(
+    socket: Socket,
+    { isGroup = false, known }: { isGroup?: boolean; known?: KnownSenders } = {},
+  ): UdpSocket {
     const address = socket.address();
+    const family = address.family === 'IPv4' ? 4 : 6;
     let closed = false;
     const close = (): void => {
       if (closed) return;
       closed = true;
       this.#context.open.delete(entry);
       socket.close();
+      void known?.set([]);
     };
     const entry = { destroy: close };
     this.#context.open.add(entry);
-    const bound: UdpSocket = {
+    return {
       local: plainAddress(address.address, address.port),
       send: (message, to) => {
         if (closed || addressFamily(to.host) !== family || !(to.port > 0 && to.port < 65536)) return;
         // Offline, only `joinMulticast` may send to groups, because it keeps the packets on this computer.
-        if (!isShared && this.#context.blockList !== undefined && isMulticast(to.host)) return;
+        if (!isGroup && this.#context.blockList !== undefined && isMulticast(to.host)) return;
         socket.send(Buffer.from(message), to.port, to.host, () => {});
       },
+      ...(known && { setKnownSenders: (senders) => known.set(closed ? [] : senders) }),
       close,
     };
-    return { socket, bound };
   }
 
   async resolve(name: string): Promise<readonly string[]> {

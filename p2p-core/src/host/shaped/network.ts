@@ -73,9 +73,9 @@ export class ShapedNetwork implements Network {
     });
   }
 
-  async bindUdp(local: Address, onMessage: (message: Uint8Array, from: Address) => void): Promise<UdpSocket> {
+  async bindUdp(...[local, onMessage, options]: Parameters<Network['bindUdp']>): Promise<UdpSocket> {
     const socket: ShapedUdp = new ShapedUdp(this.#shape, onMessage);
-    socket.bound(await this.#net.bindUdp(local, (message, from) => socket.arrived(message, from)));
+    socket.bound(await this.#net.bindUdp(local, (message, from) => socket.arrived(message, from), options));
     return socket;
   }
 

@@ -50,6 +50,10 @@ export class ShapedUdp implements UdpSocket {
     else if (!path.isCutOut) this.#leave(message.slice(), to, this.#shape.clock.now());
   }
 
+  async setKnownSenders(senders: readonly Address[]): Promise<void> {
+    await this.#inner?.setKnownSenders?.(senders);
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#up.drop();
