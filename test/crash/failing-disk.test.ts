@@ -71,3 +71,9 @@ test.runIf(runsAll)(
   },
   60_000,
 );
+
+test.runIf(runsAll)('skep status warns of a full disk', async () => {
+  mkdirSync(memory);
+  run('mount', '-t', 'tmpfs', '-o', 'size=1M', 'none', memory);
+  expect((await runCli(['status'], memory)).stderr).toContain('has only 1.0 MiB free');
+});

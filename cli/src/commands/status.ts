@@ -1,9 +1,13 @@
+import { existsSync, statfsSync } from 'node:fs';
 import type { ClusterView, NodeView, RedeploymentView } from '@skep/contract';
 import { Command } from 'commander';
-import type { Perform } from '../context.ts';
+import type { Context, Perform } from '../context.ts';
 import { type ApiFlags, connect, pageAddress, readOnlyAddress, withApiOptions } from '../daemon/connect.ts';
 import { exitCodeHelp } from '../exit-codes.ts';
-import { countOf } from '../terminal/format.ts';
+import { stateDirectory } from '../state-directory.ts';
+import { countOf, formatBytes } from '../terminal/format.ts';
+
+const minFreeBytes = 16 * 2 ** 20;
 
 export function statusCommand(perform: Perform): Command {
   return withApiOptions(new Command('status'))
@@ -12,6 +16,7 @@ export function statusCommand(perform: Perform): Command {
     .addHelpText('after', exitCodeHelp)
     .action((name: string | undefined, flags: ApiFlags & { json?: boolean }) =>
       perform(flags, async (context) => {
+        if (flags.api === undefined) warnIfDiskIsFull(context);
         const connection = await connect(context, flags);
         const { api, url } = connection;
         const clusters =
@@ -32,6 +37,18 @@ export function statusCommand(perform: Perform): Command {
         return undefined;
       }),
     );
+}
+
+/** The cluster's own state shows only the effects of a full disk: silent nodes and no leader. */
+function warnIfDiskIsFull({ env, output }: Context): void {
+  const directory = stateDirectory(env);
+  if (!existsSync(directory)) return;
+  const { bavail, bsize } = statfsSync(directory);
+  if (bavail * bsize >= minFreeBytes) return;
+  output.note(
+    `skep: The disk of ${directory} has only ${formatBytes(bavail * bsize)} free. ` +
+      'Free some space, because a cluster cannot heal on a full disk.',
+  );
 }
 
 function describeCluster(
