@@ -34,6 +34,8 @@ export const AgentConfig = z
     apiUrl: z.url({ protocol: /^https?$/ }),
     /** The control API's certificate in PEM format. If set, the agent trusts only this certificate. */
     apiCertificate: z.string().startsWith('-----BEGIN CERTIFICATE-----').max(8_192).optional(),
+    /** The path of a Unix domain socket. If set, the agent sends the requests for `apiUrl` there. */
+    apiSocket: z.string().min(1).optional(),
     cluster: ClusterName,
     clusterUid: ClusterUid,
     slot: SlotName,

@@ -52,6 +52,8 @@ export interface ControlApiOptions {
    * @default any certificate that Node trusts
    */
   readonly apiCertificate?: string;
+  /** The Unix domain socket at which agents on this computer reach the control API. */
+  readonly apiSocket?: string;
   /** At least 16 bytes. Must stay the same across restarts, or machines launched earlier cannot join. */
   readonly masterSecret: Uint8Array;
   /** Whether another process, such as a second control API, may write to the store. @default false */
@@ -249,6 +251,7 @@ function configFor(host: Host, options: ControlApiOptions, state: ClusterState, 
   return {
     apiUrl: options.baseUrl(),
     ...(options.apiCertificate === undefined ? {} : { apiCertificate: options.apiCertificate }),
+    ...(options.apiSocket && { apiSocket: options.apiSocket }),
     cluster: about.name,
     clusterUid: about.uid,
     slot: machine.slot,

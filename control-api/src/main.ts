@@ -5,15 +5,13 @@
  * - SKEP_STORE: `sqlite` (default) or `dynamodb`. With `dynamodb` it uses the table and secrets of an AWS
  *   deployment (see main/deployment-home.ts), executes orders from its Lambda functions, and serves TLS at
  *   SKEP_LISTEN, where only the health check is public.
- * - SKEP_STATE_DIRECTORY: holds the SQLite store, the tokens, the studies and the files of agent processes.
- *   Each control API needs its own directory.
+ * - SKEP_STATE_DIRECTORY: holds the SQLite store, the tokens, the studies, and the files and socket of agent
+ *   processes. Each control API needs its own directory.
  * - SKEP_ADMIN_TOKEN_FILE, SKEP_VIEWER_TOKEN_FILE: created if missing. Default: in the state directory.
  *
  * Network:
  * - SKEP_LISTEN: listen address. Port 0 picks a free port and reuses it after a restart. Default:
  *   127.0.0.1:7700.
- * - SKEP_AGENT_LISTEN: TLS listen address for agents. TLS keeps them from trusting another program that takes
- *   the port after this process exits. Default: agents use SKEP_LISTEN.
  * - SKEP_LOCAL_LISTEN: additional loopback address without TLS, for operators and health checks.
  * - SKEP_PUBLIC_URL: the URL that agents use, if it differs from SKEP_LISTEN. Without it, the Docker runner
  *   also listens at the gateway of each cluster's network.
@@ -55,6 +53,7 @@
  * once they have had no contact with a control API for `orphanMs`.
  */
 import { readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ApiClient } from '@skep/contract';
 import { formatAddress, type Host, HostError, type HttpHandler } from '@skep/p2p-core/host';
@@ -111,9 +110,10 @@ async function main(dashboard: () => Promise<string>, createStudies: CreateStudi
   const { version } = JSON.parse(readText('@skep/control-api/package.json')) as { version: string };
   const home = await openHome(host, env, log);
   const { store, adminToken, viewerToken, masterSecret, tls } = home;
-  const agentAddress = env.SKEP_AGENT_LISTEN ? addressIn(env, 'SKEP_AGENT_LISTEN', address) : undefined;
-  const agentIdentity = agentAddress && (await home.identityFor?.(agentAddress.host));
-  const apiCertificate = (agentIdentity ?? tls?.identity)?.certificate;
+  const apiCertificate = tls?.identity.certificate;
+  // Other users of this computer could flood a port, or take it over after this process exits.
+  const hasLocalAgents = (env.SKEP_RUNNER ?? 'process') === 'process' && tls === undefined;
+  const apiSocket = hasLocalAgents ? join(stateDirectoryIn(env), 'agents.sock') : undefined;
   const started = Promise.withResolvers<void>();
   const onceStarted =
     (which: 'handler' | 'closedHandler'): HttpHandler =>
@@ -174,6 +174,7 @@ async function main(dashboard: () => Promise<string>, createStudies: CreateStudi
       version,
       baseUrl: () => baseUrl,
       ...(apiCertificate && { apiCertificate }),
+      ...(apiSocket && { apiSocket }),
       sharesStore: home.isShared,
       alwaysShaped: env.SKEP_SHAPED === '1',
       masterSecret,
@@ -182,11 +183,11 @@ async function main(dashboard: () => Promise<string>, createStudies: CreateStudi
     },
   );
 
-  const keptPort = await home.portFor('port', address.port);
+  const keptPort = await home.portFor(address.port);
   const local = await listeners.listen({ ...address, port: keptPort }).catch((error: unknown) => {
-    // If the previous port is taken, pick a new port. This is safe only if agents use a separate port.
+    // If the previous port is taken, pick a new port. This is safe only if agents do not use it.
     const isTaken = error instanceof HostError && error.code === 'address-in-use';
-    if (!isTaken || agentAddress === undefined || keptPort === address.port) throw error;
+    if (!isTaken || apiSocket === undefined || keptPort === address.port) throw error;
     return listeners.listen(address);
   });
   const url =
@@ -195,14 +196,8 @@ async function main(dashboard: () => Promise<string>, createStudies: CreateStudi
   const localUrl = env.SKEP_LOCAL_LISTEN
     ? `http://${formatAddress(await listeners.listenLocally(addressIn(env, 'SKEP_LOCAL_LISTEN', address)))}`
     : undefined;
-  home.onListening('port', local.port);
-  if (agentAddress && agentIdentity) {
-    const port = await home.portFor('agent-port', agentAddress.port);
-    const listener = { identity: agentIdentity, handler: onceStarted('closedHandler') };
-    const served = await listeners.listenAt({ ...agentAddress, port }, listener);
-    home.onListening('agent-port', served.port);
-    baseUrl = `https://${formatAddress(served)}`;
-  }
+  home.onListening(local.port);
+  if (apiSocket) await listeners.listenAtFile(host, apiSocket, onceStarted('closedHandler'));
   await runner.start();
   await api.start();
   await studies?.start();

@@ -73,6 +73,9 @@ async function main(): Promise<void> {
   const host = createNodeHost({
     onUncaught: (error) => fail('uncaught error in a Host callback', error),
     ...(config.apiCertificate === undefined ? {} : { trustedCertificates: [config.apiCertificate] }),
+    ...(config.apiSocket && {
+      socketFile: { origin: new URL(config.apiUrl).origin, path: config.apiSocket },
+    }),
     // Network conditions and other clients know a machine by its listen address, so connect from there.
     ...(config.shaped || config.hasClients ? { outgoingHost: config.listen.host } : {}),
   });

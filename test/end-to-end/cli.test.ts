@@ -1,14 +1,11 @@
 /** Runs `skep demo`, `up` and `down` with clusters of real processes on loopback. */
 import { execFileSync } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from 'node:http';
-import { createServer as createHttpsServer } from 'node:https';
+import { createServer as createHttpServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { serverIdentity } from '@skep/control-api/certificate';
 import { type Running, runCli, startCli } from 'skep/testing';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { runsAll } from '../thorough.ts';
 
 let directory = '';
@@ -329,7 +326,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
     await expectNothingLeft(2_000);
   });
 
-  it('sends no token to a program that takes over the ports of its dead control API', async () => {
+  it('sends no token to a program that takes over the port of its dead control API', async () => {
     const state = join(directory, 'state');
     const skep = async (...args: string[]) => {
       const { code, stdout, stderr } = await runCli(args, state, { TMPDIR: scratch });
@@ -338,25 +335,22 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
     };
     const read = (file: string) => JSON.parse(readFileSync(join(state, file), 'utf8'));
     await skep('up', '--bootstrap', '1', '--peers', '1');
-    const ports = [new URL(read('control-api.json').url).port, read('control-api/agent-port')].map(Number);
+    const port = Number(new URL(read('control-api.json').url).port);
     for (const file of ['supervisor.json', 'control-api.json']) process.kill(read(file).pid, 'SIGKILL');
     const requests: string[] = [];
-    let refused = 0;
-    const { key, certificate: cert } = await serverIdentity(randomBytes(32), '127.0.0.1');
-    const onRequest = ({ url }: IncomingMessage, response: ServerResponse) => {
+    const impostor = createHttpServer(({ url }, response) => {
       requests.push(url ?? '');
       response.end('{}');
-    };
-    const impostors = [createHttpServer(onRequest), createHttpsServer({ key, cert }, onRequest)];
-    impostors[1]!.on('tlsClientError', () => refused++);
-    for (const [index, impostor] of impostors.entries()) impostor.listen(ports[index], '127.0.0.1');
-    while (refused < 4) await new Promise((resolve) => setTimeout(resolve, 100));
-    expect((await runCli(['status'], state, { TMPDIR: scratch })).code).toBe(7);
-    expect(requests).toEqual([]);
-    impostors[1]!.close();
-    expect(await skep('status')).toContain('2 serving');
-    expect(requests).toEqual([]);
-    impostors[0]!.close();
+    }).listen(port, '127.0.0.1');
+    try {
+      // The command restarts the control API on another port. The agents reach it through their socket file.
+      expect(await skep('status')).toContain('2 serving');
+      await skep('kill', 'peer-1');
+      await vi.waitFor(async () => expect(await skep('events')).toContain('redeployment-complete'), 60_000);
+      expect(requests).toEqual([]);
+    } finally {
+      impostor.close();
+    }
     await skep('down');
   });
 

@@ -66,8 +66,6 @@ function environmentOf(launch: ControlApiLaunch): Record<string, string> {
   return {
     SKEP_STATE_DIRECTORY: launch.stateDirectory,
     SKEP_LISTEN: `127.0.0.1:${launch.port}`,
-    // Only local processes need a loopback port. Agents in containers connect through their Docker network.
-    ...(launch.runner.SKEP_RUNNER === 'process' && { SKEP_AGENT_LISTEN: '127.0.0.1:0' }),
     SKEP_ADMIN_TOKEN_FILE: launch.adminTokenFile,
     SKEP_SIM_WORKER: simWorkerProgram(),
     SKEP_SCENARIOS: scenariosDirectory(),

@@ -40,7 +40,7 @@ export async function openDeployment(
     tls: { identity: server, name },
     isShared: true,
     tokenFiles: {},
-    portFor: async (_, requested) => requested,
+    portFor: async (requested) => requested,
     onListening() {
       if (hostedZone === undefined || hostedZone === '') return;
       const metadataUrl = env.AWS_EC2_METADATA_SERVICE_ENDPOINT ?? defaultMetadataUrl;

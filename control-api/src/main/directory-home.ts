@@ -5,7 +5,7 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { toHex } from '@skep/p2p-core/bytes';
-import type { Host, ServerIdentity } from '@skep/p2p-core/host';
+import type { Host } from '@skep/p2p-core/host';
 import { identifyProcess } from '@skep/p2p-core/process-identity';
 import { SqliteStore } from '../stores/sqlite.ts';
 import { type Environment, stateDirectoryIn } from './environment.ts';
@@ -21,6 +21,7 @@ export function openDirectory(host: Host, env: Environment): Home {
   writeFileSync(join(directory, 'owner.json'), JSON.stringify(identifyProcess(process.pid)));
   const adminTokenFile = env.SKEP_ADMIN_TOKEN_FILE ?? join(directory, 'admin-token');
   const viewerTokenFile = env.SKEP_VIEWER_TOKEN_FILE ?? join(directory, 'viewer-token');
+  const portFile = join(directory, 'port');
   return {
     store,
     adminToken: secretFile(host, adminTokenFile),
@@ -28,22 +29,13 @@ export function openDirectory(host: Host, env: Environment): Home {
     masterSecret: Buffer.from(secretFile(host, join(directory, 'master-secret')), 'hex'),
     isShared: false,
     tokenFiles: { adminTokenFile, viewerTokenFile },
-    async identityFor(name) {
-      const path = join(directory, `identity-${name.replaceAll(':', '-')}.json`);
-      if (!existsSync(path)) {
-        const { seedBytes, serverIdentity } = await import('./certificate.ts');
-        writeAtomic(path, JSON.stringify(await serverIdentity(host.random.bytes(seedBytes), name)));
-      }
-      return JSON.parse(readFileSync(path, 'utf8')) as ServerIdentity;
-    },
-    async portFor(portName, requested) {
-      const file = join(directory, portName);
+    async portFor(requested) {
       // Reuse the previous port only if a cluster exists, because its agents know that port. Otherwise a new
       // port is safer, because another program may have taken the previous one.
-      const isKept = existsSync(file) && (await store.list('name/')).length > 0;
-      return requested === 0 && isKept ? Number(readFileSync(file, 'utf8')) : requested;
+      const isKept = existsSync(portFile) && (await store.list('name/')).length > 0;
+      return requested === 0 && isKept ? Number(readFileSync(portFile, 'utf8')) : requested;
     },
-    onListening: (portName, port) => writeAtomic(join(directory, portName), String(port)),
+    onListening: (port) => writeAtomic(portFile, String(port)),
     close: async () => store.close(),
   };
 }

@@ -10,9 +10,6 @@ import type { Store } from '../ports/store.ts';
 import { openDirectory } from './directory-home.ts';
 import type { Environment } from './environment.ts';
 
-/** `port` is the main port. `agent-port` serves only agents. */
-export type PortName = 'port' | 'agent-port';
-
 export interface Home {
   readonly store: Store & Journal;
   readonly adminToken: string;
@@ -24,15 +21,13 @@ export interface Home {
   readonly isShared: boolean;
   /** Paths of the token files, for the program that started this process. */
   readonly tokenFiles: { readonly adminTokenFile?: string; readonly viewerTokenFile?: string };
-  /** Returns a TLS identity for an additional address, stable across restarts. Absent if `tls` is set. */
-  identityFor?(name: string): Promise<ServerIdentity>;
   /**
    * Returns the port to listen on. If `requested` is 0 (any port), prefers the port that machines already
    * use.
    */
-  portFor(portName: PortName, requested: number): Promise<number>;
+  portFor(requested: number): Promise<number>;
   /** Called once the control API is listening on this port. */
-  onListening(portName: PortName, port: number): void;
+  onListening(port: number): void;
   close(): Promise<void>;
 }
 

@@ -1,7 +1,8 @@
 /**
  * The HTTP servers of the control API:
  * - the main address, with TLS if an identity is configured
- * - optional extra addresses: loopback without TLS for local users, or any address with TLS
+ * - an optional loopback address without TLS, for local users
+ * - an optional socket file, for agent processes
  * - the gateway of each cluster's Docker network, on the main port
  */
 import {
@@ -14,6 +15,7 @@ import {
   type ServerIdentity,
   sleep,
 } from '@skep/p2p-core/host';
+import type { NodeHost } from '@skep/p2p-core/host/node';
 
 /** The TLS identity and request handler for machines and other remote clients. */
 export interface TlsEndpoint {
@@ -72,9 +74,10 @@ export class Listeners {
     return (await this.#serve(address)).local;
   }
 
-  /** Listens with TLS on an extra address and returns it with the bound port. Rejects with `HostError`. */
-  async listenAt(address: Address, endpoint: TlsEndpoint): Promise<Address> {
-    return (await this.#serve(address, endpoint)).local;
+  /** Listens at a Unix domain socket. Rejects with `HostError`. */
+  async listenAtFile(host: NodeHost, path: string, handler: HttpHandler): Promise<void> {
+    const options = { callerOf: this.#callerOf };
+    this.#servers.add(await host.serveSocketFile(path, this.#delayRejections(handler), options));
   }
 
   /** Listens without TLS on the main port of another local IP address. Rejects with `HostError`. */
@@ -99,8 +102,15 @@ export class Listeners {
 
   async #serve(address: Address, endpoint?: TlsEndpoint): Promise<HttpServer> {
     const options = { tls: endpoint?.identity, callerOf: this.#callerOf };
-    const handler: HttpHandler = async (request, from) => {
-      const response = await (endpoint?.handler ?? this.#handler)(request, from);
+    const handler = this.#delayRejections(endpoint?.handler ?? this.#handler);
+    const server = await this.#host.http.serve(address, handler, options);
+    this.#servers.add(server);
+    return server;
+  }
+
+  #delayRejections(handler: HttpHandler): HttpHandler {
+    return async (request, from) => {
+      const response = await handler(request, from);
       const waitMs = Math.min(maxRejectionDelayMs, Number(response.headers.get('retry-after')) * 1_000);
       if (waitMs > 0 && this.#delayedRejections < maxDelayedRejections) {
         this.#delayedRejections += 1;
@@ -109,9 +119,6 @@ export class Listeners {
       }
       return response;
     };
-    const server = await this.#host.http.serve(address, handler, options);
-    this.#servers.add(server);
-    return server;
   }
 }
 

@@ -4,6 +4,7 @@ import { HostError } from '../host.ts';
 import { hostErrorFrom } from './errors.ts';
 import { fetchLeniently, type HttpClientOptions } from './lenient-client.ts';
 import { fetchLocal } from './offline.ts';
+import { fetchFromFile } from './socket-file.ts';
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 /** The Response constructor rejects a body for these statuses. */
@@ -17,15 +18,7 @@ export async function fetchUrl(
   // Name only the host in errors, because a tracker URL may contain a password.
   const exchange = new Exchange(init.isLenient ? (URL.parse(url)?.host ?? 'the server') : url, init);
   try {
-    const response = init.isLenient
-      ? await fetchLeniently(url, init, exchange.signal, options)
-      : await (options.isOffline ? fetchLocal : fetch)(url, {
-          method: init.method ?? 'GET',
-          headers: { ...init.headers },
-          body: (init.body ?? null) as NonNullable<RequestInit['body']>,
-          redirect: init.redirect ?? 'follow',
-          signal: exchange.signal,
-        });
+    const response = await send(url, init, exchange.signal, options);
     const body =
       response.body === null || BODILESS.has(response.status) ? null : exchange.guard(response.body);
     if (body === null) exchange.end();
@@ -34,6 +27,20 @@ export async function fetchUrl(
   } catch (error) {
     throw exchange.fail(error);
   }
+}
+
+function send(url: string, init: HttpInit, signal: AbortSignal, options: HttpClientOptions) {
+  if (init.isLenient) return fetchLeniently(url, init, signal, options);
+  const { socketFile, isOffline } = options;
+  if (socketFile && new URL(url).origin === socketFile.origin)
+    return fetchFromFile(socketFile.path, url, init, signal);
+  return (isOffline ? fetchLocal : fetch)(url, {
+    method: init.method ?? 'GET',
+    headers: { ...init.headers },
+    body: (init.body ?? null) as NonNullable<RequestInit['body']>,
+    redirect: init.redirect ?? 'follow',
+    signal,
+  });
 }
 
 /** Tracks the timeout and cancellation of one request and converts its errors. */

@@ -6,9 +6,11 @@ import { formatAddress } from '../address.ts';
 import type { Address, HttpHandler, HttpServer, HttpServerOptions } from '../host.ts';
 import { FairQueue } from './fair-queue.ts';
 import { clientOf, HttpConnections, hasBody } from './http-connections.ts';
+import { listenAtFile } from './socket-file.ts';
 import { listening, plainAddress } from './tcp.ts';
 import { TlsGate } from './tls-gate.ts';
 
+const LOOPBACK = '127.0.0.1';
 /** Maximum bytes of an unread request body to drain, so that the client can still receive the response. */
 const DISCARD_BYTES = 16 * 2 ** 20;
 /** Tiny chunks are expensive to parse. After this many, their average size must reach `MIN_CHUNK_BYTES`. */
@@ -19,9 +21,12 @@ const MAX_HEADERS = 64;
 /** Allows only short ASCII hosts, because a long international name takes milliseconds to parse. */
 const PLAIN_ORIGIN = /^https?:\/\/[\w.:[\]-]{1,260}(\/|$)/i;
 
-/** Starts a server. If the handler throws, passes the error to `report` and responds with status 500. */
+/**
+ * Starts a server at an address or at the path of a socket file. If the handler throws, passes the error to
+ * `report` and responds with status 500.
+ */
 export async function serveHttp(
-  local: Address,
+  local: Address | string,
   handler: HttpHandler,
   report: (error: unknown) => void,
   { tls, maxConnections, callerOf }: HttpServerOptions = {},
@@ -60,15 +65,22 @@ export async function serveHttp(
     connections.parseInParts(socket);
   };
   const gate = tls && new TlsGate(tls);
+  let accepted = 0;
   server.removeAllListeners('connection').on('connection', (socket: Socket) => {
+    // The clients of a socket file have no address, but `connections` tells sockets apart by theirs.
+    if (typeof local === 'string')
+      Object.defineProperties(socket, {
+        remoteAddress: { value: LOOPBACK },
+        remotePort: { value: ++accepted },
+      });
     connections.add(socket);
     if (gate === undefined) parse(socket);
     else gate.accept(socket, parse);
   });
-  await listening(server, local);
+  await (typeof local === 'string' ? listenAtFile(server, local) : listening(server, local));
   server.on('error', report);
   server.on('clientError', handleClientError);
-  const { address, port } = server.address() as AddressInfo;
+  const { address = LOOPBACK, port = 0 } = server.address() as Partial<AddressInfo>;
   let closed: Promise<void> | undefined;
   const close = (): Promise<void> => {
     closed ??= new Promise((resolve) => {
@@ -193,7 +205,7 @@ function makeRequest(
   signal: AbortSignal,
 ): Request | undefined {
   const { localAddress, localPort } = incoming.socket;
-  const own = formatAddress(plainAddress(localAddress ?? '127.0.0.1', localPort ?? 80));
+  const own = formatAddress(plainAddress(localAddress ?? LOOPBACK, localPort ?? 80));
   const target = incoming.url ?? '/';
   try {
     const headers = new Headers();

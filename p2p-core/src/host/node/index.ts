@@ -1,7 +1,16 @@
 /** NodeHost implements the Host interface with Node's sockets, files, threads and fetch. */
 import { availableParallelism } from 'node:os';
 import { HeldMemory } from '../held-memory.ts';
-import type { ContentLayout, Host, Http, Payload } from '../host.ts';
+import type {
+  Address,
+  ContentLayout,
+  Host,
+  Http,
+  HttpHandler,
+  HttpServer,
+  HttpServerOptions,
+  Payload,
+} from '../host.ts';
 import { PiecePool, ReadBuffers, SharedPiece } from './buffers.ts';
 import { type Guard, NodeClock, nodeCompute, nodeRandom } from './clock.ts';
 import { type ContentContext, FILE_TASKS, NodeContent } from './content.ts';
@@ -38,6 +47,8 @@ export interface NodeHostOptions {
    * @default Node's bundled certificates
    */
   readonly trustedCertificates?: readonly string[];
+  /** Sends the HTTP requests for `origin` to the Unix domain socket at `path`, like `curl --unix-socket`. */
+  readonly socketFile?: { readonly origin: string; readonly path: string };
   /**
    * Blocks public addresses: connections and HTTP requests to them fail, and UDP messages to them are dropped.
    * @default true if the environment has SKEP_OFFLINE=1
@@ -48,6 +59,11 @@ export interface NodeHostOptions {
 }
 
 export interface NodeHost extends Host {
+  /**
+   * Serves HTTP at a Unix domain socket that only this user can connect to. Replaces any file at `path`.
+   * Rejects with `HostError`.
+   */
+  serveSocketFile(path: string, handler: HttpHandler, options?: HttpServerOptions): Promise<HttpServer>;
   /** Closes all connections, listeners, servers and files, and stops the worker threads. */
   close(): Promise<void>;
 }
@@ -88,18 +104,19 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
   const pieces = new PiecePool();
   const servers = new Set<{ close(): Promise<void> }>();
 
+  const serve = async (local: Address | string, handler: HttpHandler, options?: HttpServerOptions) => {
+    const server = await serveHttp(local, handler, report, options);
+    servers.add(server);
+    const close = (): Promise<void> => {
+      servers.delete(server);
+      return server.close();
+    };
+    return { local: server.local, close };
+  };
+  const { outgoingHost, socketFile } = options;
   const http: Http = {
-    fetch: (url, init) =>
-      fetchUrl(url, init, { isOffline: blocksPublic, outgoingHost: options.outgoingHost }),
-    async serve(local, handler, options) {
-      const server = await serveHttp(local, handler, report, options);
-      servers.add(server);
-      const close = (): Promise<void> => {
-        servers.delete(server);
-        return server.close();
-      };
-      return { local: server.local, close };
-    },
+    fetch: (url, init) => fetchUrl(url, init, { isOffline: blocksPublic, outgoingHost, socketFile }),
+    serve,
   };
   const payload: Payload = {
     openContent: async (layout: ContentLayout) => new NodeContent(storage, layout),
@@ -119,6 +136,7 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
     databases,
     payload,
     compute: nodeCompute,
+    serveSocketFile: serve,
     async close() {
       for (const entry of [...sockets.open]) entry.destroy();
       await Promise.all([...servers].map((server) => server.close()));

@@ -19,6 +19,8 @@ export interface HttpClientOptions {
   readonly isOffline: boolean;
   /** Source IP address for lenient requests. */
   readonly outgoingHost: string | undefined;
+  /** See `NodeHostOptions.socketFile`. Lenient requests never use it. */
+  readonly socketFile?: { readonly origin: string; readonly path: string } | undefined;
 }
 
 const MAX_REDIRECTS = 10;

@@ -1,0 +1,59 @@
+/** HTTP over a Unix domain socket. Unlike a loopback port, it is closed to the computer's other users. */
+import { chmodSync, closeSync, openSync, rmSync } from 'node:fs';
+import type { IncomingMessage } from 'node:http';
+import type { Server } from 'node:net';
+import { basename, dirname } from 'node:path';
+import { Readable } from 'node:stream';
+import { HostError, type HttpInit } from '../host.ts';
+import { hostErrorFrom } from './errors.ts';
+
+/** A socket address holds 104 bytes on macOS and 108 on Linux, including a final zero. */
+const MAX_PATH_BYTES = 103;
+
+/** Replaces any file at `path`. Rejects with `HostError`. */
+export async function listenAtFile(server: Server, path: string): Promise<void> {
+  try {
+    rmSync(path, { force: true });
+    const address = addressOf(path);
+    // Node removes the file through this address when the server closes.
+    server.once('close', address.release);
+    await new Promise<void>((resolve, reject) => server.once('error', reject).listen(address.path, resolve));
+    chmodSync(path, 0o600);
+  } catch (error) {
+    throw hostErrorFrom(error, `listening at ${path}`);
+  }
+}
+
+/** Sends one request on a new connection. Does not follow redirects. */
+export async function fetchFromFile(
+  path: string,
+  url: string,
+  { method = 'GET', headers = {}, body }: HttpInit,
+  signal: AbortSignal,
+): Promise<Pick<Response, 'status' | 'statusText' | 'headers' | 'body'>> {
+  const address = addressOf(path);
+  const options = { socketPath: address.path, agent: false, method, headers, signal };
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    process.getBuiltinModule('node:http').request(url, options, resolve).on('error', reject).end(body);
+  })
+    .catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ENOENT' && error.code !== 'ECONNREFUSED') throw error;
+      throw new HostError('refused', `no server listens at ${path}`, { cause: error });
+    })
+    .finally(address.release);
+  return {
+    status: response.statusCode!,
+    statusText: response.statusMessage!,
+    headers: new Headers(Object.entries(response.headers).map(([name, value]) => [name, String(value)])),
+    body: Readable.toWeb(response) as Response['body'],
+  };
+}
+
+/** Returns a path that fits into a socket address. It is valid until `release` is called. */
+function addressOf(path: string): { readonly path: string; release(): void } {
+  if (Buffer.byteLength(path) <= MAX_PATH_BYTES) return { path, release: () => {} };
+  if (process.platform !== 'linux')
+    throw new HostError('io', `${path} is too long for a socket. Choose a folder with a shorter path.`);
+  const folder = openSync(dirname(path), 'r');
+  return { path: `/proc/self/fd/${folder}/${basename(path)}`, release: () => closeSync(folder) };
+}
