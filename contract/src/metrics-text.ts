@@ -10,6 +10,8 @@ const maxLabelLength = 200;
 export class MetricsText {
   /** The format requires the samples of a metric to stand together. */
   readonly #linesByName = new Map<string, string[]>();
+  /** Many samples in a row have the same labels, and formatting them takes most of the time. */
+  #last: { readonly labels: Labels; readonly text: string } | undefined;
 
   /** Adds a sample of `skep_NAME`, unless `value` is undefined. A name that ends in `_total` is a counter. */
   add(name: string, help: string, labels: Labels, value: number | boolean | undefined): void {
@@ -20,8 +22,11 @@ export class MetricsText {
       lines = [`# HELP skep_${name} ${help}`, `# TYPE skep_${name} ${type}`];
       this.#linesByName.set(name, lines);
     }
-    const pairs = Object.entries(labels).map(([label, text]) => `${label}="${escapeLabel(text)}"`);
-    lines.push(`skep_${name}${pairs.length > 0 ? `{${pairs.join()}}` : ''} ${Number(value)}`);
+    if (labels !== this.#last?.labels) {
+      const pairs = Object.entries(labels).map(([label, text]) => `${label}="${escapeLabel(text)}"`);
+      this.#last = { labels, text: pairs.length > 0 ? `{${pairs.join()}}` : '' };
+    }
+    lines.push(`skep_${name}${this.#last.text} ${Number(value)}`);
   }
 
   toString(): string {

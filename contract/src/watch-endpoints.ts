@@ -98,6 +98,10 @@ export const watchEndpoints = {
     summary: 'Returns the state of all clusters, studies and downloads in the Prometheus text format.',
     query: z.object({
       peers: z.enum(['sum', 'each']).default('sum').describe('`each` adds separate series for every peer.'),
+      torrent: InfoHash.optional().describe(
+        'Adds the pieces and transfers of this torrent. Takes up to 3 s.',
+      ),
+      reputation: SlotName.optional().describe('Adds the reputation table of this node. Takes up to 5 s.'),
     }),
     response: 'text/plain',
   }),

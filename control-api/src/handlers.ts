@@ -33,13 +33,13 @@ import { type EventStreamComponents, eventStream } from './event-stream.ts';
 import type { Faults } from './faults.ts';
 import { createFileHandlers, type FileComponents } from './file-handlers.ts';
 import type { Healing } from './healing.ts';
+import { createMetricsHandler } from './metrics-handler.ts';
 import { spaceTimeDiagram } from './page/space-time.ts';
 import type { Journal } from './ports/journal.ts';
 import { LaunchError, type Launcher, machineRef, type SlotAddresses } from './ports/launcher.ts';
 import type { Store } from './ports/store.ts';
 import type { Studies } from './ports/studies.ts';
 import { ProblemError, tooMany } from './problems.ts';
-import type { Snapshot } from './prometheus.ts';
 import type { RingChanges } from './ring-changes.ts';
 import { searchCluster } from './search.ts';
 import { describeTorrent, readMetainfo } from './seedbox/sources.ts';
@@ -158,22 +158,11 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
     return decision;
   };
 
-  const snapshot = (): Snapshot => ({
-    nowMs: now(),
-    clusters: clusters.all().map((record) => ({
-      ...clusterView(record, liveness, now()),
-      torrents: [...record.torrents.values()].map((row) => reportedTorrentView(record, row, liveness)),
-      faults: [...record.faults.values()].map(faultView),
-      redeployments: [...record.redeployments.values()].map(redeploymentView),
-    })),
-    studies: components.studies?.studies() ?? [],
-    downloads: components.seedbox?.list() ?? [],
-  });
-
   return {
     ...createStudyHandlers(components.studies),
     ...createFileHandlers(components, options.masterSecret),
-    ...createWatchHandlers(components, find, snapshot),
+    ...createWatchHandlers(components, find),
+    getMetrics: createMetricsHandler(components),
     async health() {
       await store.get('name/');
       return { ok: true, version: options.version, wallTimeMs: host.clock.wallTime() };

@@ -1,4 +1,5 @@
 import type { TorrentHolding } from '@skep/contract';
+import { encodePieceMap } from '@skep/contract/piece-map';
 import { expect, it } from 'vitest';
 import { type ClusterSnapshot, prometheusText } from './prometheus.ts';
 import { adminToken, createWorld, viewerToken, type World } from './testing/world.ts';
@@ -45,15 +46,54 @@ it('requires a token, and reports the nodes, the lease and the faults', async ()
   );
 });
 
-it('reports the steps of the latest healing', async () => {
+it('times the steps of the latest healing from the failure', async () => {
   const { world, admin } = await startCluster();
   await admin.killNode({ params: { ...params, slot: 'peer-1' } });
+  await scrape(world);
+  await world.advance(1_000);
   await admin.redeployNode({ params: { ...params, slot: 'peer-1' } });
   await world.advance(2_000);
   await (await world.agent('peer-1')).serve();
   const text = await scrape(world);
   expect(text).toContain('skep_redeployments{cluster="bees",state="complete"} 1\n');
-  expect(text).toContain('skep_last_healing_step_seconds{cluster="bees",role="peer",step="serving"} 2\n');
+  expect(text).toContain('skep_last_healing_step_seconds{cluster="bees",role="peer",step="serving"} 3\n');
+  expect(text).toContain('skep_last_healing_step_seconds{cluster="bees",role="peer",step="decided"} 1\n');
+});
+
+it('reports pieces by copies, transfers and reputation, each series once', async () => {
+  const view = await (await startCluster()).admin.getCluster({ params });
+  const peer = { address: '10.0.0.9', priority: 5, direct: 3, reported: 2, sentBytes: 0 };
+  const link = { to: 'peer-1', bytesPerSecond: 4 };
+  const cluster: ClusterSnapshot = {
+    ...{ ...view, torrents: [], faults: [], redeployments: [], healings: [] },
+    detail: {
+      infoHash,
+      pieces: [1, 3].map((count) => encodePieceMap(4, (index) => index < count)),
+      links: [link, link],
+    },
+    reputation: {
+      ...{ slot: 'peer-1', policy: 'shares', peerCount: 2, banCount: 0, bans: [] },
+      peers: [peer, peer].map((each) => ({ ...each, isOnParole: false, witnesses: [] })),
+    },
+  };
+  const lines = prometheusText({ ...empty, clusters: [cluster] }, false).split('\n');
+  const swarm = `cluster="bees",infohash="${infoHash}"`;
+  expect(lines.filter((line) => /^skep_(swarm|transfer|reputation_credit)/.test(line))).toEqual([
+    `skep_swarm_pieces{${swarm},copies="0"} 1`,
+    `skep_swarm_pieces{${swarm},copies="2"} 1`,
+    `skep_swarm_pieces{${swarm},copies="1"} 2`,
+    `skep_transfer_bytes_per_second{${swarm},from="outside",to="peer-1"} 8`,
+    'skep_reputation_credit_bytes{cluster="bees",slot="peer-1",peer="10.0.0.9",source="direct"} 3',
+    'skep_reputation_credit_bytes{cluster="bees",slot="peer-1",peer="10.0.0.9",source="reported"} 2',
+  ]);
+});
+
+it('leaves out the details of an unknown torrent and of a node that does not answer', async () => {
+  const { world } = await startCluster();
+  const text = scrape(world, `?torrent=${infoHash}&reputation=peer-1`);
+  await world.advance(6_000);
+  expect(await text).toContain('skep_clusters 1');
+  expect(await text).not.toMatch(/skep_swarm_pieces|skep_reputation/);
 });
 
 it('needs no more lines for 1,000 peers than for one', async () => {
@@ -61,7 +101,7 @@ it('needs no more lines for 1,000 peers than for one', async () => {
   const peer = { ...view.nodes[1]!, torrents: [holding] };
   const textFor = (length: number, eachPeer = false) => {
     const cluster: ClusterSnapshot = {
-      ...{ ...view, faults: [], redeployments: [] },
+      ...{ ...view, faults: [], redeployments: [], healings: [] },
       nodes: Array.from({ length }, (_, at) => ({ ...peer, slot: `peer-${at + 1}` })),
       torrents: [{ infoHash, name: 'film', magnet: '', lengthBytes: 100, seeds: [], leeches: 'all' }],
     };

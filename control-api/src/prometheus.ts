@@ -4,10 +4,13 @@ import {
   type DownloadView,
   Fault,
   type FaultView,
+  type Link,
   NodeState,
   type NodeView,
+  type PieceMap,
   RedeploymentState,
   type RedeploymentView,
+  type ReputationView,
   Role,
   RunState,
   type StudyView,
@@ -15,12 +18,25 @@ import {
   type TorrentView,
 } from '@skep/contract';
 import { type Labels, MetricsText } from '@skep/contract/metrics-text';
+import { decodePieceMap } from '@skep/contract/piece-map';
+import type { Healing } from '@skep/contract/story';
 
 export interface ClusterSnapshot extends ClusterView {
   readonly torrents: readonly TorrentView[];
   readonly faults: readonly FaultView[];
   readonly redeployments: readonly RedeploymentView[];
+  readonly healings: readonly Healing[];
+  readonly detail?: SwarmDetail | undefined;
+  readonly reputation?: NodeReputation | undefined;
 }
+
+export interface SwarmDetail {
+  readonly infoHash: string;
+  readonly pieces: readonly PieceMap[];
+  readonly links: readonly Link[];
+}
+
+export type NodeReputation = ReputationView & { readonly slot: string };
 
 export interface Snapshot {
   readonly nowMs: number;
@@ -42,7 +58,6 @@ const torrentFields = [
 ] as const;
 const torrentStates = TorrentHolding.shape.state.options;
 const faultKinds = Fault.options.map(({ shape }) => shape.kind.value);
-const healingSteps = ['accepted', 'gone', 'launched', 'booted', 'joined', 'serving', 'complete'] as const;
 
 /** Without `eachPeer`, peers appear only in sums, so the text does not grow with their number. */
 export function prometheusText({ nowMs, clusters, studies, downloads }: Snapshot, eachPeer: boolean): string {
@@ -51,8 +66,10 @@ export function prometheusText({ nowMs, clusters, studies, downloads }: Snapshot
   for (const cluster of clusters) {
     const labels = { cluster: cluster.name };
     addCluster(text, labels, cluster, nowMs);
-    addHealing(text, labels, cluster.redeployments);
+    addHealing(text, labels, cluster);
     addSwarms(text, labels, cluster);
+    if (cluster.detail) addDetail(text, labels, cluster.detail);
+    if (cluster.reputation) addReputation(text, labels, cluster.reputation);
     for (const node of cluster.nodes)
       if (eachPeer || node.role !== 'peer') addNode(text, { ...labels, slot: node.slot }, node);
   }
@@ -91,23 +108,48 @@ function addCluster(text: MetricsText, labels: Labels, cluster: ClusterSnapshot,
 }
 
 /** These are gauges, because the control API keeps only the recent redeployments. */
-function addHealing(text: MetricsText, labels: Labels, redeployments: readonly RedeploymentView[]): void {
+function addHealing(text: MetricsText, labels: Labels, { redeployments, healings }: ClusterSnapshot): void {
   for (const [state, count] of tally(RedeploymentState.options, statesOf(redeployments)))
     text.add('redeployments', 'Recent redeployments by state.', { ...labels, state }, count);
-  const complete = redeployments
-    .filter(({ state }) => state === 'complete')
-    .sort((one, other) => one.times.completeMs! - other.times.completeMs!);
-  const latest = new Map(complete.map(({ slot, times }) => [slot.split('-')[0]!, times]));
-  for (const [role, times] of latest) {
+  const complete = healings
+    .filter(({ steps }) => steps.serving !== undefined)
+    .sort((one, other) => one.endMs! - other.endMs!);
+  const latest = new Map(complete.map((healing) => [healing.slot.split('-')[0]!, healing]));
+  for (const [role, { fromMs, endMs, steps }] of latest) {
     const ofRole = { ...labels, role };
-    const endHelp = 'When the latest redeployment was complete.';
-    text.add('last_healing_timestamp_seconds', endHelp, ofRole, seconds(times.completeMs));
-    for (const step of healingSteps) {
-      const atMs = times[`${step}Ms`];
-      const help = 'Time from the request for the latest complete redeployment to each of its steps.';
-      text.add('last_healing_step_seconds', help, { ...ofRole, step }, seconds(atMs && atMs - times.askedMs));
-    }
+    text.add('last_healing_timestamp_seconds', 'When the latest healing ended.', ofRole, seconds(endMs));
+    const help = 'Time from the latest healed failure to each step of its healing.';
+    for (const [step, atMs] of Object.entries(steps))
+      text.add('last_healing_step_seconds', help, { ...ofRole, step }, seconds(atMs - fromMs));
   }
+}
+
+function addDetail(text: MetricsText, ofCluster: Labels, { infoHash, pieces, links }: SwarmDetail): void {
+  const labels = { ...ofCluster, infohash: infoHash };
+  const copies: number[] = [];
+  for (const map of pieces)
+    for (const [piece, has] of decodePieceMap(map).entries())
+      copies[piece] = (copies[piece] ?? 0) + Number(has);
+  const help =
+    'Pieces by the number of nodes that have them. A large torrent counts as 2,048 runs of pieces.';
+  for (const [count, withCount] of tally(['0'], copies.map(String)))
+    text.add('swarm_pieces', help, { ...labels, copies: count }, withCount);
+  for (const [ends, parallel] of Map.groupBy(links, ({ from = 'outside', to }) => `${from} ${to}`)) {
+    const [from = '', to = ''] = ends.split(' ');
+    const rate = parallel.reduce((sum, link) => sum + link.bytesPerSecond, 0);
+    text.add('transfer_bytes_per_second', 'Rate from one node to another.', { ...labels, from, to }, rate);
+  }
+}
+
+function addReputation(text: MetricsText, ofCluster: Labels, table: NodeReputation): void {
+  const labels = { ...ofCluster, slot: table.slot };
+  text.add('reputation_bans', 'Peers that the node has banned.', labels, table.banCount);
+  // A hostile node could name a peer twice, and Prometheus rejects repeated series.
+  const peers = new Map(table.peers.map((peer) => [peer.slot ?? peer.address, peer]));
+  const help = 'Credit that the node gives a peer, from its own experience or from reports.';
+  for (const [peer, credit] of peers)
+    for (const source of ['direct', 'reported'] as const)
+      text.add('reputation_credit_bytes', help, { ...labels, peer, source }, credit[source]);
 }
 
 function addSwarms(text: MetricsText, ofCluster: Labels, { torrents, nodes }: ClusterSnapshot): void {

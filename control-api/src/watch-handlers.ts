@@ -1,11 +1,9 @@
 /** The handlers of the endpoints with which the dashboard signs in and watches a cluster. */
 
 import type { Session, watchEndpoints } from '@skep/contract';
-import { metricsContentType } from '@skep/contract/metrics-text';
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Handlers } from './handlers.ts';
 import type { Liveness } from './liveness.ts';
-import { prometheusText, type Snapshot } from './prometheus.ts';
 import type { SignIns } from './sign-ins.ts';
 import type { SwarmWatch } from './swarm-watch.ts';
 
@@ -19,8 +17,7 @@ export interface WatchComponents {
 export function createWatchHandlers(
   { liveness, signIns, swarmWatch, features }: WatchComponents,
   find: (cluster: string) => ClusterRecord,
-  snapshot: () => Snapshot,
-): Pick<Handlers, keyof typeof watchEndpoints> {
+): Pick<Handlers, Exclude<keyof typeof watchEndpoints, 'getMetrics'>> {
   return {
     getSession: async ({ isAdmin }) => ({ role: isAdmin ? 'admin' : 'viewer', ...features }),
     createSignInCode: async () => ({ code: signIns.createCode() }),
@@ -31,9 +28,5 @@ export function createWatchHandlers(
       liveness.history(find(params.cluster).uid)?.after(query.after, query.limit, query.step) ?? [],
     listPieces: async ({ params }) => swarmWatch.pieces(find(params.cluster), params.infoHash),
     listLinks: async ({ params }) => swarmWatch.links(find(params.cluster), params.infoHash),
-    getMetrics: async ({ query }) =>
-      new Response(prometheusText(snapshot(), query.peers === 'each'), {
-        headers: { 'content-type': metricsContentType },
-      }),
   };
 }

@@ -21,6 +21,8 @@ export const parameterExamples = {
   cluster: the.cluster.name,
   slot: the.node.slot,
   infoHash,
+  torrent: infoHash,
+  reputation: 'peer-1',
   fault: the.fault.id,
   redeployment: the.redeployment.id,
   test: the.testRun.id,

@@ -1,8 +1,9 @@
 /** The sentence that says what matters now, and a second one with the background. */
+
+import type { Healing } from '@skep/contract/story';
 import { countOf, formatDuration, formatShare } from './format.ts';
 import { faultWords } from './lines.ts';
 import { isOpen, type Moment, type NodeMoment, type State, states } from './moment.ts';
-import type { Healing } from './story.ts';
 
 /** How long a finished healing stays in the headline. */
 const newsMs = 8_000;

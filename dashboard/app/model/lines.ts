@@ -1,6 +1,7 @@
 /** Puts events into words. */
+
+import { faultNodesOf, machineOf, type Story, type StoryEvent } from '@skep/contract/story';
 import { countOf, formatDuration } from './format.ts';
-import { faultNodesOf, machineOf, type Story, type StoryEvent } from './story.ts';
 
 /** A symbol. Each has its own shape, so that colour never has to carry a meaning alone. */
 export type SignName =

@@ -1,9 +1,9 @@
 /** The state of a cluster at one time. Everything on the page is drawn from a moment. */
 import type { NodeView } from '@skep/contract';
+import type { Change, FaultSpan, Healing, Life } from '@skep/contract/story';
 import type { SignName } from './lines.ts';
 import { type RecordedTorrent, type Recording, roleOf } from './recording.ts';
 import type { Series } from './series.ts';
-import type { Change, FaultSpan, Healing, Life } from './story.ts';
 
 /** `paused` and `cut` come from faults. A `silent` node's reports are overdue. */
 export type State = Exclude<Life, 'removed'> | 'paused' | 'cut' | 'silent';

@@ -1,8 +1,8 @@
 /** Everything that the page knows about one cluster or one recorded run. Times are by the control API's clock. */
 import type { ClusterSpec, Link, NodePieces, NodeView, Role, Sample, TorrentView } from '@skep/contract';
+import { type Story, type StoryEvent, storyOf } from '@skep/contract/story';
 import { type Line, linesOf } from './lines.ts';
 import { countWhile, Series } from './series.ts';
-import { type Story, type StoryEvent, storyOf } from './story.ts';
 
 export type RecordedTorrent = Pick<TorrentView, 'infoHash' | 'name' | 'lengthBytes'> & Partial<TorrentView>;
 

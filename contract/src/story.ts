@@ -1,8 +1,8 @@
 /**
  * Turns a cluster's events into the life of each node, the leaders, the faults and the healings. A live cluster and
- * a recorded run have the same events, so the page shows both in the same way.
+ * a recorded run have the same events, so the dashboard shows both in the same way. `/metrics` uses it too.
  */
-import type { RunEvent } from '@skep/contract';
+import type { RunEvent } from './bundle.ts';
 
 export type StoryEvent = Omit<RunEvent, 'source'>;
 
