@@ -4,7 +4,7 @@ import { Empty, Overlays, Playing, Views } from '@skep/dashboard/app/app.tsx';
 import { Refresher } from '@skep/dashboard/app/cluster/use-player.ts';
 import { formatClock } from '@skep/dashboard/app/model/format.ts';
 import { Bar } from '@skep/dashboard/app/shell/bar.tsx';
-import { Action, Problem } from '@skep/dashboard/app/shell/dialog.tsx';
+import { Action, Problem, tell } from '@skep/dashboard/app/shell/dialog.tsx';
 import { amend, route, visit } from '@skep/dashboard/app/shell/route.ts';
 import { connectTo } from '@skep/dashboard/app/shell/session.ts';
 import { render } from 'preact';
@@ -128,6 +128,9 @@ function Stage() {
 }
 
 if (route.peek().view === undefined) amend({ view: scenarios[scenarioId.peek()]!.view });
+const { scenario: asked = scenarioId.peek() } = route.peek();
+if (asked !== scenarioId.peek())
+  tell('This link names an unknown scenario, so the first lesson opens instead.');
 connectTo(simulatedFetch);
 followUrl();
 document.title = 'Skep playground';

@@ -97,6 +97,16 @@ it('heals a killed leader, reruns a change in the past, and gives the same trace
   ]);
 });
 
+it('kills the leader once if K is pressed twice', async () => {
+  tab = await Tab.open(browser, `${url}#scenario=election&t=8`);
+  await tab.sees('h1', 'All 12 nodes are well');
+  await tab.page.evaluate(() => {
+    for (const key of 'kk') document.body.dispatchEvent(new KeyboardEvent('keydown', { key, bubbles: true }));
+  });
+  await tab.sees('.card h2', /^Healed bootstrap-\d/);
+  expect(decodeChanges((await fields()).get('changes')!)).toHaveLength(1);
+});
+
 it('loads SQLite for index nodes, and finds a file', async () => {
   tab = await Tab.open(browser, `${url}#scenario=search&t=8`);
   await tab.fill('[name=q]', 'film\n');

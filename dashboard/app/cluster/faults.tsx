@@ -107,7 +107,13 @@ export function askFault(player: Player, kind: Kind, candidates: readonly string
   else show(<FaultDialog {...{ player, kind, candidates }} />);
 }
 
+/** The picture shows a kill a moment later. Until then, a second key press would hit the same node. */
+const repeatedKillMs = 1_000;
+let lastKill = { slot: '', atMs: 0 };
+
 async function killAtOnce({ recording }: Player, slot: string): Promise<string> {
+  if (slot === lastKill.slot && performance.now() - lastKill.atMs < repeatedKillMs) return '';
+  lastKill = { slot, atMs: performance.now() };
   await api.injectFault({ params: { cluster: recording.name }, body: { kind: 'crash', nodes: [slot] } });
   amend({ node: undefined });
   // The headline tells the result, and a notice would cover it.
@@ -130,7 +136,9 @@ function FaultDialog({
   const isLeader = leader === slot;
 
   async function confirm(values: Values) {
-    await inject(form.build([slot], values));
+    const fault = form.build([slot], values);
+    if ('forMs' in fault && fault.forMs === 0) throw new Error('Enter a duration above zero, such as 4s.');
+    await inject(fault);
     amend({ t: undefined, node: undefined });
   }
 
