@@ -54,6 +54,8 @@ def test_a_node_downloads_a_file_that_it_finds_in_the_index(cluster: Cluster, tm
     torrent = cluster.share(tmp_path / "honey.bin")
     cluster.wait_for_downloads(torrent, timeout=TIMEOUT)
     assert cluster.progress(torrent) == {"peer-1": 1}
+    with pytest.raises(SkepError, match="has no peer peer-9"):
+        cluster.wait_for_downloads(torrent, "peer-9")
 
     def is_indexed() -> bool:
         try:
@@ -74,6 +76,10 @@ def test_events_report_changes_in_order(cluster: Cluster) -> None:
     cluster.remove_node(slot)
     removed = cluster.wait_for("node-removed", slot=slot, after=before, timeout=TIMEOUT)
     assert removed["sequence"] > before
+    with pytest.raises(SkepTimeout):
+        cluster.wait_for("node-removed", slot=slot, after=before, timeout=0)
+    with pytest.raises(SkepTimeout, match="Did you mean node-removed"):
+        cluster.wait_for("node-remove", timeout=0)
     sequences = [event["sequence"] for event in cluster.events()]
     assert sequences == list(range(1, len(sequences) + 1))
     with pytest.raises(SkepTimeout):
@@ -84,6 +90,10 @@ def test_errors_have_codes(cluster: Cluster) -> None:
     with pytest.raises(SkepError, match="peer-9") as raised:
         cluster.kill("peer-9")
     assert raised.value.code == "node-not-found"
+    with pytest.raises(SkepError, match="not the name of a slot"):
+        cluster.kill("../x")
+    with pytest.raises(SkepError, match="not a role"):
+        cluster.nodes("peers")  # type: ignore[arg-type]
     with pytest.raises(SkepError, match="Pass one of these names: skep"):
         Cluster.connect(
             "other", url=cluster.api.url, token_file=Path(os.environ["SKEP_STATE"], "admin-token")

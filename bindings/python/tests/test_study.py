@@ -1,6 +1,8 @@
 import math
+from collections.abc import Iterable
 from pathlib import Path
 
+import numpy
 import pytest
 
 from skep_swarm import Run, SkepError, Study
@@ -31,6 +33,16 @@ def test_pandas_and_polars_have_the_same_runs(study: Study) -> None:
     expected = [pytest.approx(study[0].metrics["downloadMedian"]), math.inf]
     assert study.runs()["downloadMedian"].to_list() == expected
     assert study.runs("polars")["downloadMedian"].to_list() == expected
+
+
+def test_parameters_keep_their_types(tmp_path: Path) -> None:
+    names = ["007", "NA"]
+    vary: dict[str, Iterable[object]] = {"content.0.name": names, "cluster.peers": numpy.arange(2, 3)}
+    study = Study.run(SCENARIO, vary=vary, jobs=1, out=tmp_path)
+    assert study.runs()["content.0.name"].to_list() == names
+    assert study.runs("polars")["content.0.name"].to_list() == names
+    assert study.runs()["cluster.peers"].to_list() == [2, 2]
+    assert [run.verdict for run in study[1:]] == ["passed"]
 
 
 def test_samples_and_events_describe_the_download(study: Study) -> None:

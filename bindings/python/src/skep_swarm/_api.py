@@ -6,6 +6,7 @@ from typing import Any
 from urllib.parse import quote, urlencode, urlsplit
 
 from ._errors import SkepError
+from ._json import to_json
 
 
 class Api:
@@ -40,7 +41,7 @@ class Api:
             headers["Content-Type"] = "application/json"
         try:
             with closing(self._connection_type(self._host, timeout=timeout)) as connection:
-                connection.request(method, target, None if body is None else json.dumps(body), headers)
+                connection.request(method, target, None if body is None else to_json(body), headers)
                 response = connection.getresponse()
                 data = response.read()
         except (OSError, HTTPException) as error:

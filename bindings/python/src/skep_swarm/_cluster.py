@@ -2,14 +2,16 @@ from __future__ import annotations
 
 import json
 import os
+import re
 from collections.abc import Iterator, Sequence
+from difflib import get_close_matches
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
 from . import models
 from ._api import Api
 from ._command import Daemon, StrPath, options, run
-from ._errors import SkepError
+from ._errors import SkepError, SkepTimeout
 from ._waiting import poll
 
 if TYPE_CHECKING:
@@ -23,6 +25,7 @@ class Cluster:
         self.api = api
         self.name = name
         self._daemon = daemon
+        self._returned: set[int] = set()
 
     @classmethod
     def start(cls, *, timeout: int = 120, **spec: Unpack[models.ClusterSpecInput]) -> Cluster:
@@ -77,6 +80,8 @@ class Cluster:
 
     def nodes(self, role: models.Role | None = None) -> list[models.Node]:
         """Lists all nodes, or those with one role."""
+        if role not in (None, "bootstrap", "index", "peer"):
+            raise SkepError(f'{role!r} is not a role. Use "bootstrap", "index" or "peer".', "usage")
         return [node for node in self.status()["nodes"] if role in (None, node["role"])]
 
     def leader(self, *, timeout: float | None = 60) -> models.Node:
@@ -96,11 +101,11 @@ class Cluster:
 
     def remove_node(self, slot: str) -> None:
         """Stops a node gracefully in the background, then removes its slot."""
-        self._request("DELETE", f"/nodes/{slot}")
+        self._request("DELETE", _node_path(slot))
 
     def kill(self, slot: str) -> None:
         """Kills a slot's machine. The cluster must detect the failure itself."""
-        self._request("POST", f"/nodes/{slot}/kill")
+        self._request("POST", f"{_node_path(slot)}/kill")
 
     def inject(self, fault: models.FaultInput) -> models.FaultView:
         """Injects a fault. Network, clock and disk faults need a cluster with `network={}`."""
@@ -133,8 +138,11 @@ class Cluster:
         self, torrent: models.Torrent, slots: Sequence[str] | None = None, *, timeout: float | None = 300
     ) -> None:
         """Waits until all peers, or the peers in `slots`, have the whole torrent."""
+        slots = [slots] if isinstance(slots, str) else slots
         for _ in poll(timeout, f"the downloads of {torrent['name']}"):
             progress = self.progress(torrent)
+            if unknown := set(slots or []) - set(progress):
+                raise SkepError(f"{self.name} has no peer {min(unknown)}. See `nodes()`.", "node-not-found")
             if all(progress.get(slot) == 1 for slot in (progress if slots is None else slots)):
                 return
 
@@ -168,12 +176,23 @@ class Cluster:
     def wait_for(
         self, kind: str, *, slot: str | None = None, after: int = 0, timeout: float | None = 120
     ) -> models.ClusterEvent:
-        """Returns the first event of a kind after a sequence number. Waits if there is none yet."""
-        for _ in poll(timeout, f"the event {kind}"):
-            for event in self.events(after=after):
-                after = event["sequence"]
-                if event["kind"] == kind and slot in (None, event.get("slot")):
-                    return event
+        """Returns the first event of a kind after a sequence number. Waits if there is none yet.
+
+        It never returns an event twice, so the same call after a second fault waits for the second event.
+        """
+        kinds: set[str] = set()
+        try:
+            for _ in poll(timeout, f"the event {kind}"):
+                for event in self.events(after=after):
+                    after = event["sequence"]
+                    kinds.add(event["kind"])
+                    is_match = event["kind"] == kind and slot in (None, event.get("slot"))
+                    if is_match and after not in self._returned:
+                        self._returned.add(after)
+                        return event
+        except SkepTimeout as error:
+            similar = [] if kind in kinds else get_close_matches(kind, kinds, n=1, cutoff=0.85)
+            raise SkepTimeout(f"{error} Did you mean {similar[0]}?") if similar else error from None
         raise AssertionError("unreachable")
 
     def dashboard_url(self) -> str:
@@ -183,6 +202,12 @@ class Cluster:
 
     def _request(self, method: str, path: str, body: object = None, **keywords: Any) -> Any:
         return self.api.request(method, f"/v1/clusters/{self.name}{path}", body, **keywords)
+
+
+def _node_path(slot: str) -> str:
+    if not re.fullmatch(r"[\w-]+", slot):
+        raise SkepError(f'{slot!r} is not the name of a slot. Use one such as "peer-1".', "usage")
+    return f"/nodes/{slot}"
 
 
 def _find_token_file(url: str) -> Path | None:

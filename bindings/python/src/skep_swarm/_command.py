@@ -14,6 +14,7 @@ from typing import Any
 
 from ._api import Api
 from ._errors import SkepError, SkepTimeout
+from ._json import to_json
 
 StrPath = str | os.PathLike[str]
 
@@ -108,7 +109,7 @@ class Daemon:
     ) -> None:
         """`subfolder` is the daemon's place in the state directory. `spec` becomes a file argument."""
         skep = find_skep()
-        spec_text = json.dumps(spec)
+        spec_text = to_json(spec)
         state = Path(tempfile.mkdtemp(prefix="skep-python-"))
         record = state / subfolder / "control-api.json"
         if spec is not None:

@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+import math
 import os
 import re
 import socket
@@ -91,6 +92,7 @@ class Node:
         `bootstrap` lists the DHT nodes to join, as "HOST:PORT". By default, the node joins the public DHT.
         With an empty list, it starts a new DHT, which other nodes can join through its `address`.
         """
+        bootstrap = [bootstrap] if isinstance(bootstrap, str) else bootstrap
         port = port or _free_port(host)
         own_host = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(host, host)
         self.address = f"[{own_host}]:{port}" if ":" in own_host else f"{own_host}:{port}"
@@ -123,9 +125,12 @@ class Node:
         return f"<Node {self.address}>"
 
     @staticmethod
-    def create(path: StrPath, output: StrPath | None = None) -> Path:
-        """Writes a .torrent file for a file or folder, and returns its path. It needs no running node."""
-        flags = options(json=True, output=output and os.fspath(output))
+    def create(path: StrPath, output: StrPath | None = None, *, force: bool = False) -> Path:
+        """Writes a .torrent file for a file or folder, and returns its path. It needs no running node.
+
+        `force` overwrites an existing .torrent file.
+        """
+        flags = options(json=True, output=output and os.fspath(output), force=force)
         return Path(run("torrent", "create", *flags, os.path.abspath(path))["file"])
 
     def seed(self, path: StrPath) -> Transfer:
@@ -137,7 +142,9 @@ class Node:
         return transfer
 
     def download(self, torrent: StrPath) -> Transfer:
-        """Starts to download a magnet link or a .torrent file. Call `wait` on the result."""
+        """Starts to download a magnet link, an infohash or a .torrent file. Call `wait` on the result."""
+        if isinstance(torrent, str) and re.fullmatch(r"[0-9a-fA-F]{40}", torrent):
+            torrent = f"magnet:?xt=urn:btih:{torrent}"
         if isinstance(torrent, str) and torrent.startswith("magnet:"):
             return self._add({"kind": "magnet", "magnet": torrent})
         return self._add({"kind": "metainfo", "metainfo": b64encode(Path(torrent).read_bytes()).decode()})
@@ -146,7 +153,7 @@ class Node:
         """Lists the state of all torrents, oldest first."""
         return cast("list[models.Download]", self.api.request("GET", "/v1/downloads"))
 
-    def lookup(self, info_hash: str, *, timeout: int = 30) -> list[str]:
+    def lookup(self, info_hash: str, *, timeout: float = 30) -> list[str]:
         """Asks the node's DHT for the peers of a torrent, and returns them as "HOST:PORT"."""
         if not re.fullmatch(r"[0-9a-fA-F]{40}", info_hash):
             raise SkepError(
@@ -154,7 +161,7 @@ class Node:
             )
         return cast("list[str]", run("dht", "lookup", *self._dht_flags(timeout), info_hash)["peers"])
 
-    def search(self, words: str, *, timeout: int = 30) -> list[FoundTorrent]:
+    def search(self, words: str, *, timeout: float = 30) -> list[FoundTorrent]:
         """Crawls the node's DHT for torrents with these words in their names or file names."""
         answer = run("search", "--dht", *self._dht_flags(timeout), "--", words)
         return cast("list[FoundTorrent]", answer["results"])
@@ -182,8 +189,8 @@ class Node:
         # The node hashes shared content before it responds, which can take minutes.
         return Transfer(self.api, self.api.request("POST", "/v1/downloads", source, timeout=None))
 
-    def _dht_flags(self, timeout: int) -> list[str]:
-        return options(json=True, timeout=timeout, dht_bootstrap=self._bootstrap)
+    def _dht_flags(self, timeout: float) -> list[str]:
+        return options(json=True, timeout=math.ceil(timeout), dht_bootstrap=self._bootstrap)
 
 
 def _free_port(host: str) -> int:

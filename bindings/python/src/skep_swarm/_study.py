@@ -6,13 +6,14 @@ import json
 import os
 import re
 import tempfile
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, overload
+from typing import TYPE_CHECKING, Any, Literal, SupportsIndex, overload
 
 from . import models
 from ._command import StrPath, options, run
 from ._errors import SkepError
+from ._json import to_json
 
 if TYPE_CHECKING:
     import pandas
@@ -71,7 +72,7 @@ class Study:
         cls,
         scenario: StrPath | Mapping[str, object],
         *,
-        vary: Mapping[str, Sequence[object]] | None = None,
+        vary: Mapping[str, Iterable[object]] | None = None,
         repeats: int | None = None,
         seed: int | None = None,
         runner: Literal["sim", "process", "docker"] | None = None,
@@ -89,7 +90,7 @@ class Study:
             json=True,
             # With a shard, even a single run gets a study's folder and table.
             shard="1/1",
-            vary=json.dumps({field: list(values) for field, values in vary.items()}) if vary else None,
+            vary=to_json({field: list(values) for field, values in vary.items()}) if vary else None,
             repeats=repeats,
             seed=seed,
             runner=runner,
@@ -101,7 +102,7 @@ class Study:
             if isinstance(scenario, Mapping):
                 # JSON is valid YAML.
                 file = Path(scratch, "scenario.yaml")
-                file.write_text(json.dumps(dict(scenario), indent=2, ensure_ascii=False), encoding="utf-8")
+                file.write_text(to_json(dict(scenario), indent=2, ensure_ascii=False), encoding="utf-8")
                 scenario = file
             return cls(run("run", *flags, os.path.abspath(scenario), progress=progress)["folder"])
 
@@ -111,8 +112,14 @@ class Study:
     def __len__(self) -> int:
         return len(self._bundles)
 
-    def __getitem__(self, index: int) -> Run:
+    @overload
+    def __getitem__(self, index: SupportsIndex) -> Run: ...
+    @overload
+    def __getitem__(self, index: slice) -> list[Run]: ...
+    def __getitem__(self, index: SupportsIndex | slice) -> Run | list[Run]:
         """Returns the run in this row of `runs()`."""
+        if isinstance(index, slice):
+            return [Run(self.path / bundle) for bundle in self._bundles[index]]
         return Run(self.path / self._bundles[index])
 
     def __iter__(self) -> Iterator[Run]:
@@ -126,14 +133,20 @@ class Study:
         """Returns one row per run, and one column per parameter and metric.
 
         Times are in milliseconds. A download that did not finish has an infinite time.
+        `study[row]` opens the run in a row.
         """
         module = _import(library)
         table = self.path / "runs.csv"
+        # Without this, a parameter such as "007" or "NA" would become a number.
+        rows = _read_lines(self.path / "runs.ndjson")
+        texts = {name for row in rows for name, cell in row.items() if isinstance(cell, str)} - {"seed"}
         if library == "pandas":
-            return module.read_csv(table)
+            types = dict.fromkeys(texts, str)
+            return module.read_csv(table, dtype=types, keep_default_na=False, na_values=[""])
         # Polars takes a column with "Infinity" for text, but one with "inf" for numbers.
         data = re.sub(rb"(?<=,)Infinity(?=,)", b"inf", table.read_bytes())
-        return module.read_csv(data, infer_schema_length=None)
+        overrides = dict.fromkeys(texts, module.String)
+        return module.read_csv(data, infer_schema_length=None, schema_overrides=overrides)
 
 
 def _result_folder(path: StrPath, marker: str, kind: str) -> Path:
