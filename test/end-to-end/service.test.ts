@@ -105,6 +105,8 @@ it('a seedbox continues its torrents after a power cut', { timeout }, async () =
   const { magnet } = await (await boot(unit, 'ui')).api.addDownload({ body: { kind: 'path', path } });
   await cutPower();
   const { exited } = await boot(unit, 'ui');
+  const second = await runCli(['service', 'run', 'seedbox'], root);
+  expect([second.code, second.stderr]).toEqual([7, expect.stringContaining('already running')]);
   const peer = ['--peer', `${host}:${port}`, '--no-dht', '--no-lsd'];
   expect((await runCli(['get', magnet, '-o', join(root, 'copy'), ...peer], root, { HOME: root })).code).toBe(
     0,
@@ -114,10 +116,14 @@ it('a seedbox continues its torrents after a power cut', { timeout }, async () =
   expect(await exited).toEqual([0, null]);
 });
 
-it('a ring behind NAT asks for --host', { timeout }, async () => {
-  const { code, stderr } = await runCli(
-    ['service', 'install', 'ring', '--address', '203.0.113.9', '--dry-run'],
-    root,
-  );
-  expect([code, stderr]).toEqual([2, expect.stringContaining('Set --host')]);
+it.each([
+  ['ring --address 203.0.113.9', 'Set --host'],
+  ['seedbox --host 203.0.113.9', 'Set --host'],
+  ['ring --address 999.1.1.1 --host 127.0.0.1', 'Use an IP address'],
+  ['ring --address 127.0.0.1 --port 7700', 'Change --port or --api-port'],
+  ['ring --address 127.0.0.1 --port 7601', 'Change --port or --api-port'],
+  ['seedbox --port 7702', 'Change --port or --api-port'],
+])('refuses to install %s', { timeout }, async (args, advice) => {
+  const { code, stderr } = await runCli(['service', 'install', ...args.split(' '), '--dry-run'], root);
+  expect([code, stderr]).toEqual([2, expect.stringContaining(advice)]);
 });

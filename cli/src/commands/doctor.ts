@@ -1,6 +1,6 @@
 /** `skep doctor` checks the requirements of each runner and of the other BitTorrent clients. */
 import { clientPrograms } from '@skep/contract';
-import { Argument, Command } from 'commander';
+import { Argument, Command, InvalidArgumentError } from 'commander';
 import { parseInteger } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
 import { exitCodeHelp, exitCodes } from '../exit-codes.ts';
@@ -30,7 +30,7 @@ export function doctorCommand(perform: Perform): Command {
         subjects.map(({ name }) => name),
       ),
     )
-    .option('--image <name>', 'container image to look for, instead of the default one')
+    .option('--image <name>', 'container image to look for, instead of the default one', parseImage)
     .option('--timeout <seconds>', 'maximum time for each check', parseInteger(1, 600), 10)
     .option('--json', 'print the result as JSON')
     .addHelpText(
@@ -59,6 +59,12 @@ export function doctorCommand(perform: Perform): Command {
         return ok ? exitCodes.ok : exitCodes.failed;
       }),
     );
+}
+
+/** The name appears in a command that the user may paste into a shell. */
+function parseImage(text: string): string {
+  if (/^\w[\w.:/@-]*$/.test(text)) return text;
+  throw new InvalidArgumentError('Use the name of an image, such as skep:latest.');
 }
 
 async function check({ host, env, interrupts }: Context, requirement: Requirement, { timeout }: DoctorFlags) {

@@ -1,6 +1,7 @@
 /** `skep service` installs a bootstrap ring or a seedbox as a systemd service. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { isIP } from 'node:net';
 import { userInfo } from 'node:os';
 import { dirname } from 'node:path';
 import { isOffline } from '@skep/p2p-core/host/node';
@@ -202,6 +203,7 @@ function systemctl(flags: UnitFlags, ...args: string[]): string {
 }
 
 function parseHost(text: string): string {
-  if (/^[\da-z:][\da-z.:-]*$/i.test(text) && (text.match(/:/g) ?? []).length !== 1) return text;
+  const isName = /^[\da-z][\da-z.-]*$/i.test(text) && !/^[\d.]+$/.test(text);
+  if (isName || (isIP(text) !== 0 && !text.includes('%'))) return text;
   throw new InvalidArgumentError('Use an IP address or a host name, without a port.');
 }

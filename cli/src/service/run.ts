@@ -3,11 +3,14 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ApiClient } from '@skep/contract';
+import { HostError } from '@skep/p2p-core/host';
 import type { Context } from '../context.ts';
 import { apiClient } from '../daemon/connect.ts';
 import { becomeSupervisor, ensureDaemon, stopDaemon } from '../daemon/daemon.ts';
 import { deleteCluster } from '../daemon/delete-cluster.ts';
 import { supervise } from '../daemon/supervise.ts';
+import { exitCodes } from '../exit-codes.ts';
+import { CliError } from '../failure.ts';
 import type { RunnerChoice } from '../runners/choice.ts';
 import { stateDirectory } from '../state-directory.ts';
 import { until } from '../timing.ts';
@@ -23,6 +26,12 @@ export async function runService(context: Context, service: Service, choice: Run
   // The seedbox shares the folder of `skep ui`, so that command opens its page and changes its settings.
   const directory = join(stateDirectory(env), service.kind === 'ring' ? 'ring' : 'ui');
   mkdirSync(directory, { recursive: true, mode: 0o700 });
+  // The lock ends with this process.
+  await host.files.lock(join(directory, 'service')).catch((error: unknown) => {
+    if (!(error instanceof HostError && error.code === 'locked')) throw error;
+    const message = `The ${service.kind} is already running as a service. Stop it first, or set SKEP_STATE to another folder.`;
+    throw new CliError('already-running', exitCodes.machine, message);
+  });
   // Stop a daemon that was started by hand, and drop the records that a power cut has left.
   await stopDaemon(directory, undefined, clock, signal);
   becomeSupervisor(directory);

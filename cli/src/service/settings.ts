@@ -1,4 +1,5 @@
 /** The options of a service. `skep service install` writes them into the unit, for `skep service run`. */
+import { isIPv4 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import type { HostAndPort } from '../arguments.ts';
 import { exitCodes } from '../exit-codes.ts';
@@ -35,6 +36,8 @@ export function serviceOf(kind: ServiceKind, flags: ServiceFlags): Service {
   if (kind === 'seedbox') {
     if (flags.nodes !== undefined) throw usage('--nodes applies only to a ring. Omit it.');
     const { host = '0.0.0.0', port = 51413, apiPort = 7702 } = flags;
+    requireOwn(host, ['0.0.0.0', '::', ...ownAddresses()]);
+    requireApart(apiPort, 1, [port]);
     return { ...common, host, port, apiPort, nodes: 1 };
   }
   if (dhtBootstrap || !dht || !lsd)
@@ -42,12 +45,24 @@ export function serviceOf(kind: ServiceKind, flags: ServiceFlags): Service {
   if (address === undefined) throw usage('A ring needs a public address. Set it with --address.');
   const { host = address, port = 6881, apiPort = 7701, nodes = 3 } = flags;
   // The nodes also contact each other at this address, so 0.0.0.0 is not possible.
-  const own = Object.values(networkInterfaces()).flatMap((list = []) =>
-    list.filter(({ family }) => family === 'IPv4').map((each) => each.address),
-  );
-  if (!own.includes(host))
-    throw usage(`${host} is not an IPv4 address of this computer. Set --host to one of ${own.join(', ')}.`);
+  requireOwn(host, ownAddresses().filter(isIPv4));
+  // The process launcher puts the ring and health ports 100 and 200 above each node's first port.
+  requireApart(apiPort, nodes, [port, port + 100, port + 200]);
   return { ...common, host, port, apiPort, nodes };
+}
+
+const ownAddresses = () =>
+  Object.values(networkInterfaces()).flatMap((list = []) => list.map(({ address }) => address));
+
+function requireOwn(host: string, own: readonly string[]): void {
+  if (!own.includes(host))
+    throw usage(`The service cannot listen on ${host}. Set --host to one of ${own.join(', ')}.`);
+}
+
+/** The nodes use `count` ports from each of `firstPorts` on. */
+function requireApart(apiPort: number, count: number, firstPorts: readonly number[]): void {
+  if (firstPorts.some((first) => apiPort >= first && apiPort < first + count))
+    throw usage(`A node and the control API would both use port ${apiPort}. Change --port or --api-port.`);
 }
 
 /** The arguments of `skep` that run the service. They include the defaults, so an upgrade moves no port. */
