@@ -139,3 +139,30 @@ test.each([
   await expect.poll(() => socket.closed, { timeout: 10_000 }).toBe(true);
   server.close();
 });
+
+test('parses only a little of many large bodies between two turns of the event loop', async () => {
+  const connections = new HttpConnections();
+  const [count, length] = [20, 500_000];
+  let [total, inTurn, most] = [0, 0, 0];
+  const server = createServer((request, response) => {
+    connections.serve(request, response);
+    request.on('data', (chunk: Uint8Array) => {
+      if (inTurn === 0) setImmediate(() => (inTurn = 0));
+      total += chunk.length;
+      inTurn += chunk.length;
+      most = Math.max(most, inTurn);
+    });
+  });
+  server.on('connection', (socket) => connections.parseInParts(socket));
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  for (let at = 0; at < count; at++) {
+    const socket = connect((server.address() as AddressInfo).port, '127.0.0.1').on('error', () => undefined);
+    sockets.push(socket);
+    socket.write(`POST / HTTP/1.1\r\nhost: x\r\ncontent-length: ${length}\r\n\r\n`);
+    await new Promise((resolve) => server.once('request', resolve));
+  }
+  for (const socket of sockets) socket.write(new Uint8Array(length));
+  await expect.poll(() => total, { timeout: 10_000 }).toBe(count * length);
+  expect(most).toBeLessThan(length);
+  server.close();
+});

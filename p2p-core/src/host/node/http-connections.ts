@@ -8,6 +8,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { isLoopback } from '../address.ts';
+import { FairQueue } from './fair-queue.ts';
+import { PacedInput } from './paced-input.ts';
 import { UnfinishedRequests } from './unfinished-requests.ts';
 import { UnreadResponses } from './unread-responses.ts';
 
@@ -16,9 +18,10 @@ const MAX_CONNECTIONS = 4_096;
 const MAX_PIPELINED = 8;
 /** Maximum connections that use pipelining. Each can hold the memory of `MAX_PIPELINED` requests. */
 const MAX_PIPELINING_CONNECTIONS = 16;
-const PART_BYTES = 1_024;
 /** Node limits headers to 16 KiB, but skips empty lines, spaces and leading zeros without counting them. */
 const MAX_OVERHEAD_BYTES = 32 * 1_024;
+/** The fraction of time for parsing large requests. */
+const PARSING_SHARE = 1 / 2;
 
 export class HttpConnections {
   readonly #maxConnections: number;
@@ -35,6 +38,8 @@ export class HttpConnections {
   /** Idle connections, keyed by client and then by `keyOf`, oldest first. */
   readonly #waiting = new Map<string, Map<string, Socket>>();
 
+  readonly #inputs = new WeakMap<Socket, PacedInput>();
+  readonly #parsing = new FairQueue(PARSING_SHARE);
   readonly #unfinished = new UnfinishedRequests();
   readonly #unread = new UnreadResponses();
 
@@ -63,30 +68,20 @@ export class HttpConnections {
     });
   }
 
-  /**
-   * Feeds Node's HTTP parser in small parts. Otherwise it may parse thousands of buffered requests after
-   * `serve` has closed the connection. Call this after the server has added its own listeners.
-   */
+  /** Limits the input of Node's HTTP parser. Call this after the server has added its own listeners. */
   parseInParts(socket: Socket): void {
     // This listener also makes the data go through `push`. Without it, Node's parser reads the socket directly.
     socket.on('data', ({ length }: Uint8Array) => {
       if (this.#addOverhead(socket, length) > MAX_OVERHEAD_BYTES) socket.destroy();
     });
-    const push = socket.push.bind(socket);
-    socket.push = (chunk: unknown, encoding) => {
-      if (!(chunk instanceof Uint8Array)) return push(chunk, encoding);
-      let wantsMore = true;
-      for (let at = 0; at < chunk.length && !socket.destroyed; at += PART_BYTES)
-        wantsMore = push(chunk.subarray(at, at + PART_BYTES));
-      return wantsMore;
-    };
+    this.#inputs.set(socket, new PacedInput(socket, this.#parsing, clientOf(socket)));
   }
 
   /**
    * Tracks a request until its response closes. Returns false if the caller must ignore the request, because
-   * the connection is closed or has exceeded the pipelining limit.
+   * the connection is closed or has exceeded the pipelining limit. Bodies take turns by `lane`.
    */
-  serve(request: IncomingMessage, response: ServerResponse): boolean {
+  serve(request: IncomingMessage, response: ServerResponse, lane = clientOf(request.socket)): boolean {
     const { socket } = request;
     const pending = (this.#pending.get(socket) ?? 0) + 1;
     if (socket.destroyed || pending > MAX_PIPELINED || (pending > 1 && !this.#admitPipelining(socket))) {
@@ -95,6 +90,7 @@ export class HttpConnections {
     }
     this.#pending.set(socket, pending);
     this.#overhead.delete(socket);
+    this.#inputs.get(socket)?.startRequest(lane);
     const push = request.push.bind(request);
     request.push = (chunk: Uint8Array | null) => {
       // Body data counts twice, to pay for the framing of its chunks.

@@ -33,13 +33,14 @@ export async function serveHttp(
 ): Promise<HttpServer> {
   const queue = new FairQueue();
   const onRequest = (request: IncomingMessage, response: ServerResponse): void => {
-    if (!connections.serve(request, response)) return;
+    const lane = laneOf(request, callerOf);
+    if (!connections.serve(request, response, lane)) return;
     // A response has no socket while an earlier request on the same connection is still open.
     const isPipelined = response.socket === null;
     if (isPipelined && queue.isOverloaded) return void request.socket.destroy();
     limitTinyChunks(request);
     const serving = { handler, report, scheme: tls === undefined ? 'http' : 'https' };
-    const remove = queue.add(laneOf(request, callerOf), () => {
+    const remove = queue.add(lane, () => {
       if (request.destroyed || request.socket.destroyed) return;
       answer(request, response, serving).catch((error: unknown) => {
         report(error);
@@ -95,7 +96,7 @@ export async function serveHttp(
 /** The address is not enough to tell callers apart, because the nodes of a local cluster share one. */
 function laneOf({ socket, headers }: IncomingMessage, callerOf: HttpServerOptions['callerOf']): string {
   const caller = headers.authorization === undefined ? undefined : callerOf?.(headers.authorization);
-  return caller === undefined ? `address ${clientOf(socket)}` : `caller ${caller}`;
+  return caller === undefined ? clientOf(socket) : `caller ${caller}`;
 }
 
 /** Counts chunks as Node parses them, because Node buffers them until the handler reads the body. */
