@@ -131,7 +131,9 @@ async function main(dashboard: () => Promise<string>, createStudies: CreateStudi
   const runner = await createRunner(host, {
     env,
     version,
-    serveAt: env.SKEP_PUBLIC_URL ? undefined : (at) => listeners.listenAlsoAt(at),
+    serveAt: env.SKEP_PUBLIC_URL
+      ? undefined
+      : (at) => listeners.listenAlsoAt(at, onceStarted('closedHandler')),
     onError: log,
   });
   const { launcher } = runner;

@@ -81,12 +81,12 @@ export class Listeners {
   }
 
   /** Listens without TLS on the main port of another local IP address. Rejects with `HostError`. */
-  async listenAlsoAt(host: string): Promise<{ url: string; close(): Promise<void> }> {
+  async listenAlsoAt(host: string, handler: HttpHandler): Promise<{ url: string; close(): Promise<void> }> {
     if (this.#main === undefined) throw new Error('the control API is not listening yet');
     const address = { host, port: this.#main.port };
     const url = `http://${formatAddress(address)}`;
     if (wildcardHosts.has(this.#main.host)) return { url, close: async () => undefined };
-    const server = await this.#serve(address);
+    const server = await this.#serve(address, { handler });
     return {
       url,
       close: async () => {
@@ -100,7 +100,7 @@ export class Listeners {
     await Promise.all([...this.#servers].map((server) => server.close()));
   }
 
-  async #serve(address: Address, endpoint?: TlsEndpoint): Promise<HttpServer> {
+  async #serve(address: Address, endpoint?: Partial<TlsEndpoint>): Promise<HttpServer> {
     const options = { tls: endpoint?.identity, callerOf: this.#callerOf };
     const handler = this.#delayRejections(endpoint?.handler ?? this.#handler);
     const server = await this.#host.http.serve(address, handler, options);

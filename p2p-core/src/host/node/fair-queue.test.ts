@@ -42,3 +42,18 @@ test('tasks take only their share of the time', ({ onTestFinished }) => {
   vi.advanceTimersByTime(300);
   expect(workMs / (workMs + 300)).toBeCloseTo(1 / 4);
 });
+
+test('drops the oldest tasks of a full lane, and keeps other lanes', () => {
+  const queue = new FairQueue();
+  const dropped: string[] = [];
+  const add = (lane: string, name: string) =>
+    queue.add(
+      lane,
+      () => {},
+      () => dropped.push(name),
+    );
+  add('honest', 'starts at once');
+  add('honest', 'waits');
+  for (let count = 0; count < 514; count++) add('flood', `flood ${count}`);
+  expect(dropped).toEqual(['flood 0', 'flood 1']);
+});

@@ -166,3 +166,20 @@ test('parses only a little of many large bodies between two turns of the event l
   expect(most).toBeLessThan(length);
   server.close();
 });
+
+test('refuses more than 256 connections from one remote address, until one closes', async () => {
+  const connections = new HttpConnections();
+  let port = 0;
+  const accept = (address: string) => {
+    const ends = { remoteAddress: { value: address }, remotePort: { value: ++port } };
+    const socket = Object.defineProperties(new Socket(), ends);
+    connections.add(socket);
+    sockets.push(socket);
+    return socket;
+  };
+  const flood = Array.from({ length: 300 }, () => accept('10.0.0.6'));
+  expect(flood.findIndex(({ destroyed }) => destroyed)).toBe(256);
+  expect(accept('10.0.0.1').destroyed).toBe(false);
+  await new Promise((resolve) => flood[0]!.destroy().on('close', resolve));
+  expect(accept('10.0.0.6').destroyed).toBe(false);
+});

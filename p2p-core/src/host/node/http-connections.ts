@@ -14,6 +14,9 @@ import { UnfinishedRequests } from './unfinished-requests.ts';
 import { UnreadResponses } from './unread-responses.ts';
 
 const MAX_CONNECTIONS = 4_096;
+/** Loopback has no such limit, because a flood would then lock out the other programs of this computer. */
+const MAX_PER_REMOTE_ADDRESS = 256;
+const THIS_MACHINE = 'this machine';
 /** Maximum pending requests per connection. Few clients use pipelining at all. */
 const MAX_PIPELINED = 8;
 /** Maximum connections that use pipelining. Each can hold the memory of `MAX_PIPELINED` requests. */
@@ -27,6 +30,7 @@ export class HttpConnections {
   readonly #maxConnections: number;
   /** All TCP sockets, keyed by `keyOf`. */
   readonly #all = new Map<string, Socket>();
+  readonly #countByClient = new Map<string, number>();
   /**
    * Number of pending requests per socket. For HTTPS, the key is the TLS socket instead of the TCP socket.
    */
@@ -47,7 +51,12 @@ export class HttpConnections {
     this.#maxConnections = maxConnections;
   }
 
+  /** Destroys the socket if there is no room for it. */
   add(socket: Socket): void {
+    const client = clientOf(socket);
+    const count = this.#countByClient.get(client) ?? 0;
+    // Refusing costs much less than parsing a request and evicting another connection.
+    if (client !== THIS_MACHINE && count >= MAX_PER_REMOTE_ADDRESS) return void socket.destroy();
     const { remoteAddress, remotePort, localAddress } = socket;
     const ends = { remoteAddress, remotePort, localAddress };
     const key = keyOf(ends);
@@ -61,7 +70,11 @@ export class HttpConnections {
     }
     this.#all.set(key, socket);
     this.#markIdle(socket);
+    this.#countByClient.set(client, count + 1);
     socket.on('close', () => {
+      const left = this.#countByClient.get(client)! - 1;
+      if (left === 0) this.#countByClient.delete(client);
+      else this.#countByClient.set(client, left);
       if (this.#all.get(key) !== socket) return;
       this.#all.delete(key);
       this.#forget(ends);
@@ -163,7 +176,7 @@ function keyOf({ remoteAddress, remotePort, localAddress }: Ends): string {
 
 /** All loopback addresses count as one client, because any local program can use any of them. */
 export function clientOf({ remoteAddress = '' }: Ends): string {
-  return isLoopback(remoteAddress) ? 'this machine' : remoteAddress;
+  return isLoopback(remoteAddress) ? THIS_MACHINE : remoteAddress;
 }
 
 export function hasBody({ method, headers }: IncomingMessage): boolean {

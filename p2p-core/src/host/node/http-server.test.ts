@@ -1,5 +1,5 @@
 /** Tests the HTTP server with malformed requests and failing responses. */
-import { connect } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { HttpHandler, HttpServer } from '../host.ts';
 import { createNodeHost, type NodeHost } from './index.ts';
@@ -234,5 +234,30 @@ test('a known caller does not wait for a backlog of requests with invented token
   await sendAll((place) => (place === 25 ? 'leader' : `guess ${place}`));
   await expect.poll(() => served).toHaveLength(51);
   expect(served.indexOf('leader')).toBeLessThan(5);
+  for (const socket of sockets) socket.destroy();
+});
+
+test('accepts waiting connections between slow requests', async () => {
+  const sockets: Socket[] = [];
+  const open = (): void => {
+    const socket = connect(server.local.port, LOOPBACK).on('error', () => {});
+    sockets.push(socket);
+    socket.resume().write('GET / HTTP/1.1\r\nHost: h\r\n\r\n');
+  };
+  let handled = 0;
+  let handledBeforeLast: number | undefined;
+  const callerOf = (token: string) => {
+    handledBeforeLast = handled;
+    return token;
+  };
+  const handler = async () => {
+    await Promise.resolve();
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+    return new Response(String(++handled));
+  };
+  const server = await host.http.serve({ host: LOOPBACK, port: 0 }, handler, { callerOf });
+  for (let count = 0; count < 100; count++) open();
+  await exchange(server, 'GET / HTTP/1.1\r\nHost: h\r\nAuthorization: last\r\nConnection: close\r\n\r\n');
+  expect(handledBeforeLast).toBeLessThan(60);
   for (const socket of sockets) socket.destroy();
 });

@@ -4,7 +4,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { formatAddress } from '../address.ts';
 import type { Address, HttpHandler, HttpServer, HttpServerOptions } from '../host.ts';
-import { FairQueue } from './fair-queue.ts';
+import { FairQueue, noteAccepted } from './fair-queue.ts';
 import { clientOf, HttpConnections, hasBody } from './http-connections.ts';
 import { listenAtFile } from './socket-file.ts';
 import { listening, plainAddress } from './tcp.ts';
@@ -40,13 +40,14 @@ export async function serveHttp(
     if (isPipelined && queue.isOverloaded) return void request.socket.destroy();
     limitTinyChunks(request);
     const serving = { handler, report, scheme: tls === undefined ? 'http' : 'https' };
-    const remove = queue.add(lane, () => {
+    const start = (): void => {
       if (request.destroyed || request.socket.destroyed) return;
       answer(request, response, serving).catch((error: unknown) => {
         report(error);
         response.destroy();
       });
-    });
+    };
+    const remove = queue.add(lane, start, () => request.socket.destroy());
     request.once('close', remove);
   };
   // Load the HTTP module with `getBuiltinModule`. An `import` would also load Node's fetch, which slows
@@ -74,7 +75,9 @@ export async function serveHttp(
         remoteAddress: { value: LOOPBACK },
         remotePort: { value: ++accepted },
       });
+    noteAccepted();
     connections.add(socket);
+    if (socket.destroyed) return;
     if (gate === undefined) parse(socket);
     else gate.accept(socket, parse);
   });
