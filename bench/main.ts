@@ -72,7 +72,7 @@ if (!isKnown || args.includes('--help')) {
 
 const all = Object.keys(benchmarks).filter((each) => each !== 'faults');
 for (const each of name === undefined ? all : [name]) {
-  console.log(`\n# ${each}: ${benchmarks[each]!.description}`);
+  console.error(`\n# ${each}: ${benchmarks[each]!.description}`);
   const { status } = spawnSync(
     process.execPath,
     [...(nodeFlags[each] ?? []), join(import.meta.dirname, `${each}.ts`), ...args],

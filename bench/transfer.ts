@@ -134,6 +134,7 @@ async function run(args: readonly string[]): Promise<number> {
         name,
         version: version(),
         seconds: medianSeconds,
+        secondsByRound: seconds.get(name)!,
         rateMegabytes,
         skepToIt: medianSeconds / ours,
       };
