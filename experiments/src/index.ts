@@ -16,6 +16,7 @@ export { renderReport } from './report/page.ts';
 export { renderFigures } from './report/standalone.ts';
 export { metricsTable } from './report/tables.ts';
 export { analyse } from './statistics/analyse.ts';
+export { estimate } from './statistics/bootstrap.ts';
 export { type Change, comparableMetrics, compare } from './statistics/compare.ts';
 export { formatEstimate, formatSigned, formatValue } from './statistics/format.ts';
 export { overviewText } from './statistics/overview.ts';

@@ -1,0 +1,106 @@
+#import "figures.typ": *
+
+= Design
+
+A cluster has one _control API_ and many nodes (@parts). Each node fills a _slot_: a role and an address that outlive
+the machine. The slot's _generation_ counts its machines. A _launcher_ starts and stops machines, and is the main part
+that differs between the four runners: the simulator, local processes, Docker and AWS.
+
+#figure(parts, caption: [The parts of a cluster. File data flows between peers, and does not need the control API.]) <parts>
+
+== Three choices
+
+*All input and output goes through one interface.* Only the _Host_ touches clocks, random numbers, sockets and disks.
+One Host uses the operating system, and another simulates all four. Both pass the same tests. The protocol code
+cannot tell them apart, so the simulator runs the product itself and not a model of it.
+
+*The ring detects, but the control API decides.* The bootstrap nodes form a _ring_ and watch each other, because they
+see the network as peers do. The control API holds the only record of who may act. This gives up availability: healing
+waits while the control API is away. In return, Skep needs no replicated log.
+
+*Decide, commit, then act.* Each decision is a pure function of the stored state and a request. The store commits the
+result only if the state is unchanged. Starting or stopping a machine is itself a stored row, so a control API that
+crashes continues where it stopped.
+
+== How nodes communicate
+
+*DHT.* Peers find each other through BitTorrent's DHT @bep5, which they enter through the bootstrap nodes. A seeder
+stores its address at the nodes closest to the torrent's hash, and a leech asks those nodes. Downloads use the standard
+wire protocol, so other clients can take part (@clients).
+
+*Heartbeats.* Twice per second, each ring member pings its successor and one other member. Without an answer, it asks
+three others to try, as in SWIM. Every node also reports to the control API, by default every #setting("reportIntervalMs").
+The answer holds all commands that apply to the node, so a lost answer does no harm.
+
+*Gossip.* Suspicions and deaths travel inside the pings, and members compare their whole state from time to time.
+Each pair of members shares a key that authenticates their messages. Messages also carry a Lamport timestamp. Skep
+uses it to sort the cluster's log, but never to decide anything.
+
+*Index replication.* A seeder announces its torrent to two index nodes. Each index node numbers its changes, and asks
+the others in turn for the changes after the last number that it saw. Two versions of a row differ only in the time
+of the last announcement, and the later one wins. The index is therefore a conflict-free replicated data type @crdt,
+and needs no leader.
+
+== Fault tolerance
+
+A machine counts as dead for one of two reasons. _Evidence_ acts at once: the launcher saw the machine exit, or its
+port refuses connections. _Silence_ must last for a grace period, by default #setting("graceMs"), because the machine
+may only be slow. During that time, a living member can refute the suspicion.
+
+If the dead member was the leader, the others elect a new one as in Raft. An election alone is not enough: an old
+leader that was only frozen may wake up and still believe that it leads. So the winner must also get a lease of
+#setting("leaseMs") from the control API, which grants it only for a higher term and rejects requests from older terms.
+
+The leader then asks for a replacement. The control API raises the slot's generation, which _fences_ the old machine:
+its reports and requests are rejected from then on. The launcher confirms that the old machine is gone before it
+starts the new one at the same address. Each launch has a token, so a repeated request cannot create a second machine.
+
+If most of the ring is dead, no election can succeed. The control API's _watchdog_ then takes the lease and replaces
+the members itself. Without evidence of their deaths, it first waits #setting("watchdogMs").
+
+== Reputation
+
+Choking cannot guide a seeder, which receives nothing. So each peer tells its neighbours what share of its download
+came from each other peer. A node then gives peer $c$ the priority
+
+$ p(c) = r(c) + 1/2 sum_(b != c) r(b) dot s_b (c), $
+
+where $r(b)$ counts the verified bytes that the node received from $b$, and $s_b (c)$ is the share that $b$ reports for
+$c$. A witness's shares add up to one, so naming more identities only divides the same credit. A seeder has no
+$r(b)$, and gives each network prefix one small vote instead. We call this policy _shares_, and compare it with four
+others: _none_, _own_ experience only, BarterCast's _max-flow_ over two hops, and _EigenTrust_. Our EigenTrust sees
+all reports at once, which is possible only in the simulator.
+
+== Changes to the first plan
+
+- *Warm spares were built and then removed.* Idle machines were to shorten a replacement. They worked only for local
+  processes, which start quickly anyway, and they needed much code.
+- *Bytes sent to a witness give it no weight.* The plan counted them, so that seeders would have witnesses. But
+  colluding peers gained weight with each turn at a seeder, and used it to win the next turn.
+- *A replacement stays in its zone.* The plan let it move when EC2 has no capacity. But a slot keeps its address, and
+  the address belongs to one subnet. Skep tries other instance types instead.
+- *AWS is tested against emulators only*, because we had no account. No time in this report comes from AWS.
+
+= Method
+
+A _scenario_ is a file that describes a cluster, its links, its content and a timeline of faults. A _study_ repeats each
+variant of a scenario with consecutive random seeds. The appendix lists the studies and their commands. A small mark
+such as \[#source("bad-links")\] after a number names its study.
+
+*Statistics.* The peers of one swarm affect each other, so each run gives one value per metric. We report the median
+over the runs. Brackets hold its 95~% bootstrap interval, widened for small samples as Hesterberg advises @hesterberg.
+With five runs, this interval is about the range of the runs. Downloads that do not finish count as the slowest.
+Plots show a dot per run, a tick for the median and a band for the interval. Simulated runs are blue, and runs on real
+processes or containers are orange.
+
+*Runners.* The simulator models link rates, latency, loss, TCP's congestion control and disks, but not processor time.
+The process runner starts each node as a process on one computer, and delays and limits its traffic in user space. The
+Docker runner limits traffic in the kernel. Unless we say otherwise, a study is simulated, and one seeder shares
+#given("scenarios/bad-links.yaml", "4 MiB") over links that upload #given("scenarios/bad-links.yaml", "2 Mbit/s").
+
+*Safety.* Every simulated run also checks invariants, for example that no slot has two machines and no term has two
+leaders. To test the checks, the test suite plants bugs, and requires a search over random faults to find each one.
+
+== Does the simulator agree with real processes? <fidelity>
+
+#include "fidelity.typ"

@@ -1,0 +1,28 @@
+#import "figures.typ": *
+
+#let links = (good: [Good links], slow: [Half the rate], lossy: [Packet loss], transatlantic: [Two continents])
+#let gap(variant) = median("bad-links-real", variant, "downloadMedian") / median("bad-links", variant, "downloadMedian") - 1
+We ran one scenario with six leeches on both runners (@agreement).
+#claim(links.keys().all(variant => gap(variant) < 0))[Real processes were faster under all four conditions]:
+#claim(("good", "slow").all(variant => gap(variant) > -0.1))[by less than a tenth on short, clean links], and
+#claim(links.keys().all(variant => gap(variant) > -1 / 6))[by up to a sixth] with loss or distance. Differences of that
+size between simulated variants should therefore not be trusted. This is a limited check. Both runners run the same protocol code, and both model the links in software. It does not
+show how Skep behaves on the internet.
+
+#figure(
+  dots(..links.pairs().map(((variant, label)) => (
+    ([#label, simulated], "bad-links", variant, "downloadMedian"), ([on processes], "bad-links-real", variant, "downloadMedian"),
+  )).join()),
+  caption: [Median download time in the simulator (#source("bad-links")) and on processes (#source("bad-links-real")).],
+) <agreement>
+
+#let both(variant, metric) = (("healing-steps", variant, metric), ("healing-steps-real", variant, metric))
+#let crash = both("leader-crashes", "healDetect")
+#let (detect, replace) = (both("leader-freezes", "healDetect"), both("leader-freezes", "healReplace"))
+
+Healing agrees only where the protocol sets the time. A frozen leader is detected after #value(..detect.first()) in the
+simulator and #value(..detect.last()) on processes. Its replacement takes #value(..replace.first()) in the simulator, but
+#claim(median(..replace.last()) < median(..replace.first()) / 2)[only #value(..replace.last()) on processes]. The process
+launcher wakes a frozen process, which then exits on request. The simulated launcher cannot, and waits for its timeout.
+It also learns of a crash later: after #value(..crash.first()) instead of #value(..crash.last()).
+Simulated times for stopping and starting machines are assumptions, not results.

@@ -1,0 +1,60 @@
+// The functions through which the report's text reads its data. scripts/report/build.ts provides the data.
+#let data = json(bytes(sys.inputs.data))
+#let studies = data.studies
+
+/// The study's number, linked to its command in the appendix.
+#let source(study) = link(label("study-" + study), "S" + str(studies.keys().position(name => name == study) + 1))
+
+/// Whether the study ran on real processes or containers.
+#let is-real(study) = studies.at(study).command.contains(regex("--runner|bench"))
+
+#let summary(study, variant, metric) = studies.at(study).variants.at(variant).at(metric)
+
+/// The median over the runs, for use in a `claim`. An unfinished time is infinite.
+#let median(..key) = { let value = summary(..key).value; if value == none { float.inf } else { value } }
+
+/// Whether the 95 % interval of the first result lies below that of the second.
+#let clearly-below(one, other) = summary(..one).interval.at(1) < summary(..other).interval.at(0)
+
+/// Prints a median without its source, for a table whose caption names the study. The test checks each record.
+#let cell(study, variant, metric, form: "long") = {
+  let text = summary(study, variant, metric).at(form)
+  [#metadata((study: study, variant: variant, metric: metric, text: text))<number>]
+  text.replace(regex(" (s|ms|%|[KM]iB)"), found => "\u{a0}" + found.captures.first())
+}
+
+#let marked(study, body) = [#body#text(size: 0.78em, fill: luma(100))[~\[#source(study)\]]]
+
+/// Prints a median and its source.
+#let value(study, ..key) = marked(study, cell(study, ..key, form: "short"))
+
+/// Prints a median, its 95 % interval and its source.
+#let interval(study, ..key) = marked(study, cell(study, ..key))
+
+/// Prints in how many runs a metric was above zero.
+#let runs-with(study, variant, metric) = {
+  let values = summary(study, variant, metric).values
+  let text = str(values.filter(value => value > 0).len()) + " of " + str(values.len())
+  [#metadata((study: study, variant: variant, metric: metric, text: text))<number>#text]
+}
+
+/// Prints `body`. Stops the build if new data contradict it.
+#let claim(holds, body) = {
+  assert(holds, message: "The data contradict this claim. Rewrite it: " + repr(body))
+  body
+}
+
+/// Prints a parameter. Stops the build if `file` no longer contains `found`, which defaults to the parameter.
+#let given(file, parameter, found: none) = {
+  let wanted = if found == none { parameter } else { found }
+  assert(read("/" + file).contains(wanted), message: file + " no longer contains " + wanted + ". Update the report.")
+  parameter.replace(" ", "\u{a0}")
+}
+
+/// Prints the default of a duration in the cluster spec.
+#let setting(name) = [#(data.settings.at(name) / 1000)~s]
+
+#let dollars(amount) = {
+  let cents = int(calc.round(amount * 100))
+  "$" + str(calc.quo(cents, 100)) + "." + str(100 + calc.rem(cents, 100)).slice(1)
+}
