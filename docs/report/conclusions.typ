@@ -30,13 +30,13 @@ machines replaced, up to a budget.
 + *Evidence matters more than the election.* An election takes a fraction of a second. A crash is known almost at once,
   but silence costs the whole grace period. A system should therefore use every proof of death that it can get.
 + *Elections need a fence.* A frozen or isolated leader cannot know that it was replaced. Terms, a lease and generations,
-  all checked in one place, kept every simulated run safe. The price is that healing stops without the control API,
+  all checked in one place, prevented a second leader or machine in every simulated run. The price is that healing stops without the control API,
   and that a very lossy path to it gets living nodes replaced.
-+ *A swarm survives the death of many leeches, but not of its only seeder.* Until every piece has left the seeder, a
-  second seeder is the only protection.
++ *Leeches are easy to replace, but the only seeder is not.* Restarting half of the leeches cost little. Until the
+  leeches hold every piece between them, the swarm needs a second seeder, or the first one must return with its disk.
 + *Reputation needs time.* It slows free riders, and dividing each witness's weight stops identities from multiplying
   credit. But it knows nothing in a new swarm, which is when Sybils gain most. Limits per network did more against them.
-+ *Simulation comes close where the protocol or the links set the time.* It does not where a machine's boot, shutdown
++ *Simulation comes close where timeouts or link rates set the time.* It does not where a machine's boot, shutdown
   or processor does.
 
 = What succeeded, and what did not
@@ -49,8 +49,9 @@ machines replaced, up to a budget.
     [A ring that heals itself], [Works], [In the simulator, on processes and in containers],
     [Lamport clocks], [Works], [They order the log; no decision depends on them],
     [Index nodes], [Works], [A hijacked index node can invent names],
-    [Reputation against free riders], [Works], [Collusion takes most of the gain back],
-    [Reputation against Sybils], [Goal missed], [The gain is bounded, but at about twice the planned limit],
+    [Reputation against free riders], [Works], [Collusion removes most of the benefit],
+    [Reputation against Sybils], [Goal missed], [Two to four times the planned limit in our studies],
+    [Bans for corrupt data], [Partly], [The limit holds only with small pieces],
     [Repeatable experiments], [Works], [Runs repeat exactly only in the simulator],
     [Python bindings, browser playground], [Works], [Tested, but not measured in this report],
     [Deployment on AWS], [Unproven], [Passes tests against emulators only],

@@ -67,9 +67,15 @@ $ p(c) = r(c) + 1/2 sum_(b != c) r(b) dot s_b (c), $
 
 where $r(b)$ counts the verified bytes that the node received from $b$, and $s_b (c)$ is the share that $b$ reports for
 $c$. A witness's shares add up to one, so naming more identities only divides the same credit. A seeder has no
-$r(b)$, and gives each network prefix one small vote instead. We call this policy _shares_, and compare it with four
-others: _none_, _own_ experience only, BarterCast's _max-flow_ over two hops, and _EigenTrust_. Our EigenTrust sees
-all reports at once, which is possible only in the simulator.
+$r(b)$, and gives each network prefix one small vote instead. We call this policy _shares_.
+
+A second defence needs no reports. Addresses are cheap, but networks are not, so a node treats each network prefix as one
+group. A group gets a second turn to download only when every group has one, unless its peer sends data. When all
+connections are taken, a newcomer displaces a peer of the largest group.
+
+We compare _shares_ with four other policies. _None_ has neither credit nor groups. _Own_ has groups, and counts only the
+node's own experience. The other two are BarterCast's _max-flow_ over two hops, and _EigenTrust_. Our EigenTrust sees all
+reports at once, which is possible only in the simulator.
 
 == Changes to the first plan
 

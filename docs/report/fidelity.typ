@@ -6,7 +6,11 @@ We ran one scenario with six leeches on both runners (@agreement).
 #claim(links.keys().all(variant => gap(variant) < 0))[Real processes were faster under all four conditions]:
 #claim(("good", "slow").all(variant => gap(variant) > -0.1))[by less than a tenth on short, clean links], and
 #claim(links.keys().all(variant => gap(variant) > -1 / 6))[by up to a sixth] with loss or distance. Differences of that
-size between simulated variants should therefore not be trusted. This is a limited check. Both runners run the same protocol code, and both model the links in software. It does not
+size between simulated variants should therefore not be trusted. Loss
+#claim(median("bad-links-real", "lossy", "downloadMedian") < 1.03 * median("bad-links-real", "good", "downloadMedian"))[has no
+visible effect on processes], so the simulator's model of loss remains unconfirmed.
+
+This is a limited check. Both runners run the same protocol code, and both model the links in software. It does not
 show how Skep behaves on the internet.
 
 #figure(

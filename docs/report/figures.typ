@@ -2,7 +2,8 @@
 #import "numbers.typ": *
 
 // Okabe and Ito's colours, which readers with colour blindness can tell apart.
-#let (blue, orange, green, pink) = (rgb("#0072b2"), rgb("#e69f00"), rgb("#009e73"), rgb("#cc79a7"))
+#let (blue, orange, green) = (rgb("#0072b2"), rgb("#e69f00"), rgb("#009e73"))
+#let (pink, red) = (rgb("#cc79a7"), rgb("#d55e00"))
 #let row-height = 13pt
 
 /// Draws labelled rows over a shared axis from 0 to at least `most`. Each row is a label, a function that draws
@@ -46,7 +47,7 @@
   chart(rows.pos().map(((label, ..key)) => (label, draw.with(key), cell(..key))), most / per, unit)
 }
 
-#let healing-steps = (healDetect: blue, healElect: orange, healReplace: green, healJoin: pink)
+#let healing-steps = (healDetect: luma(110), healElect: red, healReplace: green, healJoin: pink)
 
 /// The median of each healing step, stacked. Each row is a label, a study and a variant.
 #let steps(..rows) = {
@@ -66,8 +67,8 @@
 }
 
 /// A table with a header row.
-#let sheet(columns, header, ..cells) = {
-  set text(size: 8.5pt)
+#let sheet(size: 8.5pt, columns, header, ..cells) = {
+  set text(size: size)
   set par(justify: false)
   table(
     columns: columns, align: left, stroke: none, inset: (x: 4pt, y: 3pt),

@@ -17,14 +17,14 @@
 #align(center)[The Skep authors. Data up to #studies.values().map(study => study.date).sorted().last().]
 
 #pad(x: 9mm, y: 3mm)[
-  *Abstract.* BitTorrent spreads a file without a central server, but new peers still need a few known machines to
-  find each other. When those machines die, something must notice, decide and replace them. Skep is a BitTorrent
-  system that does this itself. The same code runs in a simulator, as processes and in containers, so every
-  experiment here can be repeated. You will learn why a crashed machine is replaced in seconds while a frozen one
-  takes several times longer, and why elections alone cannot prevent two leaders. You will see that a swarm slows
-  only gently as it grows, yet fails completely if its only seeder leaves early. You will also see a reputation system
-  slow down selfish peers, and miss its own goal against fake identities. Finally, the report shows where the
-  simulator agrees with real processes, where it does not, and how to read results that have confidence intervals.
+  *Abstract.* BitTorrent spreads a file among many computers without a central server. Newcomers still need a few known
+  machines to find the others. When those machines die, something must notice, decide and replace them. Skep is a
+  BitTorrent system that does this itself. The same code runs in a simulator and as real programs, so you can repeat
+  each experiment. You will learn why a machine that crashes is replaced in seconds, while one that hangs takes several
+  times longer. You will learn how machines elect one decision maker, and why voting alone is not enough. You will see
+  that downloads slow only gently as more computers join, but fail if the only complete copy leaves early. You will see
+  how remembering who shared slows down selfish users, yet misses our goal against fake identities. Finally, you will
+  see where the simulator agrees with real programs, and where it does not.
 ]
 
 #include "background.typ"
@@ -41,12 +41,16 @@
 #pagebreak(weak: true)
 #heading(numbering: none)[Appendix: the studies]
 
-`docs/report/data/` has one table of runs for each study. _Passed_ counts the runs that met their own expectations.
+Run these commands in Skep's repository. Its folder `docs/report/data/` has one table of runs for each study. _Passed_ counts the runs that met their own expectations.
 _Load_ is the load average at the end of a study on real machines, where known. The computer has two cores.
 _Commit_ is the version of the code; for the three long studies, it can be a little later than the runs.
 
-In #source("seeder-dies"), a run does not pass if its leeches stop below #given("scenarios/seeder-dies.yaml", "95 %", found: "atLeast: 95%") of the file.
-In #source("false-alarms"), heavy loss keeps some clusters from healing in time, and makes other runs inconclusive.
+In #source("seeder-dies"), the runs that did not pass expected #given("scenarios/seeder-dies.yaml", "95 %", found: "atLeast: 95%") progress after the latest death, and
+ended a little lower.
+In #source("false-alarms"), runs failed because heavy loss got a living peer replaced or delayed the healing. Others
+were inconclusive.
+*#source("reputation") as a whole failed*, because it misses the limit for Sybils. Its command plans 1,000 runs, and we ran
+only some of them.
 
 #sheet(
   (auto, 1fr, auto, auto, auto, auto), ([], [Command], [Runs], [Passed], [Commit], [Load]),

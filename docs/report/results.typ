@@ -37,10 +37,10 @@ need #value(..ratio(1, 8, seeder: "dies")) instead of #value(..ratio(1, 8)). Wit
 #claim(median(..ratio(4, 8, seeder: "dies")) < 1.1 * median(..ratio(4, 8)))[hardly notice]:
 #value(..ratio(4, 8, seeder: "dies")) instead of #value(..ratio(4, 8)).
 
-*A seeder that stays dead.* Now the only seeder dies for good.
+*A seeder that stays dead.* Now the only seeder dies and is not replaced.
 #claim(("at-10", "at-50", "at-90").all(at => calc.max(..summary("seeder-dies", at, "shareComplete").values) == 0))[No leech
 finishes in any run], even if the leeches already have #given("scenarios/seeder-dies.yaml", "90 %") on average. They
-then trade their way to #interval("seeder-dies", "at-90", "finalProgress"), and stop. Pieces spread so quickly that all
+exchange pieces until they have #interval("seeder-dies", "at-90", "finalProgress"), and then stop. Pieces spread so quickly that all
 leeches hold nearly the same ones. None of them has the rest.
 
 *Leeches that die.* Four of eight leeches crash halfway through their downloads, and are replaced. The last download
@@ -73,7 +73,7 @@ A ring of five loses a random member, its leader or all members. They either cra
 
 #figure(
   sheet(
-    5, ([Fault], [Detect], [Elect], [Replace], [Join]),
+    size: 7.8pt, 5, ([Fault], [Detect], [Elect], [Replace], [Join]),
     ..healings.map(((label, ..key)) => (label, ..healing-steps.keys().map(metric => cell(..key, metric)))),
   ),
   caption: [The same times, with their intervals (#source("healing-steps"), #source("healing-steps-real")).],
@@ -111,13 +111,14 @@ Fencing makes it safe: the old machine learns that it was replaced, and exits.
     ..pauses.map(time => (time.replace("s", " s"), ..losses.map(loss => runs-with(..pause(time, loss, "redeployments"))))),
   ),
   caption: [
-    Runs in which a living node was replaced (#source("false-alarms")). Inconclusive runs are left out. Some of them also
-    replaced a node, so the last column understates the problem.
+    Runs in which a living node was replaced (#source("false-alarms")). Inconclusive runs are left out. The
+    `problem` column of the data shows that some of them also replaced a node.
   ],
 ) <alarms>
 
 #claim(not is-spared("0.2"))[Heavy loss breaks this.] The ring's own messages use UDP and are retried quickly, but reports
 and lease renewals use TCP, which then stalls for seconds. Leaders lose their lease, and living peers count as silent.
+Replacing them violates one of our invariants, which says that a node is not replaced for being slow.
 A pause of #given("docs/report/scenarios/false-alarms.yaml", "2 s", found: "2s") leads to
 #value(..pause("2s", "0", "elections")) new leases without loss, and to #value(..pause("2s", "0.2", "elections")) with heavy
 loss. Skep therefore needs a reasonably good path to its control API.
@@ -125,7 +126,8 @@ loss. Skep therefore needs a reasonably good path to its control API.
 == Partitions
 
 #let cut(time, metric) = ("partition", "for=" + time, metric)
-We cut one bootstrap node and four leeches off from the other five nodes, which include the seeder. After a cut of
+We cut one bootstrap node and four leeches off from the other five nodes, which include the seeder. Both sides still
+reach the control API, whose lease keeps them from acting at the same time. After a cut of
 #given("scenarios/partition.yaml", "3 s"), the last download ends at #interval(..cut("3s", "downloadLast")), and
 #claim(calc.max(..summary(..cut("3s", "redeployments")).values) == 0)[no machine is replaced]. A cut of
 #given("scenarios/partition.yaml", "30 s") outlasts the grace period, and the majority
@@ -138,7 +140,7 @@ once when the network returns.
 
 Downloads do not need the control API. They take #value("control-api-away", "away", "downloadMedian") while it is cut
 off, and #value("control-api-away", "no-fault", "downloadMedian") otherwise.
-#claim(calc.max(..summary("control-api-away", "away", "redeployments").values) == 0)[It replaces no node afterwards.]
+#claim(calc.max(..summary("control-api-away", "away", "redeployments").values) == 0)[When it returns, it does not take the nodes' silence for death.]
 
 == Convergence of the index
 
@@ -191,12 +193,12 @@ Choking alone already slows free riders by #interval(..attack("free-ride", "none
 raises this] to #interval(..attack("free-ride", "shares", "attackerSlowdown")), and
 #claim(median(..attack("none", "shares", "honestDownload")) < 1.03 * median(..attack("none", "none", "honestDownload")))[costs
 an honest swarm almost nothing]. Forty real processes show
-#claim(clearly-below(riders("none"), riders("shares")) and clearly-below(riders("own"), riders("shares")))[the same effect]
-(@riders). Collusion
+#claim(clearly-below(riders("none"), riders("shares")) and clearly-below(riders("own"), riders("shares")))[the same order],
+with lower factors (@riders). That study has faster links without latency, so the factors are not comparable. Collusion
 #claim(median(..attack("collude", "shares", "attackerSlowdown")) < (median(..attack("free-ride", "shares", "attackerSlowdown")) +
-  median(..attack("free-ride", "none", "attackerSlowdown"))) / 2)[takes most of the gain back]. Max-flow
-#claim(median(..attack("collude", "max-flow-2", "attackerSlowdown")) < median(..attack("collude", "none", "attackerSlowdown")))[does
-worse than no policy] there, because it gives each praised identity the witness's full weight.
+  median(..attack("free-ride", "none", "attackerSlowdown"))) / 2)[removes most of the benefit]: our policy is then
+#claim(not clearly-below(attack("collude", "own", "attackerSlowdown"), attack("collude", "shares", "attackerSlowdown")))[no
+better than own experience].
 
 #figure(
   dots(..("none", "own", "shares").map(policy => (policy, ..riders(policy))), unit: sym.times, per: 1),
@@ -205,32 +207,44 @@ worse than no policy] there, because it gives each praised identity the witness'
 
 Without a policy, a thousand Sybils take #value(..attack("1000-sybils", "none", "attackerShare")) of the honest upload.
 With ours they take #interval(..attack("1000-sybils", "shares", "attackerShare")), and
-#claim(median(..attack("1000-sybils", "shares", "attackerShare")) <= median(..attack("10-sybils", "shares", "attackerShare")))[more
-identities gain nothing]. But
+#claim(median(..attack("1000-sybils", "shares", "attackerShare")) <= median(..attack("10-sybils", "shares", "attackerShare")))[do
+no better than ten]. But
 #claim(median(..attack("1000-sybils", "own", "attackerShare")) < median(..attack("1000-sybils", "none", "attackerShare")) / 2)[most
-of this defence needs no reports]. The policy _own_ achieves it by treating each network as one peer.
+of this defence needs no reports]. The policy _own_ achieves it with groups and its own experience.
 
 *Our design promised at most #given("scenarios/reputation.yaml", "10 %", found: "atMost: 10%"), and
 #claim(policies.all(policy => median(..attack("10-sybils", policy, "attackerShare")) > 0.1))[every policy misses that].*
 Ten Sybils get #interval(..attack("10-sybils", "shares", "attackerShare")) under ours. In a new swarm, no peer has earned
 credit yet, and the Sybils are the first to connect. Once the swarm is busy, their share falls to
 #interval(..attack("10-sybils", "shares", "attackerBusyShare")). That holds only on slow links, where downloads last
-long enough for credit to build up.
+long enough for credit to build up. A small swarm fares worse. Among nine honest leeches, two Sybils get
+#interval("sybil-upload", "shares-2", "attackerShare") despite our policy, and thirty get
+#interval("sybil-upload", "shares-30", "attackerShare").
 
-Two other Sybil attacks succeed. An attacker can occupy all connections of a seeder. Skep's defence
+Peers can also send corrupt pieces. Each victim loses a piece before it bans the sender. With pieces of
+#given("scenarios/reputation.yaml", "16 KiB", found: "pieceSize: 16 KiB"), #value(..attack("corrupt", "shares", "corruptShare"))
+of the download is corrupt and fetched again. That
+#claim(median(..attack("corrupt", "shares", "corruptShare")) < 0.02)[meets our limit] of
+#given("scenarios/reputation.yaml", "2 %", found: "atMost: 2%"), but we chose small pieces for this case. With the study's
+usual pieces, which are four times as large, trial runs missed the limit.
+
+Two other Sybil attacks succeed. An attacker can occupy all connections of a seeder. Displacing the largest group
 #claim(median("sybil-connections", "defended", "finalProgress") == 1)[stops an attacker with four networks]. Against
 #given("scenarios/sybil-connections.yaml", "128 networks"), honest leeches get
 #value("sybil-connections", "many-networks", "finalProgress") of the file. An attacker can also surround a torrent's hash
-in the DHT. In the median run, four identities cut off #value("dht-eclipse", "4-identities", "shareCutOff") of the leeches, and
-eight cut off #value("dht-eclipse", "8-identities", "shareCutOff").
+in the DHT, and hide its seeder from the only leech. With a head start, eight identities succeed in
+#marked("dht-eclipse", runs-with("dht-eclipse", "8-identities", "shareCutOff")) runs, and four in
+#runs-with("dht-eclipse", "4-identities", "shareCutOff"). If the eight arrive after the leech's lookup, they succeed in
+#runs-with("dht-eclipse", "8-too-late", "shareCutOff").
 
 == Other clients <clients>
 
 #let clients = (qbittorrent: [qBittorrent], libtorrent: [libtorrent], aria2: [aria2], skep: [Skep], transmission: [Transmission])
 #let swarm(client) = ("clients", client, "downloadMedian")
+#let mixed(client) = median("clients", "mixed", client + "Download")
 #let copy(client) = ("transfer", client, "downloadLast")
 One seeder sends #given("scenarios/clients.yaml", "3 MiB") to twenty leeches in containers, with the same client on all
-(@client-swarms). We used Debian 12's versions.
+(@client-swarms). The other clients are the versions in Debian 12.
 #claim(clients.keys().filter(client => median(..swarm(client)) < median(..swarm("skep"))).len() == 3)[Skep is fourth of five.]
 Its seeder uploads #value("clients", "skep", "seederUpload"), and qBittorrent's only
 #value("clients", "qbittorrent", "seederUpload"), so Skep spends more of the scarcest link on repeated pieces. Each
@@ -239,10 +253,12 @@ download is short, which punishes clients that start slowly.
 
 #figure(
   dots(..clients.pairs().map(((client, label)) => (label, ..swarm(client)))),
-  caption: [Median download time in a swarm of one client (#source("clients")).],
+  caption: [Median download time when all peers run the same client (#source("clients")).],
 ) <client-swarms>
 
-In a swarm of all five, the medians lie between #value("clients", "mixed", "libtorrentDownload") for libtorrent and
+In a swarm of all five, the medians
+#claim(clients.keys().all(client => mixed(client) >= mixed("libtorrent") and mixed(client) <= mixed("transmission")))[lie between]
+#value("clients", "mixed", "libtorrentDownload") for libtorrent and
 #value("clients", "mixed", "transmissionDownload") for Transmission. A Skep leech uploads
 #value("clients", "mixed", "skepUpload") there, and a Transmission leech #value("clients", "mixed", "transmissionUpload").
 So choking hardly rewards uploading in such a short download.
@@ -250,6 +266,8 @@ So choking hardly rewards uploading in such a short download.
 Without limits on the links, the processor decides. Copying #given("bench/transfer.ts", "1 GiB", found: "default: '1024'")
 between two processes takes Skep #interval(..copy("skep")), libtorrent #interval(..copy("libtorrent")) and aria2
 #interval(..copy("aria2")).
+This benchmark is sensitive to other work on the computer. Earlier runs, in `bench/RESULTS.md`, range from a tie to a
+clear lead for libtorrent.
 
 == Scale
 

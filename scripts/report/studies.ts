@@ -36,6 +36,7 @@ export const studies: Readonly<Record<string, Study>> = {
   'index-convergence': run(own('index-convergence'), 10),
   reputation: { ...run('scenarios/reputation', 20), isLong: true },
   'reputation-real': { ...run('scenarios/reputation-processes', 10, ...onProcesses), isLong: true },
+  'sybil-upload': run('scenarios/sybil-upload', 5),
   'sybil-connections': run('scenarios/sybil-connections', 5),
   'dht-eclipse': run('scenarios/dht-eclipse', 10),
   clients: { ...run('scenarios/clients', 5, '--runner', 'docker', '--image', 'skep:clients'), isLong: true },
