@@ -27,6 +27,14 @@ test.each([
   expect(variants[1]!.metrics.downloadMedian?.n).toBe(9);
 });
 
+test('a violated invariant is named even if the run could not judge its expectations', () => {
+  const violations = [{ invariant: 'one leader', atMs: 5, detail: 'a and b lead' }];
+  const runs = [madeUpRun(1, { verdict: 'failed', expectations: [], violations })];
+  expect(analyse(madeUpStudy({ runs })).expectations).toEqual([
+    { expectation: 'No safety invariant violated', outcome: 'failed', detail: 'one leader: a and b lead' },
+  ]);
+});
+
 test('failed runs and unfinished downloads stay in the statistics', () => {
   const runs = [madeUpRun(1), madeUpRun(9), madeUpRun(Infinity, { verdict: 'failed' })];
   const { verdict, variants, warnings } = analyse(madeUpStudy({ runs }));

@@ -5,6 +5,7 @@ import {
   isRunMetric,
   limitSchema,
   metrics,
+  type RunRecord,
   runMetrics,
   type ScenarioPlan,
   type VariantExpectation,
@@ -80,13 +81,13 @@ function atTheEarliest(values: readonly number[]): number[] {
 /** One outcome for each expectation of the runs. It passes only if it passed in every run. */
 export function tallyExpectations({ variants }: StudyResults): ExpectationOutcome[] {
   const all = variants.flatMap(({ plan, runs }) =>
-    runs.flatMap(({ expectations, verdict }) =>
-      expectations.map(({ expectation, outcome, detail }, index) => {
+    runs.flatMap((run) =>
+      outcomesOf(run).map(({ expectation, outcome, detail }, index, expectations) => {
         const namesakes = expectations.slice(0, index).filter((other) => other.expectation === expectation);
         const title = titleOf(expectation, namesakes.length, plan);
         return {
           expectation: title,
-          outcome: verdict === 'inconclusive' ? 'not-judged' : outcome,
+          outcome: run.verdict === 'inconclusive' ? 'not-judged' : outcome,
           // A title that is more than a name already says what was expected.
           detail: title.startsWith(expectation) ? detail : detail.replace(/, expected .*/, ''),
         };
@@ -100,6 +101,16 @@ export function tallyExpectations({ variants }: StudyResults): ExpectationOutcom
     const example = worst.outcome === 'passed' ? '' : `; in one run, ${worst.detail}`;
     return { ...worst, detail: `met in ${by.passed?.length ?? 0} of ${group.length} runs${example}` };
   });
+}
+
+/** A violation fails a run even if its expectations could not be judged, so the summary must name it. */
+function outcomesOf({ expectations, violations: [first] }: RunRecord): readonly ExpectationOutcome[] {
+  if (first === undefined || expectations.some(({ expectation }) => expectation === 'invariants'))
+    return expectations;
+  return [
+    ...expectations,
+    { expectation: 'invariants', outcome: 'failed', detail: `${first.invariant}: ${first.detail}` },
+  ];
 }
 
 /** `earlier` counts the expectations with the same name before this one. */
