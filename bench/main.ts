@@ -45,6 +45,10 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     description: 'startup time of `skep` and an agent, compared with plain Node',
     options: '[--rounds N]',
   },
+  swarm: {
+    description: '256 MiB from one seed to eight leeches, compared with aria2 and libtorrent',
+    options: '[--mib N] [--rounds N] [--dir DIR] [--json]',
+  },
   transfer: {
     description: '1 GiB from `skep seed` to `skep get`, compared with aria2 and libtorrent',
     options: '[--mib N] [--rounds N] [--dir DIR] [--json]',
