@@ -183,3 +183,26 @@ test('refuses more than 256 connections from one remote address, until one close
   await new Promise((resolve) => flood[0]!.destroy().on('close', resolve));
   expect(accept('10.0.0.6').destroyed).toBe(false);
 });
+
+test('reads only a few of many dripping connections between two turns of the event loop', async () => {
+  const connections = new HttpConnections();
+  const server = createServer();
+  let reads = 0;
+  server.on('connection', (socket) => {
+    connections.parseInParts(socket);
+    socket.on('data', () => reads++);
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  const { port } = server.address() as AddressInfo;
+  for (let count = 0; count < 50; count++) {
+    sockets.push(connect({ port, host: '127.0.0.1', noDelay: true }).on('error', () => undefined));
+    await new Promise((resolve) => server.once('connection', resolve));
+  }
+  const turns = 100;
+  for (let turn = 0; turn < turns; turn++) {
+    for (const socket of sockets) socket.write('\n');
+    await new Promise(setImmediate);
+  }
+  expect(reads / turns).toBeLessThan(10);
+  server.close();
+});

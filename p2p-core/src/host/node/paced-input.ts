@@ -2,7 +2,7 @@
  * Paces a connection's input to the HTTP parser. Node reads up to 2 MB from every busy socket before it runs
  * a timer, so a few hundred connections with costly input would stop the process for many seconds.
  *
- * The first bytes of each request pass at once, so small requests never wait. The rest takes turns with other
+ * The first parts of each request pass at once, so small requests never wait. The rest takes turns with other
  * connections. The socket reads nothing more while input waits.
  */
 import type { Socket } from 'node:net';
@@ -10,8 +10,9 @@ import type { FairQueue } from './fair-queue.ts';
 
 /** Small parts let the server close a connection before Node parses thousands of buffered requests. */
 const PART_BYTES = 1_024;
-const FREE_BYTES = 2 * 1_024;
-const TURN_BYTES = 64 * 1_024;
+/** A short part counts in full, because reading one byte takes about as long as reading a thousand. */
+const FREE_PARTS = 2;
+const PARTS_PER_TURN = 64;
 
 export class PacedInput {
   readonly #socket: Socket;
@@ -20,7 +21,7 @@ export class PacedInput {
   /** `null` is the end of the input. */
   readonly #waiting: (Uint8Array | null)[] = [];
   #lane: string;
-  #allowedBytes = FREE_BYTES;
+  #allowedParts = FREE_PARTS;
   #isQueued = false;
   #dequeue: (() => void) | undefined;
 
@@ -44,20 +45,19 @@ export class PacedInput {
   /** Call this when a request's headers are complete. */
   startRequest(lane: string): void {
     this.#lane = lane;
-    this.#allowedBytes = Math.max(this.#allowedBytes, FREE_BYTES);
+    this.#allowedParts = Math.max(this.#allowedParts, FREE_PARTS);
   }
 
-  /** Passes on the allowed bytes, and queues a turn for the rest. Returns whether the socket may read more. */
+  /** Passes on the allowed parts, and queues a turn for the rest. Returns whether the socket may read more. */
   #feed(): boolean {
     let wantsMore = false;
     while (this.#waiting.length > 0 && !this.#socket.destroyed) {
       const chunk = this.#waiting[0]!;
-      if (chunk !== null && this.#allowedBytes <= 0) return this.#waitForTurn();
+      if (chunk !== null && this.#allowedParts <= 0) return this.#waitForTurn();
       if (chunk !== null && chunk.length > PART_BYTES) this.#waiting[0] = chunk.subarray(PART_BYTES);
       else this.#waiting.shift();
-      const part = chunk?.subarray(0, PART_BYTES) ?? null;
-      this.#allowedBytes -= part?.length ?? 0;
-      wantsMore = this.#push(part);
+      this.#allowedParts--;
+      wantsMore = this.#push(chunk?.subarray(0, PART_BYTES) ?? null);
     }
     return wantsMore;
   }
@@ -66,10 +66,10 @@ export class PacedInput {
     this.#isQueued = true;
     this.#dequeue = this.#queue.add(this.#lane, () => {
       this.#isQueued = false;
-      this.#allowedBytes = TURN_BYTES;
+      this.#allowedParts = PARTS_PER_TURN;
       this.#feed();
       // Otherwise many connections could save their turns and use them together.
-      this.#allowedBytes = Math.min(this.#allowedBytes, FREE_BYTES);
+      this.#allowedParts = Math.min(this.#allowedParts, FREE_PARTS);
     });
     return false;
   }
