@@ -108,7 +108,7 @@ export interface Network {
   bindUdp(
     local: Address,
     onMessage: (message: Uint8Array, from: Address) => void,
-    options?: { /** Enables `setKnownSenders`. */ readonly hasKnownSenders?: boolean },
+    options?: UdpOptions,
   ): Promise<UdpSocket>;
   /**
    * Joins a multicast group on the interface with address `host`, or on all interfaces for `0.0.0.0` and
@@ -128,6 +128,13 @@ export interface TcpListener {
   readonly local: Address;
   /** Stops accepting connections. Existing connections stay open. */
   close(): Promise<void>;
+}
+
+export interface UdpOptions {
+  /** Enables `setKnownSenders`. */
+  readonly hasKnownSenders?: boolean;
+  /** Junk still reaches the callback, but it takes no room on a ShapedHost's link. */
+  readonly isJunk?: (message: Uint8Array) => boolean;
 }
 
 export interface UdpSocket {

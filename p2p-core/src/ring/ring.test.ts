@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { TcpListener } from '../host/index.ts';
 import { createNodeHost, type NodeHost } from '../host/node/index.ts';
+import { ShapedHost } from '../host/shaped/index.ts';
 import {
   type Authority,
   createRing,
@@ -178,6 +179,25 @@ describe('a ring on loopback', () => {
     for (let count = 0; count < 20_000; count++) stranger.send(new Uint8Array(100), ring.local);
     member.send(new Uint8Array(1_300), ring.local);
     await vi.waitFor(() => expect(ring.status().dropped['too-long']).toBe(1), 5_000);
+  });
+
+  it('elects a leader on slow links during a flood from the addresses of its members', async () => {
+    const stranger = await host.net.bindUdp({ host: '127.0.0.1', port: 0 }, () => {});
+    for (const { slot, address } of configuration.members) {
+      const shaped = new ShapedHost(host, { link: { downBytesPerSecond: 20_000 } });
+      const options = { self: { slot, generation: 1 }, local: address, keys: keysOf(slot), configuration };
+      const ring = await createRing(
+        { host: shaped, authority: authorityOf(slot) },
+        { ...options, stateDirectory: join(stateDirectory, slot), timing, onEvent: () => {} },
+      );
+      ring.setAuthorityReachable(true);
+      rings.set(slot, ring);
+    }
+    const flood = setInterval(() => {
+      for (const ring of rings.values())
+        for (let count = 0; count < 20; count++) stranger.send(new Uint8Array(30), ring.local);
+    }, 2);
+    await vi.waitFor(() => expect(lease.term).toBeGreaterThan(0), 8_000).finally(() => clearInterval(flood));
   });
 
   it('drops and counts invalid datagrams', async () => {

@@ -170,6 +170,8 @@ class RingDriver implements Ring {
   async start(): Promise<void> {
     this.#socket = await this.#host.net.bindUdp(this.#options.local, (datagram) => this.#received(datagram), {
       hasKnownSenders: true,
+      // A local program can send from any loopback address, so only the key identifies a member.
+      isJunk: (datagram) => typeof this.#codec.decode(datagram) === 'string',
     });
     this.#protectMembers();
     this.#step({ type: 'wake' });

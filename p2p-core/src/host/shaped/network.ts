@@ -74,7 +74,7 @@ export class ShapedNetwork implements Network {
   }
 
   async bindUdp(...[local, onMessage, options]: Parameters<Network['bindUdp']>): Promise<UdpSocket> {
-    const socket: ShapedUdp = new ShapedUdp(this.#shape, onMessage);
+    const socket: ShapedUdp = new ShapedUdp(this.#shape, onMessage, options?.isJunk);
     socket.bound(await this.#net.bindUdp(local, (message, from) => socket.arrived(message, from), options));
     return socket;
   }
