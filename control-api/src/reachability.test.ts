@@ -15,16 +15,20 @@ function simulate(
   stallMs: readonly number[] = [],
 ) {
   const liveness = new Liveness();
+  const report = (slot: string, atMs: number) =>
+    liveness.record(
+      'u',
+      { machine: { slot, generation: 1 }, attempt: 1, torrents: [], events: [] } as unknown as Report,
+      atMs,
+    );
+  for (const slot of record.slots.keys()) report(slot, 0);
   const reachability = new Reachability(liveness, tickMs);
   reachability.start(0);
   let last = reachability.of(record, 0);
   const due = [...reportsMs];
   for (let now = tickMs; now <= untilMs; now += tickMs) {
     if (stallMs.length > 0 && now > stallMs[0]! && now < stallMs[1]!) continue;
-    while (due[0] !== undefined && due[0] <= now) {
-      const machine = { slot: 'peer-1' as const, generation: 1 };
-      liveness.record('u', { machine, torrents: [], events: [] } as unknown as Report, due.shift()!);
-    }
+    while (due[0] !== undefined && due[0] <= now) report('peer-1', due.shift()!);
     reachability.tick(now);
     last = reachability.of(record, now);
   }
@@ -52,6 +56,14 @@ describe('silence counts from', () => {
   ])('%s', (_, reportsMs, untilMs, stallMs, sinceMs, silenceSinceMs) => {
     expect(simulate(serving(), reportsMs, untilMs, stallMs)).toEqual({ sinceMs, silenceSinceMs });
   });
+
+  it.each([150_000, 152_250])(
+    '60 s after the ring fell silent, if only a peer reports, with gaps (%i)',
+    (nowMs) => {
+      const reportsMs = Array.from({ length: 51 }, (_, index) => 3_000 * index);
+      expect(simulate(serving(), reportsMs, nowMs)).toEqual({ sinceMs: 60_000, silenceSinceMs: 60_000 });
+    },
+  );
 
   it('the end of a stall, even before the next tick', () => {
     const reachability = new Reachability(new Liveness(), tickMs);

@@ -6,6 +6,7 @@
  * when agents without contact have shut themselves down.
  */
 import type { ClusterRecord } from './cluster-record.ts';
+import { currentMachine } from './decisions/decision.ts';
 import type { Liveness } from './liveness.ts';
 
 /** A tick that is delayed by more than this means that the process was stalled. */
@@ -63,7 +64,21 @@ export class Reachability {
     const { atMs, sinceMs } = this.#updateContact(record);
     const quietMs = now - atMs;
     const seemsCutOff = quietMs > maxReportGapMs(record) && quietMs < record.about.spec.orphanMs;
-    return { sinceMs, silenceSinceMs: seemsCutOff && hasSeveralMachines(record) ? now : sinceMs };
+    const silenceSinceMs = seemsCutOff && hasSeveralMachines(record) ? now : sinceMs;
+    // Without this limit, one peer could excuse a hung ring for ever, by leaving gaps between its reports.
+    const latestMs = this.#ringHeardMs(record) + record.about.spec.orphanMs;
+    return { sinceMs: Math.min(sinceMs, latestMs), silenceSinceMs: Math.min(silenceSinceMs, latestMs) };
+  }
+
+  /** The latest sign of life from a bootstrap node, or the time since which the control API has run. */
+  #ringHeardMs(record: ClusterRecord): number {
+    let heardMs = this.#startedMs;
+    for (const slot of record.slots.values()) {
+      if (slot.role !== 'bootstrap') continue;
+      const machine = currentMachine(record, slot);
+      heardMs = Math.max(heardMs, this.#liveness.of(record.uid, machine)?.atMs ?? machine.sinceMs);
+    }
+    return heardMs;
   }
 
   #detectStall(now: number): void {
