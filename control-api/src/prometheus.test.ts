@@ -62,7 +62,7 @@ it('times the steps of the latest healing from the failure', async () => {
 
 it('reports pieces by copies, transfers and reputation, each series once', async () => {
   const view = await (await startCluster()).admin.getCluster({ params });
-  const peer = { address: '10.0.0.9', priority: 5, direct: 3, reported: 2, sentBytes: 0 };
+  const peer = { priority: 5, direct: 3, reported: 2, sentBytes: 0 };
   const link = { to: 'peer-1', bytesPerSecond: 4 };
   const cluster: ClusterSnapshot = {
     ...{ ...view, torrents: [], faults: [], redeployments: [], healings: [] },
@@ -73,7 +73,7 @@ it('reports pieces by copies, transfers and reputation, each series once', async
     },
     reputation: {
       ...{ slot: 'peer-1', policy: 'shares', peerCount: 2, banCount: 0, bans: [] },
-      peers: [peer, peer].map((each) => ({ ...each, isOnParole: false, witnesses: [] })),
+      peers: ['a\x01', 'a\x02'].map((address) => ({ ...peer, address, isOnParole: false, witnesses: [] })),
     },
   };
   const lines = prometheusText({ ...empty, clusters: [cluster] }, false).split('\n');
@@ -83,8 +83,8 @@ it('reports pieces by copies, transfers and reputation, each series once', async
     `skep_swarm_pieces{${swarm},copies="2"} 1`,
     `skep_swarm_pieces{${swarm},copies="1"} 2`,
     `skep_transfer_bytes_per_second{${swarm},from="outside",to="peer-1"} 8`,
-    'skep_reputation_credit_bytes{cluster="bees",slot="peer-1",peer="10.0.0.9",source="direct"} 3',
-    'skep_reputation_credit_bytes{cluster="bees",slot="peer-1",peer="10.0.0.9",source="reported"} 2',
+    'skep_reputation_credit_bytes{cluster="bees",slot="peer-1",peer="a?",source="direct"} 3',
+    'skep_reputation_credit_bytes{cluster="bees",slot="peer-1",peer="a?",source="reported"} 2',
   ]);
 });
 

@@ -144,8 +144,8 @@ function addDetail(text: MetricsText, ofCluster: Labels, { infoHash, pieces, lin
 function addReputation(text: MetricsText, ofCluster: Labels, table: NodeReputation): void {
   const labels = { ...ofCluster, slot: table.slot };
   text.add('reputation_bans', 'Peers that the node has banned.', labels, table.banCount);
-  // A hostile node could name a peer twice, and Prometheus rejects repeated series.
-  const peers = new Map(table.peers.map((peer) => [peer.slot ?? peer.address, peer]));
+  // A hostile node could name a peer twice, also in spellings that become the same label, and Prometheus rejects repeated series.
+  const peers = new Map(table.peers.map((peer) => [peer.slot ?? peer.address.replace(/[^!-~]/g, '?'), peer]));
   const help = 'Credit that the node gives a peer, from its own experience or from reports.';
   for (const [peer, credit] of peers)
     for (const source of ['direct', 'reported'] as const)

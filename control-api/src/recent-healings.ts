@@ -1,27 +1,36 @@
 /** Derives a cluster's healings from its journal, in the same way as the dashboard. */
-import type { ClusterEvent } from '@skep/contract';
+import { type ClusterEvent, eventKinds, isRingEvent } from '@skep/contract';
 import { type Healing, storyOf } from '@skep/contract/story';
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Journal } from './ports/journal.ts';
 
 const maxEvents = 10_000;
+const pageLength = 500;
+const ownKinds = new Set<string>(eventKinds);
+
+/** The events of peers say nothing about healing, and a hostile peer can make them large. */
+const isUseful = ({ kind }: ClusterEvent) => ownKinds.has(kind) || isRingEvent(kind);
 
 export class RecentHealings {
   readonly #journal: Journal;
-  /** The events of the previous call, so that the next call reads only newer ones. */
-  readonly #events = new WeakMap<ClusterRecord, readonly ClusterEvent[]>();
+  /** The result of the previous call, so that the next call reads only newer events. */
+  readonly #known = new WeakMap<ClusterRecord, { after: number; events: readonly ClusterEvent[] }>();
 
   constructor(journal: Journal) {
     this.#journal = journal;
   }
 
-  /** The healings in the latest 10,000 events, oldest first. Rejects with `StoreError`. */
+  /** The healings in about the latest 10,000 events, oldest first. Rejects with `StoreError`. */
   async of(record: ClusterRecord): Promise<Healing[]> {
-    const known = this.#events.get(record) ?? [];
+    let { after, events } = this.#known.get(record) ?? { after: 0, events: [] };
     const { sequence } = await this.#journal.head(record.uid);
-    const after = Math.max(known.at(-1)?.sequence ?? 0, sequence - maxEvents);
-    const events = [...known, ...(await this.#journal.read(record.uid, after, maxEvents))].slice(-maxEvents);
-    this.#events.set(record, events);
+    after = Math.max(after, sequence - maxEvents);
+    while (after < sequence) {
+      const page = await this.#journal.read(record.uid, after, pageLength);
+      events = [...events, ...page.filter(isUseful)].slice(-maxEvents);
+      after = page.at(-1)?.sequence ?? sequence;
+    }
+    this.#known.set(record, { after, events });
     const timed = events.map((event) => ({ ...event, atMs: event.happenedAtMs ?? event.atMs }));
     return storyOf(timed.sort((one, other) => one.atMs - other.atMs)).healings;
   }
