@@ -1,5 +1,6 @@
 /** Runs `skep demo`, `up` and `down` with clusters of real processes on loopback. */
 import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer as createHttpServer } from 'node:http';
 import { tmpdir } from 'node:os';
@@ -341,7 +342,9 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
     const impostor = createHttpServer(({ url }, response) => {
       requests.push(url ?? '');
       response.end('{}');
-    }).listen(port, '127.0.0.1');
+    });
+    // The killed process keeps its port for a moment.
+    await vi.waitFor(() => once(impostor.listen(port, '127.0.0.1'), 'listening'), 30_000);
     try {
       // The command restarts the control API on another port. The agents reach it through their socket file.
       expect(await skep('status')).toContain('2 serving');
