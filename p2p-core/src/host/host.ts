@@ -105,21 +105,13 @@ export interface Network {
    */
   listenTcp(local: Address, accept: (connection: TcpConnection) => TcpHandler): Promise<TcpListener>;
   /** Port 0 selects a free port. `message` is valid only during the callback; copy it to keep it. */
-  bindUdp(
-    local: Address,
-    onMessage: (message: Uint8Array, from: Address) => void,
-    options?: UdpOptions,
-  ): Promise<UdpSocket>;
+  bindUdp(local: Address, onMessage: UdpHandler, options?: UdpOptions): Promise<UdpSocket>;
   /**
    * Joins a multicast group on the interface with address `host`, or on all interfaces for `0.0.0.0` and
    * `::`. The socket sends on the same interfaces and also receives its own messages. Other programs may
    * share the port. Rejects with `address-unavailable` if multicast is not available.
    */
-  joinMulticast(
-    group: Address,
-    host: string,
-    onMessage: (message: Uint8Array, from: Address) => void,
-  ): Promise<UdpSocket>;
+  joinMulticast(group: Address, host: string, onMessage: UdpHandler): Promise<UdpSocket>;
   /** Resolves a host name to one or more IP literals, IPv4 first. Rejects with `name-not-found`. */
   resolve(name: string): Promise<readonly string[]>;
 }
@@ -129,6 +121,8 @@ export interface TcpListener {
   /** Stops accepting connections. Existing connections stay open. */
   close(): Promise<void>;
 }
+
+export type UdpHandler = (message: Uint8Array, from: Address) => void;
 
 export interface UdpOptions {
   /** Enables `setKnownSenders`. */
