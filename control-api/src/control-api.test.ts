@@ -489,6 +489,15 @@ describe('healing', () => {
   });
 
   it('replaces no machine for 60 s (orphanMs) if all fall silent at once', async () => {
+    await createServing();
+    const living = () => bootstraps.map((slot) => world.launcher.living(slot)?.machine.generation);
+    await world.advance(58_000);
+    expect(living()).toEqual([1, 1, 1]);
+    await world.advance(4_000);
+    expect(living()).toEqual([2, 2, 2]);
+  });
+
+  it('lets a returning peer delay the replacement of a silent ring, but not for ever', async () => {
     const agents = await createServing();
     const peer = agents['peer-1']!;
     const living = () => bootstraps.map((slot) => world.launcher.living(slot)?.machine.generation);
@@ -497,9 +506,8 @@ describe('healing', () => {
     // reports again, the earlier silence no longer counts.
     await reporting([peer], 20_000);
     expect(living()).toEqual([1, 1, 1]);
-    await world.advance(58_000);
-    expect(living()).toEqual([1, 1, 1]);
-    await world.advance(4_000);
+    // A second outage is no excuse, because a ring without contact would have shut itself down by now.
+    await world.advance(10_000);
     expect(living()).toEqual([2, 2, 2]);
   });
 
