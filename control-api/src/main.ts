@@ -60,6 +60,7 @@ import { formatAddress, type Host, HostError, type HttpHandler } from '@skep/p2p
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { createControlApi } from './control-api.ts';
 import { EngineError } from './launchers/docker-engine-error.ts';
+import { sharingEsbuild } from './launchers/esbuild.ts';
 import { DeploymentTasks } from './main/deployment-tasks.ts';
 import { addressIn, stateDirectoryIn } from './main/environment.ts';
 import { openFiles } from './main/files.ts';
@@ -164,7 +165,7 @@ async function main(dashboard: () => Promise<string>, createStudies: CreateStudi
       pages: createPages(
         host.compute,
         {
-          dashboard,
+          dashboard: () => sharingEsbuild(dashboard),
           docs: readText('@skep/control-api/page/docs.html'),
         },
         (name) => readText(`swagger-ui-dist/${name}`),

@@ -15,7 +15,10 @@ export async function dashboardHtml(): Promise<string> {
   return bundlePage(pathOf('../app/main.tsx'), pathOf('../app/styles/index.css'));
 }
 
-/** Builds one HTML file from a script that uses the dashboard's parts. It sees each of `constants` as a global. */
+/**
+ * Builds one HTML file from a script that uses the dashboard's parts. It sees each of `constants` as a global.
+ * It leaves esbuild's child process running, because other builds may be using it.
+ */
 export async function bundlePage(script: string, styles: string, constants: object = {}): Promise<string> {
   const esbuild = await import('esbuild');
   const routes = Object.entries(endpoints).map(([name, { method, path, response }]) => [
@@ -29,8 +32,6 @@ export async function bundlePage(script: string, styles: string, constants: obje
     ...{ bundle: true, minify: true, format: 'iife', target: 'es2023', legalComments: 'eof' },
     ...{ outdir: 'page', write: false, logLevel: 'silent' },
   });
-  // Otherwise esbuild's child process would run until this process exits.
-  await esbuild.stop();
   const textOf = (extension: string) => outputFiles.find(({ path }) => path.endsWith(extension))!.text;
   return readFileSync(pathOf('../app/index.html'), 'utf8')
     .replace('<!-- styles -->', () => `<style>${textOf('.css')}</style>`)

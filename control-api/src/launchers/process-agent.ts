@@ -6,14 +6,19 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { sharingEsbuild } from './esbuild.ts';
 
 /**
  * Bundles the installed agent into a subdirectory of `directory` and returns the program's path. The
  * subdirectory is named by content hash, because running agents may still need an older version.
  */
-export async function bundleAgent(directory: string): Promise<string> {
+export function bundleAgent(directory: string): Promise<string> {
+  return sharingEsbuild(() => bundle(directory));
+}
+
+async function bundle(directory: string): Promise<string> {
   // Import esbuild on demand: the `skep` package installs it, but the container image does not.
-  const { build, stop } = await import('esbuild');
+  const { build } = await import('esbuild');
   const { outputFiles } = await build({
     entryPoints: {
       agent: fileURLToPath(import.meta.resolve('@skep/node-agent/main')),
@@ -26,8 +31,6 @@ export async function bundleAgent(directory: string): Promise<string> {
     define: { 'import.meta.url': 'moduleUrl' },
     banner: { js: "const moduleUrl = require('node:url').pathToFileURL(__filename).href;" },
   });
-  // Otherwise esbuild's helper process would keep running until this process exits.
-  await stop();
   const digest = createHash('sha256');
   for (const { contents } of outputFiles) digest.update(contents);
   const folder = join(directory, `agent-${digest.digest('hex').slice(0, 16)}`);
