@@ -53,7 +53,7 @@ async function compare(directory: string, rounds: number): Promise<void> {
   mkdirSync(join(directory, 'content'));
   const contentPath = join(directory, 'content', 'content.bin');
   writeRandomFile(contentPath, lengthBytes);
-  const host = createNodeHost({ workers: 1 });
+  const host = createNodeHost();
   const metainfo = await createMetainfo(host, contentPath);
   await host.close();
   const torrentPath = join(directory, 'content.torrent');

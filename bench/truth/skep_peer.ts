@@ -11,7 +11,7 @@ import { createNodeHost } from '@skep/p2p-core/host/node';
 import { parseMetainfo } from '@skep/p2p-core/metainfo';
 
 const [torrentPath, contentRoot, address, ...peers] = process.argv.slice(2) as [string, string, string];
-const host = createNodeHost({ workers: 1 });
+const host = createNodeHost();
 const metainfo = parseMetainfo(host.compute, readFileSync(torrentPath));
 const node = await createNode({ host }, { listen: { host: address, port: 6881 }, dht: false });
 const isSeed = peers.length === 0;

@@ -58,7 +58,6 @@ async function build(): Promise<string> {
       'control-api': join(root, 'server/src/main.ts'),
       supervisor: join(root, 'cli/src/daemon/supervisor.ts'),
       'sim-worker': join(root, 'cli/src/run/sim-worker-main.ts'),
-      'payload-worker': join(root, 'p2p-core/src/host/node/payload-worker.ts'),
     },
     outdir: join(dist, folder),
     outExtension: { '.js': '.mjs' },

@@ -93,7 +93,7 @@ export async function emulatedUser(): Promise<EmulatedUser> {
       });
     },
     async createCluster(baseUrl, spec) {
-      const host = createNodeHost({ workers: 1 });
+      const host = createNodeHost();
       try {
         const token = readFileSync(join(state, 'connect-token'), 'utf8').trim();
         const fetch = (...call: Parameters<typeof host.http.fetch>) => host.http.fetch(...call);

@@ -29,7 +29,7 @@ const seedSlot = 'peer-1';
 describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
   'a deployment (needs a Docker engine, and test/aws/install-emulators)',
   () => {
-    const host: NodeHost = createNodeHost({ workers: 1 });
+    const host: NodeHost = createNodeHost();
     const scratch = mkdtempSync(join(tmpdir(), 'skep-end-to-end-'));
     let deployment: Deployment;
     let cluster: DeployedCluster;

@@ -50,7 +50,7 @@ export interface Leftovers {
 export class ChaosCluster {
   /** Temporary directory for shared content and logs. `end` removes it. */
   readonly scratch = mkdtempSync(join(tmpdir(), 'skep-chaos-'));
-  readonly host: NodeHost = createNodeHost({ workers: 1 });
+  readonly host: NodeHost = createNodeHost();
   /** State directory of the control API and the machines. They must remove it themselves. */
   readonly directory = join(this.scratch, 'cluster');
   readonly events: ClusterEvent[] = [];

@@ -23,7 +23,7 @@ const maxGenerations = 200;
 const healthPorts = [...(await freePorts())];
 
 async function freePorts(): Promise<readonly number[]> {
-  const host = createNodeHost({ workers: 1 });
+  const host = createNodeHost();
   try {
     return (await findFreePorts(host.random, '127.0.0.1', maxGenerations, new Set())) ?? [];
   } finally {

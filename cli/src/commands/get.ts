@@ -147,6 +147,7 @@ async function download(
   const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
   const giveUpAt =
     flags.timeout === undefined ? Number.POSITIVE_INFINITY : host.clock.now() + flags.timeout * 1000;
+  const end = torrent.waitFor(({ state }) => state === 'seeding').catch(() => undefined);
   try {
     for (;;) {
       const status = torrent.status();
@@ -166,10 +167,7 @@ async function download(
       if (status.state === 'error') throw torrentFailure(status);
       if (host.clock.now() > giveUpAt)
         throw timeoutError(status, problems.describe(status), flags.timeout ?? 0);
-      const change = torrent
-        .waitFor(({ state }) => state === 'seeding' || state === 'error')
-        .catch(() => undefined);
-      await Promise.race([change, sleep(host.clock, everyMs, interrupts.signal)]);
+      await Promise.race([end, sleep(host.clock, everyMs, interrupts.signal)]);
     }
   } finally {
     board.settle();

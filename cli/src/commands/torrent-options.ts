@@ -80,9 +80,8 @@ export async function openNode(
 ): Promise<Node> {
   const isAnyHost = flags.host === '0.0.0.0' || flags.host === '::';
   // Connect from --host, because trackers record the source address of an announce.
-  const own = isAnyHost
-    ? host
-    : watchDisk({ host: createNodeHost({ outgoingHost: flags.host }), output }).host;
+  const options = { mayBlock: true, ...(isAnyHost ? {} : { outgoingHost: flags.host }) };
+  const own = watchDisk({ host: createNodeHost(options), output }).host;
   const bootstrap = bootstrapNodes(env, flags);
   checkNames({ host, output }, flags.dhtBootstrap, '--dht-bootstrap');
   checkNames({ host, output }, flags.peer, '--peer');

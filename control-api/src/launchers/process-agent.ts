@@ -22,7 +22,6 @@ async function bundle(directory: string): Promise<string> {
   const { outputFiles } = await build({
     entryPoints: {
       agent: fileURLToPath(import.meta.resolve('@skep/node-agent/main')),
-      'payload-worker': fileURLToPath(import.meta.resolve('@skep/p2p-core/payload-worker')),
     },
     outdir: directory,
     outExtension: { '.js': '.cjs' },

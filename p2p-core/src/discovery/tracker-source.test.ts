@@ -31,7 +31,7 @@ function start(host: Host, tiers: string[][], onPeers: (peers: readonly Address[
 }
 
 test('looks up the name of a tracker or peer that ends in a number', async () => {
-  const host = createNodeHost({ isOffline: false, workers: 1 });
+  const host = createNodeHost({ isOffline: false });
   onTestFinished(() => host.close());
   const answer = encodeBencode({ peers: [{ ip: 'seed.2', port: 1 }] });
   const server = createServer((_, outgoing) => outgoing.end(answer)).listen(0, '127.0.0.1');

@@ -1,13 +1,23 @@
-/** Runs `work` for each item, with at most `limit` concurrent calls. Rejects on the first failure. */
+/**
+ * Runs `work` for each item, with at most `limit` concurrent calls. After a failure, it starts no more calls. It
+ * rejects only when the running ones have settled, so the caller can then free what they use.
+ */
 export async function forEachLimit<T>(
   items: Iterable<T>,
   limit: number,
   work: (item: T) => Promise<void>,
 ): Promise<void> {
-  const left = [...items];
-  const rest = left.values();
+  const all = [...items];
+  if (all.length === 1) return work(all[0]!);
+  const errors: unknown[] = [];
+  let next = 0;
   const workNext = async (): Promise<void> => {
-    for (const item of rest) await work(item);
+    try {
+      while (next < all.length && errors.length === 0) await work(all[next++]!);
+    } catch (error) {
+      errors.push(error);
+    }
   };
-  await Promise.all(Array.from({ length: Math.min(limit, left.length) }, workNext));
+  await Promise.all(Array.from({ length: Math.min(limit, all.length) }, workNext));
+  if (errors.length > 0) throw errors[0];
 }

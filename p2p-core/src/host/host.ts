@@ -449,7 +449,7 @@ export interface Content {
    */
   protect(files: readonly number[], protection: Protection): void;
   /**
-   * Hashes a range off the main thread. Rejects with `not-found` if part of the range is missing.
+   * Hashes a range without stalling timers. Rejects with `not-found` if part of the range is missing.
    *
    * After a disk error, the page cache may hold data that never reached the disk. Set `source` to `disk` to
    * bypass the cache, on file systems that support this.

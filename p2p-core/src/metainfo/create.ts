@@ -1,6 +1,5 @@
 /**
- * Creates a torrent from a file or folder. The Host hashes pieces in parallel, off the main thread. The same
- * files and options always produce the same torrent.
+ * Creates a torrent from a file or folder. The same files and options always produce the same torrent.
  */
 
 import { encodeFileName } from '../bytes.ts';

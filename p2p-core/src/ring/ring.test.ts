@@ -48,7 +48,7 @@ let lease: { term: number; holder: string };
 let asked: RedeploymentRequest[];
 
 beforeEach(async () => {
-  host = createNodeHost({ workers: 1 });
+  host = createNodeHost();
   stateDirectory = await mkdtemp(join(tmpdir(), 'skep-ring-'));
   [rings, events, waiting, asked, lease] = [new Map(), [], [], [], { term: 0, holder: '' }];
   listeners = new Map();

@@ -12,7 +12,7 @@ let stateDirectory: string;
 let path: string;
 
 beforeEach(async () => {
-  host = createNodeHost({ workers: 1 });
+  host = createNodeHost();
   stateDirectory = await mkdtemp(join(tmpdir(), 'skep-votes-'));
   path = join(stateDirectory, 'ring', 'vote-bootstrap%2F1-2');
 });

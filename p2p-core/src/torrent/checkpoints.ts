@@ -4,6 +4,8 @@ import type { Clock } from '../host/host.ts';
 const INTERVAL_MS = 2_000;
 /** The pause after a save is at least this many times as long as the save took. */
 const PAUSE_FACTOR = 10;
+/** So much new data ends the pause. The disk then writes during a fast download, and not after it. */
+const MAX_UNSAVED_BYTES = 64 * 2 ** 20;
 
 export class Checkpoints {
   readonly #clock: Clock;
@@ -11,6 +13,7 @@ export class Checkpoints {
   readonly #onError: (error: unknown) => void;
   #isDirty = false;
   #nextMs = 0;
+  #unsavedBytes = 0;
   #running: Promise<void> | undefined;
 
   constructor(components: {
@@ -25,6 +28,13 @@ export class Checkpoints {
 
   changed(): void {
     this.#isDirty = true;
+  }
+
+  /** Like `changed`, for a stored piece. */
+  stored(bytes: number): void {
+    this.#isDirty = true;
+    this.#unsavedBytes += bytes;
+    if (this.#unsavedBytes >= MAX_UNSAVED_BYTES) this.#running ??= this.#run(false);
   }
 
   /** Call this about once per second. */
@@ -47,6 +57,7 @@ export class Checkpoints {
   async #run(isLast: boolean): Promise<void> {
     const startedMs = this.#clock.now();
     this.#isDirty = false;
+    this.#unsavedBytes = 0;
     try {
       await this.#save(isLast);
     } catch (error) {

@@ -24,6 +24,9 @@ const REPLACEABLE_MS = 5_000;
 /** Requests go out in batches, once a quarter of the pipeline or `MAX_REFILL_BLOCKS` is free. */
 const REFILL_DIVISOR = 4;
 const MAX_REFILL_BLOCKS = 64;
+/** Requests pause while more than this waits for the disk. Otherwise a slow disk would fill the memory. */
+const MAX_STORING_BYTES = 8 * 2 ** 20;
+const MIN_STORING_PIECES = 2;
 
 export interface DownloadEvents {
   onVerified(index: number, contributors: PartialPiece<Peer>['contributors']): void;
@@ -54,6 +57,7 @@ export class Downloads {
   readonly #peers = new Set<Peer>();
   readonly #unstored: PartialPiece<Peer>[] = [];
   #storing = 0;
+  #storingBytes = 0;
   #limitTimer: Timer | undefined;
   #fillTimer: Timer | undefined;
   #isPaused = false;
@@ -150,6 +154,7 @@ export class Downloads {
     const picks = state.picks!;
     const mayAsk = state.amInterested && (!picks.isChoking || picks.allowedFast !== undefined);
     if (!mayAsk || this.#isPaused || this.#isClosed || peer.connection.isClosed) return;
+    if (this.#isDiskBehind) return;
     const room = state.pipeline.depth - picks.asked.size;
     if (room < Math.min(MAX_REFILL_BLOCKS, Math.ceil(state.pipeline.depth / REFILL_DIVISOR))) return;
     const blocks: Block[] = [];
@@ -272,9 +277,14 @@ export class Downloads {
     return this.#storing;
   }
 
+  get #isDiskBehind(): boolean {
+    return this.#storingBytes > MAX_STORING_BYTES && this.#storing > MIN_STORING_PIECES;
+  }
+
   async #store(piece: PartialPiece<Peer>): Promise<void> {
     const { picker, store, events } = this.#parts;
     this.#storing++;
+    this.#storingBytes += piece.length;
     let isMoreToAsk = true;
     try {
       const outcome = await store.store(piece.index, piece.buffer);
@@ -296,7 +306,9 @@ export class Downloads {
         if (!this.#isPaused) events.onStoreError(error as HostError | TorrentError);
       }
     } finally {
+      isMoreToAsk ||= this.#isDiskBehind;
       this.#storing--;
+      this.#storingBytes -= piece.length;
       if (this.#storing === 0) for (const settle of this.#whenIdle.splice(0)) settle();
       if (isMoreToAsk) this.#fillSoon();
     }

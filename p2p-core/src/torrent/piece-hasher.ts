@@ -4,6 +4,9 @@ import { type Content, type Host, HostError } from '../host/host.ts';
 import { pieceLengthAt, type TorrentInfo } from '../metainfo/index.ts';
 
 const HASH_LENGTH = 20;
+/** Typical costs of hashing from the disk itself. */
+const DISK_BYTES_PER_MS = 200e3;
+const DISK_MS_PER_FILE = 0.2;
 
 export class PieceHasher {
   readonly #parts: { readonly host: Host; readonly content: Content };
@@ -23,6 +26,12 @@ export class PieceHasher {
     this.#parts = parts;
     this.#info = info;
     this.#isPresent = isPresent;
+  }
+
+  /** Estimated time to hash an average piece without the page cache. */
+  get diskMsPerPiece(): number {
+    const { length, files, pieceCount } = this.#info;
+    return (length / DISK_BYTES_PER_MS + files.length * DISK_MS_PER_FILE) / pieceCount;
   }
 
   /** Returns the expected SHA-1 of the piece. */

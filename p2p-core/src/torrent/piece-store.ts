@@ -22,8 +22,6 @@ import type { ContentChange, PieceStoreOptions, ScanOptions, SnapshotExtras } fr
 import type { ResumeFiles } from './resume.ts';
 import { contentDiffers, contentExists, diskError, lacksData, stateError, unreadable } from './status.ts';
 
-/** A conservative estimate of the hash rate of one CPU core. */
-const HASH_BYTES_PER_MS = 1e6;
 const NONE: ReadonlySet<number> = new Set();
 /** Recorded as the identity of a missing file. */
 const MISSING = 'missing';
@@ -312,9 +310,9 @@ export class PieceStore {
     );
   }
 
-  /** Estimated time to hash all pieces that this run wrote. */
+  /** Estimated time to read and hash all pieces that this run wrote. */
   get rereadMs(): number {
-    return (this.#stored.size * this.#options.info.pieceLength) / HASH_BYTES_PER_MS;
+    return this.#hasher.diskMsPerPiece * this.#stored.size;
   }
 
   /**

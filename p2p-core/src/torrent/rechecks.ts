@@ -4,6 +4,7 @@ import type { PieceStore } from './piece-store.ts';
 import type { ContentChange } from './piece-store-types.ts';
 import { contentKeepsChanging } from './status.ts';
 
+const FREE_REREAD_MS = 250;
 const MIN_RECHECKS = 5;
 /** On a disk with coarse file times, a new file appears to change for a few seconds. */
 const MIN_RECHECK_MS = 6_000;
@@ -33,8 +34,9 @@ export async function runFinalCheck(
   download: FinishedDownload,
 ): Promise<void> {
   const mayRecheck = limitRechecks(clock);
-  // Read the written pieces back only if that adds less than 10 % to the download time.
-  let change = await store.scan({ checkWritten: store.rereadMs < download.tookMs / 10, checkExisting: true });
+  // Read the written pieces back only if that adds little to the download time.
+  const checkWritten = store.rereadMs < Math.max(FREE_REREAD_MS, download.tookMs / 10);
+  let change = await store.scan({ checkWritten, checkExisting: true });
   for (;;) {
     download.onChange(change);
     if (!download.isDownloaded()) return;

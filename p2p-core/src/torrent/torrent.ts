@@ -232,7 +232,7 @@ export class Torrent implements PeerSwarm {
       peers: this.#swarm.peers,
       events: {
         onPiece: () => {
-          this.#checkpoints.changed();
+          this.#checkpoints.stored(info.pieceLength);
           this.#waiters.notify();
         },
         onComplete: () => void this.#guard(() => this.#onComplete()),

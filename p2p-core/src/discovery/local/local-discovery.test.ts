@@ -19,7 +19,7 @@ describe('two nodes', () => {
 
   beforeEach(async () => {
     scratch = await mkdtemp(join(tmpdir(), 'skep-local-'));
-    host = createNodeHost({ workers: 1 });
+    host = createNodeHost();
   });
   afterEach(async () => {
     await Promise.all(nodes.splice(0).map((node) => node.close()));

@@ -5,7 +5,7 @@ const MIB = 2 ** 20;
 
 test('bursts of pieces of different sizes reuse the same memory', () => {
   const pool = new PiecePool();
-  const memories = new Set<SharedArrayBuffer>();
+  const memories = new Set<ArrayBufferLike>();
   for (const length of [MIB, 2 * MIB, 3 * MIB - 1, MIB]) {
     const pieces = Array.from({ length: (192 * MIB) / length }, () => pool.allocate(length));
     for (const piece of pieces) memories.add(piece.bytes.buffer);

@@ -1,7 +1,4 @@
-/**
- * Buffer pools for the data path, where allocation would otherwise be the main cost. Pieces use shared
- * memory, so worker threads can hash and write them without a copy.
- */
+/** Buffer pools for the data path, where allocation would otherwise be the main cost. */
 import type { PieceBuffer } from '../host.ts';
 
 /** Maximum free memory that each pool keeps for reuse. */
@@ -11,25 +8,20 @@ const MIN_BUFFER_BYTES = 2 ** 14;
 const ARENA_BYTES = 256 * 2 ** 20;
 
 /** Recycles buffers in power-of-two size classes. */
-class Pool<T extends { readonly byteLength: number }> {
-  readonly #make: (byteLength: number) => T;
-  readonly #free = new Map<number, T[]>();
+export class ReadBuffers {
+  readonly #free = new Map<number, Uint8Array<ArrayBuffer>[]>();
   #keptBytes = 0;
 
-  constructor(make: (byteLength: number) => T) {
-    this.#make = make;
-  }
-
   /** Returns a buffer of at least `length` bytes. It may contain old data. */
-  take(length: number): T {
+  take(length: number): Uint8Array<ArrayBuffer> {
     const size = Math.max(MIN_BUFFER_BYTES, 2 ** Math.ceil(Math.log2(length)));
     const recycled = this.#free.get(size)?.pop();
-    if (recycled === undefined) return this.#make(size);
+    if (recycled === undefined) return new Uint8Array(size);
     this.#keptBytes -= size;
     return recycled;
   }
 
-  recycle(memory: T): void {
+  recycle(memory: Uint8Array<ArrayBuffer>): void {
     if (this.#keptBytes + memory.byteLength > KEPT_BYTES) return;
     const free = this.#free.get(memory.byteLength);
     if (free === undefined) this.#free.set(memory.byteLength, [memory]);
@@ -38,52 +30,55 @@ class Pool<T extends { readonly byteLength: number }> {
   }
 }
 
-/** Buffers for blocks that are read from disk and sent to a socket. */
-export class ReadBuffers extends Pool<Uint8Array<ArrayBuffer>> {
-  constructor() {
-    super((length) => new Uint8Array(new ArrayBuffer(length)));
-  }
-}
-
 /**
- * Cuts pieces from one arena, whose pages take memory only once they are used. Separate buffers would pile up:
- * the garbage collector does not count shared memory, and idle workers rarely collect their references to it.
+ * Cuts pieces from one arena, whose pages take memory only once they are used. A piece always gets the first
+ * gap that fits, so a fast download reuses the same few megabytes.
  */
 export class PiecePool {
+  /** Shared, because V8 would count an ordinary buffer in full and then collect garbage more often. */
   #arena: SharedArrayBuffer | undefined;
   /** One byte for each `MIN_BUFFER_BYTES` of the arena: 1 if a piece uses them. */
   readonly #used = Buffer.alloc(ARENA_BYTES / MIN_BUFFER_BYTES);
-  readonly #overflow = new Pool((length) => new SharedArrayBuffer(length));
 
   /** The piece may contain old data. */
-  allocate(length: number): SharedPiece {
+  allocate(length: number): PooledPiece {
     if (!Number.isSafeInteger(length) || length < 0)
       throw new RangeError(`a piece cannot have ${length} bytes`);
+    return new PooledPiece(this, length);
+  }
+
+  take(length: number): Uint8Array {
     const units = Math.ceil(length / MIN_BUFFER_BYTES);
     const at = this.#used.indexOf(new Uint8Array(units));
-    if (at < 0) {
-      const memory = this.#overflow.take(length);
-      return new SharedPiece(new Uint8Array(memory, 0, length), () => this.#overflow.recycle(memory));
-    }
+    if (at < 0) return new Uint8Array(length);
     this.#arena ??= new SharedArrayBuffer(ARENA_BYTES);
     this.#used.fill(1, at, at + units);
-    const bytes = new Uint8Array(this.#arena, at * MIN_BUFFER_BYTES, length);
-    return new SharedPiece(bytes, () => this.#used.fill(0, at, at + units));
+    return new Uint8Array(this.#arena, at * MIN_BUFFER_BYTES, length);
+  }
+
+  recycle({ buffer, byteOffset, length }: Uint8Array): void {
+    const at = byteOffset / MIN_BUFFER_BYTES;
+    if (buffer === this.#arena) this.#used.fill(0, at, at + Math.ceil(length / MIN_BUFFER_BYTES));
   }
 }
 
-/** A piece in shared memory. Its memory goes back to the pool once it is released and no job uses it. */
-export class SharedPiece implements PieceBuffer {
+/** A piece's memory goes back to the pool once the piece is released and no write uses it. */
+export class PooledPiece implements PieceBuffer {
   readonly length: number;
-  readonly bytes: Uint8Array<SharedArrayBuffer>;
-  readonly #recycle: () => void;
+  readonly #pool: PiecePool;
+  #bytes: Uint8Array | undefined;
   #released = false;
   #users = 1;
 
-  constructor(bytes: Uint8Array<SharedArrayBuffer>, recycle: () => void) {
-    this.length = bytes.length;
-    this.bytes = bytes;
-    this.#recycle = recycle;
+  constructor(pool: PiecePool, length: number) {
+    this.length = length;
+    this.#pool = pool;
+  }
+
+  /** Takes memory on first use, because most started pieces still wait for their first block. */
+  get bytes(): Uint8Array {
+    this.#bytes ??= this.#pool.take(this.length);
+    return this.#bytes;
   }
 
   get released(): boolean {
@@ -102,6 +97,6 @@ export class SharedPiece implements PieceBuffer {
   }
 
   unpin(): void {
-    if (--this.#users === 0) this.#recycle();
+    if (--this.#users === 0 && this.#bytes !== undefined) this.#pool.recycle(this.#bytes);
   }
 }

@@ -45,5 +45,6 @@ export const nodeRandom: Random = {
 export const nodeCompute: Compute = {
   hash: (algorithm, bytes) => new Uint8Array(hash(algorithm, bytes, 'buffer')),
   hmacSha256: (key, bytes) => new Uint8Array(createHmac('sha256', key).update(bytes).digest()),
-  parallelism: Math.max(1, availableParallelism()),
+  // One range is hashed on each core while the next one waits.
+  parallelism: 2 * availableParallelism(),
 };

@@ -1,9 +1,6 @@
-/**
- * NodeHost storage tests beyond the compliance suite: links, full disks, descriptor limits and worker
- * crashes.
- */
+/** NodeHost storage tests beyond the compliance suite: links, full disks and descriptor limits. */
 import { execFileSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import {
   mkdirSync,
   mkdtempSync,
@@ -19,11 +16,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { codeOf, pattern } from '../compliance/probe.ts';
-import { PiecePool, type SharedPiece } from './buffers.ts';
+import { PiecePool, type PooledPiece, ReadBuffers } from './buffers.ts';
 import { type ContentContext, FILE_TASKS, NodeContent } from './content.ts';
 import { OpenFiles } from './open-files.ts';
 import { Semaphore } from './semaphore.ts';
-import { WorkerPool } from './worker-pool.ts';
 
 let directory: string;
 let context: ContentContext;
@@ -33,21 +29,20 @@ beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'skep-content-'));
   context = {
     openFiles: new OpenFiles(4),
-    workers: new WorkerPool(1),
+    buffers: new ReadBuffers(),
     contents: new Set(),
     semaphore: new Semaphore(FILE_TASKS),
   };
 });
 
 afterEach(async () => {
-  await context.workers.close();
   await Promise.all([...context.contents].map((content) => content.close()));
   rmSync(directory, { recursive: true });
 });
 
 const sha1 = (bytes: Uint8Array): Uint8Array => createHash('sha1').update(bytes).digest();
 
-function pieceOf(bytes: Uint8Array): SharedPiece {
+function pieceOf(bytes: Uint8Array): PooledPiece {
   const piece = pieces.allocate(bytes.length);
   piece.bytes.set(bytes);
   return piece;
@@ -235,33 +230,43 @@ test('a write to a deleted file fails with "not-found", and a retry recreates th
   expect(readFileSync(join(directory, 'file'))).toHaveLength(10);
 });
 
-test('a crashed worker fails its jobs with "io" and is replaced', async () => {
-  writeFileSync(join(directory, 'file'), new Uint8Array(64 * 2 ** 20));
-  const content = new NodeContent(context, {
-    root: directory,
-    files: [{ path: 'file', length: 64 * 2 ** 20 }],
-    readOnly: true,
-  });
-  const jobs = Array.from({ length: 6 }, () => codeOf(content.hashRange(0, 64 * 2 ** 20, 'sha1')));
-  await expect.poll(() => context.workers.threadIds).toHaveLength(1);
-  const [first] = context.workers.threadIds;
-  await context.workers.kill(first!);
-  const codes = await Promise.all(jobs);
-  // Only the jobs assigned to the crashed worker fail. Its replacement runs the queued jobs.
-  expect(codes.filter((code) => code === 'io').length).toBeGreaterThanOrEqual(1);
-  expect(codes.filter((code) => code === 'io').length).toBeLessThanOrEqual(2);
-  expect(codes.filter((code) => code === 'no error').length).toBeGreaterThanOrEqual(4);
-  expect(context.workers.threadIds).not.toContain(first);
+test.each(['memory', 'disk'] as const)('hashes small and huge unaligned ranges from %s', async (source) => {
+  const bytes = randomBytes(20 * 2 ** 20);
+  writeFileSync(join(directory, 'a'), bytes.subarray(0, 5_000));
+  writeFileSync(join(directory, 'b'), bytes.subarray(5_000));
+  const files = [
+    { path: 'a', length: 5_000 },
+    { path: 'b', length: bytes.length - 5_000 },
+    { path: 'missing', length: 10 },
+  ];
+  const content = new NodeContent(context, { root: directory, files, readOnly: true });
+  for (const length of [0, 7_001, 3 * 2 ** 20, bytes.length - 77]) {
+    const expected = new Uint8Array(sha1(bytes.subarray(77, 77 + length)));
+    expect(await content.hashRange(77, length, 'sha1', source)).toEqual(expected);
+  }
+  await expect(content.hashRange(bytes.length - 5, 15, 'sha1', source)).rejects.toThrow('missing');
 });
 
-test('closing the worker pool rejects jobs with "closed"', async () => {
-  writeFileSync(join(directory, 'file'), new Uint8Array(2 ** 20));
-  const content = new NodeContent(context, { root: directory, files: [{ path: 'file', length: 2 ** 20 }] });
-  const job = codeOf(content.hashRange(0, 2 ** 20, 'sha1'));
-  await expect.poll(() => context.workers.threadIds).toHaveLength(1);
-  await context.workers.close();
-  expect(['closed', 'no error']).toContain(await job);
-  expect(await codeOf(content.hashRange(0, 1, 'sha1'))).toBe('closed');
+test('hashes large content in threads, and names a file that is too short', async () => {
+  const bytes = randomBytes(3 * 2 ** 20);
+  writeFileSync(join(directory, 'large'), bytes);
+  const files = [{ path: 'large', length: 2 ** 30 }];
+  const content = new NodeContent(context, { root: directory, files, readOnly: true });
+  const offsets = Array.from({ length: 20 }, (_, index) => index * 100_001);
+  expect(await Promise.all(offsets.map((offset) => content.hashRange(offset, 2 ** 20, 'sha1')))).toEqual(
+    offsets.map((offset) => new Uint8Array(sha1(bytes.subarray(offset, offset + 2 ** 20)))),
+  );
+  await expect(content.hashRange(bytes.length - 1, 2, 'sha1')).rejects.toThrow(/large.*shorter/);
+});
+
+test('timers run while a large piece is hashed', async () => {
+  const content = new NodeContent(context, { root: directory, files: [{ path: 'file', length: 2 ** 26 }] });
+  const piece = pieceOf(new Uint8Array(2 ** 26));
+  let hasTimerRun = false;
+  setTimeout(() => (hasTimerRun = true));
+  expect(await content.storePiece(piece, 0, 'sha1', new Uint8Array(20))).toBe('corrupt');
+  expect(hasTimerRun).toBe(true);
+  piece.release();
 });
 
 test('the memory of a released piece is not reused until its job finishes', async () => {
@@ -284,7 +289,7 @@ test('the memory of a released piece is not reused until its job finishes', asyn
 test('a full disk fails with "disk-full", and pieces that fit are still stored', async () => {
   const script = `
     import { createNodeHost } from ${JSON.stringify(new URL('./index.ts', import.meta.url).href)};
-    const host = createNodeHost({ workers: 1 });
+    const host = createNodeHost();
     process.on('SIGXFSZ', () => {});
     const content = await host.payload.openContent({ root: process.argv[1], files: [{ path: 'file', length: 400000 }] });
     const outcome = async (offset) => {

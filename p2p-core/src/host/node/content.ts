@@ -1,8 +1,6 @@
-/**
- * Content stored in files. Node's thread pool reads blocks; our worker threads do the hashing and writing.
- */
-import { createHash } from 'node:crypto';
-import { close, fchmod, fdatasync, fstatSync, ftruncate } from 'node:fs';
+/** Content stored in files. */
+import { createHash, hash } from 'node:crypto';
+import { fchmod, fdatasync, fstatSync, ftruncate, ftruncateSync } from 'node:fs';
 import { resolve as resolvePath } from 'node:path';
 import { promisify } from 'node:util';
 import { forEachLimit } from '../for-each-limit.ts';
@@ -15,30 +13,22 @@ import type {
   Protection,
 } from '../host.ts';
 import { DIGEST_BYTES, HostError } from '../host.ts';
-import { SharedPiece } from './buffers.ts';
+import type { BlockingIo } from './blocking-io.ts';
+import { PooledPiece, type ReadBuffers } from './buffers.ts';
 import { checkDistinct } from './distinct-files.ts';
 import { hostErrorFrom } from './errors.ts';
 import { fileId } from './file-id.ts';
-import {
-  type LayoutFile,
-  layOutFiles,
-  type Mode,
-  NO_FILE,
-  partsOf,
-  type Span,
-  spansOf,
-} from './file-layout.ts';
-import { readFully, splitViews } from './file-reads.ts';
+import { type LayoutFile, layOutFiles, type Mode, NO_FILE, type Span, spansOf } from './file-layout.ts';
+import { PADDING_FD, readFromDisk, readFully, splitViews } from './file-reads.ts';
+import { checkProtected, isZero, writeFully } from './file-writes.ts';
 import * as fs from './fs.ts';
-import type { OpenFile, OpenFiles } from './open-files.ts';
+import { hashInWorker } from './hash-workers.ts';
+import { closeFile, type OpenFile, type OpenFiles } from './open-files.ts';
 import { type CheckedFolders, linkBelow, type OpenMode, openBelow } from './paths.ts';
-import { type Checksum, type FileRange, type JobFailure, PADDING_FD } from './payload-worker.ts';
 import type { Semaphore } from './semaphore.ts';
 import { syncDirectories } from './sync-directories.ts';
 import { removeStaleCopies, replaceByCopy } from './temporary-copies.ts';
-import type { WorkerPool } from './worker-pool.ts';
 
-const closeNow = promisify(close);
 const truncate = promisify(ftruncate);
 const changeMode = promisify(fchmod);
 const syncData = promisify(fdatasync);
@@ -46,18 +36,20 @@ const syncData = promisify(fdatasync);
 /** State shared by all Content objects of a Host. */
 export interface ContentContext {
   readonly openFiles: OpenFiles;
-  readonly workers: WorkerPool;
+  readonly buffers: ReadBuffers;
+  /** See `NodeHostOptions.mayBlock`. */
+  readonly blocking?: BlockingIo | undefined;
   readonly contents: Set<NodeContent>;
   /** Limits concurrent file tasks to `FILE_TASKS`. */
   readonly semaphore: Semaphore;
 }
 
-/** A piece can span thousands of tiny files, so tasks are split to stay within the descriptor limit. */
-const MAX_FILES_PER_TASK = 16;
-/** Maximum number of concurrent tasks that open files. */
+/** Maximum number of concurrent tasks that open a file. */
 export const FILE_TASKS = 16;
-/** Maximum bytes that one task reads when a hash is split into parts. */
-const READ_BYTES = 2 ** 20;
+/** The most bytes that the main thread hashes at once. This takes 0.5 to 2 ms. */
+const STEP_BYTES = 2 ** 20;
+/** Threads take 30 ms and 10 MB each to start, so they check only content of this size or more. */
+const WORKER_BYTES = 512 * 2 ** 20;
 
 const PADDING: OpenFile = { fd: PADDING_FD };
 
@@ -99,15 +91,14 @@ export class NodeContent implements Content {
   readInto(views: Uint8Array[], offset: number, length: number, done: (error?: unknown) => void): void {
     const span = spansOf(this.#files, offset, length);
     const open = span.length === 1 && !this.#closed ? this.#acquireOpen(span[0]!.file, 'read') : undefined;
-    const action = this.#action('reading', span);
     if (open !== undefined) {
-      readFully(open, views, span[0]!.position, length, action, (error) => {
-        this.#release([open]);
+      readFully(open, views, span[0]!.position, length, this.#action('reading', span), (error) => {
+        this.#release(open);
         done(error);
       });
       return;
     }
-    this.#run(() => this.#readSpans(span, views, action)).then(() => done(), done);
+    this.#run(() => this.#readSpans(span, views)).then(() => done(), done);
   }
 
   read(offset: number, length: number): Promise<Uint8Array> {
@@ -126,36 +117,20 @@ export class NodeContent implements Content {
   ): Promise<'stored' | 'corrupt'> {
     return this.#run(async () => {
       this.#checkWritable();
-      if (!(piece instanceof SharedPiece) || piece.released)
+      if (!(piece instanceof PooledPiece) || piece.released)
         throw new TypeError('the piece was released, or belongs to another Host');
       if (digest.length !== DIGEST_BYTES[algorithm]) throw new RangeError(`not a ${algorithm} digest`);
       this.checkRange(offset, piece.length);
       const spans = spansOf(this.#files, offset, piece.length);
       piece.pin();
       try {
-        return await this.#store(piece, spans, { algorithm, digest });
+        return await this.#store(piece.bytes, spans, algorithm, digest);
       } catch (error) {
         throw hostErrorFrom(error, this.#action('writing', spans));
       } finally {
         piece.unpin();
       }
     });
-  }
-
-  async #hashInParts(
-    spans: readonly Span[],
-    algorithm: HashAlgorithm,
-    isFromDisk: boolean,
-  ): Promise<Uint8Array> {
-    const digest = createHash(algorithm);
-    for (const part of partsOf(spans, MAX_FILES_PER_TASK, READ_BYTES)) {
-      const read = (reads: FileRange[]) => this.#context.workers.run({ kind: 'read', reads, isFromDisk });
-      const bytes = await this.#withFiles(part, 'read', read).catch((error) => {
-        throw hostErrorFrom(error, this.#action('reading', part, error));
-      });
-      digest.update(bytes as Uint8Array);
-    }
-    return new Uint8Array(digest.digest());
   }
 
   reopen(files: readonly number[]): void {
@@ -172,22 +147,34 @@ export class NodeContent implements Content {
     algorithm: HashAlgorithm,
     source: 'memory' | 'disk' = 'memory',
   ): Promise<Uint8Array> {
-    const isFromDisk = source === 'disk';
     return this.#run(async () => {
       this.checkRange(offset, length);
-      const spans = spansOf(this.#files, offset, length);
+      const mayUseWorker = source === 'memory' && this.length >= WORKER_BYTES;
+      const fromWorker = mayUseWorker ? await this.#hashInWorker(offset, length, algorithm) : undefined;
+      if (fromWorker !== undefined) return fromWorker;
+      const buffer = this.#context.buffers.take(Math.min(length, STEP_BYTES));
       try {
-        if (spans.length > MAX_FILES_PER_TASK) return await this.#hashInParts(spans, algorithm, isFromDisk);
-        return await this.#withFiles(
-          spans,
-          'read',
-          async (reads) =>
-            (await this.#context.workers.run({ kind: 'hash', algorithm, reads, isFromDisk })) as Uint8Array,
-        );
-      } catch (error) {
-        throw hostErrorFrom(error, this.#action('reading', spans, error));
+        const digest = createHash(algorithm);
+        for (let at = 0; at < length; at += STEP_BYTES) {
+          const part = buffer.subarray(0, Math.min(STEP_BYTES, length - at));
+          await this.#readSpans(spansOf(this.#files, offset + at, part.length), [part], source);
+          digest.update(part);
+          // The read may not have waited, and timers must run.
+          await new Promise(setImmediate);
+        }
+        return new Uint8Array(digest.digest());
+      } finally {
+        this.#context.buffers.recycle(buffer);
       }
     });
+  }
+
+  /** Resolves with undefined if the range is not within one readable file. */
+  async #hashInWorker(offset: number, length: number, algorithm: HashAlgorithm) {
+    const [span, ...others] = spansOf(this.#files, offset, length);
+    if (span === undefined || span.file.isPadding || others.length > 0) return undefined;
+    const work = ({ fd }: OpenFile) => hashInWorker({ algorithm, fd, position: span.position, length });
+    return this.#withFile(span.file, 'read', work).catch(() => undefined);
   }
 
   createFiles({ except, onCreated }: CreateOptions = {}): Promise<void> {
@@ -201,7 +188,7 @@ export class NodeContent implements Content {
         const mayChange = except?.has(index) !== true;
         const claim = () => this.#claim(file, mayChange);
         const { wasMissing, isReady } = await this.#context.semaphore.run(claim).catch((error) => {
-          throw hostErrorFrom(error, this.#action('creating', [{ file, position: 0, length: 0 }]));
+          throw hostErrorFrom(error, this.#action('creating', [{ file }]));
         });
         if (wasMissing) created.add(index);
         if (!isReady && mayChange) unfinished.push(file);
@@ -225,40 +212,41 @@ export class NodeContent implements Content {
    */
   async #claim(file: LayoutFile, mayCreate: boolean): Promise<{ wasMissing: boolean; isReady: boolean }> {
     this.#closeFile(file);
-    const open = (mode: OpenMode) => openBelow(this.#root, file.path, mode, this.#checkedFolders);
     const unless = (code: HostError['code']) => (error: HostError) => {
       if (error.code !== code) throw error;
       return undefined;
     };
     const make = file.isExecutable ? 'create-executable' : 'create';
-    const created = mayCreate ? await open(make).catch(unless('exists')) : undefined;
+    const created = mayCreate ? await this.#openBelow(file, make).catch(unless('exists')) : undefined;
     const wasMissing = created !== undefined;
-    const fd = created ?? (await open('read').catch(unless('not-found')));
-    if (fd === undefined) {
+    const open = created ?? (await this.#openBelow(file, 'read').catch(unless('not-found')));
+    if (open === undefined) {
       file.expectedId = NO_FILE;
       return { wasMissing, isReady: false };
     }
     try {
-      const stat = fs.exactFstat(fd);
+      const stat = fs.exactFstat(open.fd);
       file.expectedId = await fileId(stat, this.#root);
       file.hasOneName = stat.nlink === 1n;
       const mode = Number(stat.mode);
       const hasMode = !file.isExecutable || executable(mode) === mode;
       return { wasMissing, isReady: Number(stat.size) === file.length && hasMode };
     } finally {
-      await closeNow(fd);
+      await closeFile(open);
     }
   }
 
   #finishFile(file: LayoutFile): Promise<void> {
-    return this.#withFiles([{ file, position: 0, length: file.length }], 'write', async ([range]) => {
-      const { size, mode } = fstatSync(range!.fd);
-      if (size !== file.length)
-        await truncate(range!.fd, file.length).catch((error: unknown) => {
-          throw hostErrorFrom(error, `making room for ${file.path}`);
-        });
+    return this.#withFile(file, 'write', async ({ fd, blocking }) => {
+      const { size, mode } = fstatSync(fd);
+      try {
+        if (size < file.length && blocking?.allows(0)) blocking.run(0, () => ftruncateSync(fd, file.length));
+        else if (size !== file.length) await truncate(fd, file.length);
+      } catch (error) {
+        throw hostErrorFrom(error, `making room for ${file.path}`);
+      }
       // Ignore errors: we own the file, so they mean that the file system has no executable bit.
-      if (file.isExecutable) await changeMode(range!.fd, executable(mode) & 0o7777).catch(() => undefined);
+      if (file.isExecutable) await changeMode(fd, executable(mode) & 0o7777).catch(() => undefined);
       // Other files are marked for sync when a piece is written to them.
       if (file.length === 0 || file.isExecutable) this.#unsynced.add(file);
     });
@@ -277,8 +265,7 @@ export class NodeContent implements Content {
         await forEachLimit(files, FILE_TASKS, async (file) => {
           // Skip the remaining files so that `close` does not wait for them.
           if (this.#closed) return;
-          const span = { file, position: 0, length: file.length };
-          await this.#withFiles([span], modeOf(file), ([range]) => syncData(range!.fd));
+          await this.#withFile(file, modeOf(file), ({ fd }) => syncData(fd));
           // Some file systems report write errors only when the file is closed.
           if (written.has(file)) await this.#context.openFiles.closed(file.keys.write);
         });
@@ -323,14 +310,14 @@ export class NodeContent implements Content {
   }
 
   /** In write mode, rejects with `not-found` if the file was replaced after `createFiles`. */
-  async #open(file: LayoutFile, mode: Mode): Promise<number> {
+  async #open(file: LayoutFile, mode: Mode): Promise<OpenFile> {
     // Do not silently recreate a removed file: the caller still counts its pieces as stored.
     const openMode = mode === 'write' && file.expectedId !== undefined ? 'update' : mode;
-    const fd = await openBelow(this.#root, file.path, openMode, this.#checkedFolders, this.#readOnly);
-    const stat = fs.exactFstat(fd);
+    const open = await this.#openBelow(file, openMode);
+    const stat = fs.exactFstat(open.fd);
     const isOther = file.expectedId !== undefined && (await fileId(stat, this.#root)) !== file.expectedId;
-    if (mode === 'read' || (!isOther && stat.nlink < 2n)) return fd;
-    await closeNow(fd);
+    if (mode === 'read' || (!isOther && stat.nlink < 2n)) return open;
+    await closeFile(open);
     if (isOther)
       throw new HostError(
         'not-found',
@@ -338,9 +325,18 @@ export class NodeContent implements Content {
       );
     // Break the hard link, so that writes do not change the file under its other names.
     await replaceByCopy(this.#root, file.path);
-    const own = await openBelow(this.#root, file.path, mode, this.#checkedFolders);
-    file.expectedId = await fileId(fs.exactFstat(own), this.#root);
+    const own = await this.#openBelow(file, mode);
+    file.expectedId = await fileId(fs.exactFstat(own.fd), this.#root);
     return own;
+  }
+
+  #openBelow({ path }: LayoutFile, mode: OpenMode): Promise<OpenFile> {
+    const { blocking } = this.#context;
+    return openBelow(this.#root, path, mode, {
+      checked: this.#checkedFolders,
+      followsLinks: this.#readOnly,
+      blocking,
+    });
   }
 
   /** Runs `work` and tracks it so that `close` can wait for it. */
@@ -354,11 +350,10 @@ export class NodeContent implements Content {
     return promise;
   }
 
-  /** Describes the operation for an error message. Names the exact file if `error` identifies it. */
-  #action(verb: string, spans: readonly Span[], error?: unknown): string {
-    const { range } = (error ?? {}) as Partial<JobFailure>;
-    const others = spans.length > 1 && range === undefined ? ' or a file after it' : '';
-    return `${verb} ${spans[range ?? 0]?.file.path ?? 'the content'}${others} in ${this.#root}`;
+  /** Describes the operation for an error message. */
+  #action(verb: string, spans: readonly Pick<Span, 'file'>[]): string {
+    const others = spans.length > 1 ? ' or a file after it' : '';
+    return `${verb} ${spans[0]?.file.path ?? 'the content'}${others} in ${this.#root}`;
   }
 
   #checkWritable(): void {
@@ -366,125 +361,82 @@ export class NodeContent implements Content {
   }
 
   async #store(
-    piece: SharedPiece,
+    bytes: Uint8Array,
     spans: readonly Span[],
-    expected: Checksum,
+    algorithm: HashAlgorithm,
+    digest: Uint8Array,
   ): Promise<'stored' | 'corrupt'> {
-    const open = this.#acquireAllOpen(spans);
-    if (open !== undefined)
-      return this.#using(open, spans, (writes) => this.#write(piece, spans, writes, expected));
-    // Verify the hash before opening files, so that a corrupt piece creates none.
-    if ((await this.#write(piece, [], [], expected)) === 'corrupt') return 'corrupt';
-    let start = 0;
-    for (let next = 0; next < spans.length; next += MAX_FILES_PER_TASK) {
-      const some = spans.slice(next, next + MAX_FILES_PER_TASK);
-      const write = (writes: FileRange[]) => this.#write(piece, some, writes, undefined, start);
-      if ((await this.#withFiles(some, 'write', write)) === 'corrupt') return 'corrupt';
-      for (const { length } of some) start += length;
+    if (Buffer.compare(await digestInSteps(algorithm, bytes), digest) !== 0) return 'corrupt';
+    const parts: { file: LayoutFile; position: number; part: Uint8Array }[] = [];
+    let at = 0;
+    for (const { file, position, length } of spans) {
+      const part = bytes.subarray(at, at + length);
+      at += length;
+      if (!file.isPadding) parts.push({ file, position, part });
+      // Padding always reads back as zeros (BEP 47), so any other bytes would be lost.
+      else if (!isZero(part)) return 'corrupt';
     }
-    return 'stored';
-  }
-
-  async #write(
-    { bytes }: SharedPiece,
-    spans: readonly Span[],
-    writes: readonly FileRange[],
-    expected?: Checksum,
-    start = 0,
-  ): Promise<'stored' | 'corrupt'> {
-    const job = { kind: 'store', bytes, expected, start, writes } as const;
-    if ((await this.#context.workers.run(job)) === 'corrupt') return 'corrupt';
-    for (const { file } of spans) if (!file.isPadding && file.protection !== 'all') this.#unsynced.add(file);
-    return 'stored';
-  }
-
-  #acquireAllOpen(spans: readonly Span[]): OpenFile[] | undefined {
-    const open: OpenFile[] = [];
-    for (const { file } of spans) {
-      const entry = this.#acquireOpen(file, 'write');
-      if (entry === undefined) {
-        this.#release(open);
-        return undefined;
-      }
-      open.push(entry);
+    for (const { file, position, part } of parts) {
+      const { protection } = file;
+      if (protection !== undefined)
+        await this.#withFile(file, 'write', (open) => checkProtected(open, part, position, protection));
     }
-    return open;
+    await forEachLimit(parts, FILE_TASKS, async ({ file, position, part }) => {
+      if (file.protection === 'all') return;
+      await this.#withFile(file, 'write', (open) => writeFully(open, part, position));
+      this.#unsynced.add(file);
+    });
+    return 'stored';
   }
 
   #acquireOpen(file: LayoutFile, mode: Mode): OpenFile | undefined {
     return file.isPadding ? PADDING : this.#context.openFiles.acquireOpen(file.keys[allowed(file, mode)]);
   }
 
-  #withFiles<T>(spans: readonly Span[], mode: Mode, work: (ranges: FileRange[]) => Promise<T>): Promise<T> {
-    return this.#context.semaphore.run(() => this.#openAll(spans, mode, work));
-  }
-
-  async #openAll<T>(
-    spans: readonly Span[],
-    mode: Mode,
-    work: (ranges: FileRange[]) => Promise<T>,
-  ): Promise<T> {
-    const opening = await Promise.allSettled(
-      spans.map(
-        ({ file }) =>
-          this.#acquireOpen(file, mode) ??
-          this.#context.openFiles.acquire(file.keys[allowed(file, mode)], () =>
-            this.#open(file, allowed(file, mode)),
-          ),
-      ),
+  /** Runs `work` with the file's descriptor. After a failure, removes the descriptor from the cache. */
+  #withFile<T>(file: LayoutFile, mode: Mode, work: (open: OpenFile) => Promise<T>): Promise<T> {
+    const { openFiles, semaphore } = this.#context;
+    const use = async (open: OpenFile): Promise<T> => {
+      try {
+        return await work(open);
+      } catch (error) {
+        this.#closeFile(file);
+        throw error;
+      } finally {
+        this.#release(open);
+      }
+    };
+    const open = this.#acquireOpen(file, mode);
+    if (open !== undefined) return use(open);
+    const access = allowed(file, mode);
+    return semaphore.run(() =>
+      openFiles.acquire(file.keys[access], () => this.#open(file, access)).then(use),
     );
-    const open = opening.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
-    const failed = opening.find((one) => one.status === 'rejected');
-    if (failed !== undefined) {
-      this.#release(open);
-      throw failed.reason;
-    }
-    return this.#using(open, spans, work);
   }
 
-  /** Runs `work` and releases the descriptors. After a failure, also removes them from the cache. */
-  async #using<T>(
-    open: readonly OpenFile[],
-    spans: readonly Span[],
-    work: (ranges: FileRange[]) => Promise<T>,
-  ): Promise<T> {
-    try {
-      return await work(
-        spans.map(({ file, position, length }, index) => ({
-          fd: open[index]!.fd,
-          position,
-          length,
-          protection: file.protection,
-        })),
-      );
-    } catch (error) {
-      for (const { file } of spans) this.#closeFile(file);
-      throw error;
-    } finally {
-      this.#release(open);
-    }
+  #release(open: OpenFile): void {
+    if (open !== PADDING) this.#context.openFiles.release(open);
   }
 
-  #release(open: readonly OpenFile[]): void {
-    for (const file of open) if (file !== PADDING) this.#context.openFiles.release(file);
-  }
-
-  async #readSpans(spans: readonly Span[], views: readonly Uint8Array[], action: string): Promise<void> {
-    let rest = [...views];
-    for (const span of spans) {
+  /** With `source` set to `disk`, `views` must hold one view. Rejects with HostError. */
+  async #readSpans(spans: readonly Span[], views: Uint8Array[], source = 'memory'): Promise<void> {
+    let rest = views;
+    const parts = spans.map((span) => {
       const [mine, others] = splitViews(rest, span.length);
       rest = others;
-      await this.#withFiles(
-        [span],
-        'read',
-        ([range]) =>
-          new Promise<void>((resolve, reject) => {
-            readFully(range!, mine, span.position, span.length, action, (error) =>
-              error === undefined ? resolve() : reject(error),
-            );
-          }),
-      );
-    }
+      return { ...span, mine };
+    });
+    await forEachLimit(parts, FILE_TASKS, ({ file, position, length, mine }) => {
+      const action = this.#action('reading', [{ file }]);
+      return this.#withFile(file, 'read', async (open) => {
+        if (source === 'disk' && (await readFromDisk(open, mine[0]!, position))) return;
+        await new Promise<void>((resolve, reject) => {
+          readFully(open, mine, position, length, action, (error) => (error ? reject(error) : resolve()));
+        });
+      }).catch((error: unknown) => {
+        throw hostErrorFrom(error, action);
+      });
+    });
   }
 }
 
@@ -494,4 +446,15 @@ const allowed = (file: LayoutFile, mode: Mode): Mode => (file.protection === 'al
 /** Adds an execute bit for each read bit. */
 function executable(mode: number): number {
   return mode | ((mode & 0o444) >> 2);
+}
+
+/** Hashes on the main thread. That is cheapest for bytes that have just arrived, which are in its CPU cache. */
+async function digestInSteps(algorithm: HashAlgorithm, bytes: Uint8Array): Promise<Uint8Array> {
+  if (bytes.length <= STEP_BYTES) return hash(algorithm, bytes, 'buffer');
+  const digest = createHash(algorithm);
+  for (let at = 0; at < bytes.length; at += STEP_BYTES) {
+    await new Promise(setImmediate);
+    digest.update(bytes.subarray(at, at + STEP_BYTES));
+  }
+  return digest.digest();
 }

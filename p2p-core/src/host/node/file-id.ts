@@ -18,6 +18,16 @@ const IN_MEMORY: ReadonlySet<number> = new Set([
   0x858458f6, // ramfs
 ]);
 
+/** File systems that never wait for a network or for another program. */
+const LOCAL: ReadonlySet<number> = new Set([
+  ...IN_MEMORY,
+  0xef53, // ext2, ext3 and ext4
+  0x58465342, // XFS
+  0x9123683e, // Btrfs
+  0xf2f52010, // F2FS
+  0x794c7630, // OverlayFS
+]);
+
 /** Cache of file system types by device number. The type is 0 on platforms other than Linux. */
 const types = new Map<bigint, number>();
 
@@ -36,6 +46,15 @@ async function typeOf(device: bigint, path: string): Promise<number> {
  */
 export async function fileId({ dev, ino, birthtimeNs }: BigIntStats, path: string): Promise<string> {
   return RENUMBERING.has(await typeOf(dev, path)) ? '' : `${ino}.${birthtimeNs}`;
+}
+
+/** Never rejects. Always false except on Linux. */
+export async function isOnLocalDisk(path: string): Promise<boolean> {
+  if (process.platform !== 'linux') return false;
+  return fs.statfs(path).then(
+    ({ type }) => LOCAL.has(type >>> 0),
+    () => false,
+  );
 }
 
 /** See `FileStat.hidesWrites`. `path` is any path on the file's device. */

@@ -77,23 +77,3 @@ export function spansOf(files: readonly LayoutFile[], offset: number, length: nu
   }
   return spans;
 }
-
-/** Groups spans, in order, into parts of at most `maxFiles` files and `maxBytes` bytes. */
-export function partsOf(spans: readonly Span[], maxFiles: number, maxBytes: number): Span[][] {
-  const parts: Span[][] = [];
-  let part: Span[] = [];
-  let free = 0;
-  for (const { file, position, length } of spans)
-    for (let done = 0; done < length; ) {
-      if (free === 0 || part.length === maxFiles) {
-        part = [];
-        parts.push(part);
-        free = maxBytes;
-      }
-      const taken = Math.min(length - done, free);
-      part.push({ file, position: position + done, length: taken });
-      done += taken;
-      free -= taken;
-    }
-  return parts;
-}

@@ -4,6 +4,7 @@ import { type BigIntStats, constants } from 'node:fs';
 import { dirname, join, resolve as resolvePath } from 'node:path';
 import type { FileEntry, FileLock, FileStat, Files, NameRules } from '../host.ts';
 import { HostError } from '../host.ts';
+import type { BlockingIo } from './blocking-io.ts';
 import { hostErrorFrom } from './errors.ts';
 import { fileId, hidesWrites } from './file-id.ts';
 import * as fs from './fs.ts';
@@ -12,6 +13,12 @@ import { nameRules } from './name-rules.ts';
 import { syncDirectory } from './sync-directories.ts';
 
 export class NodeFiles implements Files {
+  readonly #blocking: BlockingIo | undefined;
+
+  constructor(blocking?: BlockingIo) {
+    this.#blocking = blocking;
+  }
+
   /** The last pending write for each path. The next write waits for it. */
   readonly #writes = new Map<string, Promise<void>>();
 
@@ -94,7 +101,9 @@ export class NodeFiles implements Files {
   stat(path: string): Promise<FileStat | undefined> {
     return translated(`checking ${path}`, async () => {
       try {
-        const stat = await fs.exactStat(path);
+        const quick = (await this.#blocking?.at(path))?.run(0, () => fs.exactLstatSync(path));
+        // A link may lead to a slow disk.
+        const stat = quick?.isSymbolicLink() === false ? quick : await fs.exactStat(path);
         const file = statOf(stat, await fileId(stat, path));
         return (await hidesWrites(stat, path)) ? { ...file, hidesWrites: true } : file;
       } catch (error) {

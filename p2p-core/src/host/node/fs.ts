@@ -6,6 +6,7 @@ import {
   type BigIntStats,
   constants,
   fstatSync,
+  lstatSync,
   type Mode,
   type PathLike,
   type Stats,
@@ -80,6 +81,10 @@ export function lstat(path: string): Promise<Stats> {
 /** Like `stat`, with nanosecond timestamps. */
 export function exactStat(path: string): Promise<BigIntStats> {
   return fs.stat(nativePath(path), { bigint: true });
+}
+
+export function exactLstatSync(path: string): BigIntStats {
+  return lstatSync(nativePath(path), { bigint: true });
 }
 
 /** Synchronous because the metadata of an open file is cached, so an asynchronous call would cost more. */

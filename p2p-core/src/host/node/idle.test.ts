@@ -9,7 +9,7 @@ import { createNodeHost } from './index.ts';
 
 const HOST_MODULE = JSON.stringify(new URL('./index.ts', import.meta.url).href);
 
-test('idle workers and open files do not keep the process alive', () => {
+test('open files do not keep the process alive', () => {
   const directory = mkdtempSync(join(tmpdir(), 'skep-idle-'));
   try {
     const script = `

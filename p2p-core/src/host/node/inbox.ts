@@ -4,7 +4,7 @@
  */
 import type { PieceBuffer, TcpHandler } from '../host.ts';
 import { HostError } from '../host.ts';
-import { SharedPiece } from './buffers.ts';
+import { PooledPiece } from './buffers.ts';
 
 const MAX_LEFTOVER_BYTES = 2 * 2 ** 20;
 /** An empty buffer for leftovers is kept up to this size. No limit counts its memory. */
@@ -23,7 +23,7 @@ export class Inbox {
   #payloadLeft = 0;
   #payloadRequested = false;
   #payloadAt = 0;
-  #target: SharedPiece | undefined;
+  #target: PooledPiece | undefined;
 
   constructor(handler: TcpHandler, isOpen: () => boolean) {
     this.#handler = handler;
@@ -38,7 +38,7 @@ export class Inbox {
   receivePayload(length: number, target: PieceBuffer | undefined, targetOffset: number): void {
     if (!this.#inHandler || this.#payloadRequested)
       throw new Error('Call receivePayload only from inside onBytes, and only once');
-    if (target !== undefined && !(target instanceof SharedPiece))
+    if (target !== undefined && !(target instanceof PooledPiece))
       throw new TypeError('the piece belongs to another Host');
     if (!Number.isSafeInteger(length) || length < 0) throw new RangeError(`invalid payload length ${length}`);
     if (target !== undefined && !(targetOffset >= 0 && targetOffset + length <= target.length))

@@ -1,5 +1,4 @@
-/** NodeHost implements the Host interface with Node's sockets, files, threads and fetch. */
-import { availableParallelism } from 'node:os';
+/** NodeHost implements the Host interface with Node's sockets, files and fetch. */
 import { HeldMemory } from '../held-memory.ts';
 import type {
   Address,
@@ -11,7 +10,8 @@ import type {
   HttpServerOptions,
   Payload,
 } from '../host.ts';
-import { PiecePool, ReadBuffers, SharedPiece } from './buffers.ts';
+import { BlockingIo } from './blocking-io.ts';
+import { PiecePool, PooledPiece, ReadBuffers } from './buffers.ts';
 import { type Guard, NodeClock, nodeCompute, nodeRandom } from './clock.ts';
 import { type ContentContext, FILE_TASKS, NodeContent } from './content.ts';
 import { NodeDatabases } from './databases.ts';
@@ -24,7 +24,6 @@ import { OpenFiles } from './open-files.ts';
 import { ReadTurns } from './read-turns.ts';
 import { Semaphore } from './semaphore.ts';
 import type { TcpContext } from './tcp.ts';
-import { WorkerPool } from './worker-pool.ts';
 
 export { isOffline } from './offline.ts';
 
@@ -33,8 +32,13 @@ export interface NodeHostOptions {
    * Receives exceptions from callbacks. By default they become uncaught exceptions, which exit the process.
    */
   readonly onUncaught?: (error: unknown) => void;
-  /** Maximum number of threads for hashing and writing. @default the number of CPUs */
-  readonly workers?: number;
+  /**
+   * Lets the main thread open, read and write content on a local disk while that disk is fast. This saves about a third
+   * of the CPU time, but a stalled disk then also stalls timers and sockets. Set it only if the program does
+   * nothing but transfer files.
+   * @default false
+   */
+  readonly mayBlock?: boolean;
   /**
    * Source IP address for TCP connections and HTTP tracker requests to the same address family. Linux accepts
    * any address in 127.0.0.0/8, so each local process can have its own.
@@ -64,7 +68,7 @@ export interface NodeHost extends Host {
    * Rejects with `HostError`.
    */
   serveSocketFile(path: string, handler: HttpHandler, options?: HttpServerOptions): Promise<HttpServer>;
-  /** Closes all connections, listeners, servers and files, and stops the worker threads. */
+  /** Closes all connections, listeners, servers and files. */
   close(): Promise<void>;
 }
 
@@ -96,7 +100,8 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
   };
   const storage: ContentContext = {
     openFiles: new OpenFiles(),
-    workers: new WorkerPool(Math.max(1, options.workers ?? availableParallelism())),
+    buffers: sockets.buffers,
+    blocking: options.mayBlock ? new BlockingIo() : undefined,
     contents: new Set(),
     semaphore: new Semaphore(FILE_TASKS),
   };
@@ -122,7 +127,7 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
     openContent: async (layout: ContentLayout) => new NodeContent(storage, layout),
     allocatePiece: (length) => pieces.allocate(length),
     fillPiece(piece, offset, bytes) {
-      if (!(piece instanceof SharedPiece)) throw new TypeError('the piece belongs to another Host');
+      if (!(piece instanceof PooledPiece)) throw new TypeError('the piece belongs to another Host');
       if (!piece.released) piece.bytes.set(bytes, offset);
     },
   };
@@ -132,7 +137,7 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
     random: nodeRandom,
     net: new NodeNetwork(sockets),
     http,
-    files: new NodeFiles(),
+    files: new NodeFiles(storage.blocking),
     databases,
     payload,
     compute: nodeCompute,
@@ -141,7 +146,6 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
       for (const entry of [...sockets.open]) entry.destroy();
       await Promise.all([...servers].map((server) => server.close()));
       databases.close();
-      await storage.workers.close();
       await Promise.all([...storage.contents].map((content) => content.close()));
     },
   };

@@ -7,7 +7,7 @@ import { publicAddresses, refusePublicHost } from './offline.ts';
 
 let host: NodeHost;
 beforeEach(() => {
-  host = createNodeHost({ isOffline: true, workers: 1 });
+  host = createNodeHost({ isOffline: true });
 });
 afterEach(() => host.close());
 

@@ -1,5 +1,7 @@
 /** A least-recently-used cache of file descriptors. */
-import { close } from 'node:fs';
+import { close, closeSync } from 'node:fs';
+import { promisify } from 'node:util';
+import type { BlockingIo } from './blocking-io.ts';
 
 /** Descriptors in use are never evicted, so the cache may briefly exceed this limit. */
 const DEFAULT_LIMIT = 256;
@@ -7,6 +9,8 @@ const DEFAULT_LIMIT = 256;
 /** An acquired descriptor. Return it with `release`. */
 export interface OpenFile {
   readonly fd: number;
+  /** Set if the main thread may read and write this file itself. */
+  readonly blocking?: BlockingIo | undefined;
 }
 
 interface Entry extends OpenFile {
@@ -16,12 +20,19 @@ interface Entry extends OpenFile {
   stale: boolean;
 }
 
+const closeInPool = promisify(close);
+
+export async function closeFile({ fd, blocking }: OpenFile): Promise<void> {
+  if (blocking?.allows(0)) blocking.run(0, () => closeSync(fd));
+  else await closeInPool(fd);
+}
+
 export class OpenFiles {
   readonly #limit: number;
   /** Least recently used first. */
   readonly #entries = new Map<string, Entry>();
-  readonly #opening = new Map<string, Promise<number>>();
-  readonly #closing = new Set<Promise<void>>();
+  readonly #opening = new Map<string, Promise<OpenFile>>();
+  readonly #closing = new Set<Promise<unknown>>();
   /** Errors from closing descriptors, kept until `closed` reports them. */
   readonly #closeErrors = new Map<string, Error>();
 
@@ -48,7 +59,7 @@ export class OpenFiles {
   }
 
   /** Acquires the file, calling `open` if necessary. Concurrent callers share one `open` call. */
-  async acquire(key: string, open: () => Promise<number>): Promise<OpenFile> {
+  async acquire(key: string, open: () => Promise<OpenFile>): Promise<OpenFile> {
     for (;;) {
       const entry = this.acquireOpen(key);
       if (entry !== undefined) return entry;
@@ -60,7 +71,8 @@ export class OpenFiles {
       const opening = open();
       this.#opening.set(key, opening);
       try {
-        const fresh: Entry = { fd: await opening, key, users: 1, stale: false };
+        const { fd, blocking } = await opening;
+        const fresh: Entry = { fd, blocking, key, users: 1, stale: false };
         this.#entries.set(key, fresh);
         this.#evict();
         return fresh;
@@ -115,13 +127,9 @@ export class OpenFiles {
   }
 
   #close(entry: Entry): void {
-    const closing = new Promise<void>((resolve) => {
-      close(entry.fd, (error) => {
-        if (error) this.#closeErrors.set(entry.key, error);
-        this.#closing.delete(closing);
-        resolve();
-      });
-    });
+    const closing: Promise<unknown> = closeFile(entry)
+      .catch((error) => this.#closeErrors.set(entry.key, error))
+      .then(() => this.#closing.delete(closing));
     this.#closing.add(closing);
   }
 }

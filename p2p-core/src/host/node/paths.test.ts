@@ -11,11 +11,11 @@ test('creates no file outside the root if a link replaces a checked folder', asy
   await mkdir(root);
   await mkdir(outside);
   const checked = new Map();
-  closeSync(await openBelow(root, 'sub/a', 'create', checked));
+  closeSync((await openBelow(root, 'sub/a', 'create', { checked })).fd);
   await rename(join(root, 'sub'), join(root, 'old'));
   await symlink(outside, join(root, 'sub'));
   for (const mode of ['create', 'write'] as const)
-    await expect(openBelow(root, 'sub/b', mode, checked)).rejects.toMatchObject({ code: 'unsafe-path' });
+    await expect(openBelow(root, 'sub/b', mode, { checked })).rejects.toMatchObject({ code: 'unsafe-path' });
   expect(await readdir(outside)).toEqual([]);
   await rm(scratch, { recursive: true });
 });

@@ -2,13 +2,16 @@
  * Confines file access to a root directory. File names come from untrusted torrents, and the directory may
  * already contain symbolic links.
  */
-import { close, closeSync, constants, fstatSync, open, readlinkSync, rmSync } from 'node:fs';
+import { close, closeSync, constants, fstatSync, open, openSync, readlinkSync, rmSync } from 'node:fs';
 import { join, sep } from 'node:path';
+import { promisify } from 'node:util';
 import { encodeFileName } from '../../bytes.ts';
 import { HostError } from '../host.ts';
 import { isTextOf, relativeTarget } from '../relative-target.ts';
+import type { BlockingIo } from './blocking-io.ts';
 import { hostErrorFrom } from './errors.ts';
 import * as fs from './fs.ts';
+import type { OpenFile } from './open-files.ts';
 
 /**
  * Throws `unsafe-path` unless `path` is relative, '/'-separated and free of empty, `.` and `..` components.
@@ -48,31 +51,36 @@ const WRITE_FLAGS = {
   write: constants.O_RDWR | constants.O_CREAT,
 } as const;
 
+export interface OpenOptions {
+  readonly checked?: CheckedFolders;
+  /** Allows links out of the root, and opens the file read-only. Use it only for content that the user shares. */
+  readonly followsLinks?: boolean;
+  readonly blocking?: BlockingIo | undefined;
+}
+
 /**
- * Opens the regular file `path` under `root` and returns its descriptor. The `create` and `write` modes
- * create missing folders, except the root itself. Rejects with `unsafe-path` if a link points outside the
- * root.
- *
- * `followsLinks` allows such links and opens the file read-only. Use it only for content that the user
- * shares.
+ * Opens the regular file `path` under `root`. The `create` and `write` modes create missing folders, except the
+ * root itself. Rejects with `unsafe-path` if a link points outside the root.
  */
 export async function openBelow(
   root: string,
   path: string,
   mode: OpenMode,
-  checked: CheckedFolders = new Map(),
-  followsLinks = false,
-): Promise<number> {
+  { checked = new Map(), followsLinks = false, blocking }: OpenOptions = {},
+): Promise<OpenFile> {
   try {
-    if (followsLinks) return await openRegular(join(root, path), READ);
+    if (followsLinks) {
+      const file = join(root, path);
+      return await openHere(file, 'read', blocking).catch(() => openRegular(file, READ));
+    }
     const wasChecked = checked.has(folderOf(path));
     try {
-      return await openInside(root, path, mode, checked);
+      return await openInside(root, path, mode, checked, blocking);
     } catch (error) {
       // The folder may have been removed since it was checked, so retry without the cached result.
       if (!wasChecked || hostErrorFrom(error, '').code !== 'not-found') throw error;
       checked.delete(folderOf(path));
-      return await openInside(root, path, mode, checked);
+      return await openInside(root, path, mode, checked, blocking);
     }
   } catch (error) {
     throw hostErrorFrom(error, `opening ${path} in ${root}`);
@@ -84,10 +92,11 @@ async function openInside(
   path: string,
   mode: OpenMode,
   checked: CheckedFolders,
-): Promise<number> {
+  blocking: BlockingIo | undefined,
+): Promise<OpenFile> {
   const file = join(await enterParent(root, path, mode, checked), path.slice(path.lastIndexOf('/') + 1));
   try {
-    return await openHere(file, mode);
+    return await openHere(file, mode, blocking);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ELOOP') throw error;
     const target = await fs.realpath(file);
@@ -101,21 +110,17 @@ async function openInside(
         'unsafe-path',
         `${file} is a link. Writing through it would change ${target}. Remove the link.`,
       );
-    return openHere(target, mode);
+    return openHere(target, mode, blocking);
   }
 }
 
 /** Does not follow a link. */
-async function openHere(file: string, mode: OpenMode): Promise<number> {
-  const noFollow = constants.O_NOFOLLOW ?? 0;
-  if (mode === 'read') return openRegular(file, READ | noFollow);
-  const fd = await openRegular(
-    file,
-    WRITE_FLAGS[mode] | NON_BLOCKING | noFollow,
-    mode === 'create-executable' ? 0o777 : 0o666,
-  );
-  verifyLocation(fd, file, mode);
-  return fd;
+async function openHere(file: string, mode: OpenMode, blocking: BlockingIo | undefined): Promise<OpenFile> {
+  const flags = (mode === 'read' ? READ : WRITE_FLAGS[mode] | NON_BLOCKING) | (constants.O_NOFOLLOW ?? 0);
+  const permissions = mode === 'create-executable' ? 0o777 : 0o666;
+  const opened = await openRegular(file, flags, permissions, await blocking?.at(file));
+  if (mode !== 'read') verifyLocation(opened.fd, file, mode);
+  return opened;
 }
 
 /**
@@ -191,15 +196,22 @@ async function isFile(path: string): Promise<boolean> {
   }
 }
 
-function openRegular(file: string, flags: number, permissions = 0o666): Promise<number> {
-  return new Promise((resolve, reject) => {
-    open(fs.nativePath(file), flags, permissions, (error, fd) => {
-      if (error !== null) return reject(error);
-      if (fstatSync(fd).isFile()) return resolve(fd);
-      const message = `A file is needed at ${file}, where a folder or device is now. Move it, or choose another folder.`;
-      close(fd, () => reject(new HostError('unsafe-path', message)));
-    });
-  });
+const openInPool = promisify(open);
+
+async function openRegular(
+  file: string,
+  flags: number,
+  permissions = 0o666,
+  blocking?: BlockingIo,
+): Promise<OpenFile> {
+  const args = [fs.nativePath(file), flags, permissions] as const;
+  const fd = blocking ? blocking.run(0, () => openSync(...args)) : await openInPool(...args);
+  if (fstatSync(fd).isFile()) return { fd, blocking };
+  await new Promise((resolve) => close(fd, resolve));
+  throw new HostError(
+    'unsafe-path',
+    `A file is needed at ${file}, where a folder or device is now. Move it, or choose another folder.`,
+  );
 }
 
 /**

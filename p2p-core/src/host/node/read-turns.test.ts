@@ -4,7 +4,7 @@ import type { TcpConnection } from '../host.ts';
 import { createNodeHost } from './index.ts';
 
 test('timers still fire while peers send faster than the process can handle', async () => {
-  const host = createNodeHost({ workers: 1 });
+  const host = createNodeHost();
   let reads = 0;
   const listener = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, () => ({
     onBytes: (view) => {
@@ -30,7 +30,7 @@ test('timers still fire while peers send faster than the process can handle', as
 });
 
 test('a connection that uses up every turn does not starve the others', async () => {
-  const host = createNodeHost({ workers: 1 });
+  const host = createNodeHost();
   const newcomerRead = Promise.withResolvers<number>();
   const sockets: Socket[] = [];
   let busyReads = 0;
@@ -57,7 +57,7 @@ test('a connection that uses up every turn does not starve the others', async ()
 });
 
 test('timers still fire while many connections resume their input', async () => {
-  const host = createNodeHost({ workers: 1 });
+  const host = createNodeHost();
   const held: TcpConnection[] = [];
   let consumed = 0;
   const listener = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, (connection) => ({
@@ -89,7 +89,7 @@ test('timers still fire while many connections resume their input', async () => 
 });
 
 test('input takes only its share of the time, also over new connections', async () => {
-  const host = createNodeHost({ workers: 1, inputShare: 0.25 });
+  const host = createNodeHost({ inputShare: 0.25 });
   let busyMs = 0;
   const listener = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, () => ({
     onBytes: (view) => {
@@ -122,7 +122,7 @@ test('input takes only its share of the time, also over new connections', async 
 test.each([1, 0.5])(
   'several busy connections do not starve a later one, at a share of %s',
   async (inputShare) => {
-    const host = createNodeHost({ workers: 1, inputShare });
+    const host = createNodeHost({ inputShare });
     const laterRead = Promise.withResolvers<number>();
     let [accepted, busyReads] = [0, 0];
     const listener = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, () => {
@@ -148,7 +148,7 @@ test.each([1, 0.5])(
 );
 
 test('two busy connections do not take all turns from the other busy ones', async () => {
-  const host = createNodeHost({ workers: 1 });
+  const host = createNodeHost();
   const readers: TcpConnection[] = [];
   const listener = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, (connection) => ({
     onBytes: (view) => {

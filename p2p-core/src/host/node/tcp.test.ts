@@ -16,7 +16,7 @@ const LOOPBACK = '127.0.0.1';
 let host: NodeHost;
 
 beforeEach(() => {
-  host = createNodeHost({ workers: 1 });
+  host = createNodeHost();
 });
 afterEach(() => host.close());
 

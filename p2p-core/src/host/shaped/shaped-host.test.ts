@@ -14,7 +14,7 @@ import { ShapedHost } from './index.ts';
 describeHost('ShapedHost over NodeHost', async () => {
   const uncaught: unknown[] = [];
   const directory = await mkdtemp(join(tmpdir(), 'skep-shaped-'));
-  const hosts = [0, 1].map(() => createNodeHost({ onUncaught: (error) => uncaught.push(error), workers: 1 }));
+  const hosts = [0, 1].map(() => createNodeHost({ onUncaught: (error) => uncaught.push(error) }));
   const makeMachine = async (index: number) => ({
     host: new ShapedHost(hosts[index]!),
     address: '127.0.0.1',
@@ -37,7 +37,7 @@ let far: ShapedHost;
 const LOOPBACK = '127.0.0.1';
 
 beforeEach(() => {
-  nodes = [0, 1].map(() => createNodeHost({ workers: 1 }));
+  nodes = [0, 1].map(() => createNodeHost());
   [near, far] = nodes.map((node) => new ShapedHost(node)) as [ShapedHost, ShapedHost];
 });
 afterEach(async () => {
