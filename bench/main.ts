@@ -11,6 +11,22 @@ interface Benchmark {
 }
 
 const benchmarks: Readonly<Record<string, Benchmark>> = {
+  create: {
+    description: 'time to create a torrent of 4 GiB, compared with mktorrent',
+    options: '[--mib N] [--rounds N] [--dir DIR] [--json]',
+  },
+  dht: {
+    description: 'answers and lookups per second of one DHT node, compared with npm `bittorrent-dht`',
+    options: '[--seconds N] [--rounds N] [--json]',
+  },
+  idle: {
+    description: 'start time, memory and processor time of 100 idle seeds and of a cluster of 35 nodes',
+    options: '[--seconds N] [--json]',
+  },
+  tiny: {
+    description: 'time to download 3,000 tiny files, compared with cp',
+    options: '[--files N] [--rounds N] [--dir DIR] [--json]',
+  },
   dashboard: {
     description:
       'size, first picture, frame time and memory of the dashboard with 1,000 nodes (needs Chromium)',
@@ -46,11 +62,11 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     options: '[--rounds N]',
   },
   swarm: {
-    description: '256 MiB from one seed to eight leeches, compared with aria2 and libtorrent',
+    description: '256 MiB from one seed to eight leeches, compared with aria2, libtorrent and qBittorrent',
     options: '[--mib N] [--rounds N] [--dir DIR] [--json]',
   },
   transfer: {
-    description: '1 GiB from `skep seed` to `skep get`, compared with aria2 and libtorrent',
+    description: '1 GiB from `skep seed` to `skep get`, compared with the same clients',
     options: '[--mib N] [--rounds N] [--dir DIR] [--json]',
   },
 };

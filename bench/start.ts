@@ -2,20 +2,18 @@
  * Compares startup times with plain Node. Measures the CPU time until `skep get` connects and until an agent
  * listens. Linux only, because it reads /proc.
  */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { spawn, spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { bundleAgent } from '../control-api/src/launchers/process-agent.ts';
-import { median } from './measure.ts';
+import { median, skepProgram as skep, threadSecondsOf } from './measure.ts';
 
 const { values } = parseArgs({ options: { rounds: { type: 'string', default: '10' } } });
 const rounds = Number(values.rounds);
-const root = join(import.meta.dirname, '..');
-const skep = join(root, 'cli/bin/skep.js');
 const infoHash = 'a'.repeat(40);
 const scratch = mkdtempSync(join(tmpdir(), 'skep-bench-start-'));
 const env = { ...process.env, SKEP_OFFLINE: '1', SKEP_STATE: join(scratch, 'state') };
@@ -30,15 +28,6 @@ function wallMs(args: readonly string[]): number {
   return performance.now() - startedMs;
 }
 
-/** CPU time that all threads of a process have used so far, in milliseconds. */
-function cpuMs({ pid }: ChildProcess): number {
-  const threads = readdirSync(`/proc/${pid}/task`);
-  const nanoseconds = threads.map((thread) =>
-    Number(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8').split(' ')[0]),
-  );
-  return nanoseconds.reduce((sum, each) => sum + each, 0) / 1e6;
-}
-
 async function getUntilConnected(): Promise<number> {
   const server = createServer();
   server.listen(0, '127.0.0.1');
@@ -50,7 +39,7 @@ async function getUntilConnected(): Promise<number> {
     stdio: 'ignore',
   });
   const socket = await new Promise<{ destroy(): void }>((resolve) => server.once('connection', resolve));
-  const spentMs = cpuMs(child);
+  const spentMs = threadSecondsOf(child.pid!) * 1_000;
   // Use SIGINT, so that Node writes its compile cache for the next round before it exits.
   child.kill('SIGINT');
   await new Promise((resolve) => child.once('exit', resolve));
@@ -89,7 +78,7 @@ async function agentUntilListening(round: number): Promise<number> {
   while (!(await accepts(port))) {
     if (child.exitCode !== null) throw new Error(`the agent exited with ${child.exitCode}`);
   }
-  const spentMs = cpuMs(child);
+  const spentMs = threadSecondsOf(child.pid!) * 1_000;
   // Let the first agent write the compile cache for later rounds.
   if (round === 0) await sleep(3_000);
   child.kill('SIGKILL');

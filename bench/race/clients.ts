@@ -1,15 +1,15 @@
 /** Starts each BitTorrent client as a seed or a leech on loopback, over TCP and without the DHT. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
 import { isRunnable, waitForPort } from '../../test/interop/clients/client.ts';
+import { skepProgram } from '../measure.ts';
 import type { BenchTracker } from '../tracker.ts';
 
 export const HOST = '127.0.0.1';
 export const NAME = 'content';
 const python = '/usr/bin/python3';
-const skepProgram = fileURLToPath(new URL('../../cli/bin/skep.js', import.meta.url));
 
 export interface Job {
   readonly torrent: string;
@@ -23,6 +23,8 @@ export interface Client {
   readonly name: string;
   /** True if the client has no option for a peer address. */
   readonly needsTracker: boolean;
+  /** The signal that ends a complete download, if the client cannot exit by itself. */
+  readonly endSignal?: NodeJS.Signals;
   version(): string;
   isInstalled(): boolean;
   /** Seeds `job.directory`. Resolves when the content is verified and available. */
@@ -73,8 +75,22 @@ const libtorrent: Client = {
   get: (job, seedPort) => startLibtorrent(job, seedPort),
 };
 
+const qbittorrent: Client = {
+  name: 'qbittorrent',
+  needsTracker: true,
+  endSignal: 'SIGKILL',
+  version: () => outputOf('qbittorrent-nox', '--version').replace('qBittorrent v', ''),
+  isInstalled: () => isRunnable('qbittorrent-nox', '--version'),
+  async seed(job, tracker) {
+    const child = startQbittorrent(job, { endsWhenComplete: false });
+    await tracker.seedAnnounced;
+    return child;
+  },
+  get: (job) => startQbittorrent(job, { endsWhenComplete: true }),
+};
+
 /** Skep comes first. */
-export const clients = [skep, aria2, libtorrent];
+export const clients = [skep, aria2, libtorrent, qbittorrent];
 
 function startSkep({ stateDirectory, port }: Job, args: readonly string[]): ChildProcess {
   const listen = ['--host', HOST, '--port', String(port), '--no-dht', '--no-lsd', '--json'];
@@ -103,6 +119,39 @@ function startLibtorrent({ torrent, directory, port }: Job, peerPort: number): C
   return spawn(python, [script, torrent, directory, String(port), String(peerPort)], {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
+}
+
+function startQbittorrent(job: Job, { endsWhenComplete }: { endsWhenComplete: boolean }): ChildProcess {
+  const settings = String.raw`[LegalNotice]
+Accepted=true
+[Meta]
+MigrationVersion=4
+[Network]
+PortForwardingEnabled=false
+[AutoRun]
+enabled=${endsWhenComplete}
+program=sh -c \"kill -9 $PPID\"
+[BitTorrent]
+Session\InterfaceAddress=${HOST}
+Session\Port=${job.port}
+Session\BTProtocol=TCP
+Session\Encryption=2
+Session\DHTEnabled=false
+Session\LSDEnabled=false
+Session\MultiConnectionsPerIp=true
+Session\QueueingSystemEnabled=false
+[Preferences]
+Connection\ResolvePeerCountries=false
+WebUI\Enabled=false
+WebUI\Address=127.0.0.2
+WebUI\Port=${job.port}
+WebUI\UseUPnP=false
+`;
+  const folder = join(job.stateDirectory, 'qBittorrent/config');
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(join(folder, 'qBittorrent.conf'), settings);
+  const args = [`--profile=${job.stateDirectory}`, `--save-path=${job.directory}`, job.torrent];
+  return spawn('qbittorrent-nox', args, { stdio: 'ignore' });
 }
 
 /** Resolves with the first line of output. Rejects if the process exits before that. */

@@ -1,5 +1,5 @@
 /**
- * Compares Skep, aria2 and libtorrent on the same work. All use the same disk and verify every piece. They take
+ * Compares Skep with other clients on the same work. All use the same disk and verify every piece. They take
  * turns, so that background load affects them equally.
  */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
@@ -79,5 +79,5 @@ function mediansOf(rounds: readonly Round[]): Round {
 
 function row(name: string, { seconds, cpuSeconds, memoryMegabytes }: Round): string {
   const fixed = (value: number, digits: number) => value.toFixed(digits).padStart(6);
-  return `${name.padEnd(10)} ${fixed(seconds, 2)} s ${fixed(cpuSeconds, 2)} s CPU ${fixed(memoryMegabytes, 0)} MB`;
+  return `${name.padEnd(11)} ${fixed(seconds, 2)} s ${fixed(cpuSeconds, 2)} s CPU ${fixed(memoryMegabytes, 0)} MB`;
 }

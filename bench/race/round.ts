@@ -1,11 +1,11 @@
 /** Runs one seed and its leeches of one client, and measures their processes through /proc. */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { encodeMetainfo, type Metainfo } from '@skep/p2p-core/metainfo';
 import { freePort, killAndWait } from '../../test/interop/clients/client.ts';
-import { sha256Of } from '../measure.ts';
+import { cpuSecondsOf, peakMegabytesOf, sha256Of } from '../measure.ts';
 import { startTracker } from '../tracker.ts';
 import { type Client, HOST, type Job, NAME } from './clients.ts';
 
@@ -28,8 +28,8 @@ export interface Round {
   readonly memoryMegabytes: number;
 }
 
-const ticksPerSecond = 100;
 const memoryPollMs = 50;
+const isRunning = ({ exitCode, signalCode }: ChildProcess) => exitCode === null && signalCode === null;
 
 /** Rejects if a client fails, or if a copy differs from the source. */
 export async function runRound(client: Client, work: Work): Promise<Round> {
@@ -51,7 +51,10 @@ export async function runRound(client: Client, work: Work): Promise<Round> {
   const running: ChildProcess[] = [];
   let memoryMegabytes = 0;
   const readMemory = () => {
-    memoryMegabytes = Math.max(memoryMegabytes, ...running.map(peakMegabytesOf));
+    memoryMegabytes = Math.max(
+      memoryMegabytes,
+      ...running.filter(isRunning).map(({ pid }) => peakMegabytesOf(pid!)),
+    );
   };
   const timer = setInterval(readMemory, memoryPollMs);
   try {
@@ -65,8 +68,9 @@ export async function runRound(client: Client, work: Work): Promise<Round> {
     await Promise.all(
       leeches.map(async (leech) => {
         leech.stdout?.resume();
-        const [code] = await once(leech, 'exit');
-        if (code !== 0) throw new Error(`${client.name}: a download exited with ${code}`);
+        const [code, signal] = await once(leech, 'exit');
+        if (code !== 0 && signal !== client.endSignal)
+          throw new Error(`${client.name}: a download exited with ${code ?? signal}`);
       }),
     );
     const seconds = (performance.now() - start.ms) / 1_000;
@@ -80,18 +84,4 @@ export async function runRound(client: Client, work: Work): Promise<Round> {
     await tracker.stop();
     rmSync(scratch, { recursive: true });
   }
-}
-
-/** User and system time. `children` counts only those that have exited. See proc_pid_stat(5). */
-function cpuSecondsOf(pid: number | 'self', whose: 'own' | 'children'): number {
-  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1)!.split(' ');
-  const at = whose === 'own' ? 11 : 13;
-  return (Number(fields[at]) + Number(fields[at + 1])) / ticksPerSecond;
-}
-
-function peakMegabytesOf({ pid, exitCode, signalCode }: ChildProcess): number {
-  if (exitCode !== null || signalCode !== null) return 0;
-  // A process that has exited, but is not yet reaped, has no such line.
-  const kibibytes = /^VmHWM:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 0;
-  return (Number(kibibytes) * 1_024) / 1e6;
 }
