@@ -48,6 +48,11 @@ it('the contract imports only types from p2p-core', () => {
   expect(sources.filter((path) => path.startsWith('contract/') && importsCode(path))).toEqual([]);
 });
 
+it('the agent imports code only from single modules of the contract, so that it starts quickly', () => {
+  const importsAll = (path: string) => /^import (?!type )[^;]*'@skep\/contract';/m.test(read(path));
+  expect(sources.filter((path) => path.startsWith('node-agent/') && importsAll(path))).toEqual([]);
+});
+
 it('no source file has more than 500 lines', () => {
   expect(sources.filter((path) => read(path).split('\n').length > 500)).toEqual([]);
 });

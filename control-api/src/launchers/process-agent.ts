@@ -26,6 +26,8 @@ async function bundle(directory: string): Promise<string> {
     outdir: directory,
     outExtension: { '.js': '.cjs' },
     ...{ bundle: true, platform: 'node', target: 'node24', format: 'cjs', logLevel: 'silent', write: false },
+    // Each agent keeps the program's text in memory. Names stay, for stack traces.
+    ...{ minifyWhitespace: true, lineLimit: 120, legalComments: 'none' },
     // The output is CommonJS, which starts about 20 ms faster than an ES module but has no `import.meta`.
     define: { 'import.meta.url': 'moduleUrl' },
     banner: { js: "const moduleUrl = require('node:url').pathToFileURL(__filename).href;" },

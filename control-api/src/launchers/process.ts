@@ -10,8 +10,9 @@
 import { spawn } from 'node:child_process';
 import { closeSync, fstatSync, openSync, readFileSync, readSync, writeFileSync } from 'node:fs';
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
+import { availableParallelism } from 'node:os';
 import type { AgentConfig, ClientSupport } from '@skep/contract';
-import type { Address, Host, Timer } from '@skep/p2p-core/host';
+import { type Address, type Host, Semaphore, type Timer } from '@skep/p2p-core/host';
 import {
   identifyProcess,
   isAlive,
@@ -70,6 +71,8 @@ const claimPollMs = 5;
 const claimTimeoutMs = 15_000;
 const logCheckEveryPolls = 40;
 const ownerOnly = 0o600;
+/** V8 would let its space for new objects grow to dozens of MB in each agent. */
+const agentFlags = ['--max-semi-space-size=2'];
 
 export class ProcessLauncher implements Launcher {
   readonly hasExtraAddresses = true;
@@ -82,6 +85,8 @@ export class ProcessLauncher implements Launcher {
   readonly #children = new Map<string, Set<ProcessIdentity>>();
   /** Serializes the operations on each token. */
   readonly #queue = new KeyedQueue();
+  /** Agents that start later find the compiled code of the first ones in Node's cache. */
+  readonly #starts = new Semaphore(2 * availableParallelism());
   #polls = 0;
   #timer: Timer | undefined;
 
@@ -122,7 +127,7 @@ export class ProcessLauncher implements Launcher {
       }
       if (typeof known === 'object') return this.#adopt(machine, known);
       await this.#prepare(request);
-      const claimed = await this.#spawn(machine);
+      const claimed = await this.#starts.run(() => this.#spawn(machine));
       return this.#adopt(machine, claimed);
     });
   }
@@ -221,7 +226,7 @@ export class ProcessLauncher implements Launcher {
   async #spawn(machine: MachineRef): Promise<ProcessIdentity> {
     const program = await this.#options.agentProgram;
     const log = openSync(this.#directories.log(machine), 'a', ownerOnly);
-    const child = spawn(process.execPath, [program], {
+    const child = spawn(process.execPath, [...agentFlags, program], {
       cwd: this.#directories.machine(machine),
       detached: true,
       stdio: ['ignore', log, log],

@@ -1,5 +1,6 @@
 /** Holds torrents in the agent's own BitTorrent node, and hashes completed content. */
-import { rateLimitsOf, type TorrentHolding } from '@skep/contract';
+import type { TorrentHolding } from '@skep/contract';
+import { rateLimitsOf } from '@skep/contract/cluster';
 import type { Node, Torrent } from '@skep/p2p-core';
 import { type Host, sleep } from '@skep/p2p-core/host';
 import { DiskCheck } from '../clients/disk-check.ts';

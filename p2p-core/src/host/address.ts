@@ -7,6 +7,8 @@
 import type { Address } from './host.ts';
 
 const MAPPED_IPV4_PREFIX = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
+/** Rejects leading zeros: some parsers read them as octal and others as decimal. */
+const IPV4 = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)\.){3}(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)$/;
 
 /**
  * Parses an IP literal into 4 or 16 bytes. Returns undefined if it is invalid or has a scope (`%eth0`) or
@@ -18,8 +20,8 @@ export function parseIp(host: string): Uint8Array | undefined {
 
 /** Returns the IP version, or undefined if `host` is not an IP literal. */
 export function addressFamily(host: string): 4 | 6 | undefined {
-  const bytes = parseIp(host);
-  return bytes === undefined ? undefined : bytes.length === 4 ? 4 : 6;
+  if (IPV4.test(host)) return 4;
+  return host.includes(':') && parseIpv6(host) !== undefined ? 6 : undefined;
 }
 
 /** Formats 4 or 16 bytes as a canonical IP literal. Throws RangeError for any other length. */
@@ -81,15 +83,7 @@ export function decodeCompactAddresses(bytes: Uint8Array, family: 4 | 6): Addres
 }
 
 function parseIpv4(text: string): Uint8Array | undefined {
-  const parts = text.split('.');
-  if (parts.length !== 4) return undefined;
-  const bytes = new Uint8Array(4);
-  for (const [index, part] of parts.entries()) {
-    // Reject leading zeros: some parsers read them as octal and others as decimal.
-    if (!/^(0|[1-9][0-9]{0,2})$/.test(part) || Number(part) > 255) return undefined;
-    bytes[index] = Number(part);
-  }
-  return bytes;
+  return IPV4.test(text) ? new Uint8Array(text.split('.').map(Number)) : undefined;
 }
 
 function parseIpv6(text: string): Uint8Array | undefined {

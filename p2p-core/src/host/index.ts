@@ -6,6 +6,7 @@ export * from './math.ts';
 export * from './random.ts';
 export * from './random-stream.ts';
 export { relativeTarget } from './relative-target.ts';
+export { Semaphore } from './semaphore.ts';
 export * from './sleep.ts';
 export * from './spare-addresses.ts';
 export * from './sql.ts';

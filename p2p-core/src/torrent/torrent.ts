@@ -5,7 +5,7 @@
  * States: checking → (metadata → checking →) downloading → seeding → stopped. A failure leads to `error`, and
  * `resume` recovers from it.
  */
-import type { Address, HostError, Timer } from '../host/host.ts';
+import type { Address, HostError } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import { encodeHaves, type Handshake } from '../wire/peer-messages.ts';
 import { Checkpoints } from './checkpoints.ts';
@@ -31,13 +31,10 @@ import {
   type TorrentStatus,
 } from './status.ts';
 import { Swarm, type SwarmEvents } from './swarm.ts';
+import { Ticker } from './ticker.ts';
 import type { TorrentComponents, TorrentOptions } from './torrent-options.ts';
 import { Transfer } from './transfer.ts';
 import { Waiters } from './waiters.ts';
-
-const TICK_MS = 1_000;
-/** Interval between checks for silent or unneeded connections, and for changes to a seed's files. */
-const CHECK_INTERVAL_MS = 5_000;
 
 export class Torrent implements PeerSwarm {
   readonly infoHash: Uint8Array;
@@ -56,8 +53,7 @@ export class Torrent implements PeerSwarm {
   #transfer: Transfer | undefined;
   #transferSinceMs = 0;
   readonly #sources = new Map<PeerSourceKind, PeerSource>();
-  #tickTimer: Timer | undefined;
-  #nextCheckMs = 0;
+  readonly #ticker: Ticker;
   /** Set once the torrent starts to fetch metadata or transfer pieces. */
   #acceptsPeers = false;
   /** The startup work that `stop` waits for. Never rejects. */
@@ -71,6 +67,7 @@ export class Torrent implements PeerSwarm {
     this.#parts = components;
     this.#options = options;
     this.#content = new LocalContent(host, options);
+    this.#ticker = new Ticker(host.clock, (nowMs, isCheckDue) => this.#tick(nowMs, isCheckDue));
     this.#checkpoints = new Checkpoints({
       clock: host.clock,
       save: (isLast) => this.#checkpoint(isLast),
@@ -131,7 +128,7 @@ export class Torrent implements PeerSwarm {
 
   /**
    * Resolves with the first status that meets `condition`. Checks after each state change, after each piece,
-   * and every second. Rejects with a TorrentError if the torrent fails or stops first.
+   * and at least every 5 s. Rejects with a TorrentError if the torrent fails or stops first.
    */
   waitFor(condition: (status: TorrentStatus) => boolean): Promise<TorrentStatus> {
     return this.#waiters.add(condition);
@@ -159,7 +156,7 @@ export class Torrent implements PeerSwarm {
 
   /** Starts the torrent. Call it once. Failures appear in the status. */
   start(): void {
-    this.#tickTimer = this.#parts.host.clock.setTimer(TICK_MS, () => this.#tick());
+    this.#ticker.wake();
     this.#starting = this.#guard(() => this.#begin());
   }
 
@@ -255,7 +252,7 @@ export class Torrent implements PeerSwarm {
   }
 
   async #stop(): Promise<void> {
-    this.#tickTimer?.cancel();
+    this.#ticker.stop();
     const sourceStops = [...this.#sources.values()].map((source) => source.stop().catch(() => undefined));
     this.#swarm.closeAll('The torrent was stopped.');
     this.#transfer?.close();
@@ -301,12 +298,8 @@ export class Torrent implements PeerSwarm {
     updateSources(this.#sources, sources, feed, this.#content.info?.private === true);
   }
 
-  #tick(): void {
-    const { clock } = this.#parts.host;
-    const nowMs = clock.now();
-    this.#tickTimer = clock.setTimer(TICK_MS, () => this.#tick());
-    if (nowMs >= this.#nextCheckMs) {
-      this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS;
+  #tick(nowMs: number, isCheckDue: boolean): boolean {
+    if (isCheckDue) {
       for (const peer of this.#swarm.peers) peer.connection.tick(nowMs);
       if (this.#state === 'seeding') {
         this.#disconnectSeeds();
@@ -319,6 +312,7 @@ export class Torrent implements PeerSwarm {
     this.#swarm.tick(nowMs);
     this.#checkpoints.tick(nowMs);
     this.#waiters.notify();
+    return this.#state === 'seeding' && this.#swarm.peers.size === 0;
   }
 
   #addToBook(addresses: readonly Address[]): void {
@@ -330,6 +324,7 @@ export class Torrent implements PeerSwarm {
   }
 
   #introduce(peer: Peer): void {
+    this.#ticker.wake();
     this.#parts.reputation.ownAddress = { ...peer.connection.tcp.local, port: this.#parts.listenPort };
     greet(peer, this.#greeting(), this.#transfer?.store.have);
     this.#transfer?.join(peer);

@@ -16,10 +16,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { codeOf, pattern } from '../compliance/probe.ts';
+import { Semaphore } from '../semaphore.ts';
 import { PiecePool, type PooledPiece, ReadBuffers } from './buffers.ts';
 import { type ContentContext, FILE_TASKS, NodeContent } from './content.ts';
 import { OpenFiles } from './open-files.ts';
-import { Semaphore } from './semaphore.ts';
 
 let directory: string;
 let context: ContentContext;

@@ -13,6 +13,7 @@ import type {
   Protection,
 } from '../host.ts';
 import { DIGEST_BYTES, HostError } from '../host.ts';
+import type { Semaphore } from '../semaphore.ts';
 import type { BlockingIo } from './blocking-io.ts';
 import { PooledPiece, type ReadBuffers } from './buffers.ts';
 import { checkDistinct } from './distinct-files.ts';
@@ -25,7 +26,6 @@ import * as fs from './fs.ts';
 import { hashInWorker } from './hash-workers.ts';
 import { closeFile, type OpenFile, type OpenFiles } from './open-files.ts';
 import { type CheckedFolders, linkBelow, type OpenMode, openBelow } from './paths.ts';
-import type { Semaphore } from './semaphore.ts';
 import { syncDirectories } from './sync-directories.ts';
 import { removeStaleCopies, replaceByCopy } from './temporary-copies.ts';
 

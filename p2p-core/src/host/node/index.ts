@@ -10,6 +10,7 @@ import type {
   HttpServerOptions,
   Payload,
 } from '../host.ts';
+import { Semaphore } from '../semaphore.ts';
 import { BlockingIo } from './blocking-io.ts';
 import { PiecePool, PooledPiece, ReadBuffers } from './buffers.ts';
 import { type Guard, NodeClock, nodeCompute, nodeRandom } from './clock.ts';
@@ -22,7 +23,6 @@ import { NodeNetwork } from './network.ts';
 import { isOffline, publicAddresses } from './offline.ts';
 import { OpenFiles } from './open-files.ts';
 import { ReadTurns } from './read-turns.ts';
-import { Semaphore } from './semaphore.ts';
 import type { TcpContext } from './tcp.ts';
 
 export { isOffline } from './offline.ts';

@@ -128,7 +128,7 @@ export class NodeNetwork implements Network {
         if (closed || addressFamily(to.host) !== family || !(to.port > 0 && to.port < 65536)) return;
         // Offline, only `joinMulticast` may send to groups, because it keeps the packets on this computer.
         if (!isGroup && this.#context.blockList !== undefined && isMulticast(to.host)) return;
-        socket.send(Buffer.from(message), to.port, to.host, () => {});
+        socket.send(Buffer.from(message), to.port, to.host);
       },
       ...(known && { setKnownSenders: (senders) => known.set(closed ? [] : senders) }),
       close,

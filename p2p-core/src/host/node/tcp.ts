@@ -392,6 +392,8 @@ export function listening(server: Server, local: Address): Promise<void> {
 
 /** Returns the canonical form of an address: unwraps IPv4-mapped addresses and removes the scope. */
 export function plainAddress(host: string, port: number): Address {
+  // The system's IPv4 addresses are already canonical.
+  if (!host.includes(':')) return { host, port };
   const bytes = parseIp(host.replace(/%.*$/, ''));
   return { host: bytes === undefined ? host : formatIp(bytes), port };
 }
