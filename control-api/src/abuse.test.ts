@@ -163,7 +163,7 @@ it('rejects a torrent with too many files', async () => {
 
 function postReport(body: unknown) {
   const headers = { authorization: `Bearer ${peer.token}` };
-  const init = { method: 'POST', headers, body: JSON.stringify(body) };
+  const init = { method: 'POST', headers, body: typeof body === 'string' ? body : JSON.stringify(body) };
   const request = new Request('http://10.9.9.9/v1/clusters/bees/reports', init);
   return world.api.handler(request, { host: '127.0.0.1', port: 1 });
 }
@@ -182,6 +182,8 @@ it('does not list the errors of a large invalid report', async () => {
 
 it('rejects a value that makes the validator throw as a bad request', async () => {
   expect((await postReport({ revision: { length: { toString: 1 } } })).status).toBe(400);
+  const nested = '['.repeat(5_000) + ']'.repeat(5_000);
+  expect((await postReport(`{"revision":{"length":${nested}}}`)).status).toBe(400);
 });
 
 it.each(['/v1/clusters/%ffx', '/healthz?%ff', `/healthz?${'a&'.repeat(2_000)}`])(

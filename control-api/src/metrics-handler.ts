@@ -8,7 +8,7 @@ import { clusterView, faultView, redeploymentView, reportedTorrentView } from '.
 
 export function createMetricsHandler(components: HandlerComponents): Handlers['getMetrics'] {
   const { clusters, liveness, swarmWatch, reports } = components;
-  const recent = new RecentHealings(components.journal);
+  const recent = new RecentHealings(components.journal, components.host.clock);
 
   const detailOf = async (record: ClusterRecord, infoHash = '') => {
     if (!record.torrents.has(infoHash)) return undefined;

@@ -1,11 +1,13 @@
 /** Derives a cluster's healings from its journal, in the same way as the dashboard. */
 import { type ClusterEvent, eventKinds, isRingEvent } from '@skep/contract';
 import { type Healing, storyOf } from '@skep/contract/story';
+import type { Clock } from '@skep/p2p-core/host';
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Journal } from './ports/journal.ts';
 
 const maxEvents = 10_000;
-const pageLength = 500;
+/** A page blocks the main thread, and a hostile peer's events can have 45 kB each. */
+const pageLength = 100;
 const ownKinds = new Set<string>(eventKinds);
 
 /** The events of peers say nothing about healing, and a hostile peer can make them large. */
@@ -13,10 +15,12 @@ const isUseful = ({ kind }: ClusterEvent) => ownKinds.has(kind) || isRingEvent(k
 
 export class RecentHealings {
   readonly #journal: Journal;
+  readonly #clock: Clock;
   /** The result of the previous call, so that the next call reads only newer events. */
   readonly #known = new WeakMap<ClusterRecord, { after: number; events: readonly ClusterEvent[] }>();
 
-  constructor(journal: Journal) {
+  constructor(journal: Journal, clock: Clock) {
+    this.#clock = clock;
     this.#journal = journal;
   }
 
@@ -29,6 +33,7 @@ export class RecentHealings {
       const page = await this.#journal.read(record.uid, after, pageLength);
       events = [...events, ...page.filter(isUseful)].slice(-maxEvents);
       after = page.at(-1)?.sequence ?? sequence;
+      if (after < sequence) await new Promise<void>((next) => this.#clock.setTimer(0, next));
     }
     this.#known.set(record, { after, events });
     const timed = events.map((event) => ({ ...event, atMs: event.happenedAtMs ?? event.atMs }));

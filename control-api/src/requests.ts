@@ -61,8 +61,8 @@ function parseBody(schema: z.ZodType, bytes: Uint8Array, limits: BodyLimits): un
     return checked('body', schema, value);
   } catch (error) {
     limits.charge?.(invalidBodyCostBytes);
-    // Zod throws for some values, such as an object whose `length` cannot become a number.
-    throw error instanceof TypeError ? invalid() : error;
+    // Zod throws for some values, such as an object whose `length` is deeply nested or cannot become a number.
+    throw error instanceof TypeError || error instanceof RangeError ? invalid() : error;
   }
 }
 

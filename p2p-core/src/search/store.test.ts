@@ -7,6 +7,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { createNodeHost } from '../host/node/index.ts';
 import { type IndexStore, openIndexStore } from './store.ts';
 import { decodeRows, encodeRows, infoNamed, rowOf } from './testing/index.ts';
+import { parseQuery } from './words.ts';
 
 const HOUR_MS = 3_600_000;
 const START = { store: '', after: 0 };
@@ -23,7 +24,8 @@ async function start(...names: string[]) {
     now: () => hours.now * HOUR_MS,
     wallTime: () => (hours.now + hours.skew) * HOUR_MS,
   };
-  const open = (name = 'index') => openIndexStore({ ...host, clock }, join(directory, name));
+  const open = (name = 'index', options = {}) =>
+    openIndexStore({ ...host, clock }, join(directory, name), options);
   const store = await open();
   await store.add(named(...names));
   return { store, open, hours, directory };
@@ -194,4 +196,19 @@ it('searches a file from before the table `terms` existed', async () => {
   file.exec('DROP TABLE terms');
   file.close();
   expect(found(await open(), 'preci')).toEqual(['precious']);
+});
+
+it('completes only the first words of a prefix that occurs too often to read', async () => {
+  const { open } = await start();
+  const store = await open('crowded', { maxPrefixMatches: 30 });
+  const names = Array.from({ length: 40 }, (_, at) => `linux${100 + at}`);
+  await store.add(named('linux', ...names));
+  expect(found(store, 'linux')).toEqual(['linux', ...names.slice(0, 17)].reverse());
+  expect(found(store, 'linux139')).toEqual(['linux139']);
+});
+
+it('limits the words that camel case adds to a query', () => {
+  const letters = [...'bcdefghijklmnopq'];
+  const query = [...'ABCDEFG'].map((first) => letters.map((letter) => first + letter).join('')).join(' ');
+  expect(parseQuery(query).match(/"\w+"/g)!.length).toBeLessThanOrEqual(32);
 });

@@ -50,6 +50,8 @@ const SCHEMA = [
 export interface IndexStoreOptions {
   /** @default 1,000,000 */
   readonly maxRows?: number | undefined;
+  /** The most occurrences of a long prefix that a search reads. They block the main thread. @default 200,000 */
+  readonly maxPrefixMatches?: number;
 }
 
 /** A change to merge. Without `row`, it can only renew a row that the store has. */
@@ -105,6 +107,7 @@ export class IndexStore {
   readonly #compute: Compute;
   readonly #uid: string;
   readonly #maxRows: number;
+  readonly #maxPrefixMatches: number;
   readonly #now: () => number;
   #rowCount: number;
   #sweptAt: number;
@@ -115,6 +118,7 @@ export class IndexStore {
     this.#compute = host.compute;
     this.#uid = toHex(host.random.bytes(UID_BYTES));
     this.#maxRows = options.maxRows ?? 1_000_000;
+    this.#maxPrefixMatches = options.maxPrefixMatches ?? 200_000;
     // Read the time of day only once, so that a clock that jumps cannot expire the rows of a running store.
     const originMs = host.clock.wallTime() - host.clock.now();
     this.#now = () => Math.floor(originMs + host.clock.now());
@@ -156,7 +160,8 @@ export class IndexStore {
 
   /**
    * Lists the longer words that start with `prefix`, if they are few. FTS5 reads all matches of a long prefix, but
-   * only the newest matches of a whole word.
+   * only the newest matches of a whole word. If the matches are too many to read, lists only the first words, as
+   * Elasticsearch's `max_expansions` does.
    */
   #completionsOf(prefix: string): string[] | undefined {
     if ([...prefix].length <= MAX_INDEXED_PREFIX) return undefined;
@@ -167,7 +172,11 @@ export class IndexStore {
       if (typeof next !== 'string' || !next.startsWith(prefix)) return words;
       words.push(next);
     }
-    return undefined;
+    const isTooCommon = this.#database.read(
+      'SELECT 1 FROM terms WHERE term >= ? AND term <= ? LIMIT 1 OFFSET ?',
+      ...[prefix, `${prefix}\u{10ffff}`, this.#maxPrefixMatches],
+    );
+    return isTooCommon.length > 0 ? words : undefined;
   }
 
   /** Replaces the list of torrents that searches hide. Their rows stay, so an operator can undo a block. */

@@ -6,6 +6,8 @@ const MAX_QUERY_WORDS = 8;
 const MAX_QUERY_LENGTH = 256;
 /** A pasted file name counts as one word, but has many terms. A search uses only this many. */
 const MAX_TERMS = 16;
+/** The parts of all terms together. A search may have to follow each part through the whole index. */
+const MAX_PARTS = 16;
 /** Splits camel case, and Chinese characters, which have no spaces between them. */
 const PART_BOUNDARY = /(?<=[\p{Ll}\d])(?=\p{Lu})|(?<=\p{Lu})(?=\p{Lu}\p{Ll})|(?=\p{sc=Han})|(?<=\p{sc=Han})/u;
 
@@ -31,7 +33,7 @@ export function wordsOf({ name, fileNames }: IndexRow): string {
  * Turns a query into an FTS5 expression. All words must match, and the last one may be a prefix. Throws
  * IndexError `bad-query` unless the query has 1 to 8 words and at most 256 characters.
  *
- * `completionsOf` may list all indexed words that start with a prefix. The expression then names them instead.
+ * `completionsOf` may list the indexed words that start with a prefix. The expression then names them instead.
  */
 export function parseQuery(query: string, completionsOf?: (prefix: string) => string[] | undefined): string {
   if (query.length > MAX_QUERY_LENGTH || query.trim().split(/\s+/).length > MAX_QUERY_WORDS)
@@ -47,10 +49,12 @@ export function parseQuery(query: string, completionsOf?: (prefix: string) => st
     const completions = completionsOf?.(foldCase(word));
     return completions ? `(${[word, ...completions].map(quote).join(' OR ')})` : `${quote(word)}*`;
   };
+  let partsLeft = MAX_PARTS;
   const expressions = terms.map((term, index) => {
     const quoteLast = index === terms.length - 1 ? quotePrefix : quote;
-    const parts = [...new Set(term.split(PART_BOUNDARY).map(foldCase))].slice(0, MAX_TERMS);
-    if (parts.length === 1) return quoteLast(term);
+    const parts = [...new Set(term.split(PART_BOUNDARY).map(foldCase))].slice(0, partsLeft);
+    if (parts.length <= 1) return quoteLast(term);
+    partsLeft -= parts.length;
     const allParts = [...parts.slice(0, -1).map(quote), quoteLast(parts.at(-1)!)].join(' AND ');
     return `(${quoteLast(term)} OR (${allParts}))`;
   });
