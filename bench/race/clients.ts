@@ -122,6 +122,7 @@ function startLibtorrent({ torrent, directory, port }: Job, peerPort: number): C
 }
 
 function startQbittorrent(job: Job, { endsWhenComplete }: { endsWhenComplete: boolean }): ChildProcess {
+  const pidFile = join(job.stateDirectory, 'pid');
   const settings = String.raw`[LegalNotice]
 Accepted=true
 [Meta]
@@ -130,7 +131,7 @@ MigrationVersion=4
 PortForwardingEnabled=false
 [AutoRun]
 enabled=${endsWhenComplete}
-program=sh -c \"kill -9 $PPID\"
+program=pkill -9 -F ${pidFile}
 [BitTorrent]
 Session\InterfaceAddress=${HOST}
 Session\Port=${job.port}
@@ -151,7 +152,9 @@ WebUI\UseUPnP=false
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, 'qBittorrent.conf'), settings);
   const args = [`--profile=${job.stateDirectory}`, `--save-path=${job.directory}`, job.torrent];
-  return spawn('qbittorrent-nox', args, { stdio: 'ignore' });
+  const child = spawn('qbittorrent-nox', args, { stdio: 'ignore' });
+  writeFileSync(pidFile, String(child.pid));
+  return child;
 }
 
 /** Resolves with the first line of output. Rejects if the process exits before that. */

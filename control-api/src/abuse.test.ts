@@ -182,8 +182,11 @@ it('does not list the errors of a large invalid report', async () => {
 
 it('rejects a value that makes the validator throw as a bad request', async () => {
   expect((await postReport({ revision: { length: { toString: 1 } } })).status).toBe(400);
-  const nested = '['.repeat(5_000) + ']'.repeat(5_000);
-  expect((await postReport(`{"revision":{"length":${nested}}}`)).status).toBe(400);
+});
+
+it('rejects a value that overflows the stack of the validator as a bad request', async () => {
+  const nested = '['.repeat(19_000) + ']'.repeat(19_000);
+  expect((await postReport(`{"machine":{"slot":{"length":${nested}}}}`)).status).toBe(400);
 });
 
 it.each(['/v1/clusters/%ffx', '/healthz?%ff', `/healthz?${'a&'.repeat(2_000)}`])(
