@@ -57,6 +57,19 @@ export function withTransport(host: Host, transport: Transport): Host {
   };
 }
 
+/** Adds the data path to one open stream. Pass the stream's events to the result. */
+export function overStream(
+  host: Host,
+  stream: ByteStream,
+  handler: TcpHandler,
+): TcpConnection & StreamHandler {
+  return new StreamConnection(
+    host,
+    () => stream,
+    () => handler,
+  );
+}
+
 const READ_BYTES = 256 * 2 ** 10;
 
 /** Adjacent blocks that are read from disk together. */
@@ -220,23 +233,25 @@ class StreamConnection implements TcpConnection, StreamHandler {
 
   #read({ content, blocks, offset, length }: BlockRun): void {
     this.#isReading = true;
-    content.read(offset, length).then(
-      (bytes) => {
-        if (this.#state === 'destroyed') return;
-        const parts = blocks.flatMap((block) => {
-          const start = block.offset - offset;
-          return [block.header, bytes.subarray(start, start + block.length)];
-        });
-        this.#queue.unshift(concatBytes(parts));
-        this.#isReading = false;
-        this.#flush();
-      },
-      (error: HostError) =>
-        this.#later(() => {
-          this.#handler.onReadError?.(error);
-          this.destroy(error);
-        }),
-    );
+    content
+      .read(offset, length, () => this.#state === 'destroyed')
+      .then(
+        (bytes) => {
+          if (this.#state === 'destroyed') return;
+          const parts = blocks.flatMap((block) => {
+            const start = block.offset - offset;
+            return [block.header, bytes.subarray(start, start + block.length)];
+          });
+          this.#queue.unshift(concatBytes(parts));
+          this.#isReading = false;
+          this.#flush();
+        },
+        (error: HostError) =>
+          this.#later(() => {
+            this.#handler.onReadError?.(error);
+            this.destroy(error);
+          }),
+      );
   }
 
   /** Calls the handler from a timer, so that its calls never nest and the Host reports its exceptions. */

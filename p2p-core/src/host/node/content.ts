@@ -101,11 +101,13 @@ export class NodeContent implements Content {
     this.#run(() => this.#readSpans(span, views)).then(() => done(), done);
   }
 
-  read(offset: number, length: number): Promise<Uint8Array> {
-    return new Promise((resolve, reject) => {
+  read(offset: number, length: number, isCancelled?: () => boolean): Promise<Uint8Array> {
+    return this.#context.buffers.turns.run(async () => {
+      if (isCancelled?.()) throw new HostError('closed', 'the read was cancelled');
       this.checkRange(offset, length);
       const bytes = new Uint8Array(length);
-      this.readInto([bytes], offset, length, (error) => (error ? reject(error) : resolve(bytes)));
+      await this.#run(() => this.#readSpans(spansOf(this.#files, offset, length), [bytes]));
+      return bytes;
     });
   }
 

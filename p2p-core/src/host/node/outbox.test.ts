@@ -45,3 +45,31 @@ test('one-byte blocks fill the queue before their buffers use more than twice th
     ]);
   expect(bufferBytes).toBeLessThanOrEqual(2 * HIGH_WATER_BYTES);
 });
+
+test('connections that request blocks and hang up leave no backlog of reads', async () => {
+  const reads: (() => void)[] = [];
+  const content = {
+    checkRange() {},
+    readInto: (...args: unknown[]) => reads.push(args.at(-1) as () => void),
+  };
+  const buffers = new ReadBuffers();
+  let writes = 0;
+  const request = () => {
+    const outbox = new Outbox(
+      { write: () => void writes++, drained() {}, readFailed() {}, emptied() {} },
+      buffers,
+    );
+    outbox.sendBlocks(content as unknown as NodeContent, [
+      { header: new Uint8Array(13), offset: 0, length: 1 },
+    ]);
+    return outbox;
+  };
+  for (let count = 0; count < 1_000; count++) request().stop();
+  request();
+  for (const done of reads) {
+    done();
+    await new Promise(setImmediate);
+  }
+  expect(reads.length).toBeLessThan(20);
+  expect(writes).toBe(1);
+});

@@ -157,13 +157,17 @@ export class Outbox {
       if (entry.kind === 'segment') {
         if (this.#readAheadBytes > 0 && this.#readAheadBytes + entry.costBytes > READ_AHEAD_BYTES) return;
         this.#readAheadBytes += entry.costBytes;
-        this.#read(entry);
+        void this.#buffers.turns.run(() => new Promise<void>((end) => this.#read(entry, end)));
       }
       this.#readHead++;
     }
   }
 
-  #read(segment: Segment): void {
+  #read(segment: Segment, endTurn: () => void): void {
+    if (this.#stopped) {
+      endTurn();
+      return;
+    }
     const buffer = this.#buffers.take(segment.length);
     segment.buffer = buffer;
     let waiting = 1;
@@ -171,6 +175,7 @@ export class Outbox {
     const done = (error?: unknown): void => {
       failure ??= error;
       if (--waiting > 0) return;
+      endTurn();
       if (this.#stopped) this.#buffers.recycle(buffer);
       else if (failure !== undefined) this.#sink.readFailed(failure);
       else {
