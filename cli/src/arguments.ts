@@ -91,7 +91,7 @@ export function parseHttpUrl(text: string): string {
 export function parseTracker(given: string): string {
   const text = repairUrl(given.trim());
   if (!/^[a-z]+:\/\/[^/]/i.test(text) || parseUrl(text) === null)
-    throw new InvalidArgumentError('Use a URL such as http://HOST/announce.');
+    throw new InvalidArgumentError('Use a URL such as http://HOST/announce or udp://HOST:PORT.');
   return text;
 }
 

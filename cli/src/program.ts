@@ -47,6 +47,7 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
     seed: async () => (await import('./commands/seed.ts')).seedCommand,
     get: async () => (await import('./commands/get.ts')).getCommand,
     ui: async () => (await import('./commands/ui.ts')).uiCommand,
+    tracker: async () => (await import('./commands/tracker.ts')).trackerCommand,
     dht: async () => (await import('./commands/dht.ts')).dhtCommand,
   },
   'This computer:': {

@@ -56,7 +56,7 @@ machines replaced, up to a budget.
     [Python bindings, browser playground], [Works], [Tested, but not measured in this report],
     [Deployment on AWS], [Unproven], [Passes tests against emulators only],
     [Warm spares], [Removed], [Too little gain for their code],
-    [Use in the public network], [Incomplete], [No UDP trackers, encryption, peer exchange or uTP],
+    [Use in the public network], [Incomplete], [No uTP, v2 torrents, web seeds or port mapping],
   ),
   caption: [The planned features.],
 ) <features>

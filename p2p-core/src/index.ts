@@ -1,3 +1,4 @@
+export type { EncryptionPolicy } from './encryption/connector.ts';
 export * from './host/index.ts';
 export * from './node.ts';
 export * from './torrent/choke-policy.ts';

@@ -328,8 +328,8 @@ test('contacts one tracker per tier, and every tracker from the user', async () 
 });
 
 test('contacts the supported trackers after 60 unsupported ones', async () => {
-  const udp = Array.from({ length: 60 }, (_, index) => [`udp://t${index}`]);
-  expect(await trackersAsked([...udp, ['http://last']], ['http://mine'], 2)).toEqual(['last', 'mine']);
+  const others = Array.from({ length: 60 }, (_, index) => [`wss://t${index}`]);
+  expect(await trackersAsked([...others, ['http://last']], ['http://mine'], 2)).toEqual(['last', 'mine']);
 });
 
 test('contacts every tracker in a long list', async () => {

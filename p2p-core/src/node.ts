@@ -16,12 +16,14 @@ import { dhtSource } from './discovery/dht-source.ts';
 import { LocalDiscovery } from './discovery/local/index.ts';
 import { resolvePeer } from './discovery/resolve-peer.ts';
 import { trackerSource } from './discovery/tracker-source.ts';
+import { Connector, type EncryptionPolicy } from './encryption/connector.ts';
 import { addressFamily } from './host/address.ts';
 import {
   type Address,
   type Host,
   HostError,
   type TcpConnection,
+  type TcpHandler,
   type TcpListener,
   type Timer,
 } from './host/host.ts';
@@ -33,6 +35,7 @@ import { type ChokePolicy, defaultChokePolicy } from './torrent/choke-policy.ts'
 import type { Extension } from './torrent/extensions/extension.ts';
 import { BUILT_IN_EXTENSIONS } from './torrent/extensions/index.ts';
 import { skCredit } from './torrent/extensions/sk-credit.ts';
+import { utPex } from './torrent/extensions/ut-pex.ts';
 import { PeerConnection } from './torrent/peer-connection.ts';
 import { PeerQuota } from './torrent/peer-quota.ts';
 import { PieceBudget } from './torrent/piece-budget.ts';
@@ -52,6 +55,10 @@ export interface NodeOptions {
   readonly dht?: DhtChoice | false;
   /** Find peers in the local network by multicast (BEP 14). @default false */
   readonly localDiscovery?: boolean;
+  /** Tell peers about each other (BEP 11). @default false */
+  readonly peerExchange?: boolean;
+  /** Whether peer connections use message stream encryption. @default 'off' */
+  readonly encryption?: EncryptionPolicy;
   /** Payload rate limits for all torrents together. @default unlimited */
   readonly uploadBytesPerSecond?: number;
   readonly downloadBytesPerSecond?: number;
@@ -169,6 +176,7 @@ class TorrentNode implements Node {
   readonly #host: Host;
   readonly #options: NodeOptions;
   readonly #extensions: readonly Extension[];
+  readonly #connector: Connector;
   readonly #supports: HandshakeFlags;
   readonly #uploadLimit: TokenBucket;
   readonly #downloadLimit: TokenBucket;
@@ -186,11 +194,13 @@ class TorrentNode implements Node {
     this.#host = host;
     this.#options = options;
     this.#peerQuota = new PeerQuota(options.maxPeers ?? DEFAULT_MAX_PEERS);
+    this.#connector = new Connector(host, options.encryption ?? 'off');
     const policy = policyOf(options);
     this.reputation = new Reputation({ clock: host.clock, policy });
     this.#extensions = [
       ...BUILT_IN_EXTENSIONS,
       ...(policy.usesShares ? [skCredit(this.reputation)] : []),
+      ...(options.peerExchange ? [utPex] : []),
       ...(options.extensions ?? []),
     ];
     for (const [name, { length }] of Map.groupBy(this.#extensions, ({ name }) => name))
@@ -293,12 +303,13 @@ class TorrentNode implements Node {
         supports: this.#supports,
         listenPort: this.listen.port,
         clientName: CLIENT_NAME,
+        connector: this.#connector,
         uploadLimit: this.#uploadLimit,
         downloadLimit: this.#downloadLimit,
         peerQuota: this.#peerQuota,
         pieceBudget: this.#pieceBudget,
         sources: [
-          ...tiers.map((tier) => trackerSource(this.#host, [tier])),
+          ...tiers.map((tier) => trackerSource(this.#host, [tier], this.listen.host)),
           ...(dht === undefined ? [] : [dhtSource(dht)]),
           ...(this.#localDiscovery === undefined ? [] : [this.#localDiscovery]),
         ],
@@ -323,6 +334,7 @@ class TorrentNode implements Node {
       },
     );
     this.torrents.set(key, torrent);
+    this.#connector.serve(infoHash);
     torrent.start();
     const isCancelled = () => this.torrents.get(key) !== torrent;
     const namedPeers = peers.filter((peer) => !isLiteral(peer));
@@ -337,7 +349,10 @@ class TorrentNode implements Node {
       // Keep the entry until the state is deleted, so that the torrent cannot be added again too early.
       await (keepState ? torrent.stop() : torrent.remove());
     } finally {
-      if (this.torrents.get(key) === torrent) this.torrents.delete(key);
+      if (this.torrents.get(key) === torrent) {
+        this.torrents.delete(key);
+        this.#connector.forget(torrent.infoHash);
+      }
     }
   }
 
@@ -366,7 +381,7 @@ class TorrentNode implements Node {
     this.torrents.clear();
   }
 
-  #accept(tcp: TcpConnection): PeerConnection {
+  #accept(tcp: TcpConnection): TcpHandler {
     const connection = new PeerConnection(this.#host, {
       peerId: this.peerId,
       supports: this.#supports,
@@ -379,17 +394,17 @@ class TorrentNode implements Node {
       },
       onEnd: (ended) => this.#pendingConnections.delete(ended),
     });
-    connection.attach(tcp);
+    const handler = this.#connector.accept(tcp, connection);
     if (this.#options.acceptsConnections === false) {
       connection.close('The node accepts no connections.');
-      return connection;
+      return handler;
     }
     this.#pendingConnections.add(connection);
     if (this.#pendingConnections.size > MAX_PENDING_CONNECTIONS || this.#closing !== undefined) {
       const [oldest] = this.#pendingConnections;
       oldest!.close('Too many connections are waiting for a handshake.');
     }
-    return connection;
+    return handler;
   }
 
   /** The node can start without this state, so a failed write must not prevent closing. */
@@ -418,6 +433,6 @@ function trackerTiers(
   const single = [...new Set([...named, ...ofMagnet])];
   const others = ofTorrent.map((tier) => tier.filter((url) => !single.includes(url)));
   const tiers = [...single.map((url) => [url]), ...others.filter((tier) => tier.length > 0)];
-  const isUsable = (tier: readonly string[]) => tier.some((url) => /^https?:/i.test(url));
+  const isUsable = (tier: readonly string[]) => tier.some((url) => /^(https?|udp):/i.test(url));
   return [...tiers.filter(isUsable), ...tiers.filter((tier) => !isUsable(tier))];
 }

@@ -1,19 +1,21 @@
 /**
  * Transfers content in both directions between the `skep` CLI and other BitTorrent clients. The peers find
- * each other by direct address, through a tracker, or through a DHT with two Skep bootstrap nodes.
+ * each other by direct address, through an HTTP or UDP tracker, or through a DHT with two Skep bootstrap nodes.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { createNode, type Node } from '@skep/p2p-core';
+import { fromHex } from '@skep/p2p-core/bytes';
 import { createDht, type Dht } from '@skep/p2p-core/discovery/dht';
+import { scrape } from '@skep/p2p-core/discovery/tracker';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { startCli } from 'skep/testing';
-import { afterAll, beforeAll, describe, expect, type TestContext, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, type TestContext, test, vi } from 'vitest';
 import { runsAll } from '../thorough.ts';
 import { aria2 } from './clients/aria2.ts';
-import { type Client, freePort, waitForPort } from './clients/client.ts';
+import { type Client, type ClientJob, freePort, waitForPort } from './clients/client.ts';
 import { libtorrent } from './clients/libtorrent.ts';
 import { openTestNetwork } from './clients/network.ts';
 import { opentracker } from './clients/opentracker.ts';
@@ -21,7 +23,13 @@ import { transmission } from './clients/transmission.ts';
 
 /** Covers a short last piece, file boundaries inside pieces, an empty file and a one-byte file. */
 const FILES = { 'a.bin': 1_500_017, 'sub/b.bin': 400_001, 'sub/empty': 0, 'sub/deeper/c': 1 };
-const METHODS = ['.torrent and a direct peer', '.torrent and a tracker', 'magnet and the DHT'] as const;
+const ENCRYPTED = "magnet, Skep's UDP tracker and required encryption";
+const METHODS = [
+  '.torrent and a direct peer',
+  '.torrent and a tracker',
+  'magnet and the DHT',
+  ENCRYPTED,
+] as const;
 type Method = (typeof METHODS)[number];
 /** Transmission is slow to search the DHT and to start transfers. */
 const TIMEOUT_MS = 300_000;
@@ -119,16 +127,23 @@ class Fixture {
       const waitForSeed = () => tracker.waitForSeed();
       return { file, forLeech: file, skepArgs: ['--no-dht'], client: { port }, waitForSeed };
     }
+    if (method === ENCRYPTED) {
+      const { urls } = JSON.parse(await this.skep('tracker', '--host', host, '--port', '0').line());
+      await create('--tracker', urls[0], '--force');
+      const hasSeed = async () => (await scrape(nodeHost, urls[1], fromHex(infoHash)!)).seeds > 0;
+      return {
+        ...{ file, forLeech: `${magnet}&tr=${encodeURIComponent(urls[0])}`, skepArgs: ['--no-dht'] },
+        client: { port, hasUdpTracker: true, encryption: 'require' as const },
+        waitForSeed: () => vi.waitUntil(hasSeed, { timeout: TIMEOUT_MS, interval: 200 }),
+      };
+    }
     const addresses = bootstrapNodes.map(({ listen }) => `${listen.host}:${listen.port}`);
     const skepArgs = addresses.flatMap((address) => ['--dht-bootstrap', address]);
     const client = { port, dhtNode: bootstrapNodes[0]!.listen };
     return { file, forLeech: magnet, skepArgs, client, waitForSeed: async () => {} };
   }
 
-  async start(
-    client: Client,
-    job: { torrent: string; directory: string; port: number; dhtNode?: Node['listen'] },
-  ) {
+  async start(client: Client, job: Omit<ClientJob, 'host' | 'commandPrefix' | 'stateDirectory'>) {
     const stateDirectory = join(this.directory, 'client');
     mkdirSync(stateDirectory);
     const running = await client.start({

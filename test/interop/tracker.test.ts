@@ -5,14 +5,15 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { toHex } from '@skep/p2p-core/bytes';
-import { announce } from '@skep/p2p-core/discovery/tracker';
-import type { Http } from '@skep/p2p-core/host';
-import { afterEach, expect, test } from 'vitest';
+import { announce, scrape } from '@skep/p2p-core/discovery/tracker';
+import { createNodeHost } from '@skep/p2p-core/host/node';
+import { afterAll, afterEach, expect, test } from 'vitest';
 
 const isMissing = spawnSync('opentracker', ['-h']).error !== undefined;
 const mayBeMissing = process.env.SKEP_TEST_ALL !== '1';
 
-const http = { fetch: (url, init) => fetch(url, { signal: init?.signal }) } as Pick<Http, 'fetch'> as Http;
+const host = createNodeHost();
+afterAll(() => host.close());
 
 const cleanups: (() => void | Promise<void>)[] = [];
 afterEach(async () => {
@@ -44,8 +45,8 @@ async function startTracker(infoHash: Uint8Array): Promise<string> {
   const url = `http://127.0.0.1:${port}/announce`;
   for (let attempt = 0; ; attempt++) {
     try {
-      await announce(http, url, announceOf(infoHash, 9, 1));
-      await announce(http, url, { ...announceOf(infoHash, 9, 1), event: 'stopped' });
+      await announce(host, url, announceOf(infoHash, 9, 1));
+      await announce(host, url, { ...announceOf(infoHash, 9, 1), event: 'stopped' });
       return url;
     } catch (error) {
       if (attempt === 100) throw error;
@@ -70,24 +71,25 @@ const announceOf = (infoHash: Uint8Array, port: number, leftBytes: number) => ({
   leftBytes,
 });
 
-test.skipIf(isMissing && mayBeMissing)(
-  'opentracker returns a seed to a leech until the seed stops',
-  async () => {
+test.skipIf(isMissing && mayBeMissing).each(['http', 'udp'])(
+  'opentracker returns a seed to a leech over %s until the seed stops',
+  async (scheme) => {
     const infoHash = Uint8Array.from({ length: 20 }, (_, index) => 0xff - index * 11);
-    const url = await startTracker(infoHash);
+    const url = (await startTracker(infoHash)).replace('http', scheme);
 
-    const seed = await announce(http, url, { ...announceOf(infoHash, 7001, 0), event: 'started' });
+    const seed = await announce(host, url, { ...announceOf(infoHash, 7001, 0), event: 'started' });
     expect(seed.intervalMs).toBeGreaterThan(0);
-    const leech = await announce(http, url, {
+    const leech = await announce(host, url, {
       ...announceOf(infoHash, 7002, 5),
       event: 'started',
       peersWanted: 10,
     });
     expect(leech.peers).toContainEqual({ host: '127.0.0.1', port: 7001 });
     expect(leech).toMatchObject({ seeds: 1, leeches: 1 });
+    expect(await scrape(host, url, infoHash)).toEqual({ seeds: 1, leeches: 1, downloads: 0 });
 
-    await announce(http, url, { ...announceOf(infoHash, 7001, 0), event: 'stopped' });
-    const after = await announce(http, url, announceOf(infoHash, 7002, 5));
+    await announce(host, url, { ...announceOf(infoHash, 7001, 0), event: 'stopped' });
+    const after = await announce(host, url, announceOf(infoHash, 7002, 5));
     expect(after.peers).not.toContainEqual({ host: '127.0.0.1', port: 7001 });
     expect(after.seeds).toBe(0);
   },

@@ -10,7 +10,7 @@ import { exitCodeHelp, exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 import { aborted } from '../timing.ts';
 import { bootstrapNodes } from './torrent-options.ts';
-import { checkNames, readTorrentSource } from './torrent-source.ts';
+import { checkNames, infoHashOf, readTorrentSource } from './torrent-source.ts';
 
 interface LookupFlags {
   readonly dhtBootstrap?: readonly Address[];
@@ -42,7 +42,7 @@ async function lookUp(context: Context, torrent: string, flags: LookupFlags): Pr
   const source = await readTorrentSource(host, torrent);
   if (source.kind === 'metainfo' && source.metainfo.info.private)
     throw usageError('This torrent is private, so it must not use the DHT. Ask its tracker for peers.');
-  const { infoHash } = source.kind === 'magnet' ? source.magnet : source.metainfo.info;
+  const infoHash = infoHashOf(source);
   const bootstrap = bootstrapNodes(env, flags);
   if (bootstrap.length === 0)
     throw usageError('SKEP_OFFLINE disables the public DHT. Name a node with --dht-bootstrap.');

@@ -23,7 +23,7 @@ import { reporterFor, showUntilEnd, torrentFailure } from './seed.ts';
 import { watchDisk } from './slow-disk.ts';
 import { type NodeFlags, openNode, withNodeOptions } from './torrent-options.ts';
 import type { ProblemReporter } from './torrent-problems.ts';
-import { checkNames, noteWarnings, readTorrentSource } from './torrent-source.ts';
+import { checkNames, infoHashOf, noteWarnings, readTorrentSource } from './torrent-source.ts';
 
 interface GetFlags extends NodeFlags {
   readonly output?: string;
@@ -57,7 +57,7 @@ async function get(context: Context, text: string, flags: GetFlags): Promise<num
   if (source.kind === 'magnet') checkNames(context, source.magnet.peers, 'the magnet link');
   await requireDirectory(host, folder);
   const isPrivate = source.kind === 'metainfo' && source.metainfo.info.private;
-  const infoHash = source.kind === 'magnet' ? source.magnet.infoHash : source.metainfo.info.infoHash;
+  const infoHash = infoHashOf(source);
   const resume = resumeDirectory(host, env, infoHash, realPath(folder));
   await requireState(host, resume);
   const node = await openNode(context, flags, isPrivate);

@@ -1,8 +1,8 @@
 /** Options and node setup that `skep seed` and `skep get` share. */
-import { createNode, type Node } from '@skep/p2p-core';
+import { createNode, type EncryptionPolicy, type Node } from '@skep/p2p-core';
 import { addressFamily } from '@skep/p2p-core/host';
 import { createNodeHost, isOffline } from '@skep/p2p-core/host/node';
-import { type Command, InvalidArgumentError } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import {
   collected,
   type HostAndPort,
@@ -25,6 +25,9 @@ export interface NodeFlags {
   readonly dht: boolean;
   /** False with --no-lsd. */
   readonly lsd: boolean;
+  /** False with --no-pex. */
+  readonly pex: boolean;
+  readonly encryption: EncryptionPolicy;
   readonly peer?: readonly HostAndPort[];
   readonly uploadLimit?: number;
   readonly downloadLimit?: number;
@@ -55,7 +58,16 @@ export function withNetworkOptions(command: Command): Command {
       collected(parseHostAndPort),
     )
     .option('--no-dht', 'disable the DHT')
-    .option('--no-lsd', 'disable peer discovery on the local network');
+    .option('--no-lsd', 'disable peer discovery on the local network')
+    .option('--no-pex', 'do not exchange addresses with peers')
+    .addOption(
+      new Option(
+        '--encryption <mode>',
+        'prefer hides the handshake if the peer can; require encrypts everything',
+      )
+        .choices(['prefer', 'require', 'off'])
+        .default('prefer'),
+    );
 }
 
 export function withLimitOptions(command: Command): Command {
@@ -91,6 +103,8 @@ export async function openNode(
       listen: { host: flags.host, port: flags.port },
       dht: flags.dht && !isPrivate ? { bootstrap } : false,
       localDiscovery: flags.lsd && !isPrivate,
+      peerExchange: flags.pex,
+      encryption: flags.encryption,
       ...(flags.uploadLimit ? { uploadBytesPerSecond: flags.uploadLimit } : {}),
       ...(flags.downloadLimit ? { downloadBytesPerSecond: flags.downloadLimit } : {}),
     },

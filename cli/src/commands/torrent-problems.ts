@@ -110,10 +110,7 @@ function peerProblem({ peers, trackers }: TorrentStatus, limits: SearchLimits): 
     [banned, 'sent damaged data (Skep will retry later)'],
     [refused, 'refused the connection'],
     [timeout, 'timed out'],
-    [
-      closed + reset,
-      'closed the connection (some accept only encrypted connections, which Skep does not support yet)',
-    ],
+    [closed + reset, 'closed the connection (they may lack this torrent, or not accept your --encryption)'],
     [protocol, 'violated the protocol or did not have this torrent'],
     [blocked, 'could not be reached (SKEP_OFFLINE blocks public addresses)'],
     [otherCount, 'could not be reached'],

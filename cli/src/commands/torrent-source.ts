@@ -21,6 +21,9 @@ export type TorrentSource =
   | { readonly kind: 'metainfo'; readonly metainfo: Metainfo }
   | { readonly kind: 'magnet'; readonly magnet: Magnet; readonly text: string };
 
+export const infoHashOf = (source: TorrentSource): Uint8Array =>
+  (source.kind === 'magnet' ? source.magnet : source.metainfo.info).infoHash;
+
 /** Prints the warnings from parsing or creating a torrent. */
 export function noteWarnings(output: Output, warnings: readonly string[]): void {
   for (const warning of warnings) output.note(`skep: ${printable(warning)}`);

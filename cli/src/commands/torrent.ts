@@ -11,6 +11,7 @@ import { CliError } from '../failure.ts';
 import { createBoard } from '../terminal/board.ts';
 import { formatBytes, printable } from '../terminal/format.ts';
 import { watchDisk } from './slow-disk.ts';
+import { scrapeCommand } from './torrent-scrape.ts';
 import { noteWarnings, readTorrentSource } from './torrent-source.ts';
 
 interface CreateFlags {
@@ -53,7 +54,8 @@ export function torrentCommand(perform: Perform): Command {
   return new Command('torrent')
     .description('Create and inspect .torrent files')
     .addCommand(create)
-    .addCommand(show);
+    .addCommand(show)
+    .addCommand(scrapeCommand(perform));
 }
 
 /** Creates the metainfo, and shows a progress bar while hashing. */

@@ -22,7 +22,7 @@ interface UiFlags extends NodeFlags {
   readonly ratio?: number;
 }
 
-const networkFlags = ['host', 'port', 'dhtBootstrap', 'dht', 'lsd'];
+const networkFlags = ['host', 'port', 'dhtBootstrap', 'dht', 'lsd', 'pex', 'encryption'];
 
 export function uiCommand(perform: Perform): Command {
   const ui = new Command('ui')
@@ -58,6 +58,8 @@ export function seedboxChoice(env: Context['env'], flags: NodeFlags): RunnerChoi
     listen: { host: flags.host, port: flags.port },
     dht: flags.dht && { bootstrap: bootstrapNodes(env, flags) },
     localDiscovery: flags.lsd,
+    peerExchange: flags.pex,
+    encryption: flags.encryption,
   });
   return { name: 'process', seedbox };
 }

@@ -16,6 +16,8 @@ const Network = z.object({
   listen: HostAndPort,
   dht: z.union([z.literal(false), z.object({ bootstrap: z.array(HostAndPort) })]),
   localDiscovery: z.boolean(),
+  peerExchange: z.boolean().default(true),
+  encryption: z.enum(['prefer', 'require', 'off']).default('prefer'),
 });
 
 /** Rejects with HostError if the seedbox cannot listen. */

@@ -37,7 +37,10 @@ export interface SeedboxOptions {
   readonly directory: string;
   /** The folder for downloads, until the settings name another. */
   readonly defaultFolder: string;
-  readonly network: Pick<NodeOptions, 'listen' | 'dht' | 'localDiscovery' | 'acceptsConnections'>;
+  readonly network: Pick<
+    NodeOptions,
+    'listen' | 'dht' | 'localDiscovery' | 'peerExchange' | 'encryption' | 'acceptsConnections'
+  >;
   readonly onError: (message: string) => void;
 }
 

@@ -4,6 +4,7 @@
  */
 import type { RunClient, ServeTracker } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
+import { infoHashesIn } from '@skep/p2p-core/discovery/tracker';
 import { type Host, sleep } from '@skep/p2p-core/host';
 import { encodeBencode } from '@skep/p2p-core/wire';
 
@@ -45,7 +46,7 @@ export class Tracker {
     if (action !== 'announce') return new Response(null, { status: 404 });
     const address = this.#addresses.get(passkey);
     if (address === undefined) return refuse('unknown passkey');
-    const swarm = this.#swarms.get(counted ?? infoHashIn(search));
+    const swarm = this.#swarms.get(counted ?? infoHashesIn(search).map(toHex)[0] ?? '');
     if (swarm === undefined) return refuse('unknown torrent');
     if (counted !== undefined) return Response.json(swarm.size);
     const port = Number(searchParams.get('port'));
@@ -83,14 +84,4 @@ export async function awaitSwarm(
     if (typeof peers === 'number' && peers >= minPeers) return;
     await sleep(host.clock, pollMs, signal);
   }
-}
-
-/** URLSearchParams cannot read the infohash, because it decodes the bytes as UTF-8. */
-function infoHashIn(query: string): string {
-  const parts = /[?&]info_hash=([^&]*)/.exec(query)?.[1]?.match(/%[0-9a-f]{2}|./gi) ?? [];
-  return toHex(
-    Uint8Array.from(parts, (part) =>
-      part.length === 3 ? Number.parseInt(part.slice(1), 16) : part.charCodeAt(0),
-    ),
-  );
 }

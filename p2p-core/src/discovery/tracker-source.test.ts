@@ -76,7 +76,7 @@ test('reports the state of each tracker without revealing secrets in its URL', a
   const fetch = async (url: string) => responses[new URL(url).hostname]!();
   const host = { ...createNodeHost(), http: { fetch } } as unknown as Host;
   const tiers = [
-    ['udp://user:secret@other:1/passkey'],
+    ['wss://user:secret@other:1/passkey'],
     ['http://user:sec/ret@broken/passkey'],
     ['http://user:secret@down/passkey'],
     ['http://strict:81/announce?passkey=0123456789abcdef'],
@@ -85,9 +85,9 @@ test('reports the state of each tracker without revealing secrets in its URL', a
   ];
   const source = start(host, tiers);
   await expect.poll(() => source.trackers?.()[4]?.state).toBe('working');
-  const unsupported = 'Skep can use only trackers with http and https URLs.';
+  const unsupported = 'Skep can use only trackers with http and https URLs, or udp URLs with a port.';
   expect(source.trackers?.()).toEqual([
-    { url: 'udp://other:1', state: 'unsupported', message: unsupported },
+    { url: 'wss://other:1', state: 'unsupported', message: unsupported },
     { url: 'unreadable URL', state: 'unsupported', message: unsupported },
     {
       url: 'http://down',

@@ -1,12 +1,14 @@
 /** Uses a torrent's trackers as a peer source. */
-import { addressFamily, hostOf, parseUrl, repairUrl } from '../host/address.ts';
+import { addressFamily, repairUrl } from '../host/address.ts';
 import type { Address, Host } from '../host/host.ts';
 import type { PeerSourceKind } from '../torrent/peer-source.ts';
 import type { TrackerStatus } from '../torrent/status.ts';
 import { resolvePeer } from './resolve-peer.ts';
 import {
   type AnnounceResponse,
-  isHttpTracker,
+  isSupportedTracker,
+  redactMessage,
+  redactUrl,
   TrackerAnnouncer,
   TrackerError,
   UNSUPPORTED,
@@ -15,8 +17,12 @@ import {
 /** Reported as `left` while the torrent's size is unknown. Reporting 0 would mark us as a seed. */
 const UNKNOWN_LEFT_BYTES = 16 * 1024;
 
-/** `tiers` holds groups of tracker URLs in order of priority (BEP 12). */
-export function trackerSource(host: Host, tiers: readonly (readonly string[])[]): PeerSourceKind {
+/** `tiers` holds groups of tracker URLs in order of priority (BEP 12). UDP announces come from `localHost`. */
+export function trackerSource(
+  host: Host,
+  tiers: readonly (readonly string[])[],
+  localHost?: string,
+): PeerSourceKind {
   const trackers = tiers.map((tier) => tier.map(repairUrl));
   return {
     isPublic: false,
@@ -27,6 +33,7 @@ export function trackerSource(host: Host, tiers: readonly (readonly string[])[])
         peerId: feed.peerId,
         port: feed.listenPort,
         trackers,
+        localHost,
         counts: () => {
           const { leftBytes = UNKNOWN_LEFT_BYTES, ...done } = feed.totals();
           return { ...done, leftBytes };
@@ -55,7 +62,7 @@ export function trackerSource(host: Host, tiers: readonly (readonly string[])[])
 }
 
 function initialState(url: string): TrackerStatus {
-  if (isHttpTracker(url)) return { url: redactUrl(url), state: 'waiting' };
+  if (isSupportedTracker(url)) return { url: redactUrl(url), state: 'waiting' };
   return { url: redactUrl(url), state: 'unsupported', message: UNSUPPORTED };
 }
 
@@ -71,25 +78,4 @@ function stateAfter(url: string, outcome: AnnounceResponse | TrackerError): Trac
     peers: outcome.peers.length,
     ...(message ? { message } : {}),
   };
-}
-
-/** Keeps only scheme, host and port. The other parts may identify an account on a private tracker. */
-function redactUrl(url: string): string {
-  const parsed = parseUrl(url);
-  return parsed?.host ? `${parsed.protocol}//${hostOf(parsed)}` : 'unreadable URL';
-}
-
-/**
- * Redacts credentials, because some trackers quote the request. Long path or query parts count as passkeys.
- */
-function redactMessage(url: string, message: string): string {
-  const parsed = parseUrl(url);
-  if (parsed === null) return message;
-  const keys = `${parsed.pathname}${parsed.search}`.split(/[/?&=]/).filter((part) => part.length >= 16);
-  const secrets = [parsed.username, parsed.password, ...keys].filter((part) => part !== '');
-  // A short user name may also be part of an ordinary word, so it must match a whole word.
-  const patterns = secrets.map((secret) =>
-    /^\w{1,3}$/.test(secret) ? new RegExp(`\\b${secret}\\b`, 'g') : secret,
-  );
-  return patterns.reduce<string>((text, pattern) => text.replaceAll(pattern, '…'), message);
 }

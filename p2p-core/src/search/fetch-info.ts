@@ -33,6 +33,7 @@ export function fetchInfo(
     infoHash,
     info: () => undefined,
     peers: () => [],
+    addPeers: () => {},
     provideInfo: (infoBytes) => {
       fetched = infoBytes;
       close();

@@ -117,7 +117,7 @@ export class PeerConnection implements TcpHandler {
     );
   }
 
-  /** Sets the TCP connection. Call this immediately after construction. */
+  /** Sets the connection. Call this immediately after construction. Encryption may replace it once. */
   attach(tcp: TcpConnection): void {
     this.#tcp = tcp;
   }

@@ -1,5 +1,6 @@
 /** Opens, accepts and deduplicates a torrent's connections. The torrent handles their messages. */
 import { equalBytes, toHex } from '../bytes.ts';
+import type { Connector } from '../encryption/connector.ts';
 import { isLoopback } from '../host/address.ts';
 import type { Address, Host } from '../host/host.ts';
 import { isLocalhost, peerNameOf } from '../reputation/peer-name.ts';
@@ -54,6 +55,7 @@ export class Swarm {
   readonly #byId = new Map<string, Peer>();
   readonly #host: Host;
   readonly #reputation: Reputation;
+  readonly #connector: Connector;
   readonly #quota: PeerQuota;
   readonly #events: SwarmEvents;
   readonly #options: SwarmOptions;
@@ -62,11 +64,18 @@ export class Swarm {
   #nextRebalanceMs = 0;
 
   constructor(
-    components: { host: Host; reputation: Reputation; quota: PeerQuota; events: SwarmEvents },
+    components: {
+      host: Host;
+      reputation: Reputation;
+      connector: Connector;
+      quota: PeerQuota;
+      events: SwarmEvents;
+    },
     options: SwarmOptions,
   ) {
     this.#host = components.host;
     this.#reputation = components.reputation;
+    this.#connector = components.connector;
     this.#quota = components.quota;
     this.#events = components.events;
     this.#options = options;
@@ -117,7 +126,7 @@ export class Swarm {
         },
       });
       this.#connecting.add(connection);
-      connection.attach(this.#host.net.connectTcp(address, connection, { timeoutMs: CONNECT_TIMEOUT_MS }));
+      this.#connector.connect(address, connection, infoHash, { timeoutMs: CONNECT_TIMEOUT_MS });
     }
   }
 

@@ -1,4 +1,5 @@
 /** Constructor arguments of `Torrent`. */
+import type { Connector } from '../encryption/connector.ts';
 import type { Address, Host } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import type { Reputation } from '../reputation/reputation.ts';
@@ -18,6 +19,7 @@ export interface TorrentComponents {
   readonly supports: HandshakeFlags;
   readonly listenPort: number;
   readonly clientName: string;
+  readonly connector: Connector;
   readonly uploadLimit: TokenBucket;
   readonly downloadLimit: TokenBucket;
   readonly peerQuota: PeerQuota;

@@ -95,11 +95,12 @@ export class Torrent implements PeerSwarm {
       infoHash: options.infoHash,
       info: () => this.#content.info,
       peers: () => this.#swarm.peers,
+      addPeers: (addresses) => this.addPeers(addresses),
       provideInfo: (infoBytes) => this.#onInfo(infoBytes),
     });
-    const { peerId, supports, reputation, peerQuota: quota } = components;
+    const { peerId, supports, reputation, connector, peerQuota: quota } = components;
     const { infoHash } = options;
-    this.#swarm = new Swarm({ host, reputation, quota, events }, { infoHash, peerId, supports });
+    this.#swarm = new Swarm({ host, reputation, connector, quota, events }, { infoHash, peerId, supports });
     this.#stats = new TorrentStats(
       {
         clock: host.clock,

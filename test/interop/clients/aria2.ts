@@ -9,14 +9,15 @@ export const aria2: Client = {
   start: async (job) => {
     const { torrent, directory, stateDirectory, host, port, dhtNode } = job;
     const rpcPort = await freePort('127.0.0.1');
-    const dht = dhtNode
-      ? [
-          '--enable-dht=true',
-          `--dht-listen-port=${port}`,
-          `--dht-entry-point=${dhtNode.host}:${dhtNode.port}`,
-          `--dht-file-path=${stateDirectory}/dht.dat`,
-        ]
-      : ['--enable-dht=false'];
+    const dht =
+      dhtNode || job.hasUdpTracker
+        ? [
+            '--enable-dht=true',
+            `--dht-listen-port=${port}`,
+            ...(dhtNode ? [`--dht-entry-point=${dhtNode.host}:${dhtNode.port}`] : []),
+            `--dht-file-path=${stateDirectory}/dht.dat`,
+          ]
+        : ['--enable-dht=false'];
     const child = spawnClient(
       job,
       'aria2c',
@@ -36,6 +37,7 @@ export const aria2: Client = {
         '--follow-torrent=mem',
         '--bt-tracker-connect-timeout=5',
         `--dir=${directory}`,
+        `--bt-force-encryption=${job.encryption === 'require'}`,
         ...dht,
         torrent,
       ],

@@ -18,6 +18,10 @@ export interface ClientJob {
   readonly dhtNode?: { readonly host: string; readonly port: number };
   /** Find peers by multicast (BEP 14). Only libtorrent does this. @default false */
   readonly localDiscovery?: boolean;
+  /** aria2 uses UDP trackers only if its DHT is enabled. @default false */
+  readonly hasUdpTracker?: boolean;
+  /** `require` accepts only streams that are fully encrypted. @default the client's own default */
+  readonly encryption?: 'require';
 }
 
 export interface RunningClient {

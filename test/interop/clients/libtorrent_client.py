@@ -26,6 +26,9 @@ session = lt.session(
         "min_reconnect_time": 1,
     }
 )
+if job.get("encryption") == "require":
+    forced = int(lt.enc_policy.forced)
+    session.apply_settings({"in_enc_policy": forced, "out_enc_policy": forced, "allowed_enc_level": int(lt.enc_level.rc4)})
 if job["torrent"].startswith("magnet:"):
     params = lt.parse_magnet_uri(job["torrent"])
 else:

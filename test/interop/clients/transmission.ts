@@ -16,6 +16,7 @@ export const transmission: Client = {
       'bind-address-ipv4': host,
       'dht-enabled': dhtNode !== undefined,
       'download-dir': directory,
+      encryption: job.encryption === 'require' ? 2 : 1,
       'lpd-enabled': false,
       'peer-port': port,
       'pex-enabled': false,

@@ -10,7 +10,7 @@
  */
 import type { Random } from '../../host/host.ts';
 import { shuffle } from '../../host/random.ts';
-import type { AnnounceEvent } from './http-tracker.ts';
+import type { AnnounceEvent } from './messages.ts';
 
 /** An announce to send. Pass the same object to `succeeded` or `failed`. */
 export interface Announce {

@@ -2,7 +2,8 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { HostError, type Http } from '../../host/host.ts';
 import { type EncodableValue, encodeBencode } from '../../wire/bencode.ts';
-import { announce, announceUrl, parseAnnounceResponse, TrackerError } from './http-tracker.ts';
+import { announceOverHttp as announce, announceUrl, parseAnnounceResponse } from './http-tracker.ts';
+import { TrackerError } from './messages.ts';
 
 const infoHash = Uint8Array.from({ length: 20 }, (_, index) => index * 13);
 const peerId = new TextEncoder().encode('-SK0001-~._ab%&=+ :/');

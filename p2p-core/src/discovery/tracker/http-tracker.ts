@@ -1,10 +1,10 @@
 /**
- * Sends one announce to an HTTP tracker (BEP 3; compact peer lists from BEP 23 and BEP 7). Trackers are
- * untrusted, so the response size is limited and every field is validated.
+ * Sends one announce or scrape to an HTTP tracker (BEP 3, 48; compact peer lists from BEP 23 and 7). Trackers
+ * are untrusted, so the response size is limited and every field is validated.
  */
 import { concatBytes } from '../../bytes.ts';
 import { decodeCompactAddresses, formatIp, isHostName, parseIp, parseUrl } from '../../host/address.ts';
-import { type Address, HostError, type HostErrorCode, type Http } from '../../host/host.ts';
+import type { Address, Http } from '../../host/host.ts';
 import {
   type BencodeDict,
   type BencodeValue,
@@ -15,58 +15,20 @@ import {
   listOf,
   textOf,
 } from '../../wire/bencode.ts';
-
-export type AnnounceEvent = 'started' | 'completed' | 'stopped';
-
-export interface AnnounceRequest {
-  /** 20 bytes. */
-  readonly infoHash: Uint8Array;
-  /** 20 bytes. */
-  readonly peerId: Uint8Array;
-  /** TCP port that our peer listens on. */
-  readonly port: number;
-  readonly uploadedBytes: number;
-  readonly downloadedBytes: number;
-  readonly leftBytes: number;
-  readonly event?: AnnounceEvent;
-  /** Max number of peers that the tracker should return. */
-  readonly peersWanted?: number;
-  /** Distinguishes our peer from others at the same address. Use the same key for every announce. */
-  readonly key?: string;
-  /** The tracker id from an earlier response. */
-  readonly trackerId?: Uint8Array;
-}
-
-export interface AnnounceResponse {
-  /** `host` may be a host name, which the caller must resolve. */
-  readonly peers: readonly Address[];
-  /** Delay until the next announce. Undefined if the tracker sent no valid interval. */
-  readonly intervalMs?: number;
-  /** Min interval between announces. */
-  readonly minIntervalMs?: number;
-  readonly seeds?: number;
-  readonly leeches?: number;
-  readonly warning?: string;
-  readonly trackerId?: Uint8Array;
-}
-
-export type TrackerErrorCode =
-  | 'unsupported'
-  | 'unreachable'
-  | 'http-status'
-  | 'too-large'
-  | 'malformed'
-  | 'refused';
-
-/** A failed announce. For the code `refused`, the message includes the tracker's reason. */
-export class TrackerError extends Error {
-  readonly code: TrackerErrorCode;
-  constructor(code: TrackerErrorCode, message: string, options?: ErrorOptions) {
-    super(message, options);
-    this.name = 'TrackerError';
-    this.code = code;
-  }
-}
+import {
+  type AnnounceRequest,
+  type AnnounceResponse,
+  type CallOptions,
+  DEFAULT_TIMEOUT_MS,
+  displayText,
+  MAX_PEERS,
+  malformed,
+  refused,
+  type SwarmCounts,
+  TrackerError,
+  UNSUPPORTED,
+  unreachable,
+} from './messages.ts';
 
 const MAX_RESPONSE_BYTES = 1024 * 1024;
 const RESPONSE_LIMITS = {
@@ -74,30 +36,42 @@ const RESPONSE_LIMITS = {
   allowTrailing: true,
   tolerant: true,
 };
-/** Applies separately to `peers` and `peers6`. */
-const MAX_PEERS = 2000;
 /** Max host names per peer list, so that a tracker cannot trigger thousands of DNS lookups. */
 const MAX_NAMES = 8;
-const MAX_TEXT_LENGTH = 300;
 const MAX_TRACKER_ID_BYTES = 256;
-const DEFAULT_TIMEOUT_MS = 45_000;
 const USER_AGENT = 'Skep/0.1.0';
 
-/**
- * Announces to the tracker at `url`. Rejects with a TrackerError:
- * - `unsupported`: the URL is not http or https.
- * - `unreachable`: the request failed, timed out or was aborted.
- * - `http-status`, `too-large`, `malformed`: the response is unusable.
- * - `refused`: the tracker sent a failure reason.
- */
-export async function announce(
+/** Rejects with TrackerError. */
+export async function announceOverHttp(
   http: Http,
   url: string,
   request: AnnounceRequest,
-  options: { readonly timeoutMs?: number; readonly signal?: AbortSignal } = {},
+  options: CallOptions = {},
 ): Promise<AnnounceResponse> {
+  return call(http, announceUrl(url, request), parseAnnounceResponse, options);
+}
+
+/** Rejects with TrackerError. The code is `unsupported` if no scrape URL follows from `url` (BEP 48). */
+export async function scrapeOverHttp(
+  http: Http,
+  url: string,
+  infoHash: Uint8Array,
+  options: CallOptions,
+): Promise<SwarmCounts> {
+  const [, start, rest] = /^([^/]*\/\/[^?]*\/)announce([^#]*)/.exec(url.trim()) ?? [];
+  if (rest === undefined)
+    throw new TrackerError('unsupported', 'The tracker offers no scrape, because its URL lacks /announce.');
+  const target = `${start}scrape${rest}${rest.includes('?') ? '&' : '?'}info_hash=${percentEncode(infoHash)}`;
+  return call(http, target, (body) => parseScrapeResponse(body, infoHash), options);
+}
+
+async function call<T>(
+  http: Http,
+  target: string,
+  parse: (body: Uint8Array) => T,
+  options: CallOptions,
+): Promise<T> {
   const timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
-  const target = announceUrl(url, request);
   const headers = { 'User-Agent': USER_AGENT };
   let response: Response;
   let body: Uint8Array;
@@ -112,12 +86,10 @@ export async function announce(
     body = await readBounded(response);
   } catch (error) {
     if (error instanceof TrackerError) throw error;
-    throw new TrackerError('unreachable', `The tracker could not be reached: ${reasonOf(error)}.`, {
-      cause: error,
-    });
+    throw unreachable(error);
   }
   try {
-    const answer = parseAnnounceResponse(body);
+    const answer = parse(body);
     if (response.ok) return answer;
   } catch (error) {
     if (response.ok || (error as TrackerError).code === 'refused') throw error;
@@ -126,20 +98,6 @@ export async function announce(
     response.status === 401 ? ' Add a user name and password to the URL: http://NAME:PASSWORD@HOST/…' : '';
   throw new TrackerError('http-status', `The tracker returned HTTP status ${response.status}.${advice}`);
 }
-
-const REASONS: Partial<Record<HostErrorCode, string>> = {
-  refused: 'the connection was refused',
-  timeout: 'the request timed out',
-  reset: 'it closed the connection',
-  'name-not-found': 'its host name could not be looked up',
-  untrusted: 'its certificate is not trusted. To trust it, set NODE_EXTRA_CA_CERTS to the certificate file',
-};
-
-function reasonOf(error: unknown): string {
-  return (error instanceof HostError && REASONS[error.code]) || (error as Error).message.replace(/\.$/, '');
-}
-
-export const UNSUPPORTED = 'Skep can use only trackers with http and https URLs.';
 
 /** The URL of an announce (BEP 3, "Trackers"). Throws TrackerError `unsupported`. */
 export function announceUrl(url: string, request: AnnounceRequest): string {
@@ -169,7 +127,7 @@ export function isHttpTracker(url: string): boolean {
 }
 
 /** Throws TrackerError `malformed`, or `refused` if the response has a failure reason. */
-export function parseAnnounceResponse(body: Uint8Array): AnnounceResponse {
+function readAnswer(body: Uint8Array): BencodeDict {
   const value = decodeResponse(body);
   if (value === undefined) throw malformed('it is not bencoded. Check the URL');
   const answer = dictOf(value);
@@ -179,10 +137,23 @@ export function parseAnnounceResponse(body: Uint8Array): AnnounceResponse {
   if (
     bytesOf(failure) !== undefined ||
     (failure !== undefined && !answer.has('peers') && !answer.has('peers6'))
-  ) {
-    const reason = readText(answer, 'failure reason') || 'no reason given';
-    throw new TrackerError('refused', `The tracker refused: ${reason}`);
-  }
+  )
+    throw refused(readText(answer, 'failure reason'));
+  return answer;
+}
+
+/** A torrent that the tracker leaves out has no peers. */
+function parseScrapeResponse(body: Uint8Array, infoHash: Uint8Array): SwarmCounts {
+  const files = dictOf(readAnswer(body).get('files'));
+  if (files === undefined) throw malformed('it lists no torrents');
+  const counts = dictOf(files.get(String.fromCharCode(...infoHash))) ?? new Map();
+  const [seeds = 0, leeches = 0] = ['complete', 'incomplete'].map((field) => readCount(counts, field));
+  return { seeds, leeches, downloads: readCount(counts, 'downloaded') };
+}
+
+/** Throws TrackerError `malformed` or `refused`. */
+export function parseAnnounceResponse(body: Uint8Array): AnnounceResponse {
+  const answer = readAnswer(body);
   const trackerId = bytesOf(answer.get('tracker id'));
   return {
     peers: [...readPeers(answer.get('peers'), 4), ...readPeers(answer.get('peers6'), 6)],
@@ -246,13 +217,9 @@ function readCount(answer: BencodeDict, field: string): number | undefined {
   return count >= 0 && count < 2 ** 31 ? count : undefined;
 }
 
-const lossyUtf8 = new TextDecoder('utf-8', { ignoreBOM: true });
-
-/** Reads text for display. Truncates it and replaces control characters, which could affect a terminal. */
 function readText(answer: BencodeDict, field: string): string | undefined {
   const bytes = bytesOf(answer.get(field));
-  if (bytes === undefined) return undefined;
-  return lossyUtf8.decode(bytes.subarray(0, MAX_TEXT_LENGTH)).replace(/\p{Cc}/gu, ' ');
+  return bytes && displayText(bytes);
 }
 
 /** Reads the body. Cancels the download and throws if it exceeds MAX_RESPONSE_BYTES. */
@@ -286,8 +253,4 @@ function percentEncode(bytes: Uint8Array): string {
       : `%${byte.toString(16).toUpperCase().padStart(2, '0')}`;
   }
   return text;
-}
-
-function malformed(what: string): TrackerError {
-  return new TrackerError('malformed', `The tracker's response is not valid: ${what}.`);
 }

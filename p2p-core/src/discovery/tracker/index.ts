@@ -1,15 +1,17 @@
-/** HTTP tracker client (BEP 3, 7, 12, 23). */
+/** Clients for HTTP and UDP trackers (BEP 3, 7, 12, 15, 23, 41, 48), and a small tracker. */
 export { type Announce, AnnounceSchedule, type AnnounceScheduleOptions } from './announce-schedule.ts';
+export { parseAnnounceResponse } from './http-tracker.ts';
 export {
   type AnnounceEvent,
   type AnnounceRequest,
   type AnnounceResponse,
-  announce,
-  announceUrl,
-  isHttpTracker,
-  parseAnnounceResponse,
+  type CallOptions,
+  type SwarmCounts,
   TrackerError,
   type TrackerErrorCode,
   UNSUPPORTED,
-} from './http-tracker.ts';
+} from './messages.ts';
+export { redactMessage, redactUrl } from './redaction.ts';
+export { infoHashesIn, startTracker, type TrackerServer, type TrackerServerOptions } from './server.ts';
 export { TrackerAnnouncer, type TrackerAnnouncerOptions, type TransferCounts } from './tracker-announcer.ts';
+export { announce, isSupportedTracker, scrape, type TrackerHost } from './trackers.ts';

@@ -86,7 +86,7 @@ test('announces each stage of a download and falls back to a working tracker', a
   const fake = new FakeHost();
   fake.responses.set('b', { interval: 600, peers: Uint8Array.of(1, 2, 3, 4, 0, 5), 'tracker id': 'T' });
   const { announcer, peers, complete } = announcerOn(fake, [
-    ['udp://u:1'],
+    ['wss://u:1'],
     ['http://a/announce'],
     ['http://b/announce'],
   ]);

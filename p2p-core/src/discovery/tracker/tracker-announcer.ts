@@ -2,9 +2,10 @@
  * Announces one torrent to its trackers when AnnounceSchedule requires it, and reports the returned peers.
  */
 import { toHex } from '../../bytes.ts';
-import type { Address, Host, Timer } from '../../host/host.ts';
+import type { Address, Timer } from '../../host/host.ts';
 import { type Announce, AnnounceSchedule, type AnnounceScheduleOptions } from './announce-schedule.ts';
-import { type AnnounceResponse, announce, isHttpTracker, TrackerError } from './http-tracker.ts';
+import { type AnnounceResponse, TrackerError } from './messages.ts';
+import { announce, isSupportedTracker, type TrackerHost } from './trackers.ts';
 
 export interface TransferCounts {
   readonly uploadedBytes: number;
@@ -19,7 +20,7 @@ export interface TrackerAnnouncerOptions {
   readonly peerId: Uint8Array;
   /** TCP port that our peer listens on. */
   readonly port: number;
-  /** Tiers of tracker URLs (BEP 12). Only http and https URLs are used. */
+  /** Tiers of tracker URLs (BEP 12). Unsupported URLs are skipped. */
   readonly trackers: readonly (readonly string[])[];
   /** Called for each announce. */
   readonly counts: () => TransferCounts;
@@ -27,6 +28,8 @@ export interface TrackerAnnouncerOptions {
   readonly onPeers: (peers: readonly Address[], trackerUrl: string) => void;
   /** The outcome of each announce, for logs and status. */
   readonly onOutcome?: (trackerUrl: string, outcome: AnnounceResponse | TrackerError) => void;
+  /** See `CallOptions`. */
+  readonly localHost?: string | undefined;
   readonly peersWanted?: number;
   readonly timeoutMs?: number;
   readonly schedule?: AnnounceScheduleOptions;
@@ -38,7 +41,7 @@ const DEFAULT_TIMEOUT_MS = 45_000;
 const STOP_TIMEOUT_MS = 3000;
 
 export class TrackerAnnouncer {
-  readonly #host: Pick<Host, 'http' | 'clock'>;
+  readonly #host: TrackerHost;
   readonly #options: TrackerAnnouncerOptions;
   readonly #schedule: AnnounceSchedule;
   readonly #key: string;
@@ -48,12 +51,12 @@ export class TrackerAnnouncer {
   #stopped: Promise<void> | undefined;
 
   /** Schedules the `started` announce immediately. */
-  constructor(host: Pick<Host, 'http' | 'clock' | 'random'>, options: TrackerAnnouncerOptions) {
+  constructor(host: TrackerHost, options: TrackerAnnouncerOptions) {
     this.#host = host;
     this.#options = options;
     this.#key = toHex(host.random.bytes(4));
     const tiers = options.trackers
-      .map((tier) => tier.filter(isHttpTracker))
+      .map((tier) => tier.filter(isSupportedTracker))
       .filter((tier) => tier.length > 0);
     this.#schedule = new AnnounceSchedule(host, tiers, host.clock.now(), options.schedule);
     this.#arm();
@@ -126,7 +129,7 @@ export class TrackerAnnouncer {
     timeoutMs: number,
     signal?: AbortSignal,
   ): Promise<AnnounceResponse | TrackerError> {
-    const { infoHash, peerId, port, counts, peersWanted = DEFAULT_PEERS_WANTED } = this.#options;
+    const { infoHash, peerId, port, counts, localHost, peersWanted = DEFAULT_PEERS_WANTED } = this.#options;
     const request = {
       ...counts(),
       infoHash,
@@ -138,7 +141,7 @@ export class TrackerAnnouncer {
       trackerId: this.#trackerIds.get(due.url),
     };
     try {
-      const response = await announce(this.#host.http, due.url, request, { timeoutMs, signal });
+      const response = await announce(this.#host, due.url, request, { timeoutMs, signal, localHost });
       if (response.trackerId !== undefined) this.#trackerIds.set(due.url, response.trackerId);
       return response;
     } catch (error) {

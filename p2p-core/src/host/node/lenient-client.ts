@@ -81,7 +81,7 @@ function unescapePath(path: string): string {
 
 /** Rejects `..` in any spelling, because the server may resolve it and leave /announce. */
 function isAnnouncePath(path: string): boolean {
-  return path.startsWith('/announce') && !/(\.|%2e){2}(?![\w-])/i.test(path);
+  return /^\/(announce|scrape([/?.]|$))/.test(path) && !/(\.|%2e){2}(?![\w-])/i.test(path);
 }
 
 function openSocket(url: URL, outgoingHost: string | undefined, lookup: LookupFunction | undefined): Socket {

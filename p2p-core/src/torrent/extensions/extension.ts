@@ -28,7 +28,7 @@ export interface ExtensionSession {
   /** Receives a message for this extension. It may arrive without an earlier `onHandshake`. */
   onMessage(peer: ExtensionPeer, payload: Uint8Array): void;
   onPeerLeft?(peer: ExtensionPeer): void;
-  /** Called every second until the torrent stops, so a session needs no timers and no clean-up. */
+  /** Called every second while the torrent has peers, so a session needs no timers and no clean-up. */
   tick?(nowMs: number): void;
 }
 
@@ -54,6 +54,8 @@ export interface ExtensionContext {
   info(): TorrentInfo | undefined;
   /** All connected peers, including those without this extension. */
   peers(): Iterable<ExtensionPeer>;
+  /** Adds addresses to connect to. */
+  addPeers(addresses: readonly Address[]): void;
   /** Supplies the missing info dictionary. The caller must have checked it against `infoHash`. */
   provideInfo(infoBytes: Uint8Array): void;
   /** Does nothing unless the peer is connected and offers this extension. */

@@ -1,0 +1,110 @@
+/** The requests, responses and errors that HTTP and UDP trackers have in common. */
+import { type Address, HostError, type HostErrorCode } from '../../host/host.ts';
+
+export type AnnounceEvent = 'started' | 'completed' | 'stopped';
+
+export interface AnnounceRequest {
+  /** 20 bytes. */
+  readonly infoHash: Uint8Array;
+  /** 20 bytes. */
+  readonly peerId: Uint8Array;
+  /** TCP port that our peer listens on. */
+  readonly port: number;
+  readonly uploadedBytes: number;
+  readonly downloadedBytes: number;
+  readonly leftBytes: number;
+  readonly event?: AnnounceEvent;
+  /** Max number of peers that the tracker should return. */
+  readonly peersWanted?: number;
+  /** Distinguishes our peer from others at the same address. 8 hex digits, the same in every announce. */
+  readonly key?: string;
+  /** The tracker id from an earlier response. */
+  readonly trackerId?: Uint8Array;
+}
+
+export interface AnnounceResponse {
+  /** `host` may be a host name, which the caller must resolve. */
+  readonly peers: readonly Address[];
+  /** Delay until the next announce. Undefined if the tracker sent no valid interval. */
+  readonly intervalMs?: number;
+  /** Min interval between announces. */
+  readonly minIntervalMs?: number;
+  readonly seeds?: number;
+  readonly leeches?: number;
+  readonly warning?: string;
+  readonly trackerId?: Uint8Array;
+}
+
+export interface SwarmCounts {
+  readonly seeds: number;
+  readonly leeches: number;
+  /** The number of downloads that peers have completed, if the tracker counts them. */
+  readonly downloads?: number | undefined;
+}
+
+export interface CallOptions {
+  /** @default 45,000 */
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignal;
+  /** The source address for UDP. For HTTP, the Host chooses it. @default any */
+  readonly localHost?: string | undefined;
+}
+
+/**
+ * - `unsupported`: Skep cannot use the URL.
+ * - `unreachable`: the request failed, timed out or was aborted.
+ * - `http-status`, `too-large`, `malformed`: the response is unusable.
+ * - `refused`: the tracker sent a failure reason.
+ */
+export type TrackerErrorCode =
+  | 'unsupported'
+  | 'unreachable'
+  | 'http-status'
+  | 'too-large'
+  | 'malformed'
+  | 'refused';
+
+/** A failed announce or scrape. For the code `refused`, the message includes the tracker's reason. */
+export class TrackerError extends Error {
+  readonly code: TrackerErrorCode;
+  constructor(code: TrackerErrorCode, message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.name = 'TrackerError';
+    this.code = code;
+  }
+}
+
+export const DEFAULT_TIMEOUT_MS = 45_000;
+/** The most peers to read from one list. */
+export const MAX_PEERS = 2000;
+export const UNSUPPORTED = 'Skep can use only trackers with http and https URLs, or udp URLs with a port.';
+const MAX_TEXT_LENGTH = 300;
+
+const REASONS: Partial<Record<HostErrorCode, string>> = {
+  refused: 'the connection was refused',
+  timeout: 'the request timed out',
+  reset: 'it closed the connection',
+  'name-not-found': 'its host name could not be looked up',
+  untrusted: 'its certificate is not trusted. To trust it, set NODE_EXTRA_CA_CERTS to the certificate file',
+};
+
+export function unreachable(error: unknown): TrackerError {
+  const reason =
+    (error instanceof HostError && REASONS[error.code]) || (error as Error).message.replace(/\.$/, '');
+  return new TrackerError('unreachable', `The tracker could not be reached: ${reason}.`, { cause: error });
+}
+
+export function malformed(what: string): TrackerError {
+  return new TrackerError('malformed', `The tracker's response is not valid: ${what}.`);
+}
+
+export function refused(reason: string | undefined): TrackerError {
+  return new TrackerError('refused', `The tracker refused: ${reason?.trim() || 'no reason given'}`);
+}
+
+const lossyUtf8 = new TextDecoder('utf-8', { ignoreBOM: true });
+
+/** Truncates a tracker's text and replaces control characters, which could affect a terminal. */
+export function displayText(bytes: Uint8Array): string {
+  return lossyUtf8.decode(bytes.subarray(0, MAX_TEXT_LENGTH)).replace(/\p{Cc}/gu, ' ');
+}
