@@ -2,7 +2,7 @@
  * Compares a DHT node of Skep with one of `bittorrent-dht`. Each joins the same network of 300 nodes, answers a
  * stream of `get_peers` queries, and then looks up announced keys. Rates are per second of the node's own CPU time.
  */
-import { fork } from 'node:child_process';
+import { type ChildProcess, fork } from 'node:child_process';
 import { randomBytes, randomFillSync } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -57,8 +57,12 @@ async function countAnswers(port: number): Promise<number> {
   return answers;
 }
 
+const children: ChildProcess[] = [];
+
 async function measure(name: string) {
   const child = fork(join(import.meta.dirname, 'dht/subject.ts'), [name, String(bootstrapPort)]);
+  // A dead node would stay in the routing tables, and slow down the lookups of later rounds.
+  children.push(child);
   child.on('exit', (code) => code && process.exit(code));
   const [port] = await once(child, 'message');
   await sleep(1_000);
@@ -68,7 +72,6 @@ async function measure(name: string) {
   child.send({ keys, seconds } satisfies Lookups);
   const [{ lookups, found }] = (await once(child, 'message')) as [Result];
   const lookupsPerCpuSecond = lookups / cpuSince();
-  await killAndWait(child);
   return {
     answersPerCpuSecond,
     lookupsPerCpuSecond,
@@ -81,6 +84,7 @@ const names = ['skep', 'bittorrent-dht'];
 const rounds: Record<string, number>[][] = names.map(() => []);
 for (let round = 0; round < Number(values.rounds); round++)
   for (const [at, name] of names.entries()) rounds[at]!.push(await measure(name));
+for (const child of children) await killAndWait(child);
 for (const dht of network) dht.close();
 const medianOf = (at: number, field: string) => median(rounds[at]!.map((round) => round[field]!));
 printRows(

@@ -5,6 +5,9 @@ import type { Protection } from '../host.ts';
 import { readAt } from './file-reads.ts';
 import type { OpenFile } from './open-files.ts';
 
+/** Larger writes cost Linux more processor time for each byte. */
+const WRITE_BYTES = 256 * 2 ** 10;
+
 const writeAt = promisify(write);
 
 /** Rejects with the system's error, or with ENOENT if the file was deleted, which would lose the bytes. */
@@ -18,8 +21,9 @@ export async function writeFully(
     ? fstatSync(fd).nlink
     : new Promise((resolve) => fstat(fd, (_, stat) => resolve(stat?.nlink)));
   for (let done = 0; done < bytes.length; ) {
-    const range = [fd, bytes, done, bytes.length - done, position + done] as const;
-    done += io ? io.run(bytes.length, () => writeSync(...range)) : (await writeAt(...range)).bytesWritten;
+    const length = Math.min(WRITE_BYTES, bytes.length - done);
+    const range = [fd, bytes, done, length, position + done] as const;
+    done += io ? io.run(length, () => writeSync(...range)) : (await writeAt(...range)).bytesWritten;
   }
   if ((await links) === 0) throw failure('ENOENT', 'the file was deleted');
 }
