@@ -186,7 +186,13 @@ it('rejects a value that makes the validator throw as a bad request', async () =
 
 it('rejects a value that overflows the stack of the validator as a bad request', async () => {
   const nested = '['.repeat(19_000) + ']'.repeat(19_000);
-  const valid = { machine: { slot: 'peer-1', generation: 1 }, attempt: 1, state: 'serving', lamport: 0, revision: '?' };
+  const valid = {
+    machine: { slot: 'peer-1', generation: 1 },
+    attempt: 1,
+    state: 'serving',
+    lamport: 0,
+    revision: '?',
+  };
   const body = JSON.stringify(valid).replace('"?"', `{"length":${nested}}`);
   expect((await postReport(body)).status).toBe(400);
 });

@@ -1,9 +1,9 @@
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import fc from 'fast-check';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { createNodeHost } from '../host/node/index.ts';
 import { type IndexStore, openIndexStore } from './store.ts';
 import { decodeRows, encodeRows, infoNamed, rowOf } from './testing/index.ts';
@@ -211,4 +211,27 @@ it('limits the words that camel case adds to a query', () => {
   const letters = [...'bcdefghijklmnopq'];
   const query = [...'ABCDEFG'].map((first) => letters.map((letter) => first + letter).join('')).join(' ');
   expect(parseQuery(query).match(/"\w+"/g)!.length).toBeLessThanOrEqual(32);
+});
+
+it('opens a large file without reading it, and replaces it after a call has met damage', async () => {
+  const { store, open, directory } = await start('precious');
+  await store.close();
+  const path = join(directory, 'index');
+  const file = new DatabaseSync(path);
+  const { page, size } = file
+    .prepare(
+      "SELECT rootpage AS page, page_size AS size FROM sqlite_schema, pragma_page_size WHERE name = 'blocked'",
+    )
+    .get() as { page: number; size: number };
+  file.close();
+  writeFileSync(path, readFileSync(path).fill(0xff, (page - 1) * size, page * size));
+  const damaged = await open('index', { maxCheckedBytes: 0 });
+  expect(damaged.rowCount).toBe(1);
+  expect(() => found(damaged, 'precious')).toThrow(expect.objectContaining({ code: 'damaged' }));
+  await damaged.close();
+  await vi.waitUntil(() => existsSync(`${path}-damaged`));
+  const fresh = await open('index', { maxCheckedBytes: 0 });
+  await fresh.add(named('other', 'more'));
+  await fresh.close();
+  expect((await open()).rowCount).toBe(2);
 });

@@ -52,6 +52,8 @@ export interface IndexStoreOptions {
   readonly maxRows?: number | undefined;
   /** The most occurrences of a long prefix that a search reads. They block the main thread. @default 200,000 */
   readonly maxPrefixMatches?: number;
+  /** A file up to this size is checked when it opens. That blocks the main thread for 20 ms per MB. @default 16 MiB */
+  readonly maxCheckedBytes?: number;
 }
 
 /** A change to merge. Without `row`, it can only renew a row that the store has. */
@@ -67,7 +69,7 @@ export interface Cursor extends Position {
 
 /**
  * Opens or creates a store. Replaces a file that is damaged or not a database, because partners and seeds can
- * supply the rows again. Rejects with HostError, as all of the store's methods do if the disk fails.
+ * supply the rows again. If a call meets damage later, the next start replaces the file. Rejects with HostError, as all of the store's methods do if the disk fails.
  */
 export async function openIndexStore(
   host: Host,
@@ -78,15 +80,20 @@ export async function openIndexStore(
     return await openChecked(host, path, options);
   } catch (error) {
     if (!(error instanceof HostError && error.code === 'damaged')) throw error;
-    for (const file of [`${path}-wal`, path]) await host.files.remove(file);
+    for (const file of [`${path}-wal`, path, markOf(path)]) await host.files.remove(file);
     return openChecked(host, path, options);
   }
 }
 
 async function openChecked(host: Host, path: string, options: IndexStoreOptions): Promise<IndexStore> {
+  const isMarked = (await host.files.stat(markOf(path))) !== undefined;
   const database = await host.databases.open(path);
   try {
-    if (database.read('PRAGMA quick_check(1)')[0]!.quick_check !== 'ok')
+    const [size] = database.read(
+      'SELECT page_count * page_size AS bytes FROM pragma_page_count, pragma_page_size',
+    );
+    const isSmall = Number(size!.bytes) <= (options.maxCheckedBytes ?? 16 * 2 ** 20);
+    if (isMarked || (isSmall && database.read('PRAGMA quick_check(1)')[0]!.quick_check !== 'ok'))
       throw new HostError('damaged', `${path} is damaged. Check the disk.`);
     if (database.read('PRAGMA user_version')[0]!.user_version === 0)
       await database.write([
@@ -95,11 +102,36 @@ async function openChecked(host: Host, path: string, options: IndexStoreOptions)
       ]);
     // Older files lack this table. It only reads `words`, so it needs no rows.
     if (database.read('PRAGMA table_list(terms)').length === 0) await database.write([[CREATE_TERMS]]);
-    return new IndexStore({ host, database }, options);
+    return new IndexStore({ host, database: markingDamage(host, database, path) }, options);
   } catch (error) {
     database.close();
     throw error;
   }
+}
+
+const markOf = (path: string) => `${path}-damaged`;
+
+/** Leaves a mark beside the file when a call first fails with `damaged`. */
+function markingDamage({ files }: Host, database: Database, path: string): Database {
+  let isMarked = false;
+  const mark = (error: unknown): never => {
+    if (error instanceof HostError && error.code === 'damaged' && !isMarked) {
+      isMarked = true;
+      files.writeAtomic(markOf(path), new Uint8Array()).catch(() => {});
+    }
+    throw error;
+  };
+  return {
+    read(sql, ...values) {
+      try {
+        return database.read(sql, ...values);
+      } catch (error) {
+        return mark(error);
+      }
+    },
+    write: (statements) => database.write(statements).catch(mark),
+    close: () => database.close(),
+  };
 }
 
 export class IndexStore {
