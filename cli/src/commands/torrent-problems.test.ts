@@ -56,7 +56,7 @@ test.each<[string, TorrentStatus, string[]]>([
     }),
     [
       unreachable(
-        '2 refused the connection, 1 timed out, 3 closed the connection (some accept only encrypted connections, which Skep does not support yet), 2 could not be reached',
+        '2 refused the connection, 1 timed out, 3 closed the connection (they may lack this torrent; if you set --encryption, try prefer), 2 could not be reached',
       ),
     ],
   ],

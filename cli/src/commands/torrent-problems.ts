@@ -110,7 +110,10 @@ function peerProblem({ peers, trackers }: TorrentStatus, limits: SearchLimits): 
     [banned, 'sent damaged data (Skep will retry later)'],
     [refused, 'refused the connection'],
     [timeout, 'timed out'],
-    [closed + reset, 'closed the connection (they may lack this torrent, or not accept your --encryption)'],
+    [
+      closed + reset,
+      'closed the connection (they may lack this torrent; if you set --encryption, try prefer)',
+    ],
     [protocol, 'violated the protocol or did not have this torrent'],
     [blocked, 'could not be reached (SKEP_OFFLINE blocks public addresses)'],
     [otherCount, 'could not be reached'],

@@ -1,6 +1,6 @@
 /** A tracker's peers by torrent. It does no I/O. */
 import { toHex } from '../../bytes.ts';
-import { encodeCompactAddress, formatAddress } from '../../host/address.ts';
+import { encodeCompactAddress, formatAddress, isLoopback } from '../../host/address.ts';
 import { machineOf } from '../../reputation/peer-name.ts';
 import { type AnnounceRequest, type SwarmCounts, TrackerError } from './messages.ts';
 
@@ -23,6 +23,8 @@ interface Entry {
   /** 6 or 18 bytes. */
   readonly compact: Uint8Array;
   readonly isSeed: boolean;
+  /** The address is loopback, so other computers cannot use it. */
+  readonly isLocal: boolean;
   readonly atMs: number;
 }
 
@@ -60,15 +62,17 @@ export class SwarmTable {
     const swarm = this.#swarms.get(infoHash) ?? { peers: new Map(), seeds: 0, downloads: 0 };
     const address = { host: ip, port };
     const [key, machine, isSeed] = [formatAddress(address), machineOf(ip), leftBytes === 0];
+    const isLocal = isLoopback(ip);
     const old = swarm.peers.get(key);
     if (old === undefined && event !== 'stopped') this.#requireRoom(machine);
     if (event === 'completed' && old?.isSeed !== true) swarm.downloads++;
     if (old !== undefined) this.#remove(swarm, key, old);
     // Seeds get seeds too, because aria2 claims to be one while it fetches a magnet's metadata.
-    const fits = (peer: Entry) => peer.compact.length === (compactBytes ?? peer.compact.length);
+    const fits = (peer: Entry) =>
+      (isLocal || !peer.isLocal) && peer.compact.length === (compactBytes ?? peer.compact.length);
     const peers = event === 'stopped' ? [] : takeTurns(swarm, Math.min(MAX_RETURNED, peersWanted), fits);
     if (event !== 'stopped') {
-      const entry = { machine, compact: encodeCompactAddress(address), isSeed, atMs: nowMs };
+      const entry = { machine, compact: encodeCompactAddress(address), isSeed, isLocal, atMs: nowMs };
       swarm.peers.set(key, entry);
       this.#count(swarm, entry, 1);
     }

@@ -99,6 +99,6 @@ export const encodeCounts = ({ seeds, downloads = 0, leeches }: SwarmCounts): Ui
 /** Reads the first torrent of a scrape response. */
 export function decodeCounts(body: Uint8Array): SwarmCounts | undefined {
   if (body.length < 12) return undefined;
-  const view = viewOf(body);
-  return { seeds: view.getUint32(0), downloads: view.getUint32(4), leeches: view.getUint32(8) };
+  const countAt = (at: number) => Math.max(0, viewOf(body).getInt32(at));
+  return { seeds: countAt(0), downloads: countAt(4), leeches: countAt(8) };
 }

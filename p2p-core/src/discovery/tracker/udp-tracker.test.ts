@@ -162,3 +162,10 @@ test('the table limits each machine, hands out every peer in turn, and forgets s
   expect(table.totals).toEqual({ torrents: 1, peers: 1 });
   table.announce(requestOf(121), '10.0.0.1', 0);
 });
+
+test('the table gives a loopback address only to peers on this computer', () => {
+  const table = new SwarmTable();
+  table.announce(requestOf(1), '127.0.0.1', 0);
+  expect(table.announce(requestOf(2), '10.0.0.2', 0)).toEqual([]);
+  expect(table.announce(requestOf(3), '127.0.0.1', 0)).toHaveLength(2);
+});

@@ -318,6 +318,20 @@ test('a full disk fails with "disk-full", and pieces that fit are still stored',
   expect(JSON.parse(run)).toEqual(['stored', 'disk-full', 'stored']);
 });
 
+test('hashes more files than the process may open', () => {
+  const files = Array.from({ length: 300 }, (_, index) => ({ path: `f${index}`, length: 1 }));
+  for (const { path } of files) writeFileSync(join(directory, path), 'x');
+  const script = `
+    import { createNodeHost } from ${JSON.stringify(new URL('./index.ts', import.meta.url).href)};
+    const content = await createNodeHost().payload.openContent(${JSON.stringify({ root: directory, files })});
+    process.stdout.write(await content.hashRange(0, 300, 'sha1'));
+  `;
+  const node = [process.execPath, '--input-type=module', '-e', script];
+  expect(execFileSync('sh', ['-c', 'ulimit -n 128 && exec "$@"', 'sh', ...node])).toEqual(
+    sha1(Buffer.alloc(300, 'x')),
+  );
+});
+
 describe('createFiles', () => {
   const files = [
     { path: 'run', length: 0, isExecutable: true },

@@ -1,10 +1,20 @@
 /** A least-recently-used cache of file descriptors. */
-import { close, closeSync } from 'node:fs';
+import { close, closeSync, readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import type { BlockingIo } from './blocking-io.ts';
 
 /** Descriptors in use are never evicted, so the cache may briefly exceed this limit. */
-const DEFAULT_LIMIT = 256;
+const MAX_LIMIT = 256;
+
+/** A quarter of the process's descriptors, so that enough remain for sockets and other files. */
+function defaultLimit(): number {
+  try {
+    const allowed = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1];
+    return Math.min(MAX_LIMIT, Math.floor(Number(allowed ?? Infinity) / 4));
+  } catch {
+    return MAX_LIMIT;
+  }
+}
 
 /** An acquired descriptor. Return it with `release`. */
 export interface OpenFile {
@@ -36,7 +46,7 @@ export class OpenFiles {
   /** Errors from closing descriptors, kept until `closed` reports them. */
   readonly #closeErrors = new Map<string, Error>();
 
-  constructor(limit: number = DEFAULT_LIMIT) {
+  constructor(limit = defaultLimit()) {
     this.#limit = limit;
   }
 
