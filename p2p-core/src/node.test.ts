@@ -141,7 +141,12 @@ describe('a seed and a leech', () => {
 
   test('a seed with corrupt content is banned, and the download completes from another seed', async () => {
     const metainfo = await makeContent({ 'a.bin': 2_000_000 });
-    const [rotten, good, leech] = [await makeNode(), await makeNode(), await makeNode()];
+    // The seed must not notice the damage, as with a failing disk.
+    const host = swarm.makeHost();
+    const stats = new Map<string, ReturnType<typeof host.files.stat>>();
+    const stat = (path: string) => stats.get(path) ?? stats.set(path, host.files.stat(path)).get(path);
+    const rotten = await makeNode({}, { ...host, files: Object.assign(Object.create(host.files), { stat }) });
+    const [good, leech] = [await makeNode(), await makeNode()];
     await cp(join(swarm.scratch, 'seed'), join(swarm.scratch, 'rotten'), { recursive: true });
     await seed(rotten, metainfo, { contentRoot: join(swarm.scratch, 'rotten') });
     await writeFile(join(swarm.scratch, 'rotten/content/a.bin'), randomBytes(2_000_000));

@@ -439,8 +439,8 @@ export interface Content {
     algorithm: HashAlgorithm,
     digest: Uint8Array,
   ): Promise<'stored' | 'corrupt'>;
-  /** Reads into a new array; protocol code uses `sendBlocks`. May reject with `closed` if it is cancelled. */
-  read(offset: number, length: number, isCancelled?: () => boolean): Promise<Uint8Array>;
+  /** Reads into a new array; protocol code uses `sendBlocks`. May reject with `closed` after an abort. */
+  read(offset: number, length: number, signal?: AbortSignal): Promise<Uint8Array>;
   /** Reopens the files with these layout indexes. Call it after they were replaced or removed. */
   reopen(files: readonly number[]): void;
   /**

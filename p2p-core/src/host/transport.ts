@@ -87,6 +87,7 @@ class StreamConnection implements TcpConnection, StreamHandler {
   readonly #stream: ByteStream;
   readonly #handler: TcpHandler;
   readonly #queue: (Uint8Array | BlockRun)[] = [];
+  readonly #stopping = new AbortController();
   #state: 'open' | 'closing' | 'destroyed' = 'open';
   #isReading = false;
   #needsDrain = false;
@@ -207,6 +208,7 @@ class StreamConnection implements TcpConnection, StreamHandler {
 
   #stop(): void {
     this.#state = 'destroyed';
+    this.#stopping.abort();
     this.#queue.length = 0;
     this.queuedBytes = 0;
   }
@@ -233,25 +235,23 @@ class StreamConnection implements TcpConnection, StreamHandler {
 
   #read({ content, blocks, offset, length }: BlockRun): void {
     this.#isReading = true;
-    content
-      .read(offset, length, () => this.#state === 'destroyed')
-      .then(
-        (bytes) => {
-          if (this.#state === 'destroyed') return;
-          const parts = blocks.flatMap((block) => {
-            const start = block.offset - offset;
-            return [block.header, bytes.subarray(start, start + block.length)];
-          });
-          this.#queue.unshift(concatBytes(parts));
-          this.#isReading = false;
-          this.#flush();
-        },
-        (error: HostError) =>
-          this.#later(() => {
-            this.#handler.onReadError?.(error);
-            this.destroy(error);
-          }),
-      );
+    content.read(offset, length, this.#stopping.signal).then(
+      (bytes) => {
+        if (this.#state === 'destroyed') return;
+        const parts = blocks.flatMap((block) => {
+          const start = block.offset - offset;
+          return [block.header, bytes.subarray(start, start + block.length)];
+        });
+        this.#queue.unshift(concatBytes(parts));
+        this.#isReading = false;
+        this.#flush();
+      },
+      (error: HostError) =>
+        this.#later(() => {
+          this.#handler.onReadError?.(error);
+          this.destroy(error);
+        }),
+    );
   }
 
   /** Calls the handler from a timer, so that its calls never nest and the Host reports its exceptions. */

@@ -1,21 +1,17 @@
 /** Buffer pools for the data path, where allocation would otherwise be the main cost. */
 import type { PieceBuffer } from '../host.ts';
-import { Semaphore } from '../semaphore.ts';
+import { ReadQueue } from './read-queue.ts';
 
 /** Maximum free memory that each pool keeps for reuse. */
 const KEPT_BYTES = 64 * 2 ** 20;
-const MAX_READS = 16;
 const MIN_BUFFER_BYTES = 2 ** 14;
 /** Larger than a node's `PieceBudget`, to allow for gaps between pieces. */
 const ARENA_BYTES = 256 * 2 ** 20;
 
 /** Recycles buffers in power-of-two size classes. */
 export class ReadBuffers {
-  /**
-   * Reads for peers take turns, and take their buffer only then. A read cannot be cancelled once it has begun, so
-   * peers that hang up could otherwise leave any number of them behind.
-   */
-  readonly turns = new Semaphore(MAX_READS);
+  /** A read for a peer takes its buffer only when it has its turn. */
+  readonly turns = new ReadQueue();
   readonly #free = new Map<number, Uint8Array<ArrayBuffer>[]>();
   #keptBytes = 0;
 

@@ -101,14 +101,24 @@ export class NodeContent implements Content {
     this.#run(() => this.#readSpans(span, views)).then(() => done(), done);
   }
 
-  read(offset: number, length: number, isCancelled?: () => boolean): Promise<Uint8Array> {
-    return this.#context.buffers.turns.run(async () => {
-      if (isCancelled?.()) throw new HostError('closed', 'the read was cancelled');
-      this.checkRange(offset, length);
+  async read(offset: number, length: number, signal?: AbortSignal): Promise<Uint8Array> {
+    this.checkRange(offset, length);
+    const { turns } = this.#context.buffers;
+    const turn = Promise.withResolvers<() => void>();
+    const cancel = (): void => {
+      turns.cancel(turn);
+      turn.reject(new HostError('closed', 'the read was cancelled'));
+    };
+    signal?.addEventListener('abort', cancel);
+    turns.add(turn, turn.resolve);
+    const endTurn = await turn.promise.finally(() => signal?.removeEventListener('abort', cancel));
+    try {
       const bytes = new Uint8Array(length);
       await this.#run(() => this.#readSpans(spansOf(this.#files, offset, length), [bytes]));
       return bytes;
-    });
+    } finally {
+      endTurn();
+    }
   }
 
   storePiece(

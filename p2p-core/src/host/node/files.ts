@@ -13,10 +13,10 @@ import { nameRules } from './name-rules.ts';
 import { syncDirectory } from './sync-directories.ts';
 
 export class NodeFiles implements Files {
-  readonly #blocking: BlockingIo | undefined;
+  readonly blocking: BlockingIo | undefined;
 
   constructor(blocking?: BlockingIo) {
-    this.#blocking = blocking;
+    this.blocking = blocking;
   }
 
   /** The last pending write for each path. The next write waits for it. */
@@ -101,7 +101,7 @@ export class NodeFiles implements Files {
   stat(path: string): Promise<FileStat | undefined> {
     return translated(`checking ${path}`, async () => {
       try {
-        const quick = (await this.#blocking?.at(path))?.run(0, () => fs.exactLstatSync(path));
+        const quick = (await this.blocking?.at(path))?.run(0, () => fs.exactLstatSync(path));
         // A link may lead to a slow disk.
         const stat = quick?.isSymbolicLink() === false ? quick : await fs.exactStat(path);
         const file = statOf(stat, await fileId(stat, path));

@@ -1,3 +1,5 @@
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { ReadBuffers } from './buffers.ts';
 import type { NodeContent } from './content.ts';
@@ -72,4 +74,24 @@ test('connections that request blocks and hang up leave no backlog of reads', as
   }
   expect(reads.length).toBeLessThan(20);
   expect(writes).toBe(1);
+});
+
+test('a waiting read does not keep a closed connection in memory', async () => {
+  setFlagsFromString('--expose-gc');
+  const collectGarbage: () => void = runInNewContext('gc');
+  const stalled = { checkRange() {}, readInto() {} } as unknown as NodeContent;
+  const buffers = new ReadBuffers();
+  const hangUp = () => {
+    const sink = { write() {}, drained() {}, readFailed() {}, emptied() {} };
+    const outbox = new Outbox(sink, buffers);
+    outbox.sendBlocks(stalled, [{ header: new Uint8Array(13), offset: 0, length: 1 }]);
+    outbox.stop();
+    return new WeakRef(sink);
+  };
+  const sinks = Array.from({ length: 200 }, hangUp);
+  await new Promise(setImmediate);
+  collectGarbage();
+  expect(sinks.filter((sink) => sink.deref() !== undefined).length).toBeLessThan(20);
+  // The queue itself must stay alive until here.
+  expect(buffers).toBeDefined();
 });

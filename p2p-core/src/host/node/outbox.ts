@@ -136,6 +136,7 @@ export class Outbox {
   /** Discards the queue. Buffers with pending I/O are released when the I/O finishes. */
   stop(): void {
     this.#stopped = true;
+    this.#buffers.turns.cancel(this);
     for (const entry of this.#queue.slice(this.#head))
       if (entry.kind === 'segment' && entry.ready && entry.buffer !== undefined)
         this.#buffers.recycle(entry.buffer);
@@ -157,17 +158,13 @@ export class Outbox {
       if (entry.kind === 'segment') {
         if (this.#readAheadBytes > 0 && this.#readAheadBytes + entry.costBytes > READ_AHEAD_BYTES) return;
         this.#readAheadBytes += entry.costBytes;
-        void this.#buffers.turns.run(() => new Promise<void>((end) => this.#read(entry, end)));
+        this.#buffers.turns.add(this, (end) => this.#read(entry, end));
       }
       this.#readHead++;
     }
   }
 
   #read(segment: Segment, endTurn: () => void): void {
-    if (this.#stopped) {
-      endTurn();
-      return;
-    }
     const buffer = this.#buffers.take(segment.length);
     segment.buffer = buffer;
     let waiting = 1;

@@ -194,8 +194,8 @@ export class ShapedContent implements Content {
     return this.#writing(piece.length, () => this.inner.storePiece(piece, offset, algorithm, digest));
   }
 
-  read(offset: number, length: number, isCancelled?: () => boolean): Promise<Uint8Array> {
-    return this.#reading(length, () => this.inner.read(offset, length, isCancelled));
+  read(offset: number, length: number, signal?: AbortSignal): Promise<Uint8Array> {
+    return this.#reading(length, () => this.inner.read(offset, length, signal));
   }
 
   hashRange(...range: Parameters<Content['hashRange']>): Promise<Uint8Array> {
