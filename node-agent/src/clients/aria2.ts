@@ -48,6 +48,7 @@ summary-interval=0
     version: await startDaemon(setup, {
       command: 'aria2c',
       args: ['--conf-path=aria2.conf'],
+      port: api.port,
       files: { 'aria2.conf': settings },
       version: async () => (await call<{ version: string }>('getVersion')).version,
     }),

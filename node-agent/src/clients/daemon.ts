@@ -3,6 +3,7 @@ import { toHex } from '@skep/p2p-core/bytes';
 import { type Host, sleep } from '@skep/p2p-core/host';
 import type { Program } from '../programs/programs.ts';
 import type { ClientSetup } from './client.ts';
+import { isOwnPort } from './port-owner.ts';
 
 const startLimitMs = 60_000;
 const retryMs = 200;
@@ -12,6 +13,8 @@ export interface Daemon {
   readonly args: readonly string[];
   /** Texts by path, relative to the client's directory. The API's secret belongs here, not in `args`. */
   readonly files: Readonly<Record<string, string>>;
+  /** The port of the API, from `chooseApi`. */
+  readonly port: number;
   /** Asks the API for the client's version. */
   readonly version: () => Promise<string>;
 }
@@ -27,7 +30,7 @@ export async function chooseApi(host: Host): Promise<{ url: string; port: number
 /** Starts the program and returns its version. Rejects if the API does not respond within a minute. */
 export async function startDaemon(
   setup: ClientSetup,
-  { command, args, files, version }: Daemon,
+  { command, args, files, port, version }: Daemon,
 ): Promise<string> {
   const { host, directory, signal } = setup;
   for (const [path, text] of Object.entries(files)) {
@@ -40,6 +43,8 @@ export async function startDaemon(
   for (;;) {
     await sleep(host.clock, retryMs, signal);
     try {
+      // Another user may have taken the port since `chooseApi`. The password would let it run programs as us.
+      if (!(await isOwnPort(host.files, port))) throw new Error(`it does not listen at port ${port}`);
       return await version();
     } catch (error) {
       if (host.clock.now() > giveUpAtMs) throw new Error(`The API of ${command} does not respond: ${error}`);

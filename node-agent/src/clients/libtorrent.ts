@@ -93,6 +93,7 @@ export const libtorrent: ClientAdapter = async (setup) => {
         '-c',
         `python=$(${clientPrograms.libtorrent!.probe}) || python=python3; exec "$python" client.py`,
       ],
+      port: api.port,
       files: { 'client.py': script, 'config.json': JSON.stringify({ ...api, settings }) },
       version: () => call('version'),
     }),

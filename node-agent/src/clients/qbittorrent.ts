@@ -59,6 +59,7 @@ WebUI\Password_PBKDF2="@ByteArray(${await passwordHash(api.secret, host.random.b
     version: await startDaemon(setup, {
       command: 'qbittorrent-nox',
       args: [`--profile=${setup.directory}`],
+      port: api.port,
       files: { 'qBittorrent/config/qBittorrent.conf': settings },
       async version() {
         await call('auth/login', { username: 'skep', password: api.secret });

@@ -60,6 +60,7 @@ export const transmission: ClientAdapter = async (setup) => {
     version: await startDaemon(setup, {
       command: 'transmission-daemon',
       args: ['--foreground', '--log-error', '--config-dir', setup.directory],
+      port: api.port,
       files: { 'settings.json': JSON.stringify(settings) },
       version: async () => (await call<{ version: string }>('session-get')).version.split(' ')[0]!,
     }),

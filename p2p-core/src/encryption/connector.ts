@@ -173,6 +173,7 @@ class EncryptionLayer implements TcpHandler {
 
   onClose(error?: HostError): void {
     this.#timer?.cancel();
+    this.#unconsumed = NOTHING;
     const { fallBack } = this.#options;
     if (fallBack && this.#running !== undefined && !this.#endpoint.isClosed) fallBack();
     else (this.#next ?? this.#endpoint).onClose(error);

@@ -1,5 +1,7 @@
 import { connect } from 'node:net';
-import { expect, onTestFinished, test } from 'vitest';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { createNodeHost } from './index.ts';
 
 const [message, answer] = [new Uint8Array(2 ** 20), new Uint8Array(2 ** 24)];
@@ -23,3 +25,29 @@ test.each(['an unfinished message', 'an unread answer'])(
     await expect.poll(() => codes, { timeout: 20_000 }).toEqual(Array(4).fill('too-large'));
   },
 );
+
+test('a closed connection frees its unfinished message', async () => {
+  setFlagsFromString('--expose-gc');
+  const collectGarbage: () => void = runInNewContext('gc');
+  const host = createNodeHost();
+  const kept: unknown[] = [];
+  let closed = 0;
+  const { local } = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, (connection) => {
+    kept.push(connection);
+    return { onBytes: () => 0, onClose: () => void closed++ };
+  });
+  const usedBytes = async () => {
+    collectGarbage();
+    await new Promise((resolve) => setTimeout(resolve, 20));
+    collectGarbage();
+    return process.memoryUsage().arrayBuffers;
+  };
+  const [message, before] = [new Uint8Array(2 ** 20), await usedBytes()];
+  for (let count = 1; count <= 50; count++) {
+    connect(local.port, local.host).end(message).resume();
+    await vi.waitUntil(() => closed === count, { interval: 2, timeout: 10_000 });
+  }
+  expect((await usedBytes()) - before).toBeLessThan(20 * 2 ** 20);
+  expect(kept).toHaveLength(50);
+  await host.close();
+});

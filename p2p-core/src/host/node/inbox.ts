@@ -35,6 +35,13 @@ export class Inbox {
     return this.#leftLength === 0 ? 0 : this.#left.length;
   }
 
+  /** Frees the leftovers. Others may refer to a closed connection for long, and no limit counts its memory then. */
+  close(): void {
+    this.#left = new Uint8Array(0);
+    this.#leftLength = 0;
+    this.#target = undefined;
+  }
+
   receivePayload(length: number, target: PieceBuffer | undefined, targetOffset: number): void {
     if (!this.#inHandler || this.#payloadRequested)
       throw new Error('Call receivePayload only from inside onBytes, and only once');

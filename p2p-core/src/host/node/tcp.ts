@@ -209,6 +209,7 @@ export class NodeTcpConnection implements TcpConnection, Reader {
     socket.on('close', () => {
       this.#destroyed = true;
       this.#outbox.stop();
+      this.#inbox.close();
       this.#context.open.delete(this);
       this.#countMemory();
       this.#context.readTurns.remove(this);
