@@ -13,7 +13,11 @@ import { runCli } from '../../cli/src/testing/run-cli.ts';
 import { processesWith } from '../chaos/processes.ts';
 
 const timeout = 240_000;
-const own = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
+/** The interfaces of Docker and of other tests come and go, and Docker rewrites the source of their packets. */
+const isTemporary = (name: string) => /^(docker|br-|veth|skep)/.test(name);
+const own = Object.entries(networkInterfaces()).flatMap(([name, list = []]) =>
+  isTemporary(name) ? [] : list,
+);
 /** A private address of this computer, because SKEP_OFFLINE blocks the others. */
 const host =
   own.find(({ address }) => /^(10|172\.(1[6-9]|2\d|3[01])|192\.168)\./.test(address))?.address ?? '127.0.0.1';

@@ -318,6 +318,19 @@ test('a full disk fails with "disk-full", and pieces that fit are still stored',
   expect(JSON.parse(run)).toEqual(['stored', 'disk-full', 'stored']);
 });
 
+test('a read of many tiny files takes little memory while it waits', async () => {
+  const files = Array.from({ length: 20_000 }, (_, index) => ({ path: `f${index}`, length: 1 }));
+  const content = new NodeContent(context, { root: directory, files });
+  const view = new Uint8Array(files.length);
+  const before = process.memoryUsage().heapUsed;
+  const reads = Array.from(
+    { length: 100 },
+    () => new Promise((done) => content.readInto([view], 0, view.length, done)),
+  );
+  expect(process.memoryUsage().heapUsed - before).toBeLessThan(50e6);
+  await Promise.all(reads);
+});
+
 test('hashes more files than the process may open', () => {
   const files = Array.from({ length: 300 }, (_, index) => ({ path: `f${index}`, length: 1 }));
   for (const { path } of files) writeFileSync(join(directory, path), 'x');

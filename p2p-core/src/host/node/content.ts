@@ -89,7 +89,7 @@ export class NodeContent implements Content {
 
   /** Fills `views`, whose sizes must add up to `length`. Calls `done` asynchronously. */
   readInto(views: Uint8Array[], offset: number, length: number, done: (error?: unknown) => void): void {
-    const span = spansOf(this.#files, offset, length);
+    const span = spansOf(this.#files, offset, length, 2);
     const open = span.length === 1 && !this.#closed ? this.#acquireOpen(span[0]!.file, 'read') : undefined;
     if (open !== undefined) {
       readFully(open, views, span[0]!.position, length, this.#action('reading', span), (error) => {
@@ -98,7 +98,7 @@ export class NodeContent implements Content {
       });
       return;
     }
-    this.#run(() => this.#readSpans(span, views)).then(() => done(), done);
+    this.#run(() => this.#readRange(offset, length, views)).then(() => done(), done);
   }
 
   async read(offset: number, length: number, signal?: AbortSignal): Promise<Uint8Array> {
@@ -114,7 +114,7 @@ export class NodeContent implements Content {
     const endTurn = await turn.promise.finally(() => signal?.removeEventListener('abort', cancel));
     try {
       const bytes = new Uint8Array(length);
-      await this.#run(() => this.#readSpans(spansOf(this.#files, offset, length), [bytes]));
+      await this.#run(() => this.#readRange(offset, length, [bytes]));
       return bytes;
     } finally {
       endTurn();
@@ -169,7 +169,7 @@ export class NodeContent implements Content {
         const digest = createHash(algorithm);
         for (let at = 0; at < length; at += STEP_BYTES) {
           const part = buffer.subarray(0, Math.min(STEP_BYTES, length - at));
-          await this.#readSpans(spansOf(this.#files, offset + at, part.length), [part], source);
+          await this.#readRange(offset + at, part.length, [part], source);
           digest.update(part);
           // The read may not have waited, and timers must run.
           await new Promise(setImmediate);
@@ -183,7 +183,7 @@ export class NodeContent implements Content {
 
   /** Resolves with undefined if the range is not within one readable file. */
   async #hashInWorker(offset: number, length: number, algorithm: HashAlgorithm) {
-    const [span, ...others] = spansOf(this.#files, offset, length);
+    const [span, ...others] = spansOf(this.#files, offset, length, 2);
     if (span === undefined || span.file.isPadding || others.length > 0) return undefined;
     const work = ({ fd }: OpenFile) => hashInWorker({ algorithm, fd, position: span.position, length });
     return this.#withFile(span.file, 'read', work).catch(() => undefined);
@@ -431,14 +431,22 @@ export class NodeContent implements Content {
   }
 
   /** With `source` set to `disk`, `views` must hold one view. Rejects with HostError. */
-  async #readSpans(spans: readonly Span[], views: Uint8Array[], source = 'memory'): Promise<void> {
+  async #readRange(offset: number, length: number, views: Uint8Array[], source = 'memory'): Promise<void> {
     let rest = views;
-    const parts = spans.map((span) => {
-      const [mine, others] = splitViews(rest, span.length);
-      rest = others;
-      return { ...span, mine };
-    });
-    await forEachLimit(parts, FILE_TASKS, ({ file, position, length, mine }) => {
+    // A few files at a time, because one block can span thousands of them.
+    for (let done = 0; done < length; ) {
+      const parts = spansOf(this.#files, offset + done, length - done, FILE_TASKS).map((span) => {
+        const [mine, others] = splitViews(rest, span.length);
+        rest = others;
+        done += span.length;
+        return { ...span, mine };
+      });
+      await this.#readSpans(parts, source);
+    }
+  }
+
+  #readSpans(parts: readonly (Span & { mine: Uint8Array[] })[], source: string): Promise<void> {
+    return forEachLimit(parts, FILE_TASKS, ({ file, position, length, mine }) => {
       const action = this.#action('reading', [{ file }]);
       return this.#withFile(file, 'read', async (open) => {
         if (source === 'disk' && (await readFromDisk(open, mine[0]!, position))) return;

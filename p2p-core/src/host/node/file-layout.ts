@@ -57,8 +57,13 @@ export function layOutFiles(
   return { files: laid, length: start };
 }
 
-/** Splits a range into one span per file, using binary search. Omits empty spans. */
-export function spansOf(files: readonly LayoutFile[], offset: number, length: number): Span[] {
+/** Splits a range into one span per file, using binary search. Omits empty spans, and stops at `limit`. */
+export function spansOf(
+  files: readonly LayoutFile[],
+  offset: number,
+  length: number,
+  limit = Infinity,
+): Span[] {
   let low = 0;
   let high = files.length;
   while (low < high) {
@@ -69,7 +74,7 @@ export function spansOf(files: readonly LayoutFile[], offset: number, length: nu
   }
   const spans: Span[] = [];
   const end = offset + length;
-  for (let index = low; index < files.length && files[index]!.start < end; index++) {
+  for (let index = low; index < files.length && files[index]!.start < end && spans.length < limit; index++) {
     const file = files[index]!;
     const from = Math.max(offset, file.start);
     const to = Math.min(end, file.start + file.length);
