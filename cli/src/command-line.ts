@@ -8,6 +8,7 @@ import { createProgram } from './program.ts';
 import type { Interrupts } from './terminal/interrupts.ts';
 import { createOutput } from './terminal/output.ts';
 
+const exitDelayMs = 20;
 const outcome: Outcome = { exitCode: exitCodes.ok };
 let running: Interrupts | undefined;
 let isOutputLost = false;
@@ -51,7 +52,10 @@ try {
 function exit(code: number): void {
   const isLookingUp = process.getActiveResourcesInfo().includes('GetAddrInfoReqWrap');
   if (isLookingUp && process.platform !== 'win32') process.execve?.('/bin/sh', ['sh', '-c', `exit ${code}`]);
-  process.exit(code);
+  // `process.exit` hangs if V8's compiler thread is waiting for a garbage collection. So let the process end by
+  // itself, or at least give that thread time to finish.
+  process.exitCode = code;
+  setTimeout(() => process.exit(code), exitDelayMs).unref();
 }
 
 // Flush the output, then exit even if handles are still open.
