@@ -131,7 +131,9 @@ export const ClusterSpec = z
       .min(1)
       .max(1_000)
       .default(20)
-      .describe('Max redeployments in the whole cluster in any 60 seconds.'),
+      .describe(
+        'Max redeployments in any 60 seconds. Bootstrap nodes count separately from all other nodes.',
+      ),
     uploadBytesPerSecond: z
       .int()
       .min(0)

@@ -153,10 +153,11 @@ const stateInvariants: readonly Rule<[ModelState, boolean]>[] = [
   [
     'redeployments stay within their budget',
     ({ redeployments, about }) => {
-      let recent = 0;
-      for (const { times, askedBy } of redeployments.values()) {
-        if (times.acceptedMs > longAgo && askedBy.kind !== 'operator') recent += 1;
-      }
+      const counted = [...redeployments.values()].filter(
+        ({ times, askedBy }) => times.acceptedMs > longAgo && askedBy.kind !== 'operator',
+      );
+      const ofRing = counted.filter(({ slot }) => slot.startsWith('bootstrap-')).length;
+      const recent = Math.max(ofRing, counted.length - ofRing);
       const { redeploymentsPerCluster } = about.spec;
       return recent > redeploymentsPerCluster ? `${recent} in a minute` : undefined;
     },

@@ -74,7 +74,7 @@ const mixed: Shape = { bootstrap: 1, peers: 1, from: 'serving', generations: 2, 
 const shapes = {
   leaders: two,
   launches: { ...one, terms: 2, reboots: true },
-  budget: { ...mixed, redeploymentsPerCluster: 1 },
+  budget: { ...mixed, peers: 2, terms: 1, redeploymentsPerCluster: 1 },
   operators: { ...one, operator: true },
   deletion: { ...one, operator: true, deletion: true },
   races: { ...mixed, terms: 1, operator: true, races: true },

@@ -148,11 +148,17 @@ describe('decideRedeployment', () => {
       decideLease(state, { action: 'renew', holder: { slot: 'bootstrap-1', generation: 1 }, term: 5 }, t0),
     );
     apply(state, decideRedeployment(state, ask, t0));
-    const other = { ...ask, slot: 'peer-1' };
+    const other = { ...ask, slot: 'bootstrap-2' };
     expect(decideRedeployment(state, other, t0 + 59_999)).toMatchObject({
       refusal: { code: 'budget-exhausted' },
     });
     expect(decideRedeployment(state, other, t0 + 60_000)).toHaveProperty('answer');
+  });
+
+  it('replaces a bootstrap node after crashing peers have used up their budget', () => {
+    const state = serving({ redeploymentsPerCluster: 1 });
+    apply(state, decideRedeployment(state, { ...ask, slot: 'peer-1' }, t0));
+    expect(decideRedeployment(state, ask, t0)).toHaveProperty('answer');
   });
 });
 

@@ -135,17 +135,23 @@ export function decideRedeployment(
     const detail = `${input.slot}@${input.generation} reported ${Math.round(input.heardAgoMs!)} ms ago, after the ring lost contact with it. Retry if it stays silent.`;
     return delayed(refused('still-reporting', detail));
   }
-  // Replacements by an operator or a restart fault do not count against the budget.
+  // Replacements by an operator or a restart fault do not count against the budget. Bootstrap nodes have a budget
+  // of their own, so that crashing peers cannot delay the healing of the ring.
+  const isBootstrap = (name: string) => state.slots.get(name)?.role === 'bootstrap';
   const recent = [...state.redeployments.values()].filter(
-    ({ askedBy, times }) =>
-      times.acceptedMs > now - budgetWindowMs && askedBy.kind !== 'operator' && askedBy.kind !== 'fault',
+    ({ askedBy, times, slot: other }) =>
+      times.acceptedMs > now - budgetWindowMs &&
+      askedBy.kind !== 'operator' &&
+      askedBy.kind !== 'fault' &&
+      isBootstrap(other) === isBootstrap(input.slot),
   );
   const ofSlot = recent.filter((row) => row.slot === input.slot).length;
   if (ofSlot >= about.spec.redeploymentsPerSlot || recent.length >= about.spec.redeploymentsPerCluster) {
+    const group = slot.role === 'bootstrap' ? 'bootstrap nodes' : 'peers and index nodes';
     return delayed(
       refused(
         'budget-exhausted',
-        `In the last minute there were ${ofSlot} redeployments of ${input.slot} and ${recent.length} in the cluster. Try again later.`,
+        `In the last minute there were ${ofSlot} redeployments of ${input.slot} and ${recent.length} of all ${group}. Try again later.`,
       ),
     );
   }

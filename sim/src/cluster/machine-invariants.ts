@@ -103,14 +103,16 @@ export function budgetsAreKept(): Invariant {
       // Redeployments by an operator or a restart fault do not count against the budget.
       if (askedBy.kind === 'operator' || askedBy.kind === 'fault') return undefined;
       begun.push({ uid, slot, atMs: times.acceptedMs });
-      const recent = begun.filter((one) => one.uid === uid && one.atMs > times.acceptedMs - budgetWindowMs);
+      const recent = begun
+        .filter((one) => one.uid === uid && one.atMs > times.acceptedMs - budgetWindowMs)
+        .filter((one) => one.slot.startsWith('bootstrap-') === slot.startsWith('bootstrap-'));
       const ofSlot = recent.filter((one) => one.slot === slot).length;
       const {
         redeploymentsPerSlot = defaultBudget.perSlot,
         redeploymentsPerCluster = defaultBudget.perCluster,
       } = world.requestedSpec;
       if (ofSlot <= redeploymentsPerSlot && recent.length <= redeploymentsPerCluster) return undefined;
-      return `within a minute ${slot} was redeployed ${ofSlot} times, and the whole cluster ${recent.length} times`;
+      return `within a minute ${slot} was redeployed ${ofSlot} times, and the nodes that share its budget ${recent.length} times`;
     },
   };
 }
