@@ -2,8 +2,8 @@
  * Limits the connections of an HTTP server so that one client cannot lock others out.
  *
  * At the limit, a new connection evicts one whose client is not reading its response. If there is none, it
- * evicts the oldest idle connection of the client with the most idle connections. A connection is idle while
- * the server waits for a complete request.
+ * evicts the oldest idle connection of the lane with the most idle connections. A lane is a known caller, or
+ * else an address. A connection is idle while the server waits for a complete request.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -39,8 +39,10 @@ export class HttpConnections {
   readonly #overhead = new WeakMap<Socket, number>();
   /** Sockets with more than one pending request. */
   readonly #pipelining = new Set<Socket>();
-  /** Idle connections, keyed by client and then by `keyOf`, oldest first. */
+  /** Idle connections, keyed by the lane of their last request and then by `keyOf`, oldest first. */
   readonly #waiting = new Map<string, Map<string, Socket>>();
+  /** The lane of each idle connection, keyed by `keyOf`. */
+  readonly #laneOfIdle = new Map<string, string>();
 
   readonly #inputs = new WeakMap<Socket, PacedInput>();
   readonly #parsing = new FairQueue(PARSING_SHARE);
@@ -122,7 +124,7 @@ export class HttpConnections {
       this.#unread.remove(response);
       if (socket.destroyed) return;
       this.#pending.set(socket, this.#pending.get(socket)! - 1);
-      this.#markIdle(socket);
+      this.#markIdle(socket, lane);
     });
     return true;
   }
@@ -145,24 +147,27 @@ export class HttpConnections {
     return this.#pipelining.has(socket);
   }
 
-  #markIdle(socket: Socket): void {
-    const client = clientOf(socket);
-    const ofClient = this.#waiting.get(client) ?? new Map<string, Socket>();
-    this.#waiting.set(client, ofClient.set(keyOf(socket), socket));
+  #markIdle(socket: Socket, lane = clientOf(socket)): void {
+    this.#forget(socket);
+    const ofLane = this.#waiting.get(lane) ?? new Map<string, Socket>();
+    this.#waiting.set(lane, ofLane.set(keyOf(socket), socket));
+    this.#laneOfIdle.set(keyOf(socket), lane);
   }
 
   /** Removes a connection from the idle list. Accepts either a TLS socket or its underlying TCP socket. */
   #forget(socket: Ends): void {
-    const client = clientOf(socket);
-    const ofClient = this.#waiting.get(client);
-    ofClient?.delete(keyOf(socket));
-    if (ofClient?.size === 0) this.#waiting.delete(client);
+    const key = keyOf(socket);
+    const lane = this.#laneOfIdle.get(key);
+    if (lane === undefined) return;
+    this.#laneOfIdle.delete(key);
+    const ofLane = this.#waiting.get(lane)!;
+    ofLane.delete(key);
+    if (ofLane.size === 0) this.#waiting.delete(lane);
   }
 
   #evictionCandidate(): Socket | undefined {
     let largest: Map<string, Socket> | undefined;
-    for (const ofClient of this.#waiting.values())
-      if (ofClient.size > (largest?.size ?? 0)) largest = ofClient;
+    for (const ofLane of this.#waiting.values()) if (ofLane.size > (largest?.size ?? 0)) largest = ofLane;
     return largest?.values().next().value;
   }
 }

@@ -1,4 +1,6 @@
+import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -39,6 +41,38 @@ describe('HTTP over a socket file', () => {
       [201, 'one', `POST ${origin}/a?b one`],
       [201, 'two', `POST ${origin}/a?b two`],
     ]);
+  });
+
+  it('keeps its connection, so that a flood of new connections cannot delay a request', async () => {
+    const { host, path } = hostWithSocketIn();
+    await host.serveSocketFile(path, (_, remote) => new Response(String(remote.port)));
+    const connectionNumber = async () => {
+      const number = await (await host.http.fetch(origin)).text();
+      await new Promise(setImmediate);
+      return number;
+    };
+    expect([await connectionNumber(), await connectionNumber()]).toEqual(['1', '1']);
+  });
+
+  it.runIf(process.platform === 'linux')('waits for room in a full accept queue', async () => {
+    const { host, path } = hostWithSocketIn();
+    await host.serveSocketFile(path, echo);
+    const flood = Array.from({ length: 600 }, () => connect(path).on('error', () => {}));
+    cleanups.push(() => flood.map((socket) => socket.destroy()));
+    expect((await host.http.fetch(origin)).status).toBe(201);
+  });
+
+  it('keeps the idle connection of a known caller while strangers fill the server', async () => {
+    const { host, path } = hostWithSocketIn();
+    const options = { maxConnections: 4, callerOf: (authorization: string) => authorization };
+    await host.serveSocketFile(path, (_, remote) => new Response(String(remote.port)), options);
+    const ask = async () => (await host.http.fetch(origin, { headers: { authorization: 'node' } })).text();
+    await ask();
+    await new Promise(setImmediate);
+    const flood = Array.from({ length: 8 }, () => connect(path).on('error', () => {}));
+    cleanups.push(() => flood.map((socket) => socket.destroy()));
+    await Promise.all(flood.slice(0, 4).map((socket) => once(socket.resume(), 'close')));
+    expect(await ask()).toBe('1');
   });
 
   it('replaces the file of a killed server, and admits only its owner', async () => {

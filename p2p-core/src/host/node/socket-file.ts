@@ -1,14 +1,21 @@
 /** HTTP over a Unix domain socket. Unlike a loopback port, it is closed to the computer's other users. */
 import { chmodSync, closeSync, openSync, rmSync } from 'node:fs';
-import type { IncomingMessage } from 'node:http';
+import type { Agent, IncomingMessage } from 'node:http';
 import type { Server } from 'node:net';
 import { basename, dirname } from 'node:path';
 import { Readable } from 'node:stream';
+import { setTimeout as delay } from 'node:timers/promises';
 import { HostError, type HttpInit } from '../host.ts';
 import { hostErrorFrom } from './errors.ts';
 
 /** A socket address holds 104 bytes on macOS and 108 on Linux, including a final zero. */
 const MAX_PATH_BYTES = 103;
+/** Shorter than the 5 s after which the server closes an idle connection. */
+const IDLE_MS = 4_000;
+const RETRY_MS = 2;
+
+/** Connection pools by path. Their idle connections do not keep the process alive. */
+const agents = new Map<string, Agent>();
 
 /** Replaces any file at `path`. Rejects with `HostError`. */
 export async function listenAtFile(server: Server, path: string): Promise<void> {
@@ -24,23 +31,36 @@ export async function listenAtFile(server: Server, path: string): Promise<void> 
   }
 }
 
-/** Sends one request on a new connection. Does not follow redirects. */
+/**
+ * Sends one request. Does not follow redirects. The connection stays open for the next request, because a flood of
+ * new connections can keep the server's accept queue full.
+ */
 export async function fetchFromFile(
   path: string,
   url: string,
   { method = 'GET', headers = {}, body }: HttpInit,
   signal: AbortSignal,
 ): Promise<Pick<Response, 'status' | 'statusText' | 'headers' | 'body'>> {
-  const address = addressOf(path);
-  const options = { socketPath: address.path, agent: false, method, headers, signal };
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    process.getBuiltinModule('node:http').request(url, options, resolve).on('error', reject).end(body);
-  })
-    .catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== 'ENOENT' && error.code !== 'ECONNREFUSED') throw error;
-      throw new HostError('refused', `no server listens at ${path}`, { cause: error });
+  const http = process.getBuiltinModule('node:http');
+  const agent = agents.get(path) ?? new http.Agent({ keepAlive: true, timeout: IDLE_MS });
+  agents.set(path, agent);
+  // The agent would pool connections by their short address, which can change with each request.
+  agent.getName = () => path;
+  let response: IncomingMessage | undefined;
+  while (response === undefined) {
+    const address = addressOf(path);
+    const options = { socketPath: address.path, agent, method, headers, signal };
+    response = await new Promise<IncomingMessage>((resolve, reject) => {
+      http.request(url, options, resolve).on('error', reject).end(body);
     })
-    .finally(address.release);
+      .finally(address.release)
+      .catch((error: NodeJS.ErrnoException) => {
+        // The accept queue is full. TCP would try again by itself.
+        if (error.code === 'EAGAIN') return delay(RETRY_MS, undefined, { signal });
+        if (error.code !== 'ENOENT' && error.code !== 'ECONNREFUSED') throw error;
+        throw new HostError('refused', `no server listens at ${path}`, { cause: error });
+      });
+  }
   return {
     status: response.statusCode!,
     statusText: response.statusMessage!,
