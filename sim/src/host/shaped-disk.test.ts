@@ -63,6 +63,30 @@ describe('clock and disk', () => {
       ]);
     }));
 
+  test.each(['sendBlocks', 'read'])(
+    'a slow disk forgets the waiting reads of closed connections: %s',
+    async (way) => {
+      await bench(async ({ a, b, now, pause }) => {
+        await a.files.writeAtomic('/d/f', new Uint8Array(65_536));
+        const content = await a.payload.openContent({ root: '/d', files: [{ path: 'f', length: 65_536 }] });
+        a.setConditions({ disk: { bytesPerSecond: 65_536 } });
+        for (let round = 0; round < 100; round++) {
+          const { client } = await connect(a, b, B);
+          const closing = new AbortController();
+          if (way === 'read') content.read(0, 65_536, closing.signal).catch(() => undefined);
+          else client.connection.sendBlocks(content, blocks(0, 65_536));
+          await pause(1);
+          client.connection.destroy();
+          closing.abort();
+        }
+        const startMs = now();
+        await content.read(0, 65_536);
+        // The read itself takes a second. It may also wait for one read that had begun.
+        expect(now() - startMs).toBeLessThanOrEqual(2_000);
+      });
+    },
+  );
+
   test('errors and corruption occur at the configured rates, and hashes detect the corruption', () =>
     bench(async ({ a, b }) => {
       await a.files.writeAtomic(

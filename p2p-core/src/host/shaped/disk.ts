@@ -1,6 +1,6 @@
 /** Applies disk conditions: delays, random errors and corrupt reads. */
 import type { DiskConditions } from '../conditions.ts';
-import type { Clock, Random } from '../host.ts';
+import type { Clock, Random, Timer } from '../host.ts';
 import { HostError } from '../host.ts';
 
 export class DiskShape {
@@ -9,8 +9,9 @@ export class DiskShape {
   #conditions: DiskConditions = {};
   /** True if no disk condition is active. */
   isPlain = true;
-  /** Time at which the rate-limited disk finishes its pending transfers. */
-  #freeAtMs = 0;
+  /** Transfers that wait for the rate-limited disk, oldest first. */
+  readonly #waiting = new Set<{ readonly ms: number; finish(): void }>();
+  #isBusy = false;
 
   constructor(components: { clock: Clock; random: Random }) {
     this.#clock = components.clock;
@@ -26,22 +27,64 @@ export class DiskShape {
     return this.#conditions.full === true;
   }
 
-  /** Calls `done` after the time it takes to transfer `bytes`, or synchronously if there is no delay. */
-  move(bytes: number, done: () => void): void {
+  /**
+   * Calls `done` after the time it takes to transfer `bytes`, or synchronously if there is no delay. A
+   * cancelled transfer takes no time, unless it has begun.
+   */
+  move(bytes: number, done: () => void): Timer {
     const { delayMs = 0, bytesPerSecond } = this.#conditions;
-    const now = this.#clock.now();
-    let untilMs = now + delayMs;
-    if (bytesPerSecond !== undefined) {
-      this.#freeAtMs = Math.max(this.#freeAtMs, now) + (bytes * 1_000) / bytesPerSecond;
-      untilMs = this.#freeAtMs + delayMs;
+    let timer: Timer | undefined;
+    let isCancelled = false;
+    const finish = (): void => {
+      if (isCancelled) return;
+      if (delayMs > 0) timer = this.#clock.setTimer(delayMs, done);
+      else done();
+    };
+    const transfer = { ms: bytesPerSecond === undefined ? 0 : (bytes * 1_000) / bytesPerSecond, finish };
+    if (bytesPerSecond === undefined) finish();
+    else {
+      this.#waiting.add(transfer);
+      if (!this.#isBusy) this.#runWaiting(this.#clock.now());
     }
-    if (untilMs > now) this.#clock.setTimer(untilMs - now, done);
-    else done();
+    return {
+      cancel: () => {
+        isCancelled = true;
+        this.#waiting.delete(transfer);
+        timer?.cancel();
+      },
+    };
   }
 
-  /** Promise version of `move`. */
-  moved(bytes: number): Promise<void> {
-    return new Promise((resolve) => this.move(bytes, resolve));
+  /** Promise version of `move`. Rejects with `closed` after an abort. */
+  moved(bytes: number, signal?: AbortSignal): Promise<void> {
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const transfer = this.move(bytes, resolve);
+    if (signal === undefined) return promise;
+    const cancel = (): void => {
+      transfer.cancel();
+      reject(new HostError('closed', 'the read was cancelled'));
+    };
+    signal.addEventListener('abort', cancel);
+    return promise.finally(() => signal.removeEventListener('abort', cancel));
+  }
+
+  /** Counts from `startMs` and not from now, so that late timers do not lower the rate. */
+  #runWaiting(startMs: number): void {
+    this.#isBusy = true;
+    let endMs = startMs;
+    for (const transfer of this.#waiting) {
+      this.#waiting.delete(transfer);
+      endMs += transfer.ms;
+      if (endMs > this.#clock.now()) {
+        this.#clock.setTimer(endMs - this.#clock.now(), () => {
+          transfer.finish();
+          this.#runWaiting(endMs);
+        });
+        return;
+      }
+      transfer.finish();
+    }
+    this.#isBusy = false;
   }
 
   /** Returns the error to inject into a write, if any. Call it once per write. */

@@ -195,7 +195,7 @@ export class ShapedContent implements Content {
   }
 
   read(offset: number, length: number, signal?: AbortSignal): Promise<Uint8Array> {
-    return this.#reading(length, () => this.inner.read(offset, length, signal));
+    return this.#reading(length, () => this.inner.read(offset, length, signal), signal);
   }
 
   hashRange(...range: Parameters<Content['hashRange']>): Promise<Uint8Array> {
@@ -207,11 +207,11 @@ export class ShapedContent implements Content {
    * Applies disk conditions to `read`, which returns `length` bytes of content or their digest. A corrupt
    * read inverts the first byte of the result.
    */
-  async #reading(length: number, read: () => Promise<Uint8Array>): Promise<Uint8Array> {
+  async #reading(length: number, read: () => Promise<Uint8Array>, signal?: AbortSignal): Promise<Uint8Array> {
     if (this.#disk.isPlain) return read();
     const error = this.#disk.drawReadError(`the content in ${this.root}`);
     const isCorrupt = this.#disk.drawCorruption();
-    await this.#disk.moved(error === undefined ? length : 0);
+    await this.#disk.moved(error === undefined ? length : 0, signal);
     if (error !== undefined) throw error;
     const result = await read();
     if (!isCorrupt || length === 0) return result;

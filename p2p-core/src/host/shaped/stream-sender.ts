@@ -43,6 +43,7 @@ interface Block {
 interface Reading {
   readonly kind: 'reading';
   readonly length: number;
+  transfer?: Timer;
 }
 interface End {
   readonly kind: 'end';
@@ -150,9 +151,7 @@ export class StreamSender implements Flow {
   /** Discards the queue and sends a reset after the data in the delay line. */
   reset(): void {
     if (this.#isStopped) return;
-    this.#queue = [];
-    this.#head = 0;
-    this.queuedBytes = 0;
+    this.#clearQueue();
     this.#sink.holds(0);
     this.#shape.up.leave(this);
     this.#put({ items: [{ kind: 'reset' }], bytes: 0, dueMs: 0 }, this.#shape.clock.now());
@@ -162,10 +161,9 @@ export class StreamSender implements Flow {
   /** Discards all data and stops calling the sink. */
   stop(): void {
     this.#isStopped = true;
-    this.#queue = [];
+    this.#clearQueue();
     this.#line = [];
-    this.#head = this.#lineHead = 0;
-    this.queuedBytes = 0;
+    this.#lineHead = 0;
     this.#shape.up.leave(this);
     this.#lineTimer?.cancel();
     this.#giveUpTimer?.cancel();
@@ -387,6 +385,14 @@ export class StreamSender implements Flow {
     this.#heldBytes += memoryOf(item);
   }
 
+  #clearQueue(): void {
+    // Otherwise peers that request blocks and hang up could book a slow disk for hours.
+    for (const item of this.#queue) if (item.kind === 'reading') item.transfer?.cancel();
+    this.#queue = [];
+    this.#head = 0;
+    this.queuedBytes = 0;
+  }
+
   #reportMemory(): void {
     this.#sink.holds(this.#isStopped ? 0 : this.#heldBytes);
   }
@@ -398,7 +404,7 @@ export class StreamSender implements Flow {
     this.#push(reading, block.length);
     const error = disk.drawReadError(`the content in ${block.content.root}`);
     const isCorrupt = disk.drawCorruption();
-    disk.move(block.length, () => {
+    reading.transfer = disk.move(block.length, () => {
       const at = this.#queue.indexOf(reading, this.#head);
       if (at < 0 || this.#isStopped) return;
       if (error !== undefined) {
