@@ -3,6 +3,7 @@
  * role.
  */
 import type { AgentEvent } from '@skep/contract';
+import { formatJoinTicket } from '@skep/contract/join-ticket';
 import { beforeEach, expect, it } from 'vitest';
 import { reportOf } from './testing/serving-cluster.ts';
 import { createWorld, type FakeAgent, viewerToken, type World } from './testing/world.ts';
@@ -282,4 +283,18 @@ it('gives one turn to each valid token, however it is written, and none to an in
   expect(new Set([...callers, undefined]).size).toBe(4);
   expect(callerOf(`bEARER   ${peer.token}`)).toBe(callers[1]);
   expect(['Bearer invented', peer.token, ''].map(callerOf)).toEqual([undefined, undefined, undefined]);
+});
+
+it("gives a machine's join its own turn, but only with that machine's secret", async () => {
+  const ticketOf = (joinSecret: string, slot = 'peer-1') =>
+    world.api.callerOf(`Bearer ${formatJoinTicket({ cluster: 'bees', slot, joinSecret })}`);
+  const old = peer.launched.config.joinSecret;
+  await world
+    .client('admin-token-of-the-tests')
+    .redeployNode({ params: { cluster: 'bees', slot: 'peer-1' } });
+  await world.advance(5_000);
+  const { joinSecret } = (await world.agent('peer-1')).launched.config;
+  expect(ticketOf(joinSecret)).toBeDefined();
+  const others = [ticketOf(old), ticketOf(joinSecret, 'bootstrap-1'), ticketOf(joinSecret, 'peer-9')];
+  expect(others).toEqual([undefined, undefined, undefined]);
 });

@@ -11,7 +11,11 @@ import type { MachineRef } from './ports/launcher.ts';
 const encoder = new TextEncoder();
 
 /** The secret that authenticates a machine's join: 64 hex digits, valid only for this launch attempt. */
-export function joinSecret(compute: Compute, masterSecret: Uint8Array, machine: MachineRef): string {
+export function joinSecret(
+  compute: Compute,
+  masterSecret: Uint8Array,
+  machine: Omit<MachineRef, 'token'>,
+): string {
   const { clusterUid, slot, generation, attempt } = machine;
   return derive(compute, masterSecret, ['join', clusterUid, slot, generation, attempt]);
 }

@@ -11,14 +11,15 @@ import {
   lamportOf,
   StudyRefusal,
 } from '@skep/contract';
+import { type JoinTicket, parseJoinTicket } from '@skep/contract/join-ticket';
 import { openApiDocument } from '@skep/contract/openapi';
 import type { Clock, Compute, HttpHandler } from '@skep/p2p-core/host';
 import { Hono } from 'hono';
 import { Allowance } from './allowance.ts';
 import { BodyBuffers } from './body-buffers.ts';
 import type { Clusters } from './clusters.ts';
-import { equalSecrets, hashText } from './credentials.ts';
-import type { MachineRow } from './decisions/rows.ts';
+import { equalSecrets, hashText, joinSecret } from './credentials.ts';
+import { type MachineRow, machineKey } from './decisions/rows.ts';
 import type { Call, Handlers } from './handlers.ts';
 import { type Pages, type SwaggerUiFile, swaggerUiFiles } from './page/pages.ts';
 import { StoreError } from './ports/store.ts';
@@ -206,15 +207,32 @@ type Caller = { readonly machine?: MachineRow; readonly isAdmin?: boolean };
 
 const bearerToken = (authorization: string) => /^Bearer +([\x21-\x7e]{1,512})$/i.exec(authorization)?.[1];
 
-/** Creates the function for `HttpServerOptions.callerOf`. It names a caller by the hash of its token. */
+/** Creates the function for `HttpServerOptions.callerOf`. It names a caller by its token's hash or its slot. */
 export function createCallerOf(
   { compute, clusters, signIns }: Pick<RouteComponents, 'compute' | 'clusters' | 'signIns'>,
-  { adminToken, viewerToken = adminToken }: Pick<RouteOptions, 'adminToken' | 'viewerToken'>,
+  {
+    adminToken,
+    viewerToken = adminToken,
+    masterSecret,
+  }: Pick<RouteOptions, 'adminToken' | 'viewerToken'> & { readonly masterSecret: Uint8Array },
 ): (authorization: string) => string | undefined {
   const operators = new Set([adminToken, viewerToken].map((token) => hashText(compute, token)));
+  // Only a slot's current machine counts. Otherwise an attacker could collect turns by having its node replaced.
+  const isValid = (ticket: JoinTicket): boolean => {
+    const record = clusters.byName(ticket.cluster);
+    const slot = record?.slots.get(ticket.slot);
+    const machine = slot && record?.machines.get(machineKey(ticket.slot, slot.generation));
+    if (record === undefined || machine === undefined) return false;
+    return equalSecrets(
+      joinSecret(compute, masterSecret, { ...machine, clusterUid: record.uid }),
+      ticket.joinSecret,
+    );
+  };
   return (authorization) => {
     const token = bearerToken(authorization);
     if (token === undefined) return undefined;
+    const ticket = parseJoinTicket(token);
+    if (ticket !== undefined && isValid(ticket)) return `join ${ticket.cluster} ${ticket.slot}`;
     const hash = hashText(compute, token);
     if (operators.has(hash) || signIns.hasSession(hash)) return hash;
     return clusters.all().some((record) => record.machineByToken(hash) !== undefined) ? hash : undefined;

@@ -7,6 +7,7 @@ import type { Command, Fetch, MachineId, Report, ReportAnswer } from '@skep/cont
 import { type AgentClient, agentEndpoints } from '@skep/contract/agent-endpoints';
 import { ApiError } from '@skep/contract/api-error';
 import { createClient } from '@skep/contract/client';
+import { formatJoinTicket } from '@skep/contract/join-ticket';
 import { lamportHeader, lamportOf } from '@skep/contract/lamport';
 import { Problem } from '@skep/contract/problem';
 import { toHex as hex } from '@skep/p2p-core/bytes';
@@ -147,16 +148,17 @@ export class ControlLink {
   /** Saves the token before registering it, so that a retry uses the same token. */
   async #join(): Promise<void> {
     const host = this.#host;
+    const { cluster, machine, attempt, joinSecret } = this.#options;
     const sha256 = (text: string) => hex(host.compute.hash('sha256', new TextEncoder().encode(text)));
     // A slot keeps its disk. A hijacked earlier machine cannot guess this name, so it cannot plant a token.
-    const path = `${this.#options.tokenDirectory}/token-${sha256(this.#options.joinSecret).slice(0, 32)}`;
+    const path = `${this.#options.tokenDirectory}/token-${sha256(joinSecret).slice(0, 32)}`;
     const token = await savedToken(host.files, host.random, path);
-    await this.#client.join({
-      params: { cluster: this.#options.cluster },
+    await this.#clientWith(formatJoinTicket({ cluster, slot: machine.slot, joinSecret })).join({
+      params: { cluster },
       body: {
-        machine: this.#options.machine,
-        attempt: this.#options.attempt,
-        joinSecret: this.#options.joinSecret,
+        machine,
+        attempt,
+        joinSecret,
         tokenSha256: sha256(token),
         runningMs: host.clock.now() - this.#startedAtMs,
       },
