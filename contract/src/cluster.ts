@@ -132,7 +132,7 @@ export const ClusterSpec = z
       .max(1_000)
       .default(20)
       .describe(
-        'Max redeployments in any 60 seconds. Bootstrap nodes count separately from all other nodes.',
+        'Max redeployments in any 60 seconds. Bootstrap nodes count separately from all other nodes. For a slot’s first redeployment, each other slot counts only once.',
       ),
     uploadBytesPerSecond: z
       .int()

@@ -155,6 +155,19 @@ describe('decideRedeployment', () => {
     expect(decideRedeployment(state, other, t0 + 60_000)).toHaveProperty('answer');
   });
 
+  it("replaces a node for the first time after another one's repeated crashes have used up the budget", () => {
+    const state = serving({ redeploymentsPerCluster: 2, peers: 3 });
+    const askFor = (slot: string, generation = 1) =>
+      decideRedeployment(state, { ...ask, slot, generation }, t0);
+    apply(state, askFor('peer-1'));
+    const machine = currentMachine(state, state.slots.get('peer-1')!);
+    apply(state, { answer: undefined, changes: [put.machine({ ...machine, tokenSha256: 'joined' })] });
+    apply(state, askFor('peer-1', 2));
+    expect(askFor('peer-2')).toHaveProperty('answer');
+    apply(state, askFor('peer-2'));
+    expect(askFor('peer-3')).toMatchObject({ refusal: { code: 'budget-exhausted' } });
+  });
+
   it('replaces a bootstrap node after crashing peers have used up their budget', () => {
     const state = serving({ redeploymentsPerCluster: 1 });
     apply(state, decideRedeployment(state, { ...ask, slot: 'peer-1' }, t0));

@@ -146,7 +146,9 @@ export function decideRedeployment(
       isBootstrap(other) === isBootstrap(input.slot),
   );
   const ofSlot = recent.filter((row) => row.slot === input.slot).length;
-  if (ofSlot >= about.spec.redeploymentsPerSlot || recent.length >= about.spec.redeploymentsPerCluster) {
+  // A slot's first replacement counts each other slot once, so that a few crash loops cannot block it.
+  const used = ofSlot === 0 ? new Set(recent.map((row) => row.slot)).size : recent.length;
+  if (ofSlot >= about.spec.redeploymentsPerSlot || used >= about.spec.redeploymentsPerCluster) {
     const group = slot.role === 'bootstrap' ? 'bootstrap nodes' : 'peers and index nodes';
     return delayed(
       refused(

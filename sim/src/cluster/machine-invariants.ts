@@ -111,7 +111,8 @@ export function budgetsAreKept(): Invariant {
         redeploymentsPerSlot = defaultBudget.perSlot,
         redeploymentsPerCluster = defaultBudget.perCluster,
       } = world.requestedSpec;
-      if (ofSlot <= redeploymentsPerSlot && recent.length <= redeploymentsPerCluster) return undefined;
+      const used = ofSlot === 1 ? new Set(recent.map((one) => one.slot)).size : recent.length;
+      if (ofSlot <= redeploymentsPerSlot && used <= redeploymentsPerCluster) return undefined;
       return `within a minute ${slot} was redeployed ${ofSlot} times, and the nodes that share its budget ${recent.length} times`;
     },
   };

@@ -1066,7 +1066,7 @@ class ClusterSpec(TypedDict):
     """
     redeploymentsPerCluster: int
     """
-    Max redeployments in the whole cluster in any 60 seconds.
+    Max redeployments in any 60 seconds. Bootstrap nodes count separately from all other nodes. For a slot’s first redeployment, each other slot counts only once.
     """
     uploadBytesPerSecond: int
     """
@@ -1163,7 +1163,7 @@ class ClusterSpecInput(TypedDict):
     """
     redeploymentsPerCluster: NotRequired[int]
     """
-    Max redeployments in the whole cluster in any 60 seconds.
+    Max redeployments in any 60 seconds. Bootstrap nodes count separately from all other nodes. For a slot’s first redeployment, each other slot counts only once.
     """
     uploadBytesPerSecond: NotRequired[int]
     """
