@@ -110,7 +110,7 @@ class Machine implements Agent {
         reportIntervalMs: config.reportIntervalMs,
         orphanMs: config.orphanMs,
         onEnd: (end, why) => this.#end(end, why),
-        onError: (what, message) => log.warn(`${what}; retrying`, { message }),
+        onError: (what, error) => log.warn(`${what}; retrying`, { error }),
       },
     );
   }

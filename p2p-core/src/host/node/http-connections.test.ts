@@ -98,21 +98,25 @@ test('evicts an idle connection that reuses the port of a closed one', async () 
 test.each([
   ['one token', () => 'stolen', 64],
   ['no token', () => undefined, 64],
-  ['invented tokens', (count: number) => `guess ${count}`, 511],
+  ['invented tokens', (count: number) => `guess ${count}`, 510],
 ])('limits the unfinished requests with %s, and keeps other requests', (_, tokenOf, kept) => {
   const connections = new HttpConnections();
-  const begin = (address: string, authorization: string | undefined, complete = false) => {
+  const begin = (address: string, authorization: string | undefined, complete = false, lane?: string) => {
     const socket = Object.defineProperty(new Socket(), 'remoteAddress', { value: address });
     const headers = { authorization, 'content-length': '9' };
     const request = Object.assign(new IncomingMessage(socket), { method: 'POST', headers, complete });
-    connections.serve(request, new ServerResponse(request));
+    connections.serve(request, new ServerResponse(request), lane);
     sockets.push(socket);
     return socket;
   };
-  const others = [begin('10.0.0.1', undefined), begin('10.0.0.6', tokenOf(0), true)];
+  const others = [
+    begin('10.0.0.1', undefined),
+    begin('10.0.0.6', tokenOf(0), true),
+    begin('10.0.0.6', 'valid', false, 'known caller'),
+  ];
   const flood = Array.from({ length: 600 }, (_, count) => begin('10.0.0.6', tokenOf(count)));
   expect(flood.findIndex(({ destroyed }) => !destroyed)).toBe(600 - kept);
-  expect(others.map(({ destroyed }) => destroyed)).toEqual([false, false]);
+  expect(others.map(({ destroyed }) => destroyed)).toEqual([false, false, false]);
 });
 
 const chunked = 'POST / HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\n';

@@ -117,7 +117,7 @@ export class HttpConnections {
     const markBusy = (): void => {
       if (!isClosed && !socket.destroyed) this.#forget(socket);
     };
-    if (hasBody(request)) this.#unfinished.add(request.on('end', markBusy), clientOf(socket));
+    if (hasBody(request)) this.#unfinished.add(request.on('end', markBusy), lane);
     else markBusy();
     response.on('close', () => {
       isClosed = true;

@@ -4,38 +4,36 @@
  */
 import type { IncomingMessage } from 'node:http';
 
-/** The limit for one token of one client. The client's requests without a token count together. */
+/** The limit for one token in one lane. The lane's requests without a token count together. */
 const MAX_PER_TOKEN = 64;
-/** The server cannot check tokens, so this limit covers invented ones. */
+/** This limit covers invented tokens. */
 const MAX_TOTAL = 512;
 
 interface Entry {
   readonly request: IncomingMessage;
-  readonly client: string;
+  readonly lane: string;
 }
 
 export class UnfinishedRequests {
   /** Oldest first. */
   readonly #entries = new Set<Entry>();
 
-  /** Tracks a request with a body. May close the connection of an older request. */
-  add(request: IncomingMessage, client: string): void {
+  /** Tracks a request with a body. `lane` names a known caller or an address. May close the connection of an older request. */
+  add(request: IncomingMessage, lane: string): void {
     for (const old of this.#entries)
       if (old.request.complete || old.request.socket.destroyed) this.#entries.delete(old);
-    const entry = { request, client };
+    const entry = { request, lane };
     this.#entries.add(entry);
     request.once('close', () => this.#entries.delete(entry));
     if (this.#entries.size > MAX_PER_TOKEN) this.#surplus(entry)?.request.socket.destroy();
   }
 
   #surplus(newest: Entry): Entry | undefined {
-    const byClient = Map.groupBy(this.#entries, ({ client }) => client);
+    const byLane = Map.groupBy(this.#entries, ({ lane }) => lane);
     const token = newest.request.headers.authorization;
-    const ofToken = byClient
-      .get(newest.client)!
-      .filter(({ request }) => request.headers.authorization === token);
+    const ofToken = byLane.get(newest.lane)!.filter(({ request }) => request.headers.authorization === token);
     if (ofToken.length > MAX_PER_TOKEN) return ofToken[0];
     if (this.#entries.size <= MAX_TOTAL) return undefined;
-    return [...byClient.values()].reduce((most, each) => (each.length > most.length ? each : most))[0];
+    return [...byLane.values()].reduce((most, each) => (each.length > most.length ? each : most))[0];
   }
 }
