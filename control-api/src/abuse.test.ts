@@ -285,7 +285,7 @@ it('gives one turn to each valid token, however it is written, and none to an in
   expect(['Bearer invented', peer.token, ''].map(callerOf)).toEqual([undefined, undefined, undefined]);
 });
 
-it("gives a machine's join its own turn, but only with that machine's secret", async () => {
+it("gives one turn to a slot's current machine, for its join and its token, and none to earlier machines", async () => {
   const ticketOf = (joinSecret: string, slot = 'peer-1') =>
     world.api.callerOf(`Bearer ${formatJoinTicket({ cluster: 'bees', slot, joinSecret })}`);
   const old = peer.launched.config.joinSecret;
@@ -293,8 +293,11 @@ it("gives a machine's join its own turn, but only with that machine's secret", a
     .client('admin-token-of-the-tests')
     .redeployNode({ params: { cluster: 'bees', slot: 'peer-1' } });
   await world.advance(5_000);
-  const { joinSecret } = (await world.agent('peer-1')).launched.config;
+  const next = await (await world.agent('peer-1')).serve();
+  const { joinSecret } = next.launched.config;
   expect(ticketOf(joinSecret)).toBeDefined();
+  expect(world.api.callerOf(`Bearer ${next.token}`)).toBe(ticketOf(joinSecret));
+  expect(world.api.callerOf(`Bearer ${peer.token}`)).toBeUndefined();
   const others = [ticketOf(old), ticketOf(joinSecret, 'bootstrap-1'), ticketOf(joinSecret, 'peer-9')];
   expect(others).toEqual([undefined, undefined, undefined]);
 });

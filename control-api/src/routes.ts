@@ -17,9 +17,11 @@ import type { Clock, Compute, HttpHandler } from '@skep/p2p-core/host';
 import { Hono } from 'hono';
 import { Allowance } from './allowance.ts';
 import { BodyBuffers } from './body-buffers.ts';
+import type { ClusterRecord } from './cluster-record.ts';
 import type { Clusters } from './clusters.ts';
 import { equalSecrets, hashText, joinSecret } from './credentials.ts';
-import { type MachineRow, machineKey } from './decisions/rows.ts';
+import { currentMachine } from './decisions/decision.ts';
+import type { MachineRow } from './decisions/rows.ts';
 import type { Call, Handlers } from './handlers.ts';
 import { type Pages, type SwaggerUiFile, swaggerUiFiles } from './page/pages.ts';
 import { StoreError } from './ports/store.ts';
@@ -207,7 +209,7 @@ type Caller = { readonly machine?: MachineRow; readonly isAdmin?: boolean };
 
 const bearerToken = (authorization: string) => /^Bearer +([\x21-\x7e]{1,512})$/i.exec(authorization)?.[1];
 
-/** Creates the function for `HttpServerOptions.callerOf`. It names a caller by its token's hash or its slot. */
+/** Creates the function for `HttpServerOptions.callerOf`. It names a node by its slot, and others by their token. */
 export function createCallerOf(
   { compute, clusters, signIns }: Pick<RouteComponents, 'compute' | 'clusters' | 'signIns'>,
   {
@@ -217,25 +219,35 @@ export function createCallerOf(
   }: Pick<RouteOptions, 'adminToken' | 'viewerToken'> & { readonly masterSecret: Uint8Array },
 ): (authorization: string) => string | undefined {
   const operators = new Set([adminToken, viewerToken].map((token) => hashText(compute, token)));
-  // Only a slot's current machine counts. Otherwise an attacker could collect turns by having its node replaced.
-  const isValid = (ticket: JoinTicket): boolean => {
-    const record = clusters.byName(ticket.cluster);
-    const slot = record?.slots.get(ticket.slot);
-    const machine = slot && record?.machines.get(machineKey(ticket.slot, slot.generation));
-    if (record === undefined || machine === undefined) return false;
-    return equalSecrets(
-      joinSecret(compute, masterSecret, { ...machine, clusterUid: record.uid }),
-      ticket.joinSecret,
-    );
+  const slotOf = (
+    record: ClusterRecord,
+    hash: string,
+    ticket: JoinTicket | undefined,
+  ): string | undefined => {
+    const name = ticket?.cluster === record.about.name ? ticket.slot : record.machineByToken(hash)?.slot;
+    const slot = name === undefined ? undefined : record.slots.get(name);
+    if (slot === undefined) return undefined;
+    // Only the current machine counts. Otherwise an attacker could collect turns by having its node replaced.
+    const machine = currentMachine(record, slot);
+    const isValid =
+      ticket === undefined
+        ? machine.tokenSha256 === hash
+        : equalSecrets(
+            joinSecret(compute, masterSecret, { ...machine, clusterUid: record.uid }),
+            ticket.joinSecret,
+          );
+    return isValid ? `${record.uid} ${name}` : undefined;
   };
   return (authorization) => {
     const token = bearerToken(authorization);
     if (token === undefined) return undefined;
-    const ticket = parseJoinTicket(token);
-    if (ticket !== undefined && isValid(ticket)) return `join ${ticket.cluster} ${ticket.slot}`;
     const hash = hashText(compute, token);
     if (operators.has(hash) || signIns.hasSession(hash)) return hash;
-    return clusters.all().some((record) => record.machineByToken(hash) !== undefined) ? hash : undefined;
+    const ticket = parseJoinTicket(token);
+    return clusters
+      .all()
+      .map((record) => slotOf(record, hash, ticket))
+      .find((caller) => caller !== undefined);
   };
 }
 

@@ -357,6 +357,24 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
     await skep('down');
   });
 
+  it("can be listed and deleted while the control API's port cannot be reached", async () => {
+    const state = join(directory, 'state');
+    const run = (...args: string[]) => runCli(args, state, { TMPDIR: scratch });
+    await run('up', '--bootstrap', '1', '--peers', '1');
+    // A local program can cause this by holding every source port. Nothing listens at port 1.
+    const file = join(state, 'control-api.json');
+    const record = readFileSync(file, 'utf8');
+    writeFileSync(file, JSON.stringify({ ...JSON.parse(record), url: 'http://127.0.0.1:1' }));
+    const [status, down] = [await run('status'), await run('down')];
+    if (down.code !== 0) {
+      writeFileSync(file, record);
+      await run('down');
+    }
+    expect(status.stdout).toContain('2 serving');
+    expect(down.code).toBe(0);
+    await expectNothingLeft(2_000);
+  });
+
   it('is removed if its creation is interrupted', async () => {
     const state = join(directory, 'state');
     const up = startCli(['up', '--peers', '12'], state, { TMPDIR: scratch });

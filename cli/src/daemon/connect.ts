@@ -1,7 +1,8 @@
 /** Selects the control API and the cluster that a command uses. */
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { type ApiClient, ApiError, type ClusterView, createApiClient, type Fetch } from '@skep/contract';
-import { type Host, HostError } from '@skep/p2p-core/host';
+import { type Host, HostError, type HttpInit } from '@skep/p2p-core/host';
 import { type Command, Option } from 'commander';
 import { absolutePath, parseHttpUrl } from '../arguments.ts';
 import type { Context } from '../context.ts';
@@ -115,6 +116,17 @@ export async function pageAddress(
 /** Removes the sign-in code from the dashboard's URL. JSON output often ends up in logs, so it has no code. */
 export const readOnlyAddress = (page: string): string => page.replace(/&?code=\w+/, '');
 
+/** Prefers the daemon's socket file, because any local program can block its port. Only the process runner has one. */
+async function fetchFrom(host: Host, url: string, init: HttpInit, directory?: string): Promise<Response> {
+  if (directory === undefined) return host.http.fetch(url, init);
+  try {
+    return await host.http.fetch(url, { ...init, socketFile: join(directory, 'control-api', 'agents.sock') });
+  } catch (error) {
+    if (!(error instanceof HostError && error.code === 'refused')) throw error;
+    return host.http.fetch(url, init);
+  }
+}
+
 /**
  * Creates a client that converts connection errors to `CliError`. For the daemon, pass its state `directory`.
  * The client then sends nothing while the daemon is down, because another program could take its port and
@@ -134,7 +146,7 @@ export function apiClient(
     const signals = [signal, init.signal].filter((each) => each !== undefined);
     const either = signals.length === 0 ? undefined : AbortSignal.any(signals);
     try {
-      return await host.http.fetch(url, either === undefined ? init : { ...init, signal: either });
+      return await fetchFrom(host, url, either === undefined ? init : { ...init, signal: either }, directory);
     } catch (error) {
       if (either?.aborted) throw either.reason;
       if (!(error instanceof HostError)) throw error;

@@ -233,6 +233,8 @@ export interface HttpInit {
   readonly signal?: AbortSignal;
   /** `manual` returns a redirect as the response. The lenient client always follows. @default 'follow' */
   readonly redirect?: 'follow' | 'manual';
+  /** On a real Host, sends the request to this Unix domain socket instead of the URL's address. */
+  readonly socketFile?: string;
   /**
    * Uses a lenient client, for trackers, which often violate the HTTP standard. This client:
    * - accepts malformed responses, credentials in the URL and ports that browsers forbid;

@@ -32,8 +32,9 @@ export async function fetchUrl(
 function send(url: string, init: HttpInit, signal: AbortSignal, options: HttpClientOptions) {
   if (init.isLenient) return fetchLeniently(url, init, signal, options);
   const { socketFile, isOffline } = options;
-  if (socketFile && new URL(url).origin === socketFile.origin)
-    return fetchFromFile(socketFile.path, url, init, signal);
+  const path =
+    init.socketFile ?? (socketFile && new URL(url).origin === socketFile.origin && socketFile.path);
+  if (path) return fetchFromFile(path, url, init, signal);
   return (isOffline ? fetchLocal : fetch)(url, {
     method: init.method ?? 'GET',
     headers: { ...init.headers },
