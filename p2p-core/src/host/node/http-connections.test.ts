@@ -1,7 +1,7 @@
 /** Tests that one client cannot lock others out by exhausting the server's connections. */
 import { createServer, IncomingMessage, ServerResponse } from 'node:http';
 import { type AddressInfo, connect, Socket } from 'node:net';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { HttpConnections } from './http-connections.ts';
 
 const sockets: Socket[] = [];
@@ -209,4 +209,25 @@ test('reads only a few of many dripping connections between two turns of the eve
   }
   expect(reads / turns).toBeLessThan(10);
   server.close();
+});
+
+test('lets timers run when many connections send costly input at the same moment', async () => {
+  const connections = new HttpConnections();
+  const parsed: string[] = [];
+  const open = (name: string) => {
+    const socket = Object.defineProperty(new Socket(), 'remoteAddress', { value: name });
+    socket.push = () => {
+      // Parsing a part takes at least a millisecond.
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
+      return parsed.push(name) > 0;
+    };
+    connections.parseInParts(socket);
+    sockets.push(socket);
+    return socket;
+  };
+  const volley = [...Array.from({ length: 200 }, () => open('10.0.0.6')), open('10.0.0.1')];
+  for (const socket of volley) socket.push(new Uint8Array(1_024));
+  expect(parsed.length).toBeLessThan(60);
+  await vi.waitUntil(() => parsed.length === volley.length, 30_000);
+  expect(parsed.indexOf('10.0.0.1')).toBeLessThan(60);
 });

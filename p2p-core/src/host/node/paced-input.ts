@@ -2,8 +2,8 @@
  * Paces a connection's input to the HTTP parser. Node reads up to 2 MB from every busy socket before it runs
  * a timer, so a few hundred connections with costly input would stop the process for many seconds.
  *
- * The first parts of each request pass at once, so small requests never wait. The rest takes turns with other
- * connections. The socket reads nothing more while input waits.
+ * The first parts of each request pass at once, unless thousands arrive together. The rest takes turns with
+ * other connections. The socket reads nothing more while input waits.
  */
 import type { Socket } from 'node:net';
 import type { FairQueue } from './fair-queue.ts';
@@ -13,6 +13,19 @@ const PART_BYTES = 1_024;
 /** A short part counts in full, because reading one byte takes about as long as reading a thousand. */
 const FREE_PARTS = 2;
 const PARTS_PER_TURN = 64;
+/** The free parts of all connections may take this long in one turn of the event loop. */
+const MAX_FREE_MS = 50;
+
+/** The time that free parts have taken in this turn, over all servers of this thread. */
+let freeMs = 0;
+
+function spendFreeTime(ms: number): void {
+  if (freeMs === 0)
+    setImmediate(() => {
+      freeMs = 0;
+    });
+  freeMs += ms;
+}
 
 export class PacedInput {
   readonly #socket: Socket;
@@ -32,7 +45,12 @@ export class PacedInput {
     this.#push = socket.push.bind(socket);
     socket.push = (chunk: Uint8Array | null) => {
       this.#waiting.push(chunk);
-      return !this.#isQueued && this.#feed();
+      if (this.#isQueued) return false;
+      if (freeMs >= MAX_FREE_MS) return this.#waitForTurn();
+      const startMs = performance.now();
+      const wantsMore = this.#feed();
+      spendFreeTime(performance.now() - startMs);
+      return wantsMore;
     };
     // The stream calls `_read` again after the next part.
     const read = socket._read.bind(socket);
