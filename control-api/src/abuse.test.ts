@@ -91,6 +91,16 @@ it('rate-limits a flooding machine without affecting others', async () => {
   await peer.report();
 });
 
+it("renews the leader's lease after many refused redeployments", async () => {
+  await leader.acquire(1);
+  const codes = new Set<string>();
+  // The peer still reports, so each request is refused, and each refusal is a commit.
+  for (let round = 0; round < 100; round++)
+    await leader.redeploy('peer-1', 1, 1, 8_000).catch((error) => codes.add(error.problem.code));
+  expect(codes).toContain('too-many-requests');
+  expect(await leader.acquire(1)).toMatchObject({ granted: true });
+});
+
 it('rate-limits a bootstrap node that keeps acquiring higher terms', async () => {
   await leader.report('serving', { term: 1 });
   const codes = new Set<string | undefined>();

@@ -93,7 +93,7 @@ export interface ControlApi {
 /** Journal characters per machine: a burst of a few thousand events, then about 20 per second. */
 const journalLimit = { perSecond: 4_000, max: 500_000 };
 /**
- * Rate limit for one machine's commits, including lease renewals. A commit blocks the cluster's other commits
+ * Rate limit for one kind of commit of one machine. A commit blocks the cluster's other commits
  * while it waits for the disk.
  */
 const commitLimit = { perSecond: 10, max: 30 };
@@ -136,7 +136,12 @@ export async function createControlApi(
   );
   const hash = (text: string) => hashText(compute, text);
   const journalAllowance = new Allowance(clock, journalLimit);
-  const commitAllowance = new Allowance(clock, commitLimit);
+  // Separate limits, so that a leader with many nodes to replace can still renew its lease.
+  const commitAllowances = {
+    lease: new Allowance(clock, commitLimit),
+    redeployment: new Allowance(clock, commitLimit),
+    report: new Allowance(clock, commitLimit),
+  };
   const signIns = new SignIns(host);
   const swarmWatch = new SwarmWatch({ clock, liveness, wakeups });
   const features = {
@@ -146,7 +151,7 @@ export async function createControlApi(
   const reports = new AgentReports({
     swarmWatch,
     clock,
-    commitAllowance,
+    commitAllowance: commitAllowances.report,
     journalAllowance,
     clusters,
     liveness,
@@ -176,7 +181,7 @@ export async function createControlApi(
       faults,
       selfTests,
       reports,
-      commitAllowance,
+      commitAllowances,
       journalAllowance,
       streams,
       studies: components.studies,

@@ -97,7 +97,7 @@ export interface HandlerComponents extends FileComponents, WatchComponents {
   readonly faults: Faults;
   readonly selfTests: SelfTests;
   readonly reports: AgentReports;
-  readonly commitAllowance: Allowance;
+  readonly commitAllowances: Readonly<Record<'lease' | 'redeployment', Allowance>>;
   /** Limits how many characters each machine adds to the journal. */
   readonly journalAllowance: Allowance;
   readonly studies: Studies | undefined;
@@ -117,7 +117,7 @@ const refusalCharacters = 200;
 
 export function createHandlers(components: HandlerComponents, options: HandlerOptions): Handlers {
   const { host, store, journal, launcher, clusters, liveness } = components;
-  const { healing, ringChanges, faults, selfTests, reports, commitAllowance, journalAllowance } = components;
+  const { healing, ringChanges, faults, selfTests, reports, commitAllowances, journalAllowance } = components;
   const now = () => clusters.now();
   const find = (name: string): ClusterRecord => {
     const record = clusters.byName(name);
@@ -146,10 +146,15 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
   /**
    * Rate-limits a machine's commits and refusal events, so that rejected requests cannot fill the journal.
    */
-  const withinAllowance = <A>(record: ClusterRecord, machine: MachineRow, decision: Decision<A>) => {
+  const withinAllowance = <A>(
+    record: ClusterRecord,
+    machine: MachineRow,
+    decision: Decision<A>,
+    commits: Allowance,
+  ) => {
     if ((decision.changes?.length ?? 0) > 0) {
-      if (commitAllowance.left(record, machine) < 1) throw tooMany(machine);
-      commitAllowance.spend(record, machine, 1);
+      if (commits.left(record, machine) < 1) throw tooMany(machine);
+      commits.spend(record, machine, 1);
     }
     const isGranted = !('refusal' in decision) && (decision.changes?.length ?? 0) > 0;
     if (isGranted || (decision.events?.length ?? 0) === 0) return decision;
@@ -283,7 +288,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
       requireOwnMachine(machine, body.holder);
       const record = find(params.cluster);
       return clusters.transact(record, (state, at) =>
-        withinAllowance(record, machine!, decideLease(state, body, at)),
+        withinAllowance(record, machine!, decideLease(state, body, at), commitAllowances.lease),
       );
     },
 
@@ -301,7 +306,7 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
       }
       const ask = { ...body, by: machineActor(caller) };
       const row = await healing.redeploy(record, ask, (decision) =>
-        withinAllowance(record, caller, decision),
+        withinAllowance(record, caller, decision, commitAllowances.redeployment),
       );
       return redeploymentView(row);
     },
