@@ -211,23 +211,42 @@ test('reads only a few of many dripping connections between two turns of the eve
   server.close();
 });
 
-test('lets timers run when many connections send costly input at the same moment', async () => {
+/** Opens connections whose every part takes at least a millisecond to parse. */
+function costlyConnections() {
   const connections = new HttpConnections();
   const parsed: string[] = [];
-  const open = (name: string) => {
-    const socket = Object.defineProperty(new Socket(), 'remoteAddress', { value: name });
+  const open = (address: string) => {
+    const socket = Object.defineProperty(new Socket(), 'remoteAddress', { value: address });
     socket.push = () => {
-      // Parsing a part takes at least a millisecond.
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
-      return parsed.push(name) > 0;
+      return parsed.push(address) > 0;
     };
     connections.parseInParts(socket);
     sockets.push(socket);
     return socket;
   };
-  const volley = [...Array.from({ length: 200 }, () => open('10.0.0.6')), open('10.0.0.1')];
+  return { parsed, open };
+}
+
+test('lets timers run when many connections send costly input at the same moment', async () => {
+  const { parsed, open } = costlyConnections();
+  const volley = [...Array.from({ length: 400 }, () => open('10.0.0.6')), open('10.0.0.1')];
   for (const socket of volley) socket.push(new Uint8Array(1_024));
-  expect(parsed.length).toBeLessThan(60);
+  expect(parsed.length).toBeLessThan(200);
   await vi.waitUntil(() => parsed.length === volley.length, 30_000);
-  expect(parsed.indexOf('10.0.0.1')).toBeLessThan(60);
+  expect(parsed.indexOf('10.0.0.1')).toBeLessThan(200);
+});
+
+test('leaves time to accept connections when costly input arrives in every turn', async () => {
+  const { parsed, open } = costlyConnections();
+  const startMs = performance.now();
+  let parsedAtOnce = 0;
+  for (let turn = 0; turn < 10; turn++) {
+    const before = parsed.length;
+    for (let count = 0; count < 40; count++) open('10.0.0.6').push(new Uint8Array(1_024));
+    parsedAtOnce += parsed.length - before;
+    await new Promise(setImmediate);
+  }
+  // The burst of 50 ms, and then a quarter of the time.
+  expect(parsedAtOnce).toBeLessThan(60 + (performance.now() - startMs) / 4);
 });

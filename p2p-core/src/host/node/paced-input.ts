@@ -13,19 +13,15 @@ const PART_BYTES = 1_024;
 /** A short part counts in full, because reading one byte takes about as long as reading a thousand. */
 const FREE_PARTS = 2;
 const PARTS_PER_TURN = 64;
-/** The free parts of all connections may take this long in one turn of the event loop. */
-const MAX_FREE_MS = 50;
+/**
+ * The free parts of all connections get this share of the time. Node accepts one connection per turn of the event
+ * loop, so a limit per turn would still let slow turns keep new connections out.
+ */
+const FREE_SHARE = 1 / 4;
+const FREE_BURST_MS = 50;
 
-/** The time that free parts have taken in this turn, over all servers of this thread. */
-let freeMs = 0;
-
-function spendFreeTime(ms: number): void {
-  if (freeMs === 0)
-    setImmediate(() => {
-      freeMs = 0;
-    });
-  freeMs += ms;
-}
+/** At this time, the free parts of all servers of this thread are within their share. */
+let restedMs = 0;
 
 export class PacedInput {
   readonly #socket: Socket;
@@ -46,10 +42,12 @@ export class PacedInput {
     socket.push = (chunk: Uint8Array | null) => {
       this.#waiting.push(chunk);
       if (this.#isQueued) return false;
-      if (freeMs >= MAX_FREE_MS) return this.#waitForTurn();
       const startMs = performance.now();
+      if ((restedMs - startMs) * FREE_SHARE >= FREE_BURST_MS) return this.#waitForTurn();
       const wantsMore = this.#feed();
-      spendFreeTime(performance.now() - startMs);
+      // A part may only seem long because the process was suspended.
+      restedMs =
+        Math.max(restedMs, startMs) + Math.min(FREE_BURST_MS, performance.now() - startMs) / FREE_SHARE;
       return wantsMore;
     };
     // The stream calls `_read` again after the next part.
