@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { HttpHandler } from '../host.ts';
 import { createNodeHost } from './index.ts';
 
@@ -52,6 +52,33 @@ describe('HTTP over a socket file', () => {
       return number;
     };
     expect([await connectionNumber(), await connectionNumber()]).toEqual(['1', '1']);
+  });
+
+  it('keeps the connection of an aborted long poll, and uses its connections in turn', async () => {
+    const { host, path } = hostWithSocketIn();
+    const [arrived, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    await host.serveSocketFile(path, async ({ url }, remote) => {
+      if (url.endsWith('/poll')) {
+        arrived.resolve();
+        await released.promise;
+      }
+      return new Response(String(remote.port));
+    });
+    const connectionNumber = async () => {
+      const number = await (await host.http.fetch(origin)).text();
+      await new Promise(setImmediate);
+      return number;
+    };
+    await connectionNumber();
+    const interrupt = new AbortController();
+    const poll = host.http.fetch(`${origin}/poll`, { signal: interrupt.signal });
+    await arrived.promise;
+    interrupt.abort();
+    await expect(poll).rejects.toMatchObject({ code: 'closed' });
+    expect(await connectionNumber()).toBe('2');
+    released.resolve();
+    const twoNumbers = async () => [await connectionNumber(), await connectionNumber()].sort();
+    await vi.waitFor(async () => expect(await twoNumbers()).toEqual(['1', '2']), 3_000);
   });
 
   it.runIf(process.platform === 'linux')('waits for room in a full accept queue', async () => {

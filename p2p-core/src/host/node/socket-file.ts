@@ -1,6 +1,6 @@
 /** HTTP over a Unix domain socket. Unlike a loopback port, it is closed to the computer's other users. */
 import { chmodSync, closeSync, openSync, rmSync } from 'node:fs';
-import type { Agent, IncomingMessage } from 'node:http';
+import type { Agent, ClientRequest, IncomingMessage } from 'node:http';
 import type { Server } from 'node:net';
 import { basename, dirname } from 'node:path';
 import { Readable } from 'node:stream';
@@ -42,17 +42,18 @@ export async function fetchFromFile(
   signal: AbortSignal,
 ): Promise<Pick<Response, 'status' | 'statusText' | 'headers' | 'body'>> {
   const http = process.getBuiltinModule('node:http');
-  const agent = agents.get(path) ?? new http.Agent({ keepAlive: true, timeout: IDLE_MS });
+  // Using the connections in turn keeps a spare one from expiring.
+  const agent = agents.get(path) ?? new http.Agent({ keepAlive: true, timeout: IDLE_MS, scheduling: 'fifo' });
   agents.set(path, agent);
   // The agent would pool connections by their short address, which can change with each request.
   agent.getName = () => path;
   let response: IncomingMessage | undefined;
   while (response === undefined) {
+    signal.throwIfAborted();
     const address = addressOf(path);
-    const options = { socketPath: address.path, agent, method, headers, signal };
-    response = await new Promise<IncomingMessage>((resolve, reject) => {
-      http.request(url, options, resolve).on('error', reject).end(body);
-    })
+    const options = { socketPath: address.path, agent, method, headers };
+    const send = async () => responseTo(http.request(url, options).end(body), signal);
+    response = await send()
       .finally(address.release)
       .catch((error: NodeJS.ErrnoException) => {
         // The accept queue is full. TCP would try again by itself.
@@ -67,6 +68,30 @@ export async function fetchFromFile(
     headers: new Headers(Object.entries(response.headers).map(([name, value]) => [name, String(value)])),
     body: Readable.toWeb(response) as Response['body'],
   };
+}
+
+/**
+ * Rejects as soon as `signal` aborts. A kept connection then waits a little for its response and discards it, because
+ * a node aborts its long poll before each urgent report.
+ */
+function responseTo(request: ClientRequest, signal: AbortSignal): Promise<IncomingMessage> {
+  return new Promise((resolve, reject) => {
+    let isAnswered = false;
+    const onAbort = (): void => {
+      reject(signal.reason);
+      if (isAnswered || !request.reusedSocket) return void request.destroy(signal.reason);
+      request.socket?.unref();
+      const timer = setTimeout(() => request.destroy(), IDLE_MS).unref();
+      request.once('close', () => clearTimeout(timer));
+    };
+    signal.addEventListener('abort', onAbort, { once: true });
+    request.once('close', () => signal.removeEventListener('abort', onAbort));
+    request.on('error', reject).once('response', (response) => {
+      isAnswered = true;
+      if (signal.aborted) response.resume();
+      else resolve(response);
+    });
+  });
 }
 
 /** Returns a path that fits into a socket address. It is valid until `release` is called. */
