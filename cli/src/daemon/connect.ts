@@ -116,7 +116,10 @@ export async function pageAddress(
 /** Removes the sign-in code from the dashboard's URL. JSON output often ends up in logs, so it has no code. */
 export const readOnlyAddress = (page: string): string => page.replace(/&?code=\w+/, '');
 
-/** Prefers the daemon's socket file, because any local program can block its port. Only the process runner has one. */
+/**
+ * Uses the daemon's socket file, because any local program can block the daemon's port. Falls back to the port,
+ * because only the process runner creates that file.
+ */
 async function fetchFrom(host: Host, url: string, init: HttpInit, directory?: string): Promise<Response> {
   if (directory === undefined) return host.http.fetch(url, init);
   try {

@@ -14,13 +14,13 @@ const PART_BYTES = 1_024;
 const FREE_PARTS = 2;
 const PARTS_PER_TURN = 64;
 /**
- * The free parts of all connections get this share of the time. Node accepts one connection per turn of the event
- * loop, so a limit per turn would still let slow turns keep new connections out.
+ * The share of time for parsing parts that skip the queue, over all connections. A limit per turn of the event
+ * loop is not enough: Node accepts one connection per turn, so slow turns keep new connections out.
  */
 const FREE_SHARE = 1 / 4;
 const FREE_BURST_MS = 50;
 
-/** At this time, the free parts of all servers of this thread are within their share. */
+/** The time at which this thread's past parsing no longer exceeds `FREE_SHARE`. */
 let restedMs = 0;
 
 export class PacedInput {

@@ -6,7 +6,7 @@ import type { IncomingMessage } from 'node:http';
 
 /** The limit for one token in one lane. The lane's requests without a token count together. */
 const MAX_PER_TOKEN = 64;
-/** This limit covers invented tokens. */
+/** The limit for all lanes together. Without it, each invented token would get its own 64 requests. */
 const MAX_TOTAL = 512;
 
 interface Entry {
@@ -18,7 +18,10 @@ export class UnfinishedRequests {
   /** Oldest first. */
   readonly #entries = new Set<Entry>();
 
-  /** Tracks a request with a body. `lane` names a known caller or an address. May close the connection of an older request. */
+  /**
+   * Tracks a request with a body. `lane` names a known caller or an address. May close the connection of an older
+   * request.
+   */
   add(request: IncomingMessage, lane: string): void {
     for (const old of this.#entries)
       if (old.request.complete || old.request.socket.destroyed) this.#entries.delete(old);
