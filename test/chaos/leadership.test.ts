@@ -1,12 +1,13 @@
 /** Tests leadership and redeployment on real processes, and checks the results against the process list. */
 import { spawn } from 'node:child_process';
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { NodeView } from '@skep/contract';
 import { findFreePorts } from '@skep/control-api/launchers';
 import { isAlive } from '@skep/p2p-core/process-identity';
 import { afterEach, describe, expect, it } from 'vitest';
+import { copyLiveFolder } from '../../p2p-core/src/testing/copy-live-folder.ts';
 import { runsAll } from '../thorough.ts';
 import { ChaosCluster, type Spec } from './cluster.ts';
 import { errorCodeOf } from './error-code.ts';
@@ -129,7 +130,7 @@ describe('leadership', () => {
       // Simulate a restored snapshot: the same configuration and token, on different ports.
       const snapshot = join(cluster.scratch, 'ghost');
       mkdirSync(snapshot);
-      cpSync(cluster.dataOf(first.slot), join(snapshot, 'data'), { recursive: true });
+      copyLiveFolder(cluster.dataOf(first.slot), join(snapshot, 'data'));
       const config = JSON.parse(readFileSync(join(machineDirectory, 'agent.json'), 'utf8'));
       const ports = await findFreePorts(cluster.host.random, '127.0.0.1', 3, new Set());
       const [port, ringPort, healthPort] = ports!;

@@ -8,6 +8,7 @@ import { type Content, HostError } from '../host/host.ts';
 import type { NodeHost } from '../host/node/index.ts';
 import type { Metainfo } from '../metainfo/index.ts';
 import type { AddOptions } from '../node.ts';
+import { copyLiveFolder } from '../testing/copy-live-folder.ts';
 import { digests, isDone, LocalSwarm } from '../testing/local-swarm.ts';
 import type { Torrent } from './torrent.ts';
 
@@ -178,7 +179,7 @@ async function runUntilKilled() {
   await swarm.seed(seeder, metainfo);
   const killed = join(swarm.scratch, 'killed');
   const host = hostWithSync(async (content) => {
-    if (hasAll() && !existsSync(killed)) await cp(state(), killed, { recursive: true });
+    if (hasAll() && !existsSync(killed)) copyLiveFolder(state(), killed);
     return content.sync();
   });
   await run(host, state(), metainfo, { peers: [seeder.listen] });

@@ -22,6 +22,7 @@ import { describe, expect, test } from 'vitest';
 import { type Address, HostError } from '../host/host.ts';
 import { createMetainfo, type Metainfo } from '../metainfo/index.ts';
 import type { AddOptions, Node } from '../node.ts';
+import { copyLiveFolder } from '../testing/copy-live-folder.ts';
 import { digests, isDone, LocalSwarm } from '../testing/local-swarm.ts';
 import { ResumeFiles } from './resume.ts';
 import type { TorrentStatus } from './status.ts';
@@ -483,10 +484,10 @@ test('a killed download rejects a user’s file without overwriting the zeros in
     const node = await swarm.makeNode({ dataDirectory: join(swarm.scratch, state) });
     const torrent = await download(node, metainfo, { peers: [peer] });
     await torrent.waitFor(until);
-    await cp(join(swarm.scratch, state), join(swarm.scratch, 'killed'), { recursive: true, force: false });
     return node;
   };
   const node = await run('state', ({ pieces }) => pieces.have >= 5, await partialPeer(metainfo, 5));
+  copyLiveFolder(join(swarm.scratch, 'state'), join(swarm.scratch, 'killed'));
   await node.close();
   const mine = randomBytes(600_000).fill(0, 0, 500_000);
   await writeFile(copy('content/a.bin'), mine, { flag: 'r+' });
@@ -504,7 +505,7 @@ test('a small file that is removed after a kill is fetched again', async () => {
     downloadBytesPerSecond: 300_000,
   });
   await torrent.waitFor(({ pieces }) => pieces.have >= 1);
-  await cp(join(swarm.scratch, 'state'), join(swarm.scratch, 'killed'), { recursive: true });
+  copyLiveFolder(join(swarm.scratch, 'state'), join(swarm.scratch, 'killed'));
   await torrent.waitFor(isDone);
   await first.close();
   await rm(copy('content/b.bin'));
