@@ -21,6 +21,23 @@ async function serving(options: Partial<ClusterWorldOptions>): Promise<ClusterWo
   return cluster;
 }
 
+it('the leader keeps its lease and heals the ring first while 200 peers wait for a replacement', async () => {
+  const cluster = await serving({ spec: { bootstrap: 3, peers: 200 } });
+  const leases = () => cluster.ledger.events.filter(({ kind }) => kind === 'lease-granted');
+  const [leader, ...others] = leases().map(({ slot }) => slot);
+  expect(others).toEqual([]);
+  cluster.inject({ kind: 'crash', nodes: Array.from({ length: 200 }, (_, index) => `peer-${index + 1}`) });
+  await pass(cluster, 10_000);
+  const follower = leader === 'bootstrap-1' ? 'bootstrap-2' : 'bootstrap-1';
+  cluster.inject({ kind: 'crash', nodes: [follower] });
+  await pass(cluster, 2_000);
+  expect(cluster.ledger.slots.get(follower)!.generation).toBe(2);
+  await pass(cluster, 60_000);
+  expect(leases()).toHaveLength(1);
+  // The default budget allows 20 replacements per minute.
+  expect([...cluster.ledger.slots.values()].filter(({ generation }) => generation === 2)).toHaveLength(41);
+}, 120_000);
+
 describe('a peer', () => {
   const replacedAfterMs = async (cluster: ClusterWorld, slot: string): Promise<number | undefined> => {
     const beganMs = cluster.nowMs;

@@ -5,14 +5,14 @@ import { DEFAULT_TIMING } from './timing.ts';
 const death = { slot: 'b', generation: 2, reason: 'exit 137', cause: 'evidence' as const };
 
 function leadingHealer(): Healer {
-  const healer = new Healer(DEFAULT_TIMING);
+  const healer = new Healer(DEFAULT_TIMING, (slot) => slot === 'b');
   healer.lead(4);
   return healer;
 }
 
 describe('the healer', () => {
   it('requests redeployments only on the leader', () => {
-    const healer = new Healer(DEFAULT_TIMING);
+    const healer = new Healer(DEFAULT_TIMING, (slot) => slot === 'b');
     expect(healer.wake(0, [death])).toEqual([]);
     healer.lead(4);
     expect(healer.wake(0, [death])).toEqual([
@@ -60,8 +60,25 @@ describe('the healer', () => {
     const asked = healer.wake(0, deaths);
     expect(asked.length).toBe(16);
     for (const { request } of asked) healer.answered(1, request, { accepted: true });
-    expect(healer.wake(1, deaths).length).toBe(16);
-    healer.wake(2, []);
-    expect(healer.wake(3, deaths).length).toBe(16);
+    expect(healer.wake(5_000, deaths).length).toBe(16);
+    healer.wake(5_001, []);
+    expect(healer.wake(10_000, deaths).length).toBe(16);
+  });
+
+  it('paces its requests, gives every slot a turn, and lets ring members go first', () => {
+    const healer = leadingHealer();
+    const peers = Array.from({ length: 300 }, (_, index) => ({ ...death, slot: `s${index}` }));
+    const asked: string[] = [];
+    for (let now = 0; now <= 40_000; now = Math.max(now + 1, healer.nextDueMs())) {
+      for (const { request, redeployment } of healer.wake(now, peers)) {
+        asked.push(redeployment.slot);
+        healer.answered(now, request, { accepted: false, code: 'budget-exhausted' });
+      }
+    }
+    expect(asked).toHaveLength(24 + 40 * 8);
+    expect(new Set(asked).size).toBe(300);
+    expect(healer.wake(healer.nextDueMs(), [...peers, death])).toMatchObject([
+      { redeployment: { slot: 'b' } },
+    ]);
   });
 });

@@ -4,6 +4,9 @@
  *
  * Each slot has at most one request in flight, retried with exponential backoff. Retries are safe because the
  * control API replaces each generation of a slot only once.
+ *
+ * Requests are paced to stay below the control API's rate limits. Otherwise the retries for a few hundred dead
+ * peers would use up the leader's limit, and it could not renew its lease.
  */
 import type { DeathCause } from './member.ts';
 import type { RingTiming } from './timing.ts';
@@ -40,6 +43,9 @@ export interface HealerOutput {
 /** Maximum number of deaths to track. Further deaths wait until there is room. */
 const MAX_CASES = 4_096;
 const MAX_IN_FLIGHT = 16;
+/** The pace of requests: a burst of 24, then 8 per second. */
+const REQUEST_INTERVAL_MS = 125;
+const BURST_MS = 23 * REQUEST_INTERVAL_MS;
 const NOTHING: readonly HealerOutput[] = [];
 
 interface Case {
@@ -51,13 +57,18 @@ interface Case {
 
 export class Healer {
   readonly #timing: RingTiming;
+  readonly #isInRing: (slot: string) => boolean;
   readonly #cases = new Map<string, Case>();
   #term: number | undefined;
   #request = 0;
   #inFlight = 0;
+  /** The earliest time at which the pace allows another request. */
+  #allowedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(timing: RingTiming) {
+  /** `isInRing` tells whether a slot belongs to the ring. Those slots go first. */
+  constructor(timing: RingTiming, isInRing: (slot: string) => boolean) {
     this.#timing = timing;
+    this.#isInRing = isInRing;
   }
 
   /** Starts a new term. Requests from an earlier term are sent again. */
@@ -79,7 +90,7 @@ export class Healer {
     for (const item of this.#cases.values()) {
       if (item.inFlight === undefined) dueMs = Math.min(dueMs, item.nextAskMs);
     }
-    return dueMs;
+    return Math.max(dueMs, this.#allowedMs);
   }
 
   /** `deaths` must list all current deaths. The healer forgets any that are missing. */
@@ -87,9 +98,9 @@ export class Healer {
     if (this.#term === undefined || (this.#cases.size === 0 && deaths.length === 0)) return NOTHING;
     this.#track(now, deaths);
     const outputs: HealerOutput[] = [];
-    for (const item of this.#cases.values()) {
-      if (this.#inFlight >= MAX_IN_FLIGHT) break;
-      if (item.inFlight !== undefined || now < item.nextAskMs) continue;
+    for (const item of this.#due(now)) {
+      if (this.#inFlight >= MAX_IN_FLIGHT || now < this.#allowedMs) break;
+      this.#allowedMs = Math.max(this.#allowedMs, now - BURST_MS) + REQUEST_INTERVAL_MS;
       this.#request += 1;
       this.#inFlight += 1;
       item.inFlight = this.#request;
@@ -114,6 +125,15 @@ export class Healer {
       return item.death;
     }
     return undefined;
+  }
+
+  /** The cases that need a request: ring members first, then those that have waited longest. */
+  #due(now: number): Case[] {
+    if (now < this.#allowedMs) return [];
+    const rank = ({ death }: Case) => (this.#isInRing(death.slot) ? 0 : 1);
+    return [...this.#cases.values()]
+      .filter(({ inFlight, nextAskMs }) => inFlight === undefined && nextAskMs <= now)
+      .sort((a, b) => rank(a) - rank(b) || a.nextAskMs - b.nextAskMs);
   }
 
   #track(now: number, deaths: readonly SlotDeath[]): void {

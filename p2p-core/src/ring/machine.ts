@@ -96,7 +96,10 @@ export class RingMachine {
     this.#recordLossReported = options.record !== 'lost';
     this.#detector = new Detector(components, options);
     this.#leadership = new Leadership(options.timing);
-    this.#healer = new Healer(options.timing);
+    this.#healer = new Healer(
+      options.timing,
+      (slot) => memberInSlot(this.#configuration, slot) !== undefined,
+    );
     const standingOf = (member: MemberId) => this.#detector.standingOf(member);
     const quorumMs = () => this.#quorumMs();
     this.#election = new Election({ random: components.random, standingOf, quorumMs }, options);
