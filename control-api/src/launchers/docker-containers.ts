@@ -3,7 +3,7 @@ import type { AgentConfig } from '@skep/contract';
 import type { ContainerCreateOptions } from 'dockerode';
 import type { LaunchRequest, MachineRef } from '../ports/launcher.ts';
 import type { ArchiveEntry } from './docker-archive.ts';
-import { labels, machineLabels, networkName } from './docker-naming.ts';
+import { type Labels, labels, machineLabels, networkName } from './docker-naming.ts';
 
 export interface ContainerLimits {
   /** @default 512 MiB */
@@ -85,6 +85,24 @@ export function tombstoneOf(
     Image: image,
     Labels: { ...machineLabels(owner, machine), [labels.calledOff]: 'true' },
     HostConfig: { NetworkMode: 'none' },
+  };
+}
+
+/**
+ * Returns the settings for a container that empties a volume. Docker itself cannot delete folders that are nested
+ * deeper than its limit of open files, and a hostile node can create those.
+ */
+export function cleanerOf(image: string, disk: string, withLabels: Labels): ContainerCreateOptions {
+  return {
+    Image: image,
+    Cmd: ['sh', '-c', `chmod -R u+rwx ${diskDirectory}; find ${diskDirectory} -mindepth 1 -delete`],
+    Labels: { ...withLabels },
+    HostConfig: {
+      NetworkMode: 'none',
+      Mounts: [{ Type: 'volume', Source: disk, Target: diskDirectory }],
+      ReadonlyRootfs: true,
+      CapDrop: ['ALL'],
+    },
   };
 }
 

@@ -114,6 +114,13 @@ export class DockerEngine {
     await this.#ignoring([304], this.#docker.getContainer(id).start());
   }
 
+  /** Creates and starts a container, and waits until it exits. The container remains. */
+  async run(spec: Dockerode.ContainerCreateOptions): Promise<void> {
+    const container = await this.#request(this.#docker.createContainer(spec));
+    await this.#request(container.start());
+    await this.#request(container.wait());
+  }
+
   /** Sends SIGTERM, then SIGKILL after `graceMs`. Does nothing if the container is stopped or missing. */
   async stop(id: string, graceMs: number): Promise<void> {
     const seconds = Math.ceil(graceMs / 1000);
@@ -209,6 +216,28 @@ export class DockerEngine {
   /** Does nothing if the network is missing. */
   async removeNetwork(id: string): Promise<void> {
     await this.#ignoring([404], this.#docker.getNetwork(id).remove());
+  }
+
+  /**
+   * Frees the addresses that exited or removed containers still hold in a network. Docker leaks them if it runs
+   * out of file descriptors. The address then cannot be used again, and the network cannot be removed.
+   */
+  async freeLeakedAddresses(networkId: string): Promise<void> {
+    const network = this.#docker.getNetwork(networkId);
+    const details = await this.#ignoring([404], network.inspect());
+    for (const { Name: name } of Object.values(details?.Containers ?? {})) {
+      const found = await this.find(name);
+      if (found !== undefined && found.state !== 'exited' && found.state !== 'dead') continue;
+      // Docker deletes a leaked endpoint only while no container has its name.
+      const rename = async (to: string) =>
+        found && this.#request(this.#docker.getContainer(found.id).rename({ name: to }));
+      await rename(`${name}.leaked`);
+      try {
+        await this.#ignoring([404], network.disconnect({ Container: name, Force: true }));
+      } finally {
+        await rename(name);
+      }
+    }
   }
 
   /** Reconnects a container to a network with a new address. Without `address`, Docker chooses one. */

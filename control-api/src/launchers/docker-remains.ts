@@ -7,10 +7,18 @@ export async function removeLabelled(engine: DockerEngine, withLabels: Labels): 
   const containers = await engine.containers(withLabels);
   await Promise.all(containers.map(({ id }) => engine.remove(id, { force: true })));
   const [volumes, networks] = await Promise.all([engine.volumes(withLabels), engine.networks(withLabels)]);
-  await Promise.all([
+  const removals = [
     ...volumes.map((name) => engine.removeVolume(name)),
-    ...networks.map(({ id }) => engine.removeNetwork(id)),
-  ]);
+    ...networks.map(({ id }) =>
+      engine.removeNetwork(id).catch(async () => {
+        await engine.freeLeakedAddresses(id);
+        await engine.removeNetwork(id);
+      }),
+    ),
+  ];
+  // Finish all removals before reporting a failure, so that the caller sees only the objects that remain.
+  await Promise.allSettled(removals);
+  await Promise.all(removals);
 }
 
 /** Removes the objects of every control API whose owner ID (SKEP_DOCKER_OWNER) matches. */

@@ -22,6 +22,7 @@ import { DockerAddresses, subnetOf } from './docker-addresses.ts';
 import {
   type ContainerLimits,
   type ContainerParts,
+  cleanerOf,
   configFiles,
   containerOf,
   diskDirectory,
@@ -166,7 +167,11 @@ export class DockerLauncher implements Launcher {
       if (id === undefined) continue;
       const config = served === undefined ? request.config : { ...request.config, apiUrl: served.url };
       await this.#engine.putFiles(id, diskDirectory, configFiles({ ...request, config }));
-      await this.#engine.start(id);
+      await this.#engine.start(id).catch(async (error: unknown) => {
+        if (!String(error).includes('Address already in use')) throw error;
+        await this.#engine.freeLeakedAddresses(networkName(machine.clusterUid));
+        await this.#engine.start(id);
+      });
     }
   }
 
@@ -246,7 +251,12 @@ export class DockerLauncher implements Launcher {
   }
 
   async forget(clusterUid: string): Promise<void> {
-    await removeLabelled(this.#engine, this.#ownerLabels(clusterUid));
+    const withLabels = this.#ownerLabels(clusterUid);
+    await removeLabelled(this.#engine, withLabels).catch(async () => {
+      for (const disk of await this.#engine.volumes(withLabels))
+        await this.#engine.run(cleanerOf(this.#options.image, disk, withLabels));
+      await removeLabelled(this.#engine, withLabels);
+    });
     const served = await this.#networks.get(clusterUid);
     this.#networks.delete(clusterUid);
     await served?.close();
