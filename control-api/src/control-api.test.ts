@@ -475,6 +475,14 @@ describe('healing', () => {
     expect(world.launcher.living('bootstrap-1')?.machine.generation).toBe(2);
   });
 
+  it('shows a node as silent if it has not reported since a restart', async () => {
+    const agents = await createServing();
+    await world.restart(1_000);
+    await reporting([agents['peer-1']!], 3_000);
+    const nodes = await world.nodes('bees');
+    expect(nodes.filter(({ silent }) => !silent).map(({ slot }) => slot)).toEqual(['peer-1']);
+  });
+
   it('replaces a silent majority, but not right after a restart', async () => {
     const agents = await createServing();
     await reporting([agents['bootstrap-1']!, agents['bootstrap-2']!], 29_000);

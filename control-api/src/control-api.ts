@@ -113,9 +113,9 @@ export async function createControlApi(
   const { clock, compute, random } = host;
   const { stopGraceMs = 5_000, joinTimeoutMs = 60_000, onError = () => undefined } = options;
   const wakeups = new Wakeups(clock);
-  const liveness = new Liveness();
   const clusters = new Clusters(components, { isShared: options.sharesStore ?? false });
   await clusters.load();
+  const liveness = new Liveness(clusters.now());
   const silence = new Silence(liveness);
   const healing = new Healing(
     { clock, clusters, liveness, silence, wakeups },

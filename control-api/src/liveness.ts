@@ -20,6 +20,12 @@ interface LatestReport {
 
 export class Liveness {
   readonly #clusters = new Map<string, Cluster>();
+  /** When this process began to receive reports. */
+  readonly startedMs: number;
+
+  constructor(startedMs = 0) {
+    this.startedMs = startedMs;
+  }
 
   /** `atMs` must come from `Clusters.now`. */
   record(clusterUid: string, report: Report, atMs: number): void {

@@ -39,6 +39,8 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
   const report = latest?.report;
   const heardAgoMs = latest && Math.max(0, Math.round(now - latest.atMs));
   const shouldReport = machine.state === 'joined' || machine.state === 'serving';
+  // A serving machine without a report has been silent at least since the control API restarted.
+  const silentMs = heardAgoMs ?? (machine.state === 'serving' ? now - liveness.startedMs : 0);
   return {
     slot: slot.slot,
     role: slot.role,
@@ -52,9 +54,7 @@ export function nodeView(state: ClusterState, slot: SlotRow, liveness: Liveness,
     ...(slot.held ? { held: true as const } : {}),
     ...(machine.reason === undefined ? {} : { reason: machine.reason }),
     ...(heardAgoMs === undefined ? {} : { heardAgoMs }),
-    ...(shouldReport && heardAgoMs !== undefined && heardAgoMs > maxReportGapMs(state)
-      ? { silent: true as const }
-      : {}),
+    ...(shouldReport && silentMs > maxReportGapMs(state) ? { silent: true as const } : {}),
     ...(slot.role === 'bootstrap' && suspicionOf(state, formatMachineId(machine), liveness)),
     ...(report === undefined ? {} : { lamport: report.lamport, dhtNodes: report.dhtNodes }),
     ...(report?.index && slot.role === 'index' && { index: report.index }),

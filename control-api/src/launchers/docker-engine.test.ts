@@ -29,7 +29,8 @@ async function engineWithEndpoints(names: string[], states: Record<string, strin
   const engine = await fakeEngine(async (request, response) => {
     const { pathname, searchParams } = new URL(request.url!, 'http://docker');
     const [, kind, key, action] = pathname.split('/');
-    const send = (body: unknown, status = 200) => response.writeHead(status, asJson).end(JSON.stringify(body));
+    const send = (body: unknown, status = 200) =>
+      response.writeHead(status, asJson).end(JSON.stringify(body));
     if (kind === 'volumes') return send({ Volumes: [] });
     if (kind === 'containers') {
       const found = find(key);
@@ -76,7 +77,10 @@ test('does not retry a pause that fails for another reason', async () => {
 
 test('frees the addresses of exited and removed containers, and keeps their names', async () => {
   const states = { live: 'running', starting: 'created', exited: 'exited' };
-  const { engine, endpoints, containers } = await engineWithEndpoints([...Object.keys(states), 'gone'], states);
+  const { engine, endpoints, containers } = await engineWithEndpoints(
+    [...Object.keys(states), 'gone'],
+    states,
+  );
   await engine.freeLeakedAddresses('net');
   expect([...endpoints]).toEqual(['live', 'starting']);
   expect(containers.map(({ name }) => name)).toEqual(Object.keys(states));
