@@ -62,3 +62,26 @@ describe.each(runsAll ? ['leader', 'follower'] : ['leader'])('a %s', (role) => {
     expect(world.generationOf(slot)).toBeGreaterThan(1);
   });
 });
+
+it.each([
+  { bootstrap: 3, slow: 2 },
+  { bootstrap: 5, slow: 4 },
+  { bootstrap: 5, slow: 3 },
+])(
+  'a ring of $bootstrap elects a leader while $slow members need 2 s to save a vote',
+  { timeout: timeoutMs },
+  async ({ bootstrap, slow }) => {
+    for (let seed = 1; seed <= 5; seed++) {
+      const world = await simulate({ seed, cluster: { bootstrap, peers: 1 } });
+      const old = world.leader!;
+      const nodes = world.slots.filter((slot) => slot !== old && slot.startsWith('bootstrap')).slice(0, slow);
+      // Saving a vote takes two disk operations.
+      world.inject({ kind: 'disk', nodes, delayMs: 1_000, forMs: 120_000 });
+      await world.pass(2_000);
+      world.inject({ kind: 'crash', nodes: [old] });
+      // Without a leader, the watchdog would replace the node after 20 s.
+      await world.until(() => world.generationOf(old) === 2, { withinMs: 12_000 });
+      expect(world.violations).toEqual([]);
+    }
+  },
+);

@@ -8,6 +8,7 @@
  * - A voter rejects candidates while it receives messages from the leader or the leader's lease is valid,
  *   unless it has evidence that the leader is dead.
  * - A node campaigns only if it reached the control API recently, because a leader can do nothing without it.
+ * - A candidate that timed out still counts late votes of its term, because slow disks can delay every vote.
  * - A departing leader chooses a successor, which campaigns immediately.
  */
 import type { Random } from '../host/index.ts';
@@ -65,7 +66,9 @@ export class Election {
   /** When a follower starts to campaign, or a candidate gives up. NaN until it is first set. */
   #deadlineMs = Number.NaN;
   #resendMs = 0;
-  readonly #tally = new Tally();
+  #tally = new Tally();
+  /** The latest candidacy that ended without a result. See `#resumeCandidacy`. */
+  #unfinished: { readonly term: number; readonly tally: Tally } | undefined;
   /** Elections lost since the last leader. Each loss increases the retry delay. */
   #losses = 0;
   /** Whether this node has yielded to another node's pre-vote since the last leader. */
@@ -199,6 +202,7 @@ export class Election {
     const persisted = this.#ballot.persisted(seq);
     if (persisted === undefined) return NOTHING;
     for (const output of persisted.ready) this.#outputs.push(output);
+    this.#resumeCandidacy(now, persisted.record.term);
     if (this.#role === 'candidate' && persisted.record.term === this.term) this.#count(now, this.#self);
     return this.#take();
   }
@@ -348,6 +352,7 @@ export class Election {
     senderTerm: number,
   ): void {
     const preVote = answer.kind === 'pre-vote-answer';
+    if (!preVote && answer.granted) this.#resumeCandidacy(now, answer.round);
     const expected: ElectionRole = preVote ? 'pre-candidate' : 'candidate';
     const round = preVote ? this.term + 1 : this.term;
     if (this.#role !== expected || answer.round !== round || this.#voter(from) === undefined) return;
@@ -381,8 +386,24 @@ export class Election {
 
   /** Backs off exponentially after a lost election, so that a ring without a majority sends few messages. */
   #lose(now: number): void {
+    if (this.#role === 'candidate') {
+      this.#unfinished = { term: this.term, tally: this.#tally };
+      this.#tally = new Tally();
+    }
     this.#losses += 1;
     this.#follow(now, this.#waits.retryMs(this.#losses - 1));
+  }
+
+  /** Called when a vote of `term` arrives. Becomes a candidate again if that term is current and has no leader. */
+  #resumeCandidacy(now: number, term: number): void {
+    if (this.#unfinished?.term !== term || term !== this.term) return;
+    const { tally } = this.#unfinished;
+    this.#unfinished = undefined;
+    if (this.leader !== undefined || !this.#mayCampaign(now)) return;
+    this.#role = 'candidate';
+    this.#tally = tally;
+    tally.recount(this.#configuration);
+    this.#deadlineMs = now + this.#waits.candidacyMs();
   }
 
   #resetBackoff(): void {
