@@ -7,7 +7,7 @@ import { Replication } from './replication.ts';
 import { createHandler } from './routes.ts';
 import { type IndexStoreOptions, openIndexStore } from './store.ts';
 
-/** Each connection can hold an unread answer of almost 1 MB, and a container has only 512 MiB. */
+/** An unread answer can have almost 1 MB, and a container has only 512 MiB. */
 const MAX_CONNECTIONS = 128;
 const SWEEP_CHECK_MS = 1_000;
 

@@ -112,7 +112,7 @@ export class HttpConnections {
       this.#addOverhead(socket, -2 * (chunk?.length ?? 0));
       return push(chunk);
     };
-    this.#unread.add(response, socket);
+    this.#unread.add(response, socket, lane === clientOf(socket) ? lane : undefined);
     let isClosed = false;
     const markBusy = (): void => {
       if (!isClosed && !socket.destroyed) this.#forget(socket);
@@ -127,6 +127,11 @@ export class HttpConnections {
       this.#markIdle(socket, lane);
     });
     return true;
+  }
+
+  /** Call this when a response has to wait for its client. It may close that client's older connections. */
+  noteBlocked(response: ServerResponse): void {
+    this.#unread.limitStranger(response);
   }
 
   destroy(): void {

@@ -1,6 +1,8 @@
 /** Tests the HTTP server with malformed requests and failing responses. */
+import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import type { HttpHandler, HttpServer } from '../host.ts';
 import { createNodeHost, type NodeHost } from './index.ts';
 
@@ -260,4 +262,46 @@ test('accepts waiting connections between slow requests', async () => {
   await exchange(server, 'GET / HTTP/1.1\r\nHost: h\r\nAuthorization: last\r\nConnection: close\r\n\r\n');
   expect(handledBeforeLast).toBeLessThan(60);
   for (const socket of sockets) socket.destroy();
+});
+
+test('survives a client that sends CONNECT behind a request and then resets the connection', async () => {
+  const server = await serve(() => new Response('no', { status: 404 }));
+  const errors: unknown[] = [];
+  const record = (error: unknown) => void errors.push(error);
+  process.on('uncaughtExceptionMonitor', record);
+  // Node removes its error listener at CONNECT. The crash needs a write that is under way at that moment.
+  for (let round = 0; round < 40 && errors.length === 0; round++) {
+    const sockets = Array.from({ length: 16 }, () =>
+      connect(server.local.port, LOOPBACK).on('error', () => {}),
+    );
+    await Promise.all(sockets.map((socket) => once(socket, 'connect')));
+    for (const [index, socket] of sockets.entries()) {
+      const body = ' '.repeat(65_536 + 190 * index);
+      socket.write(`POST / HTTP/1.1\r\nHost: h\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
+      socket.write('CONNECT a:1 HTTP/1.1\r\nHost: h\r\n\r\n');
+    }
+    await sleep(round % 8);
+    for (const socket of sockets) socket.resetAndDestroy();
+    await sleep(10);
+  }
+  process.off('uncaughtExceptionMonitor', record);
+  expect(errors).toEqual([]);
+});
+
+test('holds at most 16 MiB of unread responses for one address, but more for a known caller', async () => {
+  const body = new Uint8Array(7 * 2 ** 20);
+  const signals: AbortSignal[] = [];
+  const handler: HttpHandler = ({ signal }) => {
+    signals.push(signal);
+    return new Response(body);
+  };
+  const server = await host.http.serve({ host: LOOPBACK, port: 0 }, handler, { callerOf: (token) => token });
+  for (const header of [...Array(3).fill('Authorization: a'), ...Array(5).fill('Accept: */*')]) {
+    const socket = connect(server.local.port, LOOPBACK).on('error', () => {});
+    onTestFinished(() => void socket.destroy());
+    socket.write(`GET / HTTP/1.1\r\nHost: h\r\n${header}\r\n\r\n`);
+    await once(socket, 'readable');
+  }
+  const closed = () => signals.flatMap(({ aborted }, index) => (aborted ? [index] : []));
+  await vi.waitFor(() => expect(closed()).toEqual([3, 4, 5]));
 });

@@ -39,7 +39,8 @@ export async function serveHttp(
     const isPipelined = response.socket === null;
     if (isPipelined && queue.isOverloaded) return void request.socket.destroy();
     limitTinyChunks(request);
-    const serving = { handler, report, scheme: tls === undefined ? 'http' : 'https' };
+    const onBlocked = () => connections.noteBlocked(response);
+    const serving = { handler, report, onBlocked, scheme: tls === undefined ? 'http' : 'https' };
     const start = (): void => {
       if (request.destroyed || request.socket.destroyed) return;
       answer(request, response, serving).catch((error: unknown) => {
@@ -75,6 +76,8 @@ export async function serveHttp(
         remoteAddress: { value: LOOPBACK },
         remotePort: { value: ++accepted },
       });
+    // Node removes its own listener at a CONNECT request. A failed write would then end the process.
+    socket.on('error', () => {});
     noteAccepted();
     connections.add(socket);
     if (socket.destroyed) return;
@@ -119,13 +122,12 @@ interface Serving {
   readonly handler: HttpHandler;
   readonly report: (error: unknown) => void;
   readonly scheme: string;
+  /** Called when the response has to wait for the client to read. */
+  readonly onBlocked: () => void;
 }
 
-async function answer(
-  incoming: IncomingMessage,
-  outgoing: ServerResponse,
-  { handler, report, scheme }: Serving,
-): Promise<void> {
+async function answer(incoming: IncomingMessage, outgoing: ServerResponse, serving: Serving): Promise<void> {
+  const { handler, report, scheme } = serving;
   const gone = new AbortController();
   outgoing.on('close', () => gone.abort());
   // Ignore errors, because the 'close' listener already handles broken connections.
@@ -149,7 +151,7 @@ async function answer(
   } finally {
     body.drop();
   }
-  await send(response, outgoing, incoming.method === 'HEAD', report);
+  await send(response, outgoing, incoming.method === 'HEAD', serving);
 }
 
 /** Streams a request body with back-pressure. */
@@ -229,7 +231,7 @@ async function send(
   response: Response,
   outgoing: ServerResponse,
   head: boolean,
-  report: (error: unknown) => void,
+  { report, onBlocked }: Serving,
 ): Promise<void> {
   if (outgoing.destroyed || head || response.body === null) {
     await response.body?.cancel();
@@ -245,7 +247,9 @@ async function send(
     for (;;) {
       const { done, value } = await reader.read();
       if (done) break;
-      if (!outgoing.write(value)) await drained(outgoing);
+      if (outgoing.write(value)) continue;
+      onBlocked();
+      await drained(outgoing);
     }
     outgoing.off('close', leave);
     outgoing.end();

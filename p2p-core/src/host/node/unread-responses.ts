@@ -10,10 +10,14 @@ const CHECK_INTERVAL_MS = 1_000;
 const MAX_STALLED_CHECKS = 30;
 /** Memory limit for all unread responses together. */
 const MAX_UNREAD_BYTES = 128 * 2 ** 20;
+/** Limit for the unknown callers of one address. A response takes about three times its size in memory. */
+const MAX_STRANGER_BYTES = 16 * 2 ** 20;
 
 interface Entry {
   readonly response: ServerResponse;
   readonly socket: Socket;
+  /** The address of an unknown caller. */
+  readonly stranger: string | undefined;
   writtenBytes: number;
   unreadBytes: number;
   /** Number of consecutive checks with unread bytes and no progress. */
@@ -24,8 +28,9 @@ export class UnreadResponses {
   readonly #entries = new Map<ServerResponse, Entry>();
   #timer: NodeJS.Timeout | undefined;
 
-  add(response: ServerResponse, socket: Socket): void {
-    this.#entries.set(response, { response, socket, writtenBytes: 0, unreadBytes: 0, stalledChecks: 0 });
+  add(response: ServerResponse, socket: Socket, stranger?: string): void {
+    const progress = { writtenBytes: 0, unreadBytes: 0, stalledChecks: 0 };
+    this.#entries.set(response, { response, socket, stranger, ...progress });
     this.#timer ??= setInterval(() => this.#check(), CHECK_INTERVAL_MS).unref();
   }
 
@@ -34,6 +39,25 @@ export class UnreadResponses {
     if (this.#entries.size > 0) return;
     clearInterval(this.#timer);
     this.#timer = undefined;
+  }
+
+  /**
+   * Closes the oldest other connections of a stranger's address while it is over its limit. Unlike the regular
+   * check, this acts at once, and a client cannot avoid it by reading slowly.
+   */
+  limitStranger(response: ServerResponse): void {
+    const own = this.#entries.get(response);
+    if (own?.stranger === undefined) return;
+    const unread = [...this.#entries.values()].filter(
+      ({ stranger, response }) => stranger === own.stranger && response.writableLength > 0,
+    );
+    let bytes = unread.reduce((sum, entry) => sum + entry.response.writableLength, 0);
+    for (const entry of unread) {
+      if (bytes <= MAX_STRANGER_BYTES) break;
+      if (entry.socket === own.socket) continue;
+      bytes -= entry.response.writableLength;
+      this.#evict(entry);
+    }
   }
 
   /** Closes one stalled connection. Returns false if there is none. */
