@@ -288,7 +288,10 @@ test('survives a client that sends CONNECT behind a request and then resets the 
   expect(errors).toEqual([]);
 });
 
-test('holds at most 16 MiB of unread responses for one address, but more for a known caller', async () => {
+test.each([
+  { caller: 'a stranger', header: 'Accept: */*', kept: 16 },
+  { caller: 'a known caller', header: 'Authorization: a', kept: 18 },
+])('keeps $kept of 18 large responses that $caller does not read', async ({ header, kept }) => {
   const body = new Uint8Array(7 * 2 ** 20);
   const signals: AbortSignal[] = [];
   const handler: HttpHandler = ({ signal }) => {
@@ -296,12 +299,12 @@ test('holds at most 16 MiB of unread responses for one address, but more for a k
     return new Response(body);
   };
   const server = await host.http.serve({ host: LOOPBACK, port: 0 }, handler, { callerOf: (token) => token });
-  for (const header of [...Array(3).fill('Authorization: a'), ...Array(5).fill('Accept: */*')]) {
+  for (let count = 0; count < 18; count++) {
     const socket = connect(server.local.port, LOOPBACK).on('error', () => {});
     onTestFinished(() => void socket.destroy());
     socket.write(`GET / HTTP/1.1\r\nHost: h\r\n${header}\r\n\r\n`);
     await once(socket, 'readable');
   }
-  const closed = () => signals.flatMap(({ aborted }, index) => (aborted ? [index] : []));
-  await vi.waitFor(() => expect(closed()).toEqual([3, 4, 5]));
+  const expected = signals.map((_, index) => index < 18 - kept);
+  await vi.waitFor(() => expect(signals.map(({ aborted }) => aborted)).toEqual(expected));
 });

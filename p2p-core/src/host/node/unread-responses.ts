@@ -12,6 +12,8 @@ const MAX_STALLED_CHECKS = 30;
 const MAX_UNREAD_BYTES = 128 * 2 ** 20;
 /** Limit for the unknown callers of one address. A response takes about three times its size in memory. */
 const MAX_STRANGER_BYTES = 16 * 2 ** 20;
+/** The most that one response counts towards that limit, so that a browser can download several large pieces. */
+const MAX_COUNTED_BYTES = 2 ** 20;
 
 interface Entry {
   readonly response: ServerResponse;
@@ -51,11 +53,12 @@ export class UnreadResponses {
     const unread = [...this.#entries.values()].filter(
       ({ stranger, response }) => stranger === own.stranger && response.writableLength > 0,
     );
-    let bytes = unread.reduce((sum, entry) => sum + entry.response.writableLength, 0);
+    const bytesOf = (entry: Entry) => Math.min(entry.response.writableLength, MAX_COUNTED_BYTES);
+    let bytes = unread.reduce((sum, entry) => sum + bytesOf(entry), 0);
     for (const entry of unread) {
       if (bytes <= MAX_STRANGER_BYTES) break;
       if (entry.socket === own.socket) continue;
-      bytes -= entry.response.writableLength;
+      bytes -= bytesOf(entry);
       this.#evict(entry);
     }
   }
