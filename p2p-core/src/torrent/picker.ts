@@ -35,8 +35,6 @@ const END_GAME_PEERS = 2;
 /** Max number of end game requests per peer. It is small because each block may arrive twice. */
 const END_GAME_BLOCKS = 4;
 const MAX_SUGGESTED = 64;
-/** A torrent may hold this many pieces even if other torrents have used up the budget. */
-const FREE_PIECES = 2;
 
 export interface PickerOptions extends ContentSize {
   /** Max number of pieces in memory, including those being stored. At least 1. */
@@ -90,11 +88,16 @@ export class Picker<Owner> {
   }
 
   get bufferedBytes(): number {
-    return this.#bufferedPieces * this.#pieceLength;
+    return this.bufferedPieces * this.#pieceLength;
   }
 
-  get #bufferedPieces(): number {
+  get bufferedPieces(): number {
     return this.#ledger.partials.size + this.#storing.size;
+  }
+
+  /** Abandons the least complete piece that has no pending requests. Returns false if there is none. */
+  evictIdle(): boolean {
+    return this.#ledger.evictIdle();
   }
 
   // -------------------------------------------------------------- peers
@@ -176,6 +179,8 @@ export class Picker<Owner> {
     const until = out.length + count;
     while (out.length < until && peer.exhaustedAt !== this.#ledger.freed) {
       const piece = this.#suggestion(peer) ?? this.#rarest(peer);
+      // Other torrents hold all the memory. They do not tell when they free some, so the next call tries again.
+      if (piece === undefined && this.#isAtMemoryLimit && this.bufferedPieces === 0) break;
       if (piece === undefined) peer.exhaustedAt = this.#ledger.freed;
       else this.#takeFree(peer, piece, until, out);
     }
@@ -255,9 +260,8 @@ export class Picker<Owner> {
   }
 
   #begin(peer: PickerPeer<Owner>, index: number): PartialPiece<Owner> | undefined {
-    const count = this.#bufferedPieces;
-    const hasRoom = count < this.#maxPieces && (this.#budget.hasRoomFor(this) || count < FREE_PIECES);
-    if (!hasRoom && !this.#ledger.evictIdle()) {
+    const hasRoom = this.bufferedPieces < this.#maxPieces && this.#budget.makeRoomFor(this);
+    if (!hasRoom && !this.evictIdle()) {
       this.#isAtMemoryLimit = true;
       return undefined;
     }

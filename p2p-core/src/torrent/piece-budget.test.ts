@@ -8,9 +8,9 @@ import { encodeBencode } from '../wire/bencode.ts';
 import { encodeHandshake, encodeMessage } from '../wire/peer-messages.ts';
 
 const swarm = new LocalSwarm();
-const [pieceCount, pieceMib] = [40, 4];
 
-test('peers that never finish their pieces take limited memory over all torrents', async () => {
+/** Starts a node whose torrents have these pieces. */
+async function start(pieceCount: number, pieceMib: number) {
   const host = swarm.makeHost();
   const allocate = vi.spyOn(host.payload, 'allocatePiece');
   const node = await swarm.makeNode({}, host);
@@ -25,19 +25,34 @@ test('peers that never finish their pieces take limited memory over all torrents
     const torrent = await node.add({ metainfo, contentRoot: swarm.scratch, mode: 'download' });
     await torrent.waitFor(({ state }) => state === 'downloading');
     const supports = { extensions: false, fast: false, dht: false };
+    const sockets = [];
     for (let index = 0; index < pieceCount; index++) {
       const socket = connect(node.listen).on('error', () => {});
+      sockets.push(socket);
       onTestFinished(() => void socket.destroy());
       const handshake = encodeHandshake({ infoHash: torrent.infoHash, peerId: randomBytes(20), supports });
       const offer = [encodeMessage({ type: 'unchoke' }), encodeMessage({ type: 'have', index })];
       socket.write(Buffer.concat([handshake, ...offer]));
       await once(socket, 'data');
     }
-    return { torrent, mib: allocate.mock.calls.length * pieceMib };
+    return { torrent, sockets, mib: allocate.mock.calls.length * pieceMib };
   }
+  return { node, allocate, stall };
+}
 
+test('peers that never finish their pieces take limited memory over all torrents', async () => {
+  const { node, stall } = await start(40, 4);
   const stalled = [await stall('a'), await stall('b'), await stall('c')];
-  expect(stalled.map(({ mib }) => mib)).toEqual([128, 44, 16]);
+  expect(stalled.map(({ mib }) => mib)).toEqual([96, 32, 12]);
   for (const { torrent } of stalled) await node.remove(torrent);
-  expect((await stall('d')).mib).toBe(128);
+  expect((await stall('d')).mib).toBe(96);
+});
+
+test('many torrents share a fixed limit, and a waiting torrent starts once another has no peers', async () => {
+  const { allocate, stall } = await start(2, 32);
+  const stalled = [];
+  for (const name of 'abcd') stalled.push(await stall(name));
+  expect(stalled.map(({ mib }) => mib)).toEqual([64, 64, 64, 0]);
+  for (const socket of stalled[0]!.sockets) socket.destroy();
+  await vi.waitFor(() => expect(allocate).toHaveBeenCalled(), 20_000);
 });
