@@ -40,6 +40,7 @@ import { PeerConnection } from './torrent/peer-connection.ts';
 import { PeerQuota } from './torrent/peer-quota.ts';
 import { PieceBudget } from './torrent/piece-budget.ts';
 import { type RateLimits, TokenBucket } from './torrent/rate.ts';
+import { LongQueues } from './torrent/request-queue.ts';
 import { TorrentError } from './torrent/status.ts';
 import { Torrent } from './torrent/torrent.ts';
 import type { HandshakeFlags } from './wire/peer-messages.ts';
@@ -182,6 +183,7 @@ class TorrentNode implements Node {
   readonly #downloadLimit: TokenBucket;
   readonly #peerQuota: PeerQuota;
   readonly #pieceBudget = new PieceBudget();
+  readonly #longQueues = new LongQueues();
   readonly #pendingConnections = new Set<PeerConnection>();
   #listener!: TcpListener;
   #dht: Dht | undefined;
@@ -308,6 +310,7 @@ class TorrentNode implements Node {
         downloadLimit: this.#downloadLimit,
         peerQuota: this.#peerQuota,
         pieceBudget: this.#pieceBudget,
+        longQueues: this.#longQueues,
         sources: [
           ...tiers.map((tier) => trackerSource(this.#host, [tier], this.listen.host)),
           ...(dht === undefined ? [] : [dhtSource(dht)]),

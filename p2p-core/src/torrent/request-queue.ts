@@ -36,3 +36,23 @@ export class RequestQueue {
 
 /** The key is a safe integer, because `begin` has 32 bits and there are fewer than 2^21 pieces. */
 const keyOf = ({ index, begin }: Block): number => index * 2 ** 32 + begin;
+
+/** Every peer may queue this many requests, which covers 2 MiB. */
+const SHORT_QUEUE = 128;
+const MAX_LONG_QUEUES = 64;
+
+/**
+ * Limits how many peers of a node have a long queue. A request takes about 130 bytes, so the full queues of 1,000
+ * peers would exceed a container's heap.
+ */
+export class LongQueues {
+  readonly #queues = new Set<RequestQueue>();
+
+  /** Whether `queue` may take another request. A long queue keeps its place until it is short again. */
+  admits(queue: RequestQueue): boolean {
+    if (queue.length < SHORT_QUEUE || this.#queues.has(queue)) return true;
+    for (const other of this.#queues) if (other.length < SHORT_QUEUE) this.#queues.delete(other);
+    if (this.#queues.size < MAX_LONG_QUEUES) this.#queues.add(queue);
+    return this.#queues.has(queue);
+  }
+}

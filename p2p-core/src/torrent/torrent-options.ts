@@ -10,6 +10,7 @@ import type { PeerQuota } from './peer-quota.ts';
 import type { PeerSourceKind } from './peer-source.ts';
 import type { PieceBudget } from './piece-budget.ts';
 import type { TokenBucket } from './rate.ts';
+import type { LongQueues } from './request-queue.ts';
 
 /** Dependencies that the node provides. */
 export interface TorrentComponents {
@@ -24,6 +25,7 @@ export interface TorrentComponents {
   readonly downloadLimit: TokenBucket;
   readonly peerQuota: PeerQuota;
   readonly pieceBudget: PieceBudget;
+  readonly longQueues: LongQueues;
   readonly sources: readonly PeerSourceKind[];
   readonly extensions: readonly Extension[];
   readonly chokePolicy: ChokePolicy;

@@ -227,6 +227,7 @@ export class Torrent implements PeerSwarm {
       uploadLimit: this.#uploadLimit,
       downloadLimit: this.#downloadLimit,
       pieceBudget: this.#parts.pieceBudget,
+      longQueues: this.#parts.longQueues,
       peers: this.#swarm.peers,
       events: {
         onPiece: () => {

@@ -15,6 +15,7 @@ import { Picker } from './picker.ts';
 import type { PieceBudget } from './piece-budget.ts';
 import type { PieceStore } from './piece-store.ts';
 import type { RateLimit } from './rate.ts';
+import type { LongQueues } from './request-queue.ts';
 import type { TorrentError } from './status.ts';
 import { Uploads } from './uploads.ts';
 
@@ -45,6 +46,7 @@ export interface TransferComponents {
   readonly uploadLimit: RateLimit;
   readonly downloadLimit: RateLimit;
   readonly pieceBudget: PieceBudget;
+  readonly longQueues: LongQueues;
   /** All connected peers, including those that have not joined yet. */
   readonly peers: ReadonlySet<Peer>;
   readonly events: TransferEvents;
@@ -86,6 +88,7 @@ export class Transfer {
       picker,
       suggests,
       limit: uploadLimit,
+      longQueues: components.longQueues,
       onSent: (peer, sent) => reputation.recordTransfer(peer.name, { sent }),
     });
     this.downloads = new Downloads({

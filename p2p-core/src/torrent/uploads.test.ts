@@ -7,6 +7,8 @@ import type { PeerConnection } from './peer-connection.ts';
 import type { Picker } from './picker.ts';
 import type { PieceStore } from './piece-store.ts';
 import { RateLimit, TokenBucket } from './rate.ts';
+import { LongQueues } from './request-queue.ts';
+import type { UploadState } from './upload-state.ts';
 import { Uploads } from './uploads.ts';
 
 function unchokedPeer(uploads: Uploads, connection: object): Peer {
@@ -27,6 +29,7 @@ test('keeps no requests of a peer that is not interested', () => {
     random: {} as Random,
     picker: {} as Picker<Peer>,
     suggests: false,
+    longQueues: new LongQueues(),
   });
   const peer = unchokedPeer(uploads, { send() {} });
   const block = { index: 0, begin: 0, length: 16_384 };
@@ -49,6 +52,7 @@ test('postpones a request during rehashing if the peer lacks the fast extension'
     random: {} as Random,
     picker: {} as Picker<Peer>,
     suggests: false,
+    longQueues: new LongQueues(),
   });
   const sent: OutgoingBlock[] = [];
   const tcp = {
@@ -85,6 +89,7 @@ test.each([
     random: {} as Random,
     picker: {} as Picker<Peer>,
     suggests: false,
+    longQueues: new LongQueues(),
   });
   const connect = (length: number) => {
     const connection = { tcp: { queuedBytes: 0, highWaterBytes: 1, sendBlocks() {} }, send() {} };
@@ -108,4 +113,30 @@ test.each([
   uploads.choke(honest);
   runUntil(800_000);
   expect(uploads.meter.total / (800 * 16_384)).toBeCloseTo(1, 1);
+});
+
+test('lets only 64 peers of a node queue more than 128 requests', () => {
+  const longQueues = new LongQueues();
+  const torrents = Array.from({ length: 66 }, () => {
+    const uploads = new Uploads({
+      onSent() {},
+      clock: { now: () => 0 } as Clock,
+      info: { pieceCount: 1, pieceLength: 16_384, length: 16_384 } as TorrentInfo,
+      store: { have: Bitfield.full(1), serves: () => true } as unknown as PieceStore,
+      limit: new RateLimit(),
+      random: {} as Random,
+      picker: {} as Picker<Peer>,
+      suggests: false,
+      longQueues,
+    });
+    return { uploads, peer: unchokedPeer(uploads, { send() {} }) };
+  });
+  const fill = ({ uploads, peer }: (typeof torrents)[number]) => {
+    for (let begin = 0; begin < 3_000; begin++) uploads.request(peer, { index: 0, begin, length: 1 });
+    return (peer.upload as UploadState).requests.length;
+  };
+  expect(torrents.map(fill)).toEqual([...Array(64).fill(2_048), 128, 128]);
+  torrents[0]!.uploads.drop(torrents[0]!.peer);
+  torrents[1]!.uploads.close();
+  expect(torrents.slice(64).map(fill)).toEqual([2_048, 2_048]);
 });

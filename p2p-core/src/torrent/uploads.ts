@@ -9,6 +9,7 @@ import type { Peer } from './peer.ts';
 import type { Picker } from './picker.ts';
 import type { PieceStore } from './piece-store.ts';
 import { type RateLimit, RateMeter } from './rate.ts';
+import type { LongQueues } from './request-queue.ts';
 import { Suggestions } from './suggestions.ts';
 import type { UploadState } from './upload-state.ts';
 
@@ -24,6 +25,8 @@ export interface UploadComponents {
   readonly info: TorrentInfo;
   readonly store: PieceStore;
   readonly limit: RateLimit;
+  /** Shared by all torrents of the node. */
+  readonly longQueues: LongQueues;
   readonly random: Random;
   readonly picker: Picker<Peer>;
   /** Whether a seed suggests pieces. */
@@ -70,7 +73,7 @@ export class Uploads {
 
   /** Queues a request for `pump`, or rejects it. Throws `WireError` if its range is invalid. */
   request(peer: Peer, block: Block): void {
-    const { info, store } = this.#parts;
+    const { info, store, longQueues } = this.#parts;
     const state = stateOf(peer);
     const isValid =
       block.index < info.pieceCount &&
@@ -82,7 +85,8 @@ export class Uploads {
       !state.amChoking &&
       peer.isInterested &&
       store.serves(block.index) &&
-      state.requests.length < MAX_QUEUED_REQUESTS;
+      state.requests.length < MAX_QUEUED_REQUESTS &&
+      longQueues.admits(state.requests);
     if (!isServed) {
       const isRehashing = store.have.has(block.index) && !store.serves(block.index);
       // Postpone the request if the peer lacks the fast extension. It gets no reject message, so it would not
@@ -201,6 +205,7 @@ export class Uploads {
   close(): void {
     this.#limitTimer?.cancel();
     this.#limitTimer = undefined;
+    for (const peer of this.#waiting) stateOf(peer).requests.take();
     this.#waiting.clear();
     this.#postponed.length = 0;
   }
