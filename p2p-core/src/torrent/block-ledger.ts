@@ -146,7 +146,7 @@ export class BlockLedger<Owner> {
     if (this.#partials.get(piece.index) !== piece) return NO_PROGRESS;
     piece.states[block] = DONE;
     piece.doneCount++;
-    piece.contributors.set(peer, (piece.contributors.get(peer) ?? 0) + length);
+    piece.contributors.set(peer.sender, (piece.contributors.get(peer.sender) ?? 0) + length);
     const cancel =
       piece.requestCounts[block]! > 0
         ? { block: blockOf(piece, block), peers: this.#cancel(piece, block) }

@@ -36,8 +36,8 @@ function setUp(pieceCount = 1, pieceLength = BLOCK_LENGTH) {
     storeErrors.push(error);
     downloads.pause();
   };
-  const culprits: Peer[] = [];
-  const onCorrupt = (_: number, peers: readonly Peer[]) => culprits.push(...peers);
+  const culprits: unknown[] = [];
+  const onCorrupt = (_: number, peers: readonly unknown[]) => culprits.push(...peers);
   const events = { onVerified: () => {}, onCorrupt, onStoreError };
   const store = { store: () => Promise.reject(new HostError('not-found', 'gone')) } as unknown as PieceStore;
   const downloads = new Downloads({ clock, picker, store, limit: new RateLimit(), events });

@@ -10,7 +10,7 @@ import { type DownloadState, MAX_ALLOWED_FAST } from './download-state.ts';
 import { claimed } from './early-claims.ts';
 import type { Peer } from './peer.ts';
 import type { Picker } from './picker.ts';
-import type { Arrival, PartialPiece } from './picks.ts';
+import type { Arrival, DepartedPeer, PartialPiece } from './picks.ts';
 import type { PieceStore } from './piece-store.ts';
 import { type RateLimit, RateMeter } from './rate.ts';
 import type { TorrentError } from './status.ts';
@@ -31,7 +31,7 @@ const MIN_STORING_PIECES = 2;
 export interface DownloadEvents {
   onVerified(index: number, contributors: PartialPiece<Peer>['contributors']): void;
   /** `culprits` holds the sending connections if one address sent the whole piece, and is empty otherwise. */
-  onCorrupt(index: number, culprits: readonly Peer[]): void;
+  onCorrupt(index: number, culprits: readonly (Peer | DepartedPeer)[]): void;
   /** A piece could not be stored, and `resume` will retry it. Not called while downloads are paused. */
   onStoreError(error: HostError | TorrentError): void;
 }
@@ -85,6 +85,7 @@ export class Downloads {
   removePeer(peer: Peer): void {
     if (!this.#peers.delete(peer)) return;
     this.#parts.picker.removePeer(picksOf(peer));
+    picksOf(peer).sender.owner = { address: peer.address, name: peer.name };
     this.#fillSoon();
   }
 

@@ -72,7 +72,7 @@ class World {
     if (complete !== undefined) {
       complete.buffer.release();
       if (outcome === 'stored') this.picker.stored(complete);
-      else blamed = this.picker.corrupt(complete).map(({ owner }) => owner);
+      else blamed = this.picker.corrupt(complete).map(({ owner }) => owner as string);
     }
     return { cancel, blamed };
   }

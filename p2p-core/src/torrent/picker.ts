@@ -24,6 +24,7 @@ import {
   type PartialPiece,
   type PickerPeer,
   type Progress,
+  type Sender,
 } from './picks.ts';
 import type { PieceBudget } from './piece-budget.ts';
 import { RarityOrder } from './rarity-order.ts';
@@ -106,6 +107,7 @@ export class Picker<Owner> {
   addPeer(owner: Owner, has: Bitfield): PickerPeer<Owner> {
     const peer: PickerPeer<Owner> = {
       owner,
+      sender: { owner },
       has,
       isChoking: true,
       allowedFast: undefined,
@@ -338,7 +340,7 @@ export class Picker<Owner> {
   }
 
   /** Handles a piece with a wrong hash. Returns the peers that sent its blocks. */
-  corrupt(piece: PartialPiece<Owner>): PickerPeer<Owner>[] {
+  corrupt(piece: PartialPiece<Owner>): Sender<Owner>[] {
     this.lost(piece);
     if (piece.contributors.size > 1) this.#singleSourcePieces.add(piece.index);
     return [...piece.contributors.keys()];

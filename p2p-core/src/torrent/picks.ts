@@ -1,5 +1,6 @@
 /** The picker's state for each peer and each partial piece. */
-import type { PieceBuffer } from '../host/host.ts';
+import type { Address, PieceBuffer } from '../host/host.ts';
+import type { PeerName } from '../reputation/peer-name.ts';
 import type { Block } from '../wire/peer-messages.ts';
 import type { Bitfield } from './bitfield.ts';
 
@@ -14,6 +15,7 @@ export const DONE = 3;
 /** The picker's state for one peer. `owner` is the caller's object for that peer. */
 export interface PickerPeer<Owner> {
   readonly owner: Owner;
+  readonly sender: Sender<Owner>;
   readonly has: Bitfield;
   /** While the peer chokes us, only the pieces in `allowedFast` can be requested. */
   isChoking: boolean;
@@ -34,6 +36,17 @@ export interface PickerPeer<Owner> {
   /** Number of pieces that the peer has and we lack. */
   interesting: number;
   arriving: ArrivingBlock<Owner> | undefined;
+}
+
+/** The origin of a block. An unfinished piece can outlive many connections, so it must not keep them in memory. */
+export interface Sender<Owner> {
+  owner: Owner | DepartedPeer;
+}
+
+/** What credit and bans need to know about a peer that has left. */
+export interface DepartedPeer {
+  readonly address: Address;
+  readonly name: PeerName;
 }
 
 /** A block whose header has arrived, and the destination of its payload. */
@@ -57,7 +70,7 @@ export interface PartialPiece<Owner> {
   freeCount: number;
   doneCount: number;
   /** The bytes that each peer has sent. */
-  readonly contributors: Map<PickerPeer<Owner>, number>;
+  readonly contributors: Map<Sender<Owner>, number>;
   /**
    * Reserves the piece for one peer. Set after a wrong hash, so that another failure identifies the sender.
    */

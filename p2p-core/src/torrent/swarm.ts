@@ -1,4 +1,5 @@
 /** Opens, accepts and deduplicates a torrent's connections. The torrent handles their messages. */
+
 import { equalBytes, toHex } from '../bytes.ts';
 import type { Connector } from '../encryption/connector.ts';
 import { isLoopback } from '../host/address.ts';
@@ -11,6 +12,7 @@ import type { Peer } from './peer.ts';
 import { PeerBook } from './peer-book.ts';
 import { PeerConnection } from './peer-connection.ts';
 import type { PeerQuota } from './peer-quota.ts';
+import type { DepartedPeer } from './picks.ts';
 import type { PeerFailure } from './status.ts';
 
 const BANNED = 'The peer is banned.';
@@ -196,9 +198,9 @@ export class Swarm {
    * Bans a peer from all torrents and disconnects it. The ban uses the connection's real address, because an
    * incoming peer on localhost may claim the listening port of an honest one.
    */
-  ban(peer: Peer, reason: string): void {
+  ban(peer: Peer | DepartedPeer, reason: string): void {
     this.#reputation.ban(peerNameOf(peer.address), reason);
-    peer.connection.close(reason);
+    if ('connection' in peer) peer.connection.close(reason);
   }
 
   /** Number of known addresses that are banned. */

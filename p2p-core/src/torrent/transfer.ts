@@ -12,6 +12,7 @@ import { Downloads } from './downloads.ts';
 import { Haves } from './haves.ts';
 import type { Peer } from './peer.ts';
 import { Picker } from './picker.ts';
+import type { DepartedPeer } from './picks.ts';
 import type { PieceBudget } from './piece-budget.ts';
 import type { PieceStore } from './piece-store.ts';
 import type { RateLimit } from './rate.ts';
@@ -30,7 +31,7 @@ export interface TransferEvents {
   /** The last piece was stored. */
   onComplete(): void;
   /** The peer's address sent every block of a corrupt piece. */
-  onCulprit(peer: Peer): void;
+  onCulprit(peer: Peer | DepartedPeer): void;
   /** A piece could not be stored. `downloads.resume` retries it. */
   onStoreError(error: HostError | TorrentError): void;
 }

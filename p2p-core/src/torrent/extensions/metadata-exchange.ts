@@ -21,6 +21,7 @@ const BACKOFF_MS = 5_000;
 const MAX_HELD_BYTES = 3 * MAX_INFO_BYTES;
 
 interface Source<P> {
+  readonly id: number;
   readonly peer: P;
   readonly size: number;
   /** Maps each requested piece to the time of the request. */
@@ -33,7 +34,8 @@ interface Source<P> {
 interface Assembly<P> {
   readonly pieces: (Uint8Array | undefined)[];
   missing: number;
-  readonly contributors: Set<P>;
+  /** The IDs of the sources that sent pieces. A reference would keep their closed connections in memory. */
+  readonly contributors: Set<number>;
   /** The only peer that may contribute. Used after a wrong hash, to identify the faulty peer. */
   solo: P | undefined;
   wantsSolo: boolean;
@@ -58,6 +60,7 @@ export class MetadataExchange<P> {
   readonly #sources = new Map<P, Source<P>>();
   /** Keyed by claimed size, least recently updated first. */
   readonly #assemblies = new Map<number, Assembly<P>>();
+  #lastId = 0;
 
   constructor(components: { compute: Compute }, infoHash: Uint8Array) {
     this.#compute = components.compute;
@@ -83,7 +86,14 @@ export class MetadataExchange<P> {
     if (known?.size === size) return true;
     // A new size replaces the peer's earlier claim.
     if (known !== undefined) this.removePeer(peer);
-    this.#sources.set(peer, { peer, size, asked: new Map(), late: new Set(), retryAtMs: 0 });
+    this.#sources.set(peer, {
+      id: ++this.#lastId,
+      peer,
+      size,
+      asked: new Map(),
+      late: new Set(),
+      retryAtMs: 0,
+    });
     if (!this.#assemblies.has(size)) this.#assemblies.set(size, newAssembly(size));
     return true;
   }
@@ -146,7 +156,7 @@ export class MetadataExchange<P> {
     if (assembly.pieces[piece] !== undefined) return { type: 'more' };
     this.#makeRoom(source.size);
     assembly.pieces[piece] = data.slice();
-    assembly.contributors.add(peer);
+    assembly.contributors.add(source.id);
     if (--assembly.missing > 0) return { type: 'more' };
 
     const infoBytes = join(assembly.pieces as Uint8Array[], source.size);
