@@ -20,11 +20,15 @@ const DEFAULT_TIMEOUT_MS = 30_000;
 const HEAD_BYTES = 400;
 /** Maximum number of response chunks in flight on a shaped path. */
 const MAX_CHUNKS_IN_FLIGHT = 16;
+/** A response waits for the link in memory, where the real server's limits cannot see it. */
+const MAX_RESPONSES_PER_HOST = 64;
 
 export class ShapedHttp implements Http {
   readonly #http: Http;
   readonly #net: Network;
   readonly #shape: Shape;
+  /** The remote host of each request whose response has not yet crossed a shaped path. */
+  readonly #unanswered = new Map<Request, string>();
 
   constructor(components: { http: Http; net: Network; shape: Shape }) {
     this.#http = components.http;
@@ -73,8 +77,17 @@ export class ShapedHttp implements Http {
     if (!route.isPlainIn) await route.delayIncoming(HEAD_BYTES);
     // The client aborted while the request was delayed. Skip the handler; the response is discarded.
     if (request.signal.aborted) return new Response(null, { status: 503 });
-    const response = await handler(route.isPlainIn ? request : withShapedBody(request, route), remote);
-    if (!route.isPlainOut) await route.delayOutgoing(HEAD_BYTES);
+    const isAdmitted = route.isPlainOut || this.#admit(request, remote.host);
+    const ended = () => void this.#unanswered.delete(request);
+    request.signal.addEventListener('abort', ended);
+    let response = new Response(null, { status: 503 });
+    try {
+      if (isAdmitted)
+        response = await handler(route.isPlainIn ? request : withShapedBody(request, route), remote);
+      if (!route.isPlainOut) await route.delayOutgoing(HEAD_BYTES);
+    } finally {
+      if (response.body === null) ended();
+    }
     if (response.body === null) return response;
     const { status, statusText, headers } = response;
     const body = shapeBody(response.body, {
@@ -83,9 +96,15 @@ export class ShapedHttp implements Http {
       },
       ahead: () => (route.isPlainOut ? 1 : MAX_CHUNKS_IN_FLIGHT),
       failed: (error) => error,
-      ended: () => undefined,
+      ended,
     });
     return new Response(body, { status, statusText, headers });
+  }
+
+  #admit(request: Request, host: string): boolean {
+    const count = [...this.#unanswered.values()].filter((other) => other === host).length;
+    if (count < MAX_RESPONSES_PER_HOST) this.#unanswered.set(request, host);
+    return count < MAX_RESPONSES_PER_HOST;
   }
 
   /**

@@ -119,3 +119,25 @@ test('a cut blocks TCP and HTTP traffic until it is removed', async () => {
   ]);
   await web.close();
 });
+
+test('at most 64 responses to one host wait for a slow link', async () => {
+  let handled = 0;
+  const web = await far.http.serve(
+    { host: LOOPBACK, port: 0 },
+    () => new Response(String(++handled).repeat(10_000)),
+  );
+  const fetchStatus = async () => {
+    const response = await near.http.fetch(`http://${LOOPBACK}:${web.local.port}/`);
+    await response.arrayBuffer();
+    return response.status;
+  };
+  far.setConditions({ paths: [{ with: 'any', cut: 'out' }] });
+  const held = Array.from({ length: 64 }, fetchStatus);
+  await expect.poll(() => handled).toBe(64);
+  const surplus = fetchStatus();
+  await sleep(100);
+  expect(handled).toBe(64);
+  far.setConditions({ link: { upBytesPerSecond: 10_000_000 } });
+  await Promise.all([...held, surplus]);
+  expect(await fetchStatus()).toBe(200);
+});
