@@ -118,6 +118,17 @@ test('searches once for new requests when a peer unchokes us many times in one t
   expect(fill).toHaveBeenCalledOnce();
 });
 
+test('searches once for new requests when a peer repeats its bitfield in one turn', () => {
+  const { picker, downloads, connect } = setUp();
+  const peer = connect();
+  const [fill, update] = [vi.spyOn(downloads, 'fill'), vi.spyOn(picker, 'peerHasAll')];
+  for (let count = 0; count < 100; count++) downloads.onClaim(peer, count % 2 === 0);
+  downloads.onClaim(peer, Uint8Array.of(0x80));
+  downloads.turnEnded(peer);
+  expect(fill).toHaveBeenCalledOnce();
+  expect(update).toHaveBeenCalledOnce();
+});
+
 test('accepts a block that a peer sends after choking us', () => {
   const { downloads, connect } = setUp();
   const peer = connect();

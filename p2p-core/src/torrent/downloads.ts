@@ -105,10 +105,12 @@ export class Downloads {
    * aria2 sends another bitfield instead of many `have` messages.
    */
   onClaim(peer: Peer, claim: boolean | Uint8Array): void {
+    // These five-byte messages add nothing, and must not cost a pass over all pieces.
+    if (claim === false || (claim === true && picksOf(peer).has.isFull)) return;
     const has = claimed(claim, picksOf(peer).has.size);
     if (has === undefined) throw new WireError('bad-field', 'The peer sent a bitfield of the wrong size.');
     this.#parts.picker.peerHasAll(picksOf(peer), has);
-    this.onNewPieces(peer);
+    stateOf(peer).hasNewPieces = true;
   }
 
   onHave(peer: Peer, index: number): void {

@@ -1,11 +1,12 @@
 import fc from 'fast-check';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import type { PieceBuffer } from '../host/host.ts';
 import type { Block } from '../wire/peer-messages.ts';
 import { Bitfield } from './bitfield.ts';
 import { Picker } from './picker.ts';
 import { BLOCK_LENGTH, type PickerPeer } from './picks.ts';
 import { PieceBudget } from './piece-budget.ts';
+import { RarityOrder } from './rarity-order.ts';
 
 type P = PickerPeer<string>;
 
@@ -356,3 +357,19 @@ function sameBlock(world: World, key: number, block: Block): boolean {
   const other = world.picker.blockAt(key);
   return other.index === block.index && other.begin === block.begin;
 }
+
+test('searches the new pieces once per call while it continues started pieces', () => {
+  const world = new World({ pieces: 1_000, blocks: 2 });
+  const first = world.peer('first', [0, 1, 2, 3]);
+  for (const block of world.ask(first, 8)) world.deliver(first, block);
+  const peer = world.peer(
+    'peer',
+    Array.from({ length: 50 }, (_, index) => 100 + index),
+  );
+  expect(world.ask(peer, 100)).toHaveLength(100);
+  world.picker.releaseAll(peer);
+  const search = vi.spyOn(RarityOrder.prototype, 'rarest');
+  expect(world.ask(peer, 100)).toHaveLength(100);
+  expect(search).toHaveBeenCalledOnce();
+  search.mockRestore();
+});

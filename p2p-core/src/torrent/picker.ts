@@ -55,6 +55,8 @@ export class Picker<Owner> {
   readonly #singleSourcePieces = new Set<number>();
   /** `maxPieces` or the budget has prevented a piece from starting. */
   #isAtMemoryLimit = false;
+  /** The best new piece for the running `pick`. A search can cost one step per piece, so it is reused. */
+  #searched: { readonly index: number | undefined } | undefined;
 
   /** `have` is shared with the caller, and `stored` updates it. */
   constructor(
@@ -179,6 +181,7 @@ export class Picker<Owner> {
   /** Appends up to `count` blocks to `out`, and marks them as requested from `peer`. */
   pick(peer: PickerPeer<Owner>, count: number, out: Block[]): void {
     const until = out.length + count;
+    this.#searched = undefined;
     while (out.length < until && peer.exhaustedAt !== this.#ledger.freed) {
       const piece = this.#suggestion(peer) ?? this.#rarest(peer);
       // Other torrents hold all the memory. They do not tell when they free some, so the next call tries again.
@@ -256,7 +259,10 @@ export class Picker<Owner> {
     const isFirst = this.#have.count < RANDOM_FIRST_PIECES;
     if ((begun !== undefined && isFirst) || peer.interesting === 0 || this.#order.size === 0) return begun;
     const serves = (index: number) => this.#mayBegin(peer, index);
-    const index = isFirst ? this.#order.random(serves) : this.#order.rarest(serves, peer.has.isFull ? 0 : 1);
+    this.#searched ??= {
+      index: isFirst ? this.#order.random(serves) : this.#order.rarest(serves, peer.has.isFull ? 0 : 1),
+    };
+    const { index } = this.#searched;
     if (index === undefined || begunRarity <= rarityClass(this.#order.availability(index))) return begun;
     return this.#begin(peer, index) ?? begun;
   }
@@ -267,6 +273,7 @@ export class Picker<Owner> {
       this.#isAtMemoryLimit = true;
       return undefined;
     }
+    this.#searched = undefined;
     return this.#ledger.begin(index, this.#singleSourcePieces.has(index) ? peer : undefined);
   }
 

@@ -95,3 +95,22 @@ test('a waiting read does not keep a closed connection in memory', async () => {
   // The queue itself must stay alive until here.
   expect(buffers).toBeDefined();
 });
+
+test('a queue that never empties does not keep the messages that it has written', async () => {
+  setFlagsFromString('--expose-gc');
+  const collectGarbage: () => void = runInNewContext('gc');
+  const pending: ((lost: boolean) => void)[] = [];
+  const write = (_: Uint8Array, done: (lost: boolean) => void) => void pending.push(done);
+  const outbox = new Outbox({ write, drained() {}, readFailed() {}, emptied() {} }, new ReadBuffers());
+  const send = () => {
+    const message = new Uint8Array(100_000);
+    outbox.send(message);
+    return new WeakRef(message);
+  };
+  const sent = Array.from({ length: 200 }, send).slice(0, 50);
+  for (let count = 0; count < 60; count++) pending.shift()!(false);
+  await new Promise(setImmediate);
+  collectGarbage();
+  expect(sent.filter((message) => message.deref() !== undefined)).toHaveLength(0);
+  expect(outbox.queuedBytes).toBeGreaterThan(0);
+});

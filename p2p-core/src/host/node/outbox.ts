@@ -60,6 +60,9 @@ interface Segment {
   ready: boolean;
 }
 
+/** Replaces a written entry of the queue, so that its data is freed at once. */
+const SENT: Message = { kind: 'message', bytes: new Uint8Array(0) };
+
 export class Outbox {
   readonly #sink: Sink;
   readonly #buffers: ReadBuffers;
@@ -218,7 +221,7 @@ export class Outbox {
       if (entry.kind === 'message') this.#writeBytes(entry.bytes, undefined);
       else if (entry.ready) this.#writeBytes(entry.buffer!.subarray(0, entry.length), entry);
       else return;
-      this.#head++;
+      this.#queue[this.#head++] = SENT;
       if (this.#head === this.#queue.length || this.#head >= 256) this.#cutQueue();
     }
   }

@@ -5,6 +5,8 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { describeHost } from '../compliance/index.ts';
 import { Probe, pattern, sameBytes } from '../compliance/probe.ts';
@@ -140,4 +142,21 @@ test('at most 64 responses to one host wait for a slow link', async () => {
   far.setConditions({ link: { upBytesPerSecond: 10_000_000 } });
   await Promise.all([...held, surplus]);
   expect(await fetchStatus()).toBe(200);
+});
+
+test('a busy connection does not keep the messages that it has sent', async () => {
+  setFlagsFromString('--expose-gc');
+  const collectGarbage: () => void = runInNewContext('gc');
+  const { client, server } = await connect();
+  near.setConditions({ link: { upBytesPerSecond: 200_000 }, paths: [{ with: 'any', delayMs: 200 }] });
+  const send = () => {
+    const message = new Uint8Array(1_000);
+    client.connection.send(message);
+    return new WeakRef(message.buffer);
+  };
+  const sent = Array.from({ length: 5_000 }, send).slice(0, 20);
+  await server.until(() => server.received.length >= 40_000);
+  await sleep(1);
+  collectGarbage();
+  expect(sent.filter((message) => message.deref() !== undefined)).toHaveLength(0);
 });

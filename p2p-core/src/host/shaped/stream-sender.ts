@@ -198,14 +198,14 @@ export class StreamSender implements Flow {
       if (item.kind === 'reading') break;
       if (item.kind === 'end' || item.kind === 'reset') {
         items.push(item);
-        this.#head++;
+        this.#queue[this.#head++] = SENT;
         break;
       }
       const taken = Math.min(lengthOf(item), maxBytes - bytes);
       bytes += taken;
       if (taken === lengthOf(item)) {
         items.push(item);
-        this.#head++;
+        this.#queue[this.#head++] = SENT;
       } else {
         items.push(part(item, 0, taken));
         this.#heldBytes += ITEM_BYTES;
@@ -257,7 +257,7 @@ export class StreamSender implements Flow {
         });
         return;
       }
-      this.#lineHead++;
+      this.#line[this.#lineHead++] = RELEASED;
       this.#lineBytes -= chunk.bytes;
       for (const item of chunk.items) this.#heldBytes -= memoryOf(item);
       this.#release(chunk.items);
@@ -426,6 +426,9 @@ export class StreamSender implements Flow {
 }
 
 const NOTHING = new Uint8Array(0);
+/** These replace the entries that have left the queue and the line, so that their data is freed at once. */
+const SENT: Item = { kind: 'bytes', bytes: NOTHING };
+const RELEASED: Chunk = { items: [], bytes: 0, dueMs: 0 };
 
 function lengthOf(item: Bytes | Block): number {
   return item.kind === 'bytes' ? item.bytes.length : item.length;
