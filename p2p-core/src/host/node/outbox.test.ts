@@ -105,7 +105,7 @@ test('a queue that never empties does not keep the messages that it has written'
   const send = () => {
     const message = new Uint8Array(100_000);
     outbox.send(message);
-    return new WeakRef(message);
+    return new WeakRef(message.buffer);
   };
   const sent = Array.from({ length: 200 }, send).slice(0, 50);
   for (let count = 0; count < 60; count++) pending.shift()!(false);
