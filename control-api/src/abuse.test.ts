@@ -4,7 +4,7 @@
  */
 import type { AgentEvent } from '@skep/contract';
 import { formatJoinTicket } from '@skep/contract/join-ticket';
-import { beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { reportOf } from './testing/serving-cluster.ts';
 import { createWorld, type FakeAgent, viewerToken, type World } from './testing/world.ts';
 
@@ -310,4 +310,27 @@ it("gives one turn to a slot's current machine, for its join and its token, and 
   expect(world.api.callerOf(`Bearer ${peer.token}`)).toBeUndefined();
   const others = [ticketOf(old), ticketOf(joinSecret, 'bootstrap-1'), ticketOf(joinSecret, 'peer-9')];
   expect(others).toEqual([undefined, undefined, undefined]);
+});
+
+it('rests between the costly bodies of one machine, and serves other machines meanwhile', async () => {
+  const { clock } = world.host;
+  const [now, parse] = [clock.now.bind(clock), JSON.parse];
+  let parsed = 0;
+  // Each large body takes 200 ms, as one with thousands of different field names can.
+  vi.spyOn(clock, 'now').mockImplementation(() => now() + 200 * parsed);
+  vi.spyOn(JSON, 'parse').mockImplementation((text) => {
+    if (text.length > 100_000) parsed++;
+    return parse(text);
+  });
+  onTestFinished(() => void vi.restoreAllMocks());
+  const send = ({ token, id }: FakeAgent) => {
+    const body = JSON.stringify(reportOf(id.slot, id.generation, 'serving')).padEnd(200_000);
+    return world.request('POST', '/v1/clusters/bees/reports', { token, body });
+  };
+  const flood = Array.from({ length: 5 }, () => send(peer));
+  await Promise.race(flood);
+  expect(parsed).toBe(1);
+  expect((await send(leader)).status).toBe(200);
+  await world.advance(5_000);
+  expect((await Promise.all(flood)).map(({ status }) => status)).toEqual(Array(5).fill(200));
 });

@@ -16,6 +16,8 @@ export interface BodyLimits {
   readonly charge?: ((bytes: number) => void) | undefined;
   /** Reserves memory for a part of the body. Throws if the caller already holds too much. */
   readonly hold: (bytes: number) => void;
+  /** Runs the parsing of a large body when the caller may take more time. @default runs it at once */
+  readonly pace?: ((parse: () => unknown) => Promise<unknown>) | undefined;
   /** Max fields per object, and max objects and arrays in the body. @default no limit */
   readonly max?: { readonly fields: number; readonly objects: number } | undefined;
 }
@@ -29,6 +31,8 @@ const invalidBodyCostBytes = 2_000_000;
  * Validation errors are listed only for agent bodies up to this size. A megabyte can contain 500,000 errors.
  */
 const maxExplainedBytes = 2_048;
+/** Smaller bodies, such as lease renewals, never wait for `pace`. */
+const maxUnpacedBytes = 16 * 1024;
 const openBrace = 0x7b;
 const openBracket = 0x5b;
 
@@ -43,8 +47,13 @@ export async function parseRequest(
   return {
     params: endpoint.params && checked('path', endpoint.params, params),
     query: endpoint.query && checked('query', endpoint.query, query),
-    body: endpoint.body && parseBody(endpoint.body, await readBody(request, limits), limits),
+    body: endpoint.body && (await parseInTurn(endpoint.body, await readBody(request, limits), limits)),
   };
+}
+
+function parseInTurn(schema: z.ZodType, bytes: Uint8Array, limits: BodyLimits): unknown {
+  const parse = () => parseBody(schema, bytes, limits);
+  return limits.pace !== undefined && bytes.length > maxUnpacedBytes ? limits.pace(parse) : parse();
 }
 
 function parseBody(schema: z.ZodType, bytes: Uint8Array, limits: BodyLimits): unknown {

@@ -15,7 +15,7 @@ import { type JoinTicket, parseJoinTicket } from '@skep/contract/join-ticket';
 import { openApiDocument } from '@skep/contract/openapi';
 import type { Clock, Compute, HttpHandler } from '@skep/p2p-core/host';
 import { Hono } from 'hono';
-import { Allowance } from './allowance.ts';
+import { Allowance, TimeAllowance } from './allowance.ts';
 import { BodyBuffers } from './body-buffers.ts';
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Clusters } from './clusters.ts';
@@ -83,6 +83,7 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
   const failure = createErrorHandler(options.onError);
   const authorise = authoriser(components, options);
   const requests = new Allowance(components.clock, requestAllowance);
+  const parsing = new TimeAllowance(components.clock);
   const buffers = new BodyBuffers();
   const methods = new Map<string, string[]>();
 
@@ -104,7 +105,8 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
       const act = async (): Promise<Response> => {
         spend(requestCost);
         const maxBodyBytes = bodyBytes[name] ?? defaultBodyBytes;
-        const limits = { maxBodyBytes, charge: spend, max: machine && agentBodyLimits };
+        const pace = record && machine && ((parse: () => unknown) => parsing.run(record, machine, parse));
+        const limits = { maxBodyBytes, charge: spend, pace, max: machine && agentBodyLimits };
         const parsed = await buffers.during(machine, (hold) =>
           parseRequest(endpoint, request, params, { ...limits, hold }),
         );

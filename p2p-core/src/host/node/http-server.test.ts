@@ -38,6 +38,7 @@ test.each([
   'TRACE / HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n',
   'GET //// HTTP/1.1\r\nHost: [\r\nConnection: close\r\n\r\n',
   'nonsense\r\n\r\n',
+  `GET /?${'&'.repeat(256)} HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n`,
 ])('rejects %j with 400 without calling the handler', async (request) => {
   const server = await serve(() => {
     throw new Error('reached');

@@ -18,6 +18,8 @@ const FREE_CHUNKS = 100;
 const MIN_CHUNK_BYTES = 64;
 /** Each header takes about 300 bytes of memory, however short it is. Browsers send about 20. */
 const MAX_HEADERS = 64;
+/** `URLSearchParams` catches an exception for each name or value with an invalid escape. Thousands take 60 ms. */
+const MAX_QUERY_PARAMETERS = 256;
 /** Allows only short ASCII hosts, because a long international name takes milliseconds to parse. */
 const PLAIN_ORIGIN = /^https?:\/\/[\w.:[\]-]{1,260}(\/|$)/i;
 
@@ -213,6 +215,7 @@ function makeRequest(
   const { localAddress, localPort } = incoming.socket;
   const own = formatAddress(plainAddress(localAddress ?? LOOPBACK, localPort ?? 80));
   const target = incoming.url ?? '/';
+  if (target.split('&', MAX_QUERY_PARAMETERS + 1).length > MAX_QUERY_PARAMETERS) return undefined;
   try {
     const headers = new Headers();
     for (let at = 0; at + 1 < incoming.rawHeaders.length; at += 2)
