@@ -51,6 +51,19 @@ test('an unfinished piece does not keep the connections that sent its blocks', a
   await expectPeersAtMost(before);
 });
 
+test('a stalled download does not keep the connections that rejected a request and then failed', async () => {
+  const before = countPeers();
+  const metainfo = await swarm.makeContent({ 'a.bin': data.length });
+  const node = await swarm.makeNode();
+  const torrent = await node.add({ metainfo, contentRoot: swarm.scratch, mode: 'download' });
+  await torrent.waitFor(({ state }) => state === 'downloading');
+  const offer = [encodeMessage({ type: 'have', index: 0 }), encodeMessage({ type: 'unchoke' })];
+  const block = { index: 0, begin: 0, length: data.length };
+  const socket = await visit(node, torrent.infoHash, offer, encodeMessage({ type: 'request', ...block }));
+  await leave(socket, encodeMessage({ type: 'reject', ...block }), encodeMessage({ type: 'have', index: 9 }));
+  await expectPeersAtMost(before);
+});
+
 test('unfinished metadata does not keep the connections that sent its pieces', async () => {
   const before = countPeers();
   const node = await swarm.makeNode();

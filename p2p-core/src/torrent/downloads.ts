@@ -84,6 +84,7 @@ export class Downloads {
 
   removePeer(peer: Peer): void {
     if (!this.#peers.delete(peer)) return;
+    this.#refusing.delete(peer);
     this.#parts.picker.removePeer(picksOf(peer));
     picksOf(peer).sender.owner = { address: peer.address, name: peer.name };
     this.#fillSoon();

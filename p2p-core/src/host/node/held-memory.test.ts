@@ -1,4 +1,5 @@
 import { connect } from 'node:net';
+import { basename } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -50,4 +51,24 @@ test('a closed connection frees its unfinished message', async () => {
   expect((await usedBytes()) - before).toBeLessThan(20 * 2 ** 20);
   expect(kept).toHaveLength(50);
   await host.close();
+});
+
+test('counts the records of unsent blocks, however small the blocks are', async () => {
+  const host = createNodeHost();
+  const files = [{ path: basename(import.meta.filename), length: 1 }];
+  const content = await host.payload.openContent({ root: import.meta.dirname, files });
+  const blocks = Array(300_000).fill({ header: new Uint8Array(13), offset: 0, length: 1 });
+  const codes: unknown[] = [];
+  const { local } = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, (connection) => ({
+    onOpen: () => connection.sendBlocks(content, blocks),
+    onBytes: () => 0,
+    onClose: (error) => void codes.push(error?.code),
+  }));
+  const socket = connect(local).on('error', () => {});
+  onTestFinished(async () => {
+    socket.destroy();
+    await content.close();
+    await host.close();
+  });
+  await expect.poll(() => codes, { timeout: 10_000 }).toEqual(['too-large']);
 });

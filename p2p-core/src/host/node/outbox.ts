@@ -24,6 +24,8 @@ const JOINED_BYTES = 4096;
 const READ_AHEAD_BYTES = 2 ** 20;
 /** A tiny block still needs a disk read and a pooled buffer, so it counts as this many bytes. */
 const MIN_BLOCK_COST_BYTES = 16_000;
+/** Approximate memory of a queued block's record and header. */
+const BLOCK_RECORD_BYTES = 256;
 const SEGMENT_BYTES = 256 * 2 ** 10;
 /** Maximum buffers per vectored read. The system limit is 1024. */
 const MAX_READ_VIEWS = 256;
@@ -69,6 +71,7 @@ export class Outbox {
   #queue: (Message | Segment)[] = [];
   /** Index of the next entry to write. Earlier entries are removed in batches. */
   #head = 0;
+  #queuedBlocks = 0;
   /** Index of the next entry to consider for read-ahead. */
   #readHead = 0;
   #readAheadBytes = 0;
@@ -81,6 +84,11 @@ export class Outbox {
   constructor(sink: Sink, buffers: ReadBuffers) {
     this.#sink = sink;
     this.#buffers = buffers;
+  }
+
+  /** Approximate memory of the queue. The data of blocks above the high-water mark is still on disk. */
+  get heldBytes(): number {
+    return Math.min(this.queuedBytes, HIGH_WATER_BYTES) + this.#queuedBlocks * BLOCK_RECORD_BYTES;
   }
 
   send(bytes: Uint8Array): void {
@@ -133,6 +141,7 @@ export class Outbox {
       segment.costBytes += costBytes;
       total += costBytes;
     }
+    this.#queuedBlocks += blocks.length;
     this.#added(total);
   }
 
@@ -240,6 +249,7 @@ export class Outbox {
       this.#writes--;
       if (segment !== undefined) {
         this.#readAheadBytes -= segment.costBytes;
+        this.#queuedBlocks -= segment.blocks.length;
         // After a failed write the kernel may still use the buffer, so do not recycle it.
         if (!lost) this.#buffers.recycle(segment.buffer!);
       }

@@ -163,8 +163,8 @@ export class NodeTcpConnection implements TcpConnection, Reader {
   }
 
   #countMemory(): void {
-    // Blocks above the high-water mark are still on disk. The inbox is missing while `makeHandler` runs.
-    const bytes = Math.min(this.queuedBytes, HIGH_WATER_BYTES) + (this.#inbox?.heldBytes ?? 0);
+    // The inbox is missing while `makeHandler` runs.
+    const bytes = this.#outbox.heldBytes + (this.#inbox?.heldBytes ?? 0);
     this.#context.memory.set(this, this.#destroyed ? 0 : bytes);
   }
 
