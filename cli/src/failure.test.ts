@@ -3,7 +3,7 @@ import { HostError } from '@skep/p2p-core/host';
 import { MetainfoError } from '@skep/p2p-core/metainfo';
 import { describe, expect, it } from 'vitest';
 import { exitCodeHelp, exitCodes } from './exit-codes.ts';
-import { CliError, describeFailure } from './failure.ts';
+import { CliError, describeFailure, isTransient } from './failure.ts';
 import { Interrupted } from './terminal/interrupts.ts';
 
 function problem(status: number, code: Problem['code'], rest: Partial<Problem> = {}): ApiError {
@@ -59,4 +59,9 @@ describe('failures', () => {
 
 it('every exit status is explained', () => {
   for (const code of Object.values(exitCodes)) expect(exitCodeHelp).toMatch(new RegExp(`^ {2}${code} `, 'm'));
+});
+
+it('retries a response that broke off, but not a disk error', () => {
+  expect(isTransient(new HostError('reset', 'the response is incomplete'))).toBe(true);
+  expect(isTransient(new HostError('disk-full', 'the disk is full'))).toBe(false);
 });

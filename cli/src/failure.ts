@@ -98,6 +98,8 @@ export function describeFailure(error: unknown): Failure {
 /** Whether the control API may be only temporarily unavailable, so that a retry can succeed. */
 export function isTransient(error: unknown): boolean {
   if (error instanceof CliError) return error.code === 'unreachable';
+  // The control API died after it had sent the headers of its response.
+  if (error instanceof HostError) return error.code === 'reset';
   return error instanceof ApiError && error.status === 503;
 }
 
