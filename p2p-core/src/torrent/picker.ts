@@ -184,7 +184,7 @@ export class Picker<Owner> {
     this.#searched = undefined;
     while (out.length < until && peer.exhaustedAt !== this.#ledger.freed) {
       const piece = this.#suggestion(peer) ?? this.#rarest(peer);
-      // Other torrents hold all the memory. They do not tell when they free some, so the next call tries again.
+      // Other torrents hold all the memory. No event reports freed memory, so the next call tries again.
       if (piece === undefined && this.#isAtMemoryLimit && this.bufferedPieces === 0) break;
       if (piece === undefined) peer.exhaustedAt = this.#ledger.freed;
       else this.#takeFree(peer, piece, until, out);

@@ -43,7 +43,7 @@ export interface Sender<Owner> {
   owner: Owner | DepartedPeer;
 }
 
-/** What credit and bans need to know about a peer that has left. */
+/** The address and name of a peer that has left. Credit and bans use them. */
 export interface DepartedPeer {
   readonly address: Address;
   readonly name: PeerName;

@@ -9,7 +9,23 @@ import type { PieceStore } from './piece-store.ts';
 import { RateLimit, TokenBucket } from './rate.ts';
 import { LongQueues } from './request-queue.ts';
 import type { UploadState } from './upload-state.ts';
-import { Uploads } from './uploads.ts';
+import { type UploadComponents, Uploads } from './uploads.ts';
+
+/** Creates the upload side of a seed with one piece. */
+function makeUploads(changes: Partial<UploadComponents> = {}): Uploads {
+  return new Uploads({
+    onSent() {},
+    clock: { now: () => 0 } as Clock,
+    info: { pieceCount: 1, pieceLength: 16_384, length: 16_384 } as TorrentInfo,
+    store: { have: Bitfield.full(1), serves: () => true } as unknown as PieceStore,
+    limit: new RateLimit(),
+    random: {} as Random,
+    picker: {} as Picker<Peer>,
+    suggests: false,
+    longQueues: new LongQueues(),
+    ...changes,
+  });
+}
 
 function unchokedPeer(uploads: Uploads, connection: object): Peer {
   const swarm = { transfer: { uploads }, onInterest() {} };
@@ -20,17 +36,7 @@ function unchokedPeer(uploads: Uploads, connection: object): Peer {
 }
 
 test('keeps no requests of a peer that is not interested', () => {
-  const uploads = new Uploads({
-    onSent() {},
-    clock: { now: () => 0 } as Clock,
-    info: { pieceCount: 1, pieceLength: 16_384, length: 16_384 } as TorrentInfo,
-    store: { have: Bitfield.full(1), serves: () => true } as unknown as PieceStore,
-    limit: new RateLimit(),
-    random: {} as Random,
-    picker: {} as Picker<Peer>,
-    suggests: false,
-    longQueues: new LongQueues(),
-  });
+  const uploads = makeUploads();
   const peer = unchokedPeer(uploads, { send() {} });
   const block = { index: 0, begin: 0, length: 16_384 };
   uploads.request(peer, block);
@@ -43,17 +49,7 @@ test('keeps no requests of a peer that is not interested', () => {
 test('postpones a request during rehashing if the peer lacks the fast extension', () => {
   let isHashed = false;
   const store = { have: Bitfield.full(1), serves: () => isHashed } as unknown as PieceStore;
-  const uploads = new Uploads({
-    onSent() {},
-    clock: { now: () => 0 } as Clock,
-    info: { pieceCount: 1, pieceLength: 16_384, length: 16_384 } as TorrentInfo,
-    store,
-    limit: new RateLimit(),
-    random: {} as Random,
-    picker: {} as Picker<Peer>,
-    suggests: false,
-    longQueues: new LongQueues(),
-  });
+  const uploads = makeUploads({ store });
   const sent: OutgoingBlock[] = [];
   const tcp = {
     queuedBytes: 0,
@@ -118,17 +114,7 @@ test.each([
 test('lets only 64 peers of a node queue more than 128 requests', () => {
   const longQueues = new LongQueues();
   const torrents = Array.from({ length: 66 }, () => {
-    const uploads = new Uploads({
-      onSent() {},
-      clock: { now: () => 0 } as Clock,
-      info: { pieceCount: 1, pieceLength: 16_384, length: 16_384 } as TorrentInfo,
-      store: { have: Bitfield.full(1), serves: () => true } as unknown as PieceStore,
-      limit: new RateLimit(),
-      random: {} as Random,
-      picker: {} as Picker<Peer>,
-      suggests: false,
-      longQueues,
-    });
+    const uploads = makeUploads({ longQueues });
     return { uploads, peer: unchokedPeer(uploads, { send() {} }) };
   });
   const fill = ({ uploads, peer }: (typeof torrents)[number]) => {

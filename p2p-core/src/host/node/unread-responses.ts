@@ -12,7 +12,7 @@ const MAX_STALLED_CHECKS = 30;
 const MAX_UNREAD_BYTES = 128 * 2 ** 20;
 /** Limit for the unknown callers of one address. A response takes about three times its size in memory. */
 const MAX_STRANGER_BYTES = 16 * 2 ** 20;
-/** The most that one response counts towards that limit, so that a browser can download several large pieces. */
+/** One response counts as at most this many bytes, so that a browser can download several large pieces. */
 const MAX_COUNTED_BYTES = 2 ** 20;
 
 interface Entry {
