@@ -32,6 +32,8 @@ import { REPUTATION_POLICIES, type ReputationPolicyName } from './reputation/pol
 import type { ReputationPolicy } from './reputation/policy.ts';
 import { Reputation, type ReputationView } from './reputation/reputation.ts';
 import { type ChokePolicy, defaultChokePolicy } from './torrent/choke-policy.ts';
+import { DialBudget } from './torrent/dial-budget.ts';
+import { createClaimMemory } from './torrent/early-claims.ts';
 import type { Extension } from './torrent/extensions/extension.ts';
 import { BUILT_IN_EXTENSIONS } from './torrent/extensions/index.ts';
 import { skCredit } from './torrent/extensions/sk-credit.ts';
@@ -182,6 +184,8 @@ class TorrentNode implements Node {
   readonly #uploadLimit: TokenBucket;
   readonly #downloadLimit: TokenBucket;
   readonly #peerQuota: PeerQuota;
+  readonly #dialBudget = new DialBudget();
+  readonly #claimMemory = createClaimMemory();
   readonly #pieceBudget = new PieceBudget();
   readonly #longQueues = new LongQueues();
   readonly #pendingConnections = new Set<PeerConnection>();
@@ -309,6 +313,8 @@ class TorrentNode implements Node {
         uploadLimit: this.#uploadLimit,
         downloadLimit: this.#downloadLimit,
         peerQuota: this.#peerQuota,
+        dialBudget: this.#dialBudget,
+        claimMemory: this.#claimMemory,
         pieceBudget: this.#pieceBudget,
         longQueues: this.#longQueues,
         sources: [

@@ -4,10 +4,6 @@
  */
 import { HostError } from './host.ts';
 
-const MAX_TOTAL_BYTES = 64 * 2 ** 20;
-/** Most connections stay below this, and need no bookkeeping. */
-const FREE_BYTES = 32 * 2 ** 10;
-
 interface Holder {
   destroy(error: HostError): void;
 }
@@ -15,15 +11,23 @@ interface Holder {
 export class HeldMemory {
   /** The connection that has held memory for the longest time comes first. */
   readonly #bytes = new Map<Holder, number>();
+  readonly #maxTotalBytes: number;
+  readonly #freeBytes: number;
   #totalBytes = 0;
+
+  /** Most connections stay below `freeBytes`, and need no bookkeeping. */
+  constructor({ maxTotalBytes = 64 * 2 ** 20, freeBytes = 32 * 2 ** 10 } = {}) {
+    this.#maxTotalBytes = maxTotalBytes;
+    this.#freeBytes = freeBytes;
+  }
 
   /** Records how much a connection holds now. Above the limit, destroys the oldest holders. */
   set(holder: Holder, bytes: number): void {
     this.#totalBytes -= this.#bytes.get(holder) ?? 0;
-    if (bytes <= FREE_BYTES) return void this.#bytes.delete(holder);
+    if (bytes <= this.#freeBytes) return void this.#bytes.delete(holder);
     this.#bytes.set(holder, bytes);
     this.#totalBytes += bytes;
-    while (this.#totalBytes > MAX_TOTAL_BYTES) {
+    while (this.#totalBytes > this.#maxTotalBytes) {
       const [oldest] = this.#bytes.keys();
       this.set(oldest!, 0);
       oldest!.destroy(

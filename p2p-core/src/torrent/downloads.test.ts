@@ -2,6 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { type Clock, HostError, type PieceBuffer } from '../host/host.ts';
 import { Bitfield } from './bitfield.ts';
 import { Downloads } from './downloads.ts';
+import { createClaimMemory } from './early-claims.ts';
 import { Peer, type PeerSwarm } from './peer.ts';
 import type { PeerConnection } from './peer-connection.ts';
 import { Picker } from './picker.ts';
@@ -51,7 +52,12 @@ function setUp(pieceCount = 1, pieceLength = BLOCK_LENGTH) {
   };
   const connect = (host = '10.0.0.1', port = 1) => {
     const remoteAddress = { host, port };
-    const peer = new Peer({} as PeerSwarm, { ...connection, remoteAddress } as unknown as PeerConnection, 0);
+    const peer = new Peer(
+      {} as PeerSwarm,
+      { ...connection, remoteAddress } as unknown as PeerConnection,
+      0,
+      createClaimMemory(),
+    );
     downloads.addPeer(peer, Bitfield.full(pieceCount), { isChoking: false, allowedFast: [] });
     downloads.updateInterest(peer);
     return peer;

@@ -2,6 +2,7 @@
  * One peer of a torrent. It routes the peer's messages to `Downloads`, `Uploads` and the extensions, which own
  * the resulting state. Until the transfer begins, it only records which pieces the peer claims to have.
  */
+import type { HeldMemory } from '../host/held-memory.ts';
 import type { Address, HostError, PieceBuffer } from '../host/host.ts';
 import { type PeerName, peerNameOf } from '../reputation/peer-name.ts';
 import { decodeExtensionHandshake } from '../wire/extension-messages.ts';
@@ -35,6 +36,7 @@ export class Peer implements PeerSession, ChokerPeer, ExtensionPeer {
   readonly download: DownloadView<Peer>;
   readonly upload: UploadView;
   readonly #swarm: PeerSwarm;
+  readonly #claimMemory: HeldMemory;
   #listenAddress: Address | undefined;
   #name: PeerName | undefined;
   #unchokePriority = 0;
@@ -43,8 +45,9 @@ export class Peer implements PeerSession, ChokerPeer, ExtensionPeer {
   #early: EarlyClaims | undefined = new EarlyClaims();
   #hasSentDhtPort = false;
 
-  constructor(swarm: PeerSwarm, connection: PeerConnection, nowMs: number) {
+  constructor(swarm: PeerSwarm, connection: PeerConnection, nowMs: number, claimMemory: HeldMemory) {
     this.#swarm = swarm;
+    this.#claimMemory = claimMemory;
     this.connection = connection;
     this.connectedMs = nowMs;
     this.download = new DownloadState<Peer>(nowMs);
@@ -144,6 +147,7 @@ export class Peer implements PeerSession, ChokerPeer, ExtensionPeer {
       return;
     }
     this.#early = undefined;
+    this.#claimMemory.set(this.connection.tcp, 0);
     downloads.addPeer(this, has, early);
     downloads.onNewPieces(this);
   }
@@ -170,6 +174,7 @@ export class Peer implements PeerSession, ChokerPeer, ExtensionPeer {
   }
 
   onTurnEnd(): void {
+    if (this.#early !== undefined) this.#claimMemory.set(this.connection.tcp, this.#early.bytes);
     this.#swarm.transfer?.downloads.turnEnded(this);
     if (this.upload.hasRequests) this.#swarm.transfer?.uploads.pump(this);
   }
@@ -179,6 +184,7 @@ export class Peer implements PeerSession, ChokerPeer, ExtensionPeer {
   }
 
   onClose(reason: string, readError?: HostError): void {
+    this.#claimMemory.set(this.connection.tcp, 0);
     this.#swarm.onClosed(this, reason, readError);
   }
 

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { createNodeHost } from '../host/node/index.ts';
 import { formatMagnet } from '../metainfo/index.ts';
 import type { Node } from '../node.ts';
@@ -178,4 +178,46 @@ test('all torrents together keep 1,000 connections, and the largest makes room',
   expect(counts()).toEqual([970, 30]);
   await occupy(node, torrents[0].infoHash);
   expect(counts()).toEqual([970, 30]);
+});
+
+test('false peers in many torrents cause few connection attempts, and a real peer is still reached', async () => {
+  const metainfo = await swarm.makeContent({ 'a.bin': 300_000 });
+  const seed = await swarm.makeNode();
+  await swarm.seed(seed, metainfo);
+  const real = swarm.makeHost();
+  let attempts = 0;
+  const net: typeof real.net = Object.create(real.net);
+  net.listenTcp = (...args) => real.net.listenTcp(...args);
+  net.connectTcp = (...args) => {
+    attempts++;
+    return real.net.connectTcp(...args);
+  };
+  const node = await swarm.makeNode({}, { ...real, net });
+  const contentRoot = join(swarm.scratch, 'leech');
+  const peers = Array.from({ length: 1_000 }, (_, at) => ({ host: `127.1.${at >> 7}.${at % 128}`, port: 1 }));
+  const startMs = real.clock.now();
+  for (let count = 0; count < 20; count++) {
+    const magnet = formatMagnet({ infoHash: randomBytes(20), trackers: [], peers: [] });
+    await node.add({ magnet, contentRoot, mode: 'download', peers });
+  }
+  await vi.waitUntil(() => attempts > 600, 20_000);
+  await (await node.add({ metainfo, contentRoot, mode: 'download', peers: [seed.listen] })).waitFor(isDone);
+  const seconds = (real.clock.now() - startMs) / 1000;
+  expect(attempts).toBeLessThan(550 + 125 * seconds);
+});
+
+test('a node disconnects peers whose piece claims for magnets take too much memory', async () => {
+  const node = await swarm.makeNode({ maxPeers: 200 });
+  const magnet = formatMagnet({ infoHash: randomBytes(20), trackers: [], peers: [] });
+  const torrent = await node.add({ magnet, contentRoot: swarm.scratch, mode: 'download' });
+  await torrent.waitFor(({ state }) => state === 'metadata');
+  const modest = await occupy(node, torrent.infoHash);
+  modest.resume().write(encodeMessage({ type: 'have', index: 5_000 }));
+  for (let count = 0; count < 150; count++) {
+    const socket = await occupy(node, torrent.infoHash);
+    socket.on('error', () => {}).write(encodeMessage({ type: 'have', index: 500_000 }));
+  }
+  // Each of these claims takes 64 KiB, so 128 of them fit.
+  await vi.waitFor(() => expect(torrent.status().peers.connected).toBe(129), 10_000);
+  expect(modest.readableEnded || modest.destroyed).toBe(false);
 });

@@ -8,6 +8,7 @@ import { isLocalhost, peerNameOf } from '../reputation/peer-name.ts';
 import type { Reputation } from '../reputation/reputation.ts';
 import type { Handshake, HandshakeFlags } from '../wire/peer-messages.ts';
 import { Crowding } from './crowding.ts';
+import type { DialBudget } from './dial-budget.ts';
 import type { Peer } from './peer.ts';
 import { PeerBook } from './peer-book.ts';
 import { PeerConnection } from './peer-connection.ts';
@@ -59,6 +60,7 @@ export class Swarm {
   readonly #reputation: Reputation;
   readonly #connector: Connector;
   readonly #quota: PeerQuota;
+  readonly #dials: DialBudget;
   readonly #events: SwarmEvents;
   readonly #options: SwarmOptions;
   readonly #connecting = new Set<PeerConnection>();
@@ -70,7 +72,8 @@ export class Swarm {
       host: Host;
       reputation: Reputation;
       connector: Connector;
-      quota: PeerQuota;
+      peerQuota: PeerQuota;
+      dialBudget: DialBudget;
       events: SwarmEvents;
     },
     options: SwarmOptions,
@@ -78,7 +81,8 @@ export class Swarm {
     this.#host = components.host;
     this.#reputation = components.reputation;
     this.#connector = components.connector;
-    this.#quota = components.quota;
+    this.#quota = components.peerQuota;
+    this.#dials = components.dialBudget;
     this.#events = components.events;
     this.#options = options;
   }
@@ -91,12 +95,13 @@ export class Swarm {
     // A banned peer may be the only source, and its fault may have been a single memory error.
     if (this.#ticksWithoutSource >= PAROLE_TICKS)
       for (const address of this.book.addresses) this.#reputation.parole(peerNameOf(address));
-    this.connect();
+    // One attempt per tick needs no budget, so the false peers of other torrents cannot starve this one.
+    this.#dial(this.#quota.roomFor(this), () => true, 1);
     if (nowMs < this.#nextRebalanceMs || this.#quota.roomFor(this) > 0) return;
     // If an attacker has filled the connections of two honest nodes, one of them must still call the other.
     this.#nextRebalanceMs = nowMs + REBALANCE_MS;
     const crowding = new Crowding(this.peers, this.#reputation.groupOf);
-    this.#dial(MAX_CONNECTING, ({ host }) => crowding.surplusFor(host) !== undefined);
+    this.#dial(MAX_CONNECTING, ({ host }) => crowding.surplusFor(host) !== undefined, 1);
   }
 
   #lacksSources(nowMs: number): boolean {
@@ -111,12 +116,15 @@ export class Swarm {
     this.#dial(this.#quota.roomFor(this), () => true);
   }
 
-  #dial(room: number, fits: (address: Address) => boolean): void {
+  #dial(room: number, fits: (address: Address) => boolean, freeAttempts = 0): void {
     if (!this.#events.isConnecting()) return;
     const { infoHash, peerId, supports } = this.#options;
-    const count = Math.min(room, MAX_CONNECTING) - this.#connecting.size;
+    const nowMs = this.#host.clock.now();
+    const affordable = Math.max(this.#dials.available(nowMs), freeAttempts - this.#connecting.size);
+    const count = Math.min(Math.min(room, MAX_CONNECTING) - this.#connecting.size, affordable);
     const isWanted = (address: Address) => !this.#isBanned(address) && fits(address);
-    for (const address of this.book.take(count, this.#events.isSeeding(), this.#host.clock.now(), isWanted)) {
+    for (const address of this.book.take(count, this.#events.isSeeding(), nowMs, isWanted)) {
+      this.#dials.spend();
       const connection = new PeerConnection(this.#host, {
         infoHash,
         peerId,
@@ -145,7 +153,7 @@ export class Swarm {
     if (duplicate !== undefined && !this.#replaces(duplicate, connection))
       return 'The peer is already connected.';
     if (!this.#makeRoom(address.host)) return 'There is no room for more peers.';
-    this.#connecting.delete(connection);
+    if (this.#connecting.delete(connection)) this.#dials.refund();
     const peer = this.#events.makePeer(connection);
     this.#quota.joining(this);
     this.peers.add(peer);

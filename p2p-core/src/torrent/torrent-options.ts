@@ -1,10 +1,12 @@
 /** Constructor arguments of `Torrent`. */
 import type { Connector } from '../encryption/connector.ts';
+import type { HeldMemory } from '../host/held-memory.ts';
 import type { Address, Host } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import type { Reputation } from '../reputation/reputation.ts';
 import type { HandshakeFlags } from '../wire/peer-messages.ts';
 import type { ChokePolicy } from './choke-policy.ts';
+import type { DialBudget } from './dial-budget.ts';
 import type { Extension } from './extensions/extension.ts';
 import type { PeerQuota } from './peer-quota.ts';
 import type { PeerSourceKind } from './peer-source.ts';
@@ -24,6 +26,9 @@ export interface TorrentComponents {
   readonly uploadLimit: TokenBucket;
   readonly downloadLimit: TokenBucket;
   readonly peerQuota: PeerQuota;
+  readonly dialBudget: DialBudget;
+  /** For the pieces that peers announce before the metadata is known. */
+  readonly claimMemory: HeldMemory;
   readonly pieceBudget: PieceBudget;
   readonly longQueues: LongQueues;
   readonly sources: readonly PeerSourceKind[];

@@ -86,7 +86,7 @@ export class Torrent implements PeerSwarm {
       isOpen: () => this.#isOpenToPeers(),
       isConnecting: () => this.#isOpenToPeers() && this.#state !== 'error',
       isSeeding: () => this.#state === 'seeding',
-      makePeer: (connection) => new Peer(this, connection, host.clock.now()),
+      makePeer: (connection) => new Peer(this, connection, host.clock.now(), components.claimMemory),
       onJoined: (peer) => this.#introduce(peer),
       onLeft: (peer) => this.#left(peer),
     };
@@ -98,9 +98,8 @@ export class Torrent implements PeerSwarm {
       addPeers: (addresses) => this.addPeers(addresses),
       provideInfo: (infoBytes) => this.#onInfo(infoBytes),
     });
-    const { peerId, supports, reputation, connector, peerQuota: quota } = components;
-    const { infoHash } = options;
-    this.#swarm = new Swarm({ host, reputation, connector, quota, events }, { infoHash, peerId, supports });
+    const { peerId, supports } = components;
+    this.#swarm = new Swarm({ ...components, events }, { infoHash: options.infoHash, peerId, supports });
     this.#stats = new TorrentStats(
       {
         clock: host.clock,

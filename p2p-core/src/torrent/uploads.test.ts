@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import type { Clock, OutgoingBlock, Random } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import { Bitfield } from './bitfield.ts';
+import { createClaimMemory } from './early-claims.ts';
 import { Peer, type PeerSwarm } from './peer.ts';
 import type { PeerConnection } from './peer-connection.ts';
 import type { Picker } from './picker.ts';
@@ -29,7 +30,7 @@ function makeUploads(changes: Partial<UploadComponents> = {}): Uploads {
 
 function unchokedPeer(uploads: Uploads, connection: object): Peer {
   const swarm = { transfer: { uploads }, onInterest() {} };
-  const peer = new Peer(swarm as unknown as PeerSwarm, connection as PeerConnection, 0);
+  const peer = new Peer(swarm as unknown as PeerSwarm, connection as PeerConnection, 0, createClaimMemory());
   peer.onMessage({ type: 'interested' });
   uploads.unchoke(peer);
   return peer;
