@@ -18,16 +18,9 @@ import { resolvePeer } from './discovery/resolve-peer.ts';
 import { trackerSource } from './discovery/tracker-source.ts';
 import { Connector, type EncryptionPolicy } from './encryption/connector.ts';
 import { addressFamily } from './host/address.ts';
-import {
-  type Address,
-  type Host,
-  HostError,
-  type TcpConnection,
-  type TcpHandler,
-  type TcpListener,
-  type Timer,
-} from './host/host.ts';
+import type { Address, Host, TcpConnection, TcpHandler, Timer } from './host/host.ts';
 import { type Metainfo, parseMagnet } from './metainfo/index.ts';
+import { PeerPort } from './peer-port.ts';
 import { REPUTATION_POLICIES, type ReputationPolicyName } from './reputation/policies/index.ts';
 import type { ReputationPolicy } from './reputation/policy.ts';
 import { Reputation, type ReputationView } from './reputation/reputation.ts';
@@ -148,8 +141,6 @@ const DEFAULT_MAX_PEERS = 80;
  * Max number of incoming connections that are still in the handshake, or were rejected and are still open.
  */
 const MAX_PENDING_CONNECTIONS = 200;
-/** Max attempts to find a port that is free for both TCP and UDP. */
-const PORT_TRIES = 20;
 const LOOK_UP_RETRY_MS = 10_000;
 const MAX_STATE_BYTES = 8 << 20;
 
@@ -189,7 +180,7 @@ class TorrentNode implements Node {
   readonly #pieceBudget = new PieceBudget();
   readonly #longQueues = new LongQueues();
   readonly #pendingConnections = new Set<PeerConnection>();
-  #listener!: TcpListener;
+  readonly #port: PeerPort;
   #dht: Dht | undefined;
   readonly #localDiscovery: LocalDiscovery | undefined;
   localDiscoveryError: Error | undefined;
@@ -200,6 +191,7 @@ class TorrentNode implements Node {
     this.#host = host;
     this.#options = options;
     this.#peerQuota = new PeerQuota(options.maxPeers ?? DEFAULT_MAX_PEERS);
+    this.#port = new PeerPort(host);
     this.#connector = new Connector(host, options.encryption ?? 'off');
     const policy = policyOf(options);
     this.reputation = new Reputation({ clock: host.clock, policy });
@@ -223,7 +215,7 @@ class TorrentNode implements Node {
   }
 
   get listen(): Address {
-    return this.#listener.local;
+    return this.#port.local;
   }
 
   get dht(): Dht | undefined {
@@ -235,21 +227,12 @@ class TorrentNode implements Node {
     if (reputation !== undefined) this.reputation.restore(reputation);
     const given = this.#options.dht === false ? [] : (this.#options.dht?.bootstrap ?? []);
     const bootstrap = given.filter(isLiteral);
-    for (let tries = 1; ; tries++) {
-      this.#listener = await this.#host.net.listenTcp(this.#options.listen, (tcp) => this.#accept(tcp));
-      if (this.#options.dht === false) break;
-      try {
-        this.#dht = await createDht(
-          { host: this.#host },
-          { local: this.#listener.local, bootstrap, readOnly: this.#options.dht?.readOnly, snapshot },
-        );
-        break;
-      } catch (error) {
-        await this.#listener.close();
-        const isTaken = error instanceof HostError && error.code === 'address-in-use';
-        if (!isTaken || this.#options.listen.port !== 0 || tries === PORT_TRIES) throw error;
-      }
-    }
+    await this.#port.open(this.#options.listen, this.#options.dht !== false, (tcp) => this.#accept(tcp));
+    if (this.#options.dht !== false)
+      this.#dht = await createDht(
+        { host: this.#port.dhtHost },
+        { local: this.listen, bootstrap, readOnly: this.#options.dht?.readOnly, snapshot },
+      );
     this.#resolveNames(
       given.filter((address) => !isLiteral(address)),
       (found) => this.#dht?.addNodes(found),
@@ -381,11 +364,12 @@ class TorrentNode implements Node {
     for (const timer of this.#lookUpTimers) timer.cancel();
     for (const connection of this.#pendingConnections) connection.close('The node is closed.');
     await Promise.all([
-      this.#listener.close(),
+      this.#port.stopListening(),
       ...[...this.torrents.values()].map((torrent) => torrent.stop()),
     ]);
     await Promise.all([this.#dht && this.#save('dht', this.#dht), this.#save('reputation', this.reputation)]);
     this.#dht?.close();
+    this.#port.close();
     this.#localDiscovery?.close();
     this.torrents.clear();
   }

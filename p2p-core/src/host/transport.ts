@@ -11,6 +11,7 @@ import type {
   Content,
   Host,
   HostError,
+  Network,
   OutgoingBlock,
   PieceBuffer,
   TcpConnection,
@@ -30,8 +31,8 @@ export interface Transport {
   listen(local: Address, accept: (stream: ByteStream) => StreamHandler): Promise<TcpListener>;
 }
 
-/** Returns a Host whose `connectTcp` and `listenTcp` use `transport`. UDP and HTTP do not change. */
-export function withTransport(host: Host, transport: Transport): Host {
+/** Returns a Host in which `changes` replace some methods of the network. */
+export function withNetwork(host: Host, changes: Partial<Network>): Host {
   const { clock, random, net, http, files, databases, payload, compute } = host;
   return {
     clock,
@@ -42,19 +43,28 @@ export function withTransport(host: Host, transport: Transport): Host {
     payload,
     compute,
     net: {
-      connectTcp: (remote, handler, options) =>
-        new StreamConnection(
-          host,
-          (self) => transport.connect(remote, self, options),
-          () => handler,
-        ),
-      listenTcp: (local, accept) =>
-        transport.listen(local, (stream) => new StreamConnection(host, () => stream, accept)),
-      bindUdp: net.bindUdp.bind(net),
-      joinMulticast: net.joinMulticast.bind(net),
-      resolve: net.resolve.bind(net),
+      connectTcp: (...args) => net.connectTcp(...args),
+      listenTcp: (...args) => net.listenTcp(...args),
+      bindUdp: (...args) => net.bindUdp(...args),
+      joinMulticast: (...args) => net.joinMulticast(...args),
+      resolve: (name) => net.resolve(name),
+      ...changes,
     },
   };
+}
+
+/** Returns a Host whose `connectTcp` and `listenTcp` use `transport`. UDP and HTTP do not change. */
+export function withTransport(host: Host, transport: Transport): Host {
+  return withNetwork(host, {
+    connectTcp: (remote, handler, options) =>
+      new StreamConnection(
+        host,
+        (self) => transport.connect(remote, self, options),
+        () => handler,
+      ),
+    listenTcp: (local, accept) =>
+      transport.listen(local, (stream) => new StreamConnection(host, () => stream, accept)),
+  });
 }
 
 /** Adds the data path to one open stream. Pass the stream's events to the result. */
