@@ -17,10 +17,11 @@ import { LocalDiscovery } from './discovery/local/index.ts';
 import { resolvePeer } from './discovery/resolve-peer.ts';
 import { trackerSource } from './discovery/tracker-source.ts';
 import { Connector, type EncryptionPolicy } from './encryption/connector.ts';
-import { addressFamily } from './host/address.ts';
+import { addressFamily, reachOf } from './host/address.ts';
 import type { Address, Host, TcpConnection, TcpHandler, Timer } from './host/host.ts';
 import { type Metainfo, parseMagnet } from './metainfo/index.ts';
 import { PeerPort } from './peer-port.ts';
+import { PortMapping, type PortMappingStatus } from './port-mapping/index.ts';
 import { REPUTATION_POLICIES, type ReputationPolicyName } from './reputation/policies/index.ts';
 import type { ReputationPolicy } from './reputation/policy.ts';
 import { Reputation, type ReputationView } from './reputation/reputation.ts';
@@ -51,6 +52,8 @@ export interface NodeOptions {
   readonly dht?: DhtChoice | false;
   /** Find peers in the local network by multicast (BEP 14). @default false */
   readonly localDiscovery?: boolean;
+  /** Ask the router to forward the listen port, by PCP, NAT-PMP or UPnP. @default false */
+  readonly portMapping?: boolean;
   /** Tell peers about each other (BEP 11). @default false */
   readonly peerExchange?: boolean;
   /** Whether peer connections use message stream encryption. @default 'off' */
@@ -114,6 +117,8 @@ export interface Node {
   readonly dht: Dht | undefined;
   /** Set if `localDiscovery` was requested and could not start. The node works without it. */
   readonly localDiscoveryError: Error | undefined;
+  /** Undefined unless `portMapping` was requested. */
+  readonly portMapping: PortMappingStatus | undefined;
   /** The priorities of peers, with their reasons, and the bans. */
   readonly reputation: ReputationView;
   readonly torrents: ReadonlyMap<string, Torrent>;
@@ -184,6 +189,7 @@ class TorrentNode implements Node {
   #dht: Dht | undefined;
   readonly #localDiscovery: LocalDiscovery | undefined;
   localDiscoveryError: Error | undefined;
+  portMapping: PortMapping | undefined;
   readonly #lookUpTimers = new Set<Timer>();
   #closing: Promise<void> | undefined;
 
@@ -238,6 +244,7 @@ class TorrentNode implements Node {
       (found) => this.#dht?.addNodes(found),
     );
     this.localDiscoveryError = await this.#localDiscovery?.open(this.listen);
+    if (this.#options.portMapping) this.portMapping = new PortMapping(this.#host, this.listen);
   }
 
   /**
@@ -301,14 +308,16 @@ class TorrentNode implements Node {
         pieceBudget: this.#pieceBudget,
         longQueues: this.#longQueues,
         sources: [
-          ...tiers.map((tier) => trackerSource(this.#host, [tier], this.listen.host)),
-          ...(dht === undefined ? [] : [dhtSource(dht)]),
+          ...[
+            ...tiers.map((tier) => trackerSource(this.#host, [tier], this.listen.host)),
+            ...(dht === undefined ? [] : [dhtSource(dht)]),
+          ].map((source) => this.portMapping?.advertise(source) ?? source),
           ...(this.#localDiscovery === undefined ? [] : [this.#localDiscovery]),
         ],
         extensions: this.#extensions,
         chokePolicy: this.#options.chokePolicy ?? defaultChokePolicy,
         reputation: this.reputation,
-        dhtPort: dht?.local.port,
+        portsFor: (peer) => this.#portsFor(peer),
         onDhtNode: (address) => dht?.addNodes([address]),
       },
       {
@@ -333,6 +342,13 @@ class TorrentNode implements Node {
     this.#resolveNames(namedPeers, (found) => torrent.addPeers(found), isCancelled);
     this.#resolveNames(metainfo?.nodes ?? [], (found) => dht?.addNodes(found), isCancelled);
     return torrent;
+  }
+
+  /** A peer on the internet needs the router's external ports. */
+  #portsFor(peer: Address): { listenPort: number; dhtPort: number | undefined } {
+    const external = reachOf(peer.host) === 2 ? this.portMapping?.externalPorts : undefined;
+    const { port } = this.listen;
+    return { listenPort: external?.TCP ?? port, dhtPort: this.#dht && (external?.UDP ?? port) };
   }
 
   async remove(torrent: Torrent, { keepState = false } = {}): Promise<void> {
@@ -365,6 +381,7 @@ class TorrentNode implements Node {
     for (const connection of this.#pendingConnections) connection.close('The node is closed.');
     await Promise.all([
       this.#port.stopListening(),
+      this.portMapping?.close(),
       ...[...this.torrents.values()].map((torrent) => torrent.stop()),
     ]);
     await Promise.all([this.#dht && this.#save('dht', this.#dht), this.#save('reputation', this.reputation)]);

@@ -112,7 +112,7 @@ function announceReady(
 
 export function reporterFor(
   { host, env }: Context,
-  { dht }: Node,
+  { dht, portMapping }: Node,
   torrent: Torrent,
   flags: NodeFlags,
 ): ProblemReporter {
@@ -121,6 +121,7 @@ export function reporterFor(
     () => ({
       isOffline: isOffline(env),
       isPrivate: torrent.info?.private === true,
+      isPortClosed: portMapping?.state === 'failed',
       hasNamedPeers: flags.peer !== undefined,
       silentDhtNodes: dht?.stats().nodes === 0 ? bootstrapNodes(env, flags).map(formatAddress) : [],
     }),

@@ -71,7 +71,12 @@ export function serviceCommand(perform: Perform): Command {
         const choice =
           kind === 'ring'
             ? { name: 'process', firstNode: `${host}:${port}` }
-            : seedboxChoice(context.env, { ...settings, pex: true, encryption: 'prefer' });
+            : seedboxChoice(context.env, {
+                ...settings,
+                pex: true,
+                portMapping: false,
+                encryption: 'prefer',
+              });
         await runService(context, settings, { ...choice, apiPort });
         return undefined;
       }),

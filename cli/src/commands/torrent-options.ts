@@ -27,6 +27,8 @@ export interface NodeFlags {
   readonly lsd: boolean;
   /** False with --no-pex. */
   readonly pex: boolean;
+  /** False with --no-port-mapping. */
+  readonly portMapping: boolean;
   readonly encryption: EncryptionPolicy;
   readonly peer?: readonly HostAndPort[];
   readonly uploadLimit?: number;
@@ -60,6 +62,7 @@ export function withNetworkOptions(command: Command): Command {
     .option('--no-dht', 'disable the DHT')
     .option('--no-lsd', 'disable peer discovery on the local network')
     .option('--no-pex', 'do not exchange addresses with peers')
+    .option('--no-port-mapping', 'do not ask the router to forward the port (PCP, NAT-PMP, UPnP)')
     .addOption(
       new Option(
         '--encryption <mode>',
@@ -104,6 +107,7 @@ export async function openNode(
       dht: flags.dht && !isPrivate ? { bootstrap } : false,
       localDiscovery: flags.lsd && !isPrivate,
       peerExchange: flags.pex,
+      portMapping: flags.portMapping,
       encryption: flags.encryption,
       ...(flags.uploadLimit ? { uploadBytesPerSecond: flags.uploadLimit } : {}),
       ...(flags.downloadLimit ? { downloadBytesPerSecond: flags.downloadLimit } : {}),

@@ -27,6 +27,8 @@ export interface SearchLimits {
   readonly isPrivate: boolean;
   /** The user passed --peer. */
   readonly hasNamedPeers?: boolean;
+  /** The router did not grant a port mapping. */
+  readonly isPortClosed?: boolean;
   /** The DHT bootstrap addresses, while no DHT node responds. */
   readonly silentDhtNodes?: readonly string[];
 }
@@ -56,6 +58,11 @@ export function problemsOf(status: TorrentStatus, limits: SearchLimits, isStalle
   if (needsPeers && !limits.isPrivate && limits.silentDhtNodes?.length) {
     const text = `No DHT node has answered (tried ${limits.silentDhtNodes.join(', ')}). Check that UDP is allowed, or choose another with --dht-bootstrap.`;
     problems.push({ reason: 'silent-dht', text, isUrgent: false });
+  }
+  if (limits.isPortClosed && state === 'seeding' && peers.connected === 0) {
+    const text =
+      'The router did not forward the port. If peers on the internet cannot connect, set --port and forward it by hand.';
+    problems.push({ reason: 'port-closed', text, isUrgent: false });
   }
   if (status.corruptBytes > 0 && progress < 1) {
     const text = `Skep discarded ${formatBytes(status.corruptBytes)} of corrupt data from peers.`;

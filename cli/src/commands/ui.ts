@@ -22,7 +22,7 @@ interface UiFlags extends NodeFlags {
   readonly ratio?: number;
 }
 
-const networkFlags = ['host', 'port', 'dhtBootstrap', 'dht', 'lsd', 'pex', 'encryption'];
+const networkFlags = ['host', 'port', 'dhtBootstrap', 'dht', 'lsd', 'pex', 'portMapping', 'encryption'];
 
 export function uiCommand(perform: Perform): Command {
   const ui = new Command('ui')
@@ -59,6 +59,7 @@ export function seedboxChoice(env: Context['env'], flags: NodeFlags): RunnerChoi
     dht: flags.dht && { bootstrap: bootstrapNodes(env, flags) },
     localDiscovery: flags.lsd,
     peerExchange: flags.pex,
+    portMapping: flags.portMapping,
     encryption: flags.encryption,
   });
   return { name: 'process', seedbox };

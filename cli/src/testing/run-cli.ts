@@ -18,8 +18,14 @@ export interface Running {
 export const shim = fileURLToPath(new URL('../../bin/skep.js', import.meta.url));
 
 /** `state` is a temporary state directory, so that tests do not touch the user's own. */
-export function startCli(args: readonly string[], state: string, env: Record<string, string> = {}): Running {
-  const child = spawn(process.execPath, [shim, ...args], {
+export function startCli(
+  args: readonly string[],
+  state: string,
+  env: Record<string, string> = {},
+  commandPrefix: readonly string[] = [],
+): Running {
+  const [program, ...rest] = [...commandPrefix, process.execPath, shim, ...args];
+  const child = spawn(program!, rest, {
     stdio: ['ignore', 'pipe', 'pipe'],
     env: { ...process.env, NO_COLOR: '1', SKEP_STATE: state, SKEP_TOKEN: '', SKEP_DEBUG: '', ...env },
   });

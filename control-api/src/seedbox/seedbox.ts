@@ -39,7 +39,7 @@ export interface SeedboxOptions {
   readonly defaultFolder: string;
   readonly network: Pick<
     NodeOptions,
-    'listen' | 'dht' | 'localDiscovery' | 'peerExchange' | 'encryption' | 'acceptsConnections'
+    'listen' | 'dht' | 'localDiscovery' | 'peerExchange' | 'portMapping' | 'encryption' | 'acceptsConnections'
   >;
   readonly onError: (message: string) => void;
 }

@@ -138,6 +138,15 @@ export function isLoopback(ip: string): boolean {
   return /^(::ffff:)?127\./.test(ip) || ip === '::1';
 }
 
+/** 0 is this computer, 1 a local network and 2 the internet. -1 is multicast or reserved. */
+export function reachOf(ip: string): number {
+  if (/^(0\.|2(2[4-9]|[3-5]\d)\.|::$|ff[\da-f]{2}:)/.test(ip)) return -1;
+  if (/^(127\.|::1$)/.test(ip)) return 0;
+  return /^(10\.|192\.168\.|169\.254\.|172\.(1[6-9]|2\d|3[01])\.|(f[cd][\da-f]|fe[89ab])[\da-f]:)/.test(ip)
+    ? 1
+    : 2;
+}
+
 /** A label that `parseUrl` appends to a host name that `URL` rejects. */
 const EXTRA_LABEL = '.skep-extra-label';
 

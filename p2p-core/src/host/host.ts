@@ -1,3 +1,5 @@
+import type { Uplink } from './uplink.ts';
+
 /**
  * The Host interface provides time, randomness, networking and storage.
  *
@@ -61,9 +63,7 @@ export interface Clock {
   now(): number;
   /** Milliseconds since the Unix epoch on this machine's clock. May jump forwards or backwards. */
   wallTime(): number;
-  /**
-   * Calls `callback` once, after at least `delayMs`. Timers with the same due time fire in creation order.
-   */
+  /** Calls `callback` once, after at least `delayMs`. Timers that are due together fire in creation order. */
   setTimer(delayMs: number, callback: () => void): Timer;
 }
 
@@ -96,7 +96,7 @@ export interface ConnectOptions {
   readonly localHost?: string;
 }
 
-export interface Network {
+export interface Network extends Partial<Uplink> {
   /** Starts connecting and returns immediately. Calls `onOpen` on success and `onClose` on failure. */
   connectTcp(remote: Address, handler: TcpHandler, options?: ConnectOptions): TcpConnection;
   /**

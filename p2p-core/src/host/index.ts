@@ -11,3 +11,4 @@ export * from './sleep.ts';
 export * from './spare-addresses.ts';
 export * from './sql.ts';
 export * from './transport.ts';
+export type * from './uplink.ts';

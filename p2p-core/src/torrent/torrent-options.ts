@@ -35,7 +35,8 @@ export interface TorrentComponents {
   readonly extensions: readonly Extension[];
   readonly chokePolicy: ChokePolicy;
   readonly reputation: Reputation;
-  readonly dhtPort: number | undefined;
+  /** The ports at which `peer` can reach us. `dhtPort` is undefined without a DHT. */
+  readonly portsFor: (peer: Address) => { listenPort: number; dhtPort: number | undefined };
   readonly onDhtNode: (address: Address) => void;
 }
 

@@ -242,7 +242,7 @@ export class Torrent implements PeerSwarm {
     for (const peer of this.#swarm.peers) {
       // These peers connected before we knew our pieces and metadata, so update them.
       peer.connection.sendBytes(encodeHaves([...store.have]));
-      sendExtensions(peer, this.#greeting());
+      sendExtensions(peer, this.#greeting(peer));
       this.#transfer.join(peer);
     }
     this.#acceptsPeers = true;
@@ -327,13 +327,13 @@ export class Torrent implements PeerSwarm {
   #introduce(peer: Peer): void {
     this.#ticker.wake();
     this.#parts.reputation.ownAddress = { ...peer.connection.tcp.local, port: this.#parts.listenPort };
-    greet(peer, this.#greeting(), this.#transfer?.store.have);
+    greet(peer, this.#greeting(peer), this.#transfer?.store.have);
     this.#transfer?.join(peer);
   }
 
-  #greeting(): Greeting {
-    const { supports, clientName, listenPort, dhtPort } = this.#parts;
-    return { supports, clientName, listenPort, dhtPort, extensions: this.extensions };
+  #greeting(peer: Peer): Greeting {
+    const { supports, clientName, portsFor } = this.#parts;
+    return { supports, clientName, ...portsFor(peer.address), extensions: this.extensions };
   }
 
   #left(peer: Peer): void {

@@ -169,3 +169,11 @@ test('the table gives a loopback address only to peers on this computer', () => 
   expect(table.announce(requestOf(2), '10.0.0.2', 0)).toEqual([]);
   expect(table.announce(requestOf(3), '127.0.0.1', 0)).toHaveLength(2);
 });
+
+test('an announce to a public tracker names SKEP_OFFLINE as the reason for its failure', async () => {
+  const host = createNodeHost({ isOffline: true });
+  onTestFinished(() => host.close());
+  await expect(announce(host, 'udp://11.0.0.1:6969', requestOf(1))).rejects.toThrow(
+    'SKEP_OFFLINE blocks 11.0.0.1',
+  );
+});

@@ -144,9 +144,21 @@ async function call(
     void send(encodeRequest({ ...connect, transactionId: connectId }), asked);
   };
 
+  const begin = (hosts: readonly string[]): void => {
+    const allowed = hosts.filter((each) => !net.isBlocked?.(each));
+    if (allowed.length > 0) attempt(allowed, 0);
+    else
+      fail(
+        new HostError(
+          'blocked',
+          `SKEP_OFFLINE blocks ${target.host}, a public address. Unset it to connect.`,
+        ),
+      );
+  };
+
   signal?.addEventListener('abort', abort);
   if (signal?.aborted) abort();
-  else net.resolve(target.host).then((hosts) => attempt(hosts, 0), fail);
+  else net.resolve(target.host).then(begin, fail);
   try {
     return await promise;
   } finally {

@@ -12,10 +12,12 @@ import type {
   UdpSocket,
 } from '../host.ts';
 import { HostError } from '../host.ts';
+import type { Route } from '../uplink.ts';
+import { defaultRoute } from './default-route.ts';
 import { hostErrorFrom } from './errors.ts';
 import { KnownSenders } from './known-senders.ts';
 import { isMulticast, joinGroup, sendFromEach } from './multicast.ts';
-import { refusePublicLookup } from './offline.ts';
+import { isPublic, refusePublicLookup } from './offline.ts';
 import { connectTcp, listenTcp, plainAddress, type TcpContext } from './tcp.ts';
 
 /** Enough for the bursts of a DHT node; the system may grant less. */
@@ -133,6 +135,14 @@ export class NodeNetwork implements Network {
       ...(known && { setKnownSenders: (senders) => known.set(closed ? [] : senders) }),
       close,
     };
+  }
+
+  isBlocked(ip: string): boolean {
+    return this.#context.blockList !== undefined && isPublic(ip);
+  }
+
+  async defaultRoute(): Promise<Route | undefined> {
+    return this.#context.blockList === undefined ? defaultRoute() : undefined;
   }
 
   async resolve(name: string): Promise<readonly string[]> {

@@ -103,6 +103,7 @@ export async function fetchLocal(
   throw new HostError('io', `too many redirects at ${url}; check the server`);
 }
 
-function isPublic(address: string): boolean {
+/** Whether an IP literal is in the ranges that SKEP_OFFLINE blocks. */
+export function isPublic(address: string): boolean {
   return publicAddresses.check(address, address.includes(':') ? 'ipv6' : 'ipv4');
 }

@@ -3,7 +3,7 @@
  * Private torrents do not use the extension (BEP 27).
  */
 import { concatBytes } from '../../bytes.ts';
-import { decodeCompactAddresses, encodeCompactAddress, formatAddress } from '../../host/address.ts';
+import { decodeCompactAddresses, encodeCompactAddress, formatAddress, reachOf } from '../../host/address.ts';
 import type { Address } from '../../host/host.ts';
 import { bytesOf, encodeBencode } from '../../wire/bencode.ts';
 import { decodeExtensionDict } from '../../wire/extension-messages.ts';
@@ -111,13 +111,4 @@ function news(
  */
 function isFor(peer: ExtensionPeer, address: Address): boolean {
   return reachOf(address.host) >= reachOf(peer.address.host);
-}
-
-/** 0 is this computer, 1 a local network and 2 the internet. -1 is multicast or reserved. */
-function reachOf(ip: string): number {
-  if (/^(0\.|2(2[4-9]|[3-5]\d)\.|::$|ff[\da-f]{2}:)/.test(ip)) return -1;
-  if (/^(127\.|::1$)/.test(ip)) return 0;
-  return /^(10\.|192\.168\.|169\.254\.|172\.(1[6-9]|2\d|3[01])\.|(f[cd][\da-f]|fe[89ab])[\da-f]:)/.test(ip)
-    ? 1
-    : 2;
 }
