@@ -1,6 +1,7 @@
 export type { EncryptionPolicy } from './encryption/connector.ts';
 export * from './host/index.ts';
 export * from './node.ts';
+export type { TransportPolicy } from './peer-port.ts';
 export type { PortMappingState, PortMappingStatus } from './port-mapping/index.ts';
 export * from './torrent/choke-policy.ts';
 export type * from './torrent/extensions/extension.ts';

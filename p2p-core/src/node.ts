@@ -7,8 +7,8 @@
  *     await torrent.waitFor((status) => status.state === 'seeding');
  *     await node.close();
  *
- * A node runs many torrents. They share its TCP port, peer id, rate limits, reputation and DHT. The DHT uses
- * the UDP port with the same number.
+ * A node runs many torrents. They share its TCP port, peer id, rate limits, reputation and DHT. The DHT and
+ * uTP use the UDP port with the same number.
  */
 import { concatBytes, toHex } from './bytes.ts';
 import { createDht, type Dht } from './discovery/dht/index.ts';
@@ -20,7 +20,7 @@ import { Connector, type EncryptionPolicy } from './encryption/connector.ts';
 import { addressFamily, reachOf } from './host/address.ts';
 import type { Address, Host, TcpConnection, TcpHandler, Timer } from './host/host.ts';
 import { type Metainfo, parseMagnet } from './metainfo/index.ts';
-import { PeerPort } from './peer-port.ts';
+import { PeerPort, type TransportPolicy } from './peer-port.ts';
 import { PortMapping, type PortMappingStatus } from './port-mapping/index.ts';
 import { REPUTATION_POLICIES, type ReputationPolicyName } from './reputation/policies/index.ts';
 import type { ReputationPolicy } from './reputation/policy.ts';
@@ -58,6 +58,8 @@ export interface NodeOptions {
   readonly peerExchange?: boolean;
   /** Whether peer connections use message stream encryption. @default 'off' */
   readonly encryption?: EncryptionPolicy;
+  /** Whether peer connections use TCP, uTP (BEP 29) or both. @default 'tcp' */
+  readonly transport?: TransportPolicy;
   /** Payload rate limits for all torrents together. @default unlimited */
   readonly uploadBytesPerSecond?: number;
   readonly downloadBytesPerSecond?: number;
@@ -197,8 +199,8 @@ class TorrentNode implements Node {
     this.#host = host;
     this.#options = options;
     this.#peerQuota = new PeerQuota(options.maxPeers ?? DEFAULT_MAX_PEERS);
-    this.#port = new PeerPort(host);
-    this.#connector = new Connector(host, options.encryption ?? 'off');
+    this.#port = new PeerPort(host, options.transport ?? 'tcp');
+    this.#connector = new Connector(host, options.encryption ?? 'off', this.#port.networks);
     const policy = policyOf(options);
     this.reputation = new Reputation({ clock: host.clock, policy });
     this.#extensions = [

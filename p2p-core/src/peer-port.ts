@@ -1,15 +1,23 @@
-/** A node's port: one number for TCP and UDP. Several protocols share the UDP socket. */
+/** A node's port: one number for TCP and UDP. The DHT and uTP share the UDP socket. */
 import {
   type Address,
   type Host,
   HostError,
+  type Network,
   type TcpConnection,
   type TcpHandler,
   type TcpListener,
   type UdpHandler,
   type UdpSocket,
 } from './host/host.ts';
-import { withNetwork } from './host/transport.ts';
+import { withNetwork, withTransport } from './host/transport.ts';
+import { UtpSocket } from './utp/socket.ts';
+
+/**
+ * - `tcp`, `utp`: uses only that kind of peer connection.
+ * - `both`: accepts both kinds. It calls by TCP, which needs less CPU time, and by uTP (BEP 29) if that fails.
+ */
+export type TransportPolicy = 'tcp' | 'utp' | 'both';
 
 /** Max attempts to find a port that is free for both TCP and UDP. */
 const PORT_TRIES = 20;
@@ -19,13 +27,18 @@ export class PeerPort {
   readonly dhtHost: Host;
   /** The address that `open` has bound. */
   local!: Address;
+  /** The networks on which to call a peer, in the order of preference. `open` fills this list. */
+  readonly networks: Network[] = [];
   readonly #host: Host;
-  #listener: TcpListener | undefined;
+  readonly #transport: TransportPolicy;
+  readonly #listeners: TcpListener[] = [];
+  #utp: UtpSocket | undefined;
   #socket: UdpSocket | undefined;
   #onDhtMessage: UdpHandler | undefined;
 
-  constructor(host: Host) {
+  constructor(host: Host, transport: TransportPolicy) {
     this.#host = host;
+    this.#transport = transport;
     this.dhtHost = withNetwork(host, {
       bindUdp: async (local, onMessage, options) => {
         const socket = this.#socket;
@@ -46,27 +59,42 @@ export class PeerPort {
   /** Port 0 picks a free port. Rejects with HostError `address-in-use` if the port is taken. */
   async open(wanted: Address, hasDht: boolean, accept: (tcp: TcpConnection) => TcpHandler): Promise<void> {
     const { net } = this.#host;
+    const onMessage: UdpHandler = (message, from) => {
+      if (!this.#utp?.receive(message, from)) this.#onDhtMessage?.(message, from);
+    };
     for (let tries = 1; ; tries++) {
-      this.#listener = await net.listenTcp(wanted, accept);
-      this.local = this.#listener.local;
-      if (!hasDht) return;
+      const tcp = this.#transport === 'utp' ? undefined : await net.listenTcp(wanted, accept);
       try {
-        this.#socket = await net.bindUdp(this.local, (message, from) => this.#onDhtMessage?.(message, from));
-        return;
+        if (hasDht || this.#transport !== 'tcp')
+          this.#socket = await net.bindUdp(tcp?.local ?? wanted, onMessage);
       } catch (error) {
-        await this.#listener.close();
+        await tcp?.close();
         const isTaken = error instanceof HostError && error.code === 'address-in-use';
         if (!isTaken || wanted.port !== 0 || tries === PORT_TRIES) throw error;
+        continue;
       }
+      this.local = (tcp ?? this.#socket!).local;
+      if (tcp !== undefined) this.#add(net, tcp);
+      break;
     }
+    if (this.#transport === 'tcp') return;
+    this.#utp = new UtpSocket(this.#host, this.#socket!);
+    const overUtp = withTransport(this.#host, this.#utp).net;
+    this.#add(overUtp, await overUtp.listenTcp(this.local, accept));
   }
 
   /** Stops accepting connections. The UDP socket stays open. */
   async stopListening(): Promise<void> {
-    await this.#listener?.close();
+    await Promise.all(this.#listeners.map((listener) => listener.close()));
   }
 
   close(): void {
+    this.#utp?.close();
     this.#socket?.close();
+  }
+
+  #add(network: Network, listener: TcpListener): void {
+    this.networks.push(network);
+    this.#listeners.push(listener);
   }
 }

@@ -76,6 +76,7 @@ export function serviceCommand(perform: Perform): Command {
                 pex: true,
                 portMapping: false,
                 encryption: 'prefer',
+                transport: 'both',
               });
         await runService(context, settings, { ...choice, apiPort });
         return undefined;

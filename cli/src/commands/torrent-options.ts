@@ -1,5 +1,5 @@
 /** Options and node setup that `skep seed` and `skep get` share. */
-import { createNode, type EncryptionPolicy, type Node } from '@skep/p2p-core';
+import { createNode, type EncryptionPolicy, type Node, type TransportPolicy } from '@skep/p2p-core';
 import { addressFamily } from '@skep/p2p-core/host';
 import { createNodeHost, isOffline } from '@skep/p2p-core/host/node';
 import { type Command, InvalidArgumentError, Option } from 'commander';
@@ -30,6 +30,7 @@ export interface NodeFlags {
   /** False with --no-port-mapping. */
   readonly portMapping: boolean;
   readonly encryption: EncryptionPolicy;
+  readonly transport: TransportPolicy;
   readonly peer?: readonly HostAndPort[];
   readonly uploadLimit?: number;
   readonly downloadLimit?: number;
@@ -70,6 +71,11 @@ export function withNetworkOptions(command: Command): Command {
       )
         .choices(['prefer', 'require', 'off'])
         .default('prefer'),
+    )
+    .addOption(
+      new Option('--transport <kind>', 'both tries TCP first; utp yields to other traffic on your network')
+        .choices(['both', 'tcp', 'utp'])
+        .default('both'),
     );
 }
 
@@ -109,6 +115,7 @@ export async function openNode(
       peerExchange: flags.pex,
       portMapping: flags.portMapping,
       encryption: flags.encryption,
+      transport: flags.transport,
       ...(flags.uploadLimit ? { uploadBytesPerSecond: flags.uploadLimit } : {}),
       ...(flags.downloadLimit ? { downloadBytesPerSecond: flags.downloadLimit } : {}),
     },

@@ -22,7 +22,17 @@ interface UiFlags extends NodeFlags {
   readonly ratio?: number;
 }
 
-const networkFlags = ['host', 'port', 'dhtBootstrap', 'dht', 'lsd', 'pex', 'portMapping', 'encryption'];
+const networkFlags = [
+  'host',
+  'port',
+  'dhtBootstrap',
+  'dht',
+  'lsd',
+  'pex',
+  'portMapping',
+  'encryption',
+  'transport',
+];
 
 export function uiCommand(perform: Perform): Command {
   const ui = new Command('ui')
@@ -61,6 +71,7 @@ export function seedboxChoice(env: Context['env'], flags: NodeFlags): RunnerChoi
     peerExchange: flags.pex,
     portMapping: flags.portMapping,
     encryption: flags.encryption,
+    transport: flags.transport,
   });
   return { name: 'process', seedbox };
 }

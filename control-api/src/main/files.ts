@@ -19,6 +19,7 @@ const Network = z.object({
   peerExchange: z.boolean().default(true),
   portMapping: z.boolean().default(false),
   encryption: z.enum(['prefer', 'require', 'off']).default('prefer'),
+  transport: z.enum(['both', 'tcp', 'utp']).default('both'),
 });
 
 /** Rejects with HostError if the seedbox cannot listen. */

@@ -39,7 +39,14 @@ export interface SeedboxOptions {
   readonly defaultFolder: string;
   readonly network: Pick<
     NodeOptions,
-    'listen' | 'dht' | 'localDiscovery' | 'peerExchange' | 'portMapping' | 'encryption' | 'acceptsConnections'
+    | 'listen'
+    | 'dht'
+    | 'localDiscovery'
+    | 'peerExchange'
+    | 'portMapping'
+    | 'encryption'
+    | 'transport'
+    | 'acceptsConnections'
   >;
   readonly onError: (message: string) => void;
 }

@@ -8,6 +8,7 @@ import type {
   ConnectOptions,
   Host,
   HostError,
+  Network,
   TcpConnection,
   TcpHandler,
   Timer,
@@ -46,16 +47,21 @@ export interface Endpoint extends TcpHandler {
 const PLAIN_START = new TextEncoder().encode('\x13BitTorrent protocol');
 /** Some clients without encryption stay silent instead of closing the connection. */
 const ANSWER_TIMEOUT_MS = 4_000;
+/** The time to connect on each of two networks. Both attempts must fit into the handshake timeout. */
+const ATTEMPT_TIMEOUT_MS = 3_500;
 const NOTHING = new Uint8Array();
 
 export class Connector {
   readonly #host: Host;
   readonly #policy: EncryptionPolicy;
+  readonly #networks: readonly Network[];
   /** Infohashes by `obfuscatedName`. */
   readonly #torrents = new Map<string, Uint8Array>();
 
-  constructor(host: Host, policy: EncryptionPolicy) {
+  /** Calls use the first of `networks`, and the second one if that fails. */
+  constructor(host: Host, policy: EncryptionPolicy, networks: readonly Network[] = [host.net]) {
     this.#host = host;
+    this.#networks = networks;
     this.#policy = policy;
   }
 
@@ -69,7 +75,25 @@ export class Connector {
   }
 
   connect(remote: Address, endpoint: Endpoint, infoHash: Uint8Array, options: ConnectOptions): void {
-    const { net } = this.#host;
+    const [first, second] = this.#networks;
+    if (second === undefined) {
+      this.#call(first!, remote, endpoint, infoHash, options);
+      return;
+    }
+    const brief = { ...options, timeoutMs: ATTEMPT_TIMEOUT_MS };
+    const twice: Endpoint = new SecondChance(endpoint, () =>
+      this.#call(second, remote, twice, infoHash, brief),
+    );
+    this.#call(first!, remote, twice, infoHash, brief);
+  }
+
+  #call(
+    net: Network,
+    remote: Address,
+    endpoint: Endpoint,
+    infoHash: Uint8Array,
+    options: ConnectOptions,
+  ): void {
     const connectPlainly = () => endpoint.attach(net.connectTcp(remote, endpoint, options));
     if (this.#policy === 'off') {
       connectPlainly();
@@ -98,6 +122,65 @@ export class Connector {
     const layer = new EncryptionLayer(this.#host, endpoint, { isOutgoing: false, allowsPlain, start });
     layer.attach(tcp);
     return layer;
+  }
+}
+
+/**
+ * Calls once more if a connection ends before the peer's first message. An open connection is no proof of success:
+ * libtorrent without TCP accepts the call, and then closes it.
+ */
+class SecondChance implements Endpoint {
+  readonly #endpoint: Endpoint;
+  readonly #callAgain: () => void;
+  #hasHeard = false;
+  #firstEnd: { readonly error: HostError | undefined } | undefined;
+
+  constructor(endpoint: Endpoint, callAgain: () => void) {
+    this.#endpoint = endpoint;
+    this.#callAgain = callAgain;
+  }
+
+  get isClosed(): boolean {
+    return this.#endpoint.isClosed;
+  }
+
+  attach(tcp: TcpConnection): void {
+    this.#endpoint.attach(tcp);
+  }
+
+  close(reason: string, code: 'protocol'): void {
+    this.#endpoint.close(reason, code);
+  }
+
+  onOpen(): void {
+    this.#endpoint.onOpen?.();
+  }
+
+  onBytes(view: Uint8Array): number {
+    this.#hasHeard = true;
+    return this.#endpoint.onBytes(view);
+  }
+
+  onPayload(): void {
+    this.#endpoint.onPayload?.();
+  }
+
+  onDrain(): void {
+    this.#endpoint.onDrain?.();
+  }
+
+  onReadError(error: HostError): void {
+    this.#endpoint.onReadError?.(error);
+  }
+
+  onClose(error?: HostError): void {
+    if (this.#hasHeard || this.isClosed) this.#endpoint.onClose(error);
+    else if (this.#firstEnd === undefined) {
+      this.#firstEnd = { error };
+      this.#callAgain();
+    }
+    // Silence says less about the peer than the first answer did.
+    else this.#endpoint.onClose(error?.code === 'timeout' ? this.#firstEnd.error : error);
   }
 }
 

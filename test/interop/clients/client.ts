@@ -22,6 +22,11 @@ export interface ClientJob {
   readonly hasUdpTracker?: boolean;
   /** `require` accepts only streams that are fully encrypted. @default the client's own default */
   readonly encryption?: 'require';
+  /**
+   * The only kind of peer connection to use. Transmission cannot disable TCP: with `utp`, it tries uTP first.
+   * aria2 has only TCP. @default both for libtorrent, TCP for the others
+   */
+  readonly transport?: 'tcp' | 'utp';
 }
 
 export interface RunningClient {

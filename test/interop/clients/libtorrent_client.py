@@ -24,6 +24,10 @@ session = lt.session(
         "enable_natpmp": False,
         "allow_multiple_connections_per_ip": True,
         "min_reconnect_time": 1,
+        "enable_incoming_tcp": job.get("transport") != "utp",
+        "enable_outgoing_tcp": job.get("transport") != "utp",
+        "enable_incoming_utp": job.get("transport") != "tcp",
+        "enable_outgoing_utp": job.get("transport") != "tcp",
     }
 )
 if job.get("encryption") == "require":

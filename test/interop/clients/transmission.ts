@@ -25,7 +25,7 @@ export const transmission: Client = {
       'rpc-port': rpcPort,
       'rpc-whitelist-enabled': false,
       'rpc-host-whitelist-enabled': false,
-      'utp-enabled': false,
+      'utp-enabled': job.transport === 'utp',
       'rename-partial-files': false,
     };
     writeFileSync(join(stateDirectory, 'settings.json'), JSON.stringify(settings));

@@ -4,7 +4,7 @@ import { spareAddress } from '../spare-addresses.ts';
 import type { WorldTest } from './index.ts';
 import { codeOf, connectPair, Probe, pattern, pause, sameBytes, unusedPort } from './probe.ts';
 
-export function describeNetwork(test: WorldTest): void {
+export function describeTcp(test: WorldTest): void {
   describe('TCP', () => {
     test('both sides open asynchronously and agree on their addresses', async (world) => {
       const [first, second] = world.machines;
@@ -290,6 +290,10 @@ export function describeNetwork(test: WorldTest): void {
       expect(late.closeError?.code).toBe('refused');
     });
   });
+}
+
+export function describeNetwork(test: WorldTest): void {
+  describeTcp(test);
 
   describe('UDP', () => {
     test('a message arrives intact with the address of its sender', async (world) => {
