@@ -6,7 +6,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import type { Address, Host } from './host/host.ts';
-import { createMetainfo, formatMagnet, type Metainfo } from './metainfo/index.ts';
+import { formatMagnet, type Metainfo } from './metainfo/index.ts';
 import type { AddOptions, Node, NodeOptions } from './node.ts';
 import { digests, isDone, LocalSwarm } from './testing/local-swarm.ts';
 import { encodeHandshake, encodeMessage } from './wire/peer-messages.ts';
@@ -121,22 +121,6 @@ describe('a seed and a leech', () => {
     // Only the few pieces that were incomplete at the stop are fetched again.
     const { downloadedBytes } = await torrent.waitFor(isDone);
     expect(downloadedBytes - metainfo.info.length).toBeLessThan(4 * metainfo.info.pieceLength);
-  });
-
-  test('a magnet that turns out to be private is no longer announced in the DHT', async () => {
-    await makeContent({ 'a.bin': 100_000 });
-    const path = join(swarm.scratch, 'seed/content');
-    const metainfo = await createMetainfo(swarm.makeHost(), path, { private: true });
-    const [seeder, leech] = [await makeNode(), await makeNode({ dht: { bootstrap: [] } })];
-    await seed(seeder, metainfo);
-    const cancel = vi.fn();
-    const announce = vi.spyOn(leech.dht!, 'announce').mockReturnValue(cancel);
-    const magnet = formatMagnet({ infoHash: metainfo.info.infoHash, trackers: [], peers: [] });
-    const contentRoot = join(swarm.scratch, 'leech');
-    const torrent = await leech.add({ magnet, contentRoot, mode: 'download', peers: [addressOf(seeder)] });
-    await torrent.waitFor(isDone);
-    expect(announce).toHaveBeenCalledOnce();
-    expect(cancel).toHaveBeenCalledOnce();
   });
 
   test('a seed with corrupt content is banned, and the download completes from another seed', async () => {

@@ -25,6 +25,7 @@ import { PortMapping, type PortMappingStatus } from './port-mapping/index.ts';
 import { REPUTATION_POLICIES, type ReputationPolicyName } from './reputation/policies/index.ts';
 import type { ReputationPolicy } from './reputation/policy.ts';
 import { Reputation, type ReputationView } from './reputation/reputation.ts';
+import { priorityAmong } from './torrent/canonical-priority.ts';
 import { type ChokePolicy, defaultChokePolicy } from './torrent/choke-policy.ts';
 import { DialBudget } from './torrent/dial-budget.ts';
 import { createClaimMemory } from './torrent/early-claims.ts';
@@ -320,6 +321,7 @@ class TorrentNode implements Node {
         chokePolicy: this.#options.chokePolicy ?? defaultChokePolicy,
         reputation: this.reputation,
         portsFor: (peer) => this.#portsFor(peer),
+        priorityOf: (peer) => this.#priorityOf(peer),
         onDhtNode: (address) => dht?.addNodes([address]),
       },
       {
@@ -342,8 +344,14 @@ class TorrentNode implements Node {
     const isCancelled = () => this.torrents.get(key) !== torrent;
     const namedPeers = peers.filter((peer) => !isLiteral(peer));
     this.#resolveNames(namedPeers, (found) => torrent.addPeers(found), isCancelled);
-    this.#resolveNames(metainfo?.nodes ?? [], (found) => dht?.addNodes(found), isCancelled);
+    const dhtNodes = metainfo?.info.private === false ? metainfo.nodes : [];
+    this.#resolveNames(dhtNodes, (found) => dht?.addNodes(found), isCancelled);
     return torrent;
+  }
+
+  #priorityOf(peer: Address): number | undefined {
+    // A listener on all addresses learns its own from its first connection.
+    return priorityAmong([this.listen, this.reputation.ownAddress ?? this.listen], peer);
   }
 
   /** A peer on the internet needs the router's external ports. */

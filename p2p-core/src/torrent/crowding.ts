@@ -7,6 +7,8 @@ import { machineOf } from '../reputation/peer-name.ts';
 
 /** A new peer may replace one that has transferred no payload for this long. */
 const IDLE_MS = 60_000;
+/** The same for a newcomer of higher canonical priority. It is the interval of the optimistic unchoke. */
+const OUTRANKED_IDLE_MS = 30_000;
 
 export interface CrowdedPeer {
   readonly address: Address;
@@ -48,6 +50,25 @@ export class Crowding<P extends CrowdedPeer> {
   idlePeer(nowMs: number): P | undefined {
     const idle = this.#mostCrowded().filter((peer) => nowMs - peer.lastPayloadMs >= IDLE_MS);
     return idle.sort((a, b) => a.lastPayloadMs - b.lastPayloadMs)[0];
+  }
+
+  /**
+   * Returns the idle peer with the lowest canonical priority (BEP 40), if the newcomer's is higher. An attacker can
+   * choose addresses of high priority, so it gains nothing over active peers, peers with credit or smaller groups.
+   */
+  outrankedBy(
+    newcomer: Address,
+    priorityOf: (address: Address) => number | undefined,
+    nowMs: number,
+  ): P | undefined {
+    if (this.#groups.get(this.#groupOf(newcomer.host))?.length === this.#largest) return undefined;
+    let lowest = { peer: undefined as P | undefined, priority: priorityOf(newcomer) ?? 0 };
+    for (const peer of this.#mostCrowded()) {
+      if (peer.unchokePriority > 0 || nowMs - peer.lastPayloadMs < OUTRANKED_IDLE_MS) continue;
+      const priority = priorityOf(peer.address) ?? Infinity;
+      if (priority < lowest.priority) lowest = { peer, priority };
+    }
+    return lowest.peer;
   }
 
   #mostCrowded(): P[] {

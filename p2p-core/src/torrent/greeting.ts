@@ -11,6 +11,8 @@ export interface Greeting {
   readonly clientName: string;
   readonly listenPort: number;
   readonly dhtPort: number | undefined;
+  /** A private torrent does not advertise the DHT (BEP 27). */
+  readonly isPrivate: boolean;
   readonly extensions: ExtensionRouter;
 }
 
@@ -21,7 +23,12 @@ export function greet(peer: Peer, greeting: Greeting, have: Bitfield | undefined
   else if (connection.isFast && have?.isFull) connection.send({ type: 'have-all' });
   else if (have !== undefined && have.count > 0) connection.send({ type: 'bitfield', bits: have.toBytes() });
   sendExtensions(peer, greeting);
-  if (greeting.dhtPort !== undefined && greeting.supports.dht && connection.remoteSupports.dht) {
+  if (
+    greeting.dhtPort !== undefined &&
+    greeting.supports.dht &&
+    !greeting.isPrivate &&
+    connection.remoteSupports.dht
+  ) {
     connection.send({ type: 'port', port: greeting.dhtPort });
   }
 }

@@ -22,3 +22,10 @@ test('our own address is never tried', () => {
   book.avoid({ host: '10.0.0.1', port: 1 });
   expect(book.add({ host: '10.0.0.1', port: 1 })).toBe(false);
 });
+
+test('calls peers with fewer failures first, and then those of higher canonical priority', () => {
+  const book = new PeerBook(({ port }) => port);
+  for (const port of [1, 3, 4, 2]) book.add({ host: '10.0.0.1', port });
+  book.ended({ host: '10.0.0.1', port: 4 }, { failure: 'refused', isSeed: false }, 0, 0);
+  expect(book.take(2, false, 60_000, () => true).map(({ port }) => port)).toEqual([3, 2]);
+});

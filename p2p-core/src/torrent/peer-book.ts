@@ -26,12 +26,21 @@ interface Entry {
   /** The peer was a seed when last seen, so we skip it while seeding. */
   isSeed: boolean;
   wasConnected: boolean;
+  /** Only a public source, such as the DHT, has named the address. */
+  isPublic: boolean;
+  /** The canonical priority (BEP 40), once it is known. */
+  priority: number | undefined;
 }
 
 export class PeerBook {
   readonly #entries = new Map<string, Entry>();
   /** Our own addresses. */
   readonly #own = new Set<string>();
+  readonly #priorityOf: (address: Address) => number | undefined;
+
+  constructor(priorityOf: (address: Address) => number | undefined = () => undefined) {
+    this.#priorityOf = priorityOf;
+  }
 
   get size(): number {
     return this.#entries.size;
@@ -42,10 +51,11 @@ export class PeerBook {
   }
 
   /** Adds an address unless it is known, invalid or our own. Returns true if it was added. */
-  add(address: Address): boolean {
+  add(address: Address, isPublic = false): boolean {
     const key = formatAddress(address);
-    if (address.port < 1 || address.port > 65535 || this.#own.has(key) || this.#entries.has(key))
-      return false;
+    const known = this.#entries.get(key);
+    if (known !== undefined) known.isPublic &&= isPublic;
+    if (address.port < 1 || address.port > 65535 || this.#own.has(key) || known !== undefined) return false;
     if (this.#entries.size >= MAX_KNOWN && !this.#evict()) return false;
     this.#entries.set(key, {
       address,
@@ -55,6 +65,8 @@ export class PeerBook {
       isBusy: false,
       isSeed: false,
       wasConnected: false,
+      isPublic,
+      priority: undefined,
     });
     return true;
   }
@@ -68,21 +80,31 @@ export class PeerBook {
     entry.nextTryMs = Math.min(entry.nextTryMs, nowMs + FIRST_RETRY_MS);
   }
 
-  /** Returns up to `count` addresses to connect to, fewest failures first. They stay busy until `ended`. */
+  /** Forgets the addresses that only public sources have named (BEP 27). */
+  forgetPublic(): void {
+    for (const [key, { isPublic }] of this.#entries) if (isPublic) this.#entries.delete(key);
+  }
+
+  /**
+   * Returns up to `count` addresses to connect to: fewest failures first, then highest canonical priority. They
+   * stay busy until `ended`.
+   */
   take(count: number, isSeeding: boolean, nowMs: number, isWanted: (address: Address) => boolean): Address[] {
     if (count <= 0) return [];
     const ready = [...this.#entries.values()].filter(
       (entry) =>
         !entry.isBusy && entry.nextTryMs <= nowMs && !(isSeeding && entry.isSeed) && isWanted(entry.address),
     );
-    const chosen = ready.sort((a, b) => a.failures - b.failures).slice(0, count);
+    if (ready.length > count) for (const entry of ready) entry.priority ??= this.#priorityOf(entry.address);
+    ready.sort((a, b) => a.failures - b.failures || (b.priority ?? 0) - (a.priority ?? 0));
+    const chosen = ready.slice(0, count);
     for (const entry of chosen) entry.isBusy = true;
     return chosen.map((entry) => entry.address);
   }
 
   /** Records a connection to the peer that listens at `address`. */
   connected(address: Address): void {
-    this.add(address);
+    if (!this.#entries.has(formatAddress(address))) this.add(address);
     const entry = this.#entries.get(formatAddress(address));
     if (entry === undefined) return;
     entry.isBusy = true;

@@ -9,9 +9,15 @@ export interface SourceFeed {
   /** 20 bytes. */
   readonly peerId: Uint8Array;
   readonly listenPort: number;
-  /** `isFirstHand` means that the peers have just announced themselves, so their retry delays are reset. */
-  onPeers(peers: readonly Address[], options?: { readonly isFirstHand: boolean }): void;
+  onPeers(peers: readonly Address[], origin?: PeerOrigin): void;
   totals(): SourceTotals;
+}
+
+export interface PeerOrigin {
+  /** The peers have just announced themselves, so their retry delays are reset. */
+  readonly isFirstHand?: boolean;
+  /** A torrent forgets these peers if it turns out to be private. */
+  readonly isPublic?: boolean;
 }
 
 /** Payload totals of this run. `leftBytes` is undefined while the size is unknown. */
@@ -46,7 +52,9 @@ export function updateSources(
   for (const kind of kinds) {
     const started = running.get(kind);
     const isAllowed = !kind.isPublic || !isPrivate;
-    if (isAllowed && started === undefined) running.set(kind, kind.start(feed));
+    const onPeers: SourceFeed['onPeers'] = (peers, origin) =>
+      feed.onPeers(peers, { ...origin, isPublic: kind.isPublic });
+    if (isAllowed && started === undefined) running.set(kind, kind.start({ ...feed, onPeers }));
     // A magnet can turn out to be private when its metadata arrives.
     if (!isAllowed && started !== undefined) {
       running.delete(kind);

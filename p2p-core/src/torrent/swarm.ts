@@ -52,7 +52,7 @@ export interface SwarmEvents {
 }
 
 export class Swarm {
-  readonly book = new PeerBook();
+  readonly book: PeerBook;
   readonly peers = new Set<Peer>();
   /** Connected peers by `identityOf`. */
   readonly #byId = new Map<string, Peer>();
@@ -61,6 +61,7 @@ export class Swarm {
   readonly #connector: Connector;
   readonly #quota: PeerQuota;
   readonly #dials: DialBudget;
+  readonly #priorityOf: (address: Address) => number | undefined;
   readonly #events: SwarmEvents;
   readonly #options: SwarmOptions;
   readonly #connecting = new Set<PeerConnection>();
@@ -74,6 +75,7 @@ export class Swarm {
       connector: Connector;
       peerQuota: PeerQuota;
       dialBudget: DialBudget;
+      priorityOf: (address: Address) => number | undefined;
       events: SwarmEvents;
     },
     options: SwarmOptions,
@@ -83,6 +85,8 @@ export class Swarm {
     this.#connector = components.connector;
     this.#quota = components.peerQuota;
     this.#dials = components.dialBudget;
+    this.#priorityOf = components.priorityOf;
+    this.book = new PeerBook(components.priorityOf);
     this.#events = components.events;
     this.#options = options;
   }
@@ -152,7 +156,7 @@ export class Swarm {
     const duplicate = this.#byId.get(identityOf(connection));
     if (duplicate !== undefined && !this.#replaces(duplicate, connection))
       return 'The peer is already connected.';
-    if (!this.#makeRoom(address.host)) return 'There is no room for more peers.';
+    if (!this.#makeRoom(address)) return 'There is no room for more peers.';
     if (this.#connecting.delete(connection)) this.#dials.refund();
     const peer = this.#events.makePeer(connection);
     this.#quota.joining(this);
@@ -179,11 +183,15 @@ export class Swarm {
     return true;
   }
 
-  /** Returns whether a new peer from `host` fits. At the limit, it may replace another peer. */
-  #makeRoom(host: string): boolean {
+  /** Returns whether a new peer from `address` fits. At the limit, it may replace another peer. */
+  #makeRoom(address: Address): boolean {
     if (this.#quota.roomFor(this) > 0) return true;
     const crowding = new Crowding(this.peers, this.#reputation.groupOf);
-    const leaving = crowding.surplusFor(host) ?? crowding.idlePeer(this.#host.clock.now());
+    const nowMs = this.#host.clock.now();
+    const leaving =
+      crowding.surplusFor(address.host) ??
+      crowding.outrankedBy(address, this.#priorityOf, nowMs) ??
+      crowding.idlePeer(nowMs);
     if (leaving === undefined) return false;
     this.evict(leaving);
     return true;

@@ -37,6 +37,8 @@ export interface TorrentComponents {
   readonly reputation: Reputation;
   /** The ports at which `peer` can reach us. `dhtPort` is undefined without a DHT. */
   readonly portsFor: (peer: Address) => { listenPort: number; dhtPort: number | undefined };
+  /** The canonical priority (BEP 40) of a peer. Undefined while our own address is unknown. */
+  readonly priorityOf: (peer: Address) => number | undefined;
   readonly onDhtNode: (address: Address) => void;
 }
 

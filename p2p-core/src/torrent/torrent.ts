@@ -14,7 +14,7 @@ import { type Greeting, greet, sendExtensions } from './greeting.ts';
 import { LocalContent } from './local-content.ts';
 import { Peer, type PeerSwarm } from './peer.ts';
 import type { PeerConnection } from './peer-connection.ts';
-import { type PeerSource, type PeerSourceKind, updateSources } from './peer-source.ts';
+import { type PeerOrigin, type PeerSource, type PeerSourceKind, updateSources } from './peer-source.ts';
 import type { PieceStore } from './piece-store.ts';
 import type { ContentChange } from './piece-store-types.ts';
 import { RateLimit, type RateLimits, TokenBucket } from './rate.ts';
@@ -135,10 +135,10 @@ export class Torrent implements PeerSwarm {
   }
 
   /** Adds peer addresses and connects to them. `isFirstHand` says that they are up, which ends any back-off. */
-  addPeers(addresses: readonly Address[], { isFirstHand } = { isFirstHand: false }): void {
+  addPeers(addresses: readonly Address[], { isFirstHand, isPublic }: PeerOrigin = {}): void {
     if (isFirstHand)
       for (const peer of addresses) this.#swarm.book.retrySoon(peer, this.#parts.host.clock.now());
-    this.#addToBook(addresses);
+    this.#addToBook(addresses, isPublic);
     this.#swarm.connect();
   }
 
@@ -289,13 +289,8 @@ export class Torrent implements PeerSwarm {
 
   #startSources(): void {
     const { peerId, listenPort, sources } = this.#parts;
-    const feed = {
-      infoHash: this.infoHash,
-      peerId,
-      listenPort,
-      onPeers: this.addPeers.bind(this),
-      totals: () => this.#stats.totals(),
-    };
+    const totals = () => this.#stats.totals();
+    const feed = { infoHash: this.infoHash, peerId, listenPort, totals, onPeers: this.addPeers.bind(this) };
     updateSources(this.#sources, sources, feed, this.#content.info?.private === true);
   }
 
@@ -316,8 +311,8 @@ export class Torrent implements PeerSwarm {
     return this.#state === 'seeding' && this.#swarm.peers.size === 0;
   }
 
-  #addToBook(addresses: readonly Address[]): void {
-    for (const address of addresses) this.#swarm.book.add(address);
+  #addToBook(addresses: readonly Address[], isPublic = false): void {
+    for (const address of addresses) this.#swarm.book.add(address, isPublic);
   }
 
   #isOpenToPeers(): boolean {
@@ -333,7 +328,8 @@ export class Torrent implements PeerSwarm {
 
   #greeting(peer: Peer): Greeting {
     const { supports, clientName, portsFor } = this.#parts;
-    return { supports, clientName, ...portsFor(peer.address), extensions: this.extensions };
+    const isPrivate = this.#content.info?.private === true;
+    return { supports, clientName, isPrivate, ...portsFor(peer.address), extensions: this.extensions };
   }
 
   #left(peer: Peer): void {
@@ -375,6 +371,9 @@ export class Torrent implements PeerSwarm {
       this.#fail(error as Error);
       return;
     }
+    // Leave the public sources now, because checking the files can take minutes.
+    this.#startSources();
+    if (info.private) this.#swarm.book.forgetPublic();
     this.#starting = this.#guard(() => this.#open(info));
   }
 
