@@ -6,9 +6,11 @@ export type { PortMappingState, PortMappingStatus } from './port-mapping/index.t
 export * from './torrent/choke-policy.ts';
 export type * from './torrent/extensions/extension.ts';
 export {
+  type FileFilter,
   type Torrent,
   TorrentError,
   type TorrentState,
   type TorrentStatus,
   type TrackerStatus,
+  type WebSeedStatus,
 } from './torrent/index.ts';

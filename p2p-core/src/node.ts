@@ -10,7 +10,7 @@
  * A node runs many torrents. They share its TCP port, peer id, rate limits, reputation and DHT. The DHT and
  * uTP use the UDP port with the same number.
  */
-import { concatBytes, toHex } from './bytes.ts';
+import { concatBytes, fromHex, toHex } from './bytes.ts';
 import { createDht, type Dht } from './discovery/dht/index.ts';
 import { dhtSource } from './discovery/dht-source.ts';
 import { LocalDiscovery } from './discovery/local/index.ts';
@@ -38,8 +38,10 @@ import { PeerQuota } from './torrent/peer-quota.ts';
 import { PieceBudget } from './torrent/piece-budget.ts';
 import { type RateLimits, TokenBucket } from './torrent/rate.ts';
 import { LongQueues } from './torrent/request-queue.ts';
+import { type FileFilter, filterOf } from './torrent/selection.ts';
 import { TorrentError } from './torrent/status.ts';
 import { Torrent } from './torrent/torrent.ts';
+import { webSeedSource } from './torrent/web-seeds/web-seed-source.ts';
 import type { HandshakeFlags } from './wire/peer-messages.ts';
 
 export interface NodeOptions {
@@ -57,6 +59,8 @@ export interface NodeOptions {
   readonly portMapping?: boolean;
   /** Tell peers about each other (BEP 11). @default false */
   readonly peerExchange?: boolean;
+  /** Download from the web servers that a torrent names (BEP 19). @default false */
+  readonly webSeeds?: boolean;
   /** Whether peer connections use message stream encryption. @default 'off' */
   readonly encryption?: EncryptionPolicy;
   /** Whether peer connections use TCP, uTP (BEP 29) or both. @default 'tcp' */
@@ -97,6 +101,8 @@ export interface AddOptions {
    * this option, the torrent fails with `content-exists` if such a file differs. @default false
    */
   readonly overwrite?: boolean;
+  /** Chooses the files to download. Once they are complete, the state is `seeding`. @default the magnet's `so`, or all */
+  readonly select?: FileFilter | undefined;
   /** Directory for this torrent's resume state. @default `torrents` in the node's data directory */
   readonly stateDirectory?: string;
   /** Peers to connect to, in addition to discovered ones. Host names are allowed. */
@@ -175,6 +181,8 @@ class TorrentNode implements Node {
   readonly peerId: Uint8Array;
   readonly reputation: Reputation;
   readonly torrents = new Map<string, Torrent>();
+  /** Torrents by the infohashes that peers may ask for. A hybrid torrent has two. */
+  readonly #served = new Map<string, Torrent>();
   readonly #host: Host;
   readonly #options: NodeOptions;
   readonly #extensions: readonly Extension[];
@@ -290,12 +298,13 @@ class TorrentNode implements Node {
     const peers = [...(magnet?.peers ?? []), ...(options.peers ?? [])];
     const key = toHex(infoHash);
     if (this.#closing !== undefined) throw new TorrentError('closed', 'The node is closed.');
-    if (this.torrents.has(key)) throw new TorrentError('exists', `The node already has torrent ${key}.`);
+    if (this.#served.has(key)) throw new TorrentError('exists', `The node already has torrent ${key}.`);
 
     const dht = this.#dht;
     const tiers = trackerTiers(options.trackers ?? [], metainfo?.trackers ?? [], magnet?.trackers ?? []);
     const { dataDirectory } = this.#options;
-    const torrent = new Torrent(
+    const webSeeds = (this.#options.webSeeds && (metainfo ?? magnet)!.webSeeds) || [];
+    const torrent: Torrent = new Torrent(
       {
         host: this.#host,
         peerId: this.peerId,
@@ -316,16 +325,20 @@ class TorrentNode implements Node {
             ...(dht === undefined ? [] : [dhtSource(dht)]),
           ].map((source) => this.portMapping?.advertise(source) ?? source),
           ...(this.#localDiscovery === undefined ? [] : [this.#localDiscovery]),
+          ...(webSeeds.length === 0 ? [] : [webSeedSource(this.#host, webSeeds)]),
         ],
         extensions: this.#extensions,
         chokePolicy: this.#options.chokePolicy ?? defaultChokePolicy,
         reputation: this.reputation,
         portsFor: (peer) => this.#portsFor(peer),
         priorityOf: (peer) => this.#priorityOf(peer),
+        onInfoHashes: (infoHashes) => this.#serve(torrent, infoHashes),
         onDhtNode: (address) => dht?.addNodes([address]),
       },
       {
         infoHash,
+        infoHashV2: magnet?.infoHashV2,
+        select: options.select ?? filterOf(magnet?.selection),
         info: metainfo?.info,
         displayName: magnet?.displayName,
         contentRoot: options.contentRoot,
@@ -339,7 +352,7 @@ class TorrentNode implements Node {
       },
     );
     this.torrents.set(key, torrent);
-    this.#connector.serve(infoHash);
+    this.#serve(torrent, [infoHash]);
     torrent.start();
     const isCancelled = () => this.torrents.get(key) !== torrent;
     const namedPeers = peers.filter((peer) => !isLiteral(peer));
@@ -367,10 +380,16 @@ class TorrentNode implements Node {
       // Keep the entry until the state is deleted, so that the torrent cannot be added again too early.
       await (keepState ? torrent.stop() : torrent.remove());
     } finally {
-      if (this.torrents.get(key) === torrent) {
-        this.torrents.delete(key);
-        this.#connector.forget(torrent.infoHash);
-      }
+      if (this.torrents.get(key) === torrent) this.torrents.delete(key);
+      for (const [name, served] of this.#served)
+        if (served === torrent && this.#served.delete(name)) this.#connector.forget(fromHex(name)!);
+    }
+  }
+
+  #serve(torrent: Torrent, infoHashes: readonly Uint8Array[]): void {
+    for (const infoHash of infoHashes.filter((each) => !this.#served.has(toHex(each)))) {
+      this.#served.set(toHex(infoHash), torrent);
+      this.#connector.serve(infoHash);
     }
   }
 
@@ -399,15 +418,16 @@ class TorrentNode implements Node {
     this.#port.close();
     this.#localDiscovery?.close();
     this.torrents.clear();
+    this.#served.clear();
   }
 
   #accept(tcp: TcpConnection): TcpHandler {
     const connection = new PeerConnection(this.#host, {
       peerId: this.peerId,
       supports: this.#supports,
-      isServed: (infoHash) => this.torrents.has(toHex(infoHash)),
+      isServed: (infoHash) => this.#served.has(toHex(infoHash)),
       welcome: (ready, handshake) => {
-        const torrent = this.torrents.get(toHex(handshake.infoHash));
+        const torrent = this.#served.get(toHex(handshake.infoHash));
         const session = torrent?.welcome(ready, handshake) ?? 'The torrent was removed during the handshake.';
         if (typeof session !== 'string') this.#pendingConnections.delete(ready);
         return session;

@@ -242,8 +242,6 @@ describe('usage', () => {
 
   it.each([
     [['frobnicate'], /unknown command/],
-    [['get', 'x.torrent'], /Choose a download folder with -o DIR\.\n/],
-    [['get', 'magnet:?xt=urn:btih:0'], /-o DIR\. Put the magnet link in quotes/],
     [['get', '.', '-o', '.'], /is a folder\. Use a \.torrent file/],
     [['seed', '.', '--upload-limit', 'fast'], /a size such as/],
     [['get', 'x.torrent', '-o', '.', '--peer', 'here'], /HOST:PORT/],

@@ -1,16 +1,16 @@
 import { join } from 'node:path';
-import type { Torrent, TorrentStatus } from '@skep/p2p-core';
+import type { FileFilter, Node, Torrent, TorrentStatus } from '@skep/p2p-core';
 import { encodeFileName, toHex } from '@skep/p2p-core/bytes';
 import { type Host, HostError, sleep } from '@skep/p2p-core/host';
-import { listed } from '@skep/p2p-core/metainfo';
+import { listed, sizeOf } from '@skep/p2p-core/metainfo';
 import { Command } from 'commander';
-import { absolutePath, parseInteger } from '../arguments.ts';
+import { absolutePath, collected, parseInteger } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
 import { realPath } from '../exact-names.ts';
 import { exitCodeHelp, exitCodes } from '../exit-codes.ts';
-import { CliError } from '../failure.ts';
+import { CliError, describeFailure } from '../failure.ts';
 import { stateDirectory } from '../state-directory.ts';
-import { createBoard } from '../terminal/board.ts';
+import { type Board, type BoardRow, createBoard } from '../terminal/board.ts';
 import {
   countOf,
   formatBytes,
@@ -19,14 +19,22 @@ import {
   formatRate,
   printable,
 } from '../terminal/format.ts';
+import { matcherOf } from './file-patterns.ts';
 import { reporterFor, showUntilEnd, torrentFailure } from './seed.ts';
 import { watchDisk } from './slow-disk.ts';
 import { type NodeFlags, openNode, withNodeOptions } from './torrent-options.ts';
 import type { ProblemReporter } from './torrent-problems.ts';
-import { checkNames, infoHashOf, noteWarnings, readTorrentSource } from './torrent-source.ts';
+import {
+  checkNames,
+  infoHashOf,
+  noteWarnings,
+  readTorrentSource,
+  type TorrentSource,
+} from './torrent-source.ts';
 
 interface GetFlags extends NodeFlags {
   readonly output?: string;
+  readonly file?: readonly string[];
   readonly overwrite?: boolean;
   readonly seed?: boolean;
   readonly timeout?: number;
@@ -36,82 +44,183 @@ const everyMs = 100;
 
 export function getCommand(perform: Perform): Command {
   return withNodeOptions(new Command('get'))
-    .description('Download and verify a torrent, or resume an interrupted download')
-    .argument('<torrent>', '.torrent file or magnet link')
-    .option('-o, --output <dir>', 'download folder (required)', absolutePath)
+    .description('Download and verify torrents, or resume an interrupted download')
+    .argument('<torrent...>', '.torrent file, its URL, or a magnet link in quotes')
+    .option('-o, --output <dir>', 'download folder (default: the current folder)', absolutePath)
+    .option(
+      '--file <pattern>',
+      "download only these files or folders, such as '*.iso'; repeatable",
+      collected(String),
+    )
     .option('--overwrite', 'replace existing files that differ; parts that match are kept')
     .option('--seed', 'keep seeding after the download, until Ctrl-C')
     .option('--timeout <seconds>', 'fail if the download takes longer than this', parseInteger(1, 31_536_000))
     .addHelpText('after', exitCodeHelp)
-    .action((text: string, flags: GetFlags) =>
-      perform(flags, (context) => get(watchDisk(context), text, flags)),
+    .action((texts: string[], flags: GetFlags) =>
+      perform(flags, (context) => get(watchDisk(context), texts, flags)),
     );
 }
 
-async function get(context: Context, text: string, flags: GetFlags): Promise<number | undefined> {
-  const { host, output, env } = context;
-  const folder = flags.output ?? noFolder(text);
-  const source = await readTorrentSource(host, text);
-  const { warnings } = source.kind === 'magnet' ? source.magnet : source.metainfo;
-  noteWarnings(output, warnings);
-  if (source.kind === 'magnet') checkNames(context, source.magnet.peers, 'the magnet link');
+/** What the downloads of one command share. */
+interface Session {
+  readonly context: Context;
+  readonly flags: GetFlags;
+  readonly folder: string;
+  readonly node: Node;
+  readonly board: Board;
+  /** The progress of each download, in the order of the arguments. */
+  readonly rows: Map<Download, BoardRow>;
+}
+
+interface Download {
+  readonly torrent: Torrent;
+  readonly problems: ProblemReporter;
+  /** The folder of its resume state. */
+  readonly resume: string;
+  /** The warnings that were printed before it started. */
+  readonly warnings: readonly string[];
+}
+
+async function get(context: Context, texts: readonly string[], flags: GetFlags): Promise<number | undefined> {
+  const { host, output, env, interrupts } = context;
+  const folder = flags.output ?? absolutePath('.');
+  const sources = await readSources(context, texts);
   await requireDirectory(host, folder);
-  const isPrivate = source.kind === 'metainfo' && source.metainfo.info.private;
-  const infoHash = infoHashOf(source);
-  const resume = resumeDirectory(host, env, infoHash, realPath(folder));
-  await requireState(host, resume);
+  const resumeOf = (source: TorrentSource) =>
+    resumeDirectory(host, env, infoHashOf(source), realPath(folder));
+  for (const source of sources) await requireState(host, resumeOf(source));
+  const isPrivate = sources.every((source) => source.kind === 'metainfo' && source.metainfo.info.private);
   const node = await openNode(context, flags, isPrivate);
-  const started = host.clock.now();
+  const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
+  const session = { context, flags, folder, node, board, rows: new Map() };
   let isComplete = false;
   try {
-    const torrent = await node.add({
-      ...(source.kind === 'magnet' ? { magnet: source.text } : { metainfo: source.metainfo }),
-      contentRoot: folder,
-      stateDirectory: resume,
-      mode: 'download',
-      overwrite: flags.overwrite ?? false,
-      trackers: flags.tracker ?? [],
-      peers: flags.peer ?? [],
-    });
-    const problems = reporterFor(context, node, torrent, flags);
-    const status = await download(context, torrent, flags, problems);
+    const downloads: Download[] = [];
+    for (const source of sources) downloads.push(await start(session, source, resumeOf(source)));
+    // One failure does not stop the other downloads.
+    const outcomes = await Promise.allSettled(downloads.map((download) => finish(session, download)));
+    board.settle();
+    const [first] = outcomes;
+    if (outcomes.some(({ status }) => status === 'rejected')) interrupts.signal.throwIfAborted();
+    if (texts.length === 1 && first?.status === 'rejected') throw first.reason;
     isComplete = true;
-    const later = (torrent.info?.warnings ?? []).filter((warning) => !warnings.includes(warning));
-    later.push(...(await modeWarnings(host, folder, torrent)));
-    noteWarnings(output, later);
-    const seconds = (host.clock.now() - started) / 1000;
-    const path = join(folder, torrent.info?.name ?? '');
-    output.result({
-      infoHash: status.infoHash,
-      name: status.name,
-      path,
-      bytes: status.bytes.total,
-      downloadedBytes: status.downloadedBytes,
-      downloadedBytesThisRun: status.downloadedBytesThisRun,
-      wastedBytes: status.wastedBytes,
-      corruptBytes: status.corruptBytes,
-      seconds,
-      verified: true,
-      trackers: status.trackers,
-      warnings: [...warnings, ...later],
-    });
-    const size = formatBytes(status.bytes.total);
-    const rate = formatRate(status.downloadedBytesThisRun / Math.max(seconds, 0.001));
-    output.line(
-      status.downloadedBytesThisRun === 0
-        ? `${printable(path)}: already complete, ${size} verified`
-        : `${printable(path)}: ${size} verified after ${formatDuration(seconds * 1000)} (${rate})`,
+    const results = outcomes.map((outcome, at) =>
+      outcome.status === 'fulfilled'
+        ? announce(context, outcome.value)
+        : failed(context, downloads[at]!, outcome.reason),
     );
-    const exitCode = flags.seed ? await showUntilEnd(context, torrent, problems) : undefined;
-    // A complete download needs no resume state.
-    await node.remove(torrent);
-    await host.files.remove(resume);
-    return exitCode;
+    const failureCode = results.find((result) => 'exitCode' in result)?.exitCode;
+    output.result(texts.length === 1 ? results[0] : { ok: failureCode === undefined, downloads: results });
+    const done = downloads.filter((_, at) => outcomes[at]!.status === 'fulfilled');
+    const seedCode = flags.seed && done.length > 0 ? await showUntilEnd(context, done) : undefined;
+    for (const { torrent, resume } of done) {
+      // A complete download needs no resume state.
+      await node.remove(torrent);
+      await host.files.remove(resume);
+    }
+    return failureCode ?? seedCode;
   } finally {
     await node.close();
-    if (context.interrupts.signal.aborted && !output.answered)
+    if (interrupts.signal.aborted && !output.answered)
       output.note(isComplete ? 'Stopped.' : 'Stopped. Run the same command again to continue.');
   }
+}
+
+/** Reads all arguments before any download starts, and drops repeated torrents. */
+async function readSources(context: Context, texts: readonly string[]): Promise<TorrentSource[]> {
+  const sources = new Map<string, TorrentSource>();
+  for (const text of texts) {
+    const source = await readTorrentSource(context.host, text, context.interrupts.signal);
+    const key = toHex(infoHashOf(source));
+    if (sources.has(key)) continue;
+    sources.set(key, source);
+    noteWarnings(context.output, warningsOf(source));
+    if (source.kind === 'magnet') checkNames(context, source.magnet.peers, 'the magnet link');
+  }
+  return [...sources.values()];
+}
+
+const warningsOf = (source: TorrentSource) =>
+  (source.kind === 'magnet' ? source.magnet : source.metainfo).warnings;
+
+async function start(
+  { context, flags, folder, node }: Session,
+  source: TorrentSource,
+  resume: string,
+): Promise<Download> {
+  const torrent = await node.add({
+    ...(source.kind === 'magnet' ? { magnet: source.text } : { metainfo: source.metainfo }),
+    contentRoot: folder,
+    stateDirectory: resume,
+    mode: 'download',
+    select: flags.file && filterOf(flags.file),
+    overwrite: flags.overwrite ?? false,
+    trackers: flags.tracker ?? [],
+    peers: flags.peer ?? [],
+  });
+  return {
+    torrent,
+    resume,
+    problems: reporterFor(context, node, torrent, flags),
+    warnings: warningsOf(source),
+  };
+}
+
+/** A pattern may start with the torrent's name, as `skep torrent show` prints it, or below that name. */
+function filterOf(patterns: readonly string[]): FileFilter {
+  const matches = matcherOf(patterns);
+  const matchesWithName = matcherOf(patterns.filter((pattern) => pattern.includes('/')));
+  return (path) => matches(path.slice(path.indexOf('/') + 1)) || matchesWithName(path);
+}
+
+/** Resolves with the result once all content is on disk and verified. */
+async function finish(session: Session, download: Download) {
+  const { context, folder } = session;
+  const { torrent, warnings } = download;
+  const startedMs = context.host.clock.now();
+  const status = await waitForContent(session, download).catch(async (error) => {
+    await torrent.stop();
+    throw error;
+  });
+  const later = torrent.info!.warnings.filter((warning) => !warnings.includes(warning));
+  later.push(...(await modeWarnings(context.host, folder, torrent)));
+  for (const warning of later) session.board.print(`skep: ${printable(warning)}`);
+  return {
+    infoHash: status.infoHash,
+    name: status.name,
+    path: join(folder, torrent.info!.name),
+    bytes: status.bytes.total,
+    skippedBytes: sizeOf(torrent.info!) - status.bytes.total,
+    downloadedBytes: status.downloadedBytes,
+    downloadedBytesThisRun: status.downloadedBytesThisRun,
+    wastedBytes: status.wastedBytes,
+    corruptBytes: status.corruptBytes,
+    seconds: (context.host.clock.now() - startedMs) / 1000,
+    verified: true,
+    trackers: status.trackers,
+    webSeeds: status.webSeeds,
+    warnings: [...warnings, ...later],
+  };
+}
+
+function announce({ output }: Context, result: Awaited<ReturnType<typeof finish>>) {
+  const { path, bytes, skippedBytes, downloadedBytesThisRun, seconds } = result;
+  const size = formatBytes(bytes);
+  const rate = formatRate(downloadedBytesThisRun / Math.max(seconds, 0.001));
+  const skipped = skippedBytes === 0 ? '' : `; ${formatBytes(skippedBytes)} not selected`;
+  output.line(
+    downloadedBytesThisRun === 0
+      ? `${printable(path)}: already complete, ${size} verified${skipped}`
+      : `${printable(path)}: ${size} verified after ${formatDuration(seconds * 1000)} (${rate})${skipped}`,
+  );
+  return result;
+}
+
+function failed({ output }: Context, { torrent }: Download, error: unknown) {
+  const { infoHash, name } = torrent.status();
+  const { code, message, exitCode } = describeFailure(error);
+  output.note(`skep: ${printable(name ?? infoHash)}: ${message}`);
+  return { infoHash, name, verified: false, error: { code, message }, exitCode };
 }
 
 /**
@@ -121,57 +230,43 @@ async function get(context: Context, text: string, flags: GetFlags): Promise<num
 async function modeWarnings(host: Host, folder: string, { info }: Torrent): Promise<string[]> {
   const paths: string[] = [];
   for (const { path, isExecutable } of info?.files ?? [])
-    if (isExecutable && !(await host.files.stat(join(folder, path)))?.isExecutable) paths.push(path);
+    if (isExecutable && (await host.files.stat(join(folder, path)))?.isExecutable === false) paths.push(path);
   if (paths.length === 0) return [];
   return [
     `These files are executable in the torrent, but not on disk: ${listed(paths)}. Use chmod +x to run them.`,
   ];
 }
 
-function noFolder(text: string): never {
-  // The user may have passed -o after an unquoted magnet link. The shell ends the command at the first '&'.
-  const hint = /^magnet:/i.test(text)
-    ? ' Put the magnet link in quotes, because the shell cuts it at "&".'
-    : '';
-  throw new CliError('usage', exitCodes.usage, `Choose a download folder with -o DIR.${hint}`);
+async function waitForContent(session: Session, download: Download): Promise<TorrentStatus> {
+  const { context, flags, board, rows } = session;
+  const { host, interrupts } = context;
+  const { torrent, problems } = download;
+  const giveUpAt = host.clock.now() + (flags.timeout ?? Number.POSITIVE_INFINITY) * 1000;
+  const end = torrent.waitFor(({ state }) => state === 'seeding').catch(() => undefined);
+  for (;;) {
+    const status = torrent.status();
+    const print = (line: string) =>
+      board.print(rows.size === 1 ? line : line.replace(': ', () => `: ${labelOf(status)}: `));
+    rows.set(download, { label: labelOf(status), fraction: status.progress, detail: detailOf(status) });
+    board.show([...rows.values()]);
+    problems.report(status, print);
+    if (status.state === 'seeding') {
+      problems.reportAtEnd(status, print);
+      return status;
+    }
+    if (status.error?.code === 'content-exists') throw contentExistsError(status.error.message);
+    if (status.error?.code === 'nothing-selected')
+      throw new CliError('usage', exitCodes.usage, `${status.error.message} ${someFilesOf(torrent)}`);
+    if (status.state === 'error') throw torrentFailure(status);
+    if (host.clock.now() > giveUpAt)
+      throw timeoutError(status, problems.describe(status), flags.timeout ?? 0);
+    await Promise.race([end, sleep(host.clock, everyMs, interrupts.signal)]);
+  }
 }
 
-/** Resolves when all content is on disk and verified. */
-async function download(
-  context: Context,
-  torrent: Torrent,
-  flags: GetFlags,
-  problems: ProblemReporter,
-): Promise<TorrentStatus> {
-  const { host, output, interrupts } = context;
-  const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
-  const giveUpAt =
-    flags.timeout === undefined ? Number.POSITIVE_INFINITY : host.clock.now() + flags.timeout * 1000;
-  const end = torrent.waitFor(({ state }) => state === 'seeding').catch(() => undefined);
-  try {
-    for (;;) {
-      const status = torrent.status();
-      board.show([
-        {
-          label: labelOf(status),
-          fraction: status.progress,
-          detail: detailOf(status),
-        },
-      ]);
-      problems.report(status, board.print);
-      if (status.state === 'seeding') {
-        problems.reportAtEnd(status, board.print);
-        return status;
-      }
-      if (status.error?.code === 'content-exists') throw contentExistsError(status.error.message);
-      if (status.state === 'error') throw torrentFailure(status);
-      if (host.clock.now() > giveUpAt)
-        throw timeoutError(status, problems.describe(status), flags.timeout ?? 0);
-      await Promise.race([end, sleep(host.clock, everyMs, interrupts.signal)]);
-    }
-  } finally {
-    board.settle();
-  }
+/** The user of a magnet link has no other way to see the files. */
+function someFilesOf({ info }: Torrent): string {
+  return `Its files are: ${listed(info!.files.filter(({ isPadding }) => !isPadding).map(({ path }) => path))}.`;
 }
 
 function contentExistsError(message: string): CliError {

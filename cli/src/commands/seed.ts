@@ -1,9 +1,8 @@
 import { basename, dirname } from 'node:path';
 import { type Node, type Torrent, TorrentError, type TorrentStatus } from '@skep/p2p-core';
-import { toHex } from '@skep/p2p-core/bytes';
 import { formatAddress, sleep } from '@skep/p2p-core/host';
 import { isOffline } from '@skep/p2p-core/host/node';
-import { formatMagnet, type Metainfo } from '@skep/p2p-core/metainfo';
+import { formatMagnet, type Metainfo, magnetOf, sizeOf } from '@skep/p2p-core/metainfo';
 import { Command } from 'commander';
 import { absolutePath } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
@@ -13,7 +12,7 @@ import { createBoard } from '../terminal/board.ts';
 import { countOf, formatBytes, formatRate, printable } from '../terminal/format.ts';
 import { aborted } from '../timing.ts';
 import { watchDisk } from './slow-disk.ts';
-import { createWithProgress } from './torrent.ts';
+import { createWithProgress, hashesOf, printInfoHashes } from './torrent.ts';
 import { bootstrapNodes, type NodeFlags, openNode, withNodeOptions } from './torrent-options.ts';
 import { ProblemReporter } from './torrent-problems.ts';
 import { noteWarnings, readTorrentFile } from './torrent-source.ts';
@@ -62,7 +61,7 @@ async function seed(context: Context, path: string, flags: SeedFlags): Promise<n
     });
     await showCheck(context, torrent);
     announceReady(context, metainfo, flags, node.listen);
-    return await showUntilEnd(context, torrent, reporterFor(context, node, torrent, flags));
+    return await showUntilEnd(context, [{ torrent, problems: reporterFor(context, node, torrent, flags) }]);
   } finally {
     await node.close();
     if (interrupts.signal.aborted && !output.json) output.note('Stopped.');
@@ -82,28 +81,30 @@ async function showCheck({ host, output, interrupts }: Context, torrent: Torrent
 
 function announceReady(
   { output }: Context,
-  { info, trackers, warnings }: Metainfo,
+  metainfo: Metainfo,
   flags: SeedFlags,
   listen: { readonly host: string; readonly port: number },
 ): void {
+  const { info, trackers, warnings } = metainfo;
+  const link = magnetOf(metainfo);
   const isReachable = listen.host !== '0.0.0.0' && listen.host !== '::';
   const announced = [...new Set([...trackers.flat(), ...(flags.tracker ?? [])])];
   const magnet = formatMagnet({
-    infoHash: info.infoHash,
-    displayName: info.name,
+    ...link,
+    webSeeds: link.webSeeds?.map(withoutPassword),
     trackers: announced.map(withoutPassword),
     peers: isReachable ? [listen] : [],
   });
   output.result({
-    infoHash: toHex(info.infoHash),
+    ...hashesOf(link),
     name: info.name,
-    lengthBytes: info.length,
+    lengthBytes: sizeOf(info),
     magnet,
     listen: formatAddress(listen),
     warnings,
   });
-  output.line(`seeding   ${printable(info.name)}, ${formatBytes(info.length)}`);
-  output.line(`infohash  ${toHex(info.infoHash)}`);
+  output.line(`seeding   ${printable(info.name)}, ${formatBytes(sizeOf(info))}`);
+  printInfoHashes(output, hashesOf(link));
   output.line(`magnet    ${magnet}`);
   output.line(`listening ${formatAddress(listen)}; press Ctrl-C to stop`);
   if (!flags.dht && !flags.lsd && announced.length === 0 && !isReachable)
@@ -140,47 +141,44 @@ function withoutPassword(tracker: string): string {
  */
 export async function showUntilEnd(
   { host, output, interrupts }: Context,
-  torrent: Torrent,
-  problems: ProblemReporter,
+  seeds: readonly { readonly torrent: Torrent; readonly problems: ProblemReporter }[],
 ): Promise<number> {
   const { signal } = interrupts;
   const isLive = output.progress.isTTY === true && !output.json;
   const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
-  let lastError: string | undefined;
-  let lastWarning: string | undefined;
-  const warn = ({ warning }: TorrentStatus): void => {
-    if (warning !== undefined && warning !== lastWarning) {
-      board.settle();
-      noteWarnings(output, [warning]);
-    }
-    lastWarning = warning;
+  const lastShown = new Map<Torrent, Pick<TorrentStatus, 'error' | 'warning'>>();
+  const noteChanges = (torrent: Torrent): TorrentStatus => {
+    const status = torrent.status();
+    const { error, warning } = lastShown.get(torrent) ?? {};
+    const notes = status.warning === undefined || status.warning === warning ? [] : [status.warning];
+    if (status.error?.message !== error?.message)
+      notes.push(status.error?.message ?? 'The content has been restored. Seeding all pieces again.');
+    if (notes.length > 0) board.settle();
+    noteWarnings(output, notes);
+    lastShown.set(torrent, status);
+    return status;
   };
   while (!signal.aborted) {
-    const status = torrent.status();
-    if (status.state === 'error') throw torrentFailure(status);
-    problems.report(status, board.print);
-    warn(status);
-    if (status.error?.message !== lastError) {
-      lastError = status.error?.message;
-      board.settle();
-      output.note(
-        `skep: ${printable(lastError ?? 'The content has been restored. Seeding all pieces again.')}`,
-      );
-    }
-    if (isLive) {
-      const { uploadBytesPerSecond, uploadedBytes, peers } = status;
+    const rows = seeds.map(({ torrent, problems }) => {
+      if (torrent.status().state === 'error') throw torrentFailure(torrent.status());
+      const status = noteChanges(torrent);
+      const { name, progress, uploadBytesPerSecond, uploadedBytes, peers } = status;
+      problems.report(status, board.print);
       const detail = `↑ ${formatRate(uploadBytesPerSecond)}  ${formatBytes(uploadedBytes)} total  ${countOf(peers.connected, 'peer')}`;
-      board.show([{ label: 'seeding', fraction: status.progress, detail }]);
-    }
+      return {
+        label: seeds.length === 1 ? 'seeding' : `seeding ${printable(name!)}`,
+        fraction: progress,
+        detail,
+      };
+    });
+    if (isLive) board.show(rows);
     await sleep(host.clock, everyMs, signal).catch(() => undefined);
   }
   board.settle();
   // Stopping checks the files once more, which can reveal a new error.
-  await torrent.stop();
-  warn(torrent.status());
-  const { error } = torrent.status();
-  if (error !== undefined && error.message !== lastError) output.note(`skep: ${printable(error.message)}`);
-  return error === undefined ? exitCodes.ok : exitCodes.failed;
+  await Promise.all(seeds.map(({ torrent }) => torrent.stop()));
+  const errors = seeds.flatMap(({ torrent }) => noteChanges(torrent).error ?? []);
+  return errors.length === 0 ? exitCodes.ok : exitCodes.failed;
 }
 
 export function torrentFailure({ error }: Pick<TorrentStatus, 'error'>): TorrentError {

@@ -74,6 +74,7 @@ export function serviceCommand(perform: Perform): Command {
             : seedboxChoice(context.env, {
                 ...settings,
                 pex: true,
+                webSeeds: true,
                 portMapping: false,
                 encryption: 'prefer',
                 transport: 'both',

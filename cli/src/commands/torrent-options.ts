@@ -27,6 +27,8 @@ export interface NodeFlags {
   readonly lsd: boolean;
   /** False with --no-pex. */
   readonly pex: boolean;
+  /** False with --no-web-seeds. */
+  readonly webSeeds: boolean;
   /** False with --no-port-mapping. */
   readonly portMapping: boolean;
   readonly encryption: EncryptionPolicy;
@@ -63,6 +65,7 @@ export function withNetworkOptions(command: Command): Command {
     .option('--no-dht', 'disable the DHT')
     .option('--no-lsd', 'disable peer discovery on the local network')
     .option('--no-pex', 'do not exchange addresses with peers')
+    .option('--no-web-seeds', 'do not download from the web servers that a torrent names')
     .option('--no-port-mapping', 'do not ask the router to forward the port (PCP, NAT-PMP, UPnP)')
     .addOption(
       new Option(
@@ -113,6 +116,7 @@ export async function openNode(
       dht: flags.dht && !isPrivate ? { bootstrap } : false,
       localDiscovery: flags.lsd && !isPrivate,
       peerExchange: flags.pex,
+      webSeeds: flags.webSeeds,
       portMapping: flags.portMapping,
       encryption: flags.encryption,
       transport: flags.transport,

@@ -8,6 +8,7 @@ function statusOf(
   trackers: TrackerStatus[] = [],
 ): TorrentStatus {
   return {
+    webSeeds: [],
     infoHash: '',
     name: undefined,
     state,

@@ -42,8 +42,11 @@ export function problemsOf(status: TorrentStatus, limits: SearchLimits, isStalle
   const isUseless = peers.connected > 0 && peers.useful === 0;
   const isStuck =
     state === 'downloading' && progress < 1 && (isStalled || isUseless || downloadBytesPerSecond === 0);
-  const problems = trackerProblems(trackers);
-  if (limits.isPrivate && trackers.length === 0 && peers.known === 0) {
+  const problems = [
+    ...trackerProblems(trackers),
+    ...(state === 'downloading' ? webSeedProblems(status) : []),
+  ];
+  if (limits.isPrivate && trackers.length + status.webSeeds.length + peers.known === 0) {
     const text = 'The torrent is private and has no tracker. Add one with --tracker, or a peer with --peer.';
     problems.push({ reason: 'private', text, isUrgent: false });
   } else if (isStuck && pieces.storing > 0) {
@@ -106,6 +109,16 @@ function trackerProblems(trackers: readonly TrackerStatus[]): Problem[] {
   const { length: hidden } = problems.splice(MAX_TRACKER_PROBLEMS);
   const text = `Not shown: ${countOf(hidden, 'more tracker message')}. \`skep get --json\` lists all.`;
   return hidden === 0 ? problems : [...problems, { reason: 'more-trackers', text, isUrgent: false }];
+}
+
+/** Shows the first failures, because a torrent may list hundreds of mirrors. */
+function webSeedProblems({ webSeeds }: TorrentStatus): Problem[] {
+  const failed = webSeeds.filter(({ state }) => state === 'failed').slice(0, MAX_TRACKER_PROBLEMS);
+  return failed.map(({ url, message }) => ({
+    reason: url,
+    text: printable(`${url}: ${message}`),
+    isUrgent: false,
+  }));
 }
 
 function peerProblem({ peers, trackers }: TorrentStatus, limits: SearchLimits): Problem {

@@ -32,19 +32,23 @@ export function noteWarnings(output: Output, warnings: readonly string[]): void 
 const maxTorrentBytes = 20_000_000;
 
 /**
- * Reads a .torrent file, magnet link or infohash. Rejects with `MetainfoError`, `HostError` or `CliError`.
+ * Reads a .torrent file or URL, magnet link or infohash. Rejects with `MetainfoError`, `HostError` or `CliError`.
  */
-export async function readTorrentSource(host: Host, text: string): Promise<TorrentSource> {
+export async function readTorrentSource(
+  host: Host,
+  text: string,
+  signal?: AbortSignal,
+): Promise<TorrentSource> {
   if (/^[0-9a-f]{40}$/i.test(text)) return readTorrentSource(host, `magnet:?xt=urn:btih:${text}`);
+  if (/^[0-9a-f]{64}$/i.test(text)) return readTorrentSource(host, `magnet:?xt=urn:btmh:1220${text}`);
   if (/^file:\/\//i.test(text) && URL.canParse(text)) return readTorrentSource(host, fileURLToPath(text));
   // Links are often pasted with spaces, quotes or brackets around them.
   if (/^[\s"'<]*magnet:/i.test(text)) return { kind: 'magnet', magnet: parseMagnet(text), text };
   if (/^https?:/i.test(text)) {
-    throw new CliError(
-      'usage',
-      exitCodes.usage,
-      'HTTP URLs are not supported. Download the .torrent file first, or use a magnet link.',
-    );
+    const { fetchTorrent } = await import('@skep/p2p-core/web');
+    const found = await fetchTorrent(host, text, signal);
+    if (typeof found === 'string') return readTorrentSource(host, found);
+    return { kind: 'metainfo', metainfo: parseMetainfo(host.compute, found) };
   }
   return { kind: 'metainfo', metainfo: await readTorrentFile(host, text) };
 }

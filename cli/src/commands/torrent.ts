@@ -1,15 +1,26 @@
 import { basename, dirname, join } from 'node:path';
 import { toHex } from '@skep/p2p-core/bytes';
 import { formatAddress, type Host, HostError } from '@skep/p2p-core/host';
-import { createMetainfo, encodeMetainfo, formatMagnet, type Metainfo } from '@skep/p2p-core/metainfo';
-import { Command } from 'commander';
-import { absolutePath, collected, parsePieceLength, parseTracker } from '../arguments.ts';
+import {
+  createMetainfo,
+  encodeMetainfo,
+  formatMagnet,
+  type Magnet,
+  type Metainfo,
+  magnetOf,
+  sizeOf,
+  type TorrentFormat,
+} from '@skep/p2p-core/metainfo';
+import { Command, Option } from 'commander';
+import { absolutePath, collected, parseHttpUrl, parsePieceLength, parseTracker } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
 import { realPath } from '../exact-names.ts';
 import { exitCodeHelp, exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 import { createBoard } from '../terminal/board.ts';
 import { formatBytes, printable } from '../terminal/format.ts';
+import type { Output } from '../terminal/output.ts';
+import { matcherOf } from './file-patterns.ts';
 import { watchDisk } from './slow-disk.ts';
 import { scrapeCommand } from './torrent-scrape.ts';
 import { noteWarnings, readTorrentSource } from './torrent-source.ts';
@@ -18,7 +29,13 @@ interface CreateFlags {
   readonly json?: boolean;
   readonly output?: string;
   readonly pieceLength?: number;
-  readonly tracker?: readonly string[];
+  readonly format?: TorrentFormat;
+  /** Tiers of trackers. */
+  readonly tracker?: readonly (readonly string[])[];
+  readonly webSeed?: readonly string[];
+  readonly source?: string;
+  readonly include?: readonly string[];
+  readonly exclude?: readonly string[];
   readonly private?: boolean;
   readonly comment?: string;
   readonly force?: boolean;
@@ -34,7 +51,20 @@ export function torrentCommand(perform: Perform): Command {
       'power of two from 16K to 16M (default: based on the content size)',
       parsePieceLength,
     )
-    .option('--tracker <url>', 'tracker to include; repeatable', collected(parseTracker))
+    .addOption(
+      new Option('--format <format>', 'v1 works with all clients; v2 uses SHA-256; hybrid has both (BEP 52)')
+        .choices(['v1', 'v2', 'hybrid'])
+        .default('v1'),
+    )
+    .option(
+      '--tracker <urls>',
+      'one tracker, or a tier of them with commas; repeatable',
+      collected(parseTier),
+    )
+    .option('--web-seed <url>', 'web server that has the content; repeatable', collected(parseWebSeed))
+    .option('--include <pattern>', "share only these files, such as '*.jpg'; repeatable", collected(String))
+    .option('--exclude <pattern>', 'leave out these files or folders; repeatable', collected(String))
+    .option('--source <text>', 'name that a private tracker requires; it changes the infohash')
     .option('--private', 'allow peer discovery only through the trackers (BEP 27)')
     .option('--comment <text>', 'comment to include')
     .option('--force', 'overwrite an existing output file')
@@ -45,7 +75,7 @@ export function torrentCommand(perform: Perform): Command {
     );
   const show = new Command('show')
     .description('Show the details of a .torrent file or magnet link')
-    .argument('<torrent>', '.torrent file or magnet link')
+    .argument('<torrent>', '.torrent file, its URL, or a magnet link')
     .option('--json', 'print the result as JSON')
     .addHelpText('after', exitCodeHelp)
     .action((text: string, flags: { json?: boolean }) =>
@@ -58,20 +88,35 @@ export function torrentCommand(perform: Perform): Command {
     .addCommand(scrapeCommand(perform));
 }
 
+const parseTier = (text: string): string[] => text.split(/,(?=\s*[a-z]+:\/\/)/i).map(parseTracker);
+
+/** A slash at the end is part of a web seed's meaning (BEP 19). */
+function parseWebSeed(text: string): string {
+  parseHttpUrl(text);
+  return text;
+}
+
+function selectorOf({ include, exclude }: CreateFlags) {
+  if (include === undefined && exclude === undefined) return undefined;
+  const [isIncluded, isExcluded] = [matcherOf(include ?? ['*']), matcherOf(exclude ?? [])];
+  return (path: string) => isIncluded(path) && !isExcluded(path);
+}
+
 /** Creates the metainfo, and shows a progress bar while hashing. */
 export async function createWithProgress(
   { host, output, interrupts }: Context,
   path: string,
-  flags: Pick<CreateFlags, 'pieceLength' | 'tracker' | 'private' | 'comment'> & {
-    readonly leaveOut?: string | undefined;
-  },
+  flags: CreateFlags & { readonly leaveOut?: string | undefined },
 ): Promise<Metainfo> {
   const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
   try {
     return await createMetainfo(host, path, {
       createdBy: 'Skep 0.1.0',
-      // One tier per tracker, so that clients try them in the user's order.
-      trackers: (flags.tracker ?? []).map((url) => [url]),
+      trackers: flags.tracker ?? [],
+      format: flags.format,
+      webSeeds: flags.webSeed,
+      source: flags.source,
+      select: selectorOf(flags),
       signal: interrupts.signal,
       onProgress: (done, total) =>
         board.show([
@@ -110,7 +155,7 @@ async function createTorrent(context: Context, path: string, flags: CreateFlags)
   noteWarnings(output, summary.warnings);
   output.result({ file, ...summary });
   output.line(printable(file));
-  output.line(`infohash  ${summary.infoHash}`);
+  printInfoHashes(output, summary);
   output.line(`magnet    ${summary.magnet}`);
   return undefined;
 }
@@ -182,22 +227,26 @@ function warnIfInside(file: string | undefined): string[] {
   ];
 }
 
-async function showTorrent({ host, output }: Context, text: string): Promise<undefined> {
-  const source = await readTorrentSource(host, text);
+async function showTorrent({ host, output, interrupts }: Context, text: string): Promise<undefined> {
+  const source = await readTorrentSource(host, text, interrupts.signal);
   if (source.kind === 'magnet') {
-    const { infoHash, displayName, trackers, peers, warnings } = source.magnet;
+    const { displayName, trackers, webSeeds = [], selection, peers, warnings } = source.magnet;
+    const hashes = hashesOf(source.magnet);
     noteWarnings(output, warnings);
     output.result({
       kind: 'magnet',
-      infoHash: toHex(infoHash),
+      ...hashes,
       name: displayName,
       trackers,
+      webSeeds,
+      selection,
       peers,
       warnings,
     });
     output.line(`magnet    ${displayName ? printable(displayName) : '(no name)'}`);
-    output.line(`infohash  ${toHex(infoHash)}`);
+    printInfoHashes(output, hashes);
     for (const tracker of trackers) output.line(`tracker   ${printable(tracker)}`);
+    for (const url of webSeeds) output.line(`web seed  ${printable(url)}`);
     for (const peer of peers) output.line(`peer      ${formatAddress(peer)}`);
     return undefined;
   }
@@ -208,11 +257,13 @@ async function showTorrent({ host, output }: Context, text: string): Promise<und
   noteWarnings(output, metainfo.warnings);
   output.result({ kind: 'torrent', ...summary, files, links: info.links });
   output.line(`torrent   ${printable(info.name)}${info.private ? ' (private)' : ''}`);
-  output.line(`infohash  ${summary.infoHash}`);
+  output.line(`format    ${info.format}`);
+  printInfoHashes(output, summary);
   output.line(
-    `size      ${formatBytes(info.length)}, ${info.pieceCount} pieces of ${formatBytes(info.pieceLength)}`,
+    `size      ${formatBytes(summary.lengthBytes)}, ${info.pieceCount} pieces of ${formatBytes(info.pieceLength)}`,
   );
   for (const tier of metainfo.trackers) output.line(`trackers  ${printable(tier.join(', '))}`);
+  for (const url of summary.webSeeds) output.line(`web seed  ${printable(url)}`);
   for (const node of metainfo.nodes) output.line(`node      ${printable(node.host)}:${node.port}`);
   if (metainfo.comment !== undefined) output.line(`comment   ${printable(metainfo.comment)}`);
   if (metainfo.createdBy !== undefined) output.line(`made by   ${printable(metainfo.createdBy)}`);
@@ -225,26 +276,36 @@ async function showTorrent({ host, output }: Context, text: string): Promise<und
   return undefined;
 }
 
-function summaryOf({ info, trackers, nodes, comment, createdBy, createdAtMs, warnings }: Metainfo) {
+/** `infoHash` has the 20 bytes that peers use, also for a v2 torrent. */
+export const hashesOf = ({ infoHash, infoHashV2 }: Pick<Magnet, 'infoHash' | 'infoHashV2'>) => ({
+  infoHash: toHex(infoHash),
+  infoHashV2: infoHashV2 && toHex(infoHashV2),
+});
+
+export function printInfoHashes(output: Output, { infoHash, infoHashV2 }: ReturnType<typeof hashesOf>): void {
+  if (!infoHashV2?.startsWith(infoHash)) output.line(`infohash  ${infoHash}`);
+  if (infoHashV2 !== undefined) output.line(`v2 hash   ${infoHashV2}`);
+}
+
+function summaryOf(metainfo: Metainfo) {
+  const { info, trackers, webSeeds = [], nodes, comment, createdBy, createdAtMs, warnings } = metainfo;
+  const magnet = magnetOf(metainfo);
   return {
-    infoHash: toHex(info.infoHash),
+    ...hashesOf(magnet),
+    format: info.format,
     name: info.name,
-    lengthBytes: info.length,
+    lengthBytes: sizeOf(info),
     pieceLengthBytes: info.pieceLength,
     pieces: info.pieceCount,
     private: info.private,
     trackers,
+    webSeeds,
     nodes,
     comment,
     createdBy,
     createdAtMs,
     warnings,
-    magnet: formatMagnet({
-      infoHash: info.infoHash,
-      displayName: info.name,
-      trackers: trackers.flat(),
-      peers: [],
-    }),
+    magnet: formatMagnet(magnet),
   };
 }
 

@@ -17,6 +17,7 @@ const Network = z.object({
   dht: z.union([z.literal(false), z.object({ bootstrap: z.array(HostAndPort) })]),
   localDiscovery: z.boolean(),
   peerExchange: z.boolean().default(true),
+  webSeeds: z.boolean().default(false),
   portMapping: z.boolean().default(false),
   encryption: z.enum(['prefer', 'require', 'off']).default('prefer'),
   transport: z.enum(['both', 'tcp', 'utp']).default('both'),

@@ -1,7 +1,7 @@
 /** Reads a torrent's files for other uses than BitTorrent. Every piece is verified as it is read. */
 import { equalBytes } from '@skep/p2p-core/bytes';
-import { DIGEST_BYTES, type Host, HostError } from '@skep/p2p-core/host';
-import { pieceLengthAt, type TorrentInfo } from '@skep/p2p-core/metainfo';
+import { type Host, HostError } from '@skep/p2p-core/host';
+import { digestOfPiece, pieceHashAt, type TorrentInfo } from '@skep/p2p-core/metainfo';
 
 export interface StoredContent {
   readonly contentRoot: string;
@@ -10,7 +10,7 @@ export interface StoredContent {
 
 /** Yields the bytes of the file with this index. Throws HostError if they are missing or have changed. */
 async function* readVerified(host: Host, { contentRoot, info }: StoredContent, index: number) {
-  const { files, pieceLength, pieceHashes } = info;
+  const { files, pieceLength } = info;
   let offset = files.slice(0, index).reduce((sum, file) => sum + file.length, 0);
   const end = offset + files[index]!.length;
   const content = await host.payload.openContent({ root: contentRoot, files, readOnly: true });
@@ -18,9 +18,9 @@ async function* readVerified(host: Host, { contentRoot, info }: StoredContent, i
     while (offset < end) {
       const piece = Math.floor(offset / pieceLength);
       const start = piece * pieceLength;
-      const bytes = await content.read(start, pieceLengthAt(info, piece));
-      const digest = pieceHashes.subarray(piece * DIGEST_BYTES.sha1, (piece + 1) * DIGEST_BYTES.sha1);
-      if (!equalBytes(host.compute.hash('sha1', bytes), digest))
+      const { algorithm, digest, length } = pieceHashAt(info, piece);
+      const bytes = await content.read(start, length);
+      if (!equalBytes(digestOfPiece(host.compute, algorithm, bytes), digest))
         throw new HostError('damaged', `${files[index]!.path} differs from the torrent`);
       yield bytes.subarray(offset - start, end - start);
       offset = start + pieceLength;

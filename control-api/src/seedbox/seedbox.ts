@@ -43,6 +43,7 @@ export interface SeedboxOptions {
     | 'dht'
     | 'localDiscovery'
     | 'peerExchange'
+    | 'webSeeds'
     | 'portMapping'
     | 'encryption'
     | 'transport'
@@ -338,10 +339,10 @@ export class Seedbox {
   /** A stopped torrent needs its metadata to list its files. A running one has it in its resume state. */
   async #saveMetainfo(entry: Entry, { info }: Torrent): Promise<void> {
     if (entry.hasMetainfo || info === undefined) return;
-    const trackers = parseMagnet(entry.magnet).trackers.map((url) => [url]);
+    const { trackers, webSeeds } = parseMagnet(entry.magnet);
     await this.#host.files.writeAtomic(
       this.#metainfoPath(entry.infoHash),
-      encodeMetainfo({ info, trackers, nodes: [] }),
+      encodeMetainfo({ info, trackers: trackers.map((url) => [url]), webSeeds, nodes: [] }),
     );
     entry.hasMetainfo = true;
   }

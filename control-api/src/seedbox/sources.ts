@@ -7,8 +7,10 @@ import {
   formatMagnet,
   type Metainfo,
   MetainfoError,
+  magnetOf,
   parseMagnet,
   parseMetainfo,
+  sizeOf,
 } from '@skep/p2p-core/metainfo';
 import { ProblemError } from '../problems.ts';
 
@@ -69,10 +71,10 @@ export async function resolveContent(
   return { ...describeTorrent(metainfo), metainfo, contentRoot: path.slice(0, path.lastIndexOf('/')) || '/' };
 }
 
-export function describeTorrent({ info, trackers }: Metainfo) {
-  const { infoHash, name } = info;
-  const magnet = formatMagnet({ infoHash, displayName: name, trackers: trackers.flat(), peers: [] });
-  return { infoHash: toHex(infoHash), name, magnet, lengthBytes: info.length };
+export function describeTorrent(metainfo: Metainfo) {
+  const { infoHash, name } = metainfo.info;
+  const magnet = formatMagnet(magnetOf(metainfo));
+  return { infoHash: toHex(infoHash), name, magnet, lengthBytes: sizeOf(metainfo.info) };
 }
 
 export function readMetainfo(host: Host, bytes: Uint8Array): Metainfo {

@@ -1,9 +1,8 @@
 /** Checks a client's files against the piece hashes, so that no result depends on what the client claims. */
 import { equalBytes, toHex } from '@skep/p2p-core/bytes';
 import { type Content, type Host, HostError } from '@skep/p2p-core/host';
-import { createMetainfo, type TorrentInfo } from '@skep/p2p-core/metainfo';
+import { createMetainfo, pieceHashAt, type TorrentInfo } from '@skep/p2p-core/metainfo';
 
-const hashBytes = 20;
 const batchSize = 4;
 
 /** Checks a scratch file, so that the Host's hashing threads do not start during a timed download. */
@@ -48,14 +47,13 @@ export class DiskCheck {
   }
 
   async #verify(content: Content, piece: number): Promise<boolean> {
-    const { pieceLength, pieceHashes, length } = this.#info;
-    const bytes = Math.min(pieceLength, length - piece * pieceLength);
-    const hash = await content.hashRange(piece * pieceLength, bytes, 'sha1').catch((error) => {
+    const { algorithm, digest, length } = pieceHashAt(this.#info, piece);
+    const hash = await content.hashRange(piece * this.#info.pieceLength, length, algorithm).catch((error) => {
       if (error instanceof HostError && error.code === 'not-found') return new Uint8Array();
       throw error;
     });
-    const matches = equalBytes(hash, pieceHashes.subarray(piece * hashBytes, (piece + 1) * hashBytes));
-    if (matches) this.verifiedBytes += bytes;
+    const matches = equalBytes(hash, digest);
+    if (matches) this.verifiedBytes += length;
     return matches;
   }
 

@@ -24,6 +24,9 @@ function start(host: Host, tiers: string[][], onPeers: (peers: readonly Address[
   return trackerSource(host, tiers).start({
     infoHash: new Uint8Array(20),
     peerId: new Uint8Array(20),
+    downloading: () => undefined,
+    welcome: () => 'unused',
+    isBanned: () => false,
     listenPort: 1,
     onPeers,
     totals: () => ({ uploadedBytes: 0, downloadedBytes: 0, leftBytes: 1 }),

@@ -1,5 +1,3 @@
-import type { Uplink } from './uplink.ts';
-
 /**
  * The Host interface provides time, randomness, networking and storage.
  *
@@ -14,6 +12,12 @@ import type { Uplink } from './uplink.ts';
  * - Operations fail with a HostError. "Rejects with `not-found`" refers to its `code`.
  * - Times are in milliseconds, sizes in bytes and rates in bytes per second.
  */
+import type { PieceAlgorithm } from './merkle.ts';
+import type { Databases } from './sql.ts';
+import type { Uplink } from './uplink.ts';
+
+export type { Database, Databases, SqlRow, SqlStatement, SqlValue } from './sql.ts';
+
 export interface Host {
   readonly clock: Clock;
   readonly random: Random;
@@ -356,28 +360,6 @@ export interface FileStat {
   readonly hidesWrites?: true;
 }
 
-// ---------------------------------------------------------------- databases
-
-/** SQLite with FTS5. Statements must use neither `random()` nor the time, so that simulated runs repeat. */
-export interface Databases {
-  /** Opens or creates a database and its parent directories. Rejects with `locked` or `damaged`. */
-  open(path: string): Promise<Database>;
-}
-
-export interface Database {
-  /** Runs a query on the main thread. It sees only writes that have reached the disk. Throws `io` or `damaged`. */
-  read(sql: string, ...values: SqlValue[]): readonly SqlRow[];
-  /** Runs all statements or none. Once resolved, they survive power loss. Rejects with `disk-full` or `io`. */
-  write(statements: readonly SqlStatement[]): Promise<void>;
-  /** Later calls fail with `closed`. Writes that are still pending may fail too. */
-  close(): void;
-}
-
-export type SqlValue = null | number | string | Uint8Array;
-export type SqlRow = Readonly<Record<string, SqlValue>>;
-/** One statement, followed by the values of its `?` parameters. */
-export type SqlStatement = readonly [sql: string, ...values: SqlValue[]];
-
 // ---------------------------------------------------------------- payload
 
 /** The data path. The Host moves payload bytes; protocol code refers to them only by offset and length. */
@@ -388,7 +370,7 @@ export interface Payload {
   allocatePiece(length: number): PieceBuffer;
   /**
    * Copies `bytes`, which must fit, into a piece. A released piece discards them.
-   * Only for `withTransport`: protocol code uses `receivePayload`.
+   * For transports and padding. Protocol code receives payload with `receivePayload`.
    */
   fillPiece(piece: PieceBuffer, offset: number, bytes: Uint8Array): void;
 }
@@ -438,7 +420,7 @@ export interface Content {
   storePiece(
     piece: PieceBuffer,
     offset: number,
-    algorithm: HashAlgorithm,
+    algorithm: PieceAlgorithm,
     digest: Uint8Array,
   ): Promise<'stored' | 'corrupt'>;
   /** Reads into a new array; protocol code uses `sendBlocks`. May reject with `closed` after an abort. */
@@ -459,7 +441,7 @@ export interface Content {
   hashRange(
     offset: number,
     length: number,
-    algorithm: HashAlgorithm,
+    algorithm: PieceAlgorithm,
     source?: 'memory' | 'disk',
   ): Promise<Uint8Array>;
   /**

@@ -2,12 +2,15 @@
  * Creates a torrent from a file or folder. The same files and options always produce the same torrent.
  */
 
-import { encodeFileName } from '../bytes.ts';
+import { concatBytes, encodeFileName } from '../bytes.ts';
 import { forEachLimit } from '../host/for-each-limit.ts';
-import { type ContentLayout, type Host, HostError } from '../host/host.ts';
+import { type ContentFile, type Host, HostError } from '../host/host.ts';
 import { ceilLog2 } from '../host/math.ts';
+import { LEAF_BYTES, type PieceAlgorithm } from '../host/merkle.ts';
 import { type EncodableValue, encodeBencode } from '../wire/bencode.ts';
+import { fileTreeOf, inTreeOrder } from './create-v2.ts';
 import { MetainfoError } from './errors.ts';
+import { keyOfBytes } from './file-tree.ts';
 import {
   changed,
   FILE_CONCURRENCY,
@@ -15,8 +18,9 @@ import {
   listFolder,
   type SourceFile,
 } from './folder-listing.ts';
-import { MAX_PIECE_LENGTH, parseInfo } from './info.ts';
+import { MAX_PIECE_LENGTH, parseInfo, type TorrentFormat } from './info.ts';
 import type { Metainfo } from './metainfo.ts';
+import { pieceHeight, treeOfLayer, withPieceLayers } from './piece-hashes.ts';
 import { safeComponent, safePaths } from './safe-paths.ts';
 
 export interface CreateOptions {
@@ -24,6 +28,13 @@ export interface CreateOptions {
   readonly name?: string;
   /** A power of two up to 256 MiB. Defaults to the result of `choosePieceLength`. */
   readonly pieceLength?: number;
+  /** Only v1 works with every client. @default 'v1' */
+  readonly format?: TorrentFormat | undefined;
+  readonly webSeeds?: readonly string[] | undefined;
+  /** Any text, which gives the torrent its own infohash. Private trackers often require their name here. */
+  readonly source?: string | undefined;
+  /** Chooses a folder's files and links. `path` is relative to the folder. @default all */
+  readonly select?: ((path: string) => boolean) | undefined;
   readonly trackers?: Metainfo['trackers'];
   readonly nodes?: Metainfo['nodes'];
   readonly private?: boolean;
@@ -46,10 +57,14 @@ interface Source extends FolderListing {
   readonly length: number;
 }
 
+/** A file, link or padding, with its fields in the info dictionary. */
+interface Entry extends ContentFile {
+  readonly fields: Readonly<Record<string, EncodableValue | undefined>>;
+}
+
 const MIN_PIECE_LENGTH = 16 * 1024;
 const MAX_CHOSEN_PIECE_LENGTH = 16 * 1024 * 1024;
 const TARGET_MAX_PIECES = 2000;
-const HASH_LENGTH = 20;
 
 /**
  * Reads and hashes the file or folder at `path`. Keeps symbolic links that point inside the folder (BEP 47).
@@ -70,51 +85,84 @@ export async function createMetainfo(
   if (pieceLength < 1 || pieceLength > MAX_PIECE_LENGTH || 2 ** ceilLog2(pieceLength) !== pieceLength) {
     throw new MetainfoError('invalid', `The piece length must be a power of two up to ${MAX_PIECE_LENGTH}.`);
   }
-  let pieceHashes: Uint8Array;
-  try {
-    pieceHashes = await hashPieces(host, source, pieceLength, options);
-  } catch (error) {
-    // A deleted or truncated file causes a read error. Report it as `changed`, which is more helpful.
-    if (error instanceof HostError) await assertUnchanged(host, source);
-    throw error;
-  }
+  const { format = 'v1' } = options;
+  if (format !== 'v1' && pieceLength < LEAF_BYTES)
+    throw new MetainfoError(
+      'invalid',
+      `The pieces of a ${format} torrent must have at least ${LEAF_BYTES} bytes.`,
+    );
+  const entries = layOut(source, format, pieceLength);
+  const hashes = await hashContent(host, source, { entries, format, pieceLength }, options).catch(
+    async (error) => {
+      // A deleted or truncated file causes a read error. Report it as `changed`, which is more helpful.
+      if (error instanceof HostError) await assertUnchanged(host, source);
+      throw error;
+    },
+  );
   await assertUnchanged(host, source);
 
+  const layers = new Map<string, Uint8Array>();
+  const leafOf = (entry: Entry) => {
+    const layer = hashes.layers.get(entry);
+    const root = layer && treeOfLayer(host.compute, layer, pieceLength).root;
+    if (root !== undefined) layers.set(keyOfBytes(root), layer!);
+    const names = source.isFolder ? encodePath(entry.path) : [encodeFileName(source.name)];
+    return { names, fields: { ...entry.fields, 'pieces root': root } };
+  };
+  const v1 = source.isFolder
+    ? { files: entries.map(({ path, fields }) => ({ ...fields, path: encodePath(path) })) }
+    : entries[0]!.fields;
+  const v2 = () => ({
+    'meta version': 2,
+    'file tree': fileTreeOf(entries.filter(({ isPadding }) => !isPadding).map(leafOf)),
+  });
   const infoBytes = encodeBencode({
-    attr: source.isFolder ? undefined : attributesOf(source.files[0]!),
+    ...(format === 'v2' ? {} : { ...v1, pieces: hashes.pieces }),
+    ...(format === 'v1' ? {} : v2()),
     name: encodeFileName(source.name),
     'piece length': pieceLength,
-    pieces: pieceHashes,
     private: options.private ? 1 : undefined,
-    length: source.isFolder ? undefined : source.length,
-    files: source.isFolder ? encodableFiles(source) : undefined,
+    source: options.source,
   });
-  const info = parseInfo(host.compute, infoBytes);
+  const info = withPieceLayers(host.compute, parseInfo(host.compute, infoBytes), layers);
+  const warnings = [...source.warnings, ...info.warnings];
+  if (source.isFolder && !info.files[0]!.path.includes('/'))
+    warnings.push(`A v2 torrent of one file has no folder. To seed it, use the path of ${info.name}.`);
   return {
     info,
     trackers: options.trackers?.filter((tier) => tier.length > 0) ?? [],
     nodes: options.nodes ?? [],
+    ...(options.webSeeds?.length ? { webSeeds: options.webSeeds } : {}),
     ...(options.comment === undefined ? {} : { comment: options.comment }),
     ...(options.createdBy === undefined ? {} : { createdBy: options.createdBy }),
     ...(options.createdAtMs === undefined ? {} : { createdAtMs: options.createdAtMs }),
-    warnings: [...source.warnings, ...info.warnings],
+    warnings,
   };
 }
 
-function encodableFiles({ files, links }: Source): EncodableValue[] {
-  return [
-    ...files.map((file) => ({
-      attr: attributesOf(file),
-      length: file.stat.sizeBytes,
-      path: encodePath(file.path),
-    })),
-    ...links.map(({ path, target }) => ({
-      attr: 'l',
-      length: 0,
-      path: encodePath(path),
-      'symlink path': target.includes('/') ? encodePath(target) : ['.'],
-    })),
+/** Lists the torrent's files in order. In v2 and hybrid torrents, padding fills the last piece of each. */
+function layOut({ files, links, name }: Source, format: TorrentFormat, pieceLength: number): Entry[] {
+  const entries: Entry[] = [
+    ...files.map((file) => {
+      const length = file.stat.sizeBytes;
+      return { path: file.path, length, fields: { attr: attributesOf(file), length } };
+    }),
+    ...links.map(({ path, target }) => {
+      const names = target.includes('/') ? encodePath(target) : ['.'];
+      return { path, length: 0, fields: { attr: 'l', length: 0, 'symlink path': names } };
+    }),
   ];
+  if (format === 'v1' || entries.length === 1) return entries;
+  return inTreeOrder(entries).flatMap((entry) => {
+    const length = (pieceLength - (entry.length % pieceLength)) % pieceLength;
+    const padding = {
+      path: `${name}/.pad/${length}`,
+      length,
+      isPadding: true,
+      fields: { attr: 'p', length },
+    };
+    return length === 0 ? [entry] : [entry, padding];
+  });
 }
 
 /** Drops the first component, which is the torrent's name. */
@@ -144,10 +192,17 @@ async function findSource(host: Host, path: string, options: CreateOptions): Pro
     throw new MetainfoError('not-found', `'${path}' is neither a file nor a folder.`);
   const isFolder = stat.kind === 'directory';
   const listing = isFolder
-    ? await listFolder(host, { folder: diskPath, name, leaveOut: options.leaveOut }, options.signal)
+    ? await listFolder(
+        host,
+        { folder: diskPath, name, leaveOut: options.leaveOut, select: options.select },
+        options.signal,
+      )
     : { files: [{ path: name, stat }], links: [], warnings: [] };
   const length = listing.files.reduce((sum, file) => sum + file.stat.sizeBytes, 0);
-  if (length === 0) throw new MetainfoError('empty', `${path} is empty. There is nothing to share.`);
+  if (length === 0) {
+    const what = isFolder && options.select ? `No selected file in ${path} has content` : `${path} is empty`;
+    throw new MetainfoError('empty', `${what}. There is nothing to share.`);
+  }
   const warnings = [...listing.warnings, ...warningsAboutNames(listing)];
   return { ...listing, warnings, name, diskPath, isFolder, length };
 }
@@ -169,33 +224,50 @@ function warningsAboutNames({ files, links }: FolderListing): string[] {
 
 // ---------------------------------------------------------------- hashing
 
-async function hashPieces(
+/** Returns the v1 piece hashes, and the v2 piece layer of each file that has content. */
+async function hashContent(
   host: Host,
   source: Source,
-  pieceLength: number,
+  { entries, format, pieceLength }: { entries: readonly Entry[]; format: TorrentFormat; pieceLength: number },
   { onProgress, signal }: CreateOptions,
-): Promise<Uint8Array> {
-  const { length } = source;
-  const pieceCount = Math.ceil(length / pieceLength);
-  const hashes = new Uint8Array(pieceCount * HASH_LENGTH);
-  const content = await host.payload.openContent({ ...layoutOf(source), readOnly: true });
-  let nextPiece = 0;
+): Promise<{ pieces: Uint8Array; layers: Map<Entry, Uint8Array> }> {
+  const jobs: { offset: number; length: number; algorithm: PieceAlgorithm; digest?: Uint8Array }[] = [];
+  const addJobs = (start: number, total: number, algorithm: PieceAlgorithm) => {
+    const first = jobs.length;
+    for (let at = 0; at < total; at += pieceLength)
+      jobs.push({ offset: start + at, length: Math.min(pieceLength, total - at), algorithm });
+    return jobs.slice(first);
+  };
+  const jobsByFile = new Map<Entry, typeof jobs>();
+  let end = 0;
+  for (const entry of entries) {
+    if (format !== 'v1' && !entry.isPadding && entry.length > 0)
+      jobsByFile.set(
+        entry,
+        addJobs(end, entry.length, { merkleHeight: pieceHeight(entry.length, pieceLength) }),
+      );
+    end += entry.length;
+  }
+  const v1Jobs = format === 'v2' ? [] : addJobs(0, end, 'sha1');
+  // Both hashes of a piece then need only one read from the disk.
+  jobs.sort((a, b) => a.offset - b.offset);
+  const totalBytes = jobs.reduce((sum, { length }) => sum + length, 0);
+  const content = await host.payload.openContent({ ...layoutOf(source, entries), readOnly: true });
+  let next = 0;
   let doneBytes = 0;
   let failed = false;
   const hashUntilDone = async () => {
-    while (nextPiece < pieceCount && !failed) {
+    while (next < jobs.length && !failed) {
       signal?.throwIfAborted();
-      const piece = nextPiece++;
-      const offset = piece * pieceLength;
-      const rangeLength = Math.min(pieceLength, length - offset);
+      const job = jobs[next++]!;
       try {
-        hashes.set(await content.hashRange(offset, rangeLength, 'sha1'), piece * HASH_LENGTH);
+        job.digest = await content.hashRange(job.offset, job.length, job.algorithm);
       } catch (error) {
         failed = true;
         throw error;
       }
-      doneBytes += rangeLength;
-      if (!failed) onProgress?.(doneBytes, length);
+      doneBytes += job.length;
+      if (!failed) onProgress?.(Math.round((doneBytes / totalBytes) * source.length), source.length);
     }
   };
   try {
@@ -205,20 +277,19 @@ async function hashPieces(
   } finally {
     await content.close();
   }
-  return hashes;
+  const join = (done: typeof jobs) => concatBytes(done.map(({ digest }) => digest!));
+  return { pieces: join(v1Jobs), layers: new Map([...jobsByFile].map(([file, done]) => [file, join(done)])) };
 }
 
 /** The Host needs paths relative to a root directory. For a single file, the root is its parent. */
-function layoutOf({ diskPath, name, isFolder, files }: Source): ContentLayout {
+function layoutOf({ diskPath, name, isFolder }: Source, entries: readonly Entry[]) {
   const slash = diskPath.lastIndexOf('/');
   const root = isFolder ? diskPath : slash < 0 ? '.' : diskPath.slice(0, slash) || '/';
-  return {
-    root,
-    files: files.map(({ path, stat }) => ({
-      path: isFolder ? path.slice(name.length + 1) : diskPath.slice(slash + 1),
-      length: stat.sizeBytes,
-    })),
-  };
+  const pathOf = (path: string) => (isFolder ? path.slice(name.length + 1) : diskPath.slice(slash + 1));
+  const files = entries
+    .filter(({ length }) => length > 0)
+    .map((entry) => ({ ...entry, path: pathOf(entry.path) }));
+  return { root, files };
 }
 
 /** If a file changed during hashing, the hashes may describe a mix of old and new data. */

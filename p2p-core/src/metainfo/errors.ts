@@ -6,7 +6,6 @@ export type MetainfoErrorCode =
   | 'not-a-torrent'
   | 'invalid'
   | 'too-large'
-  | 'v2-unsupported'
   | 'not-a-magnet'
   | 'not-found'
   | 'unsafe-name'
@@ -35,6 +34,3 @@ export function listed(names: readonly string[]): string {
   const more = names.length > MAX_LISTED ? ` and ${names.length - MAX_LISTED} more` : '';
   return shown.join(', ') + more;
 }
-
-/** The warning for a torrent or magnet link that has web seeds but no trackers. */
-export const WEB_SEEDS_ONLY = 'The torrent lists web seeds but no tracker. Skep cannot use web seeds yet.';

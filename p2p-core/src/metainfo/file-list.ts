@@ -35,6 +35,8 @@ export interface FileList {
   readonly name: string;
   readonly files: readonly TorrentFile[];
   readonly links: readonly TorrentLink[];
+  /** Includes the links that were left out. */
+  readonly linkIndexes: readonly number[];
 }
 
 /** An item of `files`, before sanitizing. */
@@ -49,7 +51,7 @@ interface Entry {
 /** PATH_MAX on Linux. */
 const MAX_PATH_BYTES = 4096;
 /** Max total path components. Checking more would block the event loop for seconds. */
-const MAX_NAMES = 600_000;
+export const MAX_NAMES = 600_000;
 /** Limits on the sum of `nestingCost`. They allow 100,000 paths with seven levels and 200 characters. */
 const NESTING_BUDGET = { base: 10_000_000, perFile: 3_000, max: 150_000_000 };
 /** BitComet marks padding by this name, not by an attribute. */
@@ -67,7 +69,7 @@ function singleFile(info: BencodeDict, name: string): FileList {
   const path = safeComponent(name, 'linux');
   const isExecutable = attributesOf(info).includes('x');
   const file = { path, length: fileLengthOf(info, "'length'"), ...(isExecutable ? { isExecutable } : {}) };
-  return { name: path, files: [file], links: [] };
+  return { name: path, files: [file], links: [], linkIndexes: [] };
 }
 
 function severalFiles(entries: readonly Entry[], name: string, warnings: string[]): FileList {
@@ -103,7 +105,8 @@ function severalFiles(entries: readonly Entry[], name: string, warnings: string[
   );
   if (leftOut.length > 0)
     warnings.push(`Links whose target is not in the torrent were left out: ${listed(leftOut)}.`);
-  return { name: root, files, links };
+  const linkIndexes = entries.flatMap((entry, index) => (isLink(entry) && !isPadding(entry) ? [index] : []));
+  return { name: root, files, links, linkIndexes };
 }
 
 /** In BEP 47, targets are relative to the torrent's folder. libtorrent writes them relative to the link. */
@@ -158,7 +161,7 @@ function nestingCost(names: readonly string[]): number {
 }
 
 /** One letter for each attribute; empty if the field is missing or invalid. */
-function attributesOf(dict: BencodeDict): string {
+export function attributesOf(dict: BencodeDict): string {
   return fileNameOf(dict.get('attr')) ?? '';
 }
 

@@ -24,14 +24,18 @@ export interface FolderListing {
   readonly warnings: readonly string[];
 }
 
+/** See `CreateOptions`. */
+interface FolderChoice {
+  readonly folder: string;
+  readonly name: string;
+  readonly leaveOut?: string | undefined;
+  readonly select?: ((path: string) => boolean) | undefined;
+}
+
 /** Rejects with MetainfoError `changed` if an entry disappears during the listing. */
 export async function listFolder(
   host: Host,
-  {
-    folder,
-    name,
-    leaveOut,
-  }: { readonly folder: string; readonly name: string; readonly leaveOut?: string | undefined },
+  { folder, name, leaveOut, select }: FolderChoice,
   signal: AbortSignal | undefined,
 ): Promise<FolderListing> {
   const unreadable: string[] = [];
@@ -61,6 +65,7 @@ export async function listFolder(
   for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
     const { path, kind } = next;
     if (diskPathOf(path) === leaveOut) continue;
+    if (kind !== 'directory' && select?.(path.slice(name.length + 1)) === false) continue;
     if (kind === 'directory') {
       const entries = await unlessUnreadable(path, () => host.files.list(diskPathOf(path)));
       // Push in reverse, so that the stack pops the entries in order.

@@ -49,7 +49,7 @@ test.each<[string, string, RegExp]>([
   ['magnet:?xt=urn:btih:1234', 'not-a-magnet', /40 hex/],
   [`magnet:?xt=urn:btih:${HEX.slice(0, 39)}g`, 'not-a-magnet', /40 hex/],
   [`magnet:?xt=urn:btih:${BASE32.slice(0, 31)}1`, 'not-a-magnet', /base32/],
-  ['magnet:?xt=urn:btmh:1220caf1', 'v2-unsupported', /v2/],
+  ['magnet:?xt=urn:btmh:1220caf1', 'not-a-magnet', /v2 infohash/],
   [`magnet:?xt=urn:btih:${HEX}&dn=${'a'.repeat(70_000)}`, 'not-a-magnet', /longer/],
 ])('rejects %j', (text, code, message) => {
   let error: unknown;

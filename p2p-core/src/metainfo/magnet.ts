@@ -2,19 +2,27 @@
  * Magnet links (BEP 9) identify a torrent by its infohash and may list trackers and peers. They are untrusted
  * input, so the parser validates them and limits their size.
  */
-import { concatBytes, encodeFileName, fromHex, toHex } from '../bytes.ts';
+import { concatBytes, encodeFileName, equalBytes, fromHex, toHex } from '../bytes.ts';
 import { formatAddress, isHostName, parseAddress } from '../host/address.ts';
 import type { Address } from '../host/host.ts';
-import { listed, MetainfoError, WEB_SEEDS_ONLY } from './errors.ts';
-import { decodeTrackerUrl } from './tracker-url.ts';
+import { listed, MetainfoError } from './errors.ts';
+import { wireHashOf } from './info.ts';
+import type { Metainfo } from './metainfo.ts';
+import { decodeTrackerUrl, MAX_WEB_SEEDS } from './tracker-url.ts';
 
 export interface Magnet {
-  /** 20 bytes. */
+  /** 20 bytes: the v1 infohash, or the start of the v2 infohash if the link has no other. */
   readonly infoHash: Uint8Array;
+  /** 32 bytes (BEP 52). */
+  readonly infoHashV2?: Uint8Array | undefined;
   /** Name to show until the metadata arrives (`dn`). */
   readonly displayName?: string;
   /** Tracker URLs (`tr`) in their original order, without duplicates. */
   readonly trackers: readonly string[];
+  /** URLs of web seeds (`ws`, BEP 19). @default none */
+  readonly webSeeds?: readonly string[] | undefined;
+  /** Inclusive ranges of the files to download, numbered from 0 (`so`, BEP 53). @default all files */
+  readonly selection?: readonly (readonly [first: number, last: number])[] | undefined;
   /** Peers to connect to directly (`x.pe`). `host` may be a host name, which the caller must resolve. */
   readonly peers: readonly Address[];
   /** Warnings about ignored parts of the link. */
@@ -27,12 +35,14 @@ const MAX_PEERS = 200;
 const SCHEME = 'magnet:?';
 const V1_TOPIC = 'urn:btih:';
 const V2_TOPIC = 'urn:btmh:';
+/** The start of a multihash: SHA-256, 32 bytes. */
+const SHA256_PREFIX = '1220';
 /** Pairs of characters that may surround a pasted link. */
 const WRAPPINGS = ['""', "''", '<>'];
 
 /**
- * Parses a magnet link with a hex or base32 infohash. Ignores unknown parameters, and warns about invalid
- * ones. Throws MetainfoError if the text is not a magnet link with a v1 infohash.
+ * Parses a magnet link with a v1 infohash, a v2 infohash or both. Ignores unknown parameters, and warns about
+ * invalid ones. Throws MetainfoError if the text is not a magnet link with an infohash.
  */
 export function parseMagnet(text: string): Magnet {
   const link = unwrap(text.trim());
@@ -46,7 +56,8 @@ export function parseMagnet(text: string): Magnet {
   const peers = new Map<string, Address>();
   const ignored: string[] = [];
   const warnings: string[] = [];
-  let hasWebSeeds = false;
+  const webSeeds = new Set<string>();
+  const selection: [number, number][] = [];
   // A link copied from the source of a web page has '&amp;' between its parameters.
   for (const parameter of link.slice(SCHEME.length).split(/&(?:amp;)?/i)) {
     const equals = parameter.indexOf('=');
@@ -63,26 +74,28 @@ export function parseMagnet(text: string): Magnet {
     } else if (key === 'dn') {
       // Many programs encode spaces as '+', as HTML forms do.
       displayName ??= decodePercent(encoded.replaceAll('+', ' '));
-    } else if (key === 'tr') {
+    } else if (key === 'tr' || key === 'ws') {
+      const [urls, max] = key === 'tr' ? [trackers, MAX_TRACKERS] : [webSeeds, MAX_WEB_SEEDS];
       const url = decodeTrackerUrl(percentBytes(encoded));
       if (url === undefined || /%(?![0-9a-f]{2})/i.test(encoded)) ignored.push(parameter);
-      else if (url !== '' && trackers.size < MAX_TRACKERS) trackers.add(url);
-    } else if (key === 'ws' || key === 'as') {
-      hasWebSeeds = true;
+      else if (url !== '' && urls.size < max) urls.add(url);
     } else if (key === 'so') {
-      warnings.push('The magnet link selects only some files. Skep downloads all of them.');
+      const ranges = decodePercent(encoded).split(',').map(parseRange);
+      if (ranges.includes(undefined)) ignored.push(parameter);
+      selection.push(...ranges.filter((range) => range !== undefined));
     } else if (key === 'x.pe') {
       const peer = parsePeer(decodePercent(encoded).trim());
       if (peer === undefined) ignored.push(parameter);
       else if (peers.size < MAX_PEERS) peers.set(formatAddress(peer), peer);
     }
   }
-  const { infoHash, hasOthers } = findInfoHash(topics);
+  const { hasOthers, ...hashes } = findInfoHashes(topics);
   if (hasOthers) warnings.push('The magnet link lists several torrents. Skep uses the first.');
-  if (hasWebSeeds && trackers.size === 0) warnings.push(WEB_SEEDS_ONLY);
   if (ignored.length > 0) warnings.push(`Invalid parts of the magnet link were ignored: ${listed(ignored)}.`);
   return {
-    infoHash,
+    ...hashes,
+    ...(webSeeds.size === 0 ? {} : { webSeeds: [...webSeeds] }),
+    ...(selection.length === 0 ? {} : { selection }),
     ...(displayName === undefined ? {} : { displayName }),
     trackers: [...trackers],
     peers: [...peers.values()],
@@ -92,13 +105,41 @@ export function parseMagnet(text: string): Magnet {
 
 /** Inverse of `parseMagnet`. */
 export function formatMagnet(magnet: Omit<Magnet, 'warnings'>): string {
-  const parameters = [`xt=${V1_TOPIC}${toHex(magnet.infoHash)}`];
+  const { infoHash, infoHashV2, selection } = magnet;
+  const isV2Only = infoHashV2 !== undefined && equalBytes(wireHashOf(infoHashV2), infoHash);
+  const parameters = isV2Only ? [] : [`xt=${V1_TOPIC}${toHex(infoHash)}`];
+  if (infoHashV2 !== undefined) parameters.push(`xt=${V2_TOPIC}${SHA256_PREFIX}${toHex(infoHashV2)}`);
   if (magnet.displayName !== undefined) {
     parameters.push(`dn=${encodeValue(magnet.displayName.toWellFormed())}`);
   }
   for (const url of magnet.trackers) parameters.push(`tr=${encodeValue(url)}`);
   for (const peer of magnet.peers) parameters.push(`x.pe=${formatAddress(peer)}`);
+  for (const url of magnet.webSeeds ?? []) parameters.push(`ws=${encodeValue(url)}`);
+  if (selection !== undefined)
+    parameters.push(`so=${selection.map((range) => [...new Set(range)].join('-'))}`);
   return SCHEME + parameters.join('&');
+}
+
+/** Returns the parts of a torrent's magnet link, for `formatMagnet`. */
+export function magnetOf({
+  info,
+  trackers,
+  webSeeds,
+}: Pick<Metainfo, 'info' | 'trackers' | 'webSeeds'>): Omit<Magnet, 'warnings'> {
+  return {
+    infoHash: info.infoHash,
+    infoHashV2: info.v2?.infoHash,
+    displayName: info.name,
+    trackers: trackers.flat(),
+    // More would make the link too long to paste.
+    webSeeds: webSeeds?.slice(0, 10),
+    peers: [],
+  };
+}
+
+function parseRange(text: string): [number, number] | undefined {
+  const [, first, last = first] = /^(\d{1,9})(?:-(\d{1,9}))?$/.exec(text) ?? [];
+  return Number(first) <= Number(last) ? [Number(first), Number(last)] : undefined;
 }
 
 /** Also escapes apostrophes. They would end the single quotes that people put around a link in a shell. */
@@ -111,25 +152,24 @@ function unwrap(text: string): string {
   return isWrapped ? text.slice(1, -1).trim() : text;
 }
 
-/** Returns the first v1 infohash in the `xt` parameters, and whether there are more. */
-function findInfoHash(topics: readonly string[]): { infoHash: Uint8Array; hasOthers: boolean } {
-  const isOf = (scheme: string) => (topic: string) => topic.slice(0, scheme.length).toLowerCase() === scheme;
-  const candidates = topics.filter(isOf(V1_TOPIC)).map((topic) => topic.slice(V1_TOPIC.length));
-  const found = new Map<string, Uint8Array>();
-  for (const candidate of candidates) {
-    const infoHash = parseInfoHash(candidate);
-    if (infoHash !== undefined) found.set(toHex(infoHash), infoHash);
-  }
-  const [infoHash, another] = found.values();
-  if (infoHash !== undefined) return { infoHash, hasOthers: another !== undefined };
-  if (candidates.length > 0) throw notMagnet('its infohash must have 40 hexadecimal or 32 base32 characters');
-  if (topics.some(isOf(V2_TOPIC))) {
-    throw new MetainfoError(
-      'v2-unsupported',
-      'This magnet link is for a v2 torrent, which is not supported yet.',
-    );
-  }
+/** Returns the first infohash of each version in the `xt` parameters, and whether there are more. */
+function findInfoHashes(topics: readonly string[]) {
+  const find = (scheme: string, parse: (text: string) => Uint8Array | undefined) => {
+    const texts = topics.filter((topic) => topic.slice(0, scheme.length).toLowerCase() === scheme);
+    const hashes = texts.flatMap((topic) => parse(topic.slice(scheme.length)) ?? []);
+    return { isGiven: texts.length > 0, first: hashes[0], hasOthers: new Set(hashes.map(toHex)).size > 1 };
+  };
+  const [v1, v2] = [find(V1_TOPIC, parseInfoHash), find(V2_TOPIC, parseMultihash)];
+  const infoHash = v1.first ?? (v2.first && wireHashOf(v2.first));
+  if (infoHash !== undefined)
+    return { infoHash, ...(v2.first && { infoHashV2: v2.first }), hasOthers: v1.hasOthers || v2.hasOthers };
+  if (v1.isGiven) throw notMagnet('its infohash must have 40 hexadecimal or 32 base32 characters');
+  if (v2.isGiven) throw notMagnet(`its v2 infohash must be ${SHA256_PREFIX} and 64 hexadecimal characters`);
   throw notMagnet("it has no infohash ('xt=urn:btih:…')");
+}
+
+function parseMultihash(text: string): Uint8Array | undefined {
+  return text.length === 68 && text.startsWith(SHA256_PREFIX) ? fromHex(text.slice(4)) : undefined;
 }
 
 function parseInfoHash(text: string): Uint8Array | undefined {

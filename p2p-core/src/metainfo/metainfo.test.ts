@@ -90,8 +90,6 @@ describe('info dictionary', () => {
 
   test.each<[string, Fields, string]>([
     ['no pieces', { pieces: undefined }, 'invalid'],
-    ['v2 only', { pieces: undefined, 'meta version': 2, 'file tree': {} }, 'v2-unsupported'],
-    ['hybrid', { 'meta version': 2, 'file tree': {} }, 'accepted'],
     ['pieces not bytes', { pieces: [] }, 'invalid'],
     ['pieces of invalid length', { pieces: new Uint8Array(59) }, 'invalid'],
     ['too few hashes', { pieces: hashes(2) }, 'invalid'],
@@ -297,13 +295,12 @@ test.each([
 });
 
 test.each([
-  ['url-list', 'http://a/', undefined, 1],
-  ['url-list', '', undefined, 0],
+  ['url-list', 'http://a/', undefined, 0],
   ['httpseeds', ['http://a/'], undefined, 1],
-  ['url-list', 'http://a/', 'http://tracker/announce', 0],
-])('warns about web seeds only if there is no tracker: %s %j, tracker %s', (key, value, announce, count) => {
+  ['httpseeds', ['http://a/'], 'http://tracker/announce', 0],
+])('warns about BEP 17 only if there is no tracker: %s %j, tracker %s', (key, value, announce, count) => {
   const { warnings } = parseMetainfo(compute, torrent(single, { [key]: value, announce }));
-  expect(warnings.filter((warning) => warning.includes('web seeds'))).toHaveLength(count);
+  expect(warnings.filter((warning) => warning.includes('BEP 17'))).toHaveLength(count);
 });
 
 test('uses announce if announce-list contains no URL', () => {

@@ -1,5 +1,5 @@
 /**
- * Parses and encodes .torrent files (BEP 3, 5, 12). The infohash covers only the info dictionary, so its
+ * Parses and encodes .torrent files (BEP 3, 5, 12, 19, 52). The infohash covers only the info dictionary, so its
  * bytes are preserved in `TorrentInfo`. Anyone can change the other fields, such as trackers and DHT nodes.
  */
 import { concatBytes } from '../bytes.ts';
@@ -18,14 +18,17 @@ import {
   listOf,
   textOf,
 } from '../wire/bencode.ts';
-import { MetainfoError, WEB_SEEDS_ONLY } from './errors.ts';
+import { MetainfoError } from './errors.ts';
 import { parseInfo, type TorrentInfo } from './info.ts';
-import { decodeTrackerUrl } from './tracker-url.ts';
+import { pieceLayersOf, withPieceLayers } from './piece-hashes.ts';
+import { decodeTrackerUrl, MAX_WEB_SEEDS } from './tracker-url.ts';
 
 export interface Metainfo {
   readonly info: TorrentInfo;
   /** Tiers of tracker URLs in order of priority (BEP 12). No tier is empty. */
   readonly trackers: readonly (readonly string[])[];
+  /** URLs of web servers that have the content (BEP 19). @default none */
+  readonly webSeeds?: readonly string[];
   /** DHT bootstrap nodes (BEP 5). `host` may be a host name. */
   readonly nodes: readonly { readonly host: string; readonly port: number }[];
   readonly comment?: string;
@@ -35,7 +38,7 @@ export interface Metainfo {
   readonly warnings: readonly string[];
 }
 
-const MAX_TORRENT_BYTES = 10_000_000;
+export const MAX_TORRENT_BYTES = 10_000_000;
 /** Prefixes of files that users often mistake for torrents. */
 const MISTAKES: readonly (readonly [start: string, advice: string])[] = [
   ['<', 'It is a web page. Download the torrent again.'],
@@ -56,34 +59,32 @@ const DICTIONARY_START = 0x64;
 export function parseMetainfo(
   compute: Pick<Compute, 'hash'>,
   bytes: Uint8Array,
-  { maxFiles = Number.POSITIVE_INFINITY }: { readonly maxFiles?: number } = {},
+  limits: { readonly maxFiles?: number } = {},
 ): Metainfo {
   const decoded = decodeTorrent(bytes);
   const outer = dictOf(decoded.value)!;
-  if ((listOf(dictOf(outer.get('info'))?.get('files'))?.length ?? 0) > maxFiles)
-    throw new MetainfoError('too-large', `This torrent has more than ${maxFiles} files.`);
   const infoRange = decoded.ranges.get('info');
   if (infoRange === undefined || dictOf(outer.get('info')) === undefined) {
     throw new MetainfoError('not-a-torrent', "This is not a torrent: it has no 'info' dictionary.");
   }
-  const info = parseInfo(compute, bytes.slice(infoRange.start, infoRange.end));
+  const bare = parseInfo(compute, bytes.slice(infoRange.start, infoRange.end), limits);
+  const info = withPieceLayers(compute, bare, outer.get('piece layers'));
   const warnings: string[] = [];
   const trackers = readTrackers(outer, warnings);
   const nodes = readNodes(outer.get('nodes'), warnings);
   const comment = readText(outer, 'comment', warnings);
   const createdBy = readText(outer, 'created by', warnings);
   const createdAtMs = readCreationDate(outer, warnings);
-  const hasWebSeeds = ['url-list', 'httpseeds'].some((key) => {
-    const value = outer.get(key);
-    return (listOf(value)?.length ?? bytesOf(value)?.length ?? 0) > 0;
-  });
-  if (hasWebSeeds && trackers.length === 0) warnings.push(WEB_SEEDS_ONLY);
+  const webSeeds = readWebSeeds(outer.get('url-list'), warnings);
+  if (webSeeds.length + trackers.length === 0 && (listOf(outer.get('httpseeds'))?.length ?? 0) > 0)
+    warnings.push('The torrent has no tracker, and Skep cannot use its old kind of web seed (BEP 17).');
   const extraBytes = bytes.length - decoded.end;
   if (extraBytes > 0) warnings.push(`Other data follows the torrent and was ignored (bytes: ${extraBytes}).`);
   return {
     info,
     trackers,
     nodes,
+    ...(webSeeds.length === 0 ? {} : { webSeeds }),
     ...(comment === undefined ? {} : { comment }),
     ...(createdBy === undefined ? {} : { createdBy }),
     ...(createdAtMs === undefined ? {} : { createdAtMs }),
@@ -93,7 +94,7 @@ export function parseMetainfo(
 
 /** Encodes a .torrent file, with the original bytes of the info dictionary. */
 export function encodeMetainfo(metainfo: Omit<Metainfo, 'warnings'>): Uint8Array {
-  const { trackers, nodes, comment, createdBy, createdAtMs, info } = metainfo;
+  const { trackers, webSeeds, nodes, comment, createdBy, createdAtMs, info } = metainfo;
   const several = trackers.length > 1 || (trackers[0]?.length ?? 0) > 1;
   // BEP 3 requires sorted keys, so encode the keys before and after 'info' separately.
   const before = entriesOf({
@@ -105,6 +106,8 @@ export function encodeMetainfo(metainfo: Omit<Metainfo, 'warnings'>): Uint8Array
   });
   const after = entriesOf({
     nodes: nodes.length > 0 ? nodes.map(({ host, port }) => [host, port]) : undefined,
+    'piece layers': pieceLayersOf(info),
+    'url-list': webSeeds?.length ? webSeeds : undefined,
   });
   const ascii = (text: string) => new TextEncoder().encode(text);
   return concatBytes([ascii('d'), before, ascii('4:info'), info.infoBytes, after, ascii('e')]);
@@ -176,6 +179,14 @@ function readTrackers(outer: BencodeDict, warnings: string[]): string[][] {
     if (hasValidTier) break;
   }
   return tiers;
+}
+
+function readWebSeeds(value: BencodeValue | undefined, warnings: string[]): string[] {
+  const urls = new Set(asList(value).map((entry) => decodeTrackerUrl(bytesOf(entry))));
+  urls.delete('');
+  const valid = [...urls].filter((url): url is string => url?.includes('://') === true);
+  if (valid.length < urls.size) warnings.push(ignored('url-list'));
+  return valid.slice(0, MAX_WEB_SEEDS);
 }
 
 function asList(value: BencodeValue | undefined): readonly BencodeValue[] {

@@ -1,9 +1,12 @@
-/** Reads the tracker URLs of torrents and magnet links. */
+/** Reads the URLs of trackers and web seeds in torrents and magnet links. */
 import { decodeFileName, encodeFileName, toHex } from '../bytes.ts';
 import { parseUrl } from '../host/address.ts';
 
 /** Common web servers accept no longer request line. */
 const MAX_URL_BYTES = 8192;
+
+/** Linux distributions list hundreds of mirrors. */
+export const MAX_WEB_SEEDS = 1_000;
 
 /** Percent-encodes bytes that are not UTF-8. Returns undefined if that gives no URL, or if it is too long. */
 export function decodeTrackerUrl(bytes: Uint8Array | undefined): string | undefined {

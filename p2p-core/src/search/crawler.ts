@@ -222,7 +222,9 @@ function addNew(set: Set<string>, key: string): boolean {
 /** Anyone can announce the hash of arbitrary bytes, so a matching dictionary may still be invalid. */
 function parseValidInfo({ compute }: Host, bytes: Uint8Array): TorrentInfo | undefined {
   try {
-    return parseInfo(compute, bytes);
+    const info = parseInfo(compute, bytes);
+    // A row has no room for a v2 infohash.
+    return info.format === 'v2' ? undefined : info;
   } catch (error) {
     if (error instanceof MetainfoError) return undefined;
     throw error;

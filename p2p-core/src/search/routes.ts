@@ -100,6 +100,8 @@ function parsePublicInfo(host: Host, bytes: Uint8Array): TorrentInfo {
   try {
     const info = parseInfo(host.compute, bytes);
     if (info.private) throw new IndexError('private', 'Index nodes do not list private torrents.');
+    if (info.format === 'v2')
+      throw new IndexError('bad-message', 'Index nodes list no torrents that are only v2.');
     return info;
   } catch (error) {
     throw error instanceof MetainfoError ? new IndexError('bad-message', error.message) : error;

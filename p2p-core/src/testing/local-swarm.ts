@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { afterEach, beforeEach } from 'vitest';
 import type { Host } from '../host/host.ts';
 import { createNodeHost, type NodeHost } from '../host/node/index.ts';
-import { createMetainfo, type Metainfo } from '../metainfo/index.ts';
+import { type CreateOptions, createMetainfo, type Metainfo } from '../metainfo/index.ts';
 import { type AddOptions, createNode, type Node, type NodeOptions } from '../node.ts';
 
 export class LocalSwarm {
@@ -45,13 +45,14 @@ export class LocalSwarm {
     files: Record<string, number>,
     name = 'content',
     pieceLength = 64 * 1024,
+    options: CreateOptions = {},
   ): Promise<Metainfo> {
     for (const [path, length] of Object.entries(files)) {
       const target = join(this.scratch, 'seed', name, path);
       await mkdir(dirname(target), { recursive: true });
       await writeFile(target, randomBytes(length));
     }
-    return createMetainfo(this.makeHost(), join(this.scratch, 'seed', name), { pieceLength });
+    return createMetainfo(this.makeHost(), join(this.scratch, 'seed', name), { ...options, pieceLength });
   }
 
   /** Seeds content from `makeContent`. Resolves when the node is seeding. */
@@ -68,7 +69,7 @@ export const isDone = (status: { readonly state: string }) => status.state === '
 /** SHA-256 of every file of the torrent, read from disk. */
 export async function digests(metainfo: Metainfo, root: string): Promise<Record<string, string>> {
   const found: Record<string, string> = {};
-  for (const { path } of metainfo.info.files) {
+  for (const { path } of metainfo.info.files.filter(({ isPadding }) => !isPadding)) {
     const bytes = await readFile(join(root, path));
     found[path] = createHash('sha256').update(bytes).digest('hex');
   }

@@ -8,6 +8,8 @@ export interface ContentSize {
   readonly pieceLength: number;
   /** Total content length in bytes. */
   readonly length: number;
+  /** The bytes to request of each piece. @default the whole piece */
+  readonly dataLengths?: ArrayLike<number>;
 }
 
 export class BlockLayout {
@@ -21,8 +23,8 @@ export class BlockLayout {
   }
 
   pieceLength(index: number): number {
-    const { pieceCount, pieceLength, length } = this.#size;
-    return index === pieceCount - 1 ? length - index * pieceLength : pieceLength;
+    const { pieceCount, pieceLength, length, dataLengths } = this.#size;
+    return dataLengths?.[index] ?? (index === pieceCount - 1 ? length - index * pieceLength : pieceLength);
   }
 
   /** `index` is the piece index, and `block` is the block's position within that piece. */

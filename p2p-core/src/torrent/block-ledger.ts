@@ -31,7 +31,7 @@ export interface BlockLedgerComponents<Owner> {
   /** The ledger removes a piece from this order when it starts the piece, and puts abandoned pieces back. */
   readonly order: RarityOrder;
   readonly peers: ReadonlySet<PickerPeer<Owner>>;
-  readonly allocate: (length: number) => PieceBuffer;
+  readonly allocate: (length: number, index: number) => PieceBuffer;
 }
 
 export class BlockLedger<Owner> {
@@ -65,7 +65,7 @@ export class BlockLedger<Owner> {
     const piece: PartialPiece<Owner> = {
       index,
       length,
-      buffer: this.#parts.allocate(length),
+      buffer: this.#parts.allocate(length, index),
       states: new Uint8Array(blocks),
       requestCounts: new Uint8Array(blocks),
       freeCount: blocks,

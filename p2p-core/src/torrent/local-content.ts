@@ -1,13 +1,17 @@
 /** A torrent's local data: its metadata, its pieces on disk, and the resume state of earlier runs. */
 
-import { toHex } from '../bytes.ts';
+import { equalBytes, toHex } from '../bytes.ts';
 import { type Address, type FileLock, type Host, HostError } from '../host/host.ts';
-import { fitToDisk, parseInfo, pieceLengthAt, type TorrentInfo } from '../metainfo/index.ts';
+import { fitToDisk, parseInfo, sizeOf, type TorrentInfo } from '../metainfo/index.ts';
+import { wireHashOf } from '../metainfo/info.ts';
+import { missingLayers, pieceLayersOf, withPieceLayers } from '../metainfo/piece-hashes.ts';
+import { type BencodeValue, decodeBencode, encodeBencode } from '../wire/bencode.ts';
 import { openPieceStore } from './open-piece-store.ts';
 import type { PieceStore } from './piece-store.ts';
 import type { ContentChange, SnapshotExtras } from './piece-store-types.ts';
 import { limitRechecks } from './rechecks.ts';
-import { ResumeFiles } from './resume.ts';
+import { MAX_STATE_BYTES, ResumeFiles } from './resume.ts';
+import { partsFolderOf } from './selection.ts';
 import {
   contentExists,
   contentIncomplete,
@@ -32,6 +36,9 @@ export class LocalContent {
   readonly #options: TorrentOptions;
   readonly #resume: ResumeFiles | undefined;
   #info: TorrentInfo | undefined;
+  /** `#info` with the names that this disk can store. */
+  #fitted: TorrentInfo | undefined;
+  #sizeBytes: number | undefined;
   #store: PieceStore | undefined;
   readonly #locks = new Map<string, FileLock>();
   #warning: string | undefined;
@@ -48,7 +55,25 @@ export class LocalContent {
 
   /** Undefined until a magnet's metadata arrives. */
   get info(): TorrentInfo | undefined {
+    return this.#fitted ?? this.#info;
+  }
+
+  /** Like `info`, but with the torrent's own file names. */
+  get originalInfo(): TorrentInfo | undefined {
     return this.#info;
+  }
+
+  /** The torrent's names on the wire. A hybrid torrent has two, and the one that all clients know comes first. */
+  get infoHashes(): readonly Uint8Array[] {
+    const info = this.#info;
+    if (info === undefined) return [this.#options.infoHash];
+    return info.format === 'hybrid' ? [info.infoHash, wireHashOf(info.v2!.infoHash)] : [info.infoHash];
+  }
+
+  /** The size of all files without padding, selected or not. Undefined until the metadata is known. */
+  get sizeBytes(): number | undefined {
+    this.#sizeBytes ??= this.#info && sizeOf(this.#info);
+    return this.#sizeBytes;
   }
 
   /** Undefined until `open` has opened the files. */
@@ -71,19 +96,23 @@ export class LocalContent {
     return this.#checked.done / Math.max(1, this.#checked.total);
   }
 
-  get haveBytes(): number {
-    const info = this.#info;
-    const have = this.#store?.have;
-    if (info === undefined || have === undefined || have.count === 0) return 0;
-    const last = info.pieceCount - 1;
-    const shortfall = have.has(last) ? info.pieceLength - pieceLengthAt(info, last) : 0;
-    return have.count * info.pieceLength - shortfall;
+  /** Parses an info dictionary that matches the 20-byte infohash. Throws if it is invalid. */
+  setInfo(infoBytes: Uint8Array): void {
+    const info = parseInfo(this.#host.compute, infoBytes);
+    const { infoHash, infoHashV2 } = this.#options;
+    const names = [info.infoHash, ...(info.v2 ? [wireHashOf(info.v2.infoHash)] : [])];
+    const isOther = infoHashV2 !== undefined && !(info.v2 && equalBytes(infoHashV2, info.v2.infoHash));
+    if (isOther || !names.some((name) => equalBytes(name, infoHash)))
+      throw new TorrentError(
+        'wrong-infohash',
+        'The magnet link has a wrong infohash. Ask its author for a new link.',
+      );
+    this.#info = info;
   }
 
-  /** Parses an info dictionary whose hash is already verified. Throws if it is invalid. */
-  setInfo(infoBytes: Uint8Array): TorrentInfo {
-    this.#info = parseInfo(this.#host.compute, infoBytes);
-    return this.#info;
+  /** Adds a `piece layers` dictionary to `info`. Throws MetainfoError if a layer is wrong. */
+  addLayers(layers: BencodeValue): void {
+    this.#info = withPieceLayers(this.#host.compute, this.#info!, layers);
   }
 
   /**
@@ -107,10 +136,23 @@ export class LocalContent {
     }
   }
 
-  /** Loads the info dictionary from an earlier run, if one was saved. */
-  async loadInfo(): Promise<void> {
-    const infoBytes = await this.#resume?.loadInfo();
+  /** Loads missing metadata from an earlier run. Returns whether the metadata is complete now. */
+  async loadInfo(): Promise<boolean> {
+    const infoBytes = this.#info ? undefined : await this.#resume?.loadInfo();
     if (infoBytes !== undefined) this.setInfo(infoBytes);
+    if (this.#info === undefined || missingLayers(this.#info).length === 0) return this.#info !== undefined;
+    if (this.#options.mode === 'seed')
+      throw new TorrentError(
+        'no-piece-layers',
+        "The torrent lacks its 'piece layers', so Skep cannot check the files. Download it instead.",
+      );
+    const layers = await this.#resume?.loadLayers();
+    try {
+      if (layers !== undefined) this.addLayers(decodeBencode(layers, { maxBytes: MAX_STATE_BYTES }).value);
+    } catch {
+      // Peers can replace damaged layers.
+    }
+    return missingLayers(this.#info).length === 0;
   }
 
   async loadPeers(): Promise<readonly Address[]> {
@@ -123,14 +165,14 @@ export class LocalContent {
    * cancelled. Rejects with TorrentError if a seed is incomplete or foreign files exist, and with HostError
    * if the disk fails.
    */
-  async open(found: TorrentInfo, hooks: OpenHooks): Promise<PieceStore | undefined> {
-    const { contentRoot, mode, overwrite } = this.#options;
-    const info = await fitToDisk(this.#host, contentRoot, found);
-    this.#info = info;
+  async open(hooks: OpenHooks): Promise<PieceStore | undefined> {
+    const { contentRoot, mode, overwrite, select } = this.#options;
+    const info = await fitToDisk(this.#host, contentRoot, this.#info!);
+    this.#fitted = info;
     await this.lock(info.name);
     const { store, unverified, snapshot } = await openPieceStore(
       { host: this.#host, resume: this.#resume },
-      { info, contentRoot, readOnly: mode === 'seed', overwrite },
+      { info, contentRoot, readOnly: mode === 'seed', overwrite, select },
     );
     if (hooks.isCancelled()) {
       await store.close();
@@ -174,7 +216,7 @@ export class LocalContent {
       while (await hasChanged());
       if (isCancelled()) return;
       if (mode === 'seed') {
-        if (!store.have.isFull) throw contentIncomplete(store.incompleteFiles, store.have, contentRoot);
+        if (!store.have.isComplete) throw contentIncomplete(store.incompleteFiles, store.have, contentRoot);
         break;
       }
       const foreign = await store.foreignFiles();
@@ -183,6 +225,7 @@ export class LocalContent {
       await store.flushExisting();
       await store.createFiles(extras);
     } while (await hasChanged());
+    if (info.format === 'v2') await this.#resume?.saveLayers(encodeBencode(pieceLayersOf(info)!));
     await this.#resume?.saveInfo(info.infoBytes);
   }
 
@@ -195,7 +238,7 @@ export class LocalContent {
     const change = await store?.checkpoint(extras, options);
     // A link that cannot be checked must not stop the seed.
     const paths =
-      options.checkMissing && store?.have.isFull ? await store.pathsToRepair().catch(() => []) : [];
+      options.checkMissing && store?.have.isComplete ? await store.pathsToRepair().catch(() => []) : [];
     this.#warning = paths.length === 0 ? undefined : layoutWarning(paths);
     return change;
   }
@@ -206,8 +249,12 @@ export class LocalContent {
     this.#locks.clear();
   }
 
-  /** Deletes the resume state and keeps the content. */
+  /** Deletes the resume state and the part files of a selection. Keeps the content. */
   async forget(): Promise<void> {
+    const { contentRoot, mode } = this.#options;
+    // Without a store, another download may hold the lock and still need the parts.
+    if (mode === 'download' && this.#store !== undefined)
+      await this.#host.files.remove(`${contentRoot}/${partsFolderOf(this.#info!)}`);
     await this.#resume?.remove();
   }
 }

@@ -74,7 +74,7 @@ export interface PeerSession {
 export interface PeerConnectionOptions {
   /** Set only for outgoing connections. On an incoming connection, the peer chooses the torrent. */
   readonly infoHash?: Uint8Array;
-  /** Whether to accept incoming connections for this torrent. */
+  /** Whether the peer may name this infohash. A hybrid torrent has two, and a peer may answer with the other. */
   readonly isServed?: (infoHash: Uint8Array) => boolean;
   readonly peerId: Uint8Array;
   readonly supports: HandshakeFlags;
@@ -249,7 +249,10 @@ export class PeerConnection implements TcpHandler {
     if (asked === undefined && !this.#hasAnswered && view.length >= INFO_HASH_END)
       this.#answer(view.slice(INFO_HASH_END - 20, INFO_HASH_END));
     if (handshake === undefined) return false;
-    if (asked !== undefined && !equalBytes(asked, handshake.infoHash)) {
+    if (
+      asked !== undefined &&
+      !(this.#options.isServed?.(handshake.infoHash) ?? equalBytes(asked, handshake.infoHash))
+    ) {
       throw new WireError('bad-handshake', 'The peer responded with a different infohash.');
     }
     this.#cursor.offset = HANDSHAKE_LENGTH;

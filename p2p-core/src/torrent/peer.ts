@@ -12,6 +12,7 @@ import { DownloadState, type DownloadView, MAX_ALLOWED_FAST } from './download-s
 import { EarlyClaims } from './early-claims.ts';
 import type { ExtensionPeer } from './extensions/extension.ts';
 import type { ExtensionRouter } from './extensions/router.ts';
+import type { HashExchange } from './hashes/hash-exchange.ts';
 import type { PeerConnection, PeerSession, SessionMessage } from './peer-connection.ts';
 import type { Transfer } from './transfer.ts';
 import { UploadState, type UploadView } from './upload-state.ts';
@@ -20,6 +21,7 @@ import { UploadState, type UploadView } from './upload-state.ts';
 export interface PeerSwarm {
   readonly transfer: Transfer | undefined;
   readonly extensions: ExtensionRouter;
+  readonly hashes: HashExchange;
   /** Called when a peer sends `interested` or `not-interested`. */
   onInterest(): void;
   /** `peer.listenAddress` may have become known. */
@@ -238,6 +240,11 @@ export class Peer implements PeerSession, ChokerPeer, ExtensionPeer {
         if (message.port === 0 || this.#hasSentDhtPort) return;
         this.#hasSentDhtPort = true;
         this.#swarm.onDhtNode({ host: this.connection.remoteAddress.host, port: message.port });
+        return;
+      case 'hash-request':
+      case 'hashes':
+      case 'hash-reject':
+        this.#swarm.hashes.onMessage(this, message);
         return;
       case 'extended':
         if (message.id === 0) this.#onExtensionHandshake(message.payload);

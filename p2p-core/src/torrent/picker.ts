@@ -13,7 +13,7 @@
  */
 import type { PieceBuffer, Random } from '../host/host.ts';
 import type { Block } from '../wire/peer-messages.ts';
-import type { Bitfield } from './bitfield.ts';
+import { Bitfield } from './bitfield.ts';
 import { BlockLayout, type ContentSize } from './block-layout.ts';
 import { BlockLedger } from './block-ledger.ts';
 import {
@@ -40,6 +40,8 @@ const MAX_SUGGESTED = 64;
 export interface PickerOptions extends ContentSize {
   /** Max number of pieces in memory, including those being stored. At least 1. */
   readonly maxPieces: number;
+  /** The pieces to download. It must include those that we have. @default all */
+  readonly wanted?: Bitfield;
 }
 
 export class Picker<Owner> {
@@ -48,6 +50,7 @@ export class Picker<Owner> {
   readonly #budget: PieceBudget;
   readonly #layout: BlockLayout;
   readonly #have: Bitfield;
+  readonly #wanted: Bitfield;
   readonly #order: RarityOrder;
   readonly #peers = new Set<PickerPeer<Owner>>();
   readonly #ledger: BlockLedger<Owner>;
@@ -62,7 +65,7 @@ export class Picker<Owner> {
   constructor(
     components: {
       random: Random;
-      allocate: (length: number) => PieceBuffer;
+      allocate: (length: number, index: number) => PieceBuffer;
       budget: PieceBudget;
       have: Bitfield;
     },
@@ -73,6 +76,7 @@ export class Picker<Owner> {
     this.#pieceLength = options.pieceLength;
     this.#maxPieces = options.maxPieces;
     this.#have = have;
+    this.#wanted = options.wanted ?? Bitfield.full(options.pieceCount);
     this.#layout = new BlockLayout(options);
     this.#order = new RarityOrder(random, options.pieceCount);
     this.#ledger = new BlockLedger({
@@ -82,12 +86,16 @@ export class Picker<Owner> {
       allocate,
     });
     for (let index = 0; index < options.pieceCount; index++) {
-      if (!this.#have.has(index)) this.#order.insert(index);
+      if (this.#needs(index)) this.#order.insert(index);
     }
   }
 
   get isComplete(): boolean {
-    return this.#have.isFull;
+    return this.#have.count === this.#wanted.count;
+  }
+
+  #needs(index: number): boolean {
+    return !this.#have.has(index) && this.#wanted.has(index);
   }
 
   get bufferedBytes(): number {
@@ -123,7 +131,7 @@ export class Picker<Owner> {
     };
     this.#peers.add(peer);
     for (let index = 0; index < has.size; index++) {
-      if (this.#have.has(index) || !has.has(index)) continue;
+      if (!this.#needs(index) || !has.has(index)) continue;
       peer.interesting++;
     }
     // Seeds do not affect relative rarity, so they are not counted.
@@ -133,7 +141,7 @@ export class Picker<Owner> {
 
   peerHas(peer: PickerPeer<Owner>, index: number): void {
     if (!peer.has.set(index)) return;
-    if (!this.#have.has(index)) {
+    if (this.#needs(index)) {
       peer.interesting++;
       peer.exhaustedAt = -1;
     }
@@ -151,7 +159,7 @@ export class Picker<Owner> {
     } else if (!peer.has.isFull) {
       for (const index of peer.has) this.#order.decrement(index);
       peer.has.setAll();
-      peer.interesting = this.#have.size - this.#have.count;
+      peer.interesting = this.#wanted.count - this.#have.count;
       peer.exhaustedAt = -1;
     }
   }
@@ -213,7 +221,7 @@ export class Picker<Owner> {
 
   /** Records a `suggest` message (BEP 6). */
   suggested(peer: PickerPeer<Owner>, index: number): void {
-    if (!peer.has.has(index) || this.#have.has(index)) return;
+    if (!peer.has.has(index) || !this.#needs(index)) return;
     peer.suggested ??= new Set();
     if (peer.suggested.size < MAX_SUGGESTED) peer.suggested.add(index);
   }

@@ -1,9 +1,8 @@
 /** Verifies a torrent's pieces on disk. */
 import { equalBytes } from '../bytes.ts';
 import { type Content, type Host, HostError } from '../host/host.ts';
-import { pieceLengthAt, type TorrentInfo } from '../metainfo/index.ts';
+import { pieceHashAt, type TorrentInfo } from '../metainfo/index.ts';
 
-const HASH_LENGTH = 20;
 /** Typical costs of hashing from the disk itself. */
 const DISK_BYTES_PER_MS = 200e3;
 const DISK_MS_PER_FILE = 0.2;
@@ -32,11 +31,6 @@ export class PieceHasher {
   get diskMsPerPiece(): number {
     const { length, files, pieceCount } = this.#info;
     return (length / DISK_BYTES_PER_MS + files.length * DISK_MS_PER_FILE) / pieceCount;
-  }
-
-  /** Returns the expected SHA-1 of the piece. */
-  hashOf(index: number): Uint8Array {
-    return this.#info.pieceHashes.subarray(index * HASH_LENGTH, (index + 1) * HASH_LENGTH);
   }
 
   /** Calls `onHashed` for each piece, in any order. For `source`, see `Content.hashRange`. */
@@ -80,10 +74,9 @@ export class PieceHasher {
   /** An unreadable piece counts as invalid. */
   async #isValid(index: number, source: 'memory' | 'disk'): Promise<boolean> {
     try {
-      const length = pieceLengthAt(this.#info, index);
+      const { algorithm, digest, length } = pieceHashAt(this.#info, index);
       const offset = index * this.#info.pieceLength;
-      const digest = await this.#parts.content.hashRange(offset, length, 'sha1', source);
-      return equalBytes(digest, this.hashOf(index));
+      return equalBytes(await this.#parts.content.hashRange(offset, length, algorithm, source), digest);
     } catch (error) {
       if (!(error instanceof HostError)) throw error;
       // A read past the end of a short file is not a disk failure.

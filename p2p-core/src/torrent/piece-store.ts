@@ -1,5 +1,6 @@
 /** Tracks and writes a torrent's pieces on disk, and detects when another program changes the files. */
 import { type Content, type Host, HostError, type PieceBuffer, type Protection } from '../host/host.ts';
+import { pieceHashAt } from '../metainfo/index.ts';
 import { Bitfield } from './bitfield.ts';
 import { checkLinks, removeObstacle, statFiles } from './disk-scan.ts';
 import { editedFiles } from './edited-files.ts';
@@ -18,9 +19,16 @@ import {
   recordedFiles,
 } from './known-pieces.ts';
 import { PieceHasher } from './piece-hasher.ts';
-import type { ContentChange, PieceStoreOptions, ScanOptions, SnapshotExtras } from './piece-store-types.ts';
+import type {
+  ContentChange,
+  FoundPieces,
+  PieceStoreOptions,
+  ScanOptions,
+  SnapshotExtras,
+} from './piece-store-types.ts';
 import type { ResumeFiles } from './resume.ts';
 import { contentDiffers, contentExists, diskError, lacksData, stateError, unreadable } from './status.ts';
+import type { StoredPieces } from './stored-pieces.ts';
 
 const NONE: ReadonlySet<number> = new Set();
 /** Recorded as the identity of a missing file. */
@@ -30,7 +38,7 @@ export class PieceStore {
   readonly content: Content;
   readonly #hasher: PieceHasher;
   /** Verified pieces on disk. `verify` and `scan` update it; after `store`, the caller sets the bit. */
-  readonly have: Bitfield;
+  readonly have: StoredPieces;
   readonly #host: Host;
   readonly #options: PieceStoreOptions;
   readonly #resume: ResumeFiles | undefined;
@@ -64,8 +72,7 @@ export class PieceStore {
    * until the file is complete, so the next run sees a change and overwrites only zeros.
    */
   readonly #changedBefore = new Map<FilePlace, string>();
-  /** Inode of `contentRoot` at startup, to detect a replaced folder. */
-  readonly #rootInode: string | undefined;
+  readonly #found: Pick<FoundPieces, 'rootInode' | 'paths'>;
   #isSaved = false;
   #isClosed = false;
   /** A failed write may leave a partial piece. A failed flush may leave data only in the page cache. */
@@ -75,14 +82,7 @@ export class PieceStore {
   constructor(
     components: { host: Host; content: Content; resume: ResumeFiles | undefined },
     options: PieceStoreOptions,
-    found: {
-      places: readonly FilePlace[];
-      files: FileStats;
-      recorded: RecordedFiles | undefined;
-      hashed: Set<number>;
-      trusted: Set<number>;
-      rootInode: string | undefined;
-    },
+    found: FoundPieces,
   ) {
     this.#host = components.host;
     this.content = components.content;
@@ -96,8 +96,8 @@ export class PieceStore {
     this.#recorded = found.recorded;
     this.#hashed = found.hashed;
     this.#trusted = found.trusted;
-    this.#rootInode = found.rootInode;
-    this.have = new Bitfield(options.info.pieceCount);
+    this.#found = { rootInode: found.rootInode, paths: found.paths };
+    this.have = found.have;
   }
 
   /**
@@ -242,14 +242,15 @@ export class PieceStore {
     this.#files = accepted;
   }
 
-  async #save(extras: SnapshotExtras, have = this.have, isLast = false): Promise<void> {
+  async #save(extras: SnapshotExtras, have: Bitfield = this.have, isLast = false): Promise<void> {
     const found = {
       identities: this.#identities,
+      paths: this.#found.paths,
       isClosed: isLast && this.#failed === undefined,
       hasDiskFailed: this.#failed === 'flush',
     };
     this.#recorded = recordedFiles(have, found);
-    const isVerified = this.have.isFull && (this.#isChecked || this.#stored.size === 0);
+    const isVerified = this.have.isComplete && (this.#isChecked || this.#stored.size === 0);
     try {
       await this.#resume?.save({ ...extras, ...found, have: have.toBytes(), isVerified });
     } catch (error) {
@@ -285,9 +286,10 @@ export class PieceStore {
   /** Writes a piece if its hash matches. Disk errors reject with HostError. The caller owns the buffer. */
   async store(index: number, buffer: PieceBuffer): Promise<'stored' | 'corrupt'> {
     const offset = index * this.#options.info.pieceLength;
+    const { algorithm, digest } = pieceHashAt(this.#options.info, index);
     this.#written.add(index);
     try {
-      const outcome = await this.content.storePiece(buffer, offset, 'sha1', this.#hasher.hashOf(index));
+      const outcome = await this.content.storePiece(buffer, offset, algorithm, digest);
       if (outcome === 'stored') this.#stored.add(index);
       return outcome;
     } catch (error) {
@@ -387,9 +389,9 @@ export class PieceStore {
 
   /** Rejects with TorrentError if an unfinished download's folder is gone, replaced or unmounted. */
   async #requireRoot(): Promise<void> {
-    if (this.#options.readOnly || this.have.isFull) return;
+    if (this.#options.readOnly || this.have.isComplete) return;
     const root = await this.#host.files.stat(this.#options.contentRoot);
-    if (root === undefined || inodeOf(root.identity) !== this.#rootInode)
+    if (root === undefined || inodeOf(root.identity) !== this.#found.rootInode)
       throw diskError(new HostError('not-found', 'the folder is gone'));
   }
 

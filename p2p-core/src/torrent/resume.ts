@@ -1,22 +1,23 @@
 /**
  * The resume state, which lets a torrent continue after it stops at any point.
  *
- * It consists of two files, named after the infohash:
+ * It consists of these files, named after the infohash:
  * - `.info`: the info dictionary, so that a magnet fetches it only once. It is checked against the infohash.
+ * - `.layers`: the piece layers of a v2 torrent, for the same reason.
  * - `.resume`: the stored pieces, totals, peers and file identities. It is replaced atomically, and only
  *   after the content is synced.
  *
  * If a file's identity differs from the recorded one, its pieces are hashed again (see `known-pieces.ts`).
  */
-import { equalBytes, toHex } from '../bytes.ts';
+import { decodeFileName, encodeFileName, equalBytes, toHex } from '../bytes.ts';
 import { decodeCompactAddresses, encodeCompactAddress } from '../host/address.ts';
 import { type Address, type Compute, type Files, HostError } from '../host/host.ts';
-import { MAX_INFO_BYTES } from '../metainfo/index.ts';
+import { MAX_INFO_BYTES, matchesInfoHash } from '../metainfo/info.ts';
 import { bytesOf, decodeBencode, dictOf, encodeBencode, integerOf, listOf, textOf } from '../wire/bencode.ts';
 
 const VERSION = 2;
 const DIGEST_LENGTH = 20;
-const MAX_STATE_BYTES = 64 * 1024 * 1024;
+export const MAX_STATE_BYTES = 64 * 1024 * 1024;
 
 export interface ResumeSnapshot {
   /** Bitfield of the pieces on disk, in wire form. */
@@ -26,6 +27,8 @@ export interface ResumeSnapshot {
   readonly peers: readonly Address[];
   /** The identity of each file of the torrent, in order. */
   readonly identities: readonly string[];
+  /** The paths that belong to `identities`, if only some files were selected. */
+  readonly paths?: readonly string[] | undefined;
   /** The content was complete and passed the final check. */
   readonly isVerified: boolean;
   /** The run shut down cleanly, so Skep wrote nothing after this snapshot. */
@@ -54,12 +57,21 @@ export class ResumeFiles {
 
   async loadInfo(): Promise<Uint8Array | undefined> {
     const bytes = await this.#read(this.#path('info'), MAX_INFO_BYTES);
-    const isValid = bytes && equalBytes(this.#compute.hash('sha1', bytes), this.#infoHash);
+    const isValid = bytes && matchesInfoHash(this.#compute, bytes, this.#infoHash);
     return isValid ? bytes : undefined;
   }
 
   async saveInfo(infoBytes: Uint8Array): Promise<void> {
     await this.#files.writeAtomic(this.#path('info'), infoBytes);
+  }
+
+  /** Returns a bencoded `piece layers` dictionary, which the caller must verify. */
+  loadLayers(): Promise<Uint8Array | undefined> {
+    return this.#read(this.#path('layers'), MAX_STATE_BYTES);
+  }
+
+  async saveLayers(bytes: Uint8Array): Promise<void> {
+    await this.#files.writeAtomic(this.#path('layers'), bytes);
   }
 
   /** The last snapshot; undefined if there is none, or if it is damaged. */
@@ -76,6 +88,7 @@ export class ResumeFiles {
       downloaded: snapshot.downloadedBytes,
       peers: snapshot.peers.map(encodeCompactAddress),
       identities: snapshot.identities,
+      paths: snapshot.paths?.map(encodeFileName),
       proven: snapshot.isVerified ? 1 : 0,
       closed: snapshot.isClosed ? 1 : 0,
       failed: snapshot.hasDiskFailed ? 1 : 0,
@@ -95,6 +108,7 @@ export class ResumeFiles {
   async remove(): Promise<void> {
     await this.#files.remove(this.#path('resume'));
     await this.#files.remove(this.#path('info'));
+    await this.#files.remove(this.#path('layers'));
   }
 
   #path(suffix: string): string {
@@ -118,6 +132,7 @@ export class ResumeFiles {
     const dict = dictOf(decodeBencode(body, { maxBytes: MAX_STATE_BYTES }).value);
     const have = bytesOf(dict?.get('have'));
     const identities = listOf(dict?.get('identities'))?.map(textOf);
+    const paths = listOf(dict?.get('paths'));
     const isValid = dict !== undefined && integerOf(dict.get('version')) === VERSION;
     if (!isValid || have === undefined || identities === undefined) return undefined;
     return {
@@ -129,6 +144,7 @@ export class ResumeFiles {
         return compact === undefined ? [] : decodeCompactAddresses(compact, compact.length === 6 ? 4 : 6);
       }),
       identities: identities.map((identity) => identity ?? ''),
+      ...(paths && { paths: paths.map((path) => decodeFileName(bytesOf(path) ?? new Uint8Array())) }),
       isVerified: integerOf(dict.get('proven')) === 1,
       isClosed: integerOf(dict.get('closed')) === 1,
       hasDiskFailed: integerOf(dict.get('failed')) === 1,

@@ -36,7 +36,9 @@ export class TorrentStats {
    */
   lazyStatus(state: TorrentState, error: TorrentStatus['error']): TorrentStatus {
     const { clock, content } = this.#parts;
-    const { info, store, haveBytes, earlier } = content;
+    const { info, store, sizeBytes = 0, earlier } = content;
+    const bytes = { have: store?.have.bytes ?? 0, total: store?.have.wantedBytes ?? sizeBytes };
+    const share = store?.have.isComplete ? 1 : bytes.have / Math.max(1, bytes.total);
     const transfer = this.#parts.transfer();
     const nowMs = clock.now();
     const totals = this.totals();
@@ -47,13 +49,13 @@ export class TorrentStats {
       state,
       error,
       warning: content.warning,
-      progress: state === 'checking' ? content.checkProgress : haveBytes / Math.max(1, info?.length ?? 1),
+      progress: state === 'checking' ? content.checkProgress : share,
       pieces: {
         have: store?.have.count ?? 0,
-        total: info?.pieceCount ?? 0,
+        total: store?.have.wanted.count ?? info?.pieceCount ?? 0,
         storing: transfer?.downloads.storing ?? 0,
       },
-      bytes: { have: haveBytes, total: info?.length ?? 0 },
+      bytes,
       downloadedBytes: earlier.downloadedBytes + totals.downloadedBytes,
       downloadedBytesThisRun: totals.downloadedBytes,
       uploadedBytes: earlier.uploadedBytes + totals.uploadedBytes,
@@ -65,6 +67,7 @@ export class TorrentStats {
         return countPeers();
       },
       trackers: this.#parts.sources().flatMap((source) => source.trackers?.() ?? []),
+      webSeeds: this.#parts.sources().flatMap((source) => source.webSeeds?.() ?? []),
     };
   }
 
@@ -86,12 +89,12 @@ export class TorrentStats {
   }
 
   totals(): SourceTotals {
-    const { info, haveBytes } = this.#parts.content;
+    const { sizeBytes, store } = this.#parts.content;
     const transfer = this.#parts.transfer();
     return {
       uploadedBytes: transfer?.uploads.meter.total ?? 0,
       downloadedBytes: transfer?.downloads.meter.total ?? 0,
-      leftBytes: info === undefined ? undefined : info.length - haveBytes,
+      leftBytes: sizeBytes && sizeBytes - (store?.have.bytes ?? 0),
     };
   }
 

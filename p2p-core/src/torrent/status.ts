@@ -1,6 +1,7 @@
 /** A torrent's status and errors. */
 import { HostError, type HostErrorCode } from '../host/host.ts';
 import type { ForeignFile } from './known-pieces.ts';
+import type { StoredPieces } from './stored-pieces.ts';
 
 export type TorrentState = 'checking' | 'metadata' | 'downloading' | 'seeding' | 'stopped' | 'error';
 
@@ -23,6 +24,15 @@ export interface TrackerStatus {
   readonly message?: string;
 }
 
+export interface WebSeedStatus {
+  /** Scheme, host and port. */
+  readonly url: string;
+  /** `waiting` means that it has not answered yet, or was not needed. */
+  readonly state: 'waiting' | 'working' | 'failed';
+  /** The reason for the failure. */
+  readonly message?: string;
+}
+
 export interface TorrentStatus {
   /** Lower-case hex. */
   readonly infoHash: string;
@@ -39,6 +49,7 @@ export interface TorrentStatus {
   readonly progress: number;
   /** `storing` counts complete pieces that are being written to disk. */
   readonly pieces: { readonly have: number; readonly total: number; readonly storing: number };
+  /** Counts the selected files, without padding. */
   readonly bytes: { readonly have: number; readonly total: number };
   /** Payload of this run, plus earlier runs that the resume state recorded. */
   readonly downloadedBytes: number;
@@ -66,6 +77,7 @@ export interface TorrentStatus {
   };
   /** Empty until the torrent looks for peers. */
   readonly trackers: readonly TrackerStatus[];
+  readonly webSeeds: readonly WebSeedStatus[];
 }
 
 export class TorrentError extends Error {
@@ -118,23 +130,16 @@ export function unreadable(error: HostError): TorrentError {
 }
 
 /** A seed lacks pieces at startup. */
-export function contentIncomplete(
-  files: readonly string[],
-  have: { readonly count: number; readonly size: number },
-  root: string,
-): TorrentError {
+export function contentIncomplete(files: readonly string[], have: StoredPieces, root: string): TorrentError {
   return new TorrentError(
     'content-incomplete',
-    `${have.size - have.count} of ${have.size} pieces are missing or differ in ${root}${files.length === 0 ? '' : `, in ${nameFiles(files)}`}. Seed the original, or download what is missing.`,
+    `${have.wanted.count - have.count} of ${have.wanted.count} pieces are missing or differ in ${root}${files.length === 0 ? '' : `, in ${nameFiles(files)}`}. Seed the original, or download what is missing.`,
   );
 }
 
 /** Another program changed or removed files of a seed. The pieces in `have` are still served. */
-export function contentLost(
-  files: readonly string[],
-  have: { readonly count: number; readonly size: number },
-): TorrentError {
-  const what = have.count === 0 ? 'Nothing is' : `${countPieces(have.size - have.count)} no longer`;
+export function contentLost(files: readonly string[], have: StoredPieces): TorrentError {
+  const what = have.count === 0 ? 'Nothing is' : `${countPieces(have.wanted.count - have.count)} no longer`;
   return new TorrentError(
     'content-incomplete',
     `Another program changed or removed ${nameFiles(files)}. ${what} offered until the original is restored.`,

@@ -30,8 +30,8 @@ const PAROLE_TICKS = 5;
 const REBALANCE_MS = 5_000;
 
 export interface SwarmOptions {
-  /** 20 bytes. */
-  readonly infoHash: Uint8Array;
+  /** The torrent's names, 20 bytes each. Calls use the first. */
+  infoHashes(): readonly Uint8Array[];
   /** 20 bytes, our own. */
   readonly peerId: Uint8Array;
   readonly supports: HandshakeFlags;
@@ -122,17 +122,19 @@ export class Swarm {
 
   #dial(room: number, fits: (address: Address) => boolean, freeAttempts = 0): void {
     if (!this.#events.isConnecting()) return;
-    const { infoHash, peerId, supports } = this.#options;
+    const { infoHashes, peerId, supports } = this.#options;
     const nowMs = this.#host.clock.now();
     const affordable = Math.max(this.#dials.available(nowMs), freeAttempts - this.#connecting.size);
     const count = Math.min(Math.min(room, MAX_CONNECTING) - this.#connecting.size, affordable);
     const isWanted = (address: Address) => !this.#isBanned(address) && fits(address);
     for (const address of this.book.take(count, this.#events.isSeeding(), nowMs, isWanted)) {
       this.#dials.spend();
+      const infoHash = infoHashes()[0]!;
       const connection = new PeerConnection(this.#host, {
         infoHash,
         peerId,
         supports,
+        isServed: (answer) => infoHashes().some((own) => equalBytes(own, answer)),
         welcome: (ready, handshake) => this.welcome(ready, handshake),
         onEnd: (ended, failure) => {
           if (this.#connecting.delete(ended)) this.#noteEnd(address, { failure, isSeed: false });

@@ -13,6 +13,7 @@ import type { PeerSourceKind } from './peer-source.ts';
 import type { PieceBudget } from './piece-budget.ts';
 import type { TokenBucket } from './rate.ts';
 import type { LongQueues } from './request-queue.ts';
+import type { FileFilter } from './selection.ts';
 
 /** Dependencies that the node provides. */
 export interface TorrentComponents {
@@ -39,12 +40,18 @@ export interface TorrentComponents {
   readonly portsFor: (peer: Address) => { listenPort: number; dhtPort: number | undefined };
   /** The canonical priority (BEP 40) of a peer. Undefined while our own address is unknown. */
   readonly priorityOf: (peer: Address) => number | undefined;
+  /** Called with the torrent's infohashes whenever it starts to look for peers. A hybrid torrent has two. */
+  readonly onInfoHashes: (infoHashes: readonly Uint8Array[]) => void;
   readonly onDhtNode: (address: Address) => void;
 }
 
 export interface TorrentOptions {
   /** 20 bytes. */
   readonly infoHash: Uint8Array;
+  /** From a magnet, 32 bytes. The metadata must match it. */
+  readonly infoHashV2?: Uint8Array | undefined;
+  /** @default all files */
+  readonly select?: FileFilter | undefined;
   /** Undefined for a magnet. */
   readonly info?: TorrentInfo;
   readonly displayName?: string;

@@ -7,29 +7,22 @@
  */
 import type { Address, HostError } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
+import { peerNameOf } from '../reputation/peer-name.ts';
 import { encodeHaves, type Handshake } from '../wire/peer-messages.ts';
 import { Checkpoints } from './checkpoints.ts';
+import { DiskProblems } from './disk-problems.ts';
 import { ExtensionRouter } from './extensions/router.ts';
 import { type Greeting, greet, sendExtensions } from './greeting.ts';
+import { HashExchange } from './hashes/hash-exchange.ts';
 import { LocalContent } from './local-content.ts';
 import { Peer, type PeerSwarm } from './peer.ts';
 import type { PeerConnection } from './peer-connection.ts';
-import { type PeerOrigin, type PeerSource, type PeerSourceKind, updateSources } from './peer-source.ts';
+import { type PeerOrigin, TorrentSources } from './peer-source.ts';
 import type { PieceStore } from './piece-store.ts';
-import type { ContentChange } from './piece-store-types.ts';
 import { RateLimit, type RateLimits, TokenBucket } from './rate.ts';
 import { runFinalCheck } from './rechecks.ts';
 import { TorrentStats } from './stats.ts';
-import {
-  contentChanged,
-  contentExists,
-  contentLost,
-  diskError,
-  readFailure,
-  TorrentError,
-  type TorrentState,
-  type TorrentStatus,
-} from './status.ts';
+import type { TorrentError, TorrentState, TorrentStatus } from './status.ts';
 import { Swarm, type SwarmEvents } from './swarm.ts';
 import { Ticker } from './ticker.ts';
 import type { TorrentComponents, TorrentOptions } from './torrent-options.ts';
@@ -39,12 +32,14 @@ import { Waiters } from './waiters.ts';
 export class Torrent implements PeerSwarm {
   readonly infoHash: Uint8Array;
   readonly extensions: ExtensionRouter;
+  readonly hashes: HashExchange;
   readonly #parts: TorrentComponents;
   readonly #options: TorrentOptions;
   readonly #content: LocalContent;
   readonly #swarm: Swarm;
   readonly #stats: TorrentStats;
   readonly #checkpoints: Checkpoints;
+  readonly #problems: DiskProblems;
   readonly #uploadLimit: RateLimit;
   readonly #downloadLimit: RateLimit;
   readonly #waiters = new Waiters(() => this.#stats.lazyStatus(this.#state, this.#error));
@@ -52,7 +47,7 @@ export class Torrent implements PeerSwarm {
   #error: TorrentStatus['error'];
   #transfer: Transfer | undefined;
   #transferSinceMs = 0;
-  readonly #sources = new Map<PeerSourceKind, PeerSource>();
+  readonly #sources: TorrentSources;
   readonly #ticker: Ticker;
   /** Set once the torrent starts to fetch metadata or transfer pieces. */
   #acceptsPeers = false;
@@ -71,9 +66,24 @@ export class Torrent implements PeerSwarm {
     this.#checkpoints = new Checkpoints({
       clock: host.clock,
       save: (isLast) => this.#checkpoint(isLast),
-      onError: (error) => {
-        if (error instanceof TorrentError) this.#abortTransfer(error);
-        else if (this.#stopping === undefined) this.#onDiskError(error as HostError);
+      onError: (error) => this.#problems.onCheckpointError(error),
+    });
+    this.#problems = new DiskProblems({
+      host,
+      contentRoot: options.contentRoot,
+      state: () => this.#state,
+      isStopping: () => this.#stopping !== undefined,
+      hasError: () => this.#error !== undefined,
+      transfer: () => this.#transfer,
+      extras: () => this.#stats.snapshotExtras(),
+      warn: (error) => {
+        this.#error = error;
+        this.#waiters.notify();
+      },
+      fail: (error) => this.#fail(error),
+      abort: (error) => this.#abortTransfer(error),
+      disconnectAll: (reason) => {
+        for (const peer of this.#swarm.peers) peer.connection.close(reason);
       },
     });
     const own = new TokenBucket(options.uploadBytesPerSecond, nowMs);
@@ -99,14 +109,27 @@ export class Torrent implements PeerSwarm {
       provideInfo: (infoBytes) => this.#onInfo(infoBytes),
     });
     const { peerId, supports } = components;
-    this.#swarm = new Swarm({ ...components, events }, { infoHash: options.infoHash, peerId, supports });
+    const infoHashes = () => this.#content.infoHashes;
+    this.#swarm = new Swarm({ ...components, events }, { infoHashes, peerId, supports });
+    this.hashes = new HashExchange({ host, content: this.#content, peers: this.#swarm.peers });
+    this.#sources = new TorrentSources(components.sources, {
+      infoHash: options.infoHash,
+      peerId,
+      listenPort: components.listenPort,
+      onPeers: this.addPeers.bind(this),
+      totals: () => this.#stats.totals(),
+      downloading: () =>
+        this.#state === 'downloading' && !this.#stopping ? this.#content.originalInfo : undefined,
+      welcome: this.welcome.bind(this),
+      isBanned: (address) => components.reputation.isBanned(peerNameOf(address)),
+    });
     this.#stats = new TorrentStats(
       {
         clock: host.clock,
         content: this.#content,
         swarm: this.#swarm,
         transfer: () => this.#transfer,
-        sources: () => [...this.#sources.values()],
+        sources: () => this.#sources.shown,
       },
       options,
     );
@@ -188,21 +211,20 @@ export class Torrent implements PeerSwarm {
 
   async #begin(): Promise<void> {
     await this.#content.lock();
-    if (this.#content.info === undefined) await this.#content.loadInfo();
+    const hasMetadata = await this.#content.loadInfo();
     if (this.#stopping !== undefined) return;
-    if (this.#content.info !== undefined) return this.#open(this.#content.info);
+    if (hasMetadata) return this.#open();
     const peers = await this.#content.loadPeers();
     if (this.#stopping !== undefined) return;
     this.#addToBook(peers);
     this.#setState('metadata');
-    this.#acceptsPeers = true;
-    this.#startSources();
-    this.#swarm.connect();
+    this.#findPeers();
+    if (this.#content.info !== undefined) this.#openWhenComplete();
   }
 
-  async #open(info: TorrentInfo): Promise<void> {
+  async #open(): Promise<void> {
     this.#setState('checking');
-    const store = await this.#content.open(info, {
+    const store = await this.#content.open({
       onPeers: (peers) => this.#addToBook(peers),
       onProgress: () => this.#waiters.notify(),
       isCancelled: () => this.#stopping !== undefined,
@@ -210,7 +232,7 @@ export class Torrent implements PeerSwarm {
     });
     if (store === undefined || this.#stopping !== undefined) return;
     this.#checkpoints.changed();
-    this.#beginTransfer(info, store);
+    this.#beginTransfer(this.#content.info!, store);
   }
 
   #beginTransfer(info: TorrentInfo, store: PieceStore): void {
@@ -235,7 +257,7 @@ export class Torrent implements PeerSwarm {
         },
         onComplete: () => void this.#guard(() => this.#onComplete()),
         onCulprit: (peer) => this.#swarm.ban(peer, 'The peer sent a corrupt piece.'),
-        onStoreError: (error) => void this.#guard(() => this.#onStoreError(error)),
+        onStoreError: (error) => void this.#guard(() => this.#problems.onStoreError(error)),
       },
     });
     this.#setState(this.#transfer.picker.isComplete ? 'seeding' : 'downloading');
@@ -245,16 +267,14 @@ export class Torrent implements PeerSwarm {
       sendExtensions(peer, this.#greeting(peer));
       this.#transfer.join(peer);
     }
-    this.#acceptsPeers = true;
-    this.#startSources();
-    this.#swarm.connect();
+    this.#findPeers();
     // Save now, to record the identities of the new files.
     this.#checkpoints.tick(host.clock.now());
   }
 
   async #stop(): Promise<void> {
     this.#ticker.stop();
-    const sourceStops = [...this.#sources.values()].map((source) => source.stop().catch(() => undefined));
+    const sourcesStopped = this.#sources.stop();
     this.#swarm.closeAll('The torrent was stopped.');
     this.#transfer?.close();
     await this.#starting;
@@ -263,7 +283,7 @@ export class Torrent implements PeerSwarm {
     if (this.#transfer !== undefined) await this.#checkpoints.saveLast();
     await this.#content.close();
     await this.#checkpoints.settled();
-    await Promise.all(sourceStops);
+    await sourcesStopped;
     if (this.#state !== 'error') this.#setState('stopped');
     this.#waiters.notify();
   }
@@ -287,11 +307,13 @@ export class Torrent implements PeerSwarm {
     this.#waiters.notify();
   }
 
-  #startSources(): void {
-    const { peerId, listenPort, sources } = this.#parts;
-    const totals = () => this.#stats.totals();
-    const feed = { infoHash: this.infoHash, peerId, listenPort, totals, onPeers: this.addPeers.bind(this) };
-    updateSources(this.#sources, sources, feed, this.#content.info?.private === true);
+  #findPeers(): void {
+    const { infoHashes, info } = this.#content;
+    this.#acceptsPeers = true;
+    this.#parts.onInfoHashes(infoHashes);
+    this.#sources.update(infoHashes, info?.private === true);
+    this.#sources.tick(this.#parts.host.clock.now());
+    this.#swarm.connect();
   }
 
   #tick(nowMs: number, isCheckDue: boolean): boolean {
@@ -305,6 +327,8 @@ export class Torrent implements PeerSwarm {
     }
     this.#transfer?.tick(nowMs);
     this.extensions.tick(nowMs);
+    this.hashes.tick();
+    this.#sources.tick(nowMs);
     this.#swarm.tick(nowMs);
     this.#checkpoints.tick(nowMs);
     this.#waiters.notify();
@@ -321,8 +345,11 @@ export class Torrent implements PeerSwarm {
 
   #introduce(peer: Peer): void {
     this.#ticker.wake();
-    this.#parts.reputation.ownAddress = { ...peer.connection.tcp.local, port: this.#parts.listenPort };
+    const { host, port } = peer.connection.tcp.local;
+    // The connection to a web seed has no local address.
+    if (port > 0) this.#parts.reputation.ownAddress = { host, port: this.#parts.listenPort };
     greet(peer, this.#greeting(peer), this.#transfer?.store.have);
+    this.hashes.request(peer);
     this.#transfer?.join(peer);
   }
 
@@ -334,6 +361,7 @@ export class Torrent implements PeerSwarm {
 
   #left(peer: Peer): void {
     this.extensions.onPeerLeft(peer);
+    this.hashes.onPeerLeft(peer);
     this.#transfer?.leave(peer);
   }
 
@@ -356,7 +384,7 @@ export class Torrent implements PeerSwarm {
   onClosed(peer: Peer, _reason: string, readError?: HostError): void {
     this.#swarm.closed(peer);
     if (readError !== undefined && this.#stopping === undefined)
-      void this.#guard(() => this.#onReadError(readError));
+      void this.#guard(() => this.#problems.onReadError(readError));
   }
 
   ban(peer: Peer, reason: string): void {
@@ -364,17 +392,19 @@ export class Torrent implements PeerSwarm {
   }
 
   #onInfo(infoBytes: Uint8Array): void {
-    let info: TorrentInfo;
-    try {
-      info = this.#content.setInfo(infoBytes);
-    } catch (error) {
-      this.#fail(error as Error);
-      return;
-    }
-    // Leave the public sources now, because checking the files can take minutes.
-    this.#startSources();
-    if (info.private) this.#swarm.book.forgetPublic();
-    this.#starting = this.#guard(() => this.#open(info));
+    void this.#guard(async () => {
+      this.#content.setInfo(infoBytes);
+      // Leave the public sources now, because checking the files can take minutes.
+      this.#sources.update([], this.#content.info!.private);
+      if (this.#content.info!.private) this.#swarm.book.forgetPublic();
+      this.#openWhenComplete();
+    });
+  }
+
+  #openWhenComplete(): void {
+    this.hashes.fetchLayers(() => {
+      this.#starting = this.#guard(() => this.#open());
+    });
   }
 
   /** Runs the final check after the last piece, because another program may have changed the files. */
@@ -386,12 +416,12 @@ export class Torrent implements PeerSwarm {
     await runFinalCheck(clock, this.#transfer!.store, {
       tookMs: clock.now() - this.#transferSinceMs,
       isDownloaded: () => this.#isDownloaded,
-      onChange: (change) => this.#onChange(change),
-      createFiles: () => this.#createFiles(),
+      onChange: (change) => this.#problems.onChange(change),
+      createFiles: () => this.#problems.createFiles(),
     });
     if (!this.#isDownloaded) return;
     this.#error = undefined;
-    for (const source of this.#sources.values()) source.completed();
+    if (this.#transfer!.store.have.isFull) this.#sources.completed();
     this.#disconnectSeeds();
     this.#setState('seeding');
   }
@@ -409,34 +439,9 @@ export class Torrent implements PeerSwarm {
   async #checkpoint(isLast: boolean): Promise<void> {
     if (this.#transfer === undefined) return;
     const checkMissing = this.#state === 'seeding';
-    this.#onChange(
+    this.#problems.onChange(
       await this.#content.checkpoint(() => this.#stats.snapshotExtras(), { checkMissing, isLast }),
     );
-  }
-
-  /** Handles edits by other programs. A download fetches lost pieces again; a seed serves the rest. */
-  #onChange(change: ContentChange | undefined): void {
-    if (change === undefined || this.#state === 'error') return;
-    const { files, lost, restored, foreign, readError } = change;
-    if (lost.length + restored.length + foreign.length === 0) return;
-    if (this.#state !== 'seeding') {
-      if (this.#stopping !== undefined) return;
-      if (foreign.length > 0) {
-        this.#abortTransfer(contentExists(foreign));
-      } else if (readError !== undefined) {
-        this.#abortTransfer(readFailure(readError));
-      } else if (lost.length > 0) {
-        this.#error = contentChanged(files, lost.length);
-        this.#transfer!.refetch(lost);
-      }
-    } else {
-      const { have } = this.#transfer!.store;
-      this.#error = have.isFull ? undefined : contentLost(files, have);
-      // Disconnect, because the protocol cannot withdraw a `have`. Peers get the new bitfield on
-      // reconnecting.
-      for (const peer of this.#swarm.peers) peer.connection.close('Some of the content changed.');
-    }
-    this.#waiters.notify();
   }
 
   /** Aborts the transfer after a file conflict or a disk failure. `resume` checks the files again. */
@@ -447,47 +452,5 @@ export class Torrent implements PeerSwarm {
     void transfer.downloads.close();
     this.#fail(error);
     this.#swarm.closeAll('The content cannot be written.');
-  }
-
-  /** Handles a failed read for an upload. Either the disk failed, or the data is missing, perhaps briefly. */
-  async #onReadError(error: HostError): Promise<void> {
-    this.#onChange(await this.#transfer!.store.scan({}));
-    // Ignore the error if lost pieces are already reported: the read may have been for one of them.
-    if (this.#error === undefined && this.#stopping === undefined && error.code !== 'not-found')
-      throw readFailure(error);
-  }
-
-  /** Pauses downloads after a failed write. Recreates removed files if the content folder still exists. */
-  async #onStoreError(error: HostError | TorrentError): Promise<void> {
-    if (this.#transfer === undefined) return;
-    const { downloads, store } = this.#transfer;
-    downloads.pause();
-    if (error instanceof TorrentError) return this.#abortTransfer(error);
-    if (
-      error.code !== 'not-found' ||
-      (await this.#parts.host.files.stat(this.#options.contentRoot)) === undefined
-    )
-      return this.#onDiskError(error);
-    this.#onChange(await store.scan({}));
-    if (this.#state !== 'downloading') return;
-    await this.#createFiles();
-  }
-
-  /** Recreates removed files and links, and restores file lengths that another program changed. */
-  async #createFiles(): Promise<void> {
-    const { downloads, store } = this.#transfer!;
-    downloads.pause();
-    try {
-      await store.createFiles(() => this.#stats.snapshotExtras());
-      if (this.#state === 'downloading') downloads.resume();
-    } catch (error) {
-      if (!(error instanceof TorrentError)) throw error;
-      this.#abortTransfer(error);
-    }
-  }
-
-  #onDiskError(error: HostError): void {
-    this.#transfer?.downloads.pause();
-    this.#fail(diskError(error));
   }
 }

@@ -3,7 +3,7 @@
  * files have been checked.
  */
 import type { Host, HostError } from '../host/host.ts';
-import type { TorrentInfo } from '../metainfo/index.ts';
+import { pieceHashAt, type TorrentInfo } from '../metainfo/index.ts';
 import { isLocalhost } from '../reputation/peer-name.ts';
 import type { Reputation } from '../reputation/reputation.ts';
 import type { ChokePolicy } from './choke-policy.ts';
@@ -18,6 +18,7 @@ import type { PieceStore } from './piece-store.ts';
 import type { RateLimit } from './rate.ts';
 import type { LongQueues } from './request-queue.ts';
 import type { TorrentError } from './status.ts';
+import { dataLengths } from './stored-pieces.ts';
 import { Uploads } from './uploads.ts';
 
 /** Max number of pieces that are being fetched or stored. `PieceBudget` limits their memory. */
@@ -71,12 +72,21 @@ export class Transfer {
     this.#parts = components;
     this.info = info;
     this.store = store;
+    const allocate = (dataBytes: number, index: number) => {
+      const piece = payload.allocatePiece(Math.max(dataBytes, pieceHashAt(info, index).length));
+      // No peer is asked for the padding at the end, but the hash may cover it.
+      if (piece.length > dataBytes)
+        payload.fillPiece(piece, dataBytes, new Uint8Array(piece.length - dataBytes));
+      return piece;
+    };
     const picker = new Picker<Peer>(
-      { random, allocate: (length) => payload.allocatePiece(length), budget, have: store.have },
+      { random, allocate, budget, have: store.have },
       {
         pieceCount: info.pieceCount,
         pieceLength: info.pieceLength,
         length: info.length,
+        dataLengths: dataLengths(info),
+        wanted: store.have.wanted,
         maxPieces: MAX_BUFFERED_PIECES,
       },
     );

@@ -1,11 +1,20 @@
 /**
- * Codec for the peer wire protocol (BEP 3), the fast extension (BEP 6) and extension message framing (BEP
- * 10).
+ * Codec for the peer wire protocol (BEP 3), the fast extension (BEP 6), extension message framing (BEP 10)
+ * and hash messages (BEP 52).
  *
  * Decoding is incremental and stateless. The decoder validates a message's length from its first five bytes,
  * before it waits for the body. It consumes only the header of `piece` and unknown messages. The caller must
  * route or skip the bytes that follow.
  */
+
+import {
+  decodeHashBody,
+  encodeHashBody,
+  FIRST_HASH_ID,
+  HASH_RANGE_BYTES,
+  HASH_TYPES,
+  type HashMessage,
+} from './hash-messages.ts';
 
 export type WireErrorCode = 'bad-handshake' | 'bad-length' | 'too-long' | 'bad-field';
 
@@ -107,6 +116,7 @@ export type PeerMessage =
   | { readonly type: 'port'; readonly port: number }
   /** `id` 0 is the extension handshake; `payload` is a view into the input. */
   | { readonly type: 'extended'; readonly id: number; readonly payload: Uint8Array }
+  | HashMessage
   /** `length` bytes of body follow and were not consumed; skip them. */
   | { readonly type: 'unknown'; readonly id: number; readonly length: number };
 
@@ -140,6 +150,9 @@ const HAVE_NONE = 15;
 const REJECT = 16;
 const ALLOWED_FAST = 17;
 const EXTENDED = 20;
+const HASH_REQUEST = FIRST_HASH_ID;
+const HASHES = 22;
+const HASH_REJECT = 23;
 
 const BARE_TYPES = ['choke', 'unchoke', 'interested', 'not-interested'] as const;
 const BARE_IDS = new Map<string, number>([
@@ -152,6 +165,7 @@ const FIXED_BODY = new Int8Array(256).fill(-1);
 for (const id of [CHOKE, 1, 2, 3, HAVE_ALL, HAVE_NONE]) FIXED_BODY[id] = 0;
 for (const id of [HAVE, SUGGEST, ALLOWED_FAST]) FIXED_BODY[id] = 4;
 for (const id of [REQUEST, CANCEL, REJECT]) FIXED_BODY[id] = 12;
+for (const id of [HASH_REQUEST, HASH_REJECT]) FIXED_BODY[id] = HASH_RANGE_BYTES;
 FIXED_BODY[PORT] = 2;
 
 const KEEP_ALIVE: PeerMessage = { type: 'keep-alive' };
@@ -197,7 +211,7 @@ export function decodeMessage(
       length: bodyLength - 8,
     };
   }
-  if (FIXED_BODY[id] === -1 && id !== BITFIELD && id !== EXTENDED) {
+  if (FIXED_BODY[id] === -1 && id !== BITFIELD && id !== EXTENDED && id !== HASHES) {
     cursor.offset = body;
     return { type: 'unknown', id, length: bodyLength };
   }
@@ -229,6 +243,10 @@ export function decodeMessage(
       return NONE;
     case EXTENDED:
       return { type: 'extended', id: view[body]!, payload: view.subarray(body + 1, body + bodyLength) };
+    case HASH_REQUEST:
+    case HASHES:
+    case HASH_REJECT:
+      return decodeHashBody(id, view.subarray(body, body + bodyLength));
     default:
       return BARE[id];
   }
@@ -258,13 +276,14 @@ function checkLength(id: number, bodyLength: number, limits: WireLimits): void {
 
 function minBodyBytes(id: number): number {
   if (id === PIECE) return 9;
+  if (id === HASHES) return HASH_RANGE_BYTES;
   return id === BITFIELD || id === EXTENDED ? 1 : 0;
 }
 
 function maxBodyBytes(id: number, limits: WireLimits): number {
   if (id === PIECE) return limits.maxBlockBytes + 8;
   if (id === BITFIELD) return limits.maxBitfieldBytes;
-  return id === EXTENDED ? limits.maxExtendedBytes : limits.maxUnknownBytes;
+  return id === EXTENDED || id === HASHES ? limits.maxExtendedBytes : limits.maxUnknownBytes;
 }
 
 // ---------------------------------------------------------------- encoding
@@ -298,6 +317,10 @@ export function encodeMessage(message: OutgoingMessage): Uint8Array {
       body.set(message.payload, 1);
       return withBody(EXTENDED, body);
     }
+    case 'hash-request':
+    case 'hashes':
+    case 'hash-reject':
+      return withBody(FIRST_HASH_ID + HASH_TYPES.indexOf(message.type), encodeHashBody(message));
     default:
       return withBody(BARE_IDS.get(message.type)!, EMPTY);
   }

@@ -4,7 +4,7 @@ import type {
   Content,
   ContentLayout,
   CreateOptions,
-  HashAlgorithm,
+  PieceAlgorithm,
   PieceBuffer,
   Protection,
   RandomStream,
@@ -56,7 +56,7 @@ export class SimContent implements Content {
   storePiece(
     piece: PieceBuffer,
     offset: number,
-    algorithm: HashAlgorithm,
+    algorithm: PieceAlgorithm,
     digest: Uint8Array,
   ): Promise<'stored' | 'corrupt'> {
     return new Promise((resolve, reject) => {
@@ -100,7 +100,7 @@ export class SimContent implements Content {
     for (const index of files) this.#protected.set(index, protection);
   }
 
-  hashRange(offset: number, length: number, algorithm: HashAlgorithm): Promise<Uint8Array> {
+  hashRange(offset: number, length: number, algorithm: PieceAlgorithm): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
       this.#requireInside(offset, length);
       const digest = () => this.#disk.digests.of(algorithm, this.#read(offset, length)).slice();

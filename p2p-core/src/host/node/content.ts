@@ -1,5 +1,4 @@
 /** Content stored in files. */
-import { createHash, hash } from 'node:crypto';
 import { fchmod, fdatasync, fstatSync, ftruncate, ftruncateSync } from 'node:fs';
 import { resolve as resolvePath } from 'node:path';
 import { promisify } from 'node:util';
@@ -13,6 +12,7 @@ import type {
   Protection,
 } from '../host.ts';
 import { DIGEST_BYTES, HostError } from '../host.ts';
+import { LEAF_BYTES, type PieceAlgorithm } from '../merkle.ts';
 import type { Semaphore } from '../semaphore.ts';
 import type { BlockingIo } from './blocking-io.ts';
 import { PooledPiece, type ReadBuffers } from './buffers.ts';
@@ -26,6 +26,7 @@ import * as fs from './fs.ts';
 import { hashInWorker } from './hash-workers.ts';
 import { closeFile, type OpenFile, type OpenFiles } from './open-files.ts';
 import { type CheckedFolders, linkBelow, type OpenMode, openBelow } from './paths.ts';
+import { digestInSteps, STEP_BYTES, startHash } from './piece-hash.ts';
 import { syncDirectories } from './sync-directories.ts';
 import { removeStaleCopies, replaceByCopy } from './temporary-copies.ts';
 
@@ -46,8 +47,6 @@ export interface ContentContext {
 
 /** Maximum number of concurrent tasks that open a file. */
 export const FILE_TASKS = 16;
-/** The most bytes that the main thread hashes at once. This takes 0.5 to 2 ms. */
-const STEP_BYTES = 2 ** 20;
 /** Threads take 30 ms and 10 MB each to start, so they check only content of this size or more. */
 const WORKER_BYTES = 512 * 2 ** 20;
 
@@ -124,14 +123,15 @@ export class NodeContent implements Content {
   storePiece(
     piece: PieceBuffer,
     offset: number,
-    algorithm: HashAlgorithm,
+    algorithm: PieceAlgorithm,
     digest: Uint8Array,
   ): Promise<'stored' | 'corrupt'> {
     return this.#run(async () => {
       this.#checkWritable();
       if (!(piece instanceof PooledPiece) || piece.released)
         throw new TypeError('the piece was released, or belongs to another Host');
-      if (digest.length !== DIGEST_BYTES[algorithm]) throw new RangeError(`not a ${algorithm} digest`);
+      const name = typeof algorithm === 'string' ? algorithm : 'sha256';
+      if (digest.length !== DIGEST_BYTES[name]) throw new RangeError(`not a ${name} digest`);
       this.checkRange(offset, piece.length);
       const spans = spansOf(this.#files, offset, piece.length);
       piece.pin();
@@ -156,17 +156,21 @@ export class NodeContent implements Content {
   hashRange(
     offset: number,
     length: number,
-    algorithm: HashAlgorithm,
+    algorithm: PieceAlgorithm,
     source: 'memory' | 'disk' = 'memory',
   ): Promise<Uint8Array> {
     return this.#run(async () => {
       this.checkRange(offset, length);
-      const mayUseWorker = source === 'memory' && this.length >= WORKER_BYTES;
+      const mayUseWorker =
+        typeof algorithm === 'string' &&
+        source === 'memory' &&
+        length > LEAF_BYTES &&
+        this.length >= WORKER_BYTES;
       const fromWorker = mayUseWorker ? await this.#hashInWorker(offset, length, algorithm) : undefined;
       if (fromWorker !== undefined) return fromWorker;
       const buffer = this.#context.buffers.take(Math.min(length, STEP_BYTES));
       try {
-        const digest = createHash(algorithm);
+        const digest = startHash(algorithm);
         for (let at = 0; at < length; at += STEP_BYTES) {
           const part = buffer.subarray(0, Math.min(STEP_BYTES, length - at));
           await this.#readRange(offset + at, part.length, [part], source);
@@ -375,7 +379,7 @@ export class NodeContent implements Content {
   async #store(
     bytes: Uint8Array,
     spans: readonly Span[],
-    algorithm: HashAlgorithm,
+    algorithm: PieceAlgorithm,
     digest: Uint8Array,
   ): Promise<'stored' | 'corrupt'> {
     if (Buffer.compare(await digestInSteps(algorithm, bytes), digest) !== 0) return 'corrupt';
@@ -466,15 +470,4 @@ const allowed = (file: LayoutFile, mode: Mode): Mode => (file.protection === 'al
 /** Adds an execute bit for each read bit. */
 function executable(mode: number): number {
   return mode | ((mode & 0o444) >> 2);
-}
-
-/** Hashes on the main thread. That is cheapest for bytes that have just arrived, which are in its CPU cache. */
-async function digestInSteps(algorithm: HashAlgorithm, bytes: Uint8Array): Promise<Uint8Array> {
-  if (bytes.length <= STEP_BYTES) return hash(algorithm, bytes, 'buffer');
-  const digest = createHash(algorithm);
-  for (let at = 0; at < bytes.length; at += STEP_BYTES) {
-    await new Promise(setImmediate);
-    digest.update(bytes.subarray(at, at + STEP_BYTES));
-  }
-  return digest.digest();
 }

@@ -9,12 +9,12 @@ import type {
   FileLock,
   FileStat,
   Files,
-  HashAlgorithm,
   NameRules,
   Payload,
   PieceBuffer,
   Protection,
 } from '../host.ts';
+import type { PieceAlgorithm } from '../merkle.ts';
 import { bytesWrittenBy } from '../sql.ts';
 import type { DiskShape } from './disk.ts';
 
@@ -188,7 +188,7 @@ export class ShapedContent implements Content {
   storePiece(
     piece: PieceBuffer,
     offset: number,
-    algorithm: HashAlgorithm,
+    algorithm: PieceAlgorithm,
     digest: Uint8Array,
   ): Promise<'stored' | 'corrupt'> {
     return this.#writing(piece.length, () => this.inner.storePiece(piece, offset, algorithm, digest));

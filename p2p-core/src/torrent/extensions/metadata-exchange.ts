@@ -6,9 +6,10 @@
  * A piece takes memory only when it arrives. If the hash is wrong and one peer sent every piece, that peer is
  * blamed. After a wrong hash, the next attempt uses a single peer.
  */
-import { equalBytes } from '../../bytes.ts';
+
 import type { Compute } from '../../host/host.ts';
 import { MAX_INFO_BYTES } from '../../metainfo/index.ts';
+import { matchesInfoHash } from '../../metainfo/info.ts';
 
 /** Metadata travels in pieces of 16 KiB; the last one may be shorter. */
 export const METADATA_PIECE_LENGTH = 16 * 1024;
@@ -160,8 +161,7 @@ export class MetadataExchange<P> {
     if (--assembly.missing > 0) return { type: 'more' };
 
     const infoBytes = join(assembly.pieces as Uint8Array[], source.size);
-    if (equalBytes(this.#compute.hash('sha1', infoBytes), this.#infoHash))
-      return { type: 'complete', infoBytes };
+    if (matchesInfoHash(this.#compute, infoBytes, this.#infoHash)) return { type: 'complete', infoBytes };
     this.#assemblies.set(source.size, newAssembly(source.size, true));
     return { type: 'corrupt', culprit: assembly.contributors.size === 1 ? peer : undefined };
   }

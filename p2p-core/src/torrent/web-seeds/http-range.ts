@@ -1,0 +1,51 @@
+/** Reads a range of a file from a web server whose URL is not trusted. */
+import type { Host } from '../../host/host.ts';
+import { guardedFetch } from '../../web/guarded-fetch.ts';
+
+/** A server that ignores `Range` is still useful near the start of a file. */
+const MAX_SKIPPED_BYTES = 4 * 2 ** 20;
+
+/** The server's answer is unusable. `status` is its HTTP status. */
+export class WebSeedError extends Error {
+  readonly status: number;
+  /** From the `Retry-After` header. 0 if there is none. */
+  readonly retryAfterMs: number;
+  constructor(status: number, message: string, retryAfterMs = 0) {
+    super(message);
+    this.status = status;
+    this.retryAfterMs = retryAfterMs;
+  }
+}
+
+export interface FileRange {
+  readonly url: string;
+  readonly start: number;
+  readonly length: number;
+}
+
+/** Yields exactly the bytes of the range. Throws WebSeedError or HostError. */
+export async function* readRange(host: Host, { url, start, length }: FileRange, signal: AbortSignal) {
+  const asked = { range: `bytes=${start}-${start + length - 1}`, 'accept-encoding': 'identity' };
+  const response = await guardedFetch(host, url, { headers: asked, signal, timeoutMs: Infinity });
+  const reader = response.body?.getReader();
+  try {
+    const { status, headers } = response;
+    if (status !== 200 && status !== 206) {
+      const waitMs = 1000 * (Number(headers.get('retry-after')) || 0);
+      throw new WebSeedError(status, `The web seed answered with HTTP status ${status}.`, waitMs);
+    }
+    const first =
+      status === 200 ? 0 : Number(/^bytes[ =](\d+)-/i.exec(headers.get('content-range') ?? '')?.[1]);
+    if (!(first <= start && start - first <= MAX_SKIPPED_BYTES))
+      throw new WebSeedError(status, 'The web seed does not support range requests.');
+    // `at` counts from the start of the range.
+    for (let at = first - start; at < length; ) {
+      const chunk = (await reader?.read())?.value;
+      if (chunk === undefined) throw new WebSeedError(status, 'A file of the web seed is too short.');
+      yield chunk.subarray(Math.max(0, -at), length - at);
+      at += chunk.length;
+    }
+  } finally {
+    void reader?.cancel().catch(() => {});
+  }
+}

@@ -1,0 +1,129 @@
+/** Connects a download to its web seeds (BEP 19), and retries those that fail. */
+import { redactMessage, redactUrl } from '../../discovery/tracker/redaction.ts';
+import type { Host } from '../../host/host.ts';
+import { overStream } from '../../host/transport.ts';
+import type { TorrentInfo } from '../../metainfo/index.ts';
+import type { HandshakeFlags } from '../../wire/peer-messages.ts';
+import { PeerConnection } from '../peer-connection.ts';
+import type { PeerSourceKind, SourceFeed } from '../peer-source.ts';
+import type { WebSeedStatus } from '../status.ts';
+import { WebSeedError } from './http-range.ts';
+import { WebSeedStream } from './web-seed-stream.ts';
+
+const MAX_CONNECTED = 4;
+const FIRST_RETRY_MS = 2_000;
+const MAX_RETRY_MS = 10 * 60_000;
+/** If a server lacks this many files in a row, its URL is probably wrong. */
+const MAX_MISSES = 20;
+/** A connection that delivers nothing for this long makes room for another web seed, or asks for missing files again. */
+const IDLE_MS = 60_000;
+const SUPPORTS: HandshakeFlags = { extensions: true, fast: false, dht: false };
+
+export function webSeedSource(host: Host, urls: readonly string[]): PeerSourceKind {
+  return {
+    isPublic: false,
+    isPerInfoHash: false,
+    start: (feed) => {
+      // A random order spreads the downloads over the mirrors.
+      const seeds = urls.map((url) => new WebSeed(host, feed, url));
+      const order = seeds
+        .map((seed) => ({ seed, rank: host.random.float() }))
+        .sort((a, b) => a.rank - b.rank);
+      return {
+        webSeeds: () => seeds.map(({ status }) => status),
+        tick: (nowMs) => {
+          const info = feed.downloading();
+          let room =
+            MAX_CONNECTED - seeds.filter((seed) => seed.keepIfUseful(nowMs, info !== undefined)).length;
+          for (const { seed } of order)
+            if (info !== undefined && room > 0 && seed.connect(info, nowMs)) room--;
+        },
+        completed: () => {},
+        // The torrent closes the connections.
+        stop: async () => {},
+      };
+    },
+  };
+}
+
+class WebSeed {
+  status: WebSeedStatus;
+  readonly #host: Host;
+  readonly #feed: SourceFeed;
+  readonly #url: string;
+  /** Indexes of the files that the server lacks. */
+  readonly #missing = new Set<number>();
+  #connection: PeerConnection | undefined;
+  #misses = 0;
+  #failures = 0;
+  #nextTryMs = 0;
+  #activeMs = 0;
+
+  constructor(host: Host, feed: SourceFeed, url: string) {
+    this.#host = host;
+    this.#feed = feed;
+    this.#url = url;
+    this.status = { url: redactUrl(url), state: 'waiting' };
+  }
+
+  /** Closes a connection that is no longer useful. Returns whether the web seed has a connection. */
+  keepIfUseful(nowMs: number, isDownloading: boolean): boolean {
+    if (this.#connection !== undefined && (!isDownloading || nowMs - this.#activeMs > IDLE_MS)) {
+      this.#missing.clear();
+      this.#connection.close('The web seed has nothing that we need.');
+    }
+    return this.#connection !== undefined;
+  }
+
+  /** Returns false if the web seed is connected already, or must wait for its retry. */
+  connect(info: TorrentInfo, nowMs: number): boolean {
+    if (this.#connection !== undefined || nowMs < this.#nextTryMs) return false;
+    const { clock } = this.#host;
+    const { url } = this.status;
+    let wantsRestart = false;
+    const stream = new WebSeedStream(this.#host, {
+      url: this.#url,
+      info,
+      // Not the server's IP address: a false DNS answer could otherwise get an honest peer banned.
+      remote: { host: `${url} for ${info.name}`, port: 0 },
+      missing: this.#missing,
+      onData: () => {
+        [this.#activeMs, this.#misses] = [clock.now(), 0];
+        if (this.#missing.size === 0) this.status = { url, state: 'working' };
+      },
+      onFailure: (error, file) => {
+        this.status = { url, state: 'failed', message: redactMessage(this.#url, error.message) };
+        const { status = 0, retryAfterMs = 0 } = error instanceof WebSeedError ? error : {};
+        this.#nextTryMs = clock.now() + Math.min(MAX_RETRY_MS, retryAfterMs);
+        if (file === undefined || (status !== 404 && status !== 410)) return;
+        this.status = { url, state: 'failed', message: `The web seed lacks ${info.files[file]!.path}.` };
+        wantsRestart = ++this.#misses < MAX_MISSES;
+        if (wantsRestart) this.#missing.add(file);
+      },
+    });
+    const connection = new PeerConnection(this.#host, {
+      peerId: this.#feed.peerId,
+      supports: SUPPORTS,
+      welcome: (ready, handshake) => this.#feed.welcome(ready, handshake),
+      onEnd: () => {
+        this.#connection = undefined;
+        this.#failures = this.#activeMs > nowMs || wantsRestart ? 0 : this.#failures + 1;
+        if (this.#feed.isBanned(stream.remote))
+          this.status = {
+            url,
+            state: 'failed',
+            message: 'The files of the web seed differ from the torrent.',
+          };
+        const waitMs = wantsRestart ? 0 : Math.min(MAX_RETRY_MS, FIRST_RETRY_MS * 2 ** this.#failures);
+        this.#nextTryMs = Math.max(this.#nextTryMs, clock.now() + waitMs);
+        const current = wantsRestart ? this.#feed.downloading() : undefined;
+        if (current !== undefined) this.connect(current, clock.now());
+      },
+    });
+    const tcp = overStream(this.#host, stream, connection);
+    connection.attach(tcp);
+    [this.#connection, this.#activeMs] = [connection, nowMs];
+    stream.open(tcp, this.#feed.infoHash);
+    return true;
+  }
+}

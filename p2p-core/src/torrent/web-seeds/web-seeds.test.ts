@@ -1,0 +1,123 @@
+import { cpSync, createReadStream, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import type { Host } from '../../host/host.ts';
+import type { Metainfo } from '../../metainfo/index.ts';
+import { digests, isDone, LocalSwarm } from '../../testing/local-swarm.ts';
+import { serveFolder } from '../../testing/web-server.ts';
+import type { Torrent } from '../torrent.ts';
+import { fileUrl } from './web-seed-stream.ts';
+
+const swarm = new LocalSwarm();
+const FILES = { 'a #1?.bin': 700_001, 'sub/ü': 1, 'sub/empty': 0, z: 300_002 };
+const folder = (name: string) => join(swarm.scratch, name);
+
+async function serve(intercept?: NonNullable<Parameters<typeof serveFolder>[1]>['intercept'], name = 'seed') {
+  const server = await serveFolder(folder(name), intercept && { intercept });
+  onTestFinished(server.stop);
+  return server;
+}
+
+async function start(metainfo: Metainfo, webSeeds: string[], host?: Host) {
+  const node = await swarm.makeNode({ webSeeds: true }, host);
+  return node.add({ metainfo: { ...metainfo, webSeeds }, contentRoot: folder('leech'), mode: 'download' });
+}
+
+async function expectCopy(metainfo: Metainfo, torrent: Torrent) {
+  await torrent.waitFor(isDone);
+  expect(await digests(metainfo, folder('leech'))).toEqual(await digests(metainfo, folder('seed')));
+}
+
+const failureOf = async (torrent: Torrent) =>
+  (await torrent.waitFor(({ webSeeds }) => webSeeds[0]?.state === 'failed')).webSeeds[0];
+
+test.each(['v1', 'hybrid', 'v2'] as const)(
+  'a %s torrent downloads from a web server alone',
+  async (format) => {
+    const metainfo = await swarm.makeContent(FILES, 'content', 65_536, { format });
+    const { url, requests } = await serve();
+    const torrent = await start(metainfo, [url]);
+    await expectCopy(metainfo, torrent);
+    expect(torrent.status()).toMatchObject({ downloadedBytes: 1_000_004, webSeeds: [{ state: 'working' }] });
+    expect(requests.filter((path) => /pad|empty/.test(path))).toEqual([]);
+  },
+);
+
+test.each([
+  ['http://h/x.iso', 'a.iso', 'http://h/x.iso'],
+  ['http://h/pub/', 'a b.iso', 'http://h/pub/a%20b.iso'],
+  ['http://h/pub', 'name/a', 'http://h/pub/name/a'],
+  ['http://h/pub/?key=1#top', 'name/\udcff', 'http://h/pub/name/%FF?key=1'],
+])('the web seed %s has %s at %s', (url, path, expected) => {
+  expect(fileUrl(url, path)).toBe(expected);
+});
+
+test('two servers that each lack a file complete the download together', async () => {
+  const metainfo = await swarm.makeContent({ a: 65_536, b: 100_000 });
+  for (const name of ['a', 'b']) {
+    cpSync(folder('seed'), folder(name), { recursive: true });
+    rmSync(folder(`${name}/content/${name}`));
+  }
+  const urls = [(await serve(undefined, 'a')).url, (await serve(undefined, 'b')).url];
+  await expectCopy(metainfo, await start(metainfo, urls));
+});
+
+test('a web seed may redirect, need a password, ignore ranges and fail once', async () => {
+  const metainfo = await swarm.makeContent(FILES);
+  const mirror = await serve((request, response) => {
+    expect(request.headers.authorization).toBeUndefined();
+    createReadStream(folder(`seed${decodeURIComponent(request.url!)}`)).pipe(response);
+    return true;
+  });
+  const { url, requests } = await serve((request, response) => {
+    const isKnown = request.headers.authorization === `Basic ${btoa('ann:p@ss')}` && requests.length > 1;
+    response.writeHead(isKnown ? 302 : 503, { location: mirror.url + request.url!.slice(1) }).end();
+    return true;
+  });
+  await expectCopy(metainfo, await start(metainfo, [url.replace('//', '//ann:p%40ss@')]));
+});
+
+test('a web seed with other content is dropped, and a peer at the same address still serves', async () => {
+  const metainfo = await swarm.makeContent({ a: 200_000 });
+  cpSync(folder('seed'), folder('old'), { recursive: true });
+  writeFileSync(folder('old/content/a'), new Uint8Array(200_000));
+  const torrent = await start(metainfo, [(await serve(undefined, 'old')).url]);
+  expect((await failureOf(torrent))!.message).toMatch(/differ from the torrent/);
+  const seed = await swarm.makeNode();
+  await swarm.seed(seed, metainfo);
+  torrent.addPeers([seed.listen]);
+  await expectCopy(metainfo, torrent);
+});
+
+test('a torrent cannot send a query to a local program, and its status hides the URL', async () => {
+  const { url, requests } = await serve();
+  const failure = await failureOf(await start(await swarm.makeContent(FILES), [`${url}admin?reboot=1`]));
+  expect(failure).toMatchObject({ url: url.slice(0, -1), message: expect.stringMatching(/has a query/) });
+  expect(requests).toEqual([]);
+});
+
+test('a public web seed cannot redirect to a local program', async () => {
+  const local = await serve();
+  const outside = await serve((_, response) =>
+    Boolean(response.writeHead(302, { location: local.url }).end()),
+  );
+  const real = swarm.makeHost();
+  const net: Host['net'] = Object.create(real.net);
+  net.listenTcp = (...args) => real.net.listenTcp(...args);
+  net.resolve = async (name) => (name === 'localhost' ? ['203.0.113.1'] : [name]);
+  const url = outside.url.replace('127.0.0.1', 'localhost');
+  const torrent = await start(await swarm.makeContent(FILES), [url], { ...real, net });
+  expect((await failureOf(torrent))!.message).toMatch(/redirects to the local network/);
+  expect(local.requests).toEqual([]);
+});
+
+test('a node uses no web seeds unless it is told to', async () => {
+  const metainfo = { ...(await swarm.makeContent(FILES)), webSeeds: [(await serve()).url] };
+  const torrent = await (await swarm.makeNode()).add({
+    metainfo,
+    contentRoot: folder('leech'),
+    mode: 'download',
+  });
+  const status = await torrent.waitFor(({ state }) => state === 'downloading');
+  expect(status.webSeeds).toEqual([]);
+});
