@@ -124,6 +124,16 @@ describe('uTP complies with the Host interface', () => {
   describeDataPath('uTP', overUtp);
 });
 
+test('the first messages get a packet each, for Transmission, and later ones share packets', async () => {
+  const { far, wait, upload } = await startPair();
+  const lengths: number[] = [];
+  far.filter = ({ type, payload }) => type !== DATA || lengths.push(payload.length) > 0;
+  await wait(100);
+  for (let count = 0; count < 12; count++) upload(pattern(10));
+  await wait(100);
+  expect(lengths).toEqual([10, 10, 10, 10, 10, 10, 10, 10, 40]);
+});
+
 describe('on a bad network', () => {
   const all = { udpLossRate: 0.1, udpReorderRate: 0.1, udpDuplicateRate: 0.1, jitterMs: 30 };
   test.each([
@@ -255,14 +265,16 @@ describe('LEDBAT', () => {
     expectOnTarget(await measure(10));
   });
 
-  test('is not misled by a clock that runs slow and wraps around', async () => {
-    // The timestamps wrap after five seconds, and lose 2 ms per second.
+  test.each([
+    ['loses 2 ms per second, and wraps around after 5 s', 2 ** 32 / 1000 - 5_000, 0.998],
+    ['is 70 ms ahead, so that the delay samples wrap around', 70, 1],
+  ])('is not misled by a clock that %s', async (_, offsetMs, speed) => {
     const drifting = (host: Host): Host => ({
       ...withNetwork(host, {}),
       clock: {
-        now: () => 2 ** 32 / 1000 - 5_000 + 0.998 * host.clock.now(),
+        now: () => offsetMs + speed * host.clock.now(),
         wallTime: () => 0,
-        setTimer: (delayMs, callback) => host.clock.setTimer(delayMs / 0.998, callback),
+        setTimer: (delayMs, callback) => host.clock.setTimer(delayMs / speed, callback),
       },
     });
     const { wait, measure } = await startUpload({ adaptClient: drifting });

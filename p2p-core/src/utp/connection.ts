@@ -32,6 +32,11 @@ const LINGER_MS = 30_000;
 const KEEP_ALIVE_MS = 29_000;
 /** A long burst gets an acknowledgement after this many packets, so that the sender need not pause. */
 const MAX_PACKETS_PER_ACK = 16;
+/**
+ * The first messages get a packet each. Transmission up to 4.0 reads the bytes after a handshake only when another
+ * packet arrives, so it would not see our pieces until the first keep-alive.
+ */
+const SEPARATE_MESSAGES = 8;
 
 /** What the connections of one socket share. */
 export interface SocketContext {
@@ -74,6 +79,7 @@ export class UtpConnection implements ByteStream {
   #isClosing = false;
   #needsDrain = false;
   #hasInput = false;
+  #messagesSent = 0;
   #unackedPackets = 0;
   #announcedWindowBytes = Infinity;
   #timestampDifference = 0;
@@ -112,6 +118,8 @@ export class UtpConnection implements ByteStream {
   send(bytes: Uint8Array): void {
     if (this.#isClosing || !this.#isLive) return;
     this.#sender.queue.push(bytes);
+    if (++this.#messagesSent <= SEPARATE_MESSAGES && this.#state === 'open')
+      this.#sender.pump(this.#context.clock.now());
     this.#needsDrain ||= this.queuedBytes > this.highWaterBytes;
     this.#requestTurn();
   }
