@@ -53,6 +53,10 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     description: 'mutation testing: plants 50 faults and reports which ones the quick tests find',
     options: '--in DIR [--seed N]',
   },
+  sybil: {
+    description: 'DHT lookups that succeed among 10,000 simulated nodes under Sybil attacks',
+    options: '[--nodes N] [--percent N] [--hostile N] [--lookups N] [--seed N]',
+  },
   truth: {
     description: 'accuracy of the simulator, compared with real swarms (the kernel part needs root)',
     options: '[--part kernel|shaped|all] [--rounds N]',

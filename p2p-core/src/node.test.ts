@@ -27,6 +27,23 @@ test('a slow name server does not delay the start, and its answer is used', asyn
   await expect.poll(() => node.dht?.stats().nodes).toBe(1);
 });
 
+test('a node on :: serves IPv4 and IPv6, over TCP and in the DHT', async () => {
+  const metainfo = await makeContent({ 'a.bin': 50_000 });
+  const seeder = await makeNode({ listen: { host: '::', port: 0 }, dht: { bootstrap: [] } });
+  await seed(seeder, metainfo);
+  for (const host of ['127.0.0.1', '::1']) {
+    const bootstrap = [{ host, port: seeder.listen.port }];
+    const leech = await makeNode({ listen: { host, port: 0 }, dht: { bootstrap } });
+    const torrent = await leech.add({
+      metainfo,
+      contentRoot: join(swarm.scratch, `leech-${host.length}`),
+      mode: 'download',
+    });
+    await torrent.waitFor(isDone);
+    expect(seeder.dht!.contacts().map(({ address }) => address)).toContainEqual(leech.listen);
+  }
+});
+
 const addressOf = (node: Node): Address => node.listen;
 
 test('a node that accepts no connections uploads only to the peers that it calls', async () => {

@@ -15,6 +15,7 @@ import { createDht, type Dht } from './discovery/dht/index.ts';
 import { dhtSource } from './discovery/dht-source.ts';
 import { LocalDiscovery } from './discovery/local/index.ts';
 import { resolvePeer } from './discovery/resolve-peer.ts';
+import { SavedDht } from './discovery/saved-dht.ts';
 import { trackerSource } from './discovery/tracker-source.ts';
 import { Connector, type EncryptionPolicy } from './encryption/connector.ts';
 import { addressFamily, reachOf } from './host/address.ts';
@@ -45,7 +46,7 @@ import { webSeedSource } from './torrent/web-seeds/web-seed-source.ts';
 import type { HandshakeFlags } from './wire/peer-messages.ts';
 
 export interface NodeOptions {
-  /** The address to listen on, for both TCP and UDP. Port 0 picks a free port. */
+  /** The address to listen on, for both TCP and UDP. `::` serves IPv4 and IPv6. Port 0 picks a free port. */
   readonly listen: Address;
   /** With `false`, the node closes incoming connections, and has only the peers that it calls. @default true */
   readonly acceptsConnections?: boolean;
@@ -84,6 +85,10 @@ export interface DhtChoice {
   readonly bootstrap: readonly Address[];
   /** Send queries, but do not respond to any (BEP 43). */
   readonly readOnly?: boolean;
+  /** Ignore nodes whose ids do not match their public addresses (BEP 42). @default false */
+  readonly enforceNodeIds?: boolean;
+  /** A file for the known DHT nodes, in place of the data directory. Several running nodes may share it. */
+  readonly nodesFile?: string;
 }
 
 export interface AddOptions {
@@ -198,6 +203,7 @@ class TorrentNode implements Node {
   readonly #pendingConnections = new Set<PeerConnection>();
   readonly #port: PeerPort;
   #dht: Dht | undefined;
+  #savedDht: SavedDht | undefined;
   readonly #localDiscovery: LocalDiscovery | undefined;
   localDiscoveryError: Error | undefined;
   portMapping: PortMapping | undefined;
@@ -240,7 +246,11 @@ class TorrentNode implements Node {
   }
 
   async open(): Promise<void> {
-    const [snapshot, reputation] = await Promise.all([this.#load('dht'), this.#load('reputation')]);
+    const { dht, dataDirectory } = this.#options;
+    const { nodesFile, readOnly, enforceNodeIds } = dht || {};
+    const dhtFile = nodesFile ?? (dataDirectory && `${dataDirectory}/dht`);
+    if (dhtFile) this.#savedDht = new SavedDht(this.#host, dhtFile, nodesFile !== undefined);
+    const [snapshot, reputation] = await Promise.all([this.#savedDht?.load(), this.#load('reputation')]);
     if (reputation !== undefined) this.reputation.restore(reputation);
     const given = this.#options.dht === false ? [] : (this.#options.dht?.bootstrap ?? []);
     const bootstrap = given.filter(isLiteral);
@@ -248,8 +258,9 @@ class TorrentNode implements Node {
     if (this.#options.dht !== false)
       this.#dht = await createDht(
         { host: this.#port.dhtHost },
-        { local: this.listen, bootstrap, readOnly: this.#options.dht?.readOnly, snapshot },
+        { local: this.listen, bootstrap, readOnly, enforceNodeIds, snapshot },
       );
+    if (this.#dht !== undefined) this.#savedDht?.watch(this.#dht);
     this.#resolveNames(
       given.filter((address) => !isLiteral(address)),
       (found) => this.#dht?.addNodes(found),
@@ -413,7 +424,7 @@ class TorrentNode implements Node {
       this.portMapping?.close(),
       ...[...this.torrents.values()].map((torrent) => torrent.stop()),
     ]);
-    await Promise.all([this.#dht && this.#save('dht', this.#dht), this.#save('reputation', this.reputation)]);
+    await Promise.all([this.#savedDht?.close(), this.#save('reputation', this.reputation)]);
     this.#dht?.close();
     this.#port.close();
     this.#localDiscovery?.close();

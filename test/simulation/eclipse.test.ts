@@ -23,10 +23,10 @@ async function startDht() {
   await wait(5_000);
   return {
     wait,
-    async attack(identities: number, includesSeed = true) {
+    async attack(identities: number, includesSeed = true, groups = identities) {
       const listen = addressOf(99);
       const host = world.createHost({ address: listen.host });
-      const options = { behaviour: 'eclipse', index: 0, identities, groups: 1 } as const;
+      const options = { behaviour: 'eclipse', index: 0, identities, groups } as const;
       const { node, setRoster } = await world.complete(createAttacker({ host }, { listen }, options));
       const cluster = [...nodes.map(({ local }) => local), ...(includesSeed ? [seedAddress] : [])];
       setRoster({ accomplices: [], targets: cluster.map((address) => ({ ...address, role: 'peer' })) });
@@ -66,9 +66,12 @@ describe('an eclipse', () => {
     expect(await dht.shareFinding(key)).toBe(1);
   });
 
-  it('fails with 4 identities', async () => {
+  it.each([
+    [4, 4],
+    [8, 1],
+  ])('fails with %i identities in %i subnets', async (identities, groups) => {
     const dht = await startDht();
-    await dht.attack(4);
+    await dht.attack(identities, true, groups);
     await dht.announce(key);
     expect(await dht.shareFinding(key)).toBe(1);
   });

@@ -1,6 +1,8 @@
 /** Options and node setup that `skep seed` and `skep get` share. */
+import { createHash } from 'node:crypto';
+import { join } from 'node:path';
 import { createNode, type EncryptionPolicy, type Node, type TransportPolicy } from '@skep/p2p-core';
-import { addressFamily } from '@skep/p2p-core/host';
+import { addressFamily, formatAddress } from '@skep/p2p-core/host';
 import { createNodeHost, isOffline } from '@skep/p2p-core/host/node';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import {
@@ -12,6 +14,7 @@ import {
   parseTracker,
 } from '../arguments.ts';
 import type { Context } from '../context.ts';
+import { stateDirectory } from '../state-directory.ts';
 import { watchDisk } from './slow-disk.ts';
 import { checkNames } from './torrent-source.ts';
 
@@ -55,7 +58,12 @@ export function withNodeOptions(command: Command): Command {
 
 export function withNetworkOptions(command: Command): Command {
   return command
-    .option('--host <ip>', 'address to listen on and connect from', parseIpLiteral, '0.0.0.0')
+    .option(
+      '--host <ip>',
+      'address to listen on and connect from; :: is IPv4 and IPv6',
+      parseIpLiteral,
+      '0.0.0.0',
+    )
     .option('--port <port>', 'TCP and UDP port to listen on; 0 picks a free one', parsePort, 0)
     .option(
       '--dht-bootstrap <host:port>',
@@ -96,6 +104,13 @@ export function bootstrapNodes(
   return flags.dhtBootstrap ?? (isOffline(env) ? [] : publicRouters);
 }
 
+/** The file of known DHT nodes. Each set of bootstrap nodes has its own, so private DHTs stay apart from others. */
+export function dhtNodesFile(env: Context['env'], bootstrap: readonly HostAndPort[]): string | undefined {
+  if (bootstrap.length === 0) return undefined;
+  const hash = createHash('sha256').update(bootstrap.map(formatAddress).sort().join()).digest('hex');
+  return join(stateDirectory(env), 'dht', bootstrap === publicRouters ? 'public' : hash.slice(0, 16));
+}
+
 /** Starts the node. A private torrent disables the DHT and local discovery (BEP 27). */
 export async function openNode(
   { host, env, output }: Pick<Context, 'host' | 'env' | 'output'>,
@@ -113,7 +128,7 @@ export async function openNode(
     { host: own },
     {
       listen: { host: flags.host, port: flags.port },
-      dht: flags.dht && !isPrivate ? { bootstrap } : false,
+      dht: flags.dht && !isPrivate ? { bootstrap, nodesFile: dhtNodesFile(env, bootstrap) } : false,
       localDiscovery: flags.lsd && !isPrivate,
       peerExchange: flags.pex,
       webSeeds: flags.webSeeds,

@@ -12,7 +12,12 @@ export function dhtSource(dht: Dht): PeerSourceKind {
       const cancelSearch = dht.findPeers(feed.infoHash, (peers) => feed.onPeers(peers), undefined, {
         wantedPeers: WANTED_PEERS,
       });
-      const cancelAnnouncement = dht.announce(feed.infoHash, feed.listenPort);
+      const cancelAnnouncement = dht.announce(
+        feed.infoHash,
+        feed.listenPort,
+        undefined,
+        () => feed.totals().leftBytes === 0,
+      );
       return {
         completed: () => {},
         stop: async () => {

@@ -108,7 +108,10 @@ export interface Network extends Partial<Uplink> {
    * `address-in-use`.
    */
   listenTcp(local: Address, accept: (connection: TcpConnection) => TcpHandler): Promise<TcpListener>;
-  /** Port 0 selects a free port. `message` is valid only during the callback; copy it to keep it. */
+  /**
+   * Port 0 selects a free port, and `::` serves both address families. `message` is valid only during the
+   * callback; copy it to keep it.
+   */
   bindUdp(local: Address, onMessage: UdpHandler, options?: UdpOptions): Promise<UdpSocket>;
   /**
    * Joins a multicast group on the interface with address `host`, or on all interfaces for `0.0.0.0` and

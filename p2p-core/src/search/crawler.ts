@@ -6,7 +6,7 @@
  * only its own visit. It cannot forge a row, because the infohash proves the dictionary.
  */
 import { toHex } from '../bytes.ts';
-import { ipOf } from '../discovery/dht/endpoint.ts';
+import { hostKeyOf } from '../discovery/dht/endpoint.ts';
 import { isHostFull } from '../discovery/dht/host-limit.ts';
 import type { Dht, DhtContact, SurveyAnswer, SurveyQuery } from '../discovery/dht/index.ts';
 import { type Address, formatAddress, type Host, shuffle, sleep } from '../host/index.ts';
@@ -118,7 +118,7 @@ class Crawl {
     // Only its neighbours know a new node, so ask for those. Nodes without BEP 51 answer this query too.
     const neighbours = await this.#ask(address, { method: 'find_node', target: id });
     const earlierVisits = this.#visitsByHost.get(address.host) ?? 0;
-    if (neighbours === undefined || isHostFull(ipOf(address.host), earlierVisits)) return;
+    if (neighbours === undefined || isHostFull(hostKeyOf(address.host), earlierVisits)) return;
     this.#visitsByHost.set(address.host, earlierVisits + 1);
     this.#addNodes(neighbours.nodes);
     this.#nodes++;

@@ -1,20 +1,23 @@
 /**
- * The protocol logic of one DHT node: handles datagrams and runs lookups. dht.ts binds the socket and decides
+ * The protocol logic of a DHT node in one address family: handles datagrams and runs lookups. dht.ts binds the socket and decides
  * when to join, refresh and search.
  */
 
 import type { Address, Clock, Host, UdpSocket } from '../../host/host.ts';
-import { ipOf, NOT_IPV4 } from './endpoint.ts';
-import { type KrpcResponse, NODE_INFO_LENGTH, type QueryBody } from './krpc.ts';
+import { AddressVote, bindId, isBoundTo } from './bound-id.ts';
+import { type Family, familyOf, hostKeyOf, NO_HOST } from './endpoint.ts';
+import type { ItemStore } from './item-store.ts';
+import { type KrpcError, type KrpcResponse, NODE_INFO6_LENGTH, type QueryBody } from './krpc.ts';
 import { decodeKrpc } from './krpc-decoder.ts';
-import { type Candidate, Lookup } from './lookup.ts';
+import { Lookup } from './lookup.ts';
+import { randomNodeId } from './node-id.ts';
 import { PeerStore, type PeerStoreOptions } from './peer-store.ts';
 import { RateLimiter, type RateLimits } from './rate-limiter.ts';
 import { Responder } from './responder.ts';
 import { BUCKET_SIZE, RoutingTable } from './routing-table.ts';
 import { type ResponseHandler, Rpc, type RpcOwner } from './rpc.ts';
 import { type LookupTask, RunningLookup } from './running-lookup.ts';
-import { readSurveyAnswer, type SurveyAnswer, type SurveyQuery } from './survey.ts';
+import { type DhtContact, readContacts } from './survey.ts';
 import { Tokens } from './tokens.ts';
 
 export interface DhtTraffic {
@@ -29,10 +32,26 @@ export interface DhtTraffic {
 export interface DhtNodeComponents {
   readonly host: Pick<Host, 'clock' | 'random' | 'compute'>;
   readonly socket: Pick<UdpSocket, 'send'>;
+  readonly items: ItemStore;
+  /** Returns the routing table of any family that the node serves. */
+  readonly tableOf: (family: Family) => RoutingTable | undefined;
+  /** Called after the node has taken a new id that matches its external address. */
+  readonly onNewId: () => void;
 }
 
+/** A query without the fields that the node adds. */
+export type Question = QueryBody extends infer Q
+  ? Q extends QueryBody
+    ? Omit<Q, 'kind' | 'id' | 'readOnly'>
+    : never
+  : never;
+
 export interface DhtNodeOptions {
+  readonly family: Family;
   readonly nodeId: Uint8Array;
+  /** Keep the id even if it does not match the external address. */
+  readonly hasFixedId: boolean;
+  readonly enforcesIds: boolean;
   readonly readOnly: boolean;
   readonly rateLimits: RateLimits;
   readonly peerStore?: PeerStoreOptions;
@@ -42,14 +61,18 @@ export interface DhtNodeOptions {
 const MAX_VERIFICATIONS = 32;
 
 /** Scratch buffer for the first nodes of a lookup. */
-const startNodes = new Uint8Array(2 * BUCKET_SIZE * NODE_INFO_LENGTH);
+const startNodes = new Uint8Array(2 * BUCKET_SIZE * NODE_INFO6_LENGTH);
 
 export class DhtNode implements RpcOwner {
-  readonly table: RoutingTable;
+  readonly family: Family;
+  /** A new id replaces the table. */
+  table: RoutingTable;
+  readonly vote = new AddressVote();
   readonly peers: PeerStore;
   readonly traffic: DhtTraffic = { messagesIn: 0, messagesOut: 0, bytesIn: 0, bytesOut: 0, dropped: 0 };
   readonly #socket: Pick<UdpSocket, 'send'>;
-  readonly #isReadOnly: boolean;
+  readonly #components: DhtNodeComponents;
+  readonly #options: DhtNodeOptions;
   readonly #responder: Responder;
   readonly #limiter: RateLimiter;
   readonly #rpc: Rpc;
@@ -57,17 +80,22 @@ export class DhtNode implements RpcOwner {
   /** Called when the routing table may have grown. Set only while a caller waits for the first node. */
   onNode: (() => void) | undefined = undefined;
   readonly #verifications = new Verifications();
-  readonly #pingQuery: QueryBody;
+  #pingQuery: QueryBody;
   #isClosed = false;
 
   constructor(components: DhtNodeComponents, options: DhtNodeOptions) {
-    const { host } = components;
+    const { host, items, tableOf } = components;
     this.#socket = components.socket;
     this.#clock = host.clock;
-    this.#isReadOnly = options.readOnly;
-    this.table = new RoutingTable(options.nodeId, host.clock.now());
-    this.peers = new PeerStore(host, options.peerStore);
-    this.#responder = new Responder({ table: this.table, peers: this.peers, tokens: new Tokens(host) });
+    this.#components = components;
+    this.#options = options;
+    this.family = options.family;
+    this.table = new RoutingTable(options.nodeId, host.clock.now(), this.family);
+    this.peers = new PeerStore(host, options.peerStore, this.family);
+    this.#responder = new Responder(
+      { compute: host.compute, peers: this.peers, items, tableOf, tokens: new Tokens(host) },
+      this.family,
+    );
     this.#limiter = new RateLimiter(host, options.rateLimits);
     this.#rpc = new Rpc({ clock: host.clock, random: host.random, owner: this });
     this.#pingQuery = { ...this.#queryFields(), method: 'ping' };
@@ -79,7 +107,7 @@ export class DhtNode implements RpcOwner {
 
   /** Handles an untrusted datagram. */
   receive(datagram: Uint8Array, from: Address): void {
-    if (this.#isClosed) return;
+    if (this.#isClosed || familyOf(from.host) !== this.family) return;
     this.traffic.messagesIn++;
     this.traffic.bytesIn += datagram.length;
     const message = decodeKrpc(datagram);
@@ -92,7 +120,7 @@ export class DhtNode implements RpcOwner {
       if (!this.#rpc.receive(message, from, nowMs)) this.traffic.dropped++;
       return;
     }
-    const isAnswerable = !this.#isReadOnly && from.port !== 0 && ipOf(from.host) !== NOT_IPV4;
+    const isAnswerable = !this.#options.readOnly && from.port !== 0 && hostKeyOf(from.host) !== NO_HOST;
     if (!isAnswerable || !this.#limiter.allow(from, nowMs)) {
       this.traffic.dropped++;
       return;
@@ -113,70 +141,68 @@ export class DhtNode implements RpcOwner {
       this.#verifications.end(address);
   }
 
-  /** Pings a node and calls `onDone` once, asynchronously, with the result. */
-  pingWithResult(address: Address, onDone: (answered: boolean) => void): void {
-    const handler: ResponseHandler<undefined> = {
-      onResponse: () => onDone(true),
-      onFailure: () => onDone(false),
-    };
-    if (this.#rpc.query(address, this.#pingQuery, handler, undefined)) return;
-    this.#clock.setTimer(0, () => onDone(false));
+  /** Pings a node and calls `onDone` once, asynchronously. The response is undefined after a failure. */
+  pingWithResult(address: Address, onDone: (response?: KrpcResponse) => void): void {
+    const handler: ResponseHandler<undefined> = { onResponse: onDone, onFailure: () => onDone() };
+    if (!this.#rpc.query(address, this.#pingQuery, handler, undefined)) this.#clock.setTimer(0, onDone);
   }
 
   /**
-   * Announces to a node that sent us a token, and calls `onDone` once. Retries once if the response is slow,
-   * because the next announcement may be 15 minutes away.
+   * Sends a query, and repeats it once if the response is slow. Calls `onDone` once, asynchronously. The response
+   * is valid only during that call. Without a response or an error, the query has timed out.
    */
-  announceTo(node: Candidate, infoHash: Uint8Array, port: number, onDone: (accepted: boolean) => void): void {
-    const token = node.token!;
-    const body = {
-      ...this.#queryFields(),
-      method: 'announce_peer',
-      infoHash,
-      port,
-      impliedPort: false,
-      token,
-    } as const;
-    this.#queryWithRetry(node.address, body, (response) => onDone(response !== undefined));
-  }
-
-  /** Queries one node and calls `onDone` once, asynchronously. The answer is undefined if the query failed. */
-  survey(address: Address, query: SurveyQuery, onDone: (answer: SurveyAnswer | undefined) => void): void {
-    this.#queryWithRetry(address, { ...this.#queryFields(), ...query }, (response) => {
-      if (response !== undefined) onDone(readSurveyAnswer(response));
-      else this.#clock.setTimer(0, () => onDone(undefined));
-    });
-  }
-
-  /** Sends a query, and repeats it once if the response is slow. Calls `onDone` at once if it cannot send. */
-  #queryWithRetry(address: Address, body: QueryBody, onDone: (response?: KrpcResponse) => void): void {
+  ask(
+    address: Address,
+    question: Question,
+    onDone: (response?: KrpcResponse, error?: KrpcError) => void,
+  ): void {
+    const body = { ...this.#queryFields(), ...question };
     let pending = 0;
     let isSettled = false;
-    const settle = (response?: KrpcResponse): void => {
+    const settle = (response?: KrpcResponse, error?: KrpcError): void => {
       pending--;
-      if (isSettled || (response === undefined && pending > 0)) return;
+      if (isSettled || (response === undefined && error === undefined && pending > 0)) return;
       isSettled = true;
-      onDone(response);
+      onDone(response, error);
     };
     const attempt = (retries: number): void => {
       pending++;
       const handler: ResponseHandler<undefined> = {
-        onResponse: settle,
+        onResponse: (response) => settle(response),
         onSlow: () => {
           if (retries > 0 && !isSettled) attempt(retries - 1);
         },
-        onFailure: () => settle(),
+        onFailure: (_, error) => settle(undefined, error),
       };
       const isSent = this.#rpc.query(address, body, handler, undefined);
-      if (!isSent) settle();
+      if (!isSent) this.#clock.setTimer(0, settle);
     };
     attempt(1);
   }
 
-  /** Starts a lookup and returns a function that cancels it. */
+  /** Up to 16 nodes of the routing table, nearest to `target` first. */
+  nearestContacts(target: Uint8Array): DhtContact[] {
+    const length = this.table.writeClosest(target, 2 * BUCKET_SIZE, startNodes);
+    return readContacts(startNodes.subarray(0, length), this.family);
+  }
+
+  /** Whether the node deals with a node that has this id and address. */
+  accepts(id: Uint8Array, address: Address): boolean {
+    return !this.#options.enforcesIds || isBoundTo(id, address.host);
+  }
+
+  /** Starts a lookup and returns a function that cancels it. The callbacks run asynchronously. */
   lookup(task: LookupTask): () => void {
-    const { target, seeds, maxQueries, keepsTokens } = task;
-    const lookup = new Lookup(target, { ownId: this.table.ownId, maxQueries, keepsTokens });
+    const { target, seeds, maxQueries, keepsTokens, avoids } = task;
+    const { family, enforcesIds } = this.#options;
+    const lookup = new Lookup(target, {
+      ownId: this.table.ownId,
+      family,
+      enforcesIds,
+      maxQueries,
+      keepsTokens,
+      avoids,
+    });
     if (seeds !== undefined) lookup.addSeeds(seeds);
     lookup.addNodes(startNodes, this.table.writeQueryable(target, 2 * BUCKET_SIZE, startNodes));
     const running = new RunningLookup({ rpc: this.#rpc, lookup }, task, this.#lookupQuery(task));
@@ -201,7 +227,9 @@ export class DhtNode implements RpcOwner {
     this.#socket.send(datagram, to);
   }
 
-  onAnswered(id: Uint8Array, from: Address, nowMs: number): void {
+  onAnswered({ id, ip }: KrpcResponse, from: Address, nowMs: number): void {
+    if (ip !== undefined && this.vote.count(ip, from.host, nowMs)) this.#bindId(nowMs);
+    if (!this.accepts(id, from)) return;
     const questionable = this.table.recordResponse(id, from, nowMs);
     if (questionable !== undefined) this.ping(questionable);
     this.onNode?.();
@@ -213,19 +241,36 @@ export class DhtNode implements RpcOwner {
   }
 
   #queryFields(): { kind: 'query'; id: Uint8Array; readOnly: boolean } {
-    return { kind: 'query', id: this.table.ownId, readOnly: this.#isReadOnly };
+    return { kind: 'query', id: this.table.ownId, readOnly: this.#options.readOnly };
   }
 
-  #lookupQuery({ method, target }: LookupTask): QueryBody {
-    return method === 'find_node'
-      ? { ...this.#queryFields(), method, target }
-      : { ...this.#queryFields(), method, infoHash: target };
+  #lookupQuery({ method, target, scrape }: LookupTask): QueryBody {
+    if (method === 'get_peers') return { ...this.#queryFields(), method, infoHash: target, scrape };
+    // The other family may have no bootstrap node of its own.
+    const needsOthers =
+      method === 'find_node' && this.#components.tableOf(this.family === 4 ? 6 : 4)?.hasAtLeast(1) === false;
+    return { ...this.#queryFields(), method, target, want: needsOthers ? [4, 6] : undefined };
+  }
+
+  /** Takes a new id if the current one does not match the external address (BEP 42). */
+  #bindId(nowMs: number): void {
+    const host = this.vote.winner!;
+    if (this.#options.hasFixedId || isBoundTo(this.table.ownId, host)) return;
+    const known = readContacts(this.table.export(), this.family);
+    this.table = new RoutingTable(
+      bindId(randomNodeId(this.#components.host.random), host),
+      nowMs,
+      this.family,
+    );
+    for (const { id, address } of known) this.table.recordResponse(id, address, nowMs);
+    this.#pingQuery = { ...this.#queryFields(), method: 'ping' };
+    this.#components.onNewId();
   }
 
   /** The source address of a query is easy to forge, so a new node must answer a ping to enter the table. */
   #recordSender(id: Uint8Array, from: Address, nowMs: number): void {
     if (this.table.recordQuery(id, from, nowMs)) return;
-    if (this.table.wants(id, from, nowMs)) this.ping(from);
+    if (this.table.wants(id, from, nowMs) && this.accepts(id, from)) this.ping(from);
   }
 }
 

@@ -189,10 +189,9 @@ describe('a node in a small cluster', () => {
     const { world, nodes } = await cluster(6);
     world.run(1_000);
     const snapshot = nodes[5]!.snapshot();
-    expect(snapshot.length).toBe(20 + 5 * 26);
     nodes[5]!.close();
     const restored = await start(world, 5, { bootstrap: [], snapshot });
-    expect(restored.nodeId).toEqual(snapshot.subarray(0, 20));
+    expect(restored.nodeId).toEqual(nodes[5]!.nodeId);
     world.run(1_000);
     expect(restored.stats().nodes).toBe(5);
   });

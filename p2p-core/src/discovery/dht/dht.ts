@@ -2,25 +2,44 @@
  * Public interface of the mainline DHT (BEP 5). `createDht` binds a UDP socket, joins the network and keeps
  * the routing table up to date. The other files in this folder implement the protocol.
  */
+import { equalBytes } from '../../bytes.ts';
+import { formatIp, parseIp } from '../../host/address.ts';
 import { type Address, type Host, HostError, type Timer, type UdpSocket } from '../../host/host.ts';
-import { DhtNode, type DhtNodeOptions, type DhtTraffic } from './dht-node.ts';
-import { Joining } from './joining.ts';
-import { NODE_INFO_LENGTH } from './krpc.ts';
-import { ID_LENGTH, randomIdSharingPrefix, randomNodeId } from './node-id.ts';
+import type { DhtNode, DhtTraffic } from './dht-node.ts';
+import { familyOf, unpackEndpoint } from './endpoint.ts';
+import { checkItem, type DhtItem, type ItemKey, targetOf } from './item.ts';
+import { Networks, type StoreResult } from './networks.ts';
+import { ID_LENGTH } from './node-id.ts';
 import { Announcement, PeerSearch, type RepeatOptions, type SearchComponents } from './peer-search.ts';
 import type { PeerStoreOptions } from './peer-store.ts';
 import type { RateLimits } from './rate-limiter.ts';
-import { type DhtContact, readContacts, type SurveyAnswer, type SurveyQuery } from './survey.ts';
+import type { LookupTask } from './running-lookup.ts';
+import { SwarmCount, type SwarmSize } from './scrape.ts';
+import {
+  type DhtContact,
+  readContacts,
+  readSurveyAnswer,
+  type SurveyAnswer,
+  type SurveyQuery,
+} from './survey.ts';
 
 export interface DhtOptions {
-  /** IPv4 address to bind. Port 0 selects a free port. */
+  /** The address to bind. `::` serves IPv4 and IPv6, with a routing table for each (BEP 32). Port 0 selects a free port. */
   readonly local: Address;
-  /** 20 bytes. Defaults to the id in `snapshot`, or to a random id. */
+  /**
+   * A fixed id of 20 bytes. By default, the node starts with the id in `snapshot` or a random one. It takes a
+   * matching id once it knows its public address (BEP 42).
+   */
   readonly nodeId?: Uint8Array;
   /** IP addresses of the nodes to join through. May be empty, and may include our own address. */
   readonly bootstrap: readonly Address[];
   /** Send queries but do not answer any (BEP 43). Use it for unreachable or short-lived nodes. */
   readonly readOnly?: boolean;
+  /**
+   * Ignore nodes whose ids do not match their public addresses (BEP 42). This makes attacks more expensive, but
+   * also excludes honest nodes of older clients. @default false
+   */
+  readonly enforceNodeIds?: boolean;
   /** The result of `snapshot()` before a restart. An invalid snapshot is ignored. */
   readonly snapshot?: Uint8Array;
   /**
@@ -40,19 +59,30 @@ export interface DhtStats extends DhtTraffic {
   /** Number of peers announced to this node. */
   readonly peersStored: number;
   readonly infoHashesStored: number;
+  readonly itemsStored: number;
+}
+
+/** A node's response to a ping. */
+export interface Pong {
+  /** 20 bytes. */
+  readonly id: Uint8Array;
+  /** Our address as that node sees it, if it says so (BEP 42). */
+  readonly seenAs: Address | undefined;
 }
 
 /** A DHT node. An operation calls no callbacks after it is cancelled or after `close`. */
 export interface Dht {
   readonly local: Address;
-  /** 20 bytes. */
+  /** 20 bytes. It may change (BEP 42). A node on `::` has a second id for IPv6. */
   readonly nodeId: Uint8Array;
+  /** Our public IP addresses according to most other nodes, at most one per family (BEP 42). */
+  externalHosts(): string[];
   /**
    * Adds nodes from a torrent's `nodes` or a PORT message. They enter the routing table once they respond.
    */
   addNodes(addresses: readonly Address[]): void;
   /** Pings a node, with a timeout of 4 seconds. Returns a function that cancels the ping. */
-  ping(address: Address, onDone: (answered: boolean) => void): () => void;
+  ping(address: Address, onDone: (answered: boolean, pong?: Pong) => void): () => void;
   /**
    * Searches for peers and passes them to `onPeers` as they arrive. After each round, `onDone` receives the
    * number of distinct peers found. Runs one round unless `repeat` is set. Returns a function that cancels
@@ -66,10 +96,28 @@ export interface Dht {
   ): () => void;
   /**
    * Announces that our peer has this torrent and listens on TCP `port`. Repeats at growing intervals of up to
-   * 15 minutes. After each round, `onAnnounced` receives the number of nodes that accepted (at most 8).
-   * Returns a function that stops announcing.
+   * 15 minutes. After each round, `onAnnounced` receives the number of nodes that accepted, usually 8
+   * per family. `isSeed` is asked in each round (BEP 33). Returns a function that stops announcing.
    */
-  announce(infoHash: Uint8Array, port: number, onAnnounced?: (accepted: number) => void): () => void;
+  announce(
+    infoHash: Uint8Array,
+    port: number,
+    onAnnounced?: (accepted: number) => void,
+    isSeed?: () => boolean,
+  ): () => void;
+  /** Estimates the numbers of a torrent's seeds and leeches (BEP 33). Returns a function that cancels the search. */
+  scrape(infoHash: Uint8Array, onDone: (size: SwarmSize) => void): () => void;
+  /**
+   * Fetches a stored item (BEP 44). `onDone` receives the verified item with the highest sequence number, or
+   * undefined if none was found. Returns a function that cancels the search.
+   */
+  getItem(key: ItemKey, onDone: (item: DhtItem | undefined) => void): () => void;
+  /**
+   * Stores an item at the nodes nearest to its target (BEP 44). Nodes keep it for about two hours, so put it again
+   * every hour. With `cas`, they replace only the version with that sequence number. Throws RangeError for an
+   * invalid item. Returns a function that cancels the operation.
+   */
+  putItem(item: DhtItem, onDone: (result: StoreResult) => void, cas?: number): () => void;
   /**
    * Asks one node for its contacts near a target and, with `sample_infohashes`, for infohashes that it stores
    * (BEP 51). `onDone` receives undefined after an error or a timeout. Returns a function that cancels the query.
@@ -81,89 +129,84 @@ export interface Dht {
   ): () => void;
   /** The nodes in the routing table, excluding unresponsive ones. */
   contacts(): DhtContact[];
-  /** Up to 16 addresses from `bootstrap`, the snapshot and `addNodes`, whether or not they have responded. */
+  /** Up to 16 addresses per family from `bootstrap`, the snapshot and `addNodes`, whether or not they have responded. */
   startAddresses(): Address[];
   stats(): DhtStats;
-  /** Serializes the node id (20 bytes) and the known nodes (26 bytes each) for `DhtOptions.snapshot`. */
+  /** Serializes the node ids and the known nodes for `DhtOptions.snapshot`. */
   snapshot(): Uint8Array;
   close(): void;
 }
 
 const MAINTENANCE_INTERVAL_MS = 60_000;
-const DEFAULT_RATE_LIMITS: RateLimits = {
-  queriesPerSecond: 50,
-  hostFactor: 20,
-  burstSeconds: 4,
-  answerBytesPerSecond: 32 * 1024,
-};
 
 /** Binds the socket and starts joining in the background. Rejects with HostError if it cannot bind. */
 export async function createDht({ host }: { host: Host }, options: DhtOptions): Promise<Dht> {
-  const restored = readSnapshot(options.snapshot);
-  const nodeOptions: DhtNodeOptions = {
-    nodeId: options.nodeId?.slice() ?? restored?.nodeId ?? randomNodeId(host.random),
-    readOnly: options.readOnly ?? false,
-    rateLimits:
-      options.rateLimits === undefined
-        ? DEFAULT_RATE_LIMITS
-        : { ...DEFAULT_RATE_LIMITS, ...options.rateLimits },
-    peerStore: options.peerStore,
-  };
-  if (nodeOptions.nodeId.length !== ID_LENGTH)
-    throw new RangeError(`A DHT node id must have ${ID_LENGTH} bytes, not ${nodeOptions.nodeId.length}.`);
-  let node: DhtNode | undefined;
-  const socket = await host.net.bindUdp(options.local, (datagram, from) => node?.receive(datagram, from));
-  const dht = new SocketDht({ host, socket }, nodeOptions, options.bootstrap, restored?.addresses ?? []);
-  node = dht.node;
-  return dht;
+  if (options.nodeId !== undefined && options.nodeId.length !== ID_LENGTH)
+    throw new RangeError(`A DHT node id must have ${ID_LENGTH} bytes, not ${options.nodeId.length}.`);
+  let networks: Networks | undefined;
+  const socket = await host.net.bindUdp(options.local, (datagram, from) =>
+    networks?.nodeFor(from.host).receive(datagram, from),
+  );
+  networks = new Networks({ host, socket }, { ...options, bootstrap: options.bootstrap.map(canonical) });
+  return new SocketDht({ host, socket, networks });
 }
+
+/** A response counts only if it comes from the queried address, so both need the same spelling. */
+function canonical(address: Address): Address {
+  const ip = familyOf(address.host) === 6 ? parseIp(address.host) : undefined;
+  return ip === undefined ? address : { host: formatIp(ip), port: address.port };
+}
+
+/** Verifying a signature takes milliseconds, so one search verifies only this many items. */
+const MAX_VERIFIED_ITEMS = 32;
 
 class SocketDht implements Dht {
   readonly local: Address;
-  readonly nodeId: Uint8Array;
   readonly #host: Host;
   readonly #socket: UdpSocket;
-  readonly node: DhtNode;
-  readonly #joining: Joining;
+  readonly #networks: Networks;
   readonly #search: SearchComponents;
   /** Operations that `close` must cancel. */
   readonly #running: { cancel(): void }[] = [];
   #maintenance: Timer;
   #isClosed = false;
 
-  constructor(
-    { host, socket }: { host: Host; socket: UdpSocket },
-    options: DhtNodeOptions,
-    bootstrap: readonly Address[],
-    hints: readonly Address[],
-  ) {
+  constructor({ host, socket, networks }: { host: Host; socket: UdpSocket; networks: Networks }) {
     this.#host = host;
     this.#socket = socket;
+    this.#networks = networks;
     this.local = socket.local;
-    this.nodeId = options.nodeId;
     const { clock, random } = host;
-    const node = new DhtNode({ host, socket }, options);
-    this.node = node;
-    const others = bootstrap.filter(({ host, port }) => port !== this.local.port || host !== this.local.host);
-    this.#joining = new Joining({ clock, random, node }, others, hints);
-    this.#search = {
-      clock,
-      node,
-      whenJoined: (callback) => this.#joining.whenJoined(callback),
-      seeds: () => this.#joining.seeds(),
-    };
+    this.#search = { clock, networks };
     // The random delay keeps nodes that start together from running maintenance at the same time.
     this.#maintenance = clock.setTimer(random.float() * MAINTENANCE_INTERVAL_MS, () => this.#maintain());
-    this.#joining.start();
+    networks.join();
+  }
+
+  get nodeId(): Uint8Array {
+    return this.#networks.nodes[0]!.table.ownId;
+  }
+
+  externalHosts(): string[] {
+    return this.#networks.nodes.flatMap(({ vote }) => vote.winner ?? []);
   }
 
   addNodes(addresses: readonly Address[]): void {
-    if (!this.#isClosed && addresses.length > 0) this.#joining.addHints(addresses);
+    if (!this.#isClosed) this.#networks.addHints(addresses.map(canonical));
   }
 
-  ping(address: Address, onDone: (answered: boolean) => void): () => void {
+  ping(address: Address, onDone: (answered: boolean, pong?: Pong) => void): () => void {
     if (this.#isClosed) throw closedError();
-    return this.#runQuery((done) => this.node.pingWithResult(address, done), onDone);
+    const to = canonical(address);
+    return this.#runQuery<Pong | undefined>(
+      (done) =>
+        this.#networks.nodeFor(to.host).pingWithResult(to, (response) => {
+          if (response === undefined) return done(undefined);
+          const { id, ip } = response;
+          done({ id: id.slice(), seenAs: ip && unpackEndpoint(ip, 0, ip.length === 6 ? 4 : 6) });
+        }),
+      (pong) => onDone(pong !== undefined, pong),
+    );
   }
 
   survey(
@@ -173,22 +216,95 @@ class SocketDht implements Dht {
   ): () => void {
     this.#assertUsable(query.target);
     const copy = { method: query.method, target: query.target.slice() };
-    return this.#runQuery((done) => this.node.survey(address, copy, done), onDone);
+    const to = canonical(address);
+    const node = this.#networks.nodeFor(to.host);
+    return this.#runQuery(
+      (done) => node.ask(to, copy, (response) => done(response && readSurveyAnswer(response, node.family))),
+      onDone,
+    );
+  }
+
+  scrape(infoHash: Uint8Array, onDone: (size: SwarmSize) => void): () => void {
+    this.#assertUsable(infoHash);
+    const count = new SwarmCount();
+    const { clock, compute } = this.#host;
+    for (const { peers } of this.#networks.nodes) count.add(peers.scrape(infoHash, clock.now(), compute));
+    return this.#runLookup(onDone, (done) => ({
+      target: infoHash.slice(),
+      method: 'get_peers',
+      scrape: true,
+      onResponse: ({ filters }) => count.add(filters),
+      onDone: () => done(count.estimate()),
+    }));
+  }
+
+  getItem(key: ItemKey, onDone: (item: DhtItem | undefined) => void): () => void {
+    const { clock, compute } = this.#host;
+    const target = targetOf(compute, key);
+    this.#assertUsable(target);
+    const salt = 'publicKey' in key ? key.salt : undefined;
+    let best = this.#networks.items.get(target, clock.now());
+    let verified = 0;
+    return this.#runLookup(onDone, (done) => ({
+      target,
+      method: 'get',
+      onResponse: ({ item: fields }) => {
+        if (fields === undefined || (best !== undefined && (fields.seq ?? 0) <= (best.seq ?? Infinity)))
+          return;
+        if ('publicKey' in key && fields.publicKey === undefined) return;
+        const item = verified++ < MAX_VERIFIED_ITEMS ? checkItem({ ...fields, salt }) : undefined;
+        if (item !== undefined && 'value' in item && equalBytes(targetOf(compute, item), target)) best = item;
+      },
+      onDone: () => done(best),
+    }));
+  }
+
+  putItem(given: DhtItem, onDone: (result: StoreResult) => void, cas?: number): () => void {
+    if (this.#isClosed) throw closedError();
+    const item = checkItem(given);
+    if ('reason' in item) throw new RangeError(`This DHT item is invalid: ${item.reason}.`);
+    return this.#runLookup(onDone, (done) => ({
+      target: targetOf(this.#host.compute, item),
+      method: 'get',
+      keepsTokens: true,
+      onDone: (nearest) =>
+        this.#networks.store(nearest, (token) => ({ method: 'put', token, item, cas }), done),
+    }));
   }
 
   contacts(): DhtContact[] {
-    return readContacts(this.node.table.export());
+    return this.#networks.nodes.flatMap(({ table, family }) => readContacts(table.export(), family));
   }
 
   startAddresses(): Address[] {
-    return this.#joining.drawSeeds();
+    return this.#networks.startAddresses();
   }
 
-  #runQuery<T>(start: (done: (result: T) => void) => void, onDone: (result: T) => void): () => void {
+  /** Runs one lookup as soon as the node has joined. */
+  #runLookup<T>(onDone: (result: T) => void, taskOf: (done: (result: T) => void) => LookupTask): () => void {
+    let cancelStep: () => void;
+    return this.#runQuery(
+      (done) => {
+        const task = taskOf(done);
+        cancelStep = this.#networks.whenJoined(() => {
+          cancelStep = this.#networks.lookup(task);
+        });
+      },
+      onDone,
+      () => cancelStep(),
+    );
+  }
+
+  #runQuery<T>(
+    start: (done: (result: T) => void) => void,
+    onDone: (result: T) => void,
+    onCancel?: () => void,
+  ): () => void {
     let isCancelled = false;
     const call = {
       cancel: () => {
         isCancelled = true;
+        onCancel?.();
       },
     };
     start((result) => {
@@ -218,33 +334,42 @@ class SocketDht implements Dht {
     return this.#run(search);
   }
 
-  announce(infoHash: Uint8Array, port: number, onAnnounced?: (accepted: number) => void): () => void {
+  announce(
+    infoHash: Uint8Array,
+    port: number,
+    onAnnounced?: (accepted: number) => void,
+    isSeed?: () => boolean,
+  ): () => void {
     this.#assertUsable(infoHash);
     if (!Number.isInteger(port) || port < 1 || port > 65535)
       throw new RangeError(`The TCP port to announce must be 1 to 65535, not ${port}.`);
-    const ownHost = this.local.host === '0.0.0.0' ? undefined : this.local.host;
+    const ownHost = this.local.host === '0.0.0.0' || this.local.host === '::' ? undefined : this.local.host;
     const infoHashCopy = infoHash.slice();
-    return this.#run(new Announcement(this.#search, { infoHash: infoHashCopy, port, ownHost, onAnnounced }));
+    return this.#run(
+      new Announcement(this.#search, { infoHash: infoHashCopy, port, ownHost, isSeed, onAnnounced }),
+    );
   }
 
   stats(): DhtStats {
-    const { table, peers, traffic, outstanding } = this.node;
+    const { nodes, items } = this.#networks;
+    const sum = (count: (node: DhtNode) => number) => nodes.reduce((total, node) => total + count(node), 0);
     return {
-      ...traffic,
-      nodes: table.size,
-      buckets: table.bucketCount,
-      outstanding,
-      peersStored: peers.peerCount,
-      infoHashesStored: peers.infoHashCount,
+      messagesIn: sum(({ traffic }) => traffic.messagesIn),
+      messagesOut: sum(({ traffic }) => traffic.messagesOut),
+      bytesIn: sum(({ traffic }) => traffic.bytesIn),
+      bytesOut: sum(({ traffic }) => traffic.bytesOut),
+      dropped: sum(({ traffic }) => traffic.dropped),
+      nodes: sum(({ table }) => table.size),
+      buckets: sum(({ table }) => table.bucketCount),
+      outstanding: sum(({ outstanding }) => outstanding),
+      peersStored: sum(({ peers }) => peers.peerCount),
+      infoHashesStored: sum(({ peers }) => peers.infoHashCount),
+      itemsStored: items.count,
     };
   }
 
   snapshot(): Uint8Array {
-    const nodes = this.node.table.export();
-    const bytes = new Uint8Array(ID_LENGTH + nodes.length);
-    bytes.set(this.nodeId);
-    bytes.set(nodes, ID_LENGTH);
-    return bytes;
+    return this.#networks.snapshot();
   }
 
   close(): void {
@@ -252,8 +377,7 @@ class SocketDht implements Dht {
     this.#isClosed = true;
     for (const task of this.#running.splice(0)) task.cancel();
     this.#maintenance.cancel();
-    this.#joining.close();
-    this.node.close();
+    this.#networks.close();
     this.#socket.close();
   }
 
@@ -278,26 +402,10 @@ class SocketDht implements Dht {
 
   #maintain(): void {
     this.#maintenance = this.#host.clock.setTimer(MAINTENANCE_INTERVAL_MS, () => this.#maintain());
-    const nowMs = this.#host.clock.now();
-    const { table, peers } = this.node;
-    peers.expire(nowMs);
-    this.#joining.check();
-    for (const depth of table.takeStaleBuckets(nowMs)) {
-      const target = randomIdSharingPrefix(this.#host.random, this.nodeId, depth);
-      this.node.lookup({ target, method: 'find_node', seeds: this.#joining.seeds(), onDone: () => {} });
-    }
+    this.#networks.maintain();
   }
 }
 
 function closedError(): HostError {
   return new HostError('closed', 'This DHT node is closed. Create a new one.');
-}
-
-function readSnapshot(
-  bytes: Uint8Array | undefined,
-): { nodeId: Uint8Array; addresses: Address[] } | undefined {
-  if (bytes === undefined || bytes.length < ID_LENGTH || (bytes.length - ID_LENGTH) % NODE_INFO_LENGTH !== 0)
-    return undefined;
-  const addresses = readContacts(bytes.subarray(ID_LENGTH)).map(({ address }) => address);
-  return { nodeId: bytes.slice(0, ID_LENGTH), addresses };
 }

@@ -1,32 +1,73 @@
 /**
- * Converts endpoints (IPv4 address and port) to and from their compact 6-byte form. The DHT does this for
- * every datagram, so this codec avoids the allocations of the general one in host/address.ts.
+ * Converts endpoints (IP address and port) to and from their compact form. The DHT does this for every
+ * datagram, so IPv4 has a codec here that avoids the allocations of the general one in host/address.ts.
+ *
+ * Limits per address use a 32-bit "host key". An IPv4 address is its own key. An IPv6 key is a hash of the /64,
+ * which is what one customer gets. The first 24 bits of a key identify the subnet: an IPv4 /24 or an IPv6 /48.
  */
+import { formatIp, parseIp } from '../../host/address.ts';
 import type { Address } from '../../host/host.ts';
 import { readWord, writeWord } from './node-id.ts';
 
-/** Bytes of a compact IPv4 address with its port (BEP 5, "Contact Encoding"). */
-export const ENDPOINT_LENGTH = 6;
+/** IPv4 and IPv6 form separate DHTs (BEP 32). */
+export type Family = 4 | 6;
+
+export const familyOf = (host: string): Family => (host.includes(':') ? 6 : 4);
+
+/** Bytes of a compact address with its port (BEP 5, "Contact Encoding", and BEP 32). */
+export const endpointLength = (family: Family): number => (family === 4 ? 6 : 18);
+
+export const LOCALHOST = 0x7f00_0001;
 
 /** Marks an invalid address. It equals the broadcast address, which no node can have. */
-export const NOT_IPV4 = -1;
+export const NO_HOST = -1;
 
 let lastHost = '';
-let lastIp = NOT_IPV4;
+let lastIp = NO_HOST;
 
 /**
- * Parses a canonical IPv4 literal into a signed 32-bit number, or returns NOT_IPV4. Caches the last result,
+ * Returns the host key of a canonical IP literal, or NO_HOST. Caches the last result,
  * because handling one datagram parses the same address several times.
  */
-export function ipOf(host: string): number {
+export function hostKeyOf(host: string): number {
   if (host !== lastHost) {
-    lastIp = parseIp(host);
+    const ipv6 = familyOf(host) === 6 ? parseIp(host) : undefined;
+    lastIp = ipv6 === undefined ? parseIpv4(host) : hostKeyAt(ipv6, 0, 6);
     lastHost = host;
   }
   return lastIp;
 }
 
-function parseIp(host: string): number {
+/** The host key of the address at offset `at`. */
+export function hostKeyAt(bytes: Uint8Array, at: number, family: Family): number {
+  const first = readWord(bytes, at);
+  if (family === 4) return first;
+  if (first === 0) return LOCALHOST;
+  const second = readWord(bytes, at + 4);
+  // The machines of a private network (fc00::/7 and fe80::/10) share one /64. Each gets a key in 10.0.0.0/8.
+  if (first >>> 25 === 0x7e || first >>> 22 === 0x3fa)
+    return 0x0a00_0000 | (mix(mix(mix(second) ^ readWord(bytes, at + 8)) ^ readWord(bytes, at + 12)) >>> 8);
+  const key = (mix(mix(first) ^ (second >>> 16)) << 8) | (mix(second) & 0xff);
+  return isLocal(key) || key >> 8 === NO_HOST ? key ^ 0x4000_0000 : key;
+}
+
+/** Whether a host key is loopback, private or link-local. BEP 42 exempts these ranges. */
+export function isLocal(key: number): boolean {
+  const first = key >>> 24;
+  return (
+    first === 10 || first === 127 || key >>> 20 === 0xac1 || key >>> 16 === 0xc0a8 || key >>> 16 === 0xa9fe
+  );
+}
+
+/** The MurmurHash3 finalizer: every input bit affects every output bit. */
+export function mix(value: number): number {
+  let hash = value;
+  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
+  return hash ^ (hash >>> 16);
+}
+
+function parseIpv4(host: string): number {
   let ip = 0;
   let octet = 0;
   let digits = 0;
@@ -34,47 +75,47 @@ function parseIp(host: string): number {
   for (let index = 0; index <= host.length; index++) {
     const code = index === host.length ? 0x2e : host.charCodeAt(index);
     if (code === 0x2e) {
-      if (digits === 0 || octet > 255 || octets === 4) return NOT_IPV4;
+      if (digits === 0 || octet > 255 || octets === 4) return NO_HOST;
       ip = (ip << 8) | octet;
       octets++;
       octet = 0;
       digits = 0;
     } else {
       // Reject leading zeros, so that each address has only one spelling.
-      if (code < 0x30 || code > 0x39 || digits === 3 || (digits > 0 && octet === 0)) return NOT_IPV4;
+      if (code < 0x30 || code > 0x39 || digits === 3 || (digits > 0 && octet === 0)) return NO_HOST;
       octet = octet * 10 + code - 0x30;
       digits++;
     }
   }
-  return octets === 4 ? ip : NOT_IPV4;
+  return octets === 4 ? ip : NO_HOST;
 }
 
 /**
  * Writes the address and port at offset `at` in network byte order. Returns false and writes nothing if the
- * host is not a canonical IPv4 literal or the port is not 1 to 65535.
+ * host is not a canonical IP literal or the port is not 1 to 65535.
  */
 export function packEndpoint({ host, port }: Address, target: Uint8Array, at: number): boolean {
-  const ip = ipOf(host);
-  if (ip === NOT_IPV4 || !(port >= 1 && port <= 65535)) return false;
-  writeWord(ip, target, at);
-  target[at + 4] = port >> 8;
-  target[at + 5] = port & 0xff;
+  const ip = hostKeyOf(host);
+  if (ip === NO_HOST || !(port >= 1 && port <= 65535)) return false;
+  const family = familyOf(host);
+  if (family === 4) writeWord(ip, target, at);
+  else target.set(parseIp(host)!, at);
+  const end = at + endpointLength(family);
+  target[end - 2] = port >> 8;
+  target[end - 1] = port & 0xff;
   return true;
 }
 
 /** Reads the compact endpoint at offset `at`. */
-export function unpackEndpoint(bytes: Uint8Array, at: number): Address {
-  return { host: hostOf(ipAt(bytes, at)), port: portAt(bytes, at) };
-}
-
-/** The 4 address bytes at `at` as a signed 32-bit number. */
-export function ipAt(bytes: Uint8Array, at: number): number {
-  return readWord(bytes, at);
+export function unpackEndpoint(bytes: Uint8Array, at: number, family: Family): Address {
+  const host = family === 4 ? hostOf(readWord(bytes, at)) : formatIp(bytes.subarray(at, at + 16));
+  return { host, port: portAt(bytes, at, family) };
 }
 
 /** The port of the endpoint at `at`. */
-export function portAt(bytes: Uint8Array, at: number): number {
-  return (bytes[at + 4]! << 8) | bytes[at + 5]!;
+export function portAt(bytes: Uint8Array, at: number, family: Family): number {
+  const end = at + endpointLength(family);
+  return (bytes[end - 2]! << 8) | bytes[end - 1]!;
 }
 
 /** Size of the cache of address strings. Reusing a string saves building it and hashing it as a Map key. */
@@ -96,7 +137,10 @@ export function hostOf(ip: number): string {
  * Whether the endpoint at `at` is a unicast destination. Rejects port 0, 0.0.0.0/8, multicast and reserved
  * addresses. Check endpoints from other nodes with this before sending to them.
  */
-export function isSendable(bytes: Uint8Array, at: number): boolean {
-  const firstOctet = bytes[at]!;
-  return firstOctet !== 0 && firstOctet < 224 && (bytes[at + 4] !== 0 || bytes[at + 5] !== 0);
+export function isSendable(bytes: Uint8Array, at: number, family: Family): boolean {
+  if (portAt(bytes, at, family) === 0) return false;
+  const first = bytes[at]!;
+  if (family === 4) return first !== 0 && first < 224;
+  // ::/8 includes the IPv4-mapped addresses, which would give an IPv4 node a second identity.
+  return first === 0 ? unpackEndpoint(bytes, at, 6).host === '::1' : first !== 0xff;
 }

@@ -1,6 +1,6 @@
 /**
  * A counting Bloom filter with one hash (Fan et al. 2000). It lets the routing table skip a full scan for
- * most IP addresses that it does not contain.
+ * most subnets that it does not contain.
  */
 
 const CELLS = 1_024;

@@ -1,5 +1,19 @@
-export { createDht, type Dht, type DhtOptions, type DhtStats } from './dht.ts';
+export { bindId, isBoundTo } from './bound-id.ts';
+export { createDht, type Dht, type DhtOptions, type DhtStats, type Pong } from './dht.ts';
+export {
+  type DhtItem,
+  type ItemKey,
+  MAX_SALT_BYTES,
+  MAX_VALUE_BYTES,
+  type MutableItem,
+  publicKeyOf,
+  signItem,
+  targetOf,
+} from './item.ts';
+export * from './mutable-torrent.ts';
+export type { StoreResult } from './networks.ts';
 export type { RepeatOptions } from './peer-search.ts';
 export type { PeerStoreOptions } from './peer-store.ts';
 export type { RateLimits } from './rate-limiter.ts';
+export type { SwarmSize } from './scrape.ts';
 export type { DhtContact, SurveyAnswer, SurveyQuery } from './survey.ts';

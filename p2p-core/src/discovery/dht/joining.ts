@@ -5,8 +5,9 @@
 import type { Address, Clock, Random, Timer } from '../../host/host.ts';
 import { shuffle } from '../../host/random.ts';
 import type { DhtNode } from './dht-node.ts';
-import { ipOf } from './endpoint.ts';
+import { hostKeyOf } from './endpoint.ts';
 import { isHostFull } from './host-limit.ts';
+import type { KrpcResponse } from './krpc.ts';
 import { randomIdSharingPrefix } from './node-id.ts';
 import { BUCKET_SIZE } from './routing-table.ts';
 
@@ -24,6 +25,8 @@ export interface JoiningComponents {
   readonly clock: Clock;
   readonly random: Random;
   readonly node: DhtNode;
+  /** Receives each response to a join attempt. */
+  readonly onResponse: (response: KrpcResponse) => void;
 }
 
 export class Joining {
@@ -53,6 +56,13 @@ export class Joining {
     this.#pauseMs = FIRST_PAUSE_MS;
     this.#timer?.cancel();
     this.#attempt();
+  }
+
+  /** Joins again under a new id, which has other neighbours and other buckets. */
+  restart(): void {
+    this.#cancelFill?.();
+    this.#hasStartedFill = false;
+    this.start();
   }
 
   /** Adds addresses to join through. If the table already has enough nodes, only pings the addresses. */
@@ -146,12 +156,13 @@ export class Joining {
 
   /** Starts a join attempt and cancels the previous one. Nodes that respond late still enter the table. */
   #attempt(): void {
-    const { node, clock } = this.#components;
+    const { node, clock, onResponse } = this.#components;
     this.#cancelLookup?.();
     this.#cancelLookup = node.lookup({
       target: node.table.ownId,
       method: 'find_node',
       seeds: this.drawSeeds(),
+      onResponse,
       onDone: () => {
         this.#cancelLookup = undefined;
         this.#fillFarBuckets();
@@ -170,7 +181,7 @@ function withinHostLimit(hints: readonly Address[]): Address[] {
   const portsByHost = new Map<string, Set<number>>();
   return hints.filter(({ host, port }) => {
     const ports = portsByHost.get(host) ?? new Set();
-    if (!isHostFull(ipOf(host), ports.size)) portsByHost.set(host, ports.add(port));
+    if (!isHostFull(hostKeyOf(host), ports.size)) portsByHost.set(host, ports.add(port));
     return ports.has(port);
   });
 }

@@ -4,30 +4,26 @@
  * The decoder rejects trailing bytes, and required fields with the wrong type or length. Like other clients, it
  * accepts leading zeros and unsorted or unknown keys, and ignores invalid optional fields.
  */
+import type { Family } from './endpoint.ts';
 import {
+  FILTER_LENGTH,
   isId,
   KRPC_METHOD_UNKNOWN,
   KRPC_PROTOCOL_ERROR,
+  type KrpcItem,
   type KrpcMessage,
   type KrpcMethod,
   MAX_TOKEN_LENGTH,
   MAX_TRANSACTION_ID_LENGTH,
   MAX_VALUES,
+  METHODS,
   NODE_INFO_LENGTH,
   NODE_INFO6_LENGTH,
   type RejectedQuery,
 } from './krpc.ts';
 import { ID_LENGTH } from './node-id.ts';
 
-const METHODS: readonly KrpcMethod[] = [
-  'get_peers',
-  'find_node',
-  'ping',
-  'announce_peer',
-  'sample_infohashes',
-];
-
-/** Enough for 64 bits. Such values lose precision, but no field that Skep uses is that large. */
+/** Enough for 64 bits. Such values lose precision, so Skep rejects sequence numbers above 2^53. */
 const MAX_DIGITS = 20;
 
 const CHAR_D = 0x64;
@@ -62,6 +58,19 @@ class Fields {
   samples: Uint8Array | undefined;
   num: number | undefined;
   interval: number | undefined;
+  ip: Uint8Array | undefined;
+  want: Family[] | undefined;
+  seed: true | undefined;
+  noSeed: true | undefined;
+  scrape: true | undefined;
+  seedFilter: Uint8Array | undefined;
+  leechFilter: Uint8Array | undefined;
+  value: Uint8Array | undefined;
+  publicKey: Uint8Array | undefined;
+  salt: Uint8Array | undefined;
+  signature: Uint8Array | undefined;
+  seq: number | undefined;
+  cas: number | undefined;
   errorCode: number | undefined;
   errorMessage: Uint8Array | undefined;
 }
@@ -110,7 +119,8 @@ function readMessage(): Fields {
       else skipValue();
     } else if (isKey('ro') && type === CHAR_I) {
       fields.readOnly = readInteger() === 1;
-    } else skipValue();
+    } else if (isKey('ip') && isDigit(type)) fields.ip = readShort(ips);
+    else skipValue();
   }
   at++;
   return fields;
@@ -123,7 +133,11 @@ function readBody(fields: Fields): void {
   while (input[at] !== CHAR_E) {
     readKey();
     const type = input[at];
-    if (isDigit(type)) {
+    if (isKey('v')) {
+      const start = at;
+      skipValue();
+      fields.value = input.subarray(start, at);
+    } else if (isDigit(type)) {
       if (isKey('id')) fields.id = readShort(ids);
       else if (isKey('nodes')) fields.nodes = readString();
       else if (isKey('token')) fields.token = readShort(tokens);
@@ -131,6 +145,11 @@ function readBody(fields: Fields): void {
       else if (isKey('info_hash')) fields.infoHash = readShort(infoHashes);
       else if (isKey('nodes6')) fields.nodes6 = readString();
       else if (isKey('samples')) fields.samples = readString();
+      else if (isKey('k')) fields.publicKey = readString();
+      else if (isKey('salt')) fields.salt = readString();
+      else if (isKey('sig')) fields.signature = readString();
+      else if (isKey('BFsd')) fields.seedFilter = readString();
+      else if (isKey('BFpe')) fields.leechFilter = readString();
       else skipString();
     } else if (type === CHAR_I) {
       const value = readInteger();
@@ -138,7 +157,13 @@ function readBody(fields: Fields): void {
       else if (isKey('implied_port')) fields.impliedPort = value !== 0;
       else if (isKey('num')) fields.num = value;
       else if (isKey('interval')) fields.interval = value;
+      else if (isKey('seq')) fields.seq = value;
+      else if (isKey('cas')) fields.cas = value;
+      else if (isKey('seed')) fields.seed = value !== 0 || undefined;
+      else if (isKey('noseed')) fields.noSeed = value !== 0 || undefined;
+      else if (isKey('scrape')) fields.scrape = value !== 0 || undefined;
     } else if (type === CHAR_L && isKey('values')) readValues(fields);
+    else if (type === CHAR_L && isKey('want')) readWant(fields);
     else skipValue();
   }
   at++;
@@ -155,6 +180,20 @@ function readValues(fields: Fields): void {
   }
   at++;
   fields.values = values;
+}
+
+function readWant(fields: Fields): void {
+  at++;
+  const want = new Set<Family>();
+  while (input[at] !== CHAR_E) {
+    if (isDigit(input[at])) {
+      readKey();
+      if (isKey('n4')) want.add(4);
+      else if (isKey('n6')) want.add(6);
+    } else skipValue();
+  }
+  at++;
+  fields.want = want.size > 0 ? [...want] : undefined;
 }
 
 function readErrorList(fields: Fields): void {
@@ -192,17 +231,43 @@ function interpret(fields: Fields): KrpcMessage | RejectedQuery | undefined {
 }
 
 function interpretQuery(fields: Fields, transactionId: Uint8Array): KrpcMessage | RejectedQuery | undefined {
-  const { id, q, readOnly, target, infoHash, token, port, impliedPort } = fields;
+  const { id, q, readOnly, target, infoHash, token, port, impliedPort, want } = fields;
   if (q === undefined || !fields.hasBody) return undefined;
   if (!isId(id)) return reject(transactionId, 'id must have 20 bytes');
   if (q === 'ping') return { kind: 'query', method: 'ping', transactionId, id, readOnly };
-  if (q === 'find_node' || q === 'sample_infohashes') {
+  if (q === 'find_node' || q === 'sample_infohashes' || q === 'get') {
     if (!isId(target)) return reject(transactionId, 'target must have 20 bytes');
-    return { kind: 'query', method: q, transactionId, id, readOnly, target };
+    if (q === 'get')
+      return { kind: 'query', method: q, transactionId, id, readOnly, want, target, seq: fields.seq };
+    return { kind: 'query', method: q, transactionId, id, readOnly, want, target };
+  }
+  if (q === 'put') {
+    if (token === undefined) return reject(transactionId, 'put needs the token of a get response');
+    return {
+      kind: 'query',
+      method: q,
+      transactionId,
+      id,
+      readOnly,
+      token,
+      item: itemOf(fields),
+      cas: fields.cas,
+    };
   }
   if (q === 'get_peers') {
     if (!isId(infoHash)) return reject(transactionId, 'info_hash must have 20 bytes');
-    return { kind: 'query', method: 'get_peers', transactionId, id, readOnly, infoHash };
+    const { scrape, noSeed } = fields;
+    return {
+      kind: 'query',
+      method: 'get_peers',
+      transactionId,
+      id,
+      readOnly,
+      want,
+      infoHash,
+      scrape,
+      noSeed,
+    };
   }
   if (q === 'announce_peer') {
     if (!isId(infoHash)) return reject(transactionId, 'info_hash must have 20 bytes');
@@ -221,13 +286,14 @@ function interpretQuery(fields: Fields, transactionId: Uint8Array): KrpcMessage 
       token,
       port: ownPort,
       impliedPort,
+      seed: fields.seed,
     };
   }
   return { kind: 'rejected', transactionId, code: KRPC_METHOD_UNKNOWN, reason: 'Method Unknown' };
 }
 
 function interpretResponse(fields: Fields, transactionId: Uint8Array): KrpcMessage | undefined {
-  const { id, nodes, nodes6, values, token, samples } = fields;
+  const { id, nodes, nodes6, values, token, samples, ip, seedFilter: seeds, leechFilter: leeches } = fields;
   if (!isId(id)) return undefined;
   return {
     kind: 'response',
@@ -241,7 +307,15 @@ function interpretResponse(fields: Fields, transactionId: Uint8Array): KrpcMessa
       samples && samples.length % ID_LENGTH === 0
         ? { infoHashes: samples, stored: fields.num, intervalSeconds: fields.interval }
         : undefined,
+    ip: ip?.length === 6 || ip?.length === 18 ? ip : undefined,
+    item: fields.value === undefined && fields.seq === undefined ? undefined : itemOf(fields),
+    filters:
+      seeds?.length === FILTER_LENGTH && leeches?.length === FILTER_LENGTH ? { seeds, leeches } : undefined,
   };
+}
+
+function itemOf({ value, publicKey, salt, seq, signature }: Fields): KrpcItem {
+  return { value, publicKey, salt, seq, signature };
 }
 
 function reject(transactionId: Uint8Array, reason: string): RejectedQuery {
@@ -295,6 +369,7 @@ const ids = new ShortFields();
 const targets = new ShortFields();
 const infoHashes = new ShortFields();
 const tokens = new ShortFields();
+const ips = new ShortFields();
 
 function readShort(fields: ShortFields): Uint8Array {
   const size = readLength();

@@ -6,7 +6,7 @@
  * Responses are untrusted, so:
  * - A node is ranked by the id in its own response, not by the id that others report.
  * - An address that is listed under several ids is queried under only one.
- * - Only two responses count per IP address, apart from those of the start addresses.
+ * - Few responses count per IP address and subnet, apart from those of the start addresses.
  * - One response adds at most k nodes, and the numbers of candidates and queries are limited.
  *
  * Slow queries do not count towards the parallelism limit. When no new candidates remain, the nearest slow
@@ -16,10 +16,21 @@
  * distance to the target (id xor target).
  */
 import type { Address } from '../../host/host.ts';
-import { hostOf, ipAt, ipOf, isSendable, NOT_IPV4, portAt } from './endpoint.ts';
-import { isHostFull } from './host-limit.ts';
-import { NODE_INFO_LENGTH } from './krpc.ts';
-import { ID_LENGTH, ID_WORDS, readIdWords } from './node-id.ts';
+import { isBoundAt, isBoundTo } from './bound-id.ts';
+import {
+  type Family,
+  familyOf,
+  hostKeyAt,
+  hostKeyOf,
+  hostOf,
+  isSendable,
+  NO_HOST,
+  portAt,
+  unpackEndpoint,
+} from './endpoint.ts';
+import { isHostFull, isSubnetFull, subnetOf } from './host-limit.ts';
+import { nodeInfoLength } from './krpc.ts';
+import { ID_LENGTH, ID_WORDS, readIdWords, readWord } from './node-id.ts';
 import { BUCKET_SIZE } from './routing-table.ts';
 
 /** A node that the lookup queries. */
@@ -27,12 +38,15 @@ export interface Candidate {
   readonly address: Address;
   /** Token from the node's get_peers response, if `keepsTokens` is set. */
   readonly token: Uint8Array | undefined;
+  /** Once the node has responded, its distance from the target as a share of the id space. */
+  readonly distance: number;
 }
 
 class QueriedNode implements Candidate {
   readonly row: number;
   readonly address: Address;
   token: Uint8Array | undefined = undefined;
+  distance = 1;
   isRetried = false;
 
   constructor(row: number, address: Address) {
@@ -44,6 +58,12 @@ class QueriedNode implements Candidate {
 export interface LookupOptions {
   /** Our own id, which is excluded from the candidates. */
   readonly ownId: Uint8Array;
+  /** Default 4. */
+  readonly family?: Family;
+  /** Ignore nodes whose ids do not match their addresses (BEP 42). */
+  readonly enforcesIds?: boolean;
+  /** Rejects a listed node by the first 32 bits of its id. */
+  readonly avoids?: (idStart: number) => boolean;
   /** Max concurrent queries, excluding slow ones (Kademlia's alpha). Default 3. */
   readonly parallelism?: number;
   /** Max total queries. Default 100. */
@@ -68,7 +88,7 @@ const ORDER = OWN + ID_WORDS;
 const FIRST_ROW = 112;
 const FIRST_ROWS = 64;
 
-// Layout of a row: distance (5 words), IP address, port and state.
+// Layout of a row: distance (5 words), host key, port and state.
 const IP = ID_WORDS;
 const PORT = IP + 1;
 const STATE = IP + 2;
@@ -82,6 +102,11 @@ export class Lookup {
   readonly #parallelism: number;
   readonly #maxQueries: number;
   readonly #keepsTokens: boolean;
+  readonly #enforcesIds: boolean;
+  readonly #family: Family;
+  readonly #avoids: LookupOptions['avoids'];
+  /** The addresses in an IPv6 lookup, by row. */
+  readonly #ipv6: Map<number, string> | undefined;
   #words = new Int32Array(FIRST_ROW + FIRST_ROWS * ROW_WORDS);
   /** Length of the sorted list of rows. */
   #count = 0;
@@ -100,6 +125,10 @@ export class Lookup {
     this.#parallelism = options.parallelism ?? 3;
     this.#maxQueries = options.maxQueries ?? 100;
     this.#keepsTokens = options.keepsTokens ?? false;
+    this.#enforcesIds = options.enforcesIds ?? false;
+    this.#avoids = options.avoids;
+    this.#family = options.family ?? 4;
+    this.#ipv6 = this.#family === 6 ? new Map() : undefined;
     readIdWords(target, 0, this.#words);
     this.#readDistance(options.ownId, 0);
     this.#words.set(distance, OWN);
@@ -117,16 +146,22 @@ export class Lookup {
 
   /** Adds candidates from the first `length` bytes of compact node info. Skips invalid addresses. */
   addNodes(nodes: Uint8Array, length: number): void {
-    for (let at = 0; at + NODE_INFO_LENGTH <= length; at += NODE_INFO_LENGTH)
-      if (isSendable(nodes, at + ID_LENGTH)) this.#add(nodes, at);
+    const family = this.#family;
+    const step = nodeInfoLength(family);
+    for (let at = 0; at + step <= length; at += step)
+      if (isSendable(nodes, at + ID_LENGTH, family) && (!this.#enforcesIds || isBoundAt(nodes, at, family)))
+        this.#add(nodes, at);
   }
 
   /** Adds start addresses whose ids are unknown. They are queried first. */
   addSeeds(addresses: Iterable<Address>): void {
     for (const { host, port } of addresses) {
       if (this.#seeds.length === MAX_CANDIDATES) return;
-      const ip = ipOf(host);
-      if (ip !== NOT_IPV4 && port >= 1 && port <= 65_535) this.#seeds.push(this.#newRow(ip, port));
+      const ip = hostKeyOf(host);
+      if (ip === NO_HOST || familyOf(host) !== this.#family || !(port >= 1 && port <= 65_535)) continue;
+      const row = this.#newRow(ip, port);
+      this.#ipv6?.set(row, host);
+      this.#seeds.push(row);
     }
   }
 
@@ -140,7 +175,10 @@ export class Lookup {
     let asked = this.#askedAt(row);
     if (asked === undefined) {
       const words = this.#words;
-      asked = new QueriedNode(row, { host: hostOf(words[row + IP]!), port: words[row + PORT]! });
+      asked = new QueriedNode(row, {
+        host: this.#ipv6?.get(row) ?? hostOf(words[row + IP]!),
+        port: words[row + PORT]!,
+      });
       this.#asked.push(asked);
     } else asked.isRetried = true;
     this.#words[row + STATE] = ASKED;
@@ -169,13 +207,21 @@ export class Lookup {
       this.#markFailed(row);
       return;
     }
+    const listedBytes = Math.min(nodes?.length ?? 0, BUCKET_SIZE * nodeInfoLength(this.#family));
+    if (this.#enforcesIds && !isBoundTo(id, asked.address.host)) {
+      // A bootstrap node may have any id, and its nodes are still useful.
+      this.#markFailed(row);
+      if (nodes !== undefined && this.#seeds.includes(row)) this.addNodes(nodes, listedBytes);
+      return;
+    }
     if (state === ASKED) this.#inFlight--;
     this.#answers++;
     this.#words[row + STATE] = ANSWERED;
     if (this.#keepsTokens) asked.token = token?.slice();
     this.#readDistance(id, 0);
+    asked.distance = (distance[0]! >>> 0) / 2 ** 32;
     if (this.#seeds.includes(row) || this.#compare(row) !== 0) this.#moveTo(row);
-    if (nodes !== undefined) this.addNodes(nodes, Math.min(nodes.length, BUCKET_SIZE * NODE_INFO_LENGTH));
+    if (nodes !== undefined) this.addNodes(nodes, listedBytes);
   }
 
   /** Lets another query start in place of a slow one. A late response still counts. */
@@ -235,6 +281,7 @@ export class Lookup {
     for (const other of this.#asked) {
       if (words[other.row + IP] !== words[row + IP] || words[other.row + PORT] !== words[row + PORT])
         continue;
+      if (this.#ipv6 !== undefined && this.#ipv6.get(row) !== other.address.host) continue;
       words[row + STATE] = FAILED;
       return false;
     }
@@ -245,10 +292,16 @@ export class Lookup {
   #isOverHostLimit(row: number): boolean {
     const words = this.#words;
     const ip = words[row + IP]!;
-    let answers = 0;
-    for (const other of this.#asked)
-      if (words[other.row + IP] === ip && words[other.row + STATE] === ANSWERED) answers++;
-    return isHostFull(ip, answers) && !this.#seeds.includes(row);
+    const subnet = subnetOf(ip);
+    let ofHost = 0;
+    let ofSubnet = 0;
+    for (const other of this.#asked) {
+      const otherIp = words[other.row + IP]!;
+      if ((otherIp ^ ip) >>> 8 !== 0 || words[other.row + STATE] !== ANSWERED) continue;
+      if (otherIp === ip) ofHost++;
+      if (subnetOf(otherIp) === subnet) ofSubnet++;
+    }
+    return (isHostFull(ip, ofHost) || isSubnetFull(ip, ofSubnet)) && !this.#seeds.includes(row);
   }
 
   #askedAt(row: number): QueriedNode | undefined {
@@ -260,10 +313,13 @@ export class Lookup {
 
   /** Adds the compact node at offset `at`, unless it is known, has our id, or is too far away. */
   #add(nodes: Uint8Array, at: number): void {
+    if (this.#avoids?.(readWord(nodes, at))) return;
     this.#readDistance(nodes, at);
     const index = this.#indexOfDistance();
     if (index < 0) return;
-    const row = this.#newRow(ipAt(nodes, at + ID_LENGTH), portAt(nodes, at + ID_LENGTH));
+    const family = this.#family;
+    const row = this.#newRow(hostKeyAt(nodes, at + ID_LENGTH, family), portAt(nodes, at + ID_LENGTH, family));
+    this.#ipv6?.set(row, unpackEndpoint(nodes, at + ID_LENGTH, 6).host);
     this.#insertAt(index, row);
   }
 

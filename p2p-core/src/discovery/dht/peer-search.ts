@@ -1,15 +1,12 @@
 /** Peer searches and periodic announcements for one infohash. Both wait until the node has joined the DHT. */
 import { formatAddress } from '../../host/address.ts';
 import type { Address, Clock, Timer } from '../../host/host.ts';
-import type { DhtNode } from './dht-node.ts';
+import { isSendable, unpackEndpoint } from './endpoint.ts';
+import type { Networks } from './networks.ts';
 
 export interface SearchComponents {
   readonly clock: Clock;
-  readonly node: DhtNode;
-  /** Calls `callback` once the routing table has a node. Returns a function that cancels the wait. */
-  readonly whenJoined: (callback: () => void) => () => void;
-  /** Extra start addresses for lookups while the routing table has few nodes. */
-  readonly seeds: () => readonly Address[];
+  readonly networks: Networks;
 }
 
 export interface RepeatOptions {
@@ -47,7 +44,7 @@ export class PeerSearch {
     this.#components = components;
     this.#options = options;
     this.#delayMs = options.repeat?.firstDelayMs ?? 500;
-    this.#cancelStep = components.whenJoined(() => this.#round());
+    this.#cancelStep = components.networks.whenJoined(() => this.#round());
   }
 
   /** Stops the search. No callbacks run afterwards. */
@@ -57,7 +54,7 @@ export class PeerSearch {
   }
 
   #round(): void {
-    const { node, clock, seeds } = this.#components;
+    const { networks, clock } = this.#components;
     const { infoHash, onPeers, onDone, repeat } = this.#options;
     const reported = new Set<string>();
     const report = (peers: readonly Address[]): void => {
@@ -70,17 +67,17 @@ export class PeerSearch {
       }
       if (newPeers.length > 0) onPeers(newPeers);
     };
-    this.#cancelStep = node.lookup({
+    this.#cancelStep = networks.lookup({
       target: infoHash,
       method: 'get_peers',
-      seeds: seeds(),
-      onPeers: report,
+      onResponse: ({ values }) => values && report(peersOf(values)),
       onDone: () => {
         if (!this.#isCancelled) this.#scheduleNext(reported.size);
         if (!this.#isCancelled) onDone?.(reported.size);
       },
     });
-    if (repeat?.fromOthersOnly !== true) report(node.peers.sampleAddresses(infoHash, clock.now()));
+    if (repeat?.fromOthersOnly === true) return;
+    for (const { peers } of networks.nodes) report(peers.sampleAddresses(infoHash, clock.now()));
   }
 
   #scheduleNext(found: number): void {
@@ -94,12 +91,24 @@ export class PeerSearch {
   }
 }
 
+/** Decodes the usable peers in a get_peers response. */
+function peersOf(values: readonly Uint8Array[]): Address[] {
+  const peers: Address[] = [];
+  for (const value of values) {
+    const family = value.length === 6 ? 4 : 6;
+    if (isSendable(value, 0, family)) peers.push(unpackEndpoint(value, 0, family));
+  }
+  return peers;
+}
+
 export interface AnnouncementOptions {
   readonly infoHash: Uint8Array;
   /** TCP port of our peer, 1 to 65535. */
   readonly port: number;
   /** Our IP address, if known. We store our own peer too, because we may be one of the nearest nodes. */
   readonly ownHost: string | undefined;
+  /** Whether our peer has the whole torrent now (BEP 33). */
+  readonly isSeed?: () => boolean;
   /** Called after each round with the number of nodes that accepted. */
   readonly onAnnounced?: (accepted: number) => void;
 }
@@ -125,7 +134,7 @@ export class Announcement {
     this.#components = components;
     this.#options = options;
     this.#storeOwnPeer();
-    this.#cancelStep = components.whenJoined(() => this.#round());
+    this.#cancelStep = components.networks.whenJoined(() => this.#round());
   }
 
   /** Stops announcing. The entries on other nodes expire on their own. */
@@ -135,31 +144,27 @@ export class Announcement {
   }
 
   #storeOwnPeer(): void {
-    const { node, clock } = this.#components;
-    const { infoHash, port, ownHost } = this.#options;
-    if (ownHost !== undefined) node.peers.announce(infoHash, { host: ownHost, port }, clock.now());
+    const { networks, clock } = this.#components;
+    const { infoHash, port, ownHost, isSeed } = this.#options;
+    if (ownHost === undefined) return;
+    networks.nodeFor(ownHost).peers.announce(infoHash, { host: ownHost, port }, clock.now(), isSeed?.());
   }
 
   #round(): void {
-    const { node, seeds } = this.#components;
-    const { infoHash, port } = this.#options;
+    const { networks } = this.#components;
+    const { infoHash, port, isSeed } = this.#options;
     this.#storeOwnPeer();
-    this.#cancelStep = node.lookup({
+    this.#cancelStep = networks.lookup({
       target: infoHash,
       method: 'get_peers',
       keepsTokens: true,
-      seeds: seeds(),
       onDone: (nearest) => {
-        const withToken = nearest.filter((candidate) => candidate.token !== undefined);
-        let pending = withToken.length;
-        let accepted = 0;
-        if (pending === 0) this.#finish(0);
-        for (const candidate of withToken)
-          node.announceTo(candidate, infoHash, port, (isAccepted) => {
-            pending--;
-            if (isAccepted) accepted++;
-            if (pending === 0) this.#finish(accepted);
-          });
+        const seed = isSeed?.() || undefined;
+        networks.store(
+          nearest,
+          (token) => ({ method: 'announce_peer', infoHash, port, impliedPort: false, seed, token }),
+          ({ accepted }) => this.#finish(accepted),
+        );
       },
     });
   }

@@ -5,12 +5,22 @@
  * the most entries. If the new peer's host has about as many entries, it replaces one of its own, or is
  * rejected if it has none. A flooding host therefore cannot evict the peers of other hosts.
  *
- * A node may store thousands of peers, so they are kept in the compact 6-byte form that responses use.
+ * A node may store thousands of peers, so they are kept in the compact form that responses use.
  */
 import { fromHex, toHex } from '../../bytes.ts';
-import type { Address, Random } from '../../host/host.ts';
+import type { Address, Compute, Random } from '../../host/host.ts';
 import { randomInt } from '../../host/random.ts';
-import { ENDPOINT_LENGTH, ipAt, packEndpoint, unpackEndpoint } from './endpoint.ts';
+import {
+  endpointLength,
+  type Family,
+  familyOf,
+  hostKeyAt,
+  LOCALHOST,
+  packEndpoint,
+  unpackEndpoint,
+} from './endpoint.ts';
+import type { KrpcResponse } from './krpc.ts';
+import { filterBitsOf, PeerFilter } from './scrape.ts';
 
 export interface PeerStoreOptions {
   readonly maxPeersPerInfoHash?: number;
@@ -21,6 +31,7 @@ export interface PeerStoreOptions {
 
 /** A response with 50 peers and 8 nodes stays below 800 bytes, which avoids IP fragmentation. */
 export const MAX_SAMPLED_PEERS = 50;
+const MAX_SAMPLED_IPV6_PEERS = 20;
 
 /** These take as many bytes as 50 peers, so a forged query gains no more from them than from get_peers. */
 const MAX_SAMPLED_INFO_HASHES = 20;
@@ -28,47 +39,66 @@ const MAX_SAMPLED_INFO_HASHES = 20;
 const NONE: readonly Uint8Array[] = [];
 
 /** All loopback addresses count as one host, because any local program can use any of them. */
-function hostAt(endpoints: Uint8Array, at: number): number {
-  return endpoints[at] === 127 ? 0x7f00_0001 : ipAt(endpoints, at);
+function hostAt(endpoints: Uint8Array, at: number, family: Family): number {
+  const key = hostKeyAt(endpoints, at, family);
+  return key >>> 24 === 127 ? LOCALHOST : key;
 }
 
 class Swarm {
-  endpoints = new Uint8Array(4 * ENDPOINT_LENGTH);
-  announcedAtMs = new Float64Array(4);
+  readonly #family: Family;
+  readonly #step: number;
+  endpoints: Uint8Array;
+  readonly announcedAtMs: number[] = [];
+  readonly isSeed: boolean[] = [];
+  /** Each peer's result of `filterBitsOf`, or -1 until the first scrape. The cache keeps scrapes cheap. */
+  readonly filterBits: number[] = [];
   count = 0;
+
+  constructor(family: Family) {
+    this.#family = family;
+    this.#step = endpointLength(family);
+    this.endpoints = new Uint8Array(4 * this.#step);
+  }
 
   find(endpoint: Uint8Array): number {
     const { endpoints } = this;
-    for (let index = 0, at = 0; index < this.count; index++, at += ENDPOINT_LENGTH) {
+    const step = this.#step;
+    for (let index = 0, at = 0; index < this.count; index++, at += step) {
       let same = 0;
-      while (same < ENDPOINT_LENGTH && endpoints[at + same] === endpoint[same]) same++;
-      if (same === ENDPOINT_LENGTH) return index;
+      while (same < step && endpoints[at + same] === endpoint[same]) same++;
+      if (same === step) return index;
     }
     return -1;
   }
 
-  put(index: number, endpoint: Uint8Array, nowMs: number): void {
-    if (index === this.announcedAtMs.length) {
-      const endpoints = new Uint8Array(index * 2 * ENDPOINT_LENGTH);
+  /** Adds a peer and returns its index. */
+  add(endpoint: Uint8Array): number {
+    const at = this.count * this.#step;
+    if (at === this.endpoints.length) {
+      const endpoints = new Uint8Array(at * 2);
       endpoints.set(this.endpoints);
       this.endpoints = endpoints;
-      const times = new Float64Array(index * 2);
-      times.set(this.announcedAtMs);
-      this.announcedAtMs = times;
     }
-    this.endpoints.set(endpoint, index * ENDPOINT_LENGTH);
-    this.announcedAtMs[index] = nowMs;
+    this.endpoints.set(endpoint, at);
+    this.filterBits[this.count] = -1;
+    return this.count++;
   }
 
   /** Removes a peer and moves the last peer into the gap. */
   remove(index: number): void {
     const last = --this.count;
     this.announcedAtMs[index] = this.announcedAtMs[last]!;
-    this.endpoints.copyWithin(index * ENDPOINT_LENGTH, last * ENDPOINT_LENGTH, (last + 1) * ENDPOINT_LENGTH);
+    this.isSeed[index] = this.isSeed[last]!;
+    this.filterBits[index] = this.filterBits[last]!;
+    this.endpoints.copyWithin(index * this.#step, last * this.#step, (last + 1) * this.#step);
+  }
+
+  endpointOf(index: number): Uint8Array {
+    return this.endpoints.slice(index * this.#step, (index + 1) * this.#step);
   }
 
   ipOf(index: number): number {
-    return hostAt(this.endpoints, index * ENDPOINT_LENGTH);
+    return hostAt(this.endpoints, index * this.#step, this.#family);
   }
 
   /** Returns the index of this host's least recently announced peer, or -1. */
@@ -121,10 +151,13 @@ export class PeerStore {
   readonly #lifetimeMs: number;
   readonly #swarms = new Map<string, Swarm>();
   readonly #hosts = new HostCounts();
-  readonly #packed = new Uint8Array(ENDPOINT_LENGTH);
+  readonly #family: Family;
+  readonly #packed: Uint8Array;
   #peerCount = 0;
 
-  constructor({ random }: { random: Random }, options: PeerStoreOptions = {}) {
+  constructor({ random }: { random: Random }, options: PeerStoreOptions = {}, family: Family = 4) {
+    this.#family = family;
+    this.#packed = new Uint8Array(endpointLength(family));
     this.#random = random;
     this.#maxPeersPerInfoHash = options.maxPeersPerInfoHash ?? 500;
     this.#maxPeers = options.maxPeers ?? 20_000;
@@ -139,53 +172,77 @@ export class PeerStore {
     return this.#swarms.size;
   }
 
-  /** Renews a peer, or adds it if there is room. Ignores peers without a valid IPv4 address and port. */
-  announce(infoHash: Uint8Array, peer: Address, nowMs: number): void {
-    if (!packEndpoint(peer, this.#packed, 0)) return;
+  /** Renews a peer, or adds it if there is room. Ignores invalid addresses and those of the other family. */
+  announce(infoHash: Uint8Array, peer: Address, nowMs: number, isSeed = false): void {
+    if (familyOf(peer.host) !== this.#family || !packEndpoint(peer, this.#packed, 0)) return;
     const key = toHex(infoHash);
-    const swarm = this.#swarms.get(key) ?? new Swarm();
-    const known = swarm.find(this.#packed);
-    if (known >= 0) {
-      swarm.announcedAtMs[known] = nowMs;
-      return;
+    const swarm = this.#swarms.get(key) ?? new Swarm(this.#family);
+    let index = swarm.find(this.#packed);
+    if (index < 0) {
+      const ip = hostAt(this.#packed, 0, this.#family);
+      if (swarm.count >= this.#maxPeersPerInfoHash && !this.#makeRoomIn(key, swarm, ip)) return;
+      if (this.#peerCount >= this.#maxPeers && !this.#makeRoom(ip)) return;
+      this.#swarms.set(key, swarm);
+      index = swarm.add(this.#packed);
+      this.#peerCount++;
+      this.#hosts.change(ip, 1);
     }
-    const ip = hostAt(this.#packed, 0);
-    if (swarm.count >= this.#maxPeersPerInfoHash && !this.#makeRoomIn(key, swarm, ip)) return;
-    if (this.#peerCount >= this.#maxPeers && !this.#makeRoom(ip)) return;
-    this.#swarms.set(key, swarm);
-    swarm.put(swarm.count++, this.#packed, nowMs);
-    this.#peerCount++;
-    this.#hosts.change(ip, 1);
+    swarm.announcedAtMs[index] = nowMs;
+    swarm.isSeed[index] = isSeed;
   }
 
   /**
-   * Returns a random sample of up to `limit` unexpired peers, 6 bytes each. It repeats an IP address only if
+   * Returns a random sample of up to `limit` unexpired peers in compact form. It repeats an IP address only if
    * there is room, so an address with many ports cannot hide the others.
    */
-  sample(infoHash: Uint8Array, nowMs: number, limit: number = MAX_SAMPLED_PEERS): readonly Uint8Array[] {
-    if (this.#peerCount === 0) return NONE;
-    const key = toHex(infoHash);
-    const swarm = this.#swarms.get(key);
+  sample(
+    infoHash: Uint8Array,
+    nowMs: number,
+    limit: number = this.#family === 4 ? MAX_SAMPLED_PEERS : MAX_SAMPLED_IPV6_PEERS,
+    omitsSeeds = false,
+  ): readonly Uint8Array[] {
+    const swarm = this.#currentSwarm(infoHash, nowMs);
     if (swarm === undefined) return NONE;
-    this.#expireSwarm(key, swarm, nowMs);
     const order = Uint16Array.from({ length: swarm.count }, (_, index) => index);
     const firstByIp = new Map<number, number>();
     const repeats: number[] = [];
     for (let index = 0; index < swarm.count && firstByIp.size < limit; index++) {
       const pick = index + randomInt(this.#random, swarm.count - index);
-      const at = order[pick]! * ENDPOINT_LENGTH;
+      const peer = order[pick]!;
       order[pick] = order[index]!;
-      const ip = ipAt(swarm.endpoints, at);
-      if (firstByIp.has(ip)) repeats.push(at);
-      else firstByIp.set(ip, at);
+      if (omitsSeeds && swarm.isSeed[peer]) continue;
+      const ip = hostKeyAt(swarm.endpoints, peer * this.#packed.length, this.#family);
+      if (firstByIp.has(ip)) repeats.push(peer);
+      else firstByIp.set(ip, peer);
     }
-    const chosen = [...firstByIp.values(), ...repeats].slice(0, limit);
-    return chosen.map((at) => swarm.endpoints.slice(at, at + ENDPOINT_LENGTH));
+    return [...firstByIp.values(), ...repeats].slice(0, limit).map((peer) => swarm.endpointOf(peer));
   }
 
   /** Like `sample`, but returns decoded addresses. */
   sampleAddresses(infoHash: Uint8Array, nowMs: number): Address[] {
-    return this.sample(infoHash, nowMs).map((endpoint) => unpackEndpoint(endpoint, 0));
+    return this.sample(infoHash, nowMs).map((endpoint) => unpackEndpoint(endpoint, 0, this.#family));
+  }
+
+  /** Returns Bloom filters of a torrent's seeds and leeches (BEP 33), or undefined if it has no peers. */
+  scrape(infoHash: Uint8Array, nowMs: number, compute: Compute): KrpcResponse['filters'] {
+    const swarm = this.#currentSwarm(infoHash, nowMs);
+    if (swarm === undefined) return undefined;
+    const seeds = new PeerFilter();
+    const leeches = new PeerFilter();
+    for (let index = 0; index < swarm.count; index++) {
+      if (swarm.filterBits[index] === -1)
+        swarm.filterBits[index] = filterBitsOf(compute, swarm.endpointOf(index).subarray(0, -2));
+      (swarm.isSeed[index] ? seeds : leeches).add(swarm.filterBits[index]!);
+    }
+    return { seeds: seeds.bytes, leeches: leeches.bytes };
+  }
+
+  #currentSwarm(infoHash: Uint8Array, nowMs: number): Swarm | undefined {
+    if (this.#peerCount === 0) return undefined;
+    const key = toHex(infoHash);
+    const swarm = this.#swarms.get(key);
+    if (swarm !== undefined) this.#expireSwarm(key, swarm, nowMs);
+    return swarm?.count ? swarm : undefined;
   }
 
   /**

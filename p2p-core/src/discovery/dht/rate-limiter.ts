@@ -10,7 +10,7 @@
  * address, but an attacker must not escape the limit by changing ports.
  */
 import type { Address, Random } from '../../host/host.ts';
-import { ipOf } from './endpoint.ts';
+import { hostKeyOf, mix } from './endpoint.ts';
 
 const CELLS = 256;
 /**
@@ -46,14 +46,14 @@ export class RateLimiter {
     this.#limits = limits;
   }
 
-  /** Counts a query and returns true if it is within the limits. `source` must be an IPv4 address. */
+  /** Counts a query and returns true if it is within the limits. `source` must be an IP address. */
   allow(source: Address, nowMs: number): boolean {
     if (this.#arrivalsMs === undefined) {
       this.#arrivalsMs = new Float64Array(CELLS);
       this.#seed = (this.#random.float() * 0x1_0000_0000) | 0;
     }
     const { queriesPerSecond, hostFactor, burstSeconds } = this.#limits;
-    const hostHash = mix(ipOf(source.host) ^ this.#seed);
+    const hostHash = mix(hostKeyOf(source.host) ^ this.#seed);
     const latestMs = nowMs + burstSeconds * 1000;
     const perHost = this.#next(mix(~hostHash), 1000 / (queriesPerSecond * hostFactor), nowMs);
     const perPort = this.#next(mix(hostHash ^ source.port), 1000 / queriesPerSecond, nowMs);
@@ -66,7 +66,7 @@ export class RateLimiter {
 
   /** Counts a response and returns true if it is within the byte limit. Call `allow` first. */
   allowAnswer(to: Address, bytes: number, nowMs: number): boolean {
-    const ip = ipOf(to.host);
+    const ip = hostKeyOf(to.host);
     if (ip >>> 24 === LOOPBACK) return true;
     const { answerBytesPerSecond } = this.#limits;
     const hash = mix(mix(ip ^ this.#seed) ^ ANSWERS);
@@ -80,12 +80,4 @@ export class RateLimiter {
     const cell = hash & (CELLS - 1);
     return { cell, arrivalMs: Math.max(this.#arrivalsMs![cell]!, nowMs) + intervalMs };
   }
-}
-
-/** The MurmurHash3 finalizer: every input bit affects every output bit. */
-function mix(value: number): number {
-  let hash = value;
-  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
-  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
-  return hash ^ (hash >>> 16);
 }

@@ -1,14 +1,18 @@
 /**
- * Builds the responses to the queries of BEP 5 and BEP 51. Each response is one datagram below 1 KiB. Only
+ * Builds the responses to the queries of BEP 5, 32, 33, 44 and 51. Each response is one datagram. Only
  * queries get a response, so an attacker cannot start an endless exchange between two nodes.
  */
-import type { Address } from '../../host/host.ts';
+import { encodeCompactAddress } from '../../host/address.ts';
+import type { Address, Compute } from '../../host/host.ts';
+import { type Family, hostKeyOf, isLocal } from './endpoint.ts';
+import type { Refusal } from './item.ts';
+import type { ItemStore } from './item-store.ts';
 import {
   encodeKrpc,
   KRPC_PROTOCOL_ERROR,
   type KrpcQuery,
   type KrpcResponse,
-  NODE_INFO_LENGTH,
+  nodeInfoLength,
   type RejectedQuery,
 } from './krpc.ts';
 import type { PeerStore } from './peer-store.ts';
@@ -16,83 +20,119 @@ import { BUCKET_SIZE, type RoutingTable } from './routing-table.ts';
 import type { Tokens } from './tokens.ts';
 
 export interface ResponderComponents {
-  readonly table: RoutingTable;
+  readonly compute: Compute;
   readonly tokens: Tokens;
   readonly peers: PeerStore;
+  readonly items: ItemStore;
+  /** Returns undefined if the node does not serve this family. */
+  readonly tableOf: (family: Family) => RoutingTable | undefined;
 }
 
-/** Filled and encoded within one synchronous call, so all nodes of a process share it. */
-const closestNodes = new Uint8Array(BUCKET_SIZE * NODE_INFO_LENGTH);
-/** Views of `closestNodes`, indexed by node count. Creating a view costs more than filling the buffer. */
-const closestViews = Array.from({ length: BUCKET_SIZE + 1 }, (_, count) =>
-  closestNodes.subarray(0, count * NODE_INFO_LENGTH),
-);
+/**
+ * Views of one buffer, indexed by node count. Creating a view costs more than filling the buffer. A response is
+ * filled and encoded within one synchronous call, so all nodes of a process share them.
+ */
+function viewsOf(family: Family): Uint8Array[] {
+  const nodes = new Uint8Array(BUCKET_SIZE * nodeInfoLength(family));
+  return Array.from({ length: BUCKET_SIZE + 1 }, (_, count) =>
+    nodes.subarray(0, count * nodeInfoLength(family)),
+  );
+}
+const closestViews = { 4: viewsOf(4), 6: viewsOf(6) };
+
+type Draft = { -readonly [Field in keyof KrpcResponse]: KrpcResponse[Field] };
+
+const BAD_TOKEN: Refusal = { code: KRPC_PROTOCOL_ERROR, reason: 'Bad Token: ask for a new one' };
 
 export class Responder {
-  readonly #table: RoutingTable;
-  readonly #tokens: Tokens;
-  readonly #peers: PeerStore;
+  readonly #components: ResponderComponents;
+  readonly #family: Family;
 
-  constructor({ table, tokens, peers }: ResponderComponents) {
-    this.#table = table;
-    this.#tokens = tokens;
-    this.#peers = peers;
+  constructor(components: ResponderComponents, family: Family) {
+    this.#components = components;
+    this.#family = family;
   }
 
   /** The datagram to send back, valid until the next message is encoded. */
   answer(query: KrpcQuery | RejectedQuery, from: Address, nowMs: number): Uint8Array {
     const { transactionId } = query;
-    if (query.kind === 'rejected')
-      return encodeKrpc({ kind: 'error', transactionId, code: query.code, message: query.reason });
-    const id = this.#table.ownId;
+    // The same properties as in the decoder, because V8 is faster with uniform objects.
+    const response: Draft = {
+      kind: 'response',
+      transactionId,
+      id: this.#components.tableOf(this.#family)!.ownId,
+      nodes: undefined,
+      nodes6: undefined,
+      values: undefined,
+      token: undefined,
+      sample: undefined,
+      // A local address is of no use for choosing an id (BEP 42).
+      ip: isLocal(hostKeyOf(from.host)) ? undefined : encodeCompactAddress(from),
+      item: undefined,
+      filters: undefined,
+    };
+    const refusal = query.kind === 'rejected' ? query : this.#fill(response, query, from, nowMs);
+    if (refusal === undefined) return encodeKrpc(response);
+    return encodeKrpc({ kind: 'error', transactionId, code: refusal.code, message: refusal.reason });
+  }
+
+  #fill(response: Draft, query: KrpcQuery, from: Address, nowMs: number): Refusal | undefined {
+    const { compute, tokens, peers, items } = this.#components;
     switch (query.method) {
       case 'ping':
-        return encodeKrpc(responseOf(transactionId, id));
+        break;
       case 'find_node':
-        return encodeKrpc(responseOf(transactionId, id, this.#closest(query.target)));
-      case 'sample_infohashes': {
+        this.#listNodes(response, query.target, query.want);
+        break;
+      case 'sample_infohashes':
+        this.#listNodes(response, query.target, query.want);
         // The interval is 0 because every query gets the next part of the store.
-        const sample = {
-          infoHashes: this.#peers.nextInfoHashes(),
-          stored: this.#peers.infoHashCount,
+        response.sample = {
+          infoHashes: peers.nextInfoHashes(),
+          stored: peers.infoHashCount,
           intervalSeconds: 0,
         };
-        return encodeKrpc({ ...responseOf(transactionId, id, this.#closest(query.target)), sample });
-      }
+        break;
       case 'get_peers': {
-        const values = this.#peers.sample(query.infoHash, nowMs);
-        const nodes = this.#closest(query.infoHash);
-        const token = this.#tokens.issue(from.host, nowMs);
-        return encodeKrpc(
-          responseOf(transactionId, id, nodes, token, values.length > 0 ? values : undefined),
-        );
+        this.#listNodes(response, query.infoHash, query.want);
+        // Filters and peers together may not fit into one IP packet.
+        if (query.scrape) response.filters = peers.scrape(query.infoHash, nowMs, compute);
+        else {
+          const values = peers.sample(query.infoHash, nowMs, undefined, query.noSeed);
+          if (values.length > 0) response.values = values;
+        }
+        response.token = tokens.issue(from.host, nowMs);
+        break;
       }
       case 'announce_peer': {
-        if (!this.#tokens.verify(query.token, from.host, nowMs)) {
-          const message = 'Bad Token: ask get_peers for a new one';
-          return encodeKrpc({ kind: 'error', transactionId, code: KRPC_PROTOCOL_ERROR, message });
-        }
+        if (!tokens.verify(query.token, from.host, nowMs)) return BAD_TOKEN;
         const port = query.impliedPort ? from.port : query.port;
-        this.#peers.announce(query.infoHash, { host: from.host, port }, nowMs);
-        return encodeKrpc(responseOf(transactionId, id));
+        peers.announce(query.infoHash, { host: from.host, port }, nowMs, query.seed);
+        break;
       }
+      case 'get': {
+        this.#listNodes(response, query.target, query.want);
+        response.token = tokens.issue(from.host, nowMs);
+        const item = items.get(query.target, nowMs);
+        const isKnown = item?.seq !== undefined && query.seq !== undefined && item.seq <= query.seq;
+        response.item = isKnown ? { seq: item.seq } : item;
+        break;
+      }
+      case 'put':
+        if (!tokens.verify(query.token, from.host, nowMs)) return BAD_TOKEN;
+        return items.put(query.item, query.cas, hostKeyOf(from.host), nowMs);
     }
+    return undefined;
   }
 
-  #closest(target: Uint8Array): Uint8Array {
-    return closestViews[this.#table.writeClosest(target, BUCKET_SIZE, closestNodes) / NODE_INFO_LENGTH]!;
+  #listNodes(response: Draft, target: Uint8Array, want: readonly Family[] | undefined): void {
+    if (want?.includes(4) ?? this.#family === 4) response.nodes = this.#closest(target, 4);
+    if (want?.includes(6) ?? this.#family === 6) response.nodes6 = this.#closest(target, 6);
   }
-}
 
-/**
- * Gives every response the same properties as the decoder does, because V8 is faster with uniform objects.
- */
-function responseOf(
-  transactionId: Uint8Array,
-  id: Uint8Array,
-  nodes?: Uint8Array,
-  token?: Uint8Array,
-  values?: readonly Uint8Array[],
-): KrpcResponse {
-  return { kind: 'response', transactionId, id, nodes, nodes6: undefined, values, token, sample: undefined };
+  #closest(target: Uint8Array, family: Family): Uint8Array | undefined {
+    const views = closestViews[family];
+    const length = this.#components.tableOf(family)?.writeClosest(target, BUCKET_SIZE, views[BUCKET_SIZE]!);
+    return length === undefined ? undefined : views[length / nodeInfoLength(family)];
+  }
 }

@@ -32,7 +32,7 @@ function queryable(
   const length = table.writeQueryable(target, count, bytes);
   return Array.from({ length: length / 26 }, (_, index) => ({
     id: bytes.slice(index * 26, index * 26 + 20),
-    address: unpackEndpoint(bytes, index * 26 + 20),
+    address: unpackEndpoint(bytes, index * 26 + 20, 4),
   }));
 }
 
@@ -156,7 +156,7 @@ describe('the routing table', () => {
   it('rejects its own id and invalid addresses', () => {
     const table = new RoutingTable(ownId, 0);
     table.recordResponse(ownId, at(1), 0);
-    table.recordResponse(far(), { host: '::1', port: 5 }, 0);
+    table.recordResponse(far(), { host: 'example.org', port: 5 }, 0);
     table.recordResponse(far(), { host: '10.0.0.1', port: 0 }, 0);
     expect(table.size).toBe(0);
     expect(table.wants(ownId, at(1), 0)).toBe(false);

@@ -9,18 +9,20 @@
  * The table is one Int32Array with two entries per cache line, because cache misses dominate when a process
  * runs thousands of nodes. An `entry` or `bucket` variable is an offset into that array.
  */
+import { equalBytes } from '../../bytes.ts';
+import { formatIp, parseIp } from '../../host/address.ts';
 import type { Address } from '../../host/host.ts';
-import { hostOf, ipOf, NOT_IPV4 } from './endpoint.ts';
+import { type Family, familyOf, hostKeyOf, hostOf, NO_HOST } from './endpoint.ts';
 import { HostFilter } from './host-filter.ts';
-import { isHostFull } from './host-limit.ts';
-import { NODE_INFO_LENGTH } from './krpc.ts';
-import { ID_BITS, ID_WORDS, readIdWords, sharedPrefixBits, writeWord } from './node-id.ts';
+import { isHostFull, isSubnetFull, subnetOf } from './host-limit.ts';
+import { nodeInfoLength } from './krpc.ts';
+import { findNearest, nearest } from './nearest-entries.ts';
+import { ID_BITS, ID_LENGTH, ID_WORDS, readIdWords, sharedPrefixBits, writeWord } from './node-id.ts';
 import {
   BUCKET_SIZE,
   bucketAt,
   bucketHolding,
   CHANGED_AT,
-  ENTRIES,
   ENTRY_WORDS,
   FIRST_ENTRY,
   FIRST_REPLACEMENT,
@@ -50,15 +52,14 @@ const FIRST_BUCKETS = 2;
 const id = new Int32Array(ID_WORDS);
 let ip = 0;
 let port = 0;
-/** Sorted results of `#findNearest`: the entries, and the first word of each distance. */
-const nearest = new Int32Array(ENTRIES);
-const nearestDistances = new Uint32Array(ENTRIES);
+let ipv6: Uint8Array | undefined;
 
-/** Sets the current endpoint. Returns false if the address is not a valid IPv4 endpoint. */
+/** Sets the current endpoint. Returns false if the address is invalid. */
 function readAddress(address: Address): boolean {
-  ip = ipOf(address.host);
+  ip = hostKeyOf(address.host);
   port = address.port;
-  return ip !== NOT_IPV4 && port >= 1 && port <= 65_535;
+  ipv6 = familyOf(address.host) === 6 ? parseIp(address.host) : undefined;
+  return ip !== NO_HOST && port >= 1 && port <= 65_535;
 }
 
 /** Times are stored as milliseconds modulo 2^32, so ages are correct up to 49 days. */
@@ -71,8 +72,14 @@ export class RoutingTable {
   #words = new Int32Array(bucketAt(FIRST_BUCKETS));
   #buckets = 1;
   readonly #hosts = new HostFilter();
+  /** The addresses in an IPv6 table, by entry. The entries themselves hold only host keys. */
+  readonly #ipv6: Map<number, Uint8Array> | undefined;
+  readonly #infoLength: number;
 
-  constructor(ownId: Uint8Array, nowMs: number) {
+  /** The caller must pass only addresses of `family`. */
+  constructor(ownId: Uint8Array, nowMs: number, family: Family = 4) {
+    this.#ipv6 = family === 6 ? new Map() : undefined;
+    this.#infoLength = nodeInfoLength(family);
     this.ownId = ownId;
     readIdWords(ownId, 0, this.#words);
     this.#words[bucketAt(0) + CHANGED_AT] = nowMs;
@@ -109,7 +116,7 @@ export class RoutingTable {
     if (known >= 0) this.#remove(known);
     const before = this.#entryOfEndpoint();
     if (before >= 0) this.#remove(before);
-    const rivals = this.#entriesOfFullHost();
+    const rivals = this.#rivals();
     const stale = rivals?.find((entry) => this.#isStale(entry, nowMs));
     if (stale !== undefined) this.#remove(stale);
     else if (rivals !== undefined) return undefined;
@@ -138,7 +145,7 @@ export class RoutingTable {
     if (!readAddress(address) || this.#hasId(OWN_ID)) return false;
     const known = this.#entryOfId();
     if (known >= 0 && !this.#isBad(known)) return false;
-    const rivals = this.#entriesOfFullHost();
+    const rivals = this.#rivals();
     return rivals?.some((entry) => this.#hasEndpoint(entry) || this.#isStale(entry, nowMs)) ?? true;
   }
 
@@ -167,12 +174,12 @@ export class RoutingTable {
    * Includes bad nodes that our lookups should still retry. Returns the number of bytes written.
    */
   writeQueryable(target: Uint8Array, count: number, out: Uint8Array): number {
-    return this.#write(this.#findNearest(target, count, GONE_AFTER_FAILURES), out);
+    return this.#write(findNearest(this.#words, this.#buckets, target, count, GONE_AFTER_FAILURES), out);
   }
 
   /** Like `writeQueryable`, but excludes all bad nodes. Used in responses. */
   writeClosest(target: Uint8Array, count: number, out: Uint8Array): number {
-    return this.#write(this.#findNearest(target, count, BAD_AFTER_FAILURES), out);
+    return this.#write(findNearest(this.#words, this.#buckets, target, count, BAD_AFTER_FAILURES), out);
   }
 
   /** Returns the depths of buckets that have not changed for 15 minutes, and resets their age. */
@@ -189,13 +196,13 @@ export class RoutingTable {
 
   /** Returns compact node info, farthest bucket first. Excludes bad nodes and replacements. */
   export(): Uint8Array {
-    const out = new Uint8Array(this.size * NODE_INFO_LENGTH);
+    const out = new Uint8Array(this.size * this.#infoLength);
     let length = 0;
     for (let depth = 0; depth < this.#buckets; depth++)
       for (let entry = startOf(depth, IN_USE); entry < this.#endOf(depth, IN_USE); entry += ENTRY_WORDS) {
         if (this.#isBad(entry)) continue;
         this.#writeNodeInfo(entry, out, length);
-        length += NODE_INFO_LENGTH;
+        length += this.#infoLength;
       }
     return out;
   }
@@ -217,7 +224,8 @@ export class RoutingTable {
 
   #hasEndpoint(entry: number): boolean {
     const words = this.#words;
-    return words[entry + IP] === ip && (words[entry + PORT_AND_FAILURES]! & 0xffff) === port;
+    if (words[entry + IP] !== ip || (words[entry + PORT_AND_FAILURES]! & 0xffff) !== port) return false;
+    return this.#ipv6 === undefined || equalBytes(this.#ipv6.get(entry)!, ipv6!);
   }
 
   #hasId(entry: number): boolean {
@@ -233,15 +241,17 @@ export class RoutingTable {
 
   #addressAt(entry: number): Address {
     const words = this.#words;
-    return { host: hostOf(words[entry + IP]!), port: words[entry + PORT_AND_FAILURES]! & 0xffff };
+    const host = this.#ipv6 === undefined ? hostOf(words[entry + IP]!) : formatIp(this.#ipv6.get(entry)!);
+    return { host, port: words[entry + PORT_AND_FAILURES]! & 0xffff };
   }
 
   #writeNodeInfo(entry: number, out: Uint8Array, at: number): void {
     const words = this.#words;
     for (let word = 0; word <= IP; word++) writeWord(words[entry + word]!, out, at + word * 4);
+    if (this.#ipv6 !== undefined) out.set(this.#ipv6.get(entry)!, at + ID_LENGTH);
     const port = words[entry + PORT_AND_FAILURES]!;
-    out[at + NODE_INFO_LENGTH - 2] = port >> 8;
-    out[at + NODE_INFO_LENGTH - 1] = port;
+    out[at + this.#infoLength - 2] = port >> 8;
+    out[at + this.#infoLength - 1] = port;
   }
 
   // -------------------------------------------------------------- search
@@ -275,82 +285,33 @@ export class RoutingTable {
 
   /** Returns the entry with the current endpoint, or -1. */
   #entryOfEndpoint(): number {
-    if (this.#hosts.estimate(ip) === 0) return -1;
-    return this.#entriesOfHost().find((entry) => this.#hasEndpoint(entry)) ?? -1;
+    if (this.#hosts.estimate(subnetOf(ip)) === 0) return -1;
+    return this.#entriesOfSubnet().find((entry) => this.#hasEndpoint(entry)) ?? -1;
   }
 
-  /** Returns the entries with the current IP address, or undefined if it may have one more. */
-  #entriesOfFullHost(): number[] | undefined {
-    if (!isHostFull(ip, this.#hosts.estimate(ip))) return undefined;
-    const entries = this.#entriesOfHost();
-    return isHostFull(ip, entries.length) ? entries : undefined;
+  /** Returns the entries that fill the limit of the current host or subnet, or undefined if there is room. */
+  #rivals(): number[] | undefined {
+    if (!isHostFull(ip, this.#hosts.estimate(subnetOf(ip)))) return undefined;
+    const ofSubnet = this.#entriesOfSubnet();
+    const ofHost = ofSubnet.filter((entry) => this.#words[entry + IP] === ip);
+    if (isHostFull(ip, ofHost.length)) return ofHost;
+    return isSubnetFull(ip, ofSubnet.length) ? ofSubnet : undefined;
   }
 
-  #entriesOfHost(): number[] {
+  #entriesOfSubnet(): number[] {
     const entries: number[] = [];
+    const subnet = subnetOf(ip);
     for (let depth = 0; depth < this.#buckets; depth++)
       for (let half = IN_USE; half <= REPLACEMENTS; half++)
         for (let entry = startOf(depth, half); entry < this.#endOf(depth, half); entry += ENTRY_WORDS)
-          if (this.#words[entry + IP] === ip) entries.push(entry);
+          if (subnetOf(this.#words[entry + IP]!) === subnet) entries.push(entry);
     return entries;
-  }
-
-  /**
-   * Fills `nearest`. If the target belongs in bucket p, then bucket p is nearest, followed by all deeper
-   * buckets as one group, then p-1, p-2 and so on. The search stops once it has enough nodes.
-   */
-  #findNearest(target: Uint8Array, count: number, maxFailures: number): number {
-    readIdWords(target, 0, id);
-    const home = this.#depthOfId();
-    let found = this.#collect(count, home, home + 1, 0, maxFailures);
-    if (found < count) found = this.#collect(count, home + 1, this.#buckets, found, maxFailures);
-    for (let depth = home - 1; depth >= 0 && found < count; depth--)
-      found = this.#collect(count, depth, depth + 1, found, maxFailures);
-    return found;
-  }
-
-  /**
-   * Insertion-sorts the nodes of buckets [from, to) after the first `found` results, which are all nearer.
-   */
-  #collect(count: number, from: number, to: number, found: number, maxFailures: number): number {
-    const words = this.#words;
-    let end = found;
-    for (let depth = from; depth < to; depth++) {
-      for (let entry = startOf(depth, IN_USE); entry < this.#endOf(depth, IN_USE); entry += ENTRY_WORDS) {
-        if (this.#failuresOf(entry) >= maxFailures) continue;
-        const distance = (words[entry]! ^ id[0]!) >>> 0;
-        let index = end;
-        while (index > found && this.#isNearer(entry, distance, index - 1)) index--;
-        if (index >= count) continue;
-        end = Math.min(end + 1, count);
-        for (let moved = end - 1; moved > index; moved--) {
-          nearest[moved] = nearest[moved - 1]!;
-          nearestDistances[moved] = nearestDistances[moved - 1]!;
-        }
-        nearest[index] = entry;
-        nearestDistances[index] = distance;
-      }
-    }
-    return end;
-  }
-
-  /** Whether an entry is nearer to the current id than result `index`. `distance` is only the first word. */
-  #isNearer(entry: number, distance: number, index: number): boolean {
-    const other = nearestDistances[index]!;
-    if (distance !== other) return distance < other;
-    const words = this.#words;
-    for (let word = 1; word < ID_WORDS; word++) {
-      const mine = (words[entry + word]! ^ id[word]!) >>> 0;
-      const others = (words[nearest[index]! + word]! ^ id[word]!) >>> 0;
-      if (mine !== others) return mine < others;
-    }
-    return false;
   }
 
   #write(found: number, out: Uint8Array): number {
     for (let index = 0; index < found; index++)
-      this.#writeNodeInfo(nearest[index]!, out, index * NODE_INFO_LENGTH);
-    return found * NODE_INFO_LENGTH;
+      this.#writeNodeInfo(nearest[index]!, out, index * this.#infoLength);
+    return found * this.#infoLength;
   }
 
   // -------------------------------------------------------------- updates
@@ -383,7 +344,8 @@ export class RoutingTable {
 
   /** Writes the current node. To overwrite an occupied entry, call `#removeFromFilter` first. */
   #put(entry: number, nowMs: number): void {
-    this.#hosts.add(ip);
+    this.#hosts.add(subnetOf(ip));
+    this.#ipv6?.set(entry, ipv6!);
     const words = this.#words;
     for (let word = 0; word < ID_WORDS; word++) words[entry + word] = id[word]!;
     words[entry + IP] = ip;
@@ -434,7 +396,7 @@ export class RoutingTable {
   }
 
   #removeFromFilter(entry: number): void {
-    this.#hosts.remove(this.#words[entry + IP]!);
+    this.#hosts.remove(subnetOf(this.#words[entry + IP]!));
   }
 
   #remove(entry: number): void {
@@ -464,6 +426,7 @@ export class RoutingTable {
 
   #move(from: number, to: number): void {
     this.#words.copyWithin(to, from, from + ENTRY_WORDS);
+    this.#ipv6?.set(to, this.#ipv6.get(from)!);
   }
 
   /** Adds a bucket and moves into it the nodes that share more than `depth` bits with our id. */

@@ -15,7 +15,7 @@ export interface ResponseHandler<S> {
   /** The response is taking longer than usual, but may still arrive. */
   onSlow?(subject: S): void;
   /** The node returned an error, or the query timed out after 4 seconds. */
-  onFailure(subject: S): void;
+  onFailure(subject: S, error?: KrpcError): void;
 }
 
 export interface RpcComponents {
@@ -28,7 +28,7 @@ export interface RpcOwner {
   /** Sends a datagram. The buffer is valid only during the call. */
   send(datagram: Uint8Array, to: Address): void;
   /** Called for each response, before the query's handler. */
-  onAnswered(id: Uint8Array, from: Address, nowMs: number): void;
+  onAnswered(response: KrpcResponse, from: Address, nowMs: number): void;
   /** Called for each timeout, after the query's handler. */
   onUnanswered(address: Address): void;
 }
@@ -54,7 +54,7 @@ export class Rpc {
 
   /**
    * Sends a query. Returns false and never calls `handler` if 512 queries are pending, this Rpc is closed, or
-   * the address is not IPv4.
+   * the address is invalid.
    */
   query<S>(address: Address, body: QueryBody, handler: ResponseHandler<S>, subject: S): boolean {
     if (this.#isClosed) return false;
@@ -78,9 +78,9 @@ export class Rpc {
     // The new round-trip sample may have lowered the threshold for slow queries.
     if (this.#transactions.outstanding > 0) this.#wakeBy(nowMs + this.#transactions.slowAfterMs, nowMs);
     if (answer.kind === 'response') {
-      this.#owner.onAnswered(answer.id, from, nowMs);
+      this.#owner.onAnswered(answer, from, nowMs);
       transaction.context.onResponse(answer, transaction.subject);
-    } else transaction.context.onFailure(transaction.subject);
+    } else transaction.context.onFailure(transaction.subject, answer);
     return true;
   }
 

@@ -1,25 +1,28 @@
 /** Drives the state machine in lookup.ts: sends its queries and reports the results to it. */
 import type { Address } from '../../host/host.ts';
-import { ENDPOINT_LENGTH, isSendable, unpackEndpoint } from './endpoint.ts';
-import type { KrpcResponse, QueryBody } from './krpc.ts';
-import type { Candidate, Lookup } from './lookup.ts';
+import { familyOf } from './endpoint.ts';
+import { type KrpcResponse, nodesOf, type QueryBody } from './krpc.ts';
+import type { Candidate, Lookup, LookupOptions } from './lookup.ts';
 import type { ResponseHandler, Rpc } from './rpc.ts';
 
 export interface LookupTask {
   /** 20 bytes. */
   readonly target: Uint8Array;
-  /** get_peers collects nodes, peers and tokens. find_node collects only nodes. */
-  readonly method: 'find_node' | 'get_peers';
+  /** get_peers collects nodes, peers and tokens, and get collects items in place of peers (BEP 44). */
+  readonly method: 'find_node' | 'get_peers' | 'get';
+  /** With get_peers, ask for Bloom filters of the peers (BEP 33). */
+  readonly scrape?: true;
   /** Start addresses in addition to those from the routing table. */
   readonly seeds?: readonly Address[];
   /** Max total queries. Default 100. */
   readonly maxQueries?: number;
+  readonly avoids?: LookupOptions['avoids'];
   /** Include each node's token in the result. Default false. */
   readonly keepsTokens?: boolean;
-  /** Receives the peers from each response. Duplicates are not removed. */
-  onPeers?(peers: Address[]): void;
-  /** Receives the nearest nodes that responded and the total number of responses. Not called if cancelled. */
-  onDone(nearest: Candidate[], answers: number): void;
+  /** Receives each response, which is valid only during the call. */
+  onResponse?(response: KrpcResponse): void;
+  /** Receives the nearest nodes that responded. Not called if cancelled. */
+  onDone(nearest: Candidate[]): void;
 }
 
 export class RunningLookup implements ResponseHandler<Candidate> {
@@ -43,7 +46,7 @@ export class RunningLookup implements ResponseHandler<Candidate> {
       if (!this.#rpc.query(next.address, this.#query, this, next)) lookup.failed(next);
     if (this.#isFinished || !lookup.done) return;
     this.#isFinished = true;
-    this.#task.onDone(lookup.nearest(), lookup.answers);
+    this.#task.onDone(lookup.nearest());
   }
 
   /** Stops further queries and callbacks. */
@@ -51,11 +54,11 @@ export class RunningLookup implements ResponseHandler<Candidate> {
     this.#isFinished = true;
   }
 
-  onResponse({ id, nodes, token, values }: KrpcResponse, candidate: Candidate): void {
+  onResponse(response: KrpcResponse, candidate: Candidate): void {
     if (this.#isFinished) return;
-    this.#lookup.answered(candidate, id, nodes, token);
-    const peers = values === undefined ? [] : peersOf(values);
-    if (peers.length > 0) this.#task.onPeers?.(peers);
+    const nodes = nodesOf(response, familyOf(candidate.address.host));
+    this.#lookup.answered(candidate, response.id, nodes, response.token);
+    this.#task.onResponse?.(response);
     if (!this.#isFinished) this.advance();
   }
 
@@ -68,12 +71,4 @@ export class RunningLookup implements ResponseHandler<Candidate> {
     this.#lookup.failed(candidate);
     if (!this.#isFinished) this.advance();
   }
-}
-
-/** Decodes the usable IPv4 peers in a get_peers response. */
-function peersOf(values: readonly Uint8Array[]): Address[] {
-  const peers: Address[] = [];
-  for (const value of values)
-    if (value.length === ENDPOINT_LENGTH && isSendable(value, 0)) peers.push(unpackEndpoint(value, 0));
-  return peers;
 }

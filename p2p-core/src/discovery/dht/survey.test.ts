@@ -99,6 +99,6 @@ describe('a response with a sample', () => {
     ['negative numbers', { samples: idOf(2), num: -1, interval: -1 }, { stored: 1, intervalMs: 0 }],
     ['no interval', { samples: idOf(2) }, { intervalMs: 21_600_000 }],
   ])('is limited if it has %s', (_name, fields, expected) => {
-    expect(readSurveyAnswer(decode(fields))).toMatchObject(expected);
+    expect(readSurveyAnswer(decode(fields), 4)).toMatchObject(expected);
   });
 });

@@ -1,7 +1,7 @@
 /** The queries that a crawler sends to single nodes, and their decoded answers (BEP 5 and BEP 51). */
 import type { Address } from '../../host/host.ts';
-import { isSendable, unpackEndpoint } from './endpoint.ts';
-import { type KrpcResponse, NODE_INFO_LENGTH, type TargetQuery } from './krpc.ts';
+import { type Family, isSendable, unpackEndpoint } from './endpoint.ts';
+import { type KrpcResponse, nodeInfoLength, nodesOf } from './krpc.ts';
 import { ID_LENGTH } from './node-id.ts';
 import { BUCKET_SIZE } from './routing-table.ts';
 
@@ -11,7 +11,10 @@ export interface DhtContact {
   readonly address: Address;
 }
 
-export type SurveyQuery = Pick<TargetQuery, 'method' | 'target'>;
+export interface SurveyQuery {
+  readonly method: 'find_node' | 'sample_infohashes';
+  readonly target: Uint8Array;
+}
 
 /** A node's answer. Nothing in it is verified. */
 export interface SurveyAnswer {
@@ -31,23 +34,31 @@ const MAX_INFO_HASHES = 64;
 const MAX_INTERVAL_SECONDS = 21_600;
 
 /** Copies an untrusted response and limits its values. */
-export function readSurveyAnswer({ nodes, sample }: KrpcResponse): SurveyAnswer {
+export function readSurveyAnswer(response: KrpcResponse, family: Family): SurveyAnswer {
+  const { sample } = response;
   const packed = sample?.infoHashes ?? new Uint8Array(0);
   const length = Math.min(packed.length / ID_LENGTH, MAX_INFO_HASHES);
   return {
-    nodes: nodes === undefined ? [] : readContacts(nodes.subarray(0, BUCKET_SIZE * NODE_INFO_LENGTH)),
+    nodes: listedContacts(response, family),
     infoHashes: Array.from({ length }, (_, index) => copyId(packed, index * ID_LENGTH)),
     stored: Math.max(sample?.stored ?? 0, length),
     intervalMs: 1_000 * Math.max(0, Math.min(sample?.intervalSeconds ?? Infinity, MAX_INTERVAL_SECONDS)),
   };
 }
 
+/** Copies the first 8 nodes of one family from a response. */
+export function listedContacts(response: KrpcResponse, family: Family): DhtContact[] {
+  const nodes = nodesOf(response, family)?.subarray(0, BUCKET_SIZE * nodeInfoLength(family));
+  return nodes === undefined ? [] : readContacts(nodes, family);
+}
+
 /** Decodes compact node info. Skips addresses that are not unicast destinations. */
-export function readContacts(nodes: Uint8Array): DhtContact[] {
+export function readContacts(nodes: Uint8Array, family: Family): DhtContact[] {
   const contacts: DhtContact[] = [];
-  for (let at = 0; at < nodes.length; at += NODE_INFO_LENGTH)
-    if (isSendable(nodes, at + ID_LENGTH))
-      contacts.push({ id: copyId(nodes, at), address: unpackEndpoint(nodes, at + ID_LENGTH) });
+  const step = nodeInfoLength(family);
+  for (let at = 0; at + step <= nodes.length; at += step)
+    if (isSendable(nodes, at + ID_LENGTH, family))
+      contacts.push({ id: copyId(nodes, at), address: unpackEndpoint(nodes, at + ID_LENGTH, family) });
   return contacts;
 }
 

@@ -6,7 +6,7 @@ export const BUCKET_SIZE = 8;
 
 export const ENTRIES = 2 * BUCKET_SIZE;
 
-// Entry layout: id (5 words), IPv4 address, port with the failure count in the high bits, last-seen time.
+// Entry layout: id (5 words), host key, port with the failure count in the high bits, last-seen time.
 export const ENTRY_WORDS = 8;
 export const IP = ID_WORDS;
 export const PORT_AND_FAILURES = IP + 1;

@@ -3,8 +3,9 @@
  * node controls its source address. A token is a keyed hash of the address, so tokens need no storage.
  */
 import { equalBytes } from '../../bytes.ts';
+import { parseIp } from '../../host/address.ts';
 import type { Random } from '../../host/host.ts';
-import { ipOf } from './endpoint.ts';
+import { familyOf, hostKeyOf } from './endpoint.ts';
 import { writeWord } from './node-id.ts';
 import { SIPHASH_KEY_LENGTH, sipHash } from './siphash.ts';
 
@@ -23,13 +24,13 @@ export class Tokens {
     this.#random = random;
   }
 
-  /** Returns the 8-byte token for an IPv4 address. The next call overwrites the buffer. */
+  /** Returns the 8-byte token for an IP address. The next call overwrites the buffer. */
   issue(host: string, nowMs: number): Uint8Array {
     this.#rotate(nowMs);
     return this.#hash(this.#current!, host, issued);
   }
 
-  /** Whether `token` was issued to this IPv4 address under the current secret or the one before. */
+  /** Whether `token` was issued to this IP address under the current secret or the one before. */
   verify(token: Uint8Array, host: string, nowMs: number): boolean {
     if (token.length !== TOKEN_LENGTH) return false;
     this.#rotate(nowMs);
@@ -50,8 +51,8 @@ export class Tokens {
   }
 
   #hash(secret: Uint8Array, host: string, out: Uint8Array): Uint8Array {
-    writeWord(ipOf(host), input, 0);
-    sipHash(secret, input, out);
+    writeWord(hostKeyOf(host), input, 0);
+    sipHash(secret, familyOf(host) === 4 ? input : parseIp(host)!, out);
     return out;
   }
 }

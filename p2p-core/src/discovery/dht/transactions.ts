@@ -6,7 +6,7 @@
  * long timeout, the query has failed.
  */
 import type { Address, Random } from '../../host/host.ts';
-import { ipOf, NOT_IPV4 } from './endpoint.ts';
+import { hostKeyOf, NO_HOST } from './endpoint.ts';
 
 export const TRANSACTION_ID_LENGTH = 4;
 
@@ -30,8 +30,6 @@ export interface Transaction<T> {
   /** The transaction id as a number. */
   readonly key: number;
   readonly address: Address;
-  /** `address.host` as a number. */
-  readonly ip: number;
   readonly context: T;
   /** A value from the caller that identifies this query. */
   readonly subject: unknown;
@@ -77,15 +75,14 @@ export class Transactions<T> {
 
   /**
    * Opens a transaction and returns its id, which is random so that attackers cannot guess it. The next call
-   * overwrites the buffer. Returns undefined if too many are open or the address is not IPv4.
+   * overwrites the buffer. Returns undefined if too many are open or the address is invalid.
    */
   begin(address: Address, context: T, nowMs: number, subject?: unknown): Uint8Array | undefined {
-    const ip = ipOf(address.host);
-    if (this.#outstanding.length >= MAX_OUTSTANDING || ip === NOT_IPV4) return undefined;
+    if (this.#outstanding.length >= MAX_OUTSTANDING || hostKeyOf(address.host) === NO_HOST) return undefined;
     do this.#drawId();
     while (this.#indexOf(numberOf(newId)) >= 0);
     const key = numberOf(newId);
-    this.#outstanding.push({ key, address, ip, context, subject, sentAtMs: nowMs, isSlow: false });
+    this.#outstanding.push({ key, address, context, subject, sentAtMs: nowMs, isSlow: false });
     return newId;
   }
 
@@ -95,7 +92,7 @@ export class Transactions<T> {
     const index = this.#indexOf(numberOf(id));
     if (index < 0) return undefined;
     const transaction = this.#outstanding[index]!;
-    if (transaction.ip !== ipOf(from.host) || transaction.address.port !== from.port) return undefined;
+    if (transaction.address.host !== from.host || transaction.address.port !== from.port) return undefined;
     this.#remove(index);
     this.#measure(nowMs - transaction.sentAtMs);
     return transaction;

@@ -75,7 +75,8 @@ export class NodeNetwork implements Network {
       throw new HostError('address-unavailable', `${local.host} is not an IP literal; resolve names first`);
     const socket = createSocket({
       type: family === 4 ? 'udp4' : 'udp6',
-      ipv6Only: family === 6,
+      // A socket on `::` also serves IPv4, except in a multicast group, where each family has its own socket.
+      ipv6Only: family === 6 && (local.host !== '::' || sharing.reuseAddr === true),
       ...sharing,
       recvBufferSize: UDP_BUFFER_BYTES,
       sendBlockList: this.#context.blockList,
@@ -127,10 +128,12 @@ export class NodeNetwork implements Network {
     return {
       local: plainAddress(address.address, address.port),
       send: (message, to) => {
-        if (closed || addressFamily(to.host) !== family || !(to.port > 0 && to.port < 65536)) return;
+        const toFamily = addressFamily(to.host);
+        const isMapped = toFamily === 4 && address.address === '::' && !isGroup;
+        if (closed || (toFamily !== family && !isMapped) || !(to.port > 0 && to.port < 65536)) return;
         // Offline, only `joinMulticast` may send to groups, because it keeps the packets on this computer.
         if (!isGroup && this.#context.blockList !== undefined && isMulticast(to.host)) return;
-        socket.send(Buffer.from(message), to.port, to.host);
+        socket.send(Buffer.from(message), to.port, isMapped ? `::ffff:${to.host}` : to.host);
       },
       ...(known && { setKnownSenders: (senders) => known.set(closed ? [] : senders) }),
       close,
