@@ -2,6 +2,7 @@
 import { soakApi } from './api.ts';
 import { soakChaos } from './chaos.ts';
 import { soakIndex } from './index.ts';
+import { soakInterop } from './interop.ts';
 import { soakModel } from './model.ts';
 import { soakRing } from './ring.ts';
 import { soakSim } from './sim.ts';
@@ -41,6 +42,11 @@ const searches: Readonly<Record<string, Search>> = {
     options:
       '[--rounds N] [--kind follower|leader|both|majority|api-down|pause5|pause60|zombie|cut] [--jobs CLUSTERS] [--seed SEED]',
     run: soakChaos,
+  },
+  interop: {
+    description: 'exchange content with other BitTorrent clients in every combination, and compare the bytes',
+    options: "[--only 'WORD WORD'] [--jobs N]",
+    run: soakInterop,
   },
   api: {
     description:

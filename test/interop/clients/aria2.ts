@@ -1,5 +1,5 @@
 /** Runs aria2 and polls its RPC API, because aria2 reports completion only after it stops seeding. */
-import { type Client, freePort, isRunnable, killAndWait, pause, spawnClient } from './client.ts';
+import { type Client, freePort, isRunnable, spawnClient, watchUntil } from './client.ts';
 
 export const aria2: Client = {
   name: 'aria2',
@@ -43,20 +43,10 @@ export const aria2: Client = {
       ],
       ['ignore', 'ignore', 'inherit'],
     );
-    let hasExited = false;
-    child.once('exit', () => {
-      hasExited = true;
+    return watchUntil(child, async () => {
+      const downloads = await active(`http://${host}:${rpcPort}/jsonrpc`);
+      return downloads.some(({ seeder, bittorrent }) => seeder === 'true' && bittorrent?.info);
     });
-    const complete = (async () => {
-      while (!hasExited) {
-        const downloads = await active(`http://${host}:${rpcPort}/jsonrpc`);
-        if (downloads.some(({ seeder, bittorrent }) => seeder === 'true' && bittorrent?.info)) return;
-        await pause(100);
-      }
-      throw new Error(`aria2 exited with ${child.exitCode ?? child.signalCode}`);
-    })();
-    complete.catch(() => {});
-    return { complete, stop: () => killAndWait(child) };
   },
 };
 
@@ -66,15 +56,7 @@ interface Download {
   readonly bittorrent?: { readonly info?: object };
 }
 
-/** Returns the active downloads, or an empty list if the RPC server is not up yet. */
 async function active(url: string): Promise<readonly Download[]> {
-  try {
-    const response = await fetch(url, {
-      method: 'POST',
-      body: JSON.stringify({ jsonrpc: '2.0', id: '1', method: 'aria2.tellActive', params: [] }),
-    });
-    return ((await response.json()) as { result?: readonly Download[] }).result ?? [];
-  } catch {
-    return [];
-  }
+  const body = JSON.stringify({ jsonrpc: '2.0', id: '1', method: 'aria2.tellActive', params: [] });
+  return ((await (await fetch(url, { method: 'POST', body })).json()) as { result: Download[] }).result;
 }

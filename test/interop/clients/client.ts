@@ -82,6 +82,19 @@ export async function waitForPort(host: string, port: number): Promise<void> {
   }
 }
 
+/** Polls a client until it is complete. A failed poll means that the client is not up yet. */
+export function watchUntil(child: ChildProcess, isComplete: () => Promise<boolean>): RunningClient {
+  const complete = (async () => {
+    while (child.exitCode === null && child.signalCode === null) {
+      if (await isComplete().catch(() => false)) return;
+      await pause(100);
+    }
+    throw new Error(`${child.spawnargs.join(' ')} exited with ${child.exitCode ?? child.signalCode}`);
+  })();
+  complete.catch(() => {});
+  return { complete, stop: () => killAndWait(child) };
+}
+
 export async function killAndWait(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
   const exit = new Promise((resolve) => child.once('exit', resolve));
