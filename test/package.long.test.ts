@@ -39,8 +39,8 @@ const projectFiles = {
     compilerOptions: { module: 'nodenext', types: ['node'], strict: true, noEmit: true },
     include: ['*.ts'],
   }),
-  'files/data.bin': 'bees'.repeat(25_000),
-  'example.ts': /```ts\n(.+?)```/s.exec(read(root, 'p2p-core/README.md'))![1]!.replaceAll('/srv', project),
+  'data.bin': 'bees'.repeat(25_000),
+  'example.ts': /```ts\n(.+?)```/s.exec(read(root, 'p2p-core/README.md'))![1]!,
   'world.test.ts': `
     import assert from 'node:assert/strict';
     import { test } from 'node:test';
@@ -177,7 +177,7 @@ describe('the installed packages', { timeout: 180_000 }, () => {
 
   it('run the example from the library’s README', async () => {
     await run('node', ['example.ts']);
-    expect(read(project, 'copy/data.bin')).toBe(projectFiles['files/data.bin']);
+    expect(read(project, 'copy/data.bin')).toBe(projectFiles['data.bin']);
   });
 
   it('run a test in a simulated world', async () => {

@@ -1,5 +1,7 @@
 export type { EncryptionPolicy } from './encryption/connector.ts';
-export * from './host/index.ts';
+export * from './host/host.ts';
+export type { PieceAlgorithm } from './host/merkle.ts';
+export * from './host/transport.ts';
 export * from './node.ts';
 export type { TransportPolicy } from './peer-port.ts';
 export type { PortMappingState, PortMappingStatus } from './port-mapping/index.ts';

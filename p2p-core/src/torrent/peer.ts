@@ -12,7 +12,7 @@ import { DownloadState, type DownloadView, MAX_ALLOWED_FAST } from './download-s
 import { EarlyClaims } from './early-claims.ts';
 import type { ExtensionPeer } from './extensions/extension.ts';
 import type { ExtensionRouter } from './extensions/router.ts';
-import type { HashExchange } from './hashes/hash-exchange.ts';
+import type { HashExchange } from './hash-exchange.ts';
 import type { PeerConnection, PeerSession, SessionMessage } from './peer-connection.ts';
 import type { Transfer } from './transfer.ts';
 import { UploadState, type UploadView } from './upload-state.ts';

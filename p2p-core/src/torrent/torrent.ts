@@ -13,7 +13,7 @@ import { Checkpoints } from './checkpoints.ts';
 import { DiskProblems } from './disk-problems.ts';
 import { ExtensionRouter } from './extensions/router.ts';
 import { type Greeting, greet, sendExtensions } from './greeting.ts';
-import { HashExchange } from './hashes/hash-exchange.ts';
+import { HashExchange } from './hash-exchange.ts';
 import { LocalContent } from './local-content.ts';
 import { Peer, type PeerSwarm } from './peer.ts';
 import type { PeerConnection } from './peer-connection.ts';

@@ -1,17 +1,21 @@
 /** Answers requests for nodes of the files' Merkle trees (BEP 52). */
 import { concatBytes, toHex } from '../../bytes.ts';
-import type { Compute } from '../../host/host.ts';
+import type { Compute, Content } from '../../host/host.ts';
 import { ceilLog2 } from '../../host/math.ts';
 import { LEAF_BYTES, MerkleTree } from '../../host/merkle.ts';
 import type { HashedFile } from '../../metainfo/file-tree.ts';
 import type { TorrentInfo } from '../../metainfo/index.ts';
 import { pieceHeight, treeOfLayer } from '../../metainfo/piece-hashes.ts';
 import type { HashRange } from '../../wire/hash-messages.ts';
-import type { PieceStore } from '../piece-store.ts';
 import { MAX_NODES } from './layer-fetch.ts';
 
 /** libtorrent asks for all leaves of a piece at once, up to this number. */
 const MAX_LEAVES = 8_192;
+
+interface PieceStore {
+  readonly content: Content;
+  serves(piece: number): boolean;
+}
 
 export class HashServer {
   readonly info: TorrentInfo;

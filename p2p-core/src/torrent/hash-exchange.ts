@@ -1,11 +1,11 @@
 /** Handles a torrent's hash messages (BEP 52): it fetches missing piece layers and answers requests. */
-import type { Host } from '../../host/host.ts';
-import { missingLayers } from '../../metainfo/piece-hashes.ts';
-import type { HashMessage, HashRange } from '../../wire/hash-messages.ts';
-import type { LocalContent } from '../local-content.ts';
-import type { Peer } from '../peer.ts';
-import { HashServer } from './hash-server.ts';
-import { LayerFetch } from './layer-fetch.ts';
+import type { Host } from '../host/host.ts';
+import { missingLayers } from '../metainfo/piece-hashes.ts';
+import type { HashMessage, HashRange } from '../wire/hash-messages.ts';
+import { HashServer } from './hashes/hash-server.ts';
+import { LayerFetch } from './hashes/layer-fetch.ts';
+import type { LocalContent } from './local-content.ts';
+import type { Peer } from './peer.ts';
 
 /** Limits the answers that one batch of requests can start before any is queued. Each takes about 16 KiB. */
 const MAX_PENDING_ANSWERS = 32;
