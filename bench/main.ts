@@ -77,6 +77,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
 
 /** Node flags per benchmark. The simulator is measured on one core, so its GC must not use extra threads. */
 const nodeFlags: Record<string, readonly string[]> = {
+  sybil: ['--min-semi-space-size=128', '--max-semi-space-size=128'],
   sim: [
     '--single-threaded-gc',
     '--max-old-space-size=16384',

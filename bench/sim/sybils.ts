@@ -103,7 +103,7 @@ export async function runSybilAttack(options: SybilOptions): Promise<SybilResult
   for (const identity of attacked.flatMap(({ crowd }) => crowd))
     for (const { address } of honestIndex.nearest(identity.place, INTRODUCTIONS))
       nodes.get(identity)!.ping(address, () => {});
-  await wait(30_000);
+  await wait(60_000);
 
   const anyHonest = () => nodes.get(honest[randomInt(random, honest.length)]!)!;
   /** Each lookup has its own announcer. It also has its own key, so that earlier announcements cannot help it. */

@@ -1,77 +1,27 @@
 /**
  * Tests our DHT with libtorrent's on real sockets. Each joins through the other and finds the other's peers.
  */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { execFile, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import { createDht, type Dht, type SurveyAnswer } from '@skep/p2p-core/discovery/dht';
+import { promisify } from 'node:util';
+import { fromHex, toHex } from '@skep/p2p-core/bytes';
+import {
+  createDht,
+  type Dht,
+  type DhtItem,
+  type ItemKey,
+  type StoreResult,
+  type SurveyAnswer,
+  signItem,
+  targetOf,
+} from '@skep/p2p-core/discovery/dht';
 import { createNodeHost } from '@skep/p2p-core/host/node';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { encodeBencode } from '@skep/p2p-core/wire';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { LibtorrentDht, python } from './libtorrent-dht.ts';
 
-const python = '/usr/bin/python3';
 const isMissing = spawnSync(python, ['-c', 'import libtorrent']).status !== 0;
 const isRequired = process.env.SKEP_TEST_ALL === '1';
-
-interface Message {
-  port?: number;
-  found?: string;
-  samples?: string[];
-  peers?: [string, number][];
-}
-
-/** A libtorrent process that prints JSON lines. */
-class LibtorrentDht {
-  readonly #child: ChildProcess;
-  readonly #exited: Promise<unknown>;
-  readonly #listeners = new Set<(message: Message) => void>();
-  readonly listening: Promise<number>;
-
-  constructor(bootstrap: string) {
-    const script = join(import.meta.dirname, 'libtorrent-dht.py');
-    this.#child = spawn(python, [script, bootstrap], { stdio: ['pipe', 'pipe', 'inherit'] });
-    this.#exited = new Promise((resolve) => this.#child.once('exit', resolve));
-    createInterface({ input: this.#child.stdout! }).on('line', (line) => {
-      for (const listener of [...this.#listeners]) listener(JSON.parse(line));
-    });
-    this.listening = this.next((message) => message.port);
-  }
-
-  announce(infoHash: string): void {
-    this.#child.stdin!.write(`announce ${infoHash}\n`);
-  }
-
-  /** Retries until it finds a peer, because an announcement takes time to reach the nodes. */
-  async find(infoHash: string): Promise<[string, number][]> {
-    for (;;) {
-      const peers = this.next((message) => (message.found === infoHash ? message.peers : undefined));
-      this.#child.stdin!.write(`find ${infoHash}\n`);
-      const named = await peers;
-      if (named.length > 0) return named;
-    }
-  }
-
-  sample(port: number): Promise<string[]> {
-    this.#child.stdin!.write(`sample ${'00'.repeat(20)} ${port}\n`);
-    return this.next((message) => message.samples);
-  }
-
-  next<T>(pick: (message: Message) => T | undefined): Promise<T> {
-    return new Promise((resolve) => {
-      const listener = (message: Message): void => {
-        const picked = pick(message);
-        if (picked === undefined) return;
-        this.#listeners.delete(listener);
-        resolve(picked);
-      };
-      this.#listeners.add(listener);
-    });
-  }
-
-  async close(): Promise<void> {
-    this.#child.kill('SIGKILL');
-    await this.#exited;
-  }
-}
 
 function firstPeer(dht: Dht, infoHash: Uint8Array): Promise<{ host: string; port: number }> {
   return new Promise((resolve) => {
@@ -115,8 +65,11 @@ describe('DHT with libtorrent', () => {
   const nodes: Dht[] = [];
   let libtorrent: LibtorrentDht;
   let libtorrentPort = 0;
-  const start = async (bootstrap: readonly { host: string; port: number }[]): Promise<Dht> => {
-    const dht = await createDht({ host }, { local: { host: '127.0.0.1', port: 0 }, bootstrap });
+  const start = async (
+    bootstrap: readonly { host: string; port: number }[],
+    ip = '127.0.0.1',
+  ): Promise<Dht> => {
+    const dht = await createDht({ host }, { local: { host: ip, port: 0 }, bootstrap });
     nodes.push(dht);
     return dht;
   };
@@ -161,6 +114,75 @@ describe('DHT with libtorrent', () => {
     expect(answer?.infoHashes).toContainEqual(target);
     expect(answer?.intervalMs).toBe(600_000);
   });
+
+  const salt = new TextEncoder().encode('salt');
+  const get = (key: ItemKey) =>
+    new Promise<DhtItem | undefined>((resolve) => nodes[2]!.getItem(key, resolve));
+
+  it('Skep stores and reads the items that libtorrent puts', async () => {
+    expect(await libtorrent.put('plain')).toBeGreaterThan(0);
+    const value = encodeBencode('plain');
+    expect(await get({ target: targetOf(host.compute, { value }) })).toEqual({ value });
+    await libtorrent.put('first', 'salt');
+    await libtorrent.put('second', 'salt');
+    const publicKey = fromHex('77ff84905a91936367c01360803104f92432fcd904a43511876df5cdf3e7e548')!;
+    expect(await get({ publicKey, salt })).toMatchObject({ value: encodeBencode('second'), seq: 2 });
+  });
+
+  it('libtorrent stores and reads the items that Skep puts', async () => {
+    await waitForNodes(nodes[1]!, nodes.length);
+    const plain = { value: encodeBencode('fixed') };
+    const signed = signItem(new Uint8Array(32).fill(5), { value: encodeBencode('signed'), salt, seq: 7 });
+    for (const item of [plain, signed]) {
+      const result = await new Promise<StoreResult>((resolve) => nodes[1]!.putItem(item, resolve));
+      // All other Skep nodes, and libtorrent.
+      expect(result).toEqual({ accepted: nodes.length, errors: [] });
+    }
+    await libtorrent.get(toHex(targetOf(host.compute, plain)), '', 'fixed');
+    await libtorrent.get(toHex(signed.publicKey), 'salt', 'signed');
+  });
+
+  it("Skep reads libtorrent's filters, and counts a seed", async () => {
+    const lone = new LibtorrentDht('');
+    onTestFinished(() => lone.close());
+    const bootstrap = [{ host: '127.0.0.1', port: await lone.listening }];
+    const dht = await createDht({ host }, { local: { host: '0.0.0.0', port: 0 }, bootstrap, readOnly: true });
+    onTestFinished(() => dht.close());
+    const infoHash = new Uint8Array(20).fill(0x66);
+    await new Promise((resolve) => dht.announce(infoHash, 4666, resolve, () => true));
+    expect(await new Promise((resolve) => dht.scrape(infoHash, resolve))).toEqual({ seeds: 1, leeches: 0 });
+  });
+
+  it("both find each other's peers over IPv6", async () => {
+    const first = await start([], '::1');
+    const second = await start([first.local], '::1');
+    const other = new LibtorrentDht(`[::1]:${first.local.port}`, '[::1]:0');
+    onTestFinished(() => other.close());
+    const port = await other.listening;
+    second.announce(new Uint8Array(20).fill(0x77), 4777);
+    expect(await other.find('77'.repeat(20))).toContainEqual(['::1', 4777]);
+    other.announce('88'.repeat(20));
+    const newcomer = await start([{ host: '::1', port }], '::1');
+    expect(await firstPeer(newcomer, new Uint8Array(20).fill(0x88))).toEqual({ host: '::1', port });
+    await waitForNodes(newcomer, 3);
+  });
+
+  // Only public addresses have bound ids, so this test needs a network namespace.
+  it.runIf(spawnSync('unshare', ['-rn', 'ip', 'link']).status === 0)(
+    "both accept each other's bound ids",
+    async () => {
+      const program = join(import.meta.dirname, 'bound-ids.ts');
+      const env = { ...process.env, SKEP_OFFLINE: '0' };
+      const { stdout } = await promisify(execFile)('unshare', ['-rn', process.execPath, program], { env });
+      const expected = {
+        acceptsBoundId: true,
+        acceptsOtherId: false,
+        hasBoundId: true,
+        reportsOurAddress: true,
+      };
+      expect(JSON.parse(stdout)).toEqual([expected, expected]);
+    },
+  );
 
   it('a new node joins with libtorrent as its only bootstrap node', async () => {
     const newcomer = await start([{ host: '127.0.0.1', port: libtorrentPort }]);

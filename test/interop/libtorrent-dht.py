@@ -1,8 +1,9 @@
-"""Runs a libtorrent DHT node. The argument is a comma-separated list of bootstrap nodes (host:port).
+"""Runs a libtorrent DHT node. The arguments are its bootstrap nodes (host:port,…) and the address to listen on.
 
-Reads commands from stdin: `announce HEX` (announces its own port), `find HEX` and `sample HEX PORT`.
+Reads commands from stdin: `announce HEX` (announces its own port), `find HEX`, `sample HEX PORT`, `get TARGET`,
+`get PUBLIC_KEY SALT`, `put TEXT` and `put TEXT SALT` (signed with the key of BEP 44's test vectors).
 Prints JSON lines: {"port": …} at startup, {"found": HEX, "peers": [[host, port], …]} per `find` response,
-and {"samples": [HEX, …]} per `sample` response.
+{"samples": [HEX, …]} per `sample` response, {"item": TEXT} per item found, and {"stored": COUNT} per `put`.
 """
 import json
 import select
@@ -10,17 +11,22 @@ import sys
 
 import libtorrent as lt
 
+PUBLIC_KEY = bytes.fromhex('77ff84905a91936367c01360803104f92432fcd904a43511876df5cdf3e7e548')
+PRIVATE_KEY = bytes.fromhex('e06d3183d14159228433ed599221b80bd0a5ce8352e4bdf0262f76786ef1c74d'
+                            'b7e7a9fea2c0eb269d61e3b38e450a22e754941ac78479d6c54e1faf6037881d')
+
 session = lt.session({
-    'listen_interfaces': '127.0.0.1:0',
+    'listen_interfaces': sys.argv[2],
     'alert_mask': lt.alert.category_t.dht_operation_notification | lt.alert.category_t.dht_notification
     | lt.alert.category_t.status_notification,
     'enable_dht': True, 'enable_lsd': False, 'enable_upnp': False, 'enable_natpmp': False,
     'dht_bootstrap_nodes': sys.argv[1],
     # On loopback all nodes share one address, which libtorrent rejects by default.
     'dht_restrict_routing_ips': False, 'dht_restrict_search_ips': False, 'dht_ignore_dark_internet': False,
-    'dht_enforce_node_id': False, 'dht_prefer_verified_node_ids': False,
+    'dht_enforce_node_id': True, 'dht_prefer_verified_node_ids': False,
     # By default, libtorrent blocks an address for 5 minutes if it exceeds 5 messages per second for 10 s.
     'dht_block_ratelimit': 1000,
+    'dht_upload_rate_limit': 1_000_000,
     'dht_sample_infohashes_interval': 600,
 })
 
@@ -38,8 +44,16 @@ while True:
         words = sys.stdin.readline().split()
         if not words:
             break
-        info_hash = lt.sha1_hash(bytes.fromhex(words[1]))
-        if words[0] == 'announce':
+        info_hash = None if words[0] == 'put' else lt.sha1_hash(bytes.fromhex(words[1])[:20])
+        if words[0] == 'put' and len(words) == 2:
+            session.dht_put_immutable_item(words[1])
+        elif words[0] == 'put':
+            session.dht_put_mutable_item(PRIVATE_KEY, PUBLIC_KEY, words[1], words[2])
+        elif words[0] == 'get' and len(words) == 2:
+            session.dht_get_immutable_item(info_hash)
+        elif words[0] == 'get':
+            session.dht_get_mutable_item(bytes.fromhex(words[1]), words[2])
+        elif words[0] == 'announce':
             # The bindings cannot call dht_announce. Adding a torrent without metadata has the same effect.
             params = lt.add_torrent_params()
             params.info_hashes = lt.info_hash_t(info_hash)
@@ -55,3 +69,7 @@ while True:
             report(found=str(alert.info_hash), peers=[list(peer) for peer in alert.peers()])
         elif isinstance(alert, lt.dht_sample_infohashes_alert):
             report(samples=[str(sample) for sample in alert.samples])
+        elif isinstance(alert, (lt.dht_immutable_item_alert, lt.dht_mutable_item_alert)):
+            report(item=alert.item['value'].decode())
+        elif isinstance(alert, lt.dht_put_alert):
+            report(stored=alert.num_success)

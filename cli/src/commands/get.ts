@@ -20,6 +20,7 @@ import {
   printable,
 } from '../terminal/format.ts';
 import { matcherOf } from './file-patterns.ts';
+import { resolveMutableMagnet } from './mutable-magnet.ts';
 import { reporterFor, showUntilEnd, torrentFailure } from './seed.ts';
 import { watchDisk } from './slow-disk.ts';
 import { type NodeFlags, openNode, withNodeOptions } from './torrent-options.ts';
@@ -84,7 +85,7 @@ interface Download {
 async function get(context: Context, texts: readonly string[], flags: GetFlags): Promise<number | undefined> {
   const { host, output, env, interrupts } = context;
   const folder = flags.output ?? absolutePath('.');
-  const sources = await readSources(context, texts);
+  const sources = await readSources(context, texts, flags);
   await requireDirectory(host, folder);
   const resumeOf = (source: TorrentSource) =>
     resumeDirectory(host, env, infoHashOf(source), realPath(folder));
@@ -127,10 +128,18 @@ async function get(context: Context, texts: readonly string[], flags: GetFlags):
 }
 
 /** Reads all arguments before any download starts, and drops repeated torrents. */
-async function readSources(context: Context, texts: readonly string[]): Promise<TorrentSource[]> {
+async function readSources(
+  context: Context,
+  texts: readonly string[],
+  flags: GetFlags,
+): Promise<TorrentSource[]> {
   const sources = new Map<string, TorrentSource>();
   for (const text of texts) {
-    const source = await readTorrentSource(context.host, text, context.interrupts.signal);
+    const source = await readTorrentSource(
+      context.host,
+      await resolveMutableMagnet(context, text, flags),
+      context.interrupts.signal,
+    );
     const key = toHex(infoHashOf(source));
     if (sources.has(key)) continue;
     sources.set(key, source);

@@ -2,9 +2,8 @@
  * Defends lookups against Sybil attacks. Honest ids are spread evenly, so our own neighbours show how far from any
  * target the 8th nearest node should be. A result that is far from this expectation gets a second look:
  *
- * - Too sparse: colluding nodes may have led the lookup astray by listing only each other. Several walks then start
- *   from different nodes and share no responses, so one liar misleads only one walk (S/Kademlia, Baumgart and Mies
- *   2007).
+ * - Too sparse: colluding nodes may have led the lookup astray by listing only each other. The node then tries
+ *   again with independent walks.
  * - Too crowded: an attacker may have placed nodes around the target. The lookup then also visits the regions next
  *   to the target. Announcers and searchers choose the same regions, so they meet there (compare Sridhar et al.,
  *   "Content Censorship in the InterPlanetary File System", 2024).
@@ -13,17 +12,16 @@ import { formatAddress } from '../../host/address.ts';
 import type { Address } from '../../host/host.ts';
 import type { DhtNode, Question } from './dht-node.ts';
 import type { Candidate } from './lookup.ts';
-import { readWord } from './node-id.ts';
+import { distanceOf, readWord } from './node-id.ts';
 import { BUCKET_SIZE } from './routing-table.ts';
 import type { LookupTask } from './running-lookup.ts';
-import { type DhtContact, listedContacts } from './survey.ts';
+import { afterAll, walk } from './walk.ts';
 
 /** In a smaller DHT, the regions next to a target would be a large part of all nodes. */
 const MIN_NODES = 256;
 /** The limits of a plausible result, as multiples of the expected distance. */
 const CROWDED_BELOW = 0.4;
-const SPARSE_ABOVE = 1.5;
-const MAX_WALK_QUERIES = 8;
+const SPARSE_ABOVE = 1.2;
 /** The regions to visit, in bits of common prefix relative to the expected distance. */
 const REGIONS = [-3, -2, -1, 0, 1];
 
@@ -33,9 +31,17 @@ export function checkedLookup(node: DhtNode, task: LookupTask): () => void {
   return () => check.cancel();
 }
 
-/** The distance between two ids, as a share of the id space. */
-function distanceOf(left: Uint8Array, right: Uint8Array): number {
-  return ((readWord(left, 0) ^ readWord(right, 0)) >>> 0) / 2 ** 32;
+/**
+ * Looks for neighbours that liars have hidden from us, because the checks depend on knowing them. Does nothing in a
+ * small DHT. Returns a function that cancels the search.
+ */
+export function findNeighbours(node: DhtNode): () => void {
+  const { ownId } = node.table;
+  if (expectedDistance(node) === undefined) return () => {};
+  let cancel = walk(node, ownId, [], () => {
+    cancel = node.lookup({ target: ownId, method: 'find_node', onDone: () => {} });
+  });
+  return () => cancel();
 }
 
 /** The distance of the 8th nearest node. */
@@ -46,12 +52,13 @@ function reachOf(nodes: readonly Candidate[]): number {
 /** The expected distance from any target to its 8th nearest node, or undefined in a small DHT. */
 function expectedDistance(node: DhtNode): number | undefined {
   const { ownId } = node.table;
-  // A DHT of that size fills more buckets, and this test is much cheaper than the estimate.
-  if (node.table.bucketCount < 5) return undefined;
   const neighbours = node.nearestContacts(ownId);
-  if (neighbours.length < 2 * BUCKET_SIZE) return undefined;
-  const spacing = distanceOf(neighbours.at(-1)!.id, ownId) / neighbours.length;
-  return spacing > 0 && spacing < 1 / MIN_NODES ? BUCKET_SIZE * spacing : undefined;
+  if (neighbours.length < BUCKET_SIZE) return undefined;
+  const spacingUpTo = (count: number) => distanceOf(neighbours[count - 1]!.id, ownId) / count;
+  const ofFew = spacingUpTo(BUCKET_SIZE);
+  if (ofFew === 0 || ofFew >= 1 / MIN_NODES) return undefined;
+  // More neighbours give a better estimate, unless our table lacks many of them.
+  return BUCKET_SIZE * Math.min(spacingUpTo(neighbours.length), 2 * ofFew);
 }
 
 class Check {
@@ -76,47 +83,12 @@ class Check {
     if (expected === undefined) this.#task.onDone(nearest);
     else if (reachOf(nearest) <= SPARSE_ABOVE * expected) this.#checkCrowding(expected, nearest, []);
     else
-      this.#walk(this.#task.target, nearest, (found) => {
-        const nearer = found.filter(({ distance }) => distance < reachOf(nearest));
-        this.#checkCrowding(expected, nearest, nearer);
-      });
-  }
-
-  /**
-   * Walks towards a target from each of the nearest nodes in our table. A step goes to the nearest unvisited node in
-   * the last response. `onDone` receives the 8 nearest nodes that responded.
-   */
-  #walk(target: Uint8Array, known: readonly Candidate[], onDone: (found: Candidate[]) => void): void {
-    const node = this.#node;
-    const visited = new Set(known.map(({ address }) => formatAddress(address)));
-    const found: Candidate[] = [];
-    const starts = node.nearestContacts(target);
-    const end = afterAll(starts.length, () =>
-      onDone(found.sort((a, b) => a.distance - b.distance).slice(0, BUCKET_SIZE)),
-    );
-    const step = (choices: readonly DhtContact[], queriesLeft: number): void => {
-      const next = choices.find(({ address }) => !visited.has(formatAddress(address)));
-      if (next === undefined || queriesLeft === 0) {
-        end();
-        return;
-      }
-      const { address } = next;
-      visited.add(formatAddress(address));
-      node.ask(address, { method: 'find_node', target }, (response) => {
-        if (this.#isCancelled) return;
-        if (response === undefined || !node.accepts(response.id, address)) return end();
-        const distance = distanceOf(response.id, target);
-        found.push({ address, distance, token: undefined });
-        const nearer = listedContacts(response, node.family).filter(
-          ({ id, address }) => distanceOf(id, target) < distance && node.accepts(id, address),
-        );
-        step(
-          nearer.sort((a, b) => distanceOf(a.id, target) - distanceOf(b.id, target)),
-          queriesLeft - 1,
-        );
-      });
-    };
-    for (const start of starts) step([start], MAX_WALK_QUERIES);
+      this.#cancels.push(
+        walk(this.#node, this.#task.target, nearest, (found) => {
+          const nearer = found.filter(({ distance }) => distance < reachOf(nearest));
+          this.#checkCrowding(expected, nearest, nearer);
+        }),
+      );
   }
 
   /** If the nodes are crowded, adds those nearest to targets that differ from ours in one bit. */
@@ -166,13 +138,4 @@ class Check {
         if (!this.#isCancelled) end();
       });
   }
-}
-
-/** Returns a function that calls `callback` on its `count`-th call. With a count of 0, `callback` runs at once. */
-function afterAll(count: number, callback: () => void): () => void {
-  let left = count;
-  if (left === 0) callback();
-  return () => {
-    if (--left === 0) callback();
-  };
 }

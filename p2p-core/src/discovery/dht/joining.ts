@@ -4,6 +4,7 @@
  */
 import type { Address, Clock, Random, Timer } from '../../host/host.ts';
 import { shuffle } from '../../host/random.ts';
+import { findNeighbours } from './checked-lookup.ts';
 import type { DhtNode } from './dht-node.ts';
 import { hostKeyOf } from './endpoint.ts';
 import { isHostFull } from './host-limit.ts';
@@ -20,6 +21,8 @@ const MAX_HINTS = 8 * MAX_SEEDS;
 
 /** A bucket with this many nodes needs no extra lookup. Normal traffic fills the rest. */
 const ENOUGH_IN_BUCKET = BUCKET_SIZE / 2;
+
+const CHECKS_PER_NEIGHBOUR_SEARCH = 15;
 
 export interface JoiningComponents {
   readonly clock: Clock;
@@ -41,6 +44,8 @@ export class Joining {
   #cancelLookup: (() => void) | undefined;
   #hasStartedFill = false;
   #cancelFill: (() => void) | undefined;
+  #checks = 0;
+  #cancelNeighbours: (() => void) | undefined;
   #isClosed = false;
 
   constructor(components: JoiningComponents, bootstrap: readonly Address[], hints: readonly Address[]) {
@@ -100,6 +105,10 @@ export class Joining {
 
   /** Rejoins if the table has lost too many nodes. Called once a minute. */
   check(): void {
+    if (this.#checks++ % CHECKS_PER_NEIGHBOUR_SEARCH === 0) {
+      this.#cancelNeighbours?.();
+      this.#cancelNeighbours = findNeighbours(this.#components.node);
+    }
     if (this.#needsNodes() && this.#timer === undefined) this.start();
   }
 
@@ -108,6 +117,7 @@ export class Joining {
     this.#timer?.cancel();
     this.#cancelLookup?.();
     this.#cancelFill?.();
+    this.#cancelNeighbours?.();
     this.#waiting.clear();
   }
 
@@ -142,7 +152,10 @@ export class Joining {
     const { node, random } = this.#components;
     let depth = firstDepth;
     while (depth < node.table.bucketCount - 1 && node.table.countAt(depth) >= ENOUGH_IN_BUCKET) depth++;
-    if (depth >= node.table.bucketCount - 1) return;
+    if (depth >= node.table.bucketCount - 1) {
+      this.#cancelFill = findNeighbours(node);
+      return;
+    }
     this.#cancelFill = node.lookup({
       target: randomIdSharingPrefix(random, node.table.ownId, depth),
       method: 'find_node',

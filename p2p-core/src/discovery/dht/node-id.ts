@@ -31,6 +31,11 @@ export function writeWord(word: number, bytes: Uint8Array, at: number): void {
   bytes[at + 3] = word;
 }
 
+/** The distance between two ids, as a share of the id space. It uses only their first 32 bits. */
+export function distanceOf(left: Uint8Array, right: Uint8Array): number {
+  return ((readWord(left, 0) ^ readWord(right, 0)) >>> 0) / 2 ** 32;
+}
+
 /** Counts the common leading bits (0 to 160) of the ids at `left[0]` and `right[rightAt]`. */
 export function sharedPrefixBits(left: Int32Array, right: Int32Array, rightAt: number): number {
   for (let word = 0; word < ID_WORDS; word++) {
