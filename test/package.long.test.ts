@@ -123,7 +123,7 @@ beforeAll(async () => {
   const packages = ['skep', '@skep/p2p-core', '@skep/sim', '@skep/infra'];
   await run('npm', ['pack', '--loglevel=error', ...packages.flatMap((name) => ['-w', name])], clone);
 
-  mkdirSync(join(project, 'files'), { recursive: true });
+  mkdirSync(project, { recursive: true });
   for (const [name, content] of Object.entries(projectFiles)) writeFileSync(join(project, name), content);
   const pinned = ['aws-cdk', 'aws-cdk-lib', 'constructs', '@types/node'].map(
     (name) => `${name}@${JSON.parse(read(root, 'node_modules', name, 'package.json')).version}`,

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { scrape } from '@skep/p2p-core/discovery/tracker';
+import { type SwarmCounts, scrape } from '@skep/p2p-core/discovery/tracker';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { formatMagnet, magnetOf, parseMetainfo } from '@skep/p2p-core/metainfo';
 import { startCli } from 'skep/testing';
@@ -86,7 +86,10 @@ class CellRun {
     const startSeed = direction === 'we-seed' ? this.#startSkep : this.#startClient;
     await startSeed(file, web ? this.#path('relay') : original);
     await web?.stop();
-    while ((await scrape(this.#host, http, info.infoHash)).seeds === 0) await pause(100);
+    this.step = 'the seed announced itself';
+    // After a quick download, libtorrent may still be listed as a leech.
+    const isListed = ({ seeds, leeches }: SwarmCounts) => seeds + leeches > 0;
+    while (!isListed(await scrape(this.#host, http, info.infoHash))) await pause(100);
     this.step = 'the leech downloaded';
     await (direction === 'we-seed' ? this.#startClient : this.#startSkep)(
       source === 'magnet' ? magnet : file,
