@@ -21,6 +21,7 @@ import { Connector, type EncryptionPolicy } from './encryption/connector.ts';
 import { addressFamily, reachOf } from './host/address.ts';
 import type { Address, Host, TcpConnection, TcpHandler, Timer } from './host/host.ts';
 import { type Metainfo, parseMagnet } from './metainfo/index.ts';
+import { wireHashOf } from './metainfo/info.ts';
 import { PeerPort, type TransportPolicy } from './peer-port.ts';
 import { PortMapping, type PortMappingStatus } from './port-mapping/index.ts';
 import { REPUTATION_POLICIES, type ReputationPolicyName } from './reputation/policies/index.ts';
@@ -437,6 +438,10 @@ class TorrentNode implements Node {
       peerId: this.peerId,
       supports: this.#supports,
       isServed: (infoHash) => this.#served.has(toHex(infoHash)),
+      upgrade: (infoHash) => {
+        const v2 = this.#served.get(toHex(infoHash))?.info?.v2;
+        return v2 && wireHashOf(v2.infoHash);
+      },
       welcome: (ready, handshake) => {
         const torrent = this.#served.get(toHex(handshake.infoHash));
         const session = torrent?.welcome(ready, handshake) ?? 'The torrent was removed during the handshake.';

@@ -5,9 +5,15 @@ import { writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { toHex } from '@skep/p2p-core/bytes';
-import { createMetainfo, encodeMetainfo, parseMetainfo } from '@skep/p2p-core/metainfo';
+import {
+  createMetainfo,
+  encodeMetainfo,
+  formatMagnet,
+  magnetOf,
+  parseMetainfo,
+} from '@skep/p2p-core/metainfo';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { LocalSwarm } from '../../p2p-core/src/testing/local-swarm.ts';
+import { digests, isDone, LocalSwarm } from '../../p2p-core/src/testing/local-swarm.ts';
 import type { HashRange } from '../../p2p-core/src/wire/hash-messages.ts';
 import { decodeMessage, encodeHandshake, encodeMessage } from '../../p2p-core/src/wire/peer-messages.ts';
 import { runsAll } from '../thorough.ts';
@@ -93,6 +99,35 @@ describe.skipIf(!runsAll && !libtorrent.isInstalled())('libtorrent', () => {
       );
       expect(ours.info.v2!.layers.size).toBeGreaterThan(0);
       expect(ours.info.v2!.layers).toEqual(theirs.info.v2!.layers);
+    },
+  );
+
+  test.each(['hybrid', 'v2'] as const)(
+    'downloads a %s magnet from a node that had only the magnet too',
+    async (format) => {
+      const metainfo = await swarm.makeContent({ ...FILES, large: 600 * 16_384 }, 'content', 16_384, {
+        format,
+      });
+      const [seed, relay] = [await swarm.makeNode(), await swarm.makeNode()];
+      await swarm.seed(seed, metainfo);
+      const magnetAt = ({ listen }: typeof seed) => formatMagnet({ ...magnetOf(metainfo), peers: [listen] });
+      const contentRoot = join(swarm.scratch, 'relay');
+      await (await relay.add({ magnet: magnetAt(seed), contentRoot, mode: 'download' })).waitFor(isDone);
+      await seed.close();
+      const directory = join(swarm.scratch, 'copy');
+      const job = {
+        directory,
+        stateDirectory: directory,
+        commandPrefix: [],
+        host,
+        transport: 'tcp',
+      } as const;
+      const other = await libtorrent.start({ ...job, torrent: magnetAt(relay), port: await freePort(host) });
+      onTestFinished(other.stop);
+      await other.complete;
+      expect(await digests(metainfo, directory)).toEqual(
+        await digests(metainfo, join(swarm.scratch, 'seed')),
+      );
     },
   );
 

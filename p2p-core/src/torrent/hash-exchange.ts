@@ -21,6 +21,8 @@ export class HashExchange {
   #fetch: { readonly layers: LayerFetch<Peer>; readonly onDone: () => void } | undefined;
   #server: HashServer | undefined;
   #pendingAnswers = 0;
+  /** These wait for the next tick, because libtorrent repeats a rejected request at once. */
+  readonly #rejections: { readonly peer: Peer; readonly range: HashRange }[] = [];
 
   constructor(components: HashExchangeComponents) {
     this.#parts = components;
@@ -39,6 +41,8 @@ export class HashExchange {
 
   /** Call this every second. */
   tick(): void {
+    for (const { peer, range } of this.#rejections.splice(0))
+      peer.connection.send({ type: 'hash-reject', range });
     if (this.#fetch !== undefined) for (const peer of this.#parts.peers) this.request(peer);
   }
 
@@ -75,6 +79,8 @@ export class HashExchange {
       hashes = await this.#server.answer(range, peer.upload.amChoking ? undefined : store);
       this.#pendingAnswers--;
     }
-    peer.connection.send(hashes ? { type: 'hashes', range, hashes } : { type: 'hash-reject', range });
+    if (hashes !== undefined) peer.connection.send({ type: 'hashes', range, hashes });
+    else if (this.#rejections.length < MAX_PENDING_ANSWERS) this.#rejections.push({ peer, range });
+    else peer.connection.send({ type: 'hash-reject', range });
   }
 }

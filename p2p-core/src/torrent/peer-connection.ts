@@ -24,6 +24,7 @@ import {
   type HandshakeFlags,
   INFO_HASH_END,
   type OutgoingMessage,
+  offersV2,
   type PeerMessage,
   type WireCursor,
   WireError,
@@ -76,6 +77,11 @@ export interface PeerConnectionOptions {
   readonly infoHash?: Uint8Array;
   /** Whether the peer may name this infohash. A hybrid torrent has two, and a peer may answer with the other. */
   readonly isServed?: (infoHash: Uint8Array) => boolean;
+  /**
+   * Returns the infohash with which to answer a caller that offers v2 (BEP 52). libtorrent can drop a connection
+   * that stays with the v1 infohash of a hybrid torrent.
+   */
+  readonly upgrade?: (infoHash: Uint8Array) => Uint8Array | undefined;
   readonly peerId: Uint8Array;
   readonly supports: HandshakeFlags;
   /** Handles the peer's handshake. Returns a session, or a reason to disconnect. */
@@ -247,7 +253,7 @@ export class PeerConnection implements TcpHandler {
     // Respond as soon as the infohash has arrived. Some old clients send their peer id only after they have
     // ours.
     if (asked === undefined && !this.#hasAnswered && view.length >= INFO_HASH_END)
-      this.#answer(view.slice(INFO_HASH_END - 20, INFO_HASH_END));
+      this.#answer(view.slice(INFO_HASH_END - 20, INFO_HASH_END), offersV2(view));
     if (handshake === undefined) return false;
     if (
       asked !== undefined &&
@@ -271,12 +277,12 @@ export class PeerConnection implements TcpHandler {
     return true;
   }
 
-  #answer(infoHash: Uint8Array): void {
+  #answer(infoHash: Uint8Array, wantsV2: boolean): void {
     if (this.#options.isServed?.(infoHash) === false) {
       throw new WireError('bad-handshake', 'The peer requested an unknown torrent.');
     }
     this.#hasAnswered = true;
-    this.#sendHandshake(infoHash);
+    this.#sendHandshake((wantsV2 && this.#options.upgrade?.(infoHash)) || infoHash);
   }
 
   #sendHandshake(infoHash: Uint8Array): void {

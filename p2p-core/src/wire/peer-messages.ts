@@ -61,6 +61,9 @@ export function encodeHandshake(handshake: Handshake): Uint8Array {
   return bytes;
 }
 
+/** Whether the caller of a hybrid torrent's v1 infohash also knows the v2 one. `view` holds a handshake's start. */
+export const offersV2 = (view: Uint8Array): boolean => (view[27]! & 0x10) !== 0;
+
 /**
  * Decodes a handshake from the start of `view` and copies its fields. Returns undefined if it is incomplete.
  * Throws WireError at the first byte that does not match the protocol name.

@@ -54,6 +54,21 @@ test('a v2 magnet finds a hybrid seed, and the leech then answers to both infoha
   );
 });
 
+test('a hybrid seed answers with its v2 infohash if the caller offers v2', async () => {
+  const metainfo = await make('hybrid');
+  const node = await swarm.makeNode();
+  await swarm.seed(node, metainfo);
+  const socket = connect(node.listen);
+  onTestFinished(() => void socket.destroy());
+  const supports = { extensions: false, fast: false, dht: false };
+  socket.write(
+    encodeHandshake({ infoHash: metainfo.info.infoHash, peerId: randomBytes(20), supports }).with(27, 0x10),
+  );
+  expect(toHex((await once(socket, 'data'))[0].subarray(28, 48))).toBe(
+    toHex(metainfo.info.v2!.infoHash).slice(0, 40),
+  );
+});
+
 test('a v2 magnet fetches piece layers in several parts, and needs no peer after a restart', async () => {
   const metainfo = await make('v2', { ...FILES, large: 1_030 * 16_384 + 5 }, 16_384);
   const magnet = formatMagnet(magnetOf(metainfo));
