@@ -375,8 +375,9 @@ class TorrentNode implements Node {
   }
 
   #priorityOf(peer: Address): number | undefined {
+    const external = this.#dht?.externalHosts().map((host) => ({ ...this.listen, host })) ?? [];
     // A listener on all addresses learns its own from its first connection.
-    return priorityAmong([this.listen, this.reputation.ownAddress ?? this.listen], peer);
+    return priorityAmong([this.listen, this.reputation.ownAddress ?? this.listen, ...external], peer);
   }
 
   /** A peer on the internet needs the router's external ports. */

@@ -2,6 +2,7 @@
  * Node ids that are bound to IP addresses (BEP 42). The first 21 bits of an id are a checksum of the address and of
  * 3 bits from the id's last byte. One address can therefore choose among only 8 places in the id space.
  */
+import { crc32c } from '../../crc32c.ts';
 import { parseIp } from '../../host/address.ts';
 import {
   type Family,
@@ -17,17 +18,11 @@ import { ID_LENGTH, readWord, writeWord } from './node-id.ts';
 
 const MASKS = { 4: [0x03, 0x0f, 0x3f, 0xff], 6: [0x01, 0x03, 0x07, 0x0f, 0x1f, 0x3f, 0x7f, 0xff] };
 const FREE_BITS = 0x7ff;
-/** The CRC-32C polynomial, reflected. */
-const CASTAGNOLI = 0x82f6_3b78;
 
 function checksum(ip: Uint8Array, at: number, family: Family, lastIdByte: number): number {
-  const masks = MASKS[family];
-  let crc = ~0;
-  for (let index = 0; index < masks.length; index++) {
-    crc ^= (ip[at + index]! & masks[index]!) | (index === 0 ? (lastIdByte & 7) << 5 : 0);
-    for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (CASTAGNOLI & -(crc & 1));
-  }
-  return ~crc;
+  const masked = MASKS[family].map((mask, index) => ip[at + index]! & mask);
+  masked[0]! |= (lastIdByte & 7) << 5;
+  return crc32c(masked);
 }
 
 /** Returns a copy of a 20-byte id with the first 21 bits that BEP 42 demands of the IP address `host`. */
