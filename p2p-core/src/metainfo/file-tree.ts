@@ -72,11 +72,8 @@ function leavesOf(tree: BencodeValue | undefined): Leaf[] {
       leaves.push({ path: [...path], fields });
       return;
     }
-    let previous = '';
     for (const [name, child] of folder) {
-      // The order of the names defines the piece numbers.
-      if (name <= previous) throw invalidInfo("the names in 'file tree' are empty or not sorted");
-      previous = name;
+      if (name === '') throw invalidInfo("a name in 'file tree' is empty");
       path.push(bytesOfKey(name));
       visit(child);
       path.pop();

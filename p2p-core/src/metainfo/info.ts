@@ -8,6 +8,7 @@ import { type Compute, DIGEST_BYTES } from '../host/host.ts';
 import {
   type BencodeDict,
   BencodeError,
+  type BencodeValue,
   bytesOf,
   decodeBencode,
   dictOf,
@@ -78,7 +79,8 @@ export function parseInfo(
     throw new MetainfoError('too-large', `This torrent has more than ${maxFiles} files.`);
   const format = formatOf(info);
   // BEP 52 forbids the flaws that clients tolerate in v1.
-  if (format !== 'v1') decodeInfo(infoBytes, { tolerant: false });
+  if (format !== 'v1' && !isSorted(decodeInfo(infoBytes, { tolerant: false })))
+    throw invalidInfo('its keys are not sorted');
   const pieceHashes = format === 'v2' ? new Uint8Array() : bytesOf(info.get('pieces'));
   if (pieceHashes === undefined) throw invalidInfo("'pieces' is missing or not a byte string");
   const pieceLength = integerOf(info.get('piece length'));
@@ -118,6 +120,13 @@ export function parseInfo(
     private: isPrivate(info, warnings),
     warnings,
   };
+}
+
+/** Whether all dictionaries have sorted keys. The decoder has limited the depth. */
+function isSorted(value: BencodeValue): boolean {
+  if (!(value instanceof Map)) return listOf(value)?.every(isSorted) ?? true;
+  const keys = [...value.keys()];
+  return keys.every((key, at) => (at === 0 || keys[at - 1]! < key) && isSorted(value.get(key)!));
 }
 
 /** Shortens a v2 infohash to the 20 bytes that peers, trackers and the DHT use. */

@@ -87,7 +87,7 @@ export function withPieceLayers(
   if (info.v2 === undefined || value === undefined) return info;
   const invalid = () => new MetainfoError('invalid', "The torrent's 'piece layers' do not match its files.");
   const given = dictOf(value);
-  if (given === undefined) throw invalid();
+  if (given === undefined || [...given.keys()].some((key) => key.length !== NODE_BYTES)) throw invalid();
   const layers = new Map(info.v2.layers);
   for (const { root, pieceCount } of info.v2.files) {
     const key = keyOfBytes(root);
