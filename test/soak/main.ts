@@ -1,6 +1,7 @@
 /** `npm run soak -- NAME [OPTIONS]` runs long searches for bugs. Add a regression test for each bug found. */
 import { soakApi } from './api.ts';
 import { soakChaos } from './chaos.ts';
+import { soakFuzz } from './fuzz.ts';
 import { soakIndex } from './index.ts';
 import { soakInterop } from './interop.ts';
 import { soakModel } from './model.ts';
@@ -47,6 +48,11 @@ const searches: Readonly<Record<string, Search>> = {
     description: 'exchange content with other BitTorrent clients in every combination, and compare the bytes',
     options: "[--only 'WORD WORD'] [--jobs N]",
     run: soakInterop,
+  },
+  fuzz: {
+    description: 'feed mutated input to each decoder of untrusted bytes, for N minutes each',
+    options: '[--minutes N] [--decoder NAME]... [--seed SEED]',
+    run: soakFuzz,
   },
   api: {
     description:

@@ -13,7 +13,16 @@ import { decodeFileName, encodeFileName, equalBytes, toHex } from '../bytes.ts';
 import { decodeCompactAddresses, encodeCompactAddress } from '../host/address.ts';
 import { type Address, type Compute, type Files, HostError } from '../host/host.ts';
 import { MAX_INFO_BYTES, matchesInfoHash } from '../metainfo/info.ts';
-import { bytesOf, decodeBencode, dictOf, encodeBencode, integerOf, listOf, textOf } from '../wire/bencode.ts';
+import {
+  BencodeError,
+  bytesOf,
+  decodeBencode,
+  dictOf,
+  encodeBencode,
+  integerOf,
+  listOf,
+  textOf,
+} from '../wire/bencode.ts';
 
 const VERSION = 2;
 const DIGEST_LENGTH = 20;
@@ -77,7 +86,12 @@ export class ResumeFiles {
   /** The last snapshot; undefined if there is none, or if it is damaged. */
   async load(): Promise<ResumeSnapshot | undefined> {
     const bytes = await this.#read(this.#path('resume'), MAX_STATE_BYTES);
-    return bytes && this.#decode(bytes);
+    try {
+      return bytes && this.#decode(bytes);
+    } catch (error) {
+      if (error instanceof BencodeError) return undefined;
+      throw error;
+    }
   }
 
   async save(snapshot: ResumeSnapshot): Promise<void> {
@@ -137,8 +151,8 @@ export class ResumeFiles {
     if (!isValid || have === undefined || identities === undefined) return undefined;
     return {
       have,
-      uploadedBytes: integerOf(dict.get('uploaded')) ?? 0,
-      downloadedBytes: integerOf(dict.get('downloaded')) ?? 0,
+      uploadedBytes: Math.max(0, integerOf(dict.get('uploaded')) ?? 0),
+      downloadedBytes: Math.max(0, integerOf(dict.get('downloaded')) ?? 0),
       peers: (listOf(dict.get('peers')) ?? []).flatMap((value) => {
         const compact = bytesOf(value);
         return compact === undefined ? [] : decodeCompactAddresses(compact, compact.length === 6 ? 4 : 6);

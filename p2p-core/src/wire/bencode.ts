@@ -266,7 +266,8 @@ class Decoder implements DecodedBencode {
     this.end = end + 1;
     const text = end - start <= MAX_INTEGER_LENGTH ? latin1Text(this.#bytes, start, end) : '';
     const value = /^\s*[-+]?\d+$/.test(text) ? Number(text) : Number.NaN;
-    return Number.isSafeInteger(value) ? value : Number.NaN;
+    // Adding 0 turns -0 into 0.
+    return Number.isSafeInteger(value) ? value + 0 : Number.NaN;
   }
 
   /** Reads `i<digits>e`. */

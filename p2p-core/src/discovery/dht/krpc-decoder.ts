@@ -418,7 +418,9 @@ function readInteger(): number {
   const digits = at - start;
   if (digits === 0 || digits > MAX_DIGITS || input[at] !== CHAR_E) throw MALFORMED;
   at++;
-  return negative ? -value : value;
+  // Larger values have lost digits. Unlike a negation, the subtraction never gives -0.
+  value = Math.min(value, Number.MAX_SAFE_INTEGER);
+  return negative ? 0 - value : value;
 }
 
 /** Skips one value of any type and depth. Treats dictionaries as lists. */
