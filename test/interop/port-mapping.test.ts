@@ -59,7 +59,7 @@ interop.for<[string, RouterOptions, RegExp, string[]]>([
     const seed = skep('home', ['seed', content, '--port', '6881', '--json', ...flags]);
     const magnet = `magnet:?xt=urn:btih:${JSON.parse(await seed.line()).infoHash}`;
     await expect.poll(router.countMappings, patiently).toBe(2);
-    expect(router.log()).toMatch(logged);
+    await expect.poll(router.log, patiently).toMatch(logged);
 
     const copy = join(directory, 'copy');
     const get = skep('internet', ['get', magnet, '-o', copy, '--timeout', '40', ...flags]);

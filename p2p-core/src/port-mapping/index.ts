@@ -35,6 +35,8 @@ export class PortMapping implements PortMappingStatus {
   readonly #host: MapperHost;
   readonly #listen: Address;
   readonly #end = new AbortController();
+  /** Aborts when `close` has waited long enough. */
+  readonly #deadline = new AbortController();
   readonly #onPortChange = new Set<() => void>();
   readonly #running: Promise<void>;
   #route: Route | undefined;
@@ -79,14 +81,13 @@ export class PortMapping implements PortMappingStatus {
   /** Removes the mappings. Takes at most half a second, and never rejects. */
   async close(): Promise<void> {
     this.#end.abort();
+    const timer = this.#host.clock.setTimer(REMOVE_TIMEOUT_MS, () => this.#deadline.abort());
     await this.#running;
-    const timeout = new AbortController();
-    const timer = this.#host.clock.setTimer(REMOVE_TIMEOUT_MS, () => timeout.abort());
     for (const protocol of ['TCP', 'UDP'] as const) {
       const externalPort = this.externalPorts[protocol];
       if (externalPort === undefined) continue;
       const request = { protocol, externalPort, internalPort: this.#listen.port, lifetimeSeconds: 0 };
-      await this.#mappers[0]!(request, timeout.signal).catch(() => undefined);
+      await this.#mappers[0]!(request, this.#deadline.signal).catch(() => undefined);
     }
     timer.cancel();
   }
@@ -143,7 +144,9 @@ export class PortMapping implements PortMappingStatus {
       internalPort: this.#listen.port,
       lifetimeSeconds: LIFETIME_SECONDS,
     };
-    const grant = await mapper(request, this.#end.signal).catch(() => undefined);
+    // The UDP request goes to a router that has just responded. `close` needs its result to remove the mapping.
+    const { signal } = protocol === 'UDP' ? this.#deadline : this.#end;
+    const grant = await mapper(request, signal).catch(() => undefined);
     return grant?.externalPort === 0 ? undefined : grant;
   }
 }
