@@ -118,3 +118,18 @@ test.each([
   inbox.feedRead(buffer, buffer.length - HEADROOM);
   expect(turns).toBe(1);
 });
+
+test.each([
+  [false, 1],
+  [true, 0],
+])('a peer whose fast extension is %s gets %i early keep-alives, which rTorrent needs', (fast, count) => {
+  const clock = { now: () => 0, wallTime: () => 0, setTimer: () => ({ cancel: () => {} }) } satisfies Clock;
+  const session = { onTurnEnd: () => {} } as PeerSession;
+  const [infoHash, peerId] = [new Uint8Array(20), new Uint8Array(20)];
+  const connection = new PeerConnection({ clock }, { infoHash, peerId, supports, welcome: () => session });
+  const sent: Uint8Array[] = [];
+  connection.attach({ send: (bytes: Uint8Array) => void sent.push(bytes) } as unknown as TcpConnection);
+  connection.onBytes(encodeHandshake({ infoHash, peerId, supports: { ...supports, fast } }));
+  for (const nowMs of [5_000, 10_000]) connection.tick(nowMs);
+  expect(sent).toEqual(Array(count).fill(new Uint8Array(4)));
+});

@@ -106,6 +106,7 @@ export class PeerConnection implements TcpHandler {
   #closeCode: PeerFailure | undefined;
   #readError: HostError | undefined;
   #hasAnswered = false;
+  #hasTicked = false;
   #isBlockComing = false;
   #stateMessages = 0;
   /** Bytes queued since the queue was last below its high-water mark. */
@@ -191,9 +192,12 @@ export class PeerConnection implements TcpHandler {
 
   /** Sends keep-alives and disconnects a silent peer. Call this every few seconds. */
   tick(nowMs: number): void {
+    // rTorrent, which lacks the fast extension, asks for metadata only when a message arrives after its handshake.
+    const needsNudge = !this.#hasTicked && !this.isFast;
+    this.#hasTicked = true;
     this.#stateMessages = 0;
     if (nowMs - this.#receivedMs > SILENCE_MS) this.close('The peer was silent for three minutes.');
-    else if (nowMs - this.#sentMs > KEEP_ALIVE_MS) this.send({ type: 'keep-alive' });
+    else if (needsNudge || nowMs - this.#sentMs > KEEP_ALIVE_MS) this.send({ type: 'keep-alive' });
   }
 
   // -------------------------------------------------------------- TcpHandler
