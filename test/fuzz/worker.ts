@@ -32,9 +32,10 @@ function run(input: string): Promise<string | undefined> {
 
 async function fuzz(corpus: string[]): Promise<Outcome['finding']> {
   const source = { below, corpus, words: coverage.words };
-  const endMs = performance.now() + seconds * 1000;
+  // Processor time, so that a busy machine does not shorten the search.
+  const hasTime = () => process.threadCpuUsage().user < seconds * 1e6;
   let batch = [...decoder.samples];
-  while (performance.now() < endMs && progress[0]! < maxRuns) {
+  while (hasTime() && progress[0]! < maxRuns) {
     for (const input of batch) {
       const problem = await run(input);
       if (problem !== undefined) return { input, problem };

@@ -50,7 +50,8 @@ const searches: Readonly<Record<string, Search>> = {
     run: soakInterop,
   },
   fuzz: {
-    description: 'feed mutated input to each decoder of untrusted bytes, for N minutes each',
+    description:
+      'feed mutated input to each decoder of untrusted bytes, for N minutes of processor time each',
     options: '[--minutes N] [--decoder NAME]... [--seed SEED]',
     run: soakFuzz,
   },

@@ -1,5 +1,6 @@
 /** Compliance tests for the data path: sending blocks, receiving pieces, hashing and storing them. */
 import { describe, expect } from 'vitest';
+import { concatBytes } from '../../bytes.ts';
 import type { Content, ContentLayout, OutgoingBlock, PieceBuffer } from '../host.ts';
 import type { HostWorld, Machine, WorldTest } from './index.ts';
 import { codeOf, connectPair, Probe, pattern, pause, sameBytes } from './probe.ts';
@@ -298,6 +299,20 @@ export function describePayload(test: WorldTest): void {
         });
       expect(await content.hashRange(0, LENGTH, 'sha1')).toEqual(
         machine.host.compute.hash('sha1', new Uint8Array(LENGTH)),
+      );
+      await content.close();
+    });
+
+    test('hashRange pads a Merkle tree with zero leaves up to its height', async ({
+      machines: [machine],
+    }) => {
+      const bytes = pattern(LENGTH);
+      const content = await seed(machine, bytes);
+      const hash = (...parts: Uint8Array[]) => machine.host.compute.hash('sha256', concatBytes(parts));
+      const left = hash(hash(bytes.subarray(0, BLOCK)), hash(bytes.subarray(BLOCK, BLOCK + 5)));
+      expect(await content.hashRange(0, BLOCK + 5, { merkleHeight: 1 })).toEqual(left);
+      expect(await content.hashRange(0, BLOCK + 5, { merkleHeight: 2 })).toEqual(
+        hash(left, hash(new Uint8Array(64))),
       );
       await content.close();
     });
