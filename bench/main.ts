@@ -55,7 +55,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   },
   sybil: {
     description: 'DHT lookups that succeed among 10,000 simulated nodes under Sybil attacks',
-    options: '[--nodes N] [--percent N] [--hostile N] [--lookups N] [--seed N]',
+    options: '[--nodes N] [--percent N] [--hostile N] [--lookups N] [--bep42 on|off] [--seed N]',
   },
   truth: {
     description: 'accuracy of the simulator, compared with real swarms (the kernel part needs root)',

@@ -11,6 +11,7 @@ const { values } = parseArgs({
     percent: { type: 'string', default: '20' },
     hostile: { type: 'string', default: '32' },
     lookups: { type: 'string', default: '1000' },
+    bep42: { type: 'string', multiple: true, default: ['off', 'on'] },
     seed: { type: 'string', default: '1' },
   },
 });
@@ -23,7 +24,7 @@ const common = {
 };
 
 console.log('| Attack | BEP 42 | Lookups that succeed | Messages per lookup |\n| --- | --- | --- | --- |');
-for (const bep42 of [false, true]) {
+for (const bep42 of values.bep42.map((value) => value === 'on')) {
   const print = (
     attack: string,
     { found, messagesPerLookup }: { found: number; messagesPerLookup: number },

@@ -56,6 +56,7 @@ interface Identity {
 }
 
 const PORT = 6881;
+const PARALLEL_LOOKUPS = 20;
 const FALSE_PEER = encodeCompactAddress({ host: '192.0.2.1', port: 1 });
 /** Honest neighbours to which each hostile node at a key introduces itself. */
 const INTRODUCTIONS = 32;
@@ -110,19 +111,22 @@ export async function runSybilAttack(options: SybilOptions): Promise<SybilResult
   const measure = async (name: string, keys: readonly Uint8Array[]): Promise<SybilResult> => {
     let found = 0;
     let messages = 0;
-    for (let count = 0; count < options.lookups; count++) {
-      const key = concatBytes([keys[count % keys.length]!.subarray(0, 16), random.bytes(4)]);
+    const lookUp = async (near: Uint8Array): Promise<void> => {
+      const key = concatBytes([near.subarray(0, 16), random.bytes(4)]);
       const announced = Promise.withResolvers<number>();
       const stop = anyHonest().announce(key, PORT, announced.resolve);
-      await world.complete(announced.promise);
+      await announced.promise;
       stop();
       const seeker = anyHonest();
       const before = seeker.stats().messagesOut;
       const peers: Address[] = [];
-      await world.complete(new Promise((done) => seeker.findPeers(key, (more) => peers.push(...more), done)));
+      await new Promise((done) => seeker.findPeers(key, (more) => peers.push(...more), done));
       if (peers.some((peer) => peer.port === PORT)) found++;
       messages += seeker.stats().messagesOut - before;
-    }
+    };
+    const targets = Array.from({ length: options.lookups }, (_, index) => keys[index % keys.length]!);
+    while (targets.length > 0)
+      await world.complete(Promise.all(targets.splice(0, PARALLEL_LOOKUPS).map(lookUp)));
     return { keys: name, found: found / options.lookups, messagesPerLookup: messages / options.lookups };
   };
   const results = [

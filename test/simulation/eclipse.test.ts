@@ -36,12 +36,15 @@ async function startDht() {
       await wait(1_000);
       return () => world.complete(node.close());
     },
-    /** The seed is read-only, so nobody finds it by asking the seed itself. */
+    /**
+     * The seed is read-only, so nobody finds it by asking the seed itself. Its id is far from the key, because many
+     * close neighbours would switch on the defence for large DHTs.
+     */
     async announce(...keys: Uint8Array[]) {
       const local = seedAddress;
       const host = world.createHost({ address: local.host });
       const seed = await world.complete(
-        createDht({ host }, { local, bootstrap: [addressOf(0)], readOnly: true }),
+        createDht({ host }, { local, bootstrap: [addressOf(0)], readOnly: true, nodeId: new Uint8Array(20) }),
       );
       for (const each of keys) seed.announce(each, 6881);
       await wait(3_000);

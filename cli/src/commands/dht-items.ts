@@ -22,7 +22,7 @@ import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 import { countOf, printable } from '../terminal/format.ts';
 import { type SessionFlags, usageError, withDht } from './dht-session.ts';
-import { infoHashOf, readTorrentSource } from './torrent-source.ts';
+import { readTorrentSource } from './torrent-source.ts';
 
 export interface GetItemFlags extends SessionFlags {
   readonly salt?: Uint8Array;
@@ -106,7 +106,13 @@ async function pointerTo({ host }: Context, torrent: string): Promise<Uint8Array
   const source = await readTorrentSource(host, torrent);
   if (source.kind === 'metainfo' && source.metainfo.info.private)
     throw usageError('This torrent is private, so it must not use the DHT. Publish a public torrent.');
-  return torrentPointer(infoHashOf(source));
+  const { infoHash, v2 } =
+    source.kind === 'magnet'
+      ? { ...source.magnet, v2: source.magnet.infoHashV2 }
+      : { ...source.metainfo.info, v2: source.metainfo.info.v2?.infoHash };
+  if (v2 !== undefined && equalBytes(v2.subarray(0, infoHash.length), infoHash))
+    throw usageError('A key can point only to a v1 infohash. Publish a v1 or hybrid torrent.');
+  return torrentPointer(infoHash);
 }
 
 function whyNotStored(errors: StoreResult['errors']): string {

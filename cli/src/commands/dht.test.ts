@@ -113,6 +113,7 @@ describe('skep dht', () => {
   it.each([
     ['dht get abc', 2, 'Name the item'],
     ['dht put text --salt a', 2, 'Add --key'],
+    [`dht put ${'ab'.repeat(32)} --torrent --key unused`, 2, 'only to a v1 infohash'],
     ['dht ping 8.8.8.8:53', 2, 'SKEP_OFFLINE blocks'],
     ['get magnet:?xs=urn:btpk:abc -o .', 6, 'This link is damaged'],
   ])('explains why %s fails', async (args, code, message) => {

@@ -251,6 +251,8 @@ export interface HttpInit {
    *   torrents are untrusted (libtorrent's `ssrf_mitigation`).
    */
   readonly isLenient?: boolean;
+  /** Makes the lenient client use only this address family for a host name. @default any */
+  readonly family?: 4 | 6 | undefined;
   /**
    * Recognizes a complete body. The lenient client calls it when the server pauses, because some servers send
    * no valid length and keep the connection open.

@@ -2,9 +2,8 @@
  * Builds the responses to the queries of BEP 5, 32, 33, 44 and 51. Each response is one datagram. Only
  * queries get a response, so an attacker cannot start an endless exchange between two nodes.
  */
-import { encodeCompactAddress } from '../../host/address.ts';
 import type { Address, Compute } from '../../host/host.ts';
-import { type Family, hostKeyOf, isLocal } from './endpoint.ts';
+import { endpointLength, type Family, hostKeyOf, isLocal, packEndpoint } from './endpoint.ts';
 import type { Refusal } from './item.ts';
 import type { ItemStore } from './item-store.ts';
 import {
@@ -39,6 +38,7 @@ function viewsOf(family: Family): Uint8Array[] {
   );
 }
 const closestViews = { 4: viewsOf(4), 6: viewsOf(6) };
+const senders = { 4: new Uint8Array(endpointLength(4)), 6: new Uint8Array(endpointLength(6)) };
 
 type Draft = { -readonly [Field in keyof KrpcResponse]: KrpcResponse[Field] };
 
@@ -56,6 +56,7 @@ export class Responder {
   /** The datagram to send back, valid until the next message is encoded. */
   answer(query: KrpcQuery | RejectedQuery, from: Address, nowMs: number): Uint8Array {
     const { transactionId } = query;
+    const sender = senders[this.#family];
     // The same properties as in the decoder, because V8 is faster with uniform objects.
     const response: Draft = {
       kind: 'response',
@@ -67,7 +68,7 @@ export class Responder {
       token: undefined,
       sample: undefined,
       // A local address is of no use for choosing an id (BEP 42).
-      ip: isLocal(hostKeyOf(from.host)) ? undefined : encodeCompactAddress(from),
+      ip: !isLocal(hostKeyOf(from.host)) && packEndpoint(from, sender, 0) ? sender : undefined,
       item: undefined,
       filters: undefined,
     };

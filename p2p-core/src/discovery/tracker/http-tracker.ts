@@ -81,6 +81,7 @@ async function call<T>(
       signal: options.signal,
       headers,
       isLenient: true,
+      family: options.family,
       isComplete: (bytes) => decodeResponse(bytes) !== undefined,
     });
     body = await readBounded(response);

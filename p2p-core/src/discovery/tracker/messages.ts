@@ -46,8 +46,10 @@ export interface CallOptions {
   /** @default 45,000 */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
-  /** The source address for UDP. For HTTP, the Host chooses it. @default any */
+  /** The source address for UDP. For HTTP, the Host chooses it. `::` announces in both families. @default any */
   readonly localHost?: string | undefined;
+  /** Use only the tracker's addresses of this family. @default any */
+  readonly family?: 4 | 6 | undefined;
 }
 
 /**

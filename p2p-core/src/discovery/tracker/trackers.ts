@@ -1,4 +1,5 @@
 /** Calls a tracker with the protocol that its URL names. */
+import { addressFamily } from '../../host/address.ts';
 import type { Host } from '../../host/host.ts';
 import { announceOverHttp, isHttpTracker, scrapeOverHttp } from './http-tracker.ts';
 import {
@@ -16,15 +17,38 @@ export type TrackerHost = Pick<Host, 'clock' | 'http' | 'net' | 'random'>;
 export const isSupportedTracker = (url: string): boolean => isHttpTracker(url) || isUdpTracker(url);
 
 /** Announces to the tracker at `url`. Rejects with TrackerError. */
-export function announce(
+export async function announce(
   host: TrackerHost,
   url: string,
   request: AnnounceRequest,
   options: CallOptions = {},
 ): Promise<AnnounceResponse> {
-  return isUdpTracker(url)
-    ? announceOverUdp(host, url, request, options)
-    : announceOverHttp(host.http, url, request, options);
+  const send = (family?: 4 | 6) =>
+    isUdpTracker(url)
+      ? announceOverUdp(host, url, request, { ...options, family })
+      : announceOverHttp(host.http, url, request, { ...options, family });
+  if (options.localHost !== '::' || !(await hasBothFamilies(host, url))) return send();
+  // A tracker records only the address that an announce comes from, so each family needs its own (BEP 7).
+  const responses: AnnounceResponse[] = [];
+  const calls = [send(4), send(6)].map(async (call) => responses.push(await call));
+  await Promise.any(calls).catch(({ errors }: AggregateError) => Promise.reject(errors[0]));
+  await new Promise<void>((resolve) => {
+    const timer = host.clock.setTimer(SECOND_FAMILY_WAIT_MS, resolve);
+    void Promise.allSettled(calls).then(() => {
+      timer.cancel();
+      resolve();
+    });
+  });
+  return { ...responses[0]!, peers: responses.flatMap(({ peers }) => peers) };
+}
+
+/** One family may be unreachable, and must not delay the peers of the other for long. */
+const SECOND_FAMILY_WAIT_MS = 1_000;
+
+async function hasBothFamilies({ net }: TrackerHost, url: string): Promise<boolean> {
+  const name = URL.parse(url)?.hostname;
+  const hosts = name ? await net.resolve(name).catch(() => []) : [];
+  return new Set(hosts.map(addressFamily)).size > 1;
 }
 
 /** Asks a tracker how many peers a torrent has, without joining it (BEP 15, 48). Rejects with TrackerError. */

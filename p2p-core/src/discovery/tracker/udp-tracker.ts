@@ -97,7 +97,7 @@ async function call(
   { clock, net, random }: UdpTrackerHost,
   target: Target,
   question: Question,
-  { timeoutMs = DEFAULT_TIMEOUT_MS, signal, localHost }: CallOptions,
+  { timeoutMs = DEFAULT_TIMEOUT_MS, signal, localHost, family: onlyFamily }: CallOptions,
 ): Promise<{ body: Uint8Array; family: 4 | 6 }> {
   const { promise, resolve, reject } = Promise.withResolvers<{ body: Uint8Array; family: 4 | 6 }>();
   const fail = (error: unknown) => reject(unreachable(error));
@@ -145,7 +145,9 @@ async function call(
   };
 
   const begin = (hosts: readonly string[]): void => {
-    const allowed = hosts.filter((each) => !net.isBlocked?.(each));
+    const allowed = hosts.filter(
+      (each) => !net.isBlocked?.(each) && (onlyFamily ?? addressFamily(each)) === addressFamily(each),
+    );
     if (allowed.length > 0) attempt(allowed, 0);
     else
       fail(

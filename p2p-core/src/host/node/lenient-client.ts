@@ -43,7 +43,7 @@ export async function fetchLeniently(
   for (let redirects = 0; redirects <= MAX_REDIRECTS; redirects++) {
     const lookup = isOffline ? await checkedLookup(hostOf(target, 'hostname'), signal) : undefined;
     signal.throwIfAborted();
-    const { status, headers, body } = await exchange(openSocket(target, outgoingHost, lookup), {
+    const { status, headers, body } = await exchange(openSocket(target, outgoingHost, lookup, init.family), {
       url: target,
       init:
         cookies.size === 0
@@ -84,12 +84,17 @@ function isAnnouncePath(path: string): boolean {
   return /^\/(announce|scrape([/?.]|$))/.test(path) && !/(\.|%2e){2}(?![\w-])/i.test(path);
 }
 
-function openSocket(url: URL, outgoingHost: string | undefined, lookup: LookupFunction | undefined): Socket {
+function openSocket(
+  url: URL,
+  outgoingHost: string | undefined,
+  lookup: LookupFunction | undefined,
+  wantedFamily: HttpInit['family'],
+): Socket {
   const host = hostOf(url, 'hostname').replace(/^\[|\]$/g, '');
   const family = isIP(outgoingHost ?? '');
   // The source and destination must have the same address family.
   const isPossible = family !== 0 && [0, family].includes(isIP(host));
-  const origin = isPossible ? { localAddress: outgoingHost, family } : {};
+  const origin = isPossible ? { localAddress: outgoingHost, family } : { family: wantedFamily };
   if (url.protocol === 'http:') return connect({ host, port: Number(url.port || 80), lookup, ...origin });
   const servername = isIP(host) === 0 ? host : '';
   return process

@@ -1,0 +1,15 @@
+/** A small version of `npm run bench -- sybil`. */
+import { expect, it } from 'vitest';
+import { runSybilAttack } from '../../bench/sim/sybils.ts';
+
+const small = { nodes: 700, hostilePerKey: 32, lookups: 60, seed: 1 };
+
+it('lookups succeed among 20 % colluding nodes', async () => {
+  const [result] = await runSybilAttack({ ...small, sybilShare: 0.2, keys: 0, bep42: false });
+  expect(result!.found).toBeGreaterThanOrEqual(0.98);
+});
+
+it('lookups succeed although 32 nodes with valid ids surround the key', async () => {
+  const results = await runSybilAttack({ ...small, sybilShare: 0, keys: 1, bep42: true });
+  expect(results.filter(({ found }) => found < 0.9)).toEqual([]);
+});
