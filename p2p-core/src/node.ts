@@ -16,11 +16,11 @@ import { dhtSource } from './discovery/dht-source.ts';
 import { LocalDiscovery } from './discovery/local/index.ts';
 import { resolvePeer } from './discovery/resolve-peer.ts';
 import { SavedDht } from './discovery/saved-dht.ts';
-import { trackerSource } from './discovery/tracker-source.ts';
+import { trackerSource, trackerTiers } from './discovery/tracker-source.ts';
 import { Connector, type EncryptionPolicy } from './encryption/connector.ts';
 import { addressFamily, reachOf } from './host/address.ts';
 import type { Address, Host, TcpConnection, TcpHandler, Timer } from './host/host.ts';
-import { type Metainfo, parseMagnet } from './metainfo/index.ts';
+import { type Metainfo, parseMagnet, type TorrentInfo } from './metainfo/index.ts';
 import { wireHashOf } from './metainfo/info.ts';
 import { PeerPort, type TransportPolicy } from './peer-port.ts';
 import { PortMapping, type PortMappingStatus } from './port-mapping/index.ts';
@@ -109,6 +109,8 @@ export interface AddOptions {
   readonly overwrite?: boolean;
   /** Chooses the files to download. Once they are complete, the state is `seeding`. @default the magnet's `so`, or all */
   readonly select?: FileFilter | undefined;
+  /** Receives the metadata before any file is created. If it throws, the torrent fails with that error. */
+  readonly approve?: ((info: TorrentInfo) => void) | undefined;
   /** Directory for this torrent's resume state. @default `torrents` in the node's data directory */
   readonly stateDirectory?: string;
   /** Peers to connect to, in addition to discovered ones. Host names are allowed. */
@@ -351,6 +353,7 @@ class TorrentNode implements Node {
         infoHash,
         infoHashV2: magnet?.infoHashV2,
         select: options.select ?? filterOf(magnet?.selection),
+        approve: options.approve,
         info: metainfo?.info,
         displayName: magnet?.displayName,
         contentRoot: options.contentRoot,
@@ -476,20 +479,4 @@ class TorrentNode implements Node {
     if (!dataDirectory) return undefined;
     return this.#host.files.read(`${dataDirectory}/${name}`, MAX_STATE_BYTES).catch(() => undefined);
   }
-}
-
-/**
- * Builds the tracker tiers. Unlike in BEP 12, the node uses every tier, because peers may announce to
- * different trackers. The user's trackers (`named`) come first, and unsupported ones come last.
- */
-function trackerTiers(
-  named: readonly string[],
-  ofTorrent: readonly (readonly string[])[],
-  ofMagnet: readonly string[],
-): (readonly string[])[] {
-  const single = [...new Set([...named, ...ofMagnet])];
-  const others = ofTorrent.map((tier) => tier.filter((url) => !single.includes(url)));
-  const tiers = [...single.map((url) => [url]), ...others.filter((tier) => tier.length > 0)];
-  const isUsable = (tier: readonly string[]) => tier.some((url) => /^(https?|udp):/i.test(url));
-  return [...tiers.filter(isUsable), ...tiers.filter((tier) => !isUsable(tier))];
 }

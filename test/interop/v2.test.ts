@@ -112,7 +112,9 @@ describe.skipIf(!runsAll && !libtorrent.isInstalled())('libtorrent', () => {
       await swarm.seed(seed, metainfo);
       const magnetAt = ({ listen }: typeof seed) => formatMagnet({ ...magnetOf(metainfo), peers: [listen] });
       const contentRoot = join(swarm.scratch, 'relay');
-      await (await relay.add({ magnet: magnetAt(seed), contentRoot, mode: 'download' })).waitFor(isDone);
+      // Without the v2 infohash, the relay of a hybrid torrent never learns the piece layers.
+      const magnet = magnetAt(seed).replace(format === 'hybrid' ? /&xt=urn:btmh:\w+/ : /$/, '');
+      await (await relay.add({ magnet, contentRoot, mode: 'download' })).waitFor(isDone);
       await seed.close();
       const directory = join(swarm.scratch, 'copy');
       const job = {

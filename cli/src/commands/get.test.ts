@@ -52,7 +52,9 @@ async function publish(name: string, ...options: string[]): Promise<string> {
 function expectHere(paths: readonly string[]): void {
   const here = join(scratch, 'here');
   const found = readdirSync(here, { recursive: true }).map(String);
-  expect(found.filter((path) => statSync(join(here, path)).isFile()).sort()).toEqual(paths.toSorted());
+  expect(
+    found.filter((path) => !path.startsWith('.skep-parts') && statSync(join(here, path)).isFile()).sort(),
+  ).toEqual(paths.toSorted());
   for (const path of paths)
     expect(readFileSync(join(here, path))).toEqual(readFileSync(join(scratch, 'www', path)));
 }
@@ -68,8 +70,17 @@ it('downloads several torrents by URL into the current folder', async () => {
 it('finishes the other downloads when one fails, and says why', async () => {
   const album = await publish('album', '--web-seed', `${web.url}wrong/`);
   const disk = await publish('disk.iso', '--web-seed', web.url);
-  const { code, stdout, stderr } = await run('get', album, disk, '--timeout', '3', ...local);
+  const { code, stdout, stderr } = await run(
+    'get',
+    album,
+    `${web.url}gone?passkey`,
+    disk,
+    '--timeout',
+    '3',
+    ...local,
+  );
   expect(code).not.toBe(0);
+  expect(stderr).toMatch(/^(?!.*passkey).*skep: argument 2: .*404/s);
   expect(stdout).toMatch(/^\S+disk\.iso: 48\.8 KiB verified[^\n]*\n$/);
   expect(stderr).toMatch(/skep: album: Not complete after 3 s.*The web seed lacks album\//);
 });
@@ -84,6 +95,10 @@ it('downloads only the selected files, and lists the files if none matches', asy
   const { stdout } = await run('get', album, '--file', '*.jpg', '--file', 'album/01 [live].flac', ...local);
   expect(stdout).toMatch(/97\.7 KiB verified .*; 97\.7 KiB not selected/);
   expectHere(['album/01 [live].flac', 'album/art/cover.jpg']);
+  const again = await run('get', album, '--file', '*.jpg', '--no-web-seeds', '--timeout', '20', ...local);
+  expect(again.stdout).toContain('already complete');
+  expect((await run('get', album, ...local)).code).toBe(0);
+  expect(readdirSync(join(scratch, 'here'))).toEqual(['album']);
 });
 
 it('follows a redirect to a magnet link, and explains a wrong URL without its secrets', async () => {
@@ -91,6 +106,35 @@ it('follows a redirect to a magnet link, and explains a wrong URL without its se
   expect((await run('get', `${web.url}nothing`)).stderr).toMatch(/HTTP status 404/);
   await web.stop();
   expect((await run('get', `${web.url}passkey`)).stderr).toMatch(/^(?!.*passkey).*127\.0\.0\.1/s);
+});
+
+it('creates no hidden name in the current folder, unless that folder is named', async () => {
+  writeFileSync(join(scratch, 'www/.profile'), 'evil');
+  const torrent = await publish('.profile', '--web-seed', web.url);
+  expect((await run('get', torrent, ...local)).stderr).toMatch(/hidden name \.profile/);
+  expectHere([]);
+  await run('get', torrent, '-o', '.', ...local);
+  expectHere(['.profile']);
+});
+
+it('excludes a path as the shell or `show` writes it, and warns about a pattern that matches nothing', async () => {
+  const patterns = ['../www/album/art', 'album/notes.txt', 'typo'].flatMap((pattern) => [
+    '--exclude',
+    pattern,
+  ]);
+  const created = await json(
+    'torrent',
+    'create',
+    '../www/album',
+    ...patterns,
+    '--web-seed',
+    'http://bob:secret@h/',
+  );
+  expect(created).toMatchObject({
+    lengthBytes: 50_000,
+    warnings: [expect.stringContaining("'typo' matches no file")],
+  });
+  expect(created.magnet).not.toContain('secret');
 });
 
 it('creates a torrent with tiers, a source and only the chosen files', async () => {

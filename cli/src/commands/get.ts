@@ -1,8 +1,8 @@
 import { join } from 'node:path';
-import type { FileFilter, Node, Torrent, TorrentStatus } from '@skep/p2p-core';
+import { type FileFilter, type Node, type Torrent, TorrentError, type TorrentStatus } from '@skep/p2p-core';
 import { encodeFileName, toHex } from '@skep/p2p-core/bytes';
 import { type Host, HostError, sleep } from '@skep/p2p-core/host';
-import { listed, sizeOf } from '@skep/p2p-core/metainfo';
+import { listed, sizeOf, type TorrentInfo } from '@skep/p2p-core/metainfo';
 import { Command } from 'commander';
 import { absolutePath, collected, parseInteger } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
@@ -85,7 +85,7 @@ interface Download {
 async function get(context: Context, texts: readonly string[], flags: GetFlags): Promise<number | undefined> {
   const { host, output, env, interrupts } = context;
   const folder = flags.output ?? absolutePath('.');
-  const sources = await readSources(context, texts, flags);
+  const { sources, unreadable } = await readSources(context, texts, flags);
   await requireDirectory(host, folder);
   const resumeOf = (source: TorrentSource) =>
     resumeDirectory(host, env, infoHashOf(source), realPath(folder));
@@ -108,16 +108,18 @@ async function get(context: Context, texts: readonly string[], flags: GetFlags):
     const results = outcomes.map((outcome, at) =>
       outcome.status === 'fulfilled'
         ? announce(context, outcome.value)
-        : failed(context, downloads[at]!, outcome.reason),
+        : failed(context, downloads[at]!.torrent.status(), outcome.reason),
     );
+    results.push(...unreadable);
     const failureCode = results.find((result) => 'exitCode' in result)?.exitCode;
     output.result(texts.length === 1 ? results[0] : { ok: failureCode === undefined, downloads: results });
     const done = downloads.filter((_, at) => outcomes[at]!.status === 'fulfilled');
     const seedCode = flags.seed && done.length > 0 ? await showUntilEnd(context, done) : undefined;
     for (const { torrent, resume } of done) {
-      // A complete download needs no resume state.
-      await node.remove(torrent);
-      await host.files.remove(resume);
+      // A complete download needs no resume state. After a selection, a later run may want more files.
+      const keepState = torrent.status().bytes.total < sizeOf(torrent.info!);
+      await node.remove(torrent, { keepState });
+      if (!keepState) await host.files.remove(resume);
     }
     return failureCode ?? seedCode;
   } finally {
@@ -127,26 +129,32 @@ async function get(context: Context, texts: readonly string[], flags: GetFlags):
   }
 }
 
-/** Reads all arguments before any download starts, and drops repeated torrents. */
-async function readSources(
-  context: Context,
-  texts: readonly string[],
-  flags: GetFlags,
-): Promise<TorrentSource[]> {
+/** Reads all arguments before any download starts, and drops repeated torrents. Rejects if the only one fails. */
+async function readSources(context: Context, texts: readonly string[], flags: GetFlags) {
+  const { signal } = context.interrupts;
+  const init = { signal, ...(flags.timeout && { timeoutMs: flags.timeout * 1000 }) };
   const sources = new Map<string, TorrentSource>();
-  for (const text of texts) {
-    const source = await readTorrentSource(
-      context.host,
-      await resolveMutableMagnet(context, text, flags),
-      context.interrupts.signal,
-    );
-    const key = toHex(infoHashOf(source));
-    if (sources.has(key)) continue;
-    sources.set(key, source);
-    noteWarnings(context.output, warningsOf(source));
-    if (source.kind === 'magnet') checkNames(context, source.magnet.peers, 'the magnet link');
+  const unreadable: ReturnType<typeof failed>[] = [];
+  for (const [at, text] of texts.entries()) {
+    try {
+      const source = await readTorrentSource(
+        context.host,
+        await resolveMutableMagnet(context, text, flags),
+        init,
+      );
+      const key = toHex(infoHashOf(source));
+      if (sources.has(key)) continue;
+      sources.set(key, source);
+      noteWarnings(context.output, warningsOf(source));
+      if (source.kind === 'magnet') checkNames(context, source.magnet.peers, 'the magnet link');
+    } catch (error) {
+      signal.throwIfAborted();
+      if (texts.length === 1) throw error;
+      // The argument itself may hold a passkey.
+      unreadable.push(failed(context, { name: `argument ${at + 1}` }, error));
+    }
   }
-  return [...sources.values()];
+  return { sources: [...sources.values()], unreadable };
 }
 
 const warningsOf = (source: TorrentSource) =>
@@ -163,6 +171,7 @@ async function start(
     stateDirectory: resume,
     mode: 'download',
     select: flags.file && filterOf(flags.file),
+    approve: flags.output === undefined ? refuseHiddenName : undefined,
     overwrite: flags.overwrite ?? false,
     trackers: flags.tracker ?? [],
     peers: flags.peer ?? [],
@@ -173,6 +182,15 @@ async function start(
     problems: reporterFor(context, node, torrent, flags),
     warnings: warningsOf(source),
   };
+}
+
+/** The current folder is often the home folder, where a new `.ssh` or `.bash_profile` would give its author control. */
+function refuseHiddenName({ name }: TorrentInfo): void {
+  if (!name.startsWith('.')) return;
+  throw new TorrentError(
+    'hidden-name',
+    `The torrent would create the hidden name ${name} here. If you want that, name a folder with -o.`,
+  );
 }
 
 /** A pattern may start with the torrent's name, as `skep torrent show` prints it, or below that name. */
@@ -225,10 +243,13 @@ function announce({ output }: Context, result: Awaited<ReturnType<typeof finish>
   return result;
 }
 
-function failed({ output }: Context, { torrent }: Download, error: unknown) {
-  const { infoHash, name } = torrent.status();
+function failed(
+  { output }: Context,
+  { infoHash, name }: { infoHash?: string; name: string | undefined },
+  error: unknown,
+) {
   const { code, message, exitCode } = describeFailure(error);
-  output.note(`skep: ${printable(name ?? infoHash)}: ${message}`);
+  output.note(`skep: ${printable(name ?? infoHash!)}: ${message}`);
   return { infoHash, name, verified: false, error: { code, message }, exitCode };
 }
 

@@ -91,7 +91,6 @@ function announceReady(
   const announced = [...new Set([...trackers.flat(), ...(flags.tracker ?? [])])];
   const magnet = formatMagnet({
     ...link,
-    webSeeds: link.webSeeds?.map(withoutPassword),
     trackers: announced.map(withoutPassword),
     peers: isReachable ? [listen] : [],
   });

@@ -115,7 +115,7 @@ function trackerProblems(trackers: readonly TrackerStatus[]): Problem[] {
 function webSeedProblems({ webSeeds }: TorrentStatus): Problem[] {
   const failed = webSeeds.filter(({ state }) => state === 'failed').slice(0, MAX_TRACKER_PROBLEMS);
   return failed.map(({ url, message }) => ({
-    reason: url,
+    reason: `${url} ${message}`,
     text: printable(`${url}: ${message}`),
     isUrgent: false,
   }));

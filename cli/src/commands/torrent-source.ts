@@ -1,6 +1,6 @@
 /** Reads the torrent argument of a command, and checks host names in options. */
 import { fileURLToPath } from 'node:url';
-import type { Host } from '@skep/p2p-core/host';
+import type { Host, HttpInit } from '@skep/p2p-core/host';
 import { HostError } from '@skep/p2p-core/host';
 import {
   type Magnet,
@@ -37,16 +37,16 @@ const maxTorrentBytes = 20_000_000;
 export async function readTorrentSource(
   host: Host,
   text: string,
-  signal?: AbortSignal,
+  init: Pick<HttpInit, 'signal' | 'timeoutMs'> = {},
 ): Promise<TorrentSource> {
   if (/^[0-9a-f]{40}$/i.test(text)) return readTorrentSource(host, `magnet:?xt=urn:btih:${text}`);
   if (/^[0-9a-f]{64}$/i.test(text)) return readTorrentSource(host, `magnet:?xt=urn:btmh:1220${text}`);
   if (/^file:\/\//i.test(text) && URL.canParse(text)) return readTorrentSource(host, fileURLToPath(text));
   // Links are often pasted with spaces, quotes or brackets around them.
   if (/^[\s"'<]*magnet:/i.test(text)) return { kind: 'magnet', magnet: parseMagnet(text), text };
-  if (/^https?:/i.test(text)) {
+  if (/^(https?:|\w+:\/\/)/i.test(text)) {
     const { fetchTorrent } = await import('@skep/p2p-core/web');
-    const found = await fetchTorrent(host, text, signal);
+    const found = await fetchTorrent(host, text, init);
     if (typeof found === 'string') return readTorrentSource(host, found);
     return { kind: 'metainfo', metainfo: parseMetainfo(host.compute, found) };
   }

@@ -1,4 +1,4 @@
-import { basename, dirname, join } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { toHex } from '@skep/p2p-core/bytes';
 import { formatAddress, type Host, HostError } from '@skep/p2p-core/host';
 import {
@@ -96,10 +96,28 @@ function parseWebSeed(text: string): string {
   return text;
 }
 
-function selectorOf({ include, exclude }: CreateFlags) {
-  if (include === undefined && exclude === undefined) return undefined;
-  const [isIncluded, isExcluded] = [matcherOf(include ?? ['*']), matcherOf(exclude ?? [])];
-  return (path: string) => isIncluded(path) && !isExcluded(path);
+/** `unused` lists the patterns that have matched nothing so far. */
+function selectorOf(folder: string, { include = [], exclude = [] }: CreateFlags) {
+  const unused = new Set([...include, ...exclude]);
+  const matcherFor = (patterns: readonly string[]) => {
+    const matchers = patterns.map((pattern) => {
+      // The shell completes a path from the current folder, and `show` starts it with the torrent's name.
+      const full = [resolve(pattern), resolve(dirname(folder), pattern)].filter((path) =>
+        path.startsWith(`${folder}/`),
+      );
+      const others = pattern.includes('/') ? full.map((path) => path.slice(folder.length)) : [];
+      return { pattern, matches: matcherOf([pattern, ...others]) };
+    });
+    return (path: string) => {
+      const matching = matchers.filter(({ matches }) => matches(path));
+      for (const { pattern } of matching) unused.delete(pattern);
+      return matching.length > 0;
+    };
+  };
+  const [isIncluded, isExcluded] = [matcherFor(include), matcherFor(exclude)];
+  const select = (path: string) =>
+    [isIncluded(path) || include.length === 0, !isExcluded(path)].every(Boolean);
+  return { unused, select: unused.size === 0 ? undefined : select };
 }
 
 /** Creates the metainfo, and shows a progress bar while hashing. */
@@ -109,14 +127,15 @@ export async function createWithProgress(
   flags: CreateFlags & { readonly leaveOut?: string | undefined },
 ): Promise<Metainfo> {
   const board = createBoard({ sink: output.progress, colour: output.colour, now: () => host.clock.now() });
+  const { select, unused } = selectorOf(path, flags);
   try {
-    return await createMetainfo(host, path, {
+    const metainfo = await createMetainfo(host, path, {
       createdBy: 'Skep 0.1.0',
       trackers: flags.tracker ?? [],
       format: flags.format,
       webSeeds: flags.webSeed,
       source: flags.source,
-      select: selectorOf(flags),
+      select,
       signal: interrupts.signal,
       onProgress: (done, total) =>
         board.show([
@@ -131,6 +150,10 @@ export async function createWithProgress(
       ...(flags.private ? { private: true } : {}),
       ...(flags.comment === undefined ? {} : { comment: flags.comment }),
     });
+    const warnings = [...unused].map(
+      (pattern) => `The pattern '${pattern}' matches no file. Check the torrent with skep torrent show.`,
+    );
+    return { ...metainfo, warnings: [...metainfo.warnings, ...warnings] };
   } finally {
     board.settle();
   }
@@ -228,7 +251,7 @@ function warnIfInside(file: string | undefined): string[] {
 }
 
 async function showTorrent({ host, output, interrupts }: Context, text: string): Promise<undefined> {
-  const source = await readTorrentSource(host, text, interrupts.signal);
+  const source = await readTorrentSource(host, text, { signal: interrupts.signal });
   if (source.kind === 'magnet') {
     const { displayName, trackers, webSeeds = [], selection, peers, warnings } = source.magnet;
     const hashes = hashesOf(source.magnet);

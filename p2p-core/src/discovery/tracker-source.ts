@@ -79,3 +79,19 @@ function stateAfter(url: string, outcome: AnnounceResponse | TrackerError): Trac
     ...(message ? { message } : {}),
   };
 }
+
+/**
+ * Builds the tracker tiers. Unlike in BEP 12, the node uses every tier, because peers may announce to
+ * different trackers. The user's trackers (`named`) come first, and unsupported ones come last.
+ */
+export function trackerTiers(
+  named: readonly string[],
+  ofTorrent: readonly (readonly string[])[],
+  ofMagnet: readonly string[],
+): (readonly string[])[] {
+  const single = [...new Set([...named, ...ofMagnet])];
+  const others = ofTorrent.map((tier) => tier.filter((url) => !single.includes(url)));
+  const tiers = [...single.map((url) => [url]), ...others.filter((tier) => tier.length > 0)];
+  const isUsable = (tier: readonly string[]) => tier.some((url) => /^(https?|udp):/i.test(url));
+  return [...tiers.filter(isUsable), ...tiers.filter((tier) => !isUsable(tier))];
+}

@@ -131,8 +131,8 @@ export function magnetOf({
     infoHashV2: info.v2?.infoHash,
     displayName: info.name,
     trackers: trackers.flat(),
-    // More would make the link too long to paste.
-    webSeeds: webSeeds?.slice(0, 10),
+    // People share links, so leave out passwords. More than ten URLs would make the link too long to paste.
+    webSeeds: webSeeds?.filter((url) => !/^[^/]*\/\/[^/]*@/.test(url)).slice(0, 10),
     peers: [],
   };
 }

@@ -70,7 +70,7 @@ export class HashExchange {
   }
 
   async #answer(peer: Peer, range: HashRange): Promise<void> {
-    const { info, store } = this.#parts.content;
+    const { originalInfo: info, store } = this.#parts.content;
     let hashes: Uint8Array | undefined;
     if (info?.v2 !== undefined && !peer.isCongested && this.#pendingAnswers < MAX_PENDING_ANSWERS) {
       if (this.#server?.info !== info) this.#server = new HashServer(this.#parts.host.compute, info);

@@ -6,6 +6,7 @@ import { fitToDisk, parseInfo, sizeOf, type TorrentInfo } from '../metainfo/inde
 import { wireHashOf } from '../metainfo/info.ts';
 import { missingLayers, pieceLayersOf, withPieceLayers } from '../metainfo/piece-hashes.ts';
 import { type BencodeValue, decodeBencode, encodeBencode } from '../wire/bencode.ts';
+import { checkV2Hashes } from './hashes/hybrid-check.ts';
 import { openPieceStore } from './open-piece-store.ts';
 import type { PieceStore } from './piece-store.ts';
 import type { ContentChange, SnapshotExtras } from './piece-store-types.ts';
@@ -146,13 +147,31 @@ export class LocalContent {
         'no-piece-layers',
         "The torrent lacks its 'piece layers', so Skep cannot check the files. Download it instead.",
       );
+    await this.#loadLayers();
+    return missingLayers(this.#info).length === 0;
+  }
+
+  /** Returns whether an earlier run has saved valid piece layers. */
+  async #loadLayers(): Promise<boolean> {
     const layers = await this.#resume?.loadLayers();
     try {
       if (layers !== undefined) this.addLayers(decodeBencode(layers, { maxBytes: MAX_STATE_BYTES }).value);
+      return layers !== undefined;
     } catch {
-      // Peers can replace damaged layers.
+      return false;
     }
-    return missingLayers(this.#info).length === 0;
+  }
+
+  /**
+   * Checks a hybrid torrent's complete download against its v2 hashes too, if the magnet link names those. This
+   * also yields the piece layers that other peers ask for. Rejects with MetainfoError or HostError.
+   */
+  async confirmHybrid(isCancelled: () => boolean): Promise<void> {
+    if (this.#options.infoHashV2 === undefined || this.#info!.format !== 'hybrid') return;
+    if (await this.#loadLayers()) return;
+    const layers = await checkV2Hashes(this.#host.compute, this.#info!, this.#store!, isCancelled);
+    this.addLayers(layers);
+    if (this.#store!.have.isFull) await this.#resume?.saveLayers(encodeBencode(layers));
   }
 
   async loadPeers(): Promise<readonly Address[]> {
@@ -166,9 +185,10 @@ export class LocalContent {
    * if the disk fails.
    */
   async open(hooks: OpenHooks): Promise<PieceStore | undefined> {
-    const { contentRoot, mode, overwrite, select } = this.#options;
+    const { contentRoot, mode, overwrite, select, approve } = this.#options;
     const info = await fitToDisk(this.#host, contentRoot, this.#info!);
     this.#fitted = info;
+    approve?.(info);
     await this.lock(info.name);
     const { store, unverified, snapshot } = await openPieceStore(
       { host: this.#host, resume: this.#resume },
@@ -195,6 +215,7 @@ export class LocalContent {
     });
     if (hooks.isCancelled()) return undefined;
     await this.#prepare(info, store, hooks);
+    if (store.have.isComplete && !hooks.isCancelled()) await this.confirmHybrid(hooks.isCancelled);
     return store;
   }
 

@@ -6,7 +6,7 @@ import { statFiles } from './disk-scan.ts';
 import { placeFiles } from './file-places.ts';
 import { FOREIGN, inodeOf, knownPieces, recordedFiles } from './known-pieces.ts';
 import { PieceStore } from './piece-store.ts';
-import type { PieceStoreOptions } from './piece-store-types.ts';
+import type { FoundPieces, PieceStoreOptions } from './piece-store-types.ts';
 import type { ResumeFiles, ResumeSnapshot } from './resume.ts';
 import { selectFiles } from './selection.ts';
 import { StoredPieces } from './stored-pieces.ts';
@@ -52,7 +52,7 @@ export async function openPieceStore(
       hashed: new Set([...known, ...unverified]),
       trusted: new Set(known),
       rootInode: root && inodeOf(root.identity),
-      paths: info === options.info ? undefined : pathsOf(info),
+      toRecord: recorderFor(info, options.info, snapshot),
     },
   );
   for (const index of known) store.have.set(index);
@@ -67,4 +67,25 @@ function identitiesFor(layout: TorrentInfo, whole: TorrentInfo, { identities, pa
   if (paths === undefined && layout === whole) return identities;
   const byPath = new Map((paths ?? pathsOf(whole)).map((path, at) => [path, identities[at]!]));
   return pathsOf(layout).map((path) => byPath.get(path) ?? FOREIGN);
+}
+
+/**
+ * Keeps the records of files that an earlier run selected, so that a later run still knows them as Skep's own.
+ * Their pieces are not saved, so the records must count as changed.
+ */
+function recorderFor(
+  layout: TorrentInfo,
+  whole: TorrentInfo,
+  snapshot: ResumeSnapshot | undefined,
+): FoundPieces['toRecord'] {
+  if (layout === whole && snapshot?.paths === undefined) return (identities) => ({ identities });
+  const current = new Set(pathsOf(layout));
+  const others = (snapshot?.paths ?? pathsOf(whole)).flatMap((path, at) => {
+    const identity = snapshot?.identities[at] ?? '';
+    return identity.includes(':') && !current.has(path)
+      ? [{ path, identity: `${inodeOf(identity)}:skipped` }]
+      : [];
+  });
+  const paths = [...pathsOf(layout), ...others.map(({ path }) => path)];
+  return (identities) => ({ paths, identities: [...identities, ...others.map(({ identity }) => identity)] });
 }

@@ -28,8 +28,8 @@ export interface FoundPieces {
   readonly trusted: Set<number>;
   /** Inode of `contentRoot` at startup, to detect a replaced folder. */
   readonly rootInode: string | undefined;
-  /** See `ResumeSnapshot.paths`. */
-  readonly paths: readonly string[] | undefined;
+  /** Converts the identities of the store's files to their saved form. */
+  readonly toRecord: (identities: readonly string[]) => Pick<ResumeSnapshot, 'identities' | 'paths'>;
 }
 
 /** The part of a snapshot that the store does not know itself. */

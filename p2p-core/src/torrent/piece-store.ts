@@ -72,7 +72,7 @@ export class PieceStore {
    * until the file is complete, so the next run sees a change and overwrites only zeros.
    */
   readonly #changedBefore = new Map<FilePlace, string>();
-  readonly #found: Pick<FoundPieces, 'rootInode' | 'paths'>;
+  readonly #found: Pick<FoundPieces, 'rootInode' | 'toRecord'>;
   #isSaved = false;
   #isClosed = false;
   /** A failed write may leave a partial piece. A failed flush may leave data only in the page cache. */
@@ -96,7 +96,7 @@ export class PieceStore {
     this.#recorded = found.recorded;
     this.#hashed = found.hashed;
     this.#trusted = found.trusted;
-    this.#found = { rootInode: found.rootInode, paths: found.paths };
+    this.#found = { rootInode: found.rootInode, toRecord: found.toRecord };
     this.have = found.have;
   }
 
@@ -244,8 +244,7 @@ export class PieceStore {
 
   async #save(extras: SnapshotExtras, have: Bitfield = this.have, isLast = false): Promise<void> {
     const found = {
-      identities: this.#identities,
-      paths: this.#found.paths,
+      ...this.#found.toRecord(this.#identities),
       isClosed: isLast && this.#failed === undefined,
       hasDiskFailed: this.#failed === 'flush',
     };

@@ -77,6 +77,20 @@ test('a download keeps its pieces when the selection grows', async () => {
   expectOnly('a', 'b', 'c', 'd/e');
 });
 
+test('a download still knows its unfinished file after a run that skipped it', async () => {
+  const metainfo = await swarm.makeContent(FILES);
+  const first = await start(metainfo, { select: only('a'), downloadBytesPerSecond: 1_000_000 });
+  await first.torrent.waitFor(({ pieces }) => pieces.have >= 4);
+  await first.node.close();
+  const second = await start(metainfo, { select: only('d/e') });
+  await second.torrent.waitFor(isDone);
+  await second.node.close();
+  const { node, torrent } = await start(metainfo, { select: only('a', 'd/e') });
+  expect((await torrent.waitFor(isDone)).downloadedBytesThisRun).toBeLessThanOrEqual(13 * 65_536);
+  await node.remove(torrent);
+  expectOnly('a', 'd/e');
+});
+
 test("a magnet's file numbers count links and padding, as the torrent's own list does", async () => {
   await swarm.makeContent(FILES);
   symlinkSync('a', join(swarm.scratch, 'seed/content/a-link'));

@@ -52,6 +52,8 @@ export interface TorrentOptions {
   readonly infoHashV2?: Uint8Array | undefined;
   /** @default all files */
   readonly select?: FileFilter | undefined;
+  /** See `AddOptions.approve`. */
+  readonly approve?: ((info: TorrentInfo) => void) | undefined;
   /** Undefined for a magnet. */
   readonly info?: TorrentInfo;
   readonly displayName?: string;

@@ -419,6 +419,7 @@ export class Torrent implements PeerSwarm {
       onChange: (change) => this.#problems.onChange(change),
       createFiles: () => this.#problems.createFiles(),
     });
+    if (this.#isDownloaded) await this.#content.confirmHybrid(() => this.#stopping !== undefined);
     if (!this.#isDownloaded) return;
     this.#error = undefined;
     if (this.#transfer!.store.have.isFull) this.#sources.completed();

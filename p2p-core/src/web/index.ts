@@ -1,23 +1,19 @@
 /** Downloads .torrent files from web servers. */
 import { concatBytes } from '../bytes.ts';
-import { type Host, HostError } from '../host/host.ts';
+import { type Host, HostError, type HttpInit } from '../host/host.ts';
 import { MAX_TORRENT_BYTES } from '../metainfo/metainfo.ts';
 import { guardedFetch } from './guarded-fetch.ts';
 
 /**
  * Returns the bytes at a URL that the user chose, or the magnet link to which it redirects. Rejects with HostError
- * if the server fails, sends more than a .torrent file may have, or takes longer than a minute.
+ * if the server fails, sends more than a .torrent file may have, or takes too long (by default, a minute).
  */
 export async function fetchTorrent(
   host: Host,
   url: string,
-  signal?: AbortSignal,
+  init: Pick<HttpInit, 'signal' | 'timeoutMs'> = {},
 ): Promise<Uint8Array | string> {
-  const response = await guardedFetch(host, url, {
-    isFromUser: true,
-    timeoutMs: 60_000,
-    ...(signal && { signal }),
-  });
+  const response = await guardedFetch(host, url, { timeoutMs: 60_000, ...init, isFromUser: true });
   const { ok, status, headers } = response;
   const reader = response.body?.getReader();
   const chunks: Uint8Array[] = [];

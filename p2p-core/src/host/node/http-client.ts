@@ -23,7 +23,7 @@ export async function fetchUrl(
       response.body === null || BODILESS.has(response.status) ? null : exchange.guard(response.body);
     if (body === null) exchange.end();
     const { status, statusText, headers } = response;
-    return new Response(body, { status, statusText, headers });
+    return new Response(body, { status, statusText: statusText.replace(/[^ -~]/g, ''), headers });
   } catch (error) {
     throw exchange.fail(error);
   }

@@ -12,7 +12,7 @@ import { MAX_NODES } from './layer-fetch.ts';
 /** libtorrent asks for all leaves of a piece at once, up to this number. */
 const MAX_LEAVES = 8_192;
 
-interface PieceStore {
+export interface PieceStore {
   readonly content: Content;
   serves(piece: number): boolean;
 }

@@ -1,6 +1,7 @@
 /** Transfers v2 and hybrid torrents between real nodes. test/interop/v2.test.ts compares with libtorrent. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
+import { cpSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
@@ -18,6 +19,12 @@ const make = (format: 'v2' | 'hybrid', files: Record<string, number> = FILES, pi
   swarm.makeContent(files, 'content', pieceLength, { format });
 const v2Magnet = ({ info }: Metainfo) => `magnet:?xt=urn:btmh:1220${toHex(info.v2!.infoHash)}`;
 const folder = (name: string) => join(swarm.scratch, name);
+
+async function seedOf(metainfo: Metainfo) {
+  const node = await swarm.makeNode();
+  await swarm.seed(node, metainfo);
+  return node.listen;
+}
 
 async function download(metainfo: Metainfo, source: { magnet: string } | { metainfo: Metainfo }) {
   const seed = await swarm.makeNode();
@@ -77,6 +84,29 @@ test('a v2 magnet fetches piece layers in several parts, and needs no peer after
   await Promise.all([seed.close(), leech.close()]);
   const again = await swarm.makeNode({ dataDirectory: folder('state') });
   await (await again.add({ magnet, contentRoot: folder('leech'), mode: 'download' })).waitFor(isDone);
+});
+
+test('a v2 magnet fails if the v1 hashes of its hybrid torrent describe other bytes', async () => {
+  const { info } = await make('hybrid');
+  const infoBytes = info.infoBytes.slice();
+  infoBytes[Buffer.from(infoBytes).indexOf(info.v2!.files[0]!.root)]! ^= 1;
+  const metainfo = {
+    info: parseInfo(swarm.makeHost().compute, infoBytes),
+    trackers: [],
+    nodes: [],
+    warnings: [],
+  };
+  const magnet = v2Magnet(metainfo);
+  await expect(download(metainfo, { magnet })).rejects.toThrow(/not its v2 hashes/);
+  // The files are complete now, and the next run must not accept them either.
+  cpSync(folder('leech'), folder('again'), { recursive: true });
+  const again = await (await swarm.makeNode()).add({
+    magnet,
+    contentRoot: folder('again'),
+    mode: 'download',
+    peers: [await seedOf(metainfo)],
+  });
+  await expect(again.waitFor(isDone)).rejects.toThrow(/not its v2 hashes/);
 });
 
 test('a magnet fails if its v2 infohash belongs to another torrent', async () => {

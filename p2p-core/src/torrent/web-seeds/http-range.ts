@@ -5,6 +5,9 @@ import { guardedFetch } from '../../web/guarded-fetch.ts';
 /** A server that ignores `Range` is still useful near the start of a file. */
 const MAX_SKIPPED_BYTES = 4 * 2 ** 20;
 
+/** With less per response, a server could keep us busy with requests. */
+const MIN_RESPONSE_BYTES = 4_096;
+
 /** The server's answer is unusable. `status` is its HTTP status. */
 export class WebSeedError extends Error {
   readonly status: number;
@@ -25,6 +28,23 @@ export interface FileRange {
 
 /** Yields exactly the bytes of the range. Throws WebSeedError or HostError. */
 export async function* readRange(host: Host, { url, start, length }: FileRange, signal: AbortSignal) {
+  // Some servers limit the size of a range, so ask again for the rest.
+  for (let done = 0; done < length; ) {
+    const before = done;
+    for await (const chunk of readResponse(
+      host,
+      { url, start: start + done, length: length - done },
+      signal,
+    )) {
+      done += chunk.length;
+      yield chunk;
+    }
+    if (done < length && done - before < MIN_RESPONSE_BYTES)
+      throw new WebSeedError(200, 'A file of the web seed is too short.');
+  }
+}
+
+async function* readResponse(host: Host, { url, start, length }: FileRange, signal: AbortSignal) {
   const asked = { range: `bytes=${start}-${start + length - 1}`, 'accept-encoding': 'identity' };
   const response = await guardedFetch(host, url, { headers: asked, signal, timeoutMs: Infinity });
   const reader = response.body?.getReader();
@@ -41,7 +61,7 @@ export async function* readRange(host: Host, { url, start, length }: FileRange, 
     // `at` counts from the start of the range.
     for (let at = first - start; at < length; ) {
       const chunk = (await reader?.read())?.value;
-      if (chunk === undefined) throw new WebSeedError(status, 'A file of the web seed is too short.');
+      if (chunk === undefined) return;
       yield chunk.subarray(Math.max(0, -at), length - at);
       at += chunk.length;
     }

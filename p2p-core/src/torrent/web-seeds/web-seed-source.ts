@@ -25,7 +25,7 @@ export function webSeedSource(host: Host, urls: readonly string[]): PeerSourceKi
     isPerInfoHash: false,
     start: (feed) => {
       // A random order spreads the downloads over the mirrors.
-      const seeds = urls.map((url) => new WebSeed(host, feed, url));
+      const seeds = urls.map((url, at) => new WebSeed(host, feed, url, at + 1));
       const order = seeds
         .map((seed) => ({ seed, rank: host.random.float() }))
         .sort((a, b) => a.rank - b.rank);
@@ -51,6 +51,8 @@ class WebSeed {
   readonly #host: Host;
   readonly #feed: SourceFeed;
   readonly #url: string;
+  /** Tells apart web seeds on one server, so that a ban hits only one. */
+  readonly #number: number;
   /** Indexes of the files that the server lacks. */
   readonly #missing = new Set<number>();
   #connection: PeerConnection | undefined;
@@ -59,7 +61,8 @@ class WebSeed {
   #nextTryMs = 0;
   #activeMs = 0;
 
-  constructor(host: Host, feed: SourceFeed, url: string) {
+  constructor(host: Host, feed: SourceFeed, url: string, number: number) {
+    this.#number = number;
     this.#host = host;
     this.#feed = feed;
     this.#url = url;
@@ -85,7 +88,7 @@ class WebSeed {
       url: this.#url,
       info,
       // Not the server's IP address: a false DNS answer could otherwise get an honest peer banned.
-      remote: { host: `${url} for ${info.name}`, port: 0 },
+      remote: { host: `${url} #${this.#number} for ${info.name}`, port: 0 },
       missing: this.#missing,
       onData: () => {
         [this.#activeMs, this.#misses] = [clock.now(), 0];

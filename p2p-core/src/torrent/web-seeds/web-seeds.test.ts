@@ -89,6 +89,30 @@ test('a web seed with other content is dropped, and a peer at the same address s
   await expectCopy(metainfo, torrent);
 });
 
+test('a ban of one web seed spares another on the same server', async () => {
+  const metainfo = await swarm.makeContent({ a: 200_000 });
+  cpSync(folder('seed'), folder('old'), { recursive: true });
+  writeFileSync(folder('old/content/a'), new Uint8Array(200_000));
+  let isUp = false;
+  const { url } = await serve(
+    (request, response) => !isUp && request.url!.startsWith('/seed') && !!response.writeHead(503).end(),
+    '.',
+  );
+  const torrent = await start(metainfo, [`${url}old/`, `${url}seed/`]);
+  await failureOf(torrent);
+  isUp = true;
+  await expectCopy(metainfo, torrent);
+});
+
+test('a web seed may answer with less than the requested range', async () => {
+  const metainfo = await swarm.makeContent({ a: 200_000 });
+  const { url } = await serve(({ headers }) => {
+    headers.range = headers.range!.replace(/(\d+)-.*/, (_, first) => `${first}-${Number(first) + 9_999}`);
+    return false;
+  });
+  await expectCopy(metainfo, await start(metainfo, [url]));
+});
+
 test('a torrent cannot send a query to a local program, and its status hides the URL', async () => {
   const { url, requests } = await serve();
   const failure = await failureOf(await start(await swarm.makeContent(FILES), [`${url}admin?reboot=1`]));
