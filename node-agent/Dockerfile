@@ -38,7 +38,8 @@ RUN npm ci --omit=dev --omit=optional --workspace node-agent --workspace server 
   && rm package-lock.json \
   && find node_modules -type f -regex '.*\.\([cm]?ts\|map\|md\)' -delete \
   && rm -r node_modules/bare-* node_modules/swagger-ui-dist/swagger-ui-es-bundle* \
-  && rm -r node_modules/yaml/browser node_modules/@aws-sdk/client-*/dist-es \
+  && find node_modules/zod -name '*.cjs' -delete \
+  && rm -r node_modules/hono/dist/cjs node_modules/yaml/browser node_modules/@aws-sdk/client-*/dist-es \
     node_modules/swagger-ui-dist/swagger-ui.js node_modules/swagger-ui-dist/swagger-ui-standalone-preset.js
 COPY p2p-core p2p-core
 COPY contract contract

@@ -20,6 +20,24 @@ const withoutNode: Plugin = {
   },
 };
 
+/** Modules that no cluster in the playground calls. Leaving them out keeps the page within its size limit. */
+const UNUSED = [
+  /\/(utp\/socket|port-mapping\/index|web-seed-source|tracker\/server|local\/index)\.ts$/,
+  /^\.\/(aria2|custom|libtorrent|qbittorrent|transmission)\.ts$/,
+  /^(@skep\/contract\/openapi|@noble\/ed25519)$/,
+];
+
+const withoutUnused: Plugin = {
+  name: 'without-unused',
+  setup(build) {
+    for (const filter of UNUSED) build.onResolve({ filter }, () => ({ path: 'unused', namespace: 'unused' }));
+    // esbuild accepts any named import from a CommonJS module. The DHT sets `hashes.sha512` when it loads.
+    build.onLoad({ filter: /./, namespace: 'unused' }, () => ({
+      contents: 'module.exports = { hashes: {} }',
+    }));
+  },
+};
+
 /**
  * Returns the site's files by name. `index.html` works alone, even without a web server. Only scenarios with index
  * nodes load the others. Rejects if the sources have an error.
@@ -38,7 +56,10 @@ export async function playgroundFiles(): Promise<Map<string, Uint8Array>> {
     return outputFiles[0]!;
   }
   const [worker, sqlite] = await Promise.all([
-    bundle('../worker/main.ts', { plugins: [withoutNode], inject: [pathOf('../worker/globals.ts')] }),
+    bundle('../worker/main.ts', {
+      plugins: [withoutNode, withoutUnused],
+      inject: [pathOf('../worker/globals.ts')],
+    }),
     bundle('../worker/sqlite.ts', { format: 'esm' }),
   ]);
   const page = await bundlePage(pathOf('../app/main.tsx'), pathOf('../app/styles.css'), {
