@@ -67,7 +67,7 @@ export function parseMetainfo(
   if (infoRange === undefined || dictOf(outer.get('info')) === undefined) {
     throw new MetainfoError('not-a-torrent', "This is not a torrent: it has no 'info' dictionary.");
   }
-  const bare = parseInfo(compute, bytes.slice(infoRange.start, infoRange.end), limits);
+  const bare = parseInfo(compute, new Uint8Array(bytes.subarray(infoRange.start, infoRange.end)), limits);
   const info = withPieceLayers(compute, bare, outer.get('piece layers'));
   const warnings: string[] = [];
   const trackers = readTrackers(outer, warnings);

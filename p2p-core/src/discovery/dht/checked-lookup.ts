@@ -104,7 +104,7 @@ class Check {
     const end = afterAll(REGIONS.length, () => this.#finish(nearest, found));
     for (const offset of REGIONS) {
       const bit = depth + offset;
-      const target = this.#task.target.slice();
+      const target = new Uint8Array(this.#task.target);
       target[bit >> 3]! ^= 0x80 >> (bit & 7);
       const onDone = (inRegion: Candidate[]): void => {
         found.push(...inRegion);

@@ -215,7 +215,7 @@ class SocketDht implements Dht {
     onDone: (answer: SurveyAnswer | undefined) => void,
   ): () => void {
     this.#assertUsable(query.target);
-    const copy = { method: query.method, target: query.target.slice() };
+    const copy = { method: query.method, target: new Uint8Array(query.target) };
     const to = canonical(address);
     const node = this.#networks.nodeFor(to.host);
     return this.#runQuery(
@@ -230,7 +230,7 @@ class SocketDht implements Dht {
     const { clock, compute } = this.#host;
     for (const { peers } of this.#networks.nodes) count.add(peers.scrape(infoHash, clock.now(), compute));
     return this.#runLookup(onDone, (done) => ({
-      target: infoHash.slice(),
+      target: new Uint8Array(infoHash),
       method: 'get_peers',
       scrape: true,
       onResponse: ({ filters }) => count.add(filters),
@@ -323,7 +323,7 @@ class SocketDht implements Dht {
   ): () => void {
     this.#assertUsable(infoHash);
     const search = new PeerSearch(this.#search, {
-      infoHash: infoHash.slice(),
+      infoHash: new Uint8Array(infoHash),
       onPeers,
       repeat,
       onDone: (found) => {
@@ -344,7 +344,7 @@ class SocketDht implements Dht {
     if (!Number.isInteger(port) || port < 1 || port > 65535)
       throw new RangeError(`The TCP port to announce must be 1 to 65535, not ${port}.`);
     const ownHost = this.local.host === '0.0.0.0' || this.local.host === '::' ? undefined : this.local.host;
-    const infoHashCopy = infoHash.slice();
+    const infoHashCopy = new Uint8Array(infoHash);
     return this.#run(
       new Announcement(this.#search, { infoHash: infoHashCopy, port, ownHost, isSeed, onAnnounced }),
     );

@@ -45,7 +45,7 @@ const EMPTY = new Uint8Array(0);
 
 /** The 20 bytes under which the DHT stores an item (BEP 44). */
 export function targetOf(compute: Compute, item: ItemKey | DhtItem): Uint8Array {
-  if ('target' in item) return item.target.slice();
+  if ('target' in item) return new Uint8Array(item.target);
   return compute.hash(
     'sha1',
     'publicKey' in item ? concatBytes([item.publicKey, item.salt ?? EMPTY]) : item.value,

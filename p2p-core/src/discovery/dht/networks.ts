@@ -69,7 +69,9 @@ export class Networks {
         : { ...DEFAULT_RATE_LIMITS, ...options.rateLimits };
     const tableOf = (family: Family) => this.nodes[families.indexOf(family)]?.table;
     this.#networks = families.map((family) => {
-      const nodeId = options.nodeId?.slice() ?? firstId(host, bytesOf(saved?.get(`id${family}`)), local.host);
+      const nodeId =
+        (options.nodeId && new Uint8Array(options.nodeId)) ??
+        firstId(host, bytesOf(saved?.get(`id${family}`)), local.host);
       const node = new DhtNode(
         { host, socket, items: this.items, tableOf, onNewId: () => joining.restart() },
         {
@@ -226,7 +228,7 @@ function cancelAll(cancels: readonly (() => void)[]): () => void {
 
 /** A node that listens on a public address knows its external address without a vote. */
 function firstId({ random }: Host, saved: Uint8Array | undefined, localHost: string): Uint8Array {
-  const id = saved?.length === ID_LENGTH ? saved.slice() : randomNodeId(random);
+  const id = saved?.length === ID_LENGTH ? new Uint8Array(saved) : randomNodeId(random);
   return localHost === '0.0.0.0' || isBoundTo(id, localHost) ? id : bindId(id, localHost);
 }
 
