@@ -45,7 +45,7 @@ machines replaced, up to a budget.
 #figure(
   sheet(
     (auto, auto, 1fr), ([Planned feature], [Outcome], [Remark]),
-    [BitTorrent with a DHT], [Works], [Exchanges files with four other clients, but is slower than three in a swarm],
+    [BitTorrent with a DHT], [Works], [Exchanges files with five other clients, but is slower than three in a swarm],
     [A ring that heals itself], [Works], [In the simulator, on processes and in containers],
     [Lamport clocks], [Works], [They order the log; no decision depends on them],
     [Index nodes], [Works], [A hijacked index node can invent names],
@@ -56,7 +56,7 @@ machines replaced, up to a budget.
     [Python bindings, browser playground], [Works], [Tested, but not measured in this report],
     [Deployment on AWS], [Unproven], [Passes tests against emulators only],
     [Warm spares], [Removed], [Too little gain for their code],
-    [Use in the public network], [Incomplete], [No uTP, v2 torrents, web seeds or port mapping],
+    [Use in the public network], [Unproven], [Has uTP, v2 torrents, web seeds and port mapping; tested only on private networks],
   ),
   caption: [The planned features.],
 ) <features>

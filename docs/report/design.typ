@@ -26,7 +26,9 @@ crashes continues where it stopped.
 
 *DHT.* Peers find each other through BitTorrent's DHT @bep5, which they enter through the bootstrap nodes. A seeder
 stores its address at the nodes closest to the torrent's hash, and a leech asks those nodes. Downloads use the standard
-wire protocol, so other clients can take part (@clients).
+wire protocol, so other clients can take part (@clients). Outside a cluster, Skep also uses what the open network
+needs: trackers, peer exchange, encryption, uTP, port mapping, web seeds and v2 torrents. The scenarios use none of these,
+except for a tracker when other clients take part.
 
 *Heartbeats.* Twice per second, each ring member pings its successor and one other member. Without an answer, it asks
 three others to try, as in SWIM. Every node also reports to the control API, by default every #setting("reportIntervalMs").

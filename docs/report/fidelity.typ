@@ -3,9 +3,9 @@
 #let links = (good: [Good links], slow: [Half the rate], lossy: [Packet loss], transatlantic: [Two continents])
 #let gap(variant) = median("bad-links-real", variant, "downloadMedian") / median("bad-links", variant, "downloadMedian") - 1
 We ran one scenario with six leeches on both runners (@agreement).
-#claim(links.keys().all(variant => gap(variant) < 0))[Real processes were faster under all four conditions]:
-#claim(("good", "slow").all(variant => gap(variant) > -0.1))[by less than a tenth on short, clean links], and
-#claim(links.keys().all(variant => gap(variant) > -1 / 6))[by up to a sixth] with loss or distance. Differences of that
+#claim(("good", "slow").all(variant => calc.abs(gap(variant)) < 0.1))[On short, clean links, the medians differ by less than a tenth].
+With loss or distance, #claim(("lossy", "transatlantic").all(variant => gap(variant) < 0 and gap(variant) > -1 / 6))[real
+processes were faster, by up to a sixth]. Differences of that
 size between simulated variants should therefore not be trusted. Loss
 #claim(median("bad-links-real", "lossy", "downloadMedian") < 1.03 * median("bad-links-real", "good", "downloadMedian"))[has no
 visible effect on processes], so the simulator's model of loss remains unconfirmed.
