@@ -250,7 +250,8 @@ function interpretQuery(fields: Fields, transactionId: Uint8Array): KrpcMessage 
       id,
       readOnly,
       token,
-      item: itemOf(fields),
+      // An empty salt is the same as none (BEP 44).
+      item: { ...itemOf(fields), salt: fields.salt?.length ? fields.salt : undefined },
       cas: fields.cas,
     };
   }
@@ -314,8 +315,9 @@ function interpretResponse(fields: Fields, transactionId: Uint8Array): KrpcMessa
   };
 }
 
-function itemOf({ value, publicKey, salt, seq, signature }: Fields): KrpcItem {
-  return { value, publicKey, salt, seq, signature };
+/** Only a `put` has a salt, so the caller adds it. */
+function itemOf({ value, publicKey, seq, signature }: Fields): KrpcItem {
+  return { value, publicKey, seq, signature };
 }
 
 function reject(transactionId: Uint8Array, reason: string): RejectedQuery {
