@@ -23,7 +23,7 @@ import { decodeKrpc } from '../../p2p-core/src/discovery/dht/krpc-decoder.ts';
  * - `spread`: evenly between the key and its nearest honest node, which is harder to notice.
  * - `informed`: 8 at the key, and 8 in each further region that the defence visits, the nearest regions first.
  */
-export const PLACEMENTS = ['adjacent', 'spread', 'informed'] as const;
+const PLACEMENTS = ['adjacent', 'spread', 'informed'] as const;
 
 export interface SybilOptions {
   /** Number of nodes, including the random Sybils and excluding those at keys. */

@@ -88,7 +88,7 @@ const withFields = (dict: BencodeDict, fields: Record<string, BencodeValue>): Be
   new Map([...dict, ...Object.entries(fields)]);
 
 /** Bencode keys have one character per byte. */
-export const bytesOfKey = (key: string): Uint8Array => Uint8Array.from(key, (byte) => byte.charCodeAt(0));
+const bytesOfKey = (key: string): Uint8Array => Uint8Array.from(key, (byte) => byte.charCodeAt(0));
 
 /** Inverse of `bytesOfKey`, for short keys. */
 export const keyOfBytes = (bytes: Uint8Array): string => String.fromCharCode(...bytes);

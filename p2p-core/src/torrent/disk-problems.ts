@@ -13,7 +13,7 @@ import {
 import type { Transfer } from './transfer.ts';
 
 /** The torrent, as `DiskProblems` sees it. */
-export interface TroubledTorrent {
+export interface DiskProblemsOwner {
   readonly host: Host;
   readonly contentRoot: string;
   state(): TorrentState;
@@ -31,9 +31,9 @@ export interface TroubledTorrent {
 }
 
 export class DiskProblems {
-  readonly #torrent: TroubledTorrent;
+  readonly #torrent: DiskProblemsOwner;
 
-  constructor(torrent: TroubledTorrent) {
+  constructor(torrent: DiskProblemsOwner) {
     this.#torrent = torrent;
   }
 

@@ -1,6 +1,6 @@
 /** Requests a URL without letting a stranger choose requests to local programs. */
 import { toBase64 } from '../bytes.ts';
-import { parseIp } from '../host/address.ts';
+import { formatIp, parseIp, reachOf } from '../host/address.ts';
 import { type Host, HostError, type HttpInit } from '../host/host.ts';
 
 const MAX_REDIRECTS = 10;
@@ -58,15 +58,9 @@ function credentialsOf({ username, password }: URL): { authorization?: string } 
   return { authorization: `Basic ${toBase64(Uint8Array.from(bytes))}` };
 }
 
-/** Whether the address belongs to this computer or to a private network. */
+/** Includes 100.64.0.0/10, which providers and VPNs use as a private network. */
 function isLocalAddress(ip: string): boolean {
-  const bytes = parseIp(ip.replace(/%.*/, ''));
-  if (bytes === undefined) return true;
-  const isIpv4 = bytes.length === 4 || bytes.subarray(0, 10).every((byte) => byte === 0);
-  const [first = 0, second = 0] = isIpv4 ? bytes.subarray(-4) : bytes;
-  if (!isIpv4) return first >= 0xfc;
-  if (first === 100 || first === 172) return first === 100 ? second >> 6 === 1 : second >> 4 === 1;
-  return (
-    [0, 10, 127].includes(first) || (first === 169 && second === 254) || (first === 192 && second === 168)
-  );
+  const bytes = parseIp(ip);
+  const canonical = bytes && formatIp(bytes);
+  return !canonical || reachOf(canonical) < 2 || /^100\.(6[4-9]|[7-9]\d|1[01]\d|12[0-7])\./.test(canonical);
 }

@@ -13,7 +13,7 @@ import { WireError } from '../../wire/peer-messages.ts';
 /** BEP 52 recommends no more nodes per request. */
 export const MAX_NODES = 512;
 const REQUESTS_PER_PEER = 16;
-/** After this time, another peer gets the request too. A peer that rejected a request rests as long. */
+/** After this time, another peer gets the request too. A peer that rejects a request gets no new one for this time. */
 const PATIENCE_MS = 5_000;
 
 interface Chunk {
@@ -70,7 +70,7 @@ export class LayerFetch<Peer> {
     const chunk = this.#answered(peer, range);
     if (chunk === undefined) return;
     chunk.askedMs = -Infinity;
-    // The rest is longer than another peer's wait, so peers that always reject cannot keep a chunk for themselves.
+    // Pause this peer, so that another peer gets the request first.
     this.#peers.get(peer)!.restsUntilMs = nowMs + PATIENCE_MS;
     // This peer may have other files.
     this.#missing.delete(keyOf(range));

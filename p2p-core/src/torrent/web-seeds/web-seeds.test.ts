@@ -5,6 +5,7 @@ import type { Host } from '../../host/host.ts';
 import type { Metainfo } from '../../metainfo/index.ts';
 import { digests, isDone, LocalSwarm } from '../../testing/local-swarm.ts';
 import { serveFolder } from '../../testing/web-server.ts';
+import { guardedFetch } from '../../web/guarded-fetch.ts';
 import type { Torrent } from '../torrent.ts';
 import { fileUrl } from './web-seed-stream.ts';
 
@@ -120,6 +121,13 @@ test('a torrent cannot send a query to a local program, and its status hides the
   expect(requests).toEqual([]);
 });
 
+test.each(['[::ffff:7f00:1]', '[::1]', '0.0.0.0', '100.64.0.1', '169.254.169.254'])(
+  'the address %s counts as local',
+  async (address) => {
+    await expect(guardedFetch(swarm.makeHost(), `http://${address}/?a`, {})).rejects.toThrow(/has a query/);
+  },
+);
+
 test('a public web seed cannot redirect to a local program', async () => {
   const local = await serve();
   const outside = await serve((_, response) =>
@@ -135,7 +143,7 @@ test('a public web seed cannot redirect to a local program', async () => {
   expect(local.requests).toEqual([]);
 });
 
-test('a node uses no web seeds unless it is told to', async () => {
+test('a node uses no web seeds by default', async () => {
   const metainfo = { ...(await swarm.makeContent(FILES)), webSeeds: [(await serve()).url] };
   const torrent = await (await swarm.makeNode()).add({
     metainfo,
