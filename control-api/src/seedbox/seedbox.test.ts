@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DownloadSettings, decodePieceMap } from '@skep/contract';
 import { createNodeHost } from '@skep/p2p-core/host/node';
-import { encodeMetainfo } from '@skep/p2p-core/metainfo';
+import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
 import { afterAll, afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { fileResponse } from './content.ts';
 import { Seedbox } from './seedbox.ts';
-import { resolveContent, resolveSource } from './sources.ts';
+import { describeTorrent, resolveContent, resolveSource } from './sources.ts';
 import { Uploads } from './uploads.ts';
 
 const real = createNodeHost();
@@ -177,4 +177,24 @@ it('accepts repeated parts, refuses gaps and folders, and deletes old uploads', 
   new Uploads(host, at('uploads')).close();
   await vi.waitFor(() => expect(existsSync(at('uploads/old'))).toBe(false), slowly);
   expect(existsSync(at('uploads/new/a'))).toBe(true);
+});
+
+it.each([
+  ['a selection of files', /$/, '&so=0', 300_000],
+  ['only the v2 infohash', /xt=urn:btih:\w+&/, '', 300_001],
+])('stops and resumes a hybrid magnet with %s', async (_, pattern, replacement, haveBytes) => {
+  mkdirSync(at('set'));
+  writeFileSync(at('set/a'), bytes);
+  writeFileSync(at('set/b'), 'b');
+  const metainfo = await createMetainfo(host, at('set'), { format: 'hybrid' });
+  const source = { ...describeTorrent(metainfo), metainfo, contentRoot: root };
+  await (await open('seed')).add(source);
+  const magnet = `${source.magnet.replace(pattern, replacement)}&x.pe=127.0.0.1:${ports.at(-1)}`;
+  const leech = await open('leech');
+  const { infoHash } = await leech.add(await resolveSource(host, { kind: 'magnet', magnet }));
+  for (const stopped of [false, true, false]) {
+    await leech.set(infoHash, settings({ stopped }));
+    const state = stopped ? 'stopped' : 'seeding';
+    await expect.poll(() => leech.view(infoHash), slowly).toMatchObject({ state, haveBytes });
+  }
 });

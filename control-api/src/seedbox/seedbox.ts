@@ -2,6 +2,7 @@
  * One BitTorrent node with a saved list of torrents. `skep ui` uses it for the user's downloads, and the
  * gateway uses it to move files into clusters and out of them. Methods throw or reject with ProblemError.
  */
+
 import {
   DownloadSettings,
   type DownloadView,
@@ -12,6 +13,7 @@ import {
   type TorrentHolding,
 } from '@skep/contract';
 import { createNode, type Node, type NodeOptions, type Torrent } from '@skep/p2p-core';
+import { toHex } from '@skep/p2p-core/bytes';
 import { type Host, sleep } from '@skep/p2p-core/host';
 import {
   encodeMetainfo,
@@ -254,9 +256,11 @@ export class Seedbox {
     const torrent = this.running(infoHash);
     if (torrent === undefined) {
       if (settings.stopped) return;
-      const source = entry.hasMetainfo
-        ? { metainfo: await this.#metainfo(infoHash), peers: parseMagnet(magnet).peers }
-        : { magnet };
+      const { peers, selection } = parseMagnet(magnet);
+      const metainfo = entry.hasMetainfo ? await this.#metainfo(infoHash) : undefined;
+      // A .torrent file has no selection, and names a hybrid torrent by its v1 infohash.
+      const isSame = metainfo && selection === undefined && toHex(metainfo.info.infoHash) === infoHash;
+      const source = isSame ? { metainfo, peers } : { magnet };
       await this.#node.add({
         ...source,
         contentRoot,
