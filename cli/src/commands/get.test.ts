@@ -1,9 +1,19 @@
 /** Tests what `skep get` and `skep torrent create` can choose. A web server stands in for the swarm. */
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { serveFolder } from '../../../p2p-core/src/testing/web-server.ts';
 import { startCli } from '../testing/run-cli.ts';
 import { matcherOf } from './file-patterns.ts';
@@ -83,6 +93,20 @@ it('finishes the other downloads when one fails, and says why', async () => {
   expect(stderr).toMatch(/^(?!.*passkey).*skep: argument 2: .*404/s);
   expect(stdout).toMatch(/^\S+disk\.iso: 48\.8 KiB verified[^\n]*\n$/);
   expect(stderr).toMatch(/skep: album: Not complete after 3 s.*The web seed lacks album\//);
+});
+
+it('does not call a torrent verified if its file changed while the others still ran', async () => {
+  const album = await publish('album');
+  const disk = await publish('disk.iso', '--web-seed', web.url);
+  const result = json('get', disk, album, '--timeout', '12', ...local);
+  const copy = join(scratch, 'here/disk.iso');
+  const original = readFileSync(join(scratch, 'www/disk.iso'));
+  await vi.waitUntil(() => existsSync(copy) && readFileSync(copy).equals(original), 10_000);
+  // An earlier change would only make Skep download the piece again.
+  await sleep(2_000);
+  writeFileSync(copy, randomBytes(50_000));
+  const [{ verified }] = (await result).downloads;
+  expect(verified).toBe(readFileSync(copy).equals(original));
 });
 
 it('downloads only the selected files, and lists the files if none matches', async () => {

@@ -99,7 +99,16 @@ async function get(context: Context, texts: readonly string[], flags: GetFlags):
     const downloads: Download[] = [];
     for (const source of sources) downloads.push(await start(session, source, resumeOf(source)));
     // One failure does not stop the other downloads.
-    const outcomes = await Promise.allSettled(downloads.map((download) => finish(session, download)));
+    const finished = downloads.map((download) => finish(session, download));
+    await Promise.allSettled(finished);
+    const outcomes = await Promise.allSettled(
+      downloads.map(async ({ torrent }, at) => {
+        const result = await finished[at]!;
+        // Another program may have changed the files while the other downloads ran.
+        if (torrent.status().error !== undefined) throw torrentFailure(torrent.status());
+        return result;
+      }),
+    );
     board.settle();
     const [first] = outcomes;
     if (outcomes.some(({ status }) => status === 'rejected')) interrupts.signal.throwIfAborted();
@@ -184,7 +193,7 @@ async function start(
   };
 }
 
-/** The current folder is often the home folder, where a new `.ssh` or `.bash_profile` would give its author control. */
+/** The current folder is often the home folder. A new `.ssh` there could give the torrent's author access. */
 function refuseHiddenName({ name }: TorrentInfo): void {
   if (!name.startsWith('.')) return;
   throw new TorrentError(
