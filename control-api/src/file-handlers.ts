@@ -9,7 +9,7 @@ import { equalSecrets } from './credentials.ts';
 import { decideRemoveTorrent, decideSetSettings } from './decisions/torrents.ts';
 import type { HandlerComponents, Handlers } from './handlers.ts';
 import { ProblemError } from './problems.ts';
-import { fileResponse } from './seedbox/content.ts';
+import { fileResponse, offeredFiles } from './seedbox/content.ts';
 import type { Gateway } from './seedbox/gateway.ts';
 import type { Seedbox } from './seedbox/seedbox.ts';
 import { type ResolvedSource, resolveSource } from './seedbox/sources.ts';
@@ -70,8 +70,7 @@ export function createFileHandlers(
     const { haveBytes, lengthBytes, message } = from.view(infoHash);
     const stored = await from.content(infoHash);
     const untilMs = Math.round(host.clock.wallTime() + ticketMs);
-    const files = [...(stored?.info.files.entries() ?? [])]
-      .filter(([, file]) => !file.isPadding)
+    const files = (stored ? offeredFiles(stored) : [])
       .slice(0, maxListedFiles)
       .map(([index, { path, length }]) => ({
         path,

@@ -1,11 +1,19 @@
 /** Reads a torrent's files for other uses than BitTorrent. Every piece is verified as it is read. */
 import { equalBytes } from '@skep/p2p-core/bytes';
 import { type Host, HostError } from '@skep/p2p-core/host';
-import { digestOfPiece, pieceHashAt, type TorrentInfo } from '@skep/p2p-core/metainfo';
+import { digestOfPiece, pieceHashAt, type TorrentFile, type TorrentInfo } from '@skep/p2p-core/metainfo';
+import { partsFolderOf } from '@skep/p2p-core/torrent';
 
 export interface StoredContent {
   readonly contentRoot: string;
+  /** Lists the files as they are on disk. */
   readonly info: TorrentInfo;
+}
+
+/** Lists the user's files with their indexes. Leaves out padding, and the part files of a selection. */
+export function offeredFiles({ info }: StoredContent): [index: number, file: TorrentFile][] {
+  const parts = `${partsFolderOf(info)}/`;
+  return [...info.files.entries()].filter(([, { isPadding, path }]) => !isPadding && !path.startsWith(parts));
 }
 
 /** Yields the bytes of the file with this index. Throws HostError if they are missing or have changed. */

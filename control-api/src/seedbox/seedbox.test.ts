@@ -7,7 +7,7 @@ import { DownloadSettings, decodePieceMap } from '@skep/contract';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
 import { afterAll, afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { fileResponse } from './content.ts';
+import { fileResponse, offeredFiles } from './content.ts';
 import { Seedbox } from './seedbox.ts';
 import { describeTorrent, resolveContent, resolveSource } from './sources.ts';
 import { Uploads } from './uploads.ts';
@@ -196,5 +196,26 @@ it.each([
     await leech.set(infoHash, settings({ stopped }));
     const state = stopped ? 'stopped' : 'seeding';
     await expect.poll(() => leech.view(infoHash), slowly).toMatchObject({ state, haveBytes });
+  }
+});
+
+it.each(['v1', 'hybrid', 'v2'] as const)('offers only the selected file of a %s magnet', async (format) => {
+  mkdirSync(at('set'));
+  for (const name of ['a', 'c']) writeFileSync(at(`set/${name}`), randomBytes(100_001));
+  writeFileSync(at('set/b'), bytes);
+  const metainfo = await createMetainfo(host, at('set'), { format });
+  const source = { ...describeTorrent(metainfo), metainfo, contentRoot: root };
+  await (await open('seed')).add(source);
+  const index = metainfo.info.files.findIndex(({ path }) => path === 'set/b');
+  const magnet = `${source.magnet}&so=${index}&x.pe=127.0.0.1:${ports.at(-1)}`;
+  const leech = await open('leech');
+  const { infoHash } = await leech.add(await resolveSource(host, { kind: 'magnet', magnet }));
+  await expect.poll(() => leech.view(infoHash).state, slowly).toBe('seeding');
+  for (const stopped of [false, true]) {
+    await leech.set(infoHash, settings({ stopped }));
+    const stored = (await leech.content(infoHash))!;
+    const files = offeredFiles(stored);
+    expect(files.map(([, { path }]) => path)).toEqual(['set/b']);
+    expect(bytes.equals(await (await fileResponse(host, stored, files[0]![0])).bytes())).toBe(true);
   }
 });

@@ -22,6 +22,7 @@ import {
   parseMagnet,
   parseMetainfo,
 } from '@skep/p2p-core/metainfo';
+import { filterOf, selectFiles } from '@skep/p2p-core/torrent';
 import { KeyedQueue } from '../keyed-queue.ts';
 import { ProblemError } from '../problems.ts';
 import { copyContent, type StoredContent } from './content.ts';
@@ -164,15 +165,15 @@ export class Seedbox {
     return torrent ? piecesOf(torrent) : this.#entry(infoHash).last.pieces;
   }
 
-  /** Resolves with undefined unless the seedbox has all of the content. */
+  /** Resolves with undefined unless the seedbox has all selected files. */
   async content(infoHash: string): Promise<StoredContent | undefined> {
-    const { contentRoot } = this.#entry(infoHash);
+    const { contentRoot, magnet } = this.#entry(infoHash);
     const { state, haveBytes, lengthBytes } = this.view(infoHash);
     if ((state !== 'seeding' && state !== 'stopped') || haveBytes < (lengthBytes || 1)) return undefined;
     const info =
       this.running(infoHash)?.info ??
       (await fitToDisk(this.#host, contentRoot, (await this.#metainfo(infoHash)).info));
-    return { contentRoot, info };
+    return { contentRoot, info: selectFiles(info, filterOf(parseMagnet(magnet).selection)).info };
   }
 
   /** `folder` receives a download. With `copies`, it also receives a copy of a single file to share. */
