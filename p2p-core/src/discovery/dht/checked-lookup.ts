@@ -3,7 +3,7 @@
  * target the 8th nearest node should be. A result that is far from this expectation gets a second look:
  *
  * - Too sparse: colluding nodes may have led the lookup astray by listing only each other. The node then tries
- *   again with independent walks.
+ *   again with independent walks, unless recent walks got no nearer.
  * - Too crowded: an attacker may have placed nodes around the target. The lookup then also visits the regions next
  *   to the target. Announcers and searchers choose the same regions, so they meet there (compare Sridhar et al.,
  *   "Content Censorship in the InterPlanetary File System", 2024).
@@ -79,13 +79,20 @@ class Check {
   }
 
   #judge(nearest: Candidate[]): void {
-    const expected = expectedDistance(this.#node);
+    const node = this.#node;
+    const { target } = this.#task;
+    const expected = expectedDistance(node);
+    const reach = reachOf(nearest);
     if (expected === undefined) this.#task.onDone(nearest);
-    else if (reachOf(nearest) <= SPARSE_ABOVE * expected) this.#checkCrowding(expected, nearest, []);
+    else if (reach <= SPARSE_ABOVE * expected || node.walkResults.confirms(target, reach))
+      this.#checkCrowding(expected, nearest, []);
     else
       this.#cancels.push(
-        walk(this.#node, this.#task.target, nearest, (found) => {
-          const nearer = found.filter(({ distance }) => distance < reachOf(nearest));
+        walk(node, target, nearest, (found) => {
+          const nearer = found.filter(({ distance }) => distance < reach);
+          // A lookup without 8 responses proves nothing. Our own link may be down.
+          if (nearest.length >= BUCKET_SIZE)
+            node.walkResults.record(target, reachOf([...nearest, ...nearer]));
           this.#checkCrowding(expected, nearest, nearer);
         }),
       );

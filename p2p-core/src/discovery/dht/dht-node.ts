@@ -19,6 +19,7 @@ import { type ResponseHandler, Rpc, type RpcOwner } from './rpc.ts';
 import { type LookupTask, RunningLookup } from './running-lookup.ts';
 import { type DhtContact, readContacts } from './survey.ts';
 import { Tokens } from './tokens.ts';
+import { WalkResults } from './walk-results.ts';
 
 export interface DhtTraffic {
   messagesIn: number;
@@ -69,6 +70,7 @@ export class DhtNode implements RpcOwner {
   table: RoutingTable;
   readonly vote = new AddressVote();
   readonly peers: PeerStore;
+  readonly walkResults: WalkResults;
   readonly traffic: DhtTraffic = { messagesIn: 0, messagesOut: 0, bytesIn: 0, bytesOut: 0, dropped: 0 };
   readonly #socket: Pick<UdpSocket, 'send'>;
   readonly #components: DhtNodeComponents;
@@ -92,6 +94,7 @@ export class DhtNode implements RpcOwner {
     this.family = options.family;
     this.table = new RoutingTable(options.nodeId, host.clock.now(), this.family);
     this.peers = new PeerStore(host, options.peerStore, this.family);
+    this.walkResults = new WalkResults(host.clock);
     this.#responder = new Responder(
       { compute: host.compute, peers: this.peers, items, tableOf, tokens: new Tokens(host) },
       this.family,
