@@ -68,7 +68,7 @@ export function problemsOf(status: TorrentStatus, limits: SearchLimits, isStalle
     problems.push({ reason: 'port-closed', text, isUrgent: false });
   }
   if (status.corruptBytes > 0 && progress < 1) {
-    const text = `Skep discarded ${formatBytes(status.corruptBytes)} of corrupt data from peers.`;
+    const text = `Skep discarded ${formatBytes(status.corruptBytes)} of corrupt data that it received.`;
     problems.push({ reason: 'corrupt', text, isUrgent: true });
   }
   if (state === 'downloading' && status.error !== undefined)

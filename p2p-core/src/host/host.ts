@@ -243,6 +243,11 @@ export interface HttpInit {
   /** On a real Host, sends the request to this Unix domain socket instead of the URL's address. */
   readonly socketFile?: string;
   /**
+   * On a real Host, connects from the same address as TCP connections do, so that the request cannot bypass a VPN.
+   * Use it only for GET with `redirect: 'manual'`, and without compression.
+   */
+  readonly isFromOutgoingHost?: boolean;
+  /**
    * Uses a lenient client, for trackers, which often violate the HTTP standard. This client:
    * - accepts malformed responses, credentials in the URL and ports that browsers forbid;
    * - supports only GET and reads at most 2 MiB of the response;

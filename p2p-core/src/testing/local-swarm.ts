@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach } from 'vitest';
 import type { Host } from '../host/host.ts';
-import { createNodeHost, type NodeHost } from '../host/node/index.ts';
+import { createNodeHost, type NodeHost, type NodeHostOptions } from '../host/node/index.ts';
 import { type CreateOptions, createMetainfo, type Metainfo } from '../metainfo/index.ts';
 import { type AddOptions, createNode, type Node, type NodeOptions } from '../node.ts';
 
@@ -27,8 +27,8 @@ export class LocalSwarm {
     });
   }
 
-  makeHost(): NodeHost {
-    const host = createNodeHost();
+  makeHost(options?: NodeHostOptions): NodeHost {
+    const host = createNodeHost(options);
     this.#hosts.push(host);
     return host;
   }

@@ -5,7 +5,8 @@ import { type Host, HostError, type HttpInit } from '../host/host.ts';
 
 const MAX_REDIRECTS = 10;
 
-export interface GuardedInit extends Pick<HttpInit, 'headers' | 'signal' | 'timeoutMs'> {
+export interface GuardedInit
+  extends Pick<HttpInit, 'headers' | 'signal' | 'timeoutMs' | 'isFromOutgoingHost'> {
   /** The user chose the URL, so it may have a query even if it is local. @default false */
   readonly isFromUser?: boolean;
 }

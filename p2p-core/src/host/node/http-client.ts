@@ -2,9 +2,9 @@
 import type { HttpInit } from '../host.ts';
 import { HostError } from '../host.ts';
 import { hostErrorFrom } from './errors.ts';
-import { fetchLeniently, type HttpClientOptions } from './lenient-client.ts';
-import { fetchLocal } from './offline.ts';
-import { fetchFromFile } from './socket-file.ts';
+import { endsOf, fetchLeniently, type HttpClientOptions } from './lenient-client.ts';
+import { checkedLookup, fetchLocal } from './offline.ts';
+import { fetchFromFile, partsOf, type ResponseParts } from './socket-file.ts';
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 /** The Response constructor rejects a body for these statuses. */
@@ -35,6 +35,8 @@ function send(url: string, init: HttpInit, signal: AbortSignal, options: HttpCli
   const path =
     init.socketFile ?? (socketFile && new URL(url).origin === socketFile.origin && socketFile.path);
   if (path) return fetchFromFile(path, url, init, signal);
+  if (init.isFromOutgoingHost && options.outgoingHost !== undefined)
+    return getFromOutgoingHost(new URL(url), init, signal, options);
   return (isOffline ? fetchLocal : fetch)(url, {
     method: init.method ?? 'GET',
     headers: { ...init.headers },
@@ -42,6 +44,29 @@ function send(url: string, init: HttpInit, signal: AbortSignal, options: HttpCli
     redirect: init.redirect ?? 'follow',
     signal,
   });
+}
+
+/** Uses `node:http`, because `fetch` has no option for the source address. */
+async function getFromOutgoingHost(
+  url: URL,
+  { headers = {} }: HttpInit,
+  signal: AbortSignal,
+  { isOffline, outgoingHost }: HttpClientOptions,
+): Promise<ResponseParts> {
+  const lookup = isOffline ? await checkedLookup(url.hostname, signal) : undefined;
+  const { get } =
+    url.protocol === 'https:'
+      ? process.getBuiltinModule('node:https')
+      : process.getBuiltinModule('node:http');
+  const options = { ...endsOf(url, outgoingHost), headers, lookup, signal };
+  return partsOf(
+    await new Promise((resolve, reject) =>
+      get(url, options, resolve)
+        .on('error', reject)
+        // After status 101, Node closes the connection without an error.
+        .on('close', () => reject(new HostError('reset', 'The server sent no usable response.'))),
+    ),
+  );
 }
 
 /** Tracks the timeout and cancellation of one request and converts its errors. */
@@ -81,6 +106,8 @@ class Exchange {
     this.end();
     const reason: unknown = this.#controller.signal.reason;
     if (reason instanceof HostError) return reason;
+    // Close the connection. It is still open if the response has an invalid status.
+    this.#controller.abort();
     if (isTruncated(error))
       return new HostError('reset', `${this.#url} sent an incomplete response`, { cause: error });
     return hostErrorFrom(error, `fetching ${this.#url}`);

@@ -40,7 +40,7 @@ export interface NodeHostOptions {
    */
   readonly mayBlock?: boolean;
   /**
-   * Source IP address for TCP connections and HTTP tracker requests to the same address family. Linux accepts
+   * Source IP address for TCP connections, HTTP trackers and web seeds of the same address family. Linux accepts
    * any address in 127.0.0.0/8, so each local process can have its own.
    * @default chosen by the operating system
    */

@@ -17,7 +17,7 @@ import { checkedLookup } from './offline.ts';
 export interface HttpClientOptions {
   /** Blocks public addresses. */
   readonly isOffline: boolean;
-  /** Source IP address for lenient requests. */
+  /** Source IP address for requests with `isLenient` or `isFromOutgoingHost`. */
   readonly outgoingHost: string | undefined;
   /** See `NodeHostOptions.socketFile`. Lenient requests never use it. */
   readonly socketFile?: { readonly origin: string; readonly path: string } | undefined;
@@ -84,17 +84,22 @@ function isAnnouncePath(path: string): boolean {
   return /^\/(announce|scrape([/?.]|$))/.test(path) && !/(\.|%2e){2}(?![\w-])/i.test(path);
 }
 
+/** Returns the socket options that choose the two ends of a connection to `url`. */
+export function endsOf(url: URL, outgoingHost: string | undefined, wantedFamily?: HttpInit['family']) {
+  const host = hostOf(url, 'hostname').replace(/^\[|\]$/g, '');
+  const family = isIP(outgoingHost ?? '');
+  // The source and destination must have the same address family.
+  const isPossible = family !== 0 && [0, family].includes(isIP(host));
+  return isPossible ? { host, localAddress: outgoingHost, family } : { host, family: wantedFamily };
+}
+
 function openSocket(
   url: URL,
   outgoingHost: string | undefined,
   lookup: LookupFunction | undefined,
   wantedFamily: HttpInit['family'],
 ): Socket {
-  const host = hostOf(url, 'hostname').replace(/^\[|\]$/g, '');
-  const family = isIP(outgoingHost ?? '');
-  // The source and destination must have the same address family.
-  const isPossible = family !== 0 && [0, family].includes(isIP(host));
-  const origin = isPossible ? { localAddress: outgoingHost, family } : { family: wantedFamily };
+  const { host, ...origin } = endsOf(url, outgoingHost, wantedFamily);
   if (url.protocol === 'http:') return connect({ host, port: Number(url.port || 80), lookup, ...origin });
   const servername = isIP(host) === 0 ? host : '';
   return process

@@ -40,7 +40,7 @@ export async function fetchFromFile(
   url: string,
   { method = 'GET', headers = {}, body }: HttpInit,
   signal: AbortSignal,
-): Promise<Pick<Response, 'status' | 'statusText' | 'headers' | 'body'>> {
+): Promise<ResponseParts> {
   const http = process.getBuiltinModule('node:http');
   // Using the connections in turn keeps a spare one from expiring.
   const agent = agents.get(path) ?? new http.Agent({ keepAlive: true, timeout: IDLE_MS, scheduling: 'fifo' });
@@ -62,6 +62,12 @@ export async function fetchFromFile(
         throw new HostError('refused', `no server listens at ${path}`, { cause: error });
       });
   }
+  return partsOf(response);
+}
+
+export type ResponseParts = Pick<Response, 'status' | 'statusText' | 'headers' | 'body'>;
+
+export function partsOf(response: IncomingMessage): ResponseParts {
   return {
     status: response.statusCode!,
     statusText: response.statusMessage!,

@@ -46,7 +46,8 @@ export async function* readRange(host: Host, { url, start, length }: FileRange, 
 
 async function* readResponse(host: Host, { url, start, length }: FileRange, signal: AbortSignal) {
   const asked = { range: `bytes=${start}-${start + length - 1}`, 'accept-encoding': 'identity' };
-  const response = await guardedFetch(host, url, { headers: asked, signal, timeoutMs: Infinity });
+  const init = { headers: asked, signal, timeoutMs: Infinity, isFromOutgoingHost: true };
+  const response = await guardedFetch(host, url, init);
   const reader = response.body?.getReader();
   try {
     const { status, headers } = response;

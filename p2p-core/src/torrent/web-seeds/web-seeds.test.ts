@@ -78,6 +78,28 @@ test('a web seed may redirect, need a password, ignore ranges and fail once', as
   await expectCopy(metainfo, await start(metainfo, [url.replace('//', '//ann:p%40ss@')]));
 });
 
+test.runIf(process.platform === 'linux')(
+  'requests and their redirects come from the outgoing address, so that they cannot bypass a VPN',
+  async () => {
+    const metainfo = await swarm.makeContent(FILES);
+    const sources = new Set<string | undefined>();
+    const { url } = await serve(({ url, socket }, response) => {
+      sources.add(socket.remoteAddress);
+      return url!.startsWith('/old/') && !!response.writeHead(302, { location: url!.slice(4) }).end();
+    });
+    const host = swarm.makeHost({ outgoingHost: '127.9.8.7' });
+    await expectCopy(metainfo, await start(metainfo, [`${url.replace('127.0.0.1', 'localhost')}old/`], host));
+    expect([...sources]).toEqual(['127.9.8.7']);
+  },
+);
+
+test('a web seed gets no request if the outgoing address is gone', async () => {
+  const { url, requests } = await serve();
+  const host = swarm.makeHost({ outgoingHost: '192.0.2.1' });
+  await failureOf(await start(await swarm.makeContent(FILES), [url], host));
+  expect(requests).toEqual([]);
+});
+
 test('a web seed with other content is dropped, and a peer at the same address still serves', async () => {
   const metainfo = await swarm.makeContent({ a: 200_000 });
   cpSync(folder('seed'), folder('old'), { recursive: true });
