@@ -4,9 +4,11 @@ import { runSybilAttack } from '../../bench/sim/sybils.ts';
 
 const small = { nodes: 700, hostilePerKey: 32, lookups: 60, seed: 1 };
 
+// With this seed, liars capture the join of some nodes. Those nodes must still find their honest neighbours.
 it('lookups succeed among 20 % colluding nodes', async () => {
-  const [result] = await runSybilAttack({ ...small, sybilShare: 0.2, keys: 0, bep42: false });
-  expect(result!.found).toBeGreaterThanOrEqual(0.98);
+  const network = { nodes: 1_200, lookups: 500, seed: 2 };
+  const [result] = await runSybilAttack({ ...small, ...network, sybilShare: 0.2, keys: 0, bep42: false });
+  expect(result!.found).toBeGreaterThanOrEqual(0.99);
 });
 
 it('lookups succeed although 32 nodes with valid ids surround the key', async () => {

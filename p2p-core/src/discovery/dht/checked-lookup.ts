@@ -15,7 +15,7 @@ import type { Candidate } from './lookup.ts';
 import { distanceOf, readWord } from './node-id.ts';
 import { BUCKET_SIZE } from './routing-table.ts';
 import type { LookupTask } from './running-lookup.ts';
-import { afterAll, walk } from './walk.ts';
+import { afterAll, spreadStarts, type WalkPlan, walk } from './walk.ts';
 
 /** In a smaller DHT, the regions next to a target would be a large part of all nodes. */
 const MIN_NODES = 256;
@@ -24,6 +24,7 @@ const CROWDED_BELOW = 0.4;
 const SPARSE_ABOVE = 1.2;
 /** The regions to visit, in bits of common prefix relative to the expected distance. */
 const REGIONS = [-3, -2, -1, 0, 1];
+const MAX_NEIGHBOUR_ROUNDS = 4;
 
 /** Like `node.lookup`, but may also find more than 8 nodes. Returns a function that cancels the lookup. */
 export function checkedLookup(node: DhtNode, task: LookupTask): () => void {
@@ -32,20 +33,41 @@ export function checkedLookup(node: DhtNode, task: LookupTask): () => void {
 }
 
 /**
- * Looks for neighbours that liars have hidden from us, because the checks depend on knowing them. Does nothing in a
- * small DHT. Returns a function that cancels the search.
+ * Looks for neighbours that liars have hidden from us, because the checks depend on knowing them. Some walks start at
+ * the `seeds`, in case liars fill our whole table. Liars can also make the DHT seem small, so those walks always run.
+ * The search repeats while it finds nearer neighbours. Returns a function that cancels it.
  */
-export function findNeighbours(node: DhtNode): () => void {
-  const { ownId } = node.table;
-  if (expectedDistance(node) === undefined) return () => {};
-  let cancel = walk(node, ownId, [], () => {
-    cancel = node.lookup({ target: ownId, method: 'find_node', onDone: () => {} });
-  });
-  return () => cancel();
+export function findNeighbours(node: DhtNode, seeds: readonly Address[]): () => void {
+  const target = node.table.ownId;
+  const isLarge = () => expectedDistance(node) !== undefined;
+  const cancels: (() => void)[] = [];
+  const search = (round: number): void => {
+    const known = nearestKnown(node, target);
+    const hasImproved = () => reachOf(nearestKnown(node, target)) < reachOf(known);
+    const onDone = (): void => {
+      if (round < MAX_NEIGHBOUR_ROUNDS && isLarge() && hasImproved()) search(round + 1);
+    };
+    const starts = isLarge() ? [...seeds, ...spreadStarts(node, round)] : seeds;
+    cancels.push(
+      walk(node, { target, starts, known }, () => {
+        if (hasImproved()) cancels.push(node.lookup({ target, method: 'find_node', onDone }));
+      }),
+    );
+  };
+  search(1);
+  return () => {
+    for (const cancel of cancels.splice(0)) cancel();
+  };
+}
+
+/** The 8 nodes of the routing table that are nearest to `target`. */
+function nearestKnown(node: DhtNode, target: Uint8Array): WalkPlan['known'] {
+  const contacts = node.nearestContacts(target).slice(0, BUCKET_SIZE);
+  return contacts.map(({ id, address }) => ({ address, distance: distanceOf(id, target) }));
 }
 
 /** The distance of the 8th nearest node. */
-function reachOf(nodes: readonly Candidate[]): number {
+function reachOf(nodes: WalkPlan['known']): number {
   return nodes.map(({ distance }) => distance).sort((a, b) => a - b)[BUCKET_SIZE - 1] ?? 1;
 }
 
@@ -86,16 +108,22 @@ class Check {
     if (expected === undefined) this.#task.onDone(nearest);
     else if (reach <= SPARSE_ABOVE * expected || node.walkResults.confirms(target, reach))
       this.#checkCrowding(expected, nearest, []);
-    else
-      this.#cancels.push(
-        walk(node, target, nearest, (found) => {
-          const nearer = found.filter(({ distance }) => distance < reach);
-          // A lookup without 8 responses proves nothing. Our own link may be down.
-          if (nearest.length >= BUCKET_SIZE)
-            node.walkResults.record(target, reachOf([...nearest, ...nearer]));
-          this.#checkCrowding(expected, nearest, nearer);
-        }),
-      );
+    else this.#walk(expected, nearest);
+  }
+
+  #walk(expected: number, nearest: Candidate[]): void {
+    const node = this.#node;
+    const { target } = this.#task;
+    // Liars may have filled the part of our table near the target, so half of the walks start elsewhere.
+    const starts = [...nearestKnown(node, target).map(({ address }) => address), ...spreadStarts(node)];
+    this.#cancels.push(
+      walk(node, { target, starts, known: nearest }, (found) => {
+        const nearer = found.filter(({ distance }) => distance < reachOf(nearest));
+        // A lookup without 8 responses proves nothing. Our own link may be down.
+        if (nearest.length >= BUCKET_SIZE) node.walkResults.record(target, reachOf([...nearest, ...nearer]));
+        this.#checkCrowding(expected, nearest, nearer);
+      }),
+    );
   }
 
   /** If the nodes are crowded, adds those nearest to targets that differ from ours in one bit. */

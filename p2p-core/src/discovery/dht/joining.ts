@@ -23,6 +23,7 @@ const MAX_HINTS = 8 * MAX_SEEDS;
 const ENOUGH_IN_BUCKET = BUCKET_SIZE / 2;
 
 const CHECKS_PER_NEIGHBOUR_SEARCH = 15;
+const MAX_WALK_SEEDS = 4;
 
 export interface JoiningComponents {
   readonly clock: Clock;
@@ -66,6 +67,7 @@ export class Joining {
   /** Joins again under a new id, which has other neighbours and other buckets. */
   restart(): void {
     this.#cancelFill?.();
+    this.#cancelNeighbours?.();
     this.#hasStartedFill = false;
     this.start();
   }
@@ -105,10 +107,7 @@ export class Joining {
 
   /** Rejoins if the table has lost too many nodes. Called once a minute. */
   check(): void {
-    if (this.#checks++ % CHECKS_PER_NEIGHBOUR_SEARCH === 0) {
-      this.#cancelNeighbours?.();
-      this.#cancelNeighbours = findNeighbours(this.#components.node);
-    }
+    if (this.#checks++ % CHECKS_PER_NEIGHBOUR_SEARCH === 0) this.#findNeighbours();
     if (this.#needsNodes() && this.#timer === undefined) this.start();
   }
 
@@ -153,7 +152,7 @@ export class Joining {
     let depth = firstDepth;
     while (depth < node.table.bucketCount - 1 && node.table.countAt(depth) >= ENOUGH_IN_BUCKET) depth++;
     if (depth >= node.table.bucketCount - 1) {
-      this.#cancelFill = findNeighbours(node);
+      this.#findNeighbours();
       return;
     }
     this.#cancelFill = node.lookup({
@@ -165,6 +164,14 @@ export class Joining {
         this.#fillFrom(depth + 1);
       },
     });
+  }
+
+  #findNeighbours(): void {
+    const { node } = this.#components;
+    this.#cancelNeighbours?.();
+    // With one bucket, the table has room for every node, so liars have displaced none.
+    if (node.table.bucketCount < 2) return;
+    this.#cancelNeighbours = findNeighbours(node, this.drawSeeds().slice(0, MAX_WALK_SEEDS));
   }
 
   /** Starts a join attempt and cancels the previous one. Nodes that respond late still enter the table. */

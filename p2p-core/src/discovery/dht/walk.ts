@@ -3,39 +3,44 @@
  * share no responses, so a liar misleads only one of them (S/Kademlia, Baumgart and Mies 2007).
  */
 import { formatAddress } from '../../host/address.ts';
+import type { Address } from '../../host/host.ts';
 import type { DhtNode } from './dht-node.ts';
 import type { Candidate } from './lookup.ts';
 import { distanceOf } from './node-id.ts';
 import { BUCKET_SIZE } from './routing-table.ts';
-import { type DhtContact, listedContacts, readContacts } from './survey.ts';
+import { listedContacts, readContacts } from './survey.ts';
 
 const MAX_WALK_QUERIES = 8;
+/** Within this multiple of the known nodes' distance, an honest node may well list nothing new. */
+const VICINITY = 4;
+
+export interface WalkPlan {
+  readonly target: Uint8Array;
+  /** One walk starts at each address. */
+  readonly starts: readonly Address[];
+  /** The nearest nodes so far. No walk visits them. */
+  readonly known: readonly Pick<Candidate, 'address' | 'distance'>[];
+}
 
 /**
- * Runs up to 16 walks towards a target. Each step goes to the nearest unvisited node in the last response. `onDone`
- * receives the 8 nearest nodes that responded, apart from the `known` ones. Returns a function that cancels the walks.
+ * Runs walks towards a target. Each step goes to the nearest unvisited node in the last response. A walk that gets
+ * stuck far from the target has met a liar or a dead node, so it goes back to an earlier response. `onDone` receives
+ * the 8 nearest nodes that responded. Returns a function that cancels the walks.
  */
 export function walk(
   node: DhtNode,
-  target: Uint8Array,
-  known: readonly Candidate[],
+  { target, starts, known }: WalkPlan,
   onDone: (found: Candidate[]) => void,
 ): () => void {
   const visited = new Set(known.map(({ address }) => formatAddress(address)));
+  const vicinity = VICINITY * Math.max(0, ...known.map(({ distance }) => distance));
   const found: Candidate[] = [];
   let isCancelled = false;
-  // Liars may have filled the part of our table near the target, so half of the walks start elsewhere.
-  const all = readContacts(node.table.export(), node.family);
-  const stride = Math.ceil(all.length / BUCKET_SIZE);
-  const starts = [
-    ...node.nearestContacts(target).slice(0, BUCKET_SIZE),
-    ...all.filter((_, index) => index % stride === 0),
-  ];
   const end = afterAll(starts.length, () =>
     onDone(found.sort((a, b) => a.distance - b.distance).slice(0, BUCKET_SIZE)),
   );
-  const step = (choices: readonly DhtContact[], queriesLeft: number): void => {
-    const address = choices.find((choice) => !visited.has(formatAddress(choice.address)))?.address;
+  const step = (choices: readonly Address[], queriesLeft: number): void => {
+    const address = choices.find((choice) => !visited.has(formatAddress(choice)));
     if (address === undefined || queriesLeft === 0) {
       end();
       return;
@@ -43,21 +48,31 @@ export function walk(
     visited.add(formatAddress(address));
     node.ask(address, { method: 'find_node', target }, (response) => {
       if (isCancelled) return;
-      if (response === undefined || !node.accepts(response.id, address)) return end();
+      // A timeout takes seconds, so it counts as half of the walk.
+      if (response === undefined) return step(choices, Math.max(0, queriesLeft - MAX_WALK_QUERIES / 2));
+      if (!node.accepts(response.id, address)) return step(choices, queriesLeft - 1);
       const distance = distanceOf(response.id, target);
       found.push({ address, distance, token: undefined });
       const nearer = listedContacts(response, node.family)
         .filter(
           (listed) => distanceOf(listed.id, target) < distance && node.accepts(listed.id, listed.address),
         )
-        .sort((a, b) => distanceOf(a.id, target) - distanceOf(b.id, target));
-      step(nearer, queriesLeft - 1);
+        .sort((a, b) => distanceOf(a.id, target) - distanceOf(b.id, target))
+        .map((listed) => listed.address);
+      step(distance > vicinity ? [...nearer, ...choices] : nearer, queriesLeft - 1);
     });
   };
   for (const start of starts) step([start], MAX_WALK_QUERIES);
   return () => {
     isCancelled = true;
   };
+}
+
+/** Up to 8 addresses from all parts of the routing table. Another `turn` gives other addresses. */
+export function spreadStarts(node: DhtNode, turn = 0): Address[] {
+  const all = readContacts(node.table.export(), node.family);
+  const stride = Math.ceil(all.length / BUCKET_SIZE);
+  return all.filter((_, index) => (index + turn) % stride === 0).map(({ address }) => address);
 }
 
 /** Returns a function that calls `callback` on its `count`-th call. With a count of 0, `callback` runs at once. */
