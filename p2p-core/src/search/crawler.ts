@@ -44,7 +44,7 @@ const FETCHES_PER_VISIT = 4;
 const MAX_NODES = 100_000;
 const MAX_SAMPLES_PER_NODE = 50;
 const MAX_PEERS_PER_TORRENT = 8;
-/** Max lookups or samples that bring nothing new. A lookup skips slow nodes, and a sample can repeat. */
+/** Max lookups or samples that bring nothing new. Datagrams can get lost, and a sample can repeat. */
 const TRIES = 3;
 const RETRY_DELAY_MS = 500;
 /** In a small DHT, every lookup reaches every node. This pace uses half of a Skep node's rate limit. */
@@ -83,7 +83,7 @@ class Crawl {
     // A lookup waits until the node has joined, and it fills the routing table.
     await this.#guard(this.#findPeers(this.#dht.nodeId));
     this.#addNodes(this.#dht.contacts());
-    // The lookup does not wait for slow nodes, so one fast bootstrap node could hide the others.
+    // A lookup that finds a peer skips slow nodes, so one fast bootstrap node could hide the others.
     this.#addNodes(this.#dht.startAddresses().map((address) => ({ id: this.#dht.nodeId, address })));
     // This loop also reaches the visits that start while it waits.
     for (const visit of this.#visits) await visit;
@@ -128,7 +128,12 @@ class Crawl {
       // The random target leads to other parts of the DHT.
       const target = this.#host.random.bytes(id.length);
       const answer = await this.#ask(address, { method: 'sample_infohashes', target });
-      if (answer === undefined) return;
+      if (answer === undefined) {
+        // A node that has sent a sample supports them, so a datagram was probably lost.
+        if (sampled.size === 0) return;
+        repeats++;
+        continue;
+      }
       this.#addNodes(answer.nodes);
       const fresh = answer.infoHashes.filter((infoHash) => addNew(sampled, toHex(infoHash)));
       const queue = fresh.values();

@@ -51,6 +51,40 @@ function announced(world: World, dht: Dht, port: number): number {
   return accepted;
 }
 
+describe('a node whose bootstrap node is much nearer than the others', () => {
+  /** The responses of node 1 take 600 ms. */
+  async function farNetwork() {
+    const world = new World();
+    const options = { bootstrap: [addressOf(0)] };
+    await start(world, 0, options);
+    const far = await start(world, 1, options);
+    world.run(1_000);
+    const reader = await start(world, 2, { ...options, readOnly: true });
+    const { send } = World.prototype;
+    world.send = (message, from, to) => {
+      const copy = message.slice();
+      if (from.host !== addressOf(1).host) send.call(world, copy, from, to);
+      // The far node's announcement must not reach the bootstrap node.
+      else if (to.host === addressOf(2).host)
+        world.host(0).clock.setTimer(600, () => send.call(world, copy, from, to));
+    };
+    return { world, far, reader };
+  }
+
+  it('waits for a slow node before it reports no peers', async () => {
+    const { world, far, reader } = await farNetwork();
+    far.announce(infoHash, 7001);
+    expect(search(world, reader)).toEqual(['10.0.0.1:7001']);
+  });
+
+  it('stores an item at a slow node too', async () => {
+    const { world, far, reader } = await farNetwork();
+    reader.putItem({ value: new TextEncoder().encode('1:a') }, () => {});
+    world.run(5_000);
+    expect(far.stats().itemsStored).toBe(1);
+  });
+});
+
 describe('a node in a small cluster', () => {
   it('pings an added node once, and does not rejoin, if it knows enough nodes', async () => {
     const { world, nodes } = await cluster(12);

@@ -280,12 +280,12 @@ class SocketDht implements Dht {
     return this.#networks.startAddresses();
   }
 
-  /** Runs one lookup as soon as the node has joined. */
+  /** Runs one lookup as soon as the node has joined. It is patient, because no later round corrects its result. */
   #runLookup<T>(onDone: (result: T) => void, taskOf: (done: (result: T) => void) => LookupTask): () => void {
     let cancelStep: () => void;
     return this.#runQuery(
       (done) => {
-        const task = taskOf(done);
+        const task = { ...taskOf(done), isPatient: () => true };
         cancelStep = this.#networks.whenJoined(() => {
           cancelStep = this.#networks.lookup(task);
         });

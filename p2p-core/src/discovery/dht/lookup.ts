@@ -192,6 +192,18 @@ export class Lookup {
     return this.#inFlight === 0 && this.#pick() < 0;
   }
 
+  /** Whether a slow node would be among the k nearest if it responded. */
+  get hasSlowNodes(): boolean {
+    const words = this.#words;
+    let live = 0;
+    for (let index = 0; index < this.#count && live < BUCKET_SIZE; index++) {
+      const state = words[words[ORDER + index]! + STATE];
+      if (state === SLOW) return true;
+      if (state === ANSWERED) live++;
+    }
+    return live < BUCKET_SIZE && this.#seeds.some((seed) => words[seed + STATE] === SLOW);
+  }
+
   /** Records a response. `id` is the responder's id and `nodes` is compact node info. */
   answered(
     candidate: Candidate,

@@ -70,6 +70,7 @@ export class PeerSearch {
     this.#cancelStep = networks.lookup({
       target: infoHash,
       method: 'get_peers',
+      isPatient: () => repeat === undefined && reported.size === 0,
       onResponse: ({ values }) => values && report(peersOf(values)),
       onDone: () => {
         if (!this.#isCancelled) this.#scheduleNext(reported.size);

@@ -19,6 +19,11 @@ export interface LookupTask {
   readonly avoids?: LookupOptions['avoids'];
   /** Include each node's token in the result. Default false. */
   readonly keepsTokens?: boolean;
+  /**
+   * If this returns true, the lookup waits until the nearest slow nodes respond or time out. After one response from
+   * the local network, every node on the internet counts as slow.
+   */
+  isPatient?(): boolean;
   /** Receives each response, which is valid only during the call. */
   onResponse?(response: KrpcResponse): void;
   /** Receives the nearest nodes that responded. Not called if cancelled. */
@@ -44,7 +49,7 @@ export class RunningLookup implements ResponseHandler<Candidate> {
     const lookup = this.#lookup;
     for (let next = lookup.next(); next !== undefined; next = lookup.next())
       if (!this.#rpc.query(next.address, this.#query, this, next)) lookup.failed(next);
-    if (this.#isFinished || !lookup.done) return;
+    if (this.#isFinished || !lookup.done || (this.#task.isPatient?.() && lookup.hasSlowNodes)) return;
     this.#isFinished = true;
     this.#task.onDone(lookup.nearest());
   }
