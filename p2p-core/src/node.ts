@@ -269,7 +269,8 @@ class TorrentNode implements Node {
       (found) => this.#dht?.addNodes(found),
     );
     this.localDiscoveryError = await this.#localDiscovery?.open(this.listen);
-    if (this.#options.portMapping) this.portMapping = new PortMapping(this.#host, this.listen);
+    if (this.#options.portMapping)
+      this.portMapping = new PortMapping(this.#host, this.listen, this.#port.protocols);
   }
 
   /**
@@ -385,9 +386,12 @@ class TorrentNode implements Node {
 
   /** A peer on the internet needs the router's external ports. */
   #portsFor(peer: Address): { listenPort: number; dhtPort: number | undefined } {
-    const external = reachOf(peer.host) === 2 ? this.portMapping?.externalPorts : undefined;
+    const mapping = reachOf(peer.host) === 2 ? this.portMapping : undefined;
     const { port } = this.listen;
-    return { listenPort: external?.TCP ?? port, dhtPort: this.#dht && (external?.UDP ?? port) };
+    return {
+      listenPort: mapping?.publicPort ?? port,
+      dhtPort: this.#dht && (mapping?.externalPorts.UDP ?? port),
+    };
   }
 
   async remove(torrent: Torrent, { keepState = false } = {}): Promise<void> {

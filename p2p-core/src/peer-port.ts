@@ -83,6 +83,12 @@ export class PeerPort {
     this.#add(overUtp, await overUtp.listenTcp(this.local, accept));
   }
 
+  /** The protocols that `open` has bound. Peers call by the first. */
+  get protocols(): ['TCP'] | ['UDP'] | ['TCP', 'UDP'] {
+    if (this.#transport === 'utp') return ['UDP'];
+    return this.#socket === undefined ? ['TCP'] : ['TCP', 'UDP'];
+  }
+
   /** Stops accepting connections. The UDP socket stays open. */
   async stopListening(): Promise<void> {
     await Promise.all(this.#listeners.map((listener) => listener.close()));

@@ -46,6 +46,12 @@ interop.for<[string, RouterOptions, RegExp, string[]]>([
     /NAT-PMP port mapping/,
     tracker,
   ],
+  [
+    'PCP and a tracker, with only uTP',
+    { settings: pcp },
+    /PCP MAP: added/,
+    [...tracker, '--transport', 'utp'],
+  ],
   ['UPnP 2 and the DHT', { settings: upnp }, /AddPortMapping/, dht],
   ['UPnP 1 and a tracker', { settings: [...upnp, 'force_igd_desc_v1=yes'] }, /Connection:1#AddPort/, tracker],
 ])(
@@ -57,8 +63,12 @@ interop.for<[string, RouterOptions, RegExp, string[]]>([
     const other = join(directory, 'miniupnpd.conf');
     await skep('internet', flags === dht ? ['seed', other, ...at, ...dht] : ['tracker', ...at]).line();
     const seed = skep('home', ['seed', content, '--port', '6881', '--json', ...flags]);
+    let stderr = '';
+    seed.child.stderr!.on('data', (text) => {
+      stderr += text;
+    });
     const magnet = `magnet:?xt=urn:btih:${JSON.parse(await seed.line()).infoHash}`;
-    await expect.poll(router.countMappings, patiently).toBe(2);
+    await expect.poll(router.countMappings, patiently).toBe(flags.includes('utp') ? 1 : 2);
     await expect.poll(router.log, patiently).toMatch(logged);
 
     const copy = join(directory, 'copy');
@@ -66,8 +76,9 @@ interop.for<[string, RouterOptions, RegExp, string[]]>([
     expect(await get.finished).toMatchObject({ code: 0 });
     expect(readFileSync(join(copy, 'content')).equals(readFileSync(content))).toBe(true);
 
+    await expect.poll(() => stderr, patiently).toMatch(/The router forwards its port (?!6881)\d+/);
     seed.child.kill('SIGINT');
-    expect((await seed.finished).stderr).not.toContain('router');
+    expect((await seed.finished).stderr).not.toContain('did not forward');
     expect(router.countMappings()).toBe(0);
   },
 );

@@ -122,6 +122,7 @@ export function reporterFor(
       isOffline: isOffline(env),
       isPrivate: torrent.info?.private === true,
       isPortClosed: portMapping?.state === 'failed',
+      forwardedPort: portMapping?.state === 'mapped' ? portMapping.publicPort : undefined,
       hasNamedPeers: flags.peer !== undefined,
       silentDhtNodes: dht?.stats().nodes === 0 ? bootstrapNodes(env, flags).map(formatAddress) : [],
     }),

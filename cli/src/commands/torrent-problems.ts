@@ -29,6 +29,8 @@ export interface SearchLimits {
   readonly hasNamedPeers?: boolean;
   /** The router did not grant a port mapping. */
   readonly isPortClosed?: boolean;
+  /** The external port that the router has granted. */
+  readonly forwardedPort?: number | undefined;
   /** The DHT bootstrap addresses, while no DHT node responds. */
   readonly silentDhtNodes?: readonly string[];
 }
@@ -64,7 +66,7 @@ export function problemsOf(status: TorrentStatus, limits: SearchLimits, isStalle
   }
   if (limits.isPortClosed && state === 'seeding' && peers.connected === 0) {
     const text =
-      'The router did not forward the port. If peers on the internet cannot connect, set --port and forward it by hand.';
+      'The router did not forward the port. If peers on the internet cannot connect, forward a fixed --port by hand.';
     problems.push({ reason: 'port-closed', text, isUrgent: false });
   }
   if (status.corruptBytes > 0 && progress < 1) {
@@ -193,6 +195,11 @@ export class ProblemReporter {
       for (const [reason, at] of this.#printed) if (at < this.#quietSince) this.#printed.delete(reason);
     const isQuiet = this.#isQuietFor(QUIET_MS);
     const problems = this.#problemsOf(status);
+    const { forwardedPort } = this.#limits();
+    if (forwardedPort !== undefined && state === 'seeding') {
+      const text = `The router forwards its port ${forwardedPort} to Skep.`;
+      problems.push({ reason: text, text, isUrgent: true });
+    }
     this.#print(
       problems.filter(({ isUrgent }) => isUrgent || isQuiet),
       print,

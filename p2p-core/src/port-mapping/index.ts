@@ -9,22 +9,28 @@ import type { Address } from '../host/host.ts';
 import { sleep } from '../host/sleep.ts';
 import type { Route } from '../host/uplink.ts';
 import type { PeerSourceKind } from '../torrent/peer-source.ts';
-import type { Grant, Mapper, MapperHost } from './mapper.ts';
+import type { Grant, Mapper, MapperHost, Protocol } from './mapper.ts';
 import { natPmpMapper, pcpMapper } from './pcp.ts';
 import { upnpMapper } from './upnp.ts';
 
 const LIFETIME_SECONDS = 7_200;
 /** Max interval between attempts. It bounds the outage after a router restart or a change of network. */
-const MAX_INTERVAL_MS = 10 * 60_000;
+const MAX_INTERVAL_MS = 5 * 60_000;
+/** The wait after a failure. It doubles each time. */
+const FIRST_RETRY_MS = 10_000;
 const MIN_INTERVAL_MS = 2_000;
 /** Max delay that removing the mappings adds to `close`. */
 const REMOVE_TIMEOUT_MS = 500;
+/** A router that has never responded probably supports no mappings, so `close` only sends it the removal. */
+const SEND_MS = 20;
 
 /** `unneeded` means that the node does not listen on a private address behind a router. */
 export type PortMappingState = 'pending' | 'mapped' | 'failed' | 'unneeded';
 
 export interface PortMappingStatus {
   readonly state: PortMappingState;
+  /** The port that the node announces: the external one once it is mapped. */
+  readonly publicPort: number;
   /** The ports at which the internet reaches the node. A port is missing while it is not mapped. */
   readonly externalPorts: { readonly TCP?: number; readonly UDP?: number };
 }
@@ -34,6 +40,7 @@ export class PortMapping implements PortMappingStatus {
   externalPorts: { TCP?: number; UDP?: number } = {};
   readonly #host: MapperHost;
   readonly #listen: Address;
+  readonly #protocols: readonly [Protocol, ...Protocol[]];
   readonly #end = new AbortController();
   /** Aborts when `close` has waited long enough. */
   readonly #deadline = new AbortController();
@@ -42,20 +49,23 @@ export class PortMapping implements PortMappingStatus {
   #route: Route | undefined;
   /** The first one holds the current mappings. */
   #mappers: Mapper[] = [];
+  /** Requests without a grant. The router may still have granted them, late or with a lost response. */
+  #ungranted: { mapper: Mapper; protocol: Protocol }[] = [];
 
-  /** Maps the port of `listen` in the background, and renews it until `close`. */
-  constructor(host: MapperHost, listen: Address) {
+  /** Maps the port of `listen` in the background, and renews it until `close`. Peers call by the first protocol. */
+  constructor(host: MapperHost, listen: Address, protocols: readonly [Protocol, ...Protocol[]]) {
+    this.#protocols = protocols;
     this.#host = host;
     this.#listen = listen;
     this.#running = this.#run();
   }
 
-  /** Makes a peer source announce the external TCP port. The source restarts when that port changes. */
+  /** Makes a peer source announce `publicPort`. The source restarts when that port changes. */
   advertise(kind: PeerSourceKind): PeerSourceKind {
     return {
       ...kind,
       start: (feed) => {
-        const start = () => kind.start({ ...feed, listenPort: this.#publicPort });
+        const start = () => kind.start({ ...feed, listenPort: this.publicPort });
         let source = start();
         let restarted = Promise.resolve();
         const restart = () => {
@@ -81,28 +91,37 @@ export class PortMapping implements PortMappingStatus {
   /** Removes the mappings. Takes at most half a second, and never rejects. */
   async close(): Promise<void> {
     this.#end.abort();
-    const timer = this.#host.clock.setTimer(REMOVE_TIMEOUT_MS, () => this.#deadline.abort());
+    const { clock } = this.#host;
+    const timer = clock.setTimer(REMOVE_TIMEOUT_MS, () => this.#deadline.abort());
     await this.#running;
-    for (const protocol of ['TCP', 'UDP'] as const) {
-      const externalPort = this.externalPorts[protocol];
-      if (externalPort === undefined) continue;
-      const request = { protocol, externalPort, internalPort: this.#listen.port, lifetimeSeconds: 0 };
-      await this.#mappers[0]!(request, this.#deadline.signal).catch(() => undefined);
-    }
+    const sent = new AbortController();
+    const sendTimer = clock.setTimer(SEND_MS, () => sent.abort());
+    const remove = (mapper: Mapper, protocol: Protocol, externalPort: number, { signal }: AbortController) =>
+      mapper({ protocol, externalPort, internalPort: this.#listen.port, lifetimeSeconds: 0 }, signal);
+    await Promise.allSettled([
+      ...this.#protocols.map((protocol) => {
+        const port = this.externalPorts[protocol];
+        return port && remove(this.#mappers[0]!, protocol, port, this.#deadline);
+      }),
+      ...this.#ungranted.map(({ mapper, protocol }) => remove(mapper, protocol, 0, sent)),
+    ]);
     timer.cancel();
+    sendTimer.cancel();
   }
 
-  get #publicPort(): number {
-    return this.externalPorts.TCP ?? this.#listen.port;
+  get publicPort(): number {
+    return this.externalPorts[this.#protocols[0]] ?? this.#listen.port;
   }
 
   async #run(): Promise<void> {
     const { signal } = this.#end;
-    while (!signal.aborted) {
-      const before = this.#publicPort;
-      const halfLifeMs = ((await this.#renew()) ?? Infinity) * 500;
-      if (this.#publicPort !== before) for (const restart of this.#onPortChange) restart();
-      const waitMs = Math.min(MAX_INTERVAL_MS, Math.max(MIN_INTERVAL_MS, halfLifeMs));
+    for (let failures = 0; !signal.aborted; ) {
+      const before = this.publicPort;
+      const seconds = await this.#renew();
+      if (this.publicPort !== before) for (const restart of this.#onPortChange) restart();
+      failures = seconds === undefined ? failures + 1 : 0;
+      const wantedMs = seconds === undefined ? FIRST_RETRY_MS * 2 ** (failures - 1) : seconds * 500;
+      const waitMs = Math.min(MAX_INTERVAL_MS, Math.max(MIN_INTERVAL_MS, wantedMs));
       await sleep(this.#host.clock, waitMs, signal).catch(() => undefined);
     }
   }
@@ -110,16 +129,17 @@ export class PortMapping implements PortMappingStatus {
   /** Returns the granted lifetime in seconds, or undefined without a mapping. */
   async #renew(): Promise<number | undefined> {
     this.#useRoute(await this.#host.net.defaultRoute?.());
+    const [first, second] = this.#protocols;
     for (const mapper of this.#mappers) {
-      const tcp = await this.#map(mapper, 'TCP', this.#publicPort);
-      if (tcp === undefined) continue;
+      if (this.#end.signal.aborted) break;
+      const main = await this.#map(mapper, first, this.#listen.port, this.#end.signal);
+      if (main === undefined) continue;
       this.#mappers = [mapper, ...this.#mappers.filter((other) => other !== mapper)];
-      this.externalPorts.TCP = tcp.externalPort;
-      // Ask for the same number, because peers expect uTP at the announced port.
-      const udp = await this.#map(mapper, 'UDP', this.externalPorts.UDP ?? tcp.externalPort);
-      if (udp !== undefined) this.externalPorts.UDP = udp.externalPort;
+      // Ask for the same number, because peers expect uTP at the announced port. The router has just responded, so
+      // `close` waits for the result.
+      const other = second && (await this.#map(mapper, second, main.externalPort, this.#deadline.signal));
       this.state = 'mapped';
-      return Math.min(tcp.lifetimeSeconds, udp?.lifetimeSeconds ?? Infinity);
+      return Math.min(main.lifetimeSeconds, other?.lifetimeSeconds ?? Infinity);
     }
     // Keep the ports after a failed renewal. The router may still hold them, and `close` must remove them.
     if (!this.#end.signal.aborted) this.state = this.#mappers.length === 0 ? 'unneeded' : 'failed';
@@ -130,6 +150,7 @@ export class PortMapping implements PortMappingStatus {
     if (route?.gateway === this.#route?.gateway && route?.localHost === this.#route?.localHost) return;
     this.#route = route;
     this.externalPorts = {};
+    this.#ungranted = [];
     const isNeeded =
       route !== undefined &&
       reachOf(route.localHost) === 1 &&
@@ -137,16 +158,27 @@ export class PortMapping implements PortMappingStatus {
     this.#mappers = isNeeded ? [pcpMapper, natPmpMapper, upnpMapper].map((of) => of(this.#host, route)) : [];
   }
 
-  async #map(mapper: Mapper, protocol: 'TCP' | 'UDP', externalPort: number): Promise<Grant | undefined> {
+  /** Renews the protocol's mapping, or asks for `wantedPort` if there is none. */
+  async #map(
+    mapper: Mapper,
+    protocol: Protocol,
+    wantedPort: number,
+    signal: AbortSignal,
+  ): Promise<Grant | undefined> {
+    const externalPort = this.externalPorts[protocol] ?? wantedPort;
     const request = {
       protocol,
       externalPort,
       internalPort: this.#listen.port,
       lifetimeSeconds: LIFETIME_SECONDS,
     };
-    // The UDP request goes to a router that has just responded. `close` needs its result to remove the mapping.
-    const { signal } = protocol === 'UDP' ? this.#deadline : this.#end;
     const grant = await mapper(request, signal).catch(() => undefined);
-    return grant?.externalPort === 0 ? undefined : grant;
+    this.#ungranted = this.#ungranted.filter((each) => each.mapper !== mapper || each.protocol !== protocol);
+    if (grant === undefined || grant.externalPort === 0) {
+      this.#ungranted.push({ mapper, protocol });
+      return undefined;
+    }
+    this.externalPorts[protocol] = grant.externalPort;
+    return grant;
   }
 }

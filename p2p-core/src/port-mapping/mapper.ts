@@ -5,10 +5,12 @@ import type { Route } from '../host/uplink.ts';
 
 export type MapperHost = Pick<Host, 'clock' | 'http' | 'net' | 'random'>;
 
+export type Protocol = 'TCP' | 'UDP';
+
 export interface MapRequest {
-  readonly protocol: 'TCP' | 'UDP';
+  readonly protocol: Protocol;
   readonly internalPort: number;
-  /** The router may grant another port. */
+  /** The router may grant another port. In a removal, 0 means that the granted port is unknown. */
   readonly externalPort: number;
   /** 0 removes the mapping. */
   readonly lifetimeSeconds: number;

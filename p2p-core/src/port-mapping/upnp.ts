@@ -27,13 +27,10 @@ interface Service {
 
 export function upnpMapper(host: MapperHost, route: Route): Mapper {
   let services: readonly Service[] = [];
-  return async ({ protocol, internalPort, externalPort, lifetimeSeconds }, signal) => {
+  const map: Mapper = async ({ protocol, internalPort, externalPort, lifetimeSeconds }, signal) => {
     if (services.length === 0) services = await findServices(host, route, signal);
     // A router may list a PPP and an IP connection, of which only one is in use.
-    const candidates = services;
-    // Search again after a failure, because a router that restarts may change its URLs.
-    services = [];
-    for (const service of candidates) {
+    for (const service of services) {
       let [port, seconds] = [externalPort, lifetimeSeconds];
       for (let tries = 0; tries < PORT_TRIES; tries++) {
         const key = { RemoteHost: '', ExternalPort: port, Protocol: protocol };
@@ -53,6 +50,15 @@ export function upnpMapper(host: MapperHost, route: Route): Mapper {
       }
     }
     throw new HostError('refused', 'The router refused the mapping.');
+  };
+  return async (request, signal) => {
+    // UPnP names a mapping by its external port. A guess could remove the mapping of another computer.
+    if (request.externalPort === 0) throw new HostError('refused', 'The granted port is unknown.');
+    return map(request, signal).catch((error) => {
+      // Search again after a failure, because a router that restarts may change its URLs.
+      services = [];
+      throw error;
+    });
   };
 }
 
@@ -108,7 +114,9 @@ async function call(
     `<s:Body><u:${action} xmlns:u="${type}">${fields.join('')}</u:${action}></s:Body></s:Envelope>`;
   const headers = { 'Content-Type': 'text/xml; charset="utf-8"', SOAPAction: `"${type}#${action}"` };
   const { ok, text } = await fetchText(host, url, { method: 'POST', headers, body, signal });
-  return ok ? undefined : textOf(text, 'errorCode');
+  // Some routers send a login page or a fault with status 200. Others confirm with an empty body.
+  const isConfirmed = ok && (text.trim() === '' || text.includes(`${action}Response`));
+  return isConfirmed ? undefined : textOf(text, 'errorCode');
 }
 
 async function fetchText({ http }: MapperHost, url: string, init: HttpInit) {
