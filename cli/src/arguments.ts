@@ -29,7 +29,7 @@ export function parseRate(text: string): number {
 /** Returns a parser for decimal integers from `min` to `max`. */
 export function parseInteger(min: number, max: number): (text: string) => number {
   return (text) => {
-    const value = /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN;
+    const value = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
     if (!(value >= min && value <= max)) {
       throw new InvalidArgumentError(`Use a whole number from ${min} to ${max}.`);
     }

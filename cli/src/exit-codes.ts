@@ -20,8 +20,8 @@ Exit status:
   0   success, including Ctrl-C during seed or events --follow, or after a successful demo
   1   failed: the operation or one of its checks failed
   2   usage: invalid argument or option
-  3   not found: no such file, cluster or node
-  4   unreachable: the control API or AWS does not respond
+  3   not found: no such file, cluster, node, host name or DHT item
+  4   unreachable: the control API, AWS or the DHT does not respond
   5   refused: the control API or AWS rejected the request
   6   bad torrent: the .torrent file or magnet link is damaged, unsafe or unsupported
   7   local error: for example disk full, port in use or permission denied

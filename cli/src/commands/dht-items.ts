@@ -53,7 +53,8 @@ export async function getItem(context: Context, name: string, flags: GetItemFlag
   }
   const fields = describe(context, item);
   context.output.result(fields);
-  context.output.line(printable(fields.text ?? fields.infoHash ?? new TextDecoder().decode(item.value)));
+  const text = fields.text ?? fields.infoHash ?? new TextDecoder().decode(item.value);
+  context.output.line(text.replace(/[^\t\n]+/g, printable));
   return undefined;
 }
 
@@ -84,13 +85,11 @@ export async function putItem(context: Context, text: string, flags: PutItemFlag
     let old: DhtItem | undefined;
     if (privateKey !== undefined) {
       const publicKey = publicKeyOf(privateKey);
-      if (flags.seq === undefined)
-        old = await run<DhtItem | undefined>((done) => dht.getItem({ publicKey, salt }, done));
-      const isRenewal = old !== undefined && equalBytes(old.value, value);
-      item = signItem(privateKey, { value, salt, seq: flags.seq ?? (old?.seq ?? 0) + (isRenewal ? 0 : 1) });
+      old = await run<DhtItem | undefined>((done) => dht.getItem({ publicKey, salt }, done));
+      item = signItem(privateKey, { value, salt, seq: versionAfter(old, value, flags) });
     }
     // A renewal has no `cas`, so that it also reaches the nodes that missed the last version.
-    const cas = old?.seq === item.seq ? undefined : old?.seq;
+    const cas = old?.seq === item.seq || flags.seq !== undefined ? undefined : old?.seq;
     return { item, ...(await run<StoreResult>((done) => dht.putItem(item, done, cas))) };
   });
   if (accepted === 0) throw new CliError('not-stored', exitCodes.failed, whyNotStored(errors));
@@ -99,7 +98,22 @@ export async function putItem(context: Context, text: string, flags: PutItemFlag
   context.output.line(fields.link ?? fields.publicKey ?? fields.target);
   const version = item.seq === undefined ? 'the item' : `version ${item.seq}`;
   context.output.note(`${countOf(accepted, 'node')} stored ${version}. Put it again every hour to keep it.`);
+  if (!flags.torrent && /^magnet:|\.torrent$/i.test(text))
+    context.output.note('Skep stored this as a text. To publish a torrent, add --torrent and --key.');
   return undefined;
+}
+
+/** Throws CliError if `value` must not replace `old`. libtorrent confirms a put even if it keeps its own value. */
+function versionAfter(old: DhtItem | undefined, value: Uint8Array, { seq, torrent }: PutItemFlags): number {
+  if (old?.seq === undefined) return seq ?? 1;
+  if (seq === undefined && !torrent && readTorrentPointer(old.value) !== undefined)
+    throw usageError(
+      'This key publishes a torrent. Add --torrent to update it, or store the text with --salt.',
+    );
+  const next = old.seq + (equalBytes(old.value, value) ? 0 : 1);
+  if (seq === undefined || seq >= next) return seq ?? next;
+  const message = `The DHT already has version ${old.seq} of this item. Omit --seq to put a newer one.`;
+  throw new CliError('not-stored', exitCodes.failed, message);
 }
 
 async function pointerTo({ host }: Context, torrent: string): Promise<Uint8Array> {
@@ -145,11 +159,13 @@ async function openKey({ host, output }: Context, path: string): Promise<Uint8Ar
       await writeFile(path, `${toHex(host.random.bytes(32))}\n`, { flag: 'wx', mode: 0o600, flush: true });
       output.note(`Created a new private key in ${path}. Keep it secret: only this key can update the item.`);
     }
-    const { mode, size } = await stat(path);
-    const key = size < 100 ? fromHex((await readFile(path, 'latin1')).trim()) : undefined;
+    const file = await stat(path);
+    // Reading a pipe could block for ever.
+    const key =
+      file.isFile() && file.size < 100 ? fromHex((await readFile(path, 'latin1')).trim()) : undefined;
     if (key?.length !== 32)
       throw unusable(`${path} is not a key of 64 hex digits. Name a new file to create a key.`);
-    if (process.platform !== 'win32' && (mode & 0o077) !== 0)
+    if (process.platform !== 'win32' && (file.mode & 0o077) !== 0)
       throw unusable(`Other users can access the private key. Run: chmod 600 ${path}`);
     return key;
   } catch (error) {

@@ -86,6 +86,13 @@ describe('skep dht', () => {
       code: 1,
       stderr: expect.stringContaining('newer'),
     });
+    // libtorrent would confirm this put and keep its own value.
+    expect(await put('other', '--seq', '2')).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('already has version 2'),
+    });
+    await put('two\n\tlines\u001b', '--seq', '1700000000000000');
+    expect((await dht('get', first.stdout.trim(), '--salt', 'news')).stdout).toBe('two\n\tlines\ufffd\n');
     await chmod(key, 0o644);
     expect(await put('three')).toMatchObject({ code: 7, stderr: expect.stringContaining('chmod 600') });
   });
@@ -103,6 +110,8 @@ describe('skep dht', () => {
       dht('put', torrent, '--torrent', '--key', join(scratch, 'torrent-key'));
     const link = (await publish(infoHash)).stdout.trim();
     await publish(toHex(metainfo.info.infoHash));
+    const text = await dht('put', 'news.torrent', '--key', join(scratch, 'torrent-key'));
+    expect(text).toMatchObject({ code: 2, stderr: expect.stringContaining('Add --torrent') });
     await router.close();
 
     const got = await skep('get', link, '-o', join(scratch, 'got'), '--dht-bootstrap', address, '--no-lsd');
@@ -114,6 +123,9 @@ describe('skep dht', () => {
     ['dht get abc', 2, 'Name the item'],
     ['dht put text --salt a', 2, 'Add --key'],
     [`dht put ${'ab'.repeat(32)} --torrent --key unused`, 2, 'only to a v1 infohash'],
+    ['dht put text --key /dev/stdin', 7, 'is not a key'],
+    [`torrent show magnet:?xs=urn:btpk:${'ab'.repeat(32)}`, 6, 'skep dht get'],
+    [`get ${infoHash} --transport utp --peer [::1]:7010`, 2, 'Add --host ::'],
     ['dht ping 8.8.8.8:53', 2, 'SKEP_OFFLINE blocks'],
     ['get magnet:?xs=urn:btpk:abc -o .', 6, 'This link is damaged'],
   ])('explains why %s fails', async (args, code, message) => {

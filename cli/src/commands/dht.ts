@@ -116,7 +116,7 @@ async function pingNode(
   dht.close();
   interrupts.signal.throwIfAborted();
   if (!pong) {
-    const message = `No DHT node answered at ${address}. Check the address, and that your network allows UDP.`;
+    const message = `No DHT node answered the ping at ${address}, or it sent an error. Check the address, and that your network allows UDP.`;
     throw new CliError('unreachable', exitCodes.unreachable, message);
   }
   const id = toHex(pong.id);

@@ -5,6 +5,7 @@ import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 import { type SessionFlags, usageError, withDht } from './dht-session.ts';
+import { isMutableLink } from './torrent-source.ts';
 
 const defaultTimeoutSeconds = 60;
 
@@ -14,7 +15,7 @@ export async function resolveMutableMagnet(
   text: string,
   flags: Partial<SessionFlags> & { readonly dht?: boolean },
 ): Promise<string> {
-  if (!/magnet:.*urn(:|%3A)btpk/i.test(text) || /[?&]xt=/i.test(text)) return text;
+  if (!isMutableLink(text)) return text;
   const link = parseMutableLink(text);
   if (link === undefined) {
     const message =

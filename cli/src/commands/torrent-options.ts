@@ -14,6 +14,8 @@ import {
   parseTracker,
 } from '../arguments.ts';
 import type { Context } from '../context.ts';
+import { exitCodes } from '../exit-codes.ts';
+import { CliError } from '../failure.ts';
 import { stateDirectory } from '../state-directory.ts';
 import { watchDisk } from './slow-disk.ts';
 import { checkNames } from './torrent-source.ts';
@@ -117,6 +119,12 @@ export async function openNode(
   flags: NodeFlags,
   isPrivate: boolean,
 ): Promise<Node> {
+  const otherFamily = addressFamily(flags.host) === 4 ? 6 : 4;
+  const foreign = flags.peer?.find((peer) => addressFamily(peer.host) === otherFamily);
+  if (flags.transport === 'utp' && flags.host !== '::' && foreign !== undefined) {
+    const message = `uTP cannot reach ${foreign.host} from ${flags.host}. Add --host :: to use both IP families.`;
+    throw new CliError('usage', exitCodes.usage, message);
+  }
   const isAnyHost = flags.host === '0.0.0.0' || flags.host === '::';
   // Connect from --host, because trackers record the source address of an announce.
   const options = { mayBlock: true, ...(isAnyHost ? {} : { outgoingHost: flags.host }) };
@@ -149,5 +157,6 @@ export async function openNode(
 export function parseIpLiteral(text: string): string {
   if (addressFamily(text) === undefined)
     throw new InvalidArgumentError('Use an IP address such as 127.0.0.1.');
-  return text;
+  // Other code recognises only this spelling of "all addresses".
+  return /^[0:]+$/.test(text) ? '::' : text;
 }

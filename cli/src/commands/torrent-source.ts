@@ -31,6 +31,10 @@ export function noteWarnings(output: Output, warnings: readonly string[]): void 
 
 const maxTorrentBytes = 20_000_000;
 
+/** Whether the text is a magnet link with a public key (BEP 46) and no infohash. */
+export const isMutableLink = (text: string): boolean =>
+  /magnet:.*urn(:|%3A)btpk/i.test(text) && !/[?&]xt=/i.test(text);
+
 /**
  * Reads a .torrent file or URL, magnet link or infohash. Rejects with `MetainfoError`, `HostError` or `CliError`.
  */
@@ -42,6 +46,11 @@ export async function readTorrentSource(
   if (/^[0-9a-f]{40}$/i.test(text)) return readTorrentSource(host, `magnet:?xt=urn:btih:${text}`);
   if (/^[0-9a-f]{64}$/i.test(text)) return readTorrentSource(host, `magnet:?xt=urn:btmh:1220${text}`);
   if (/^file:\/\//i.test(text) && URL.canParse(text)) return readTorrentSource(host, fileURLToPath(text));
+  if (isMutableLink(text)) {
+    const message =
+      "This link names a key, not a torrent. `skep dht get 'LINK'` prints its current infohash.";
+    throw new CliError('bad-link', exitCodes.badTorrent, message);
+  }
   // Links are often pasted with spaces, quotes or brackets around them.
   if (/^[\s"'<]*magnet:/i.test(text)) return { kind: 'magnet', magnet: parseMagnet(text), text };
   if (/^(https?:|\w+:\/\/)/i.test(text)) {
