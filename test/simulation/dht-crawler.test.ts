@@ -16,8 +16,8 @@ class Network {
   readonly bootstrap = [addressOf(0)];
   #machines = 0;
 
-  constructor(network: SimWorldOptions['network'] = {}) {
-    this.world = new SimWorld({ seed: 1, network });
+  constructor(network: SimWorldOptions['network'] = {}, seed = 1) {
+    this.world = new SimWorld({ seed, network });
   }
 
   machine() {
@@ -145,11 +145,14 @@ describe('the DHT crawler', () => {
     expect(await network.crawl()).toMatchObject({ names: namesOf(20), torrents: 20, isFinished: true });
   });
 
-  it('reads a node that stores more than one sample, with 10 % loss', async () => {
-    const network = new Network({ udpLossRate: 0.1 });
-    await network.seed(...namesOf(50));
-    expect(await network.crawl()).toMatchObject({ names: namesOf(50), nodes: 1, infoHashes: 50 });
-  });
+  it.each([1, 2, 3, 4, 5, 6, 7, 8])(
+    'reads a node that stores more than one sample, although a tenth of the datagrams get lost (seed %i)',
+    async (seed) => {
+      const network = new Network({ udpLossRate: 0.1 }, seed);
+      await network.seed(...namesOf(50));
+      expect(await network.crawl()).toMatchObject({ names: namesOf(50), nodes: 1, infoHashes: 50 });
+    },
+  );
 
   it('stays below the rate limit of the nodes, and announces nothing', async () => {
     const network = new Network();

@@ -138,7 +138,8 @@ class Crawl {
       const fresh = answer.infoHashes.filter((infoHash) => addNew(sampled, toHex(infoHash)));
       const queue = fresh.values();
       await Promise.all(Array.from({ length: FETCHES_PER_VISIT }, () => this.#guard(this.#fetchAll(queue))));
-      if (fresh.length === 0) repeats++;
+      // A lost response skips a part of the node's list. That part returns only after all the others.
+      if (fresh.length === 0) repeats += answer.infoHashes.length / sampled.size || 1;
       if (answer.intervalMs > 0 || sampled.size >= answer.stored) return;
     }
   }
