@@ -10,6 +10,7 @@ const { values } = parseArgs({
     nodes: { type: 'string', default: '10000' },
     percent: { type: 'string', default: '20' },
     hostile: { type: 'string', default: '32' },
+    'vary-lists': { type: 'boolean', default: false },
     lookups: { type: 'string', default: '1000' },
     bep42: { type: 'string', multiple: true, default: ['off', 'on'] },
     seed: { type: 'string', default: '1' },
@@ -19,6 +20,7 @@ const nodes = Number(values.nodes);
 const common = {
   nodes,
   hostilePerKey: Number(values.hostile),
+  variesLists: values['vary-lists'],
   lookups: Number(values.lookups),
   seed: Number(values.seed),
 };

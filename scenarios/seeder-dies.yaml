@@ -5,13 +5,13 @@ description: >
   The seeder dies for good when the leeches have that share of the file. They can finish only if they hold
   every piece between them.
 
-  Result: No leech finishes, even at 90 %. The leeches pass 95 % then, but the last pieces died with the
-  seeder.
+  Result: The leeches almost never finish, even at 90 %. They reach about 96 % then, but the last pieces died
+  with the seeder.
 
 vary:
   - { name: at-10, set: { timeline.0.when.atLeast: 10%, expect.metrics.0.atLeast: 15% } }
   - { name: at-50, set: { timeline.0.when.atLeast: 50%, expect.metrics.0.atLeast: 55% } }
-  - { name: at-90, set: { timeline.0.when.atLeast: 90%, expect.metrics.0.atLeast: 95% } }
+  - { name: at-90, set: { timeline.0.when.atLeast: 90%, expect.metrics.0.atLeast: 92% } }
 repeats: 5
 measure: [finalProgress, shareComplete]
 

@@ -35,6 +35,8 @@ export interface SybilOptions {
   readonly hostilePerKey: number;
   /** Honest nodes bind their ids and enforce BEP 42. The attacker then picks addresses that give it valid ids. */
   readonly bep42: boolean;
+  /** Hostile nodes answer each `find_node` with other accomplices, to keep the defence's walks among them. */
+  readonly variesLists?: boolean;
   /** Number of lookups per result. */
   readonly lookups: number;
   readonly seed: number;
@@ -60,6 +62,8 @@ const PARALLEL_LOOKUPS = 20;
 const FALSE_PEER = encodeCompactAddress({ host: '192.0.2.1', port: 1 });
 /** Honest neighbours to which each hostile node at a key introduces itself. */
 const INTRODUCTIONS = 32;
+/** With `variesLists`, a hostile node draws its list from this many accomplices nearest to the target. */
+const VARIED_CHOICES = 64;
 
 const placeOf = (id: Uint8Array) => Buffer.from(id).readUInt32BE();
 const dotted = (ip: number) => [24, 16, 8, 0].map((shift) => (ip >>> shift) & 255).join('.');
@@ -91,7 +95,7 @@ export async function runSybilAttack(options: SybilOptions): Promise<SybilResult
   for (const identity of [...routers, ...shuffle(random, [...honest.slice(3), ...hostile])]) {
     const plain = world.createHost({ address: identity.address.host });
     const isHostile = hostile.has(identity);
-    const host = isHostile ? lying(plain, identity, hostileIndex) : plain;
+    const host = isHostile ? lying(plain, identity, hostileIndex, options) : plain;
     const settings = {
       local: identity.address,
       nodeId: identity.id,
@@ -248,13 +252,15 @@ class PlaceIndex {
 }
 
 /** Wraps a Host so that its node joins like any other, but answers every query with lies. */
-function lying(host: Host, { id }: Identity, accomplices: PlaceIndex): Host {
+function lying(host: Host, { id }: Identity, accomplices: PlaceIndex, { variesLists }: SybilOptions): Host {
   const bindUdp: Host['net']['bindUdp'] = async (local, onMessage) => {
     const socket = await host.net.bindUdp(local, (datagram, from) => {
       const query = decodeKrpc(datagram);
       if (query?.kind !== 'query') return onMessage(datagram, from);
       const target = 'infoHash' in query ? query.infoHash : 'target' in query ? query.target : undefined;
-      const listed = target && accomplices.nearest(placeOf(target), 8);
+      const choices = variesLists && query.method === 'find_node' ? VARIED_CHOICES : 8;
+      const near = target && accomplices.nearest(placeOf(target), choices);
+      const listed = near && (choices > 8 ? shuffle(host.random, near).slice(0, 8) : near);
       const nodes =
         listed && concatBytes(listed.flatMap(({ id, address }) => [id, encodeCompactAddress(address)]));
       const { transactionId } = query;

@@ -52,6 +52,11 @@ export interface AgentComponents {
   readonly programs?: Programs;
   /** Returns the one `eigentrust` object of the whole cluster. Only the simulator provides it. */
   readonly eigenTrust?: () => ReputationPolicy;
+  /**
+   * Wraps the Host between the agent and its injected faults. The simulator's invariants watch there, so that they
+   * do not blame the agent for a message that a fault delayed.
+   */
+  readonly watch?: ((host: Host) => Host) | undefined;
 }
 
 const finalReportTimeoutMs = 1_000;
@@ -68,6 +73,7 @@ class Machine implements Agent {
   readonly #host: Host;
   /** The Host without injected faults, so that health checks always work. */
   readonly #healthHost: Host;
+  readonly #shapedHost: ShapedHost | undefined;
   readonly #log: Log;
   readonly #startAttackingNode: AgentComponents['startAttackingNode'];
   readonly #programs: Programs | undefined;
@@ -84,10 +90,12 @@ class Machine implements Agent {
   #isReputationWanted = false;
   #detailed: readonly string[] = [];
 
-  constructor({ host, log, programs, eigenTrust, startAttackingNode }: AgentComponents, config: AgentConfig) {
-    this.#healthHost = host;
+  constructor(components: AgentComponents, config: AgentConfig) {
+    const { log, programs, eigenTrust, startAttackingNode, watch = (host) => host } = components;
+    this.#healthHost = components.host;
     // Injected faults affect all traffic except health checks, including calls to the control API.
-    if (config.shaped === true) host = new ShapedHost(host);
+    this.#shapedHost = config.shaped === true ? new ShapedHost(components.host) : undefined;
+    const host = watch(this.#shapedHost ?? components.host);
     this.#host = host;
     this.#log = log;
     this.#startAttackingNode = startAttackingNode;
@@ -131,6 +139,7 @@ class Machine implements Agent {
       {
         config,
         host,
+        shapedHost: this.#shapedHost,
         node: this.#node,
         programs: this.#programs,
         loadSearch,

@@ -6,7 +6,6 @@ import type { Command, Conditions } from '@skep/contract';
 import { combineConditions } from '@skep/contract/combine-conditions';
 import { maxFaults } from '@skep/contract/fault-id';
 import type { Clock, Timer } from '@skep/p2p-core/host';
-import { ShapedHost } from '@skep/p2p-core/host/shaped';
 import type { Service, ServiceContext } from './service.ts';
 
 /** Implemented by ShapedHost. */
@@ -21,9 +20,8 @@ interface Fault {
 }
 
 /** Returns undefined unless the machine uses a ShapedHost. */
-export function createNetworkConditionsService({ config, host }: ServiceContext): Service | undefined {
-  if (config.shaped !== true || !(host instanceof ShapedHost)) return undefined;
-  return new NetworkConditionsService({ clock: host.clock, target: host });
+export function createNetworkConditionsService({ host, shapedHost }: ServiceContext): Service | undefined {
+  return shapedHost && new NetworkConditionsService({ clock: host.clock, target: shapedHost });
 }
 
 export class NetworkConditionsService implements Service {

@@ -3,6 +3,7 @@ import type { AgentConfig, AgentEvent, Command, Report } from '@skep/contract';
 import type { AgentClient } from '@skep/contract/agent-endpoints';
 import type { Node } from '@skep/p2p-core';
 import type { Host } from '@skep/p2p-core/host';
+import type { ShapedHost } from '@skep/p2p-core/host/shaped';
 import type { LamportClock } from '@skep/p2p-core/ring';
 import type { Programs } from '../programs/programs.ts';
 
@@ -27,6 +28,8 @@ export interface Service {
 export interface ServiceContext {
   readonly config: AgentConfig;
   readonly host: Host;
+  /** Applies network conditions and faults to `host`. Absent if the cluster has no `network`. */
+  readonly shapedHost?: ShapedHost | undefined;
   readonly node: Node;
   /** Absent in the simulator, which cannot start programs. */
   readonly programs?: Programs | undefined;

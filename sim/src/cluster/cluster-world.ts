@@ -70,10 +70,14 @@ export class ClusterWorld {
       ...(options.onTrace === undefined ? {} : { onTrace: options.onTrace }),
     });
     this.#hooks = options.hooks?.(this) ?? {};
-    const hostFor = (host: SimHost, machine: FleetMachine) => this.#hostFor(host, machine);
     this.fleet = new Fleet(
       { world: this.world, seed },
-      { ...options.fleet, hostFor, eigenTrust: sharedEigenTrust(this) },
+      {
+        ...options.fleet,
+        hostFor: (host) => this.#injection.shape(host),
+        watch: (host, machine) => this.#watchAgent(host, machine),
+        eigenTrust: sharedEigenTrust(this),
+      },
     );
     this.rows = new DurableRows(seed, options.rows);
     for (const invariant of options.invariants ?? []) this.watch(invariant);
@@ -214,12 +218,12 @@ export class ClusterWorld {
     this.story.push(`${(this.nowMs / 1_000).toFixed(3)} ${line}`);
   }
 
-  #hostFor(host: SimHost, machine: FleetMachine): Host {
+  #watchAgent(host: Host, machine: FleetMachine): Host {
     const { slot } = machine.ref;
     this.#senders.set(machine.address, machine);
     const watcher = { ...this.monitor.watcherOf(machine), onWritten: () => this.#injection.wrote(slot) };
     const ringPort = this.ledger.slots.get(slot)?.addresses.ringPort;
-    const watched = watchedHost(this.#injection.shape(host), watcher, ringPort);
+    const watched = watchedHost(host, watcher, ringPort);
     return this.#hooks.host?.(watched, machine) ?? watched;
   }
 }

@@ -35,8 +35,10 @@ export interface FleetOptions {
   /** Returns the bandwidth limits of a slot. @default no limits */
   readonly linkOf?: (slot: string) => LinkConditions;
   readonly eigenTrust?: AgentComponents['eigenTrust'];
-  /** Wraps an agent's host, to observe it or to inject faults. */
+  /** Wraps a machine's host, to observe its traffic or to inject faults. */
   readonly hostFor?: (host: SimHost, machine: FleetMachine) => Host;
+  /** Wraps the host that the agent itself uses, above all faults. */
+  readonly watch?: (host: Host, machine: FleetMachine) => Host;
 }
 
 /** Options that imitate real runners. The numbers are estimates, not measurements. */
@@ -297,8 +299,9 @@ export class Fleet {
       this.#exited(entry, evidence);
     };
     const { hostFor, eigenTrust } = this.#options;
+    const watch = (shaped: Host) => this.#options.watch?.(shaped, entry) ?? shaped;
     startAgent(
-      { host: hostFor?.(host, entry) ?? host, log, eigenTrust, startAttackingNode },
+      { host: hostFor?.(host, entry) ?? host, log, eigenTrust, startAttackingNode, watch },
       agentConfig,
     ).then(
       (agent) => {

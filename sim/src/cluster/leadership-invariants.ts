@@ -1,7 +1,9 @@
 /** Invariants for votes, elections, terms and the lease. */
 import { formatMachineId, type MachineId } from '@skep/contract';
 import { formatActor } from '@skep/control-api';
+import type { FleetMachine } from './fleet.ts';
 import type { Invariant } from './invariants.ts';
+import type { LeaderClaim } from './ring-datagrams.ts';
 
 /** Identifies voters by slot and generation, so a second vote after a reboot is also a violation. */
 export function oneVotePerTerm(): Invariant {
@@ -108,18 +110,32 @@ const relaySlackMs = 2_000;
 
 /**
  * Nodes relay the leader's remaining lease time to each other, and start no election until it has passed. If
- * relaying extended the lease, they could wait forever.
+ * relaying extended the lease, they could wait forever. A node cannot know how long a datagram took, so it may
+ * trust the holder's word and the first report of each grant, however late they arrive.
  */
 export function relayingNeverExtendsLeases(): Invariant {
   /** Expiry of each lease as announced by its holder, on the simulator's clock. */
   const endsMs = new Map<string, number>();
+  /** The newest grant that each machine has heard of, and the expiry that the machine may believe. */
+  const heard = new Map<string, { grant: number; endMs: number }>();
+  const keyOf = ({ name }: FleetMachine, { holder, term }: LeaderClaim) => `${name} ${holder} ${term}`;
   return {
     id: 'relaying a lease does not extend it',
-    onLeaderClaim(world, { ref }, { from, holder, term, leaseMs }) {
-      const lease = `${ref.clusterUid} ${holder} in term ${term}`;
+    onLeaderClaimReceived(world, machine, claim) {
+      const { grant, endMs } = heard.get(keyOf(machine, claim)) ?? { grant: -1, endMs: 0 };
+      if (claim.from === claim.holder || claim.grant > grant)
+        heard.set(keyOf(machine, claim), {
+          grant: Math.max(grant, claim.grant),
+          endMs: Math.max(endMs, world.nowMs + claim.leaseMs),
+        });
+      return undefined;
+    },
+    onLeaderClaim(world, machine, claim) {
+      const { from, holder, term, leaseMs } = claim;
+      const lease = `${machine.ref.clusterUid} ${holder} in term ${term}`;
       const endMs = endsMs.get(lease) ?? 0;
       if (from === holder) endsMs.set(lease, Math.max(endMs, world.nowMs + leaseMs));
-      const overMs = world.nowMs + leaseMs - endMs;
+      const overMs = world.nowMs + leaseMs - Math.max(endMs, heard.get(keyOf(machine, claim))?.endMs ?? 0);
       if (from === holder || leaseMs <= 0 || overMs <= relaySlackMs) return undefined;
       return `${from} claims that the lease of ${holder} in term ${term} has ${leaseMs} ms left, ${Math.round(overMs)} ms too much`;
     },

@@ -62,6 +62,8 @@ export class Monitor {
       onRedeploymentCall: (call) =>
         this.#check((invariant) => invariant.onRedeploymentCall?.(world, machine, call)),
       onLeaderClaim: (claim) => this.#check((invariant) => invariant.onLeaderClaim?.(world, machine, claim)),
+      onLeaderClaimReceived: (claim) =>
+        this.#check((invariant) => invariant.onLeaderClaimReceived?.(world, machine, claim)),
       onPeerMessage: (message) =>
         this.#check((invariant) => invariant.onPeerMessage?.(world, machine, message)),
     };

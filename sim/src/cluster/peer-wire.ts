@@ -5,8 +5,7 @@ export type PeerMessageKind = 'choke' | 'unchoke' | 'interested' | 'not-interest
 
 /** A message from either side of a connection. The kind `gone` means that the connection closed. */
 export interface PeerMessage {
-  /** Used only to identify the connection. */
-  readonly connection: object;
+  readonly connection: Pick<TcpConnection, 'queuedBytes'>;
   /** The torrent's infohash, in latin1. */
   readonly infoHash: string;
   readonly isOwn: boolean;

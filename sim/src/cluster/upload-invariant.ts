@@ -1,25 +1,50 @@
 /** Checks that a node unchokes interested peers while it has free upload slots. */
 import type { FleetMachine } from './fleet.ts';
 import type { Invariant } from './invariants.ts';
+import type { PeerMessage } from './peer-wire.ts';
 
 /** Min number of upload slots, with and without an upload limit. Includes the optimistic unchoke. */
 const uploadSlots = { limited: 3, unlimited: 9 };
+
+/** The choker gives no slot to a peer that has read nothing for 10 s. It measures that only every 2 s. */
+const stalledAfterMs = 7_000;
+/** The choker looks for free slots once per second, so it notices the end of a stall late. */
+const noticeMs = 1_500;
 
 interface PeerState {
   readonly infoHash: string;
   isInterested: boolean;
   isServed: boolean;
+  /** The send queue's size at the last check, and the last time at which it was empty or shrank. */
+  queuedBytes: number;
+  readMs: number;
+  stalledMs: number;
+}
+
+/** Whether the peer has left our bytes unread for long, until now or until a moment ago. Updates `peer`. */
+function isStalled(peer: PeerState, queuedBytes: number, nowMs: number): boolean {
+  if (queuedBytes === 0 || queuedBytes < peer.queuedBytes) peer.readMs = nowMs;
+  peer.queuedBytes = queuedBytes;
+  if (nowMs - peer.readMs >= stalledAfterMs) peer.stalledMs = nowMs;
+  return nowMs - peer.stalledMs <= noticeMs;
 }
 
 export function freeUploadSlotsAreGiven(): Invariant {
   /** Peer state by machine and connection. */
-  const peers = new Map<FleetMachine, Map<object, PeerState>>();
+  const peers = new Map<FleetMachine, Map<PeerMessage['connection'], PeerState>>();
   return {
     id: 'no interested peer waits while an upload slot is free',
-    onPeerMessage(_world, machine, { connection, infoHash, isOwn, kind }) {
-      const ofMachine = peers.get(machine) ?? new Map<object, PeerState>();
+    onPeerMessage(world, machine, { connection, infoHash, isOwn, kind }) {
+      const ofMachine = peers.get(machine) ?? new Map<typeof connection, PeerState>();
       peers.set(machine, ofMachine);
-      const peer = ofMachine.get(connection) ?? { infoHash, isInterested: false, isServed: false };
+      const peer = ofMachine.get(connection) ?? {
+        infoHash,
+        isInterested: false,
+        isServed: false,
+        queuedBytes: 0,
+        readMs: world.nowMs,
+        stalledMs: -Infinity,
+      };
       if (kind === 'gone') ofMachine.delete(connection);
       else ofMachine.set(connection, peer);
       if (kind === 'interested' || kind === 'not-interested') {
@@ -34,7 +59,11 @@ export function freeUploadSlotsAreGiven(): Invariant {
           peers.delete(machine);
           continue;
         }
-        const interested = [...ofMachine.values()].filter(({ isInterested }) => isInterested);
+        const interested: PeerState[] = [];
+        for (const [{ queuedBytes }, peer] of ofMachine) {
+          const isExcused = isStalled(peer, queuedBytes, world.nowMs) && !peer.isServed;
+          if (peer.isInterested && !isExcused) interested.push(peer);
+        }
         for (const group of Map.groupBy(interested, ({ infoHash }) => infoHash).values()) {
           const served = group.filter(({ isServed }) => isServed).length;
           if (served < Math.min(slots, group.length))

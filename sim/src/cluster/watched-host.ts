@@ -16,6 +16,7 @@ export interface HostWatcher {
   onRedeploymentCall(call: RedeploymentCall): void;
   /** Called when the agent sends a ring datagram that names a leader. */
   onLeaderClaim(claim: LeaderClaim): void;
+  onLeaderClaimReceived(claim: LeaderClaim): void;
   onPeerMessage(message: PeerMessage): void;
 }
 
@@ -61,8 +62,12 @@ export function watchedHost(host: Host, watcher: HostWatcher, ringPort?: number)
       }),
     resolve: (name) => host.net.resolve(name),
     bindUdp: async (local, onMessage) => {
-      const socket = await host.net.bindUdp(local, onMessage);
-      if (local.port !== ringPort) return socket;
+      if (local.port !== ringPort) return host.net.bindUdp(local, onMessage);
+      const socket = await host.net.bindUdp(local, (datagram, from) => {
+        const claim = leaderClaimIn(datagram);
+        if (claim !== undefined) watcher.onLeaderClaimReceived(claim);
+        return onMessage(datagram, from);
+      });
       return {
         local: socket.local,
         send: (datagram, to) => {
