@@ -15,3 +15,9 @@ it('lookups succeed although 32 nodes with valid ids surround the key', async ()
   const results = await runSybilAttack({ ...small, sybilShare: 0, keys: 1, bep42: true });
   expect(results.filter(({ found }) => found < 0.9)).toEqual([]);
 });
+
+it('lookups succeed although the nodes around other keys lead the search for regions astray', async () => {
+  const attack = { nodes: 1_200, lookups: 150, sybilShare: 0, keys: 3, variesLists: true };
+  const results = await runSybilAttack({ ...small, ...attack, bep42: false });
+  expect(results.filter(({ found }) => found < 0.9)).toEqual([]);
+});

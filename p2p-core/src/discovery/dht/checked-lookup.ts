@@ -22,6 +22,8 @@ const MIN_NODES = 256;
 /** The limits of a plausible result, as multiples of the expected distance. */
 const CROWDED_BELOW = 0.4;
 const SPARSE_ABOVE = 1.2;
+/** Higher, because one honest region is enough, and a check of all regions would take many messages. */
+const REGION_SPARSE_ABOVE = 2;
 /** The regions to visit, in bits of common prefix relative to the expected distance. */
 const REGIONS = [-3, -2, -1, 0, 1];
 const MAX_NEIGHBOUR_ROUNDS = 4;
@@ -108,21 +110,22 @@ class Check {
     if (expected === undefined) this.#task.onDone(nearest);
     else if (reach <= SPARSE_ABOVE * expected || node.walkResults.confirms(target, reach))
       this.#checkCrowding(expected, nearest, []);
-    else this.#walk(expected, nearest);
-  }
-
-  #walk(expected: number, nearest: Candidate[]): void {
-    const node = this.#node;
-    const { target } = this.#task;
-    // Liars may have filled the part of our table near the target, so half of the walks start elsewhere.
-    const starts = [...nearestKnown(node, target).map(({ address }) => address), ...spreadStarts(node)];
-    this.#cancels.push(
-      walk(node, { target, starts, known: nearest }, (found) => {
-        const nearer = found.filter(({ distance }) => distance < reachOf(nearest));
+    else
+      this.#walk({ target, known: nearest }, (nearer) => {
         // A lookup without 8 responses proves nothing. Our own link may be down.
         if (nearest.length >= BUCKET_SIZE) node.walkResults.record(target, reachOf([...nearest, ...nearer]));
         this.#checkCrowding(expected, nearest, nearer);
-      }),
+      });
+  }
+
+  /** Reports the nodes that walks find within the reach of the known ones. */
+  #walk(plan: Omit<WalkPlan, 'starts'>, onDone: (nearer: Candidate[]) => void): void {
+    const node = this.#node;
+    // Liars may have filled the part of our table near the target, so half of the walks start elsewhere.
+    const starts = [...nearestKnown(node, plan.target).map(({ address }) => address), ...spreadStarts(node)];
+    const reach = reachOf(plan.known);
+    this.#cancels.push(
+      walk(node, { ...plan, starts }, (found) => onDone(found.filter(({ distance }) => distance < reach))),
     );
   }
 
@@ -141,9 +144,14 @@ class Check {
       const bit = depth + offset;
       const target = new Uint8Array(this.#task.target);
       target[bit >> 3]! ^= 0x80 >> (bit & 7);
-      const onDone = (inRegion: Candidate[]): void => {
-        found.push(...inRegion);
+      const add = (inRegion: Candidate[]): void => {
+        found.push(...inRegion.sort((a, b) => a.distance - b.distance).slice(0, BUCKET_SIZE));
         end();
+      };
+      // Liars outside the crowd can lead this lookup astray, like any other.
+      const onDone = (known: Candidate[]): void => {
+        if (reachOf(known) <= REGION_SPARSE_ABOVE * expected) add(known);
+        else this.#walk({ target, known, avoids }, (nearer) => add([...known, ...nearer]));
       };
       this.#cancels.push(this.#node.lookup({ target, method: 'find_node', avoids, onDone }));
     }

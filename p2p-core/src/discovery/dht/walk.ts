@@ -5,8 +5,8 @@
 import { formatAddress } from '../../host/address.ts';
 import type { Address } from '../../host/host.ts';
 import type { DhtNode } from './dht-node.ts';
-import type { Candidate } from './lookup.ts';
-import { distanceOf } from './node-id.ts';
+import type { Candidate, LookupOptions } from './lookup.ts';
+import { distanceOf, readWord } from './node-id.ts';
 import { BUCKET_SIZE } from './routing-table.ts';
 import { listedContacts, readContacts } from './survey.ts';
 
@@ -20,6 +20,7 @@ export interface WalkPlan {
   readonly starts: readonly Address[];
   /** The nearest nodes so far. No walk visits them. */
   readonly known: readonly Pick<Candidate, 'address' | 'distance'>[];
+  readonly avoids?: LookupOptions['avoids'];
 }
 
 /**
@@ -29,7 +30,7 @@ export interface WalkPlan {
  */
 export function walk(
   node: DhtNode,
-  { target, starts, known }: WalkPlan,
+  { target, starts, known, avoids }: WalkPlan,
   onDone: (found: Candidate[]) => void,
 ): () => void {
   const visited = new Set(known.map(({ address }) => formatAddress(address)));
@@ -39,6 +40,8 @@ export function walk(
   const end = afterAll(starts.length, () =>
     onDone(found.sort((a, b) => a.distance - b.distance).slice(0, BUCKET_SIZE)),
   );
+  const accepts = (id: Uint8Array, address: Address) =>
+    node.accepts(id, address) && !avoids?.(readWord(id, 0));
   const step = (choices: readonly Address[], queriesLeft: number): void => {
     const address = choices.find((choice) => !visited.has(formatAddress(choice)));
     if (address === undefined || queriesLeft === 0) {
@@ -50,13 +53,11 @@ export function walk(
       if (isCancelled) return;
       // A timeout takes seconds, so it counts as half of the walk.
       if (response === undefined) return step(choices, Math.max(0, queriesLeft - MAX_WALK_QUERIES / 2));
-      if (!node.accepts(response.id, address)) return step(choices, queriesLeft - 1);
+      if (!accepts(response.id, address)) return step(choices, queriesLeft - 1);
       const distance = distanceOf(response.id, target);
       found.push({ address, distance, token: undefined });
       const nearer = listedContacts(response, node.family)
-        .filter(
-          (listed) => distanceOf(listed.id, target) < distance && node.accepts(listed.id, listed.address),
-        )
+        .filter((listed) => distanceOf(listed.id, target) < distance && accepts(listed.id, listed.address))
         .sort((a, b) => distanceOf(a.id, target) - distanceOf(b.id, target))
         .map((listed) => listed.address);
       step(distance > vicinity ? [...nearer, ...choices] : nearer, queriesLeft - 1);
