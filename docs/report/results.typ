@@ -235,7 +235,8 @@ Two other Sybil attacks succeed. An attacker can occupy all connections of a see
 in the DHT, and hide its seeder from the only leech. With a head start, eight identities succeed in
 #marked("dht-eclipse", runs-with("dht-eclipse", "8-identities", "shareCutOff")) runs, and four in
 #runs-with("dht-eclipse", "4-identities", "shareCutOff"). If the eight arrive after the leech's lookup, they succeed in
-#runs-with("dht-eclipse", "8-too-late", "shareCutOff").
+#runs-with("dht-eclipse", "8-too-late", "shareCutOff"). This DHT is too small for Skep's checks against such attacks.
+`npm run bench -- sybil` measures those checks in a large DHT.
 
 == Other clients <clients>
 
