@@ -5,7 +5,7 @@ description: >
   Ten or forty leeches boot at the same moment. A plain server would need four times as long for the larger
   crowd.
 
-  Result: The median rises only from 31 to 34 s.
+  Result: The median rises only from 31 to 35 s.
 
 vary:
   timeline.0.addPeers: [10, 40]

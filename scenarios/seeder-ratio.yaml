@@ -4,7 +4,7 @@ question: Does the ratio of seeders to leeches decide the download time?
 description: >
   One or two seeders share a file with 16 or 32 leeches. The variant 2-32 has the same ratio as 1-16.
 
-  Result: Equal ratios give similar times: 26 s for 1-16 and 25 s for 2-32. A second seeder saves 5 s.
+  Result: Equal ratios give similar times: 26 s for 1-16 and 24 s for 2-32. A second seeder saves 5 s.
 
 vary:
   - { name: 1-16, set: { content.0.seeders: 1, cluster.peers: 17 } }

@@ -45,8 +45,6 @@ Run these commands in Skep's repository. Its folder `docs/report/data/` has one 
 _Load_ is the load average at the end of a study on real machines, where known. The computer has two cores.
 _Commit_ is the version of the code; for the three long studies, it can be a little later than the runs.
 
-In #source("seeder-dies"), the runs that did not pass expected #given("scenarios/seeder-dies.yaml", "95 %", found: "atLeast: 95%") progress after the latest death, and
-ended a little lower.
 In #source("false-alarms"), runs failed because heavy loss got a living peer replaced or delayed the healing. Others
 were inconclusive.
 *#source("reputation") as a whole failed*, because it misses the limit for Sybils. Its command plans 1,000 runs, and we ran
