@@ -5,7 +5,7 @@ description: >
   The seeder dies for good when the leeches have that share of the file. They can finish only if they hold
   every piece between them.
 
-  Result: The leeches almost never finish, even at 90 %. They reach about 96 % then, but the last pieces died
+  Result: The leeches almost never finish, even at 90 %. They reach about 95 % then, but the last pieces died
   with the seeder.
 
 vary:

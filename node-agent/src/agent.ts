@@ -53,8 +53,8 @@ export interface AgentComponents {
   /** Returns the one `eigentrust` object of the whole cluster. Only the simulator provides it. */
   readonly eigenTrust?: () => ReputationPolicy;
   /**
-   * Wraps the Host between the agent and its injected faults. The simulator's invariants watch there, so that they
-   * do not blame the agent for a message that a fault delayed.
+   * Wraps the Host between the agent and its injected faults. The simulator's invariants use it to see each message
+   * when the agent sends or receives it. Otherwise a delay from a fault would look like the agent's mistake.
    */
   readonly watch?: ((host: Host) => Host) | undefined;
 }

@@ -37,7 +37,7 @@ export interface FleetOptions {
   readonly eigenTrust?: AgentComponents['eigenTrust'];
   /** Wraps a machine's host, to observe its traffic or to inject faults. */
   readonly hostFor?: (host: SimHost, machine: FleetMachine) => Host;
-  /** Wraps the host that the agent itself uses, above all faults. */
+  /** Wraps the host between the agent and the injected faults. See `AgentComponents.watch`. */
   readonly watch?: (host: Host, machine: FleetMachine) => Host;
 }
 

@@ -52,7 +52,7 @@ export interface Invariant {
   onRedeploymentCall?(world: ClusterWorld, machine: FleetMachine, call: RedeploymentCall): Finding;
   /** Called when a machine sends a ring datagram that names a leader. */
   onLeaderClaim?(world: ClusterWorld, machine: FleetMachine, claim: LeaderClaim): Finding;
-  /** Called when a machine receives such a datagram. */
+  /** Called when a machine receives a ring datagram that names a leader. */
   onLeaderClaimReceived?(world: ClusterWorld, machine: FleetMachine, claim: LeaderClaim): Finding;
   /** Called when a machine sends or receives a choke or interest message, or loses a BitTorrent peer. */
   onPeerMessage?(world: ClusterWorld, machine: FleetMachine, message: PeerMessage): Finding;

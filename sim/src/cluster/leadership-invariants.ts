@@ -110,13 +110,15 @@ const relaySlackMs = 2_000;
 
 /**
  * Nodes relay the leader's remaining lease time to each other, and start no election until it has passed. If
- * relaying extended the lease, they could wait forever. A node cannot know how long a datagram took, so it may
- * trust the holder's word and the first report of each grant, however late they arrive.
+ * relaying extended the lease, they could wait forever.
+ *
+ * A node cannot know how long a datagram took. It may therefore count the lease time from the datagram's arrival, if
+ * the datagram comes from the lease holder or reports a newer grant.
  */
 export function relayingNeverExtendsLeases(): Invariant {
   /** Expiry of each lease as announced by its holder, on the simulator's clock. */
   const endsMs = new Map<string, number>();
-  /** The newest grant that each machine has heard of, and the expiry that the machine may believe. */
+  /** By machine and lease: the newest grant received, and the latest expiry that the machine may report. */
   const heard = new Map<string, { grant: number; endMs: number }>();
   const keyOf = ({ name }: FleetMachine, { holder, term }: LeaderClaim) => `${name} ${holder} ${term}`;
   return {

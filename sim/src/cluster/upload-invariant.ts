@@ -6,7 +6,10 @@ import type { PeerMessage } from './peer-wire.ts';
 /** Min number of upload slots, with and without an upload limit. Includes the optimistic unchoke. */
 const uploadSlots = { limited: 3, unlimited: 9 };
 
-/** The choker gives no slot to a peer that has read nothing for 10 s. It measures that only every 2 s. */
+/**
+ * The choker gives no slot to a peer that has read nothing for 10 s. This limit is lower, because the choker checks
+ * only every 2 s and may count from an earlier moment.
+ */
 const stalledAfterMs = 7_000;
 /** The choker looks for free slots once per second, so it notices the end of a stall late. */
 const noticeMs = 1_500;
@@ -15,18 +18,19 @@ interface PeerState {
   readonly infoHash: string;
   isInterested: boolean;
   isServed: boolean;
-  /** The send queue's size at the last check, and the last time at which it was empty or shrank. */
+  /** Size of the send queue at the last check. */
   queuedBytes: number;
+  /** Time of the last check at which the queue was empty or had shrunk. */
   readMs: number;
+  /** Time of the last check at which the peer was stalled. */
   stalledMs: number;
 }
 
-/** Whether the peer has left our bytes unread for long, until now or until a moment ago. Updates `peer`. */
-function isStalled(peer: PeerState, queuedBytes: number, nowMs: number): boolean {
+/** Records the size of the send queue. The peer is stalled if it has read nothing for `stalledAfterMs`. */
+function trackReads(peer: PeerState, queuedBytes: number, nowMs: number): void {
   if (queuedBytes === 0 || queuedBytes < peer.queuedBytes) peer.readMs = nowMs;
   peer.queuedBytes = queuedBytes;
   if (nowMs - peer.readMs >= stalledAfterMs) peer.stalledMs = nowMs;
-  return nowMs - peer.stalledMs <= noticeMs;
 }
 
 export function freeUploadSlotsAreGiven(): Invariant {
@@ -61,8 +65,9 @@ export function freeUploadSlotsAreGiven(): Invariant {
         }
         const interested: PeerState[] = [];
         for (const [{ queuedBytes }, peer] of ofMachine) {
-          const isExcused = isStalled(peer, queuedBytes, world.nowMs) && !peer.isServed;
-          if (peer.isInterested && !isExcused) interested.push(peer);
+          trackReads(peer, queuedBytes, world.nowMs);
+          const mayWait = !peer.isServed && world.nowMs - peer.stalledMs <= noticeMs;
+          if (peer.isInterested && !mayWait) interested.push(peer);
         }
         for (const group of Map.groupBy(interested, ({ infoHash }) => infoHash).values()) {
           const served = group.filter(({ isServed }) => isServed).length;

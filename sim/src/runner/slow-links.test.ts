@@ -10,7 +10,7 @@ const slow = (nodes: string[], delay: string) => ({
 
 it.each([
   {
-    late: 'unchoke messages',
+    fault: 'a delay of unchoke messages',
     cluster: { bootstrap: 1, peers: 5 },
     network: { latency: '10ms', links: { byRole: { peer: { up: '2 Mbit/s', down: '8 Mbit/s' } } } },
     content: [{ name: 'image.bin', bytes: '2 MiB', pieceSize: '64 KiB' }],
@@ -18,14 +18,15 @@ it.each([
     expect: { downloads: { within: '2m' } },
   },
   {
-    late: 'leases',
+    fault: 'a delay of the leader’s datagrams',
     cluster: { bootstrap: 5, peers: 0 },
     network: { latency: '10ms' },
     timeline: [slow(['leader'], '3s')],
     expect: { healed: { within: '2m' } },
   },
   {
-    late: 'bytes after a partition',
+    fault: 'a long partition',
+    // With this seed, a peer becomes interested while our bytes to it still wait for a retransmission.
     seed: '103',
     cluster: { bootstrap: 3, peers: 7 },
     network: { latency: '10ms', links: { byRole: { peer: { up: '2 Mbit/s', down: '8 Mbit/s' } } } },
@@ -44,7 +45,7 @@ it.each([
     ],
     expect: { downloads: { within: '2m' } },
   },
-])('late $late violate no invariant', { timeout: 120_000 }, async ({ late: _, seed = '1', ...fields }) => {
+])('$fault violates no invariant', { timeout: 120_000 }, async ({ fault: _, seed = '1', ...fields }) => {
   const record = await runInSim(Scenario.parse({ name: 'test', ...fields }), {
     seed,
     version: 'test',

@@ -22,7 +22,7 @@ const MIN_NODES = 256;
 /** The limits of a plausible result, as multiples of the expected distance. */
 const CROWDED_BELOW = 0.4;
 const SPARSE_ABOVE = 1.2;
-/** Higher, because one honest region is enough, and a check of all regions would take many messages. */
+/** Like SPARSE_ABOVE, for the lookup of a region. It is higher to save messages: one honest region is enough. */
 const REGION_SPARSE_ABOVE = 2;
 /** The regions to visit, in bits of common prefix relative to the expected distance. */
 const REGIONS = [-3, -2, -1, 0, 1];
@@ -118,7 +118,7 @@ class Check {
       });
   }
 
-  /** Reports the nodes that walks find within the reach of the known ones. */
+  /** Runs walks. `onDone` receives the nodes that are nearer to the target than the 8th known node. */
   #walk(plan: Omit<WalkPlan, 'starts'>, onDone: (nearer: Candidate[]) => void): void {
     const node = this.#node;
     // Liars may have filled the part of our table near the target, so half of the walks start elsewhere.
@@ -148,7 +148,7 @@ class Check {
         found.push(...inRegion.sort((a, b) => a.distance - b.distance).slice(0, BUCKET_SIZE));
         end();
       };
-      // Liars outside the crowd can lead this lookup astray, like any other.
+      // Hostile nodes outside the crowd can mislead this lookup too, so check its result.
       const onDone = (known: Candidate[]): void => {
         if (reachOf(known) <= REGION_SPARSE_ABOVE * expected) add(known);
         else this.#walk({ target, known, avoids }, (nearer) => add([...known, ...nearer]));

@@ -20,6 +20,7 @@ export interface WalkPlan {
   readonly starts: readonly Address[];
   /** The nearest nodes so far. No walk visits them. */
   readonly known: readonly Pick<Candidate, 'address' | 'distance'>[];
+  /** Rejects a node by the first 32 bits of its id. */
   readonly avoids?: LookupOptions['avoids'];
 }
 
