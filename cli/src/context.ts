@@ -1,5 +1,6 @@
 /** Runs a command's action: provides its context, handles signals, prints errors and sets the exit status. */
-import { type Host, sleep } from '@skep/p2p-core/host';
+import type { Host } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 import { CliError, describeFailure } from './failure.ts';
 import { Interrupted, type Interrupts, listenForInterrupts } from './terminal/interrupts.ts';
 import { createOutput, type Output, type Sink } from './terminal/output.ts';

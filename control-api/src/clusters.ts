@@ -6,6 +6,7 @@
  */
 import type { Clock, Host } from '@skep/p2p-core/host';
 import { maxLamportTimeAtAge } from '@skep/p2p-core/ring';
+import { KeyedQueue } from '@skep/p2p-core/timing';
 import { markCreated, markCreating, markDeleted, sweepLeftovers } from './cluster-leftovers.ts';
 import { ClusterRecord } from './cluster-record.ts';
 import {
@@ -16,7 +17,6 @@ import {
   maxChanges,
 } from './decisions/decision.ts';
 import { machineKey, single } from './decisions/rows.ts';
-import { KeyedQueue } from './keyed-queue.ts';
 import type { Journal } from './ports/journal.ts';
 import { type Json, type NewEvent, type Row, type Store, StoreError, type Write } from './ports/store.ts';
 import { ProblemError } from './problems.ts';

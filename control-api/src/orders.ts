@@ -13,7 +13,8 @@ import {
   type SelfTestResult,
   tableKeys,
 } from '@skep/contract';
-import { type Clock, sleep, type Timer } from '@skep/p2p-core/host';
+import type { Clock, Timer } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 import { commitLimits, type Json, type Row, type Store } from './ports/store.ts';
 
 export interface OrdersComponents {

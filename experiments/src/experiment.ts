@@ -13,7 +13,8 @@ import {
   type RunRecord,
   type ScenarioPlan,
 } from '@skep/contract';
-import { type Clock, type Compute, sleep } from '@skep/p2p-core/host';
+import type { Clock, Compute } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 import { type ContentPort, seedersOf } from './content.ts';
 import { expectationsOf, type Observations, outcomeOf, verdictOf } from './expectations.ts';
 import { machineTimeoutMs } from './observe/audit.ts';

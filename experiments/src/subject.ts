@@ -12,7 +12,8 @@ import {
   type Script,
   type SelfTestRun,
 } from '@skep/contract';
-import { type Clock, sleep } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 import type { ExperimentContent } from './content.ts';
 
 /** The run could not be completed, so its result is inconclusive. */

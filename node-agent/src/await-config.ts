@@ -3,7 +3,7 @@
  * Meanwhile, a file named `waiting` in the same directory shows that the container is available.
  */
 import type { Clock, Files } from '@skep/p2p-core/host';
-import { sleep } from './sleep.ts';
+import { sleep } from '@skep/p2p-core/timing';
 
 const pollMs = 100;
 const maxConfigBytes = 1_000_000;
@@ -16,8 +16,7 @@ export async function awaitConfig(
   const beside = (name: string) => `${configPath.slice(0, configPath.lastIndexOf('/'))}/${name}`;
   for (const path of [configPath, beside('machine.json')]) await files.remove(path);
   await files.writeAtomic(beside('waiting'), new Uint8Array());
-  const never = new AbortController().signal;
-  while (!(await isComplete(files, configPath))) await sleep(clock, pollMs, never);
+  while (!(await isComplete(files, configPath))) await sleep(clock, pollMs);
   await files.remove(beside('waiting'));
 }
 

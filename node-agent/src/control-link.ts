@@ -13,7 +13,7 @@ import { Problem } from '@skep/contract/problem';
 import { toHex as hex } from '@skep/p2p-core/bytes';
 import type { Files, Host, Random, Timer } from '@skep/p2p-core/host';
 import type { LamportClock } from '@skep/p2p-core/ring';
-import { sleep } from './sleep.ts';
+import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
 
 /** The reason why a link stopped without a call to `close`. See `AgentEnd`. */
 export type LinkEnd = 'over' | 'orphaned' | 'refused';
@@ -42,8 +42,7 @@ export interface ControlLinkOptions {
   readonly onError: (what: string, message: string) => void;
 }
 
-const firstRetryMs = 50;
-const maxRetryMs = 1_000;
+const RETRY: Backoff = { firstMs: 50, maxMs: 1_000 };
 /** Request timeout, in addition to the wait time of a long poll. */
 const requestTimeoutMs = 5_000;
 /**
@@ -172,7 +171,7 @@ export class ControlLink {
   async #reportOnce(): Promise<void> {
     const { reportIntervalMs } = this.#options;
     // Slow commands must not stop the reports, because the control API replaces a silent node.
-    if (this.#applying !== undefined) await sleep(this.#host.clock, reportIntervalMs, this.#applying.done);
+    if (this.#applying !== undefined) await this.#pause(reportIntervalMs, this.#applying.done);
     if (this.#closing.signal.aborted) return;
     const isApplying = this.#applying !== undefined;
     const waitMs = this.#reportIsUrgent || isApplying ? 0 : reportIntervalMs;
@@ -218,7 +217,7 @@ export class ControlLink {
     } catch (error) {
       if (!this.#applyFailed) this.#options.onError('the commands cannot be applied', messageOf(error));
       this.#applyFailed = true;
-      await sleep(this.#host.clock, maxRetryMs, this.#closing.signal);
+      await this.#pause(RETRY.maxMs, this.#closing.signal);
     }
   }
 
@@ -259,8 +258,12 @@ export class ControlLink {
       );
       return;
     }
-    const ceiling = Math.min(maxRetryMs, firstRetryMs * 2 ** Math.min(this.#failures, 10));
-    await sleep(this.#host.clock, ceiling * (0.5 + this.#host.random.float() / 2), this.#closing.signal);
+    await this.#pause(backoffMs(RETRY, this.#failures, this.#host.random), this.#closing.signal);
+  }
+
+  /** Waits for `delayMs`, or less if `signal` aborts. */
+  #pause(delayMs: number, signal: AbortSignal): Promise<void> {
+    return sleep(this.#host.clock, delayMs, signal).catch(() => {});
   }
 
   /** Adds a Lamport timestamp to the request and merges the one in the response. */

@@ -27,9 +27,9 @@ import { PortMapping, type PortMappingStatus } from './port-mapping/index.ts';
 import { REPUTATION_POLICIES, type ReputationPolicyName } from './reputation/policies/index.ts';
 import type { ReputationPolicy } from './reputation/policy.ts';
 import { Reputation, type ReputationView } from './reputation/reputation.ts';
+import { TokenBucket } from './timing/token-bucket.ts';
 import { priorityAmong } from './torrent/canonical-priority.ts';
 import { type ChokePolicy, defaultChokePolicy } from './torrent/choke-policy.ts';
-import { DialBudget } from './torrent/dial-budget.ts';
 import { createClaimMemory } from './torrent/early-claims.ts';
 import type { Extension } from './torrent/extensions/extension.ts';
 import { BUILT_IN_EXTENSIONS } from './torrent/extensions/index.ts';
@@ -38,10 +38,11 @@ import { utPex } from './torrent/extensions/ut-pex.ts';
 import { PeerConnection } from './torrent/peer-connection.ts';
 import { PeerQuota } from './torrent/peer-quota.ts';
 import { PieceBudget } from './torrent/piece-budget.ts';
-import { type RateLimits, TokenBucket } from './torrent/rate.ts';
+import { byteRate, type RateLimits } from './torrent/rate.ts';
 import { LongQueues } from './torrent/request-queue.ts';
 import { type FileFilter, filterOf } from './torrent/selection.ts';
 import { TorrentError } from './torrent/status.ts';
+import { FAILED_DIALS } from './torrent/swarm.ts';
 import { Torrent } from './torrent/torrent.ts';
 import { webSeedSource } from './torrent/web-seeds/web-seed-source.ts';
 import type { HandshakeFlags } from './wire/peer-messages.ts';
@@ -199,7 +200,7 @@ class TorrentNode implements Node {
   readonly #uploadLimit: TokenBucket;
   readonly #downloadLimit: TokenBucket;
   readonly #peerQuota: PeerQuota;
-  readonly #dialBudget = new DialBudget();
+  readonly #dialBudget: TokenBucket;
   readonly #claimMemory = createClaimMemory();
   readonly #pieceBudget = new PieceBudget();
   readonly #longQueues = new LongQueues();
@@ -236,8 +237,9 @@ class TorrentNode implements Node {
     this.#supports = { extensions: true, fast: true, dht: options.dht !== false };
     if (options.localDiscovery) this.#localDiscovery = new LocalDiscovery(host);
     const nowMs = host.clock.now();
-    this.#uploadLimit = new TokenBucket(options.uploadBytesPerSecond ?? Infinity, nowMs);
-    this.#downloadLimit = new TokenBucket(options.downloadBytesPerSecond ?? Infinity, nowMs);
+    this.#uploadLimit = new TokenBucket(byteRate(options.uploadBytesPerSecond ?? Infinity), nowMs);
+    this.#downloadLimit = new TokenBucket(byteRate(options.downloadBytesPerSecond ?? Infinity), nowMs);
+    this.#dialBudget = new TokenBucket(FAILED_DIALS, nowMs);
   }
 
   get listen(): Address {
@@ -415,8 +417,8 @@ class TorrentNode implements Node {
 
   setLimits(limits: RateLimits): void {
     const nowMs = this.#host.clock.now();
-    this.#uploadLimit.setRate(limits.uploadBytesPerSecond, nowMs);
-    this.#downloadLimit.setRate(limits.downloadBytesPerSecond, nowMs);
+    this.#uploadLimit.setRate(byteRate(limits.uploadBytesPerSecond), nowMs);
+    this.#downloadLimit.setRate(byteRate(limits.downloadBytesPerSecond), nowMs);
     for (const torrent of this.torrents.values()) torrent.transfer?.onLimitsChanged();
   }
 

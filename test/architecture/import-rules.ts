@@ -57,7 +57,7 @@ const forbidden: IForbiddenRuleType[] = [
     from: { ...product, path: '^sim/' },
     to: {
       path: '^p2p-core/',
-      pathNot: '^p2p-core/src/(bytes|host/(shaped/|sqlite/|compliance/)?index)\\.ts$',
+      pathNot: '^p2p-core/src/(bytes|timing/index|host/(shaped/|sqlite/|compliance/)?index)\\.ts$',
     },
   },
   {

@@ -4,9 +4,9 @@
  */
 import { createNode, type Node } from '@skep/p2p-core';
 import { createAttacker } from '@skep/p2p-core/attacks';
-import { sleep } from '@skep/p2p-core/host';
 import { createMetainfo } from '@skep/p2p-core/metainfo';
 import type { ReputationPolicyName } from '@skep/p2p-core/reputation';
+import { sleep } from '@skep/p2p-core/timing';
 import { SimWorld } from '@skep/sim';
 
 const SEEDS = 3;

@@ -1,6 +1,6 @@
 /** `npm run soak -- interop` runs every cell of the matrix in test/interop/matrix/. */
 import { parseArgs } from 'node:util';
-import { forEachLimit } from '../../p2p-core/src/host/for-each-limit.ts';
+import { forEachLimit } from '@skep/p2p-core/timing';
 import { openTestNetwork } from '../interop/clients/network.ts';
 import { CELLS, type Cell, nameOf, obstacleOf } from '../interop/matrix/cells.ts';
 import { runCell } from '../interop/matrix/run-cell.ts';

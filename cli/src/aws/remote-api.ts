@@ -3,7 +3,7 @@
  * client that uses the admin token from Secrets Manager.
  */
 import { type ApiClient, ApiError } from '@skep/contract';
-import { sleep } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 import * as z from 'zod';
 import type { Context } from '../context.ts';
 import { apiClient } from '../daemon/connect.ts';

@@ -1,5 +1,5 @@
 import { BuildAnswer, type BuildRequest } from '@skep/contract';
-import { sleep } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 import { Command } from 'commander';
 import { parseInteger } from '../arguments.ts';
 import { BuildLog } from '../aws/build-log.ts';

@@ -1,8 +1,9 @@
 import { join } from 'node:path';
 import { type FileFilter, type Node, type Torrent, TorrentError, type TorrentStatus } from '@skep/p2p-core';
 import { encodeFileName, toHex } from '@skep/p2p-core/bytes';
-import { type Host, HostError, sleep } from '@skep/p2p-core/host';
+import { type Host, HostError } from '@skep/p2p-core/host';
 import { listed, sizeOf, type TorrentInfo } from '@skep/p2p-core/metainfo';
+import { sleep } from '@skep/p2p-core/timing';
 import { Command } from 'commander';
 import { absolutePath, collected, parseInteger } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';

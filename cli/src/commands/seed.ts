@@ -1,8 +1,9 @@
 import { basename, dirname } from 'node:path';
 import { type Node, type Torrent, TorrentError, type TorrentStatus } from '@skep/p2p-core';
-import { formatAddress, sleep } from '@skep/p2p-core/host';
+import { formatAddress } from '@skep/p2p-core/host';
 import { isOffline } from '@skep/p2p-core/host/node';
 import { formatMagnet, type Metainfo, magnetOf, sizeOf } from '@skep/p2p-core/metainfo';
+import { sleep } from '@skep/p2p-core/timing';
 import { Command } from 'commander';
 import { absolutePath } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';

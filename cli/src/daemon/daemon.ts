@@ -18,13 +18,14 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { type Clock, sleep } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/p2p-core/host';
 import {
   identifyProcess,
   isAlive,
   type ProcessIdentity,
   signalProcess,
 } from '@skep/p2p-core/process-identity';
+import { sleep } from '@skep/p2p-core/timing';
 import * as z from 'zod';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';

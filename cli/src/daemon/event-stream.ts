@@ -3,7 +3,8 @@
  * control API does not lose or repeat events.
  */
 import { type ApiClient, ApiError, ClusterEvent, EventStreamParser } from '@skep/contract';
-import { type Clock, sleep } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 
 export interface FollowOptions {
   readonly api: ApiClient;

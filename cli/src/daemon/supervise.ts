@@ -1,4 +1,5 @@
-import { type Clock, sleep } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 import { describeFailure } from '../failure.ts';
 import { keepBundle } from '../programs.ts';
 import { isWanted, readDaemonRecord, restartDaemon } from './daemon.ts';

@@ -8,7 +8,8 @@ import {
   type RunRecord,
   type RunView,
 } from '@skep/contract';
-import { type Clock, HostError, sleep } from '@skep/p2p-core/host';
+import { type Clock, HostError } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError, isTransient } from '../failure.ts';

@@ -1,11 +1,12 @@
 import type { NodeView } from '@skep/contract';
-import { type Clock, sleep } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/p2p-core/host';
 import {
   identifyProcess,
   isAlive,
   type ProcessIdentity,
   signalProcess,
 } from '@skep/p2p-core/process-identity';
+import { sleep } from '@skep/p2p-core/timing';
 import { stateDirectory } from '../state-directory.ts';
 import { localRunner } from './local.ts';
 import type { OwnMachines } from './own-machines.ts';

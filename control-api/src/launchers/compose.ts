@@ -5,7 +5,7 @@
  * `no-capacity`.
  */
 import type { Host } from '@skep/p2p-core/host';
-import { KeyedQueue } from '../keyed-queue.ts';
+import { KeyedQueue } from '@skep/p2p-core/timing';
 import {
   LaunchError,
   type LaunchedMachine,

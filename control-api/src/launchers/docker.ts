@@ -8,7 +8,7 @@
  */
 import type { ClientSupport } from '@skep/contract';
 import type { Host } from '@skep/p2p-core/host';
-import { KeyedQueue } from '../keyed-queue.ts';
+import { KeyedQueue } from '@skep/p2p-core/timing';
 import {
   LaunchError,
   type LaunchedMachine,

@@ -12,14 +12,14 @@ import { closeSync, fstatSync, openSync, readFileSync, readSync, writeFileSync }
 import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import type { AgentConfig, ClientSupport } from '@skep/contract';
-import { type Address, type Host, Semaphore, type Timer } from '@skep/p2p-core/host';
+import type { Address, Host, Timer } from '@skep/p2p-core/host';
 import {
   identifyProcess,
   isAlive,
   type ProcessIdentity,
   signalProcess,
 } from '@skep/p2p-core/process-identity';
-import { KeyedQueue } from '../keyed-queue.ts';
+import { KeyedQueue, Semaphore } from '@skep/p2p-core/timing';
 import {
   LaunchError,
   type LaunchedMachine,

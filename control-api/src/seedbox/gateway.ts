@@ -4,12 +4,12 @@
  */
 import type { NodeView } from '@skep/contract';
 import { fromBase64 } from '@skep/p2p-core/bytes';
-import { type Host, sleep } from '@skep/p2p-core/host';
+import type { Host } from '@skep/p2p-core/host';
+import { KeyedQueue, sleep } from '@skep/p2p-core/timing';
 import type { ClusterRecord } from '../cluster-record.ts';
 import type { Clusters } from '../clusters.ts';
 import { metainfoOf } from '../decisions/metainfo-parts.ts';
 import type { TorrentRow } from '../decisions/rows.ts';
-import { KeyedQueue } from '../keyed-queue.ts';
 import type { Liveness } from '../liveness.ts';
 import { nodeViews } from '../views.ts';
 import { Seedbox } from './seedbox.ts';

@@ -14,7 +14,7 @@ import {
 } from '@skep/contract';
 import { createNode, type Node, type NodeOptions, type Torrent } from '@skep/p2p-core';
 import { toHex } from '@skep/p2p-core/bytes';
-import { type Host, sleep } from '@skep/p2p-core/host';
+import type { Host } from '@skep/p2p-core/host';
 import {
   encodeMetainfo,
   fitToDisk,
@@ -22,8 +22,8 @@ import {
   parseMagnet,
   parseMetainfo,
 } from '@skep/p2p-core/metainfo';
+import { KeyedQueue, sleep } from '@skep/p2p-core/timing';
 import { filterOf, selectFiles } from '@skep/p2p-core/torrent';
-import { KeyedQueue } from '../keyed-queue.ts';
 import { ProblemError } from '../problems.ts';
 import { copyContent, type StoredContent } from './content.ts';
 import {

@@ -5,7 +5,8 @@
  */
 import { join } from 'node:path';
 import { type ApiClient, hasEnded, type RunRecord, type RunView } from '@skep/contract';
-import { type Host, sleep } from '@skep/p2p-core/host';
+import type { Host } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 import { type ExperimentListener, type ExperimentProgress, runExperiment } from '../experiment.ts';
 import { generatedContent } from '../generated-content.ts';
 import { analyse } from '../statistics/analyse.ts';

@@ -7,7 +7,8 @@ import {
   type ScenarioPlan,
   type TimelineEntry,
 } from '@skep/contract';
-import { type Clock, sleep } from '@skep/p2p-core/host';
+import type { Clock } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 import { describeCondition, isMet } from '../conditions.ts';
 import { perform, type RunParts } from './actions.ts';
 

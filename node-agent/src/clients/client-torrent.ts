@@ -1,7 +1,8 @@
 /** One torrent in a client. The agent times and verifies it from the outside, in the same way for all clients. */
 import type { TorrentHolding } from '@skep/contract';
-import { type Host, sleep } from '@skep/p2p-core/host';
+import type { Host } from '@skep/p2p-core/host';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';
+import { sleep } from '@skep/p2p-core/timing';
 import type { Client, Counters, Job, Transfer } from './client.ts';
 import { DiskCheck } from './disk-check.ts';
 import { awaitSwarm } from './tracker.ts';

@@ -5,7 +5,8 @@
 import type { RunClient, ServeTracker } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import { infoHashesIn } from '@skep/p2p-core/discovery/tracker';
-import { type Host, sleep } from '@skep/p2p-core/host';
+import type { Host } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 import { encodeBencode } from '@skep/p2p-core/wire';
 
 const intervalSeconds = 30;

@@ -3,8 +3,9 @@
 import type { TorrentHolding } from '@skep/contract';
 import { createNode } from '@skep/p2p-core';
 import { toHex } from '@skep/p2p-core/bytes';
-import { type Host, sleep } from '@skep/p2p-core/host';
+import type { Host } from '@skep/p2p-core/host';
 import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
+import { sleep } from '@skep/p2p-core/timing';
 import { SimWorld } from '@skep/sim';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { fetchContent } from './content-fetch.ts';

@@ -2,7 +2,8 @@
  * Downloads a seed's content over HTTP, resuming from the length of the file on disk. The torrent's piece
  * hashes verify the content afterwards.
  */
-import { generateFile, type Host, sleep } from '@skep/p2p-core/host';
+import { generateFile, type Host } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 
 export interface ContentFetchOptions {
   readonly url: string;

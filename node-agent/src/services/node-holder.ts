@@ -2,7 +2,8 @@
 import type { TorrentHolding } from '@skep/contract';
 import { rateLimitsOf } from '@skep/contract/cluster';
 import type { Node, Torrent } from '@skep/p2p-core';
-import { type Host, sleep } from '@skep/p2p-core/host';
+import type { Host } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 import { DiskCheck } from '../clients/disk-check.ts';
 import { countersOf } from '../clients/skep.ts';
 import type { Holder } from './torrents.ts';

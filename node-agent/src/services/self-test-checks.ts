@@ -5,7 +5,8 @@
 import { formatMachineId } from '@skep/contract/identity';
 import { equalBytes } from '@skep/p2p-core/bytes';
 import type { Dht } from '@skep/p2p-core/discovery/dht';
-import { type Address, formatAddress, type Host, sleep } from '@skep/p2p-core/host';
+import { type Address, formatAddress, type Host } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 import type { RingService } from './ring.ts';
 import { type Trial, TrialFailure, TrialSkipped } from './trial.ts';
 

@@ -7,8 +7,6 @@ export * from './merkle.ts';
 export * from './random.ts';
 export * from './random-stream.ts';
 export { relativeTarget } from './relative-target.ts';
-export { Semaphore } from './semaphore.ts';
-export * from './sleep.ts';
 export * from './spare-addresses.ts';
 export { bytesWrittenBy } from './sql.ts';
 export * from './transport.ts';

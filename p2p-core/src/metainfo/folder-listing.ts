@@ -1,7 +1,7 @@
 /** Lists a folder for torrent creation. All returned paths start with the torrent's name. */
-import { forEachLimit } from '../host/for-each-limit.ts';
 import { type FileEntry, type FileStat, type Host, HostError } from '../host/host.ts';
 import { targetOf } from '../host/relative-target.ts';
+import { forEachLimit } from '../timing/for-each-limit.ts';
 import { MetainfoError } from './errors.ts';
 import { isPaddingName } from './file-list.ts';
 import { type LinkCandidate, type TorrentLink, validateLinks } from './links.ts';

@@ -6,8 +6,8 @@
  */
 import { reachOf } from '../host/address.ts';
 import type { Address } from '../host/host.ts';
-import { sleep } from '../host/sleep.ts';
 import type { Route } from '../host/uplink.ts';
+import { sleep } from '../timing/sleep.ts';
 import type { PeerSourceKind } from '../torrent/peer-source.ts';
 import type { Grant, Mapper, MapperHost, Protocol } from './mapper.ts';
 import { natPmpMapper, pcpMapper } from './pcp.ts';

@@ -1,7 +1,7 @@
 /** The parts that PCP, NAT-PMP and UPnP share. */
 import { type Address, type Host, HostError } from '../host/host.ts';
-import { sleep } from '../host/sleep.ts';
 import type { Route } from '../host/uplink.ts';
+import { sleep } from '../timing/sleep.ts';
 
 export type MapperHost = Pick<Host, 'clock' | 'http' | 'net' | 'random'>;
 

@@ -9,8 +9,9 @@ import { toHex } from '../bytes.ts';
 import { hostKeyOf } from '../discovery/dht/endpoint.ts';
 import { isHostFull } from '../discovery/dht/host-limit.ts';
 import type { Dht, DhtContact, SurveyAnswer, SurveyQuery } from '../discovery/dht/index.ts';
-import { type Address, formatAddress, type Host, shuffle, sleep } from '../host/index.ts';
+import { type Address, formatAddress, type Host, shuffle } from '../host/index.ts';
 import { MetainfoError, parseInfo, type TorrentInfo } from '../metainfo/index.ts';
+import { sleep } from '../timing/sleep.ts';
 import { fetchInfo } from './fetch-info.ts';
 
 export interface CrawlComponents {

@@ -1,8 +1,8 @@
 /** Inspects the files and symbolic links of a torrent on disk. */
-import { forEachLimit } from '../host/for-each-limit.ts';
 import { type FileStat, type Host, HostError } from '../host/host.ts';
 import { isTextOf } from '../host/relative-target.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
+import { forEachLimit } from '../timing/for-each-limit.ts';
 import type { FilePlace } from './file-places.ts';
 import type { FileStats, ForeignFile } from './known-pieces.ts';
 

@@ -179,7 +179,7 @@ export class Downloads {
       const before = blocks.length;
       picker.pick(picksOf(peer), 1, blocks);
       if (blocks.length === before) return;
-      limit.spend(blocks.at(-1)!.length);
+      limit.spend(blocks.at(-1)!.length, clock.now());
     }
   }
 
@@ -228,7 +228,7 @@ export class Downloads {
   rejected(peer: Peer, block: Block): void {
     if (!this.#parts.picker.rejected(picksOf(peer), block)) return;
     this.#noteWait(peer);
-    this.#parts.limit.spend(-block.length);
+    this.#parts.limit.spend(-block.length, this.#parts.clock.now());
     this.#refusing.add(peer);
     this.#hasFreedBlocks = true;
   }

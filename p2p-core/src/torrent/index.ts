@@ -1,6 +1,5 @@
 /** The torrent engine: downloads, uploads and resume state. */
 export type { PeerSource, PeerSourceKind, SourceFeed, SourceTotals } from './peer-source.ts';
-export { TokenBucket } from './rate.ts';
 export { type FileFilter, filterOf, partsFolderOf, selectFiles } from './selection.ts';
 export type { WebSeedStatus } from './status.ts';
 export { TorrentError, type TorrentState, type TorrentStatus, type TrackerStatus } from './status.ts';

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { RateLimit, RateMeter, TokenBucket } from './rate.ts';
+import { TokenBucket } from '../timing/token-bucket.ts';
+import { byteRate, RateLimit, RateMeter } from './rate.ts';
 
 describe('RateMeter', () => {
   test('measures a steady rate accurately from 600 ms on', () => {
@@ -20,19 +21,19 @@ describe('RateMeter', () => {
   });
 });
 
-describe('TokenBucket', () => {
+describe('RateLimit', () => {
   test('keeps its long-term rate for any block size', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 1_000, max: 10_000_000 }),
         fc.integer({ min: 1, max: 131_072 }),
         (rate, size) => {
-          const bucket = new TokenBucket(rate, 0);
+          const limit = new RateLimit(new TokenBucket(byteRate(rate), 0));
           let nowMs = 0;
           let spent = 0;
           for (let i = 0; i < 300; i++) {
-            nowMs += bucket.waitMs(nowMs);
-            bucket.spend(size);
+            nowMs += limit.waitMs(nowMs);
+            limit.spend(size, nowMs);
             spent += size;
           }
           // Only the initial burst and the last block may exceed the rate.
@@ -42,28 +43,13 @@ describe('TokenBucket', () => {
       ),
     );
   });
-
-  test('never waits at an infinite rate', () => {
-    const bucket = new TokenBucket(Infinity, 0);
-    bucket.spend(1e15);
-    expect(bucket.waitMs(0)).toBe(0);
-  });
-
-  test('applies a new rate', () => {
-    const bucket = new TokenBucket(1_000, 0);
-    bucket.setRate(10, 0);
-    bucket.spend(11);
-    expect(bucket.waitMs(0)).toBe(1_100);
-    bucket.setRate(Infinity, 0);
-    expect(bucket.waitMs(0)).toBe(0);
-  });
 });
 
 test('RateLimit spends from all buckets and waits for the slowest', () => {
-  const [node, torrent] = [new TokenBucket(1_000, 0), new TokenBucket(100, 0)];
+  const [node, torrent] = [new TokenBucket(byteRate(1_000), 0), new TokenBucket(byteRate(100), 0)];
   const limit = new RateLimit(node, torrent);
-  limit.spend(1_000);
-  expect(node.waitMs(0)).toBe(901);
+  limit.spend(1_000, 0);
+  expect(node.waitMs(1, 0)).toBe(901);
   expect(limit.waitMs(0)).toBe(9_910);
   expect(limit.isUnlimited).toBe(false);
 });

@@ -1,5 +1,6 @@
 /** Rate measurement and rate limits. Callers pass in the current time. */
 import { exp } from '../host/math.ts';
+import type { Rate, TokenBucket } from '../timing/token-bucket.ts';
 
 const FOLD_MS = 250;
 const TIME_CONSTANT_MS = 5_000;
@@ -51,52 +52,9 @@ export type RateReading = Omit<RateMeter, 'add'>;
 
 const BURST_MS = 100;
 
-/**
- * A limit in bytes per second; Infinity means unlimited. While the balance is positive, a caller may spend
- * any amount, and later refills repay the debt. This keeps the long-term rate exact for any block size.
- */
-export class TokenBucket {
-  #rate: number;
-  #tokens: number;
-  #filledMs: number;
-
-  constructor(rateBytesPerSecond: number, nowMs: number) {
-    this.#rate = rateBytesPerSecond;
-    this.#tokens = this.#capacity();
-    this.#filledMs = nowMs;
-  }
-
-  get rateBytesPerSecond(): number {
-    return this.#rate;
-  }
-
-  setRate(rateBytesPerSecond: number, nowMs: number): void {
-    this.#fill(nowMs);
-    this.#rate = rateBytesPerSecond;
-    this.#tokens = rateBytesPerSecond === Infinity ? Infinity : Math.min(this.#tokens, this.#capacity());
-  }
-
-  spend(bytes: number): void {
-    this.#tokens -= bytes;
-  }
-
-  /** Time until spending is allowed: 0 for now, Infinity for never. */
-  waitMs(nowMs: number): number {
-    if (this.#rate === Infinity) return 0;
-    this.#fill(nowMs);
-    return this.#tokens > 0 ? 0 : Math.ceil(((1 - this.#tokens) * 1000) / this.#rate);
-  }
-
-  #fill(nowMs: number): void {
-    if (this.#rate === Infinity) return;
-    const filled = this.#tokens + ((nowMs - this.#filledMs) * this.#rate) / 1000;
-    this.#tokens = Math.min(filled, this.#capacity());
-    this.#filledMs = nowMs;
-  }
-
-  #capacity(): number {
-    return this.#rate === Infinity ? Infinity : Math.max(1, (this.#rate * BURST_MS) / 1000);
-  }
+/** The rate of a payload limit. Infinity means unlimited. */
+export function byteRate(bytesPerSecond: number): Rate {
+  return { perSecond: bytesPerSecond, burst: Math.max(1, (bytesPerSecond * BURST_MS) / 1000) };
 }
 
 /** Payload rate limits. Infinity means unlimited. */
@@ -105,7 +63,10 @@ export interface RateLimits {
   readonly downloadBytesPerSecond: number;
 }
 
-/** Applies several limits together, such as the node's and the torrent's. */
+/**
+ * Applies several limits together, such as the node's and the torrent's. While every balance is positive, a caller
+ * may spend any amount, and later refills repay the debt. This keeps the long-term rate exact for any block size.
+ */
 export class RateLimit {
   readonly #buckets: readonly TokenBucket[];
 
@@ -113,25 +74,28 @@ export class RateLimit {
     this.#buckets = buckets;
   }
 
+  /** Time until spending is allowed: 0 for now, Infinity for never. */
   waitMs(nowMs: number): number {
     let wait = 0;
-    for (const bucket of this.#buckets) wait = Math.max(wait, bucket.waitMs(nowMs));
+    for (const bucket of this.#buckets) {
+      if (bucket.available(nowMs) <= 0) wait = Math.max(wait, bucket.waitMs(1, nowMs));
+    }
     return wait;
   }
 
-  spend(bytes: number): void {
-    for (const bucket of this.#buckets) bucket.spend(bytes);
+  spend(bytes: number, nowMs: number): void {
+    for (const bucket of this.#buckets) bucket.spend(bytes, nowMs);
   }
 
   /** Changes the last bucket, which is the torrent's own. */
   setOwnRate(rateBytesPerSecond: number, nowMs: number): void {
-    this.#buckets.at(-1)!.setRate(rateBytesPerSecond, nowMs);
+    this.#buckets.at(-1)!.setRate(byteRate(rateBytesPerSecond), nowMs);
   }
 
   /** The lowest limit. Infinity means unlimited. */
   get rateBytesPerSecond(): number {
     let rate = Infinity;
-    for (const bucket of this.#buckets) rate = Math.min(rate, bucket.rateBytesPerSecond);
+    for (const bucket of this.#buckets) rate = Math.min(rate, bucket.rate.perSecond);
     return rate;
   }
 

@@ -6,9 +6,9 @@ import { isLoopback } from '../host/address.ts';
 import type { Address, Host } from '../host/host.ts';
 import { isLocalhost, peerNameOf } from '../reputation/peer-name.ts';
 import type { Reputation } from '../reputation/reputation.ts';
+import type { Rate, TokenBucket } from '../timing/token-bucket.ts';
 import type { Handshake, HandshakeFlags } from '../wire/peer-messages.ts';
 import { Crowding } from './crowding.ts';
-import type { DialBudget } from './dial-budget.ts';
 import type { Peer } from './peer.ts';
 import { PeerBook } from './peer-book.ts';
 import { PeerConnection } from './peer-connection.ts';
@@ -18,6 +18,11 @@ import type { PeerFailure } from './status.ts';
 
 const BANNED = 'The peer is banned.';
 const MAX_CONNECTING = 20;
+/**
+ * Limits the failed connection attempts of all torrents of a node. A limit per torrent is not enough, because an
+ * attacker can announce false peers for every torrent. Attempts that reach a peer are refunded.
+ */
+export const FAILED_DIALS: Rate = { perSecond: 100, burst: 500 };
 const CONNECT_TIMEOUT_MS = 10_000;
 /** If two peers connect to each other within this time, both keep the connection from the higher peer id. */
 const CROSSING_MS = 5_000;
@@ -60,7 +65,7 @@ export class Swarm {
   readonly #reputation: Reputation;
   readonly #connector: Connector;
   readonly #quota: PeerQuota;
-  readonly #dials: DialBudget;
+  readonly #dials: TokenBucket;
   readonly #priorityOf: (address: Address) => number | undefined;
   readonly #events: SwarmEvents;
   readonly #options: SwarmOptions;
@@ -74,7 +79,7 @@ export class Swarm {
       reputation: Reputation;
       connector: Connector;
       peerQuota: PeerQuota;
-      dialBudget: DialBudget;
+      dialBudget: TokenBucket;
       priorityOf: (address: Address) => number | undefined;
       events: SwarmEvents;
     },
@@ -124,11 +129,14 @@ export class Swarm {
     if (!this.#events.isConnecting()) return;
     const { infoHashes, peerId, supports } = this.#options;
     const nowMs = this.#host.clock.now();
-    const affordable = Math.max(this.#dials.available(nowMs), freeAttempts - this.#connecting.size);
+    const affordable = Math.max(
+      Math.floor(this.#dials.available(nowMs)),
+      freeAttempts - this.#connecting.size,
+    );
     const count = Math.min(Math.min(room, MAX_CONNECTING) - this.#connecting.size, affordable);
     const isWanted = (address: Address) => !this.#isBanned(address) && fits(address);
     for (const address of this.book.take(count, this.#events.isSeeding(), nowMs, isWanted)) {
-      this.#dials.spend();
+      this.#dials.trySpend(1, nowMs);
       const infoHash = infoHashes()[0]!;
       const connection = new PeerConnection(this.#host, {
         infoHash,
@@ -159,7 +167,7 @@ export class Swarm {
     if (duplicate !== undefined && !this.#replaces(duplicate, connection))
       return 'The peer is already connected.';
     if (!this.#makeRoom(address)) return 'There is no room for more peers.';
-    if (this.#connecting.delete(connection)) this.#dials.refund();
+    if (this.#connecting.delete(connection)) this.#dials.spend(-1, this.#host.clock.now());
     const peer = this.#events.makePeer(connection);
     this.#quota.joining(this);
     this.peers.add(peer);

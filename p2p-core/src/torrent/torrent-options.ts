@@ -4,14 +4,13 @@ import type { HeldMemory } from '../host/held-memory.ts';
 import type { Address, Host } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import type { Reputation } from '../reputation/reputation.ts';
+import type { TokenBucket } from '../timing/token-bucket.ts';
 import type { HandshakeFlags } from '../wire/peer-messages.ts';
 import type { ChokePolicy } from './choke-policy.ts';
-import type { DialBudget } from './dial-budget.ts';
 import type { Extension } from './extensions/extension.ts';
 import type { PeerQuota } from './peer-quota.ts';
 import type { PeerSourceKind } from './peer-source.ts';
 import type { PieceBudget } from './piece-budget.ts';
-import type { TokenBucket } from './rate.ts';
 import type { LongQueues } from './request-queue.ts';
 import type { FileFilter } from './selection.ts';
 
@@ -27,7 +26,7 @@ export interface TorrentComponents {
   readonly uploadLimit: TokenBucket;
   readonly downloadLimit: TokenBucket;
   readonly peerQuota: PeerQuota;
-  readonly dialBudget: DialBudget;
+  readonly dialBudget: TokenBucket;
   /** For the pieces that peers announce before the metadata is known. */
   readonly claimMemory: HeldMemory;
   readonly pieceBudget: PieceBudget;

@@ -8,6 +8,7 @@
 import type { Address, HostError } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import { peerNameOf } from '../reputation/peer-name.ts';
+import { TokenBucket } from '../timing/token-bucket.ts';
 import { encodeHaves, type Handshake } from '../wire/peer-messages.ts';
 import { Checkpoints } from './checkpoints.ts';
 import { DiskProblems } from './disk-problems.ts';
@@ -19,7 +20,7 @@ import { Peer, type PeerSwarm } from './peer.ts';
 import type { PeerConnection } from './peer-connection.ts';
 import { type PeerOrigin, TorrentSources } from './peer-source.ts';
 import type { PieceStore } from './piece-store.ts';
-import { RateLimit, type RateLimits, TokenBucket } from './rate.ts';
+import { byteRate, RateLimit, type RateLimits } from './rate.ts';
 import { runFinalCheck } from './rechecks.ts';
 import { TorrentStats } from './stats.ts';
 import type { TorrentError, TorrentState, TorrentStatus } from './status.ts';
@@ -86,11 +87,11 @@ export class Torrent implements PeerSwarm {
         for (const peer of this.#swarm.peers) peer.connection.close(reason);
       },
     });
-    const own = new TokenBucket(options.uploadBytesPerSecond, nowMs);
+    const own = new TokenBucket(byteRate(options.uploadBytesPerSecond), nowMs);
     this.#uploadLimit = new RateLimit(components.uploadLimit, own);
     this.#downloadLimit = new RateLimit(
       components.downloadLimit,
-      new TokenBucket(options.downloadBytesPerSecond, nowMs),
+      new TokenBucket(byteRate(options.downloadBytesPerSecond), nowMs),
     );
     const events: SwarmEvents = {
       isOpen: () => this.#isOpenToPeers(),

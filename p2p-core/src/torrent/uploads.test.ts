@@ -1,13 +1,14 @@
 import { expect, test } from 'vitest';
 import type { Clock, OutgoingBlock, Random } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
+import { TokenBucket } from '../timing/token-bucket.ts';
 import { Bitfield } from './bitfield.ts';
 import { createClaimMemory } from './early-claims.ts';
 import { Peer, type PeerSwarm } from './peer.ts';
 import type { PeerConnection } from './peer-connection.ts';
 import type { Picker } from './picker.ts';
 import type { PieceStore } from './piece-store.ts';
-import { RateLimit, TokenBucket } from './rate.ts';
+import { byteRate, RateLimit } from './rate.ts';
 import { LongQueues } from './request-queue.ts';
 import type { UploadState } from './upload-state.ts';
 import { type UploadComponents, Uploads } from './uploads.ts';
@@ -82,7 +83,7 @@ test.each([
     clock: { now: () => nowMs, setTimer } as Clock,
     info: { pieceCount: 1_000, pieceLength: 131_072, length: 131_072_000 } as TorrentInfo,
     store: { serves: () => true } as unknown as PieceStore,
-    limit: new RateLimit(new TokenBucket(16_384, 0)),
+    limit: new RateLimit(new TokenBucket(byteRate(16_384), 0)),
     random: {} as Random,
     picker: {} as Picker<Peer>,
     suggests: false,

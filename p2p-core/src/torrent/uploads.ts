@@ -164,7 +164,7 @@ export class Uploads {
       }
       const blocks = state.requests.take(batch);
       const bytes = blocks.reduce((sum, block) => sum + block.length, 0);
-      limit.spend(bytes);
+      limit.spend(bytes, clock.now());
       this.meter.add(bytes, nowMs);
       state.blocksSent(bytes, nowMs);
       this.#parts.onSent(peer, bytes);

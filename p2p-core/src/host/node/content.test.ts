@@ -15,8 +15,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { Semaphore } from '../../timing/semaphore.ts';
 import { codeOf, pattern } from '../compliance/probe.ts';
-import { Semaphore } from '../semaphore.ts';
 import { PiecePool, type PooledPiece, ReadBuffers } from './buffers.ts';
 import { type ContentContext, FILE_TASKS, NodeContent } from './content.ts';
 import { OpenFiles } from './open-files.ts';

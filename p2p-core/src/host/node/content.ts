@@ -2,7 +2,8 @@
 import { fchmod, fdatasync, fstatSync, ftruncate, ftruncateSync } from 'node:fs';
 import { resolve as resolvePath } from 'node:path';
 import { promisify } from 'node:util';
-import { forEachLimit } from '../for-each-limit.ts';
+import { forEachLimit } from '../../timing/for-each-limit.ts';
+import type { Semaphore } from '../../timing/semaphore.ts';
 import type {
   Content,
   ContentLayout,
@@ -13,7 +14,6 @@ import type {
 } from '../host.ts';
 import { DIGEST_BYTES, HostError } from '../host.ts';
 import { LEAF_BYTES, type PieceAlgorithm } from '../merkle.ts';
-import type { Semaphore } from '../semaphore.ts';
 import type { BlockingIo } from './blocking-io.ts';
 import { PooledPiece, type ReadBuffers } from './buffers.ts';
 import { checkDistinct } from './distinct-files.ts';

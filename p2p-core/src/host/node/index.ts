@@ -1,4 +1,6 @@
 /** NodeHost implements the Host interface with Node's sockets, files and fetch. */
+
+import { Semaphore } from '../../timing/semaphore.ts';
 import { HeldMemory } from '../held-memory.ts';
 import type {
   Address,
@@ -10,7 +12,6 @@ import type {
   HttpServerOptions,
   Payload,
 } from '../host.ts';
-import { Semaphore } from '../semaphore.ts';
 import { BlockingIo } from './blocking-io.ts';
 import { PiecePool, PooledPiece, ReadBuffers } from './buffers.ts';
 import { type Guard, NodeClock, nodeCompute, nodeRandom } from './clock.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { KeyedQueue } from './keyed-queue.ts';
+import { KeyedQueue } from './serial-queue.ts';
 
 it('runs tasks in order per key, even after a failure, and different keys concurrently', async () => {
   const queue = new KeyedQueue();
