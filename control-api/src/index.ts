@@ -11,6 +11,10 @@ export {
 } from './control-api.ts';
 export { formatActor } from './decisions/actor.ts';
 export type { EffectRow, LeaseRow, MachineRow, RedeploymentRow, SlotRow } from './decisions/rows.ts';
+export type { FileComponents } from './file-handlers.ts';
+export { Heartbeat } from './heartbeat.ts';
+export { EngineError } from './launchers/docker-engine-error.ts';
+export { Orders } from './orders.ts';
 export { createPages, type Pages } from './page/pages.ts';
 export * from './ports/journal.ts';
 export * from './ports/launcher.ts';

@@ -1,21 +1,255 @@
 #!/usr/bin/env node
 /**
- * Runs the control API and connects it to `experiments` and `dashboard`. control-api/src/main.ts lists the
- * environment variables. In addition:
+ * Runs the control API as a process, configured by environment variables.
+ *
+ * State:
+ * - SKEP_STORE: `sqlite` (default) or `dynamodb`. With `dynamodb` it uses the table and secrets of an AWS
+ *   deployment (see deployment-home.ts), executes orders from its Lambda functions, and serves TLS at
+ *   SKEP_LISTEN, where only the health check is public.
+ * - SKEP_STATE_DIRECTORY: holds the SQLite store, the tokens, the studies, and the files and socket of agent
+ *   processes. Each control API needs its own directory.
+ * - SKEP_ADMIN_TOKEN_FILE, SKEP_VIEWER_TOKEN_FILE: created if missing. Default: in the state directory.
+ *
+ * Network:
+ * - SKEP_LISTEN: listen address. Port 0 picks a free port and reuses it after a restart. Default:
+ *   127.0.0.1:7700.
+ * - SKEP_LOCAL_LISTEN: additional loopback address without TLS, for operators and health checks.
+ * - SKEP_PUBLIC_URL: the URL that agents use, if it differs from SKEP_LISTEN. Without it, the Docker runner
+ *   also listens at the gateway of each cluster's network.
+ * - SKEP_PAGES_OVER_TLS=1: also serve the web pages when SKEP_LISTEN uses TLS.
+ * - SKEP_SHAPED=1: add an empty `network` to clusters that have none. Each node then has its own loopback
+ *   address and supports every kind of fault.
+ * - SKEP_OFFLINE=1: block public addresses, in agents too.
+ *
+ * Shutdown:
+ * - SKEP_EXIT_WITH_PARENT=1: shut down when stdin closes.
+ * - SKEP_EPHEMERAL_ROOT: with SKEP_EXIT_WITH_PARENT, a directory to remove on shutdown. If this process and
+ *   its parent are both killed, the last running agent of an ephemeral cluster removes it. The `owner.json`
+ *   files inside it identify the processes that use it.
+ *
+ * Runner:
+ * - SKEP_RUNNER: `process` (default), `docker`, `compose` or `aws`.
+ * - SKEP_AGENT_PROGRAM: a program that the process runner starts instead of the standard agent.
+ * - SKEP_FIRST_NODE: host and port of the process runner's first node. Further nodes get the next ports.
+ *   Default: random ports on 127.0.0.1.
+ * - SKEP_IMAGE: container image. Default: skep:VERSION.
+ * - SKEP_DOCKER_MEMORY (bytes), SKEP_DOCKER_CPUS: limits per container.
+ * - SKEP_DOCKER_ADDRESSES: address range for cluster networks, such as 10.64.0.0/10.
+ * - SKEP_DOCKER_OWNER: the name that marks this control API's containers. Default: generated once.
+ * - SKEP_CONTENT: JSON array of the files and directories that containers may read.
+ * - SKEP_CLUSTER: name of a Compose project's cluster. Default: skep.
+ * - SKEP_DEPLOY_FUNCTION, SKEP_TEARDOWN_FUNCTION: the Lambda functions that launch and terminate instances.
+ * - SKEP_EVENTS_QUEUE: the queue that reports instance exits.
+ * - SKEP_SUBNETS: the subnets for instances, as JSON.
+ *
+ * Studies:
  * - SKEP_RESULTS_BUCKET: an S3 bucket that keeps a copy of all studies.
  * - SKEP_SIM_WORKER: the program that performs simulated runs. `skep` sets it.
  * - SKEP_SCENARIOS: the directory of the example scenarios. `skep` sets it.
+ *
+ * Seedbox:
+ * - SKEP_SEEDBOX: the network options of a seedbox, as JSON (see files.ts). The control API then runs
+ *   the downloads of `skep ui`, and refuses clusters and studies.
+ *
+ * When ready, it prints one line of JSON with `url`, `localUrl`, `adminTokenFile`, `viewerTokenFile` and
+ * `pid`. Errors go to stderr.
+ *
+ * On SIGTERM or SIGINT it deletes the ephemeral clusters and exits with 0. Other clusters keep running, and
+ * the next start adopts them. If deletion takes more than 30 s it exits with 1, and the remaining agents exit
+ * once they have had no contact with a control API for `orphanMs`.
  */
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { serve } from '@skep/control-api/main';
+import { fileURLToPath } from 'node:url';
+import type { ApiClient } from '@skep/contract';
+import { createControlApi, createPages, EngineError } from '@skep/control-api';
+import { sharingEsbuild } from '@skep/control-api/launchers/esbuild';
 import { dashboardHtml } from '@skep/dashboard';
 import { StudyService } from '@skep/experiments/node';
+import { formatAddress, HostError, type HttpHandler } from '@skep/p2p-core/host';
+import { createNodeHost } from '@skep/p2p-core/host/node';
+import { DeploymentTasks } from './deployment-tasks.ts';
+import { addressIn, stateDirectoryIn } from './environment.ts';
+import { openFiles } from './files.ts';
+import { openHome } from './home.ts';
+import { inProcessClient } from './in-process-client.ts';
+import { Listeners } from './listeners.ts';
+import { createRunner, type Runner } from './runner.ts';
 
-serve(dashboardHtml, async ({ host, api, stateDirectory, ...options }) => {
-  const { SKEP_SIM_WORKER: simWorker, SKEP_SCENARIOS: scenarios } = process.env;
-  const directory = join(stateDirectory, 'studies');
-  const bucket = process.env.SKEP_RESULTS_BUCKET;
+const { env } = process;
+/** Exit code for a problem with this computer, such as a port in use or a full disk. */
+const machineFailed = 7;
+const shutdownTimeoutMs = 30_000;
+const loopback = '127.0.0.1';
+const defaultPort = 7700;
+
+function log(message: string): void {
+  process.stderr.write(`${new Date().toISOString()} ${message}\n`);
+}
+
+/** Reads a file from an installed package. */
+function readText(path: string): string {
+  return readFileSync(fileURLToPath(import.meta.resolve(path)), 'utf8');
+}
+
+const host = createNodeHost({
+  onUncaught: (error) => log(`uncaught: ${String(error)}`),
+  // The gateway talks to peers in this thread. Their messages must leave time for reports and lease renewals.
+  inputShare: env.SKEP_SEEDBOX ? undefined : 0.25,
+});
+
+async function openStudies(api: ApiClient, runner: Runner, version: string): Promise<StudyService> {
+  const directory = join(stateDirectoryIn(env), 'studies');
+  const bucket = env.SKEP_RESULTS_BUCKET;
   // Import on demand, because the AWS SDK is slow to load.
   const archive = bucket ? (await import('./s3-archive.ts')).s3Archive(bucket, directory) : undefined;
-  return new StudyService({ host, api, archive }, { ...options, directory, simWorker, scenarios });
-});
+  return new StudyService(
+    { host, api, archive },
+    {
+      runner: env.SKEP_RUNNER ?? 'process',
+      slowMachines: runner.joinTimeoutMs !== undefined,
+      version,
+      directory,
+      simWorker: env.SKEP_SIM_WORKER,
+      scenarios: env.SKEP_SCENARIOS,
+      onError: log,
+    },
+  );
+}
+
+async function main(): Promise<void> {
+  const address = addressIn(env, 'SKEP_LISTEN', { host: loopback, port: defaultPort });
+  const { version } = JSON.parse(readText('@skep/control-api/package.json')) as { version: string };
+  const home = await openHome(host, env, log);
+  const { store, adminToken, viewerToken, masterSecret, tls } = home;
+  const apiCertificate = tls?.identity.certificate;
+  // Other users of this computer could flood a port, or take it over after this process exits.
+  const hasLocalAgents = (env.SKEP_RUNNER ?? 'process') === 'process' && tls === undefined;
+  const apiSocket = hasLocalAgents ? join(stateDirectoryIn(env), 'agents.sock') : undefined;
+  const started = Promise.withResolvers<void>();
+  const onceStarted =
+    (which: 'handler' | 'closedHandler'): HttpHandler =>
+    async (request, remote) => {
+      await started.promise;
+      return api[which](request, remote);
+    };
+  const tlsHandler = env.SKEP_PAGES_OVER_TLS === '1' ? 'handler' : 'closedHandler';
+  const listeners = new Listeners(
+    host,
+    onceStarted('handler'),
+    tls && { identity: tls.identity, handler: onceStarted(tlsHandler) },
+    (authorization) => api.callerOf(authorization),
+  );
+  const runner = await createRunner(host, {
+    env,
+    version,
+    serveAt: env.SKEP_PUBLIC_URL
+      ? undefined
+      : (at) => listeners.listenAlsoAt(at, onceStarted('closedHandler')),
+    onError: log,
+  });
+  const { launcher } = runner;
+  let baseUrl = env.SKEP_PUBLIC_URL ?? '';
+  const client = inProcessClient({ handler: onceStarted('handler') }, adminToken);
+  const files = await openFiles(host, env, log);
+  // A runner that determines the size of its one cluster has no machines for runs.
+  const studies = runner.follow || files.seedbox ? undefined : await openStudies(client, runner, version);
+  const api = await createControlApi(
+    {
+      host,
+      store,
+      journal: store,
+      launcher,
+      studies,
+      ...files,
+      pages: createPages(
+        host.compute,
+        {
+          dashboard: () => sharingEsbuild(dashboardHtml),
+          docs: readText('@skep/control-api/page/docs.html'),
+        },
+        (name) => readText(`swagger-ui-dist/${name}`),
+      ),
+    },
+    {
+      adminToken,
+      viewerToken,
+      version,
+      baseUrl: () => baseUrl,
+      ...(apiCertificate && { apiCertificate }),
+      ...(apiSocket && { apiSocket }),
+      sharesStore: home.isShared,
+      alwaysShaped: env.SKEP_SHAPED === '1',
+      masterSecret,
+      ...(runner.joinTimeoutMs && { joinTimeoutMs: runner.joinTimeoutMs }),
+      onError: log,
+    },
+  );
+
+  const keptPort = await home.portFor(address.port);
+  const local = await listeners.listen({ ...address, port: keptPort }).catch((error: unknown) => {
+    // If the previous port is taken, pick a new port. This is safe only if agents do not use it.
+    const isTaken = error instanceof HostError && error.code === 'address-in-use';
+    if (!isTaken || apiSocket === undefined || keptPort === address.port) throw error;
+    return listeners.listen(address);
+  });
+  const url =
+    env.SKEP_PUBLIC_URL || (tls ? `https://${tls.name}:${local.port}` : `http://${formatAddress(local)}`);
+  baseUrl = url;
+  const localUrl = env.SKEP_LOCAL_LISTEN
+    ? `http://${formatAddress(await listeners.listenLocally(addressIn(env, 'SKEP_LOCAL_LISTEN', address)))}`
+    : undefined;
+  home.onListening(local.port);
+  if (apiSocket) await listeners.listenAtFile(host, apiSocket, onceStarted('closedHandler'));
+  await runner.start();
+  await api.start();
+  await studies?.start();
+  started.resolve();
+  const tasks = new DeploymentTasks({ host, store, api }, { adminToken, version, onError: log });
+  if (home.isShared) tasks.start();
+  const following = runner.follow?.(client);
+
+  let isShuttingDown = false;
+  const shutDown = async (why: string): Promise<void> => {
+    if (isShuttingDown) return;
+    isShuttingDown = true;
+    log(`shutting down: ${why}`);
+    tasks.stop();
+    following?.stop();
+    await studies?.stop();
+    const left = await api.deleteEphemeralClusters(shutdownTimeoutMs);
+    await Promise.all(Object.values(files).map((part) => part.close()));
+    await api.stop();
+    await listeners.close();
+    launcher.close();
+    await home.close();
+    await host.close();
+    if (left.length > 0) {
+      fail(`Could not delete ${left.join(', ')}. The remaining agents will exit after their orphan timeout.`);
+    }
+    const root = env.SKEP_EPHEMERAL_ROOT;
+    if (root && env.SKEP_EXIT_WITH_PARENT === '1') rmSync(root, { recursive: true, force: true });
+    process.exit(0);
+  };
+  const shutDownOrFail = (why: string) => void shutDown(why).catch(fail);
+  process.on('SIGTERM', () => shutDownOrFail('SIGTERM'));
+  process.on('SIGINT', () => shutDownOrFail('SIGINT'));
+  if (env.SKEP_EXIT_WITH_PARENT === '1') {
+    process.stdin.on('end', () => shutDownOrFail('the parent is gone'));
+    process.stdin.on('error', () => shutDownOrFail('the parent is gone'));
+    process.stdin.resume();
+  }
+  // Keep running if the parent closes its end of the pipes.
+  process.stdout.on('error', () => undefined);
+  process.stderr.on('error', () => undefined);
+  process.stdout.write(`${JSON.stringify({ url, localUrl, ...home.tokenFiles, pid: process.pid })}\n`);
+}
+
+function fail(error: unknown): never {
+  log(error instanceof Error ? error.message : String(error));
+  process.exit(error instanceof HostError || error instanceof EngineError ? machineFailed : 1);
+}
+
+process.on('uncaughtException', fail);
+process.on('unhandledRejection', fail);
+main().catch(fail);

@@ -3,7 +3,7 @@ import { LambdaClient } from '@aws-sdk/client-lambda';
 import { SQSClient } from '@aws-sdk/client-sqs';
 import { createApiClient, WatchdogAnswer } from '@skep/contract';
 import { createControlApi } from '@skep/control-api';
-import { openDeployment } from '@skep/control-api/deployment-home';
+import { openDeployment } from '@skep/control-api/deployment';
 import { AwsLauncher } from '@skep/control-api/launchers/aws';
 import type { Host } from '@skep/p2p-core/host';
 import { createNodeHost } from '@skep/p2p-core/host/node';
@@ -47,11 +47,12 @@ async function createFallbackApi(
   const onError = (message: string): void => console.error(message);
   const baseUrl = environment.SKEP_PUBLIC_URL;
   // Use the deployment's certificate and secrets, so that new machines can later join the real control API.
-  const home = await openDeployment(
-    nodeHost,
-    { ...process.env, SKEP_NAME: new URL(baseUrl).hostname },
+  const deployment = await openDeployment(nodeHost, {
+    table: environment.SKEP_TABLE,
+    name: new URL(baseUrl).hostname,
+    secrets: { admin: environment.SKEP_ADMIN_SECRET, identity: environment.SKEP_IDENTITY_SECRET },
     onError,
-  );
+  });
   const launcher = new AwsLauncher(
     { clock: nodeHost.clock, lambda: new LambdaClient(), sqs: new SQSClient() },
     {
@@ -62,7 +63,7 @@ async function createFallbackApi(
       onError,
     },
   );
-  const { store, adminToken, viewerToken, masterSecret, tls } = home;
+  const { store, adminToken, viewerToken, masterSecret, server } = deployment;
   const api = await createControlApi(
     { host: nodeHost, store, journal: store, launcher },
     {
@@ -71,7 +72,7 @@ async function createFallbackApi(
       masterSecret,
       version: 'watchdog',
       baseUrl: () => baseUrl,
-      ...(tls && { apiCertificate: tls.identity.certificate }),
+      apiCertificate: server.certificate,
       joinTimeoutMs,
       sharesStore: true,
       onError,
@@ -87,7 +88,7 @@ async function createFallbackApi(
     async stop() {
       await api.stop();
       launcher.close();
-      await home.close();
+      await deployment.close();
     },
   };
 }

@@ -3,7 +3,7 @@
  * clients.
  */
 import { type ApiClient, createApiClient } from '@skep/contract';
-import type { ControlApi } from '../control-api.ts';
+import type { ControlApi } from '@skep/control-api';
 
 /** A placeholder: the requests never leave the process. */
 const baseUrl = 'http://control-api.invalid';

@@ -8,36 +8,29 @@
  *   DNS record must be managed externally.
  */
 import { Route53Client } from '@aws-sdk/client-route-53';
-import { SecretsManagerClient } from '@aws-sdk/client-secrets-manager';
+import { openDeployment } from '@skep/control-api/deployment';
 import type { Host } from '@skep/p2p-core/host';
-import { DynamoDbStore } from '../stores/dynamodb.ts';
-import { createDynamoDbClient } from '../stores/dynamodb-client.ts';
-import { readSecrets } from './deployment-secrets.ts';
 import { type Environment, required } from './environment.ts';
 import type { Home } from './home.ts';
-import { identityOf } from './identity.ts';
 import { defaultMetadataUrl, updateDnsRecord } from './private-name.ts';
 
-export async function openDeployment(
+export async function openDeploymentHome(
   host: Host,
   env: Environment,
   onError: (message: string) => void,
 ): Promise<Home> {
   const table = required(env, 'SKEP_TABLE');
   const name = required(env, 'SKEP_NAME');
-  const ids = { admin: required(env, 'SKEP_ADMIN_SECRET'), identity: required(env, 'SKEP_IDENTITY_SECRET') };
-  const { adminToken, seed } = await readSecrets(new SecretsManagerClient(), ids);
-  const { masterSecret, viewerToken, server } = await identityOf(seed, name);
-  const client = createDynamoDbClient();
-  const store = new DynamoDbStore({ host, client }, { table, onError });
+  const secrets = {
+    admin: required(env, 'SKEP_ADMIN_SECRET'),
+    identity: required(env, 'SKEP_IDENTITY_SECRET'),
+  };
+  const deployment = await openDeployment(host, { table, name, secrets, onError });
   const closing = new AbortController();
   const hostedZone = env.SKEP_HOSTED_ZONE;
   return {
-    store,
-    adminToken,
-    viewerToken,
-    masterSecret,
-    tls: { identity: server, name },
+    ...deployment,
+    tls: { identity: deployment.server, name },
     isShared: true,
     tokenFiles: {},
     portFor: async (requested) => requested,
@@ -49,8 +42,7 @@ export async function openDeployment(
     },
     async close() {
       closing.abort();
-      await store.close();
-      client.destroy();
+      await deployment.close();
     },
   };
 }

@@ -3,10 +3,9 @@
  * table and secrets of an AWS deployment.
  */
 
+import type { Journal, Store } from '@skep/control-api';
 import type { ServerIdentity } from '@skep/p2p-core/host';
 import type { NodeHost } from '@skep/p2p-core/host/node';
-import type { Journal } from '../ports/journal.ts';
-import type { Store } from '../ports/store.ts';
 import { openDirectory } from './directory-home.ts';
 import type { Environment } from './environment.ts';
 
@@ -41,8 +40,8 @@ export async function openHome(
   if (kind === 'sqlite') return openDirectory(host, env);
   if (kind === 'dynamodb') {
     // Import on demand, because the AWS SDK is slow to load.
-    const { openDeployment } = await import('./deployment-home.ts');
-    return openDeployment(host, env, onError);
+    const { openDeploymentHome } = await import('./deployment-home.ts');
+    return openDeploymentHome(host, env, onError);
   }
   throw new Error(`SKEP_STORE is ${kind}: set it to sqlite or dynamodb`);
 }

@@ -1,13 +1,11 @@
 /** Creates the parts of the control API that store files. */
 import { homedir } from 'node:os';
 import { join } from 'node:path';
+import type { FileComponents } from '@skep/control-api';
+import { Gateway, Seedbox, Uploads } from '@skep/control-api/seedbox';
 import type { Host } from '@skep/p2p-core/host';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import * as z from 'zod';
-import type { FileComponents } from '../file-handlers.ts';
-import { Gateway } from '../seedbox/gateway.ts';
-import { Seedbox } from '../seedbox/seedbox.ts';
-import { Uploads } from '../seedbox/uploads.ts';
 import { type Environment, jsonIn, stateDirectoryIn } from './environment.ts';
 
 const HostAndPort = z.object({ host: z.string(), port: z.int() });

@@ -4,10 +4,10 @@
  */
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { SqliteStore } from '@skep/control-api/stores/sqlite';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 import { identifyProcess } from '@skep/p2p-core/process-identity';
-import { SqliteStore } from '../stores/sqlite.ts';
 import { type Environment, stateDirectoryIn } from './environment.ts';
 import type { Home } from './home.ts';
 

@@ -3,13 +3,13 @@ import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { hostname, networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { type ApiClient, NodeSubnet } from '@skep/contract';
+import type { Launcher } from '@skep/control-api';
+import type { DockerLauncherOptions } from '@skep/control-api/launchers/docker';
+import { ProcessLauncher } from '@skep/control-api/launchers/process';
+import { bundleAgent } from '@skep/control-api/launchers/process-agent';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 import * as z from 'zod';
-import type { DockerLauncherOptions } from '../launchers/docker.ts';
-import { ProcessLauncher } from '../launchers/process.ts';
-import { bundleAgent } from '../launchers/process-agent.ts';
-import type { Launcher } from '../ports/launcher.ts';
 import { addressIn, type Environment, jsonIn, required, stateDirectoryIn } from './environment.ts';
 
 export interface Runner {
@@ -74,8 +74,8 @@ function processRunner(host: Host, { env }: RunnerOptions): Runner {
 async function dockerRunner(host: Host, options: RunnerOptions): Promise<Runner> {
   const { env, version, serveAt } = options;
   const [{ DockerLauncher }, { DockerEngine }] = await Promise.all([
-    import('../launchers/docker.ts'),
-    import('../launchers/docker-engine.ts'),
+    import('@skep/control-api/launchers/docker'),
+    import('@skep/control-api/launchers/docker-engine'),
   ]);
   const launcher = new DockerLauncher(
     { host, engine: new DockerEngine() },
@@ -98,9 +98,9 @@ async function dockerRunner(host: Host, options: RunnerOptions): Promise<Runner>
 
 async function composeRunner(host: Host, { env, onError }: RunnerOptions): Promise<Runner> {
   const [{ ComposeLauncher }, { DockerEngine }, { ComposeFollower }] = await Promise.all([
-    import('../launchers/compose.ts'),
-    import('../launchers/docker-engine.ts'),
-    import('./compose-follower.ts'),
+    import('@skep/control-api/launchers/compose'),
+    import('@skep/control-api/launchers/docker-engine'),
+    import('@skep/control-api/launchers/compose-follower'),
   ]);
   const engine = new DockerEngine();
   // By default, a container's hostname is its ID.
@@ -138,7 +138,7 @@ async function awsRunner({ clock }: Host, { env, onError }: RunnerOptions): Prom
   const [{ LambdaClient }, { SQSClient }, { AwsLauncher }] = await Promise.all([
     import('@aws-sdk/client-lambda'),
     import('@aws-sdk/client-sqs'),
-    import('../launchers/aws.ts'),
+    import('@skep/control-api/launchers/aws'),
   ]);
   const launcher = new AwsLauncher(
     { clock, lambda: new LambdaClient(), sqs: new SQSClient() },

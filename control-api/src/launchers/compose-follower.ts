@@ -4,9 +4,10 @@
  * peer.
  */
 import { type ApiClient, ApiError, type ClusterView, Role } from '@skep/contract';
+import { toBase64 } from '@skep/p2p-core/bytes';
 import type { Host, Timer } from '@skep/p2p-core/host';
 import { createMetainfo, encodeMetainfo } from '@skep/p2p-core/metainfo';
-import { type Counts, type Differences, differencesOf, sizeChanges } from '../launchers/compose-size.ts';
+import { type Counts, type Differences, differencesOf, sizeChanges } from './compose-size.ts';
 
 export interface ComposeFollowerComponents {
   readonly host: Host;
@@ -126,7 +127,7 @@ export class ComposeFollower {
         await client.addTorrent({
           params: { cluster },
           body: {
-            metainfo: Buffer.from(encodeMetainfo(metainfo)).toString('base64'),
+            metainfo: toBase64(encodeMetainfo(metainfo)),
             seeds: [{ slot: seedSlot, contentRoot: path.slice(0, path.lastIndexOf('/')) || '/' }],
             leeches: 'all',
           },

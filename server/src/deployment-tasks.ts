@@ -2,11 +2,10 @@
  * Background work of a control API on AWS: writes a heartbeat for the Lambda functions and executes their
  * orders.
  */
+
+import type { ControlApi, Store } from '@skep/control-api';
+import { Heartbeat, Orders } from '@skep/control-api';
 import type { Host } from '@skep/p2p-core/host';
-import type { ControlApi } from '../control-api.ts';
-import { Heartbeat } from '../heartbeat.ts';
-import { Orders } from '../orders.ts';
-import type { Store } from '../ports/store.ts';
 import { inProcessClient } from './in-process-client.ts';
 
 export interface DeploymentTasksOptions {

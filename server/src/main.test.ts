@@ -15,7 +15,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
 const program = fileURLToPath(import.meta.resolve('@skep/server/main'));
-const agentProgram = fileURLToPath(new URL('./launchers/fixtures/agent.ts', import.meta.url));
+const agentProgram = fileURLToPath(import.meta.resolve('@skep/control-api/testing/agent'));
 const spec = { name: 'bees', bootstrap: 1, peers: 1 };
 const params = { cluster: 'bees' };
 
