@@ -2,6 +2,7 @@
 import { type ClusterEvent, eventKinds, isRingEvent } from '@skep/contract';
 import { type Healing, storyOf } from '@skep/contract/story';
 import type { Clock } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Journal } from './ports/journal.ts';
 
@@ -33,7 +34,7 @@ export class RecentHealings {
       const page = await this.#journal.read(record.uid, after, pageLength);
       events = [...events, ...page.filter(isUseful)].slice(-maxEvents);
       after = page.at(-1)?.sequence ?? sequence;
-      if (after < sequence) await new Promise<void>((next) => this.#clock.setTimer(0, next));
+      if (after < sequence) await sleep(this.#clock, 0);
     }
     this.#known.set(record, { after, events });
     const timed = events.map((event) => ({ ...event, atMs: event.happenedAtMs ?? event.atMs }));

@@ -5,6 +5,7 @@
  */
 
 import type { Clock, Random, Timer } from '@skep/p2p-core/host';
+import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Clusters } from './clusters.ts';
 import { kernelLinkOf } from './decisions/clients.ts';
@@ -50,9 +51,10 @@ export interface ReconcilerOptions {
 
 /** Max concurrent launches and stops, unless the launcher sets its own limit. */
 const defaultMaxConcurrency = 32;
-const firstBackOffMs = 100;
-const maxBackOffMs = 10_000;
-const maxAttemptBackOffMs = 30_000;
+/** Retries a call that has failed. */
+const RETRY: Backoff = { firstMs: 100, maxMs: 10_000 };
+/** Delays the next launch attempt of a machine. */
+const RELAUNCH: Backoff = { firstMs: 100, maxMs: 30_000 };
 const tickMs = 500;
 /**
  * The sweep removes the rows and journals of deleted clusters. It runs only every 10 s, so that event streams
@@ -98,8 +100,7 @@ export class Reconciler {
     for (const end of this.#unsubscribe) end();
     for (const go of this.#queue.splice(0)) go();
     const settled = Promise.allSettled([...this.#working.values()]);
-    const moment = new Promise((resolve) => this.#components.clock.setTimer(1_000, () => resolve(undefined)));
-    await Promise.race([settled, moment]);
+    await Promise.race([settled, sleep(this.#components.clock, 1_000)]);
   }
 
   async #adopt(): Promise<void> {
@@ -193,8 +194,8 @@ export class Reconciler {
         // No machine was created. If capacity is short, back off only after trying every placement, which is
         // when `round` is a whole number.
         const round = effect.attempt / (code === 'no-capacity' ? placementCount(record.about.spec) : 1);
-        const backOffMs = Number.isInteger(round) ? this.#attemptBackOffMs(round) : 0;
-        await this.#giveUp(record, effect, reason, backOffMs);
+        const delayMs = Number.isInteger(round) ? this.#attemptBackOffMs(round) : 0;
+        await this.#giveUp(record, effect, reason, delayMs);
         return;
       }
       await clusters.transact(record, (state) => decideLaunchError(state, effect, reason));
@@ -243,7 +244,7 @@ export class Reconciler {
       const leftMs = effect.notBeforeMs - clusters.now();
       // Do not wait if the time left is far above the longest back-off. That means that the wall clock
       // changed across a restart.
-      if (leftMs <= 0 || leftMs > maxAttemptBackOffMs * 2 || early()) return true;
+      if (leftMs <= 0 || leftMs > RELAUNCH.maxMs * 2 || early()) return true;
       await wakeups.wait([rowsTopic(record.uid)], leftMs);
     }
   }
@@ -259,9 +260,9 @@ export class Reconciler {
     const record = clusters.all().find(({ uid }) => uid === exit.machine.clusterUid);
     if (record === undefined) return;
     const { machine, evidence } = exit;
-    const backOffMs = this.#attemptBackOffMs(machine.attempt);
+    const delayMs = this.#attemptBackOffMs(machine.attempt);
     await this.#retry(async () => {
-      await clusters.transact(record, (state, now) => decideExit(state, machine, evidence, backOffMs, now));
+      await clusters.transact(record, (state, now) => decideExit(state, machine, evidence, delayMs, now));
     });
   }
 
@@ -292,9 +293,9 @@ export class Reconciler {
     record: ClusterRecord,
     attempt: Attempt,
     reason: string,
-    backOffMs = this.#attemptBackOffMs(attempt.attempt),
+    delayMs = this.#attemptBackOffMs(attempt.attempt),
   ): Promise<void> {
-    return this.#transact(record, (state, now) => decideGivenUp(state, attempt, reason, backOffMs, now));
+    return this.#transact(record, (state, now) => decideGivenUp(state, attempt, reason, delayMs, now));
   }
 
   async #transact(
@@ -315,8 +316,7 @@ export class Reconciler {
       } catch (error) {
         if (error instanceof ProblemError) return;
         if (failures === 0) this.#options.onError(`trying again: ${messageOf(error)}`);
-        const ceiling = Math.min(maxBackOffMs, firstBackOffMs * 2 ** Math.min(failures, 10));
-        await this.#components.wakeups.wait([], this.#jittered(ceiling));
+        await this.#components.wakeups.wait([], backoffMs(RETRY, failures, this.#components.random));
       }
     }
   }
@@ -340,11 +340,7 @@ export class Reconciler {
   }
 
   #attemptBackOffMs(attempt: number): number {
-    return this.#jittered(Math.min(maxAttemptBackOffMs, firstBackOffMs * 2 ** Math.min(attempt, 12)));
-  }
-
-  #jittered(ceilingMs: number): number {
-    return ceilingMs * (0.5 + this.#components.random.float() / 2);
+    return backoffMs(RELAUNCH, attempt, this.#components.random);
   }
 }
 

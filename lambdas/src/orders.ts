@@ -6,7 +6,7 @@ import { Order, tableKeys } from '@skep/contract';
 import type { Json, Store } from '@skep/control-api';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Clock, Random } from '@skep/p2p-core/host';
-import { pause } from './async.ts';
+import { sleep } from '@skep/p2p-core/timing';
 
 export interface OrderComponents {
   readonly clock: Clock;
@@ -58,7 +58,7 @@ export async function placeOrder(
         continue;
       return resultOf(order, waitMs);
     }
-    await pause(clock, Math.min(pollMs, Math.max(1, deadlineMs - clock.now())));
+    await sleep(clock, Math.min(pollMs, Math.max(1, deadlineMs - clock.now())));
   }
 }
 

@@ -94,8 +94,6 @@ function readText(path: string): string {
 
 const host = createNodeHost({
   onUncaught: (error) => log(`uncaught: ${String(error)}`),
-  // The gateway talks to peers in this thread. Their messages must leave time for reports and lease renewals.
-  inputShare: env.SKEP_SEEDBOX ? undefined : 0.25,
 });
 
 async function openStudies(api: ApiClient, runner: Runner, version: string): Promise<StudyService> {

@@ -5,8 +5,8 @@
  */
 import { type ApiClient, ApiError, ClusterSpec, type Role, type SlotName } from '@skep/contract';
 import { HostError } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 import type { ClusterWorld } from '@skep/sim';
-import { sleepOn } from '../../sim/src/cluster/watched-host.ts';
 
 interface Recreation {
   /** The uid of the cluster to delete. */
@@ -193,7 +193,7 @@ export class Operator {
   async #untilDone(): Promise<void> {
     for (let step = this.#next(); step !== undefined; step = this.#next()) {
       if (step.send !== undefined) await this.#trySend(step.what, step.send);
-      await sleepOn(this.#world.control.adminHost, everyMs);
+      await sleep(this.#world.control.adminHost.clock, everyMs);
     }
   }
 

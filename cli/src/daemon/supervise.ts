@@ -1,11 +1,11 @@
 import type { Clock } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
 import { describeFailure } from '../failure.ts';
 import { keepBundle } from '../programs.ts';
 import { isWanted, readDaemonRecord, restartDaemon } from './daemon.ts';
 
 const pollMs = 500;
-const maxPauseMs = 30_000;
+const RESTART: Backoff = { firstMs: 2_000, maxMs: 30_000 };
 /** Uptime after which the crash count is reset. */
 const stableMs = 60_000;
 
@@ -19,7 +19,7 @@ export async function supervise(directory: string, clock: Clock, signal: AbortSi
     if (readDaemonRecord(directory) === undefined) {
       crashes = clock.now() - startedMs > stableMs ? 1 : crashes + 1;
       // Restart immediately after the first crash, then back off exponentially.
-      if (crashes > 1) await sleep(clock, Math.min(maxPauseMs, 2 ** crashes * pollMs), signal);
+      if (crashes > 1) await sleep(clock, backoffMs(RESTART, crashes - 2), signal);
       await restartDaemon(directory, clock, signal).catch((error) =>
         console.error(`${new Date(clock.wallTime()).toISOString()} ${describeFailure(error).message}`),
       );

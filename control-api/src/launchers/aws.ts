@@ -19,6 +19,7 @@ import {
   type TeardownRequest,
 } from '@skep/contract';
 import type { Clock, Timer } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 import type * as z from 'zod';
 import {
   LaunchError,
@@ -263,9 +264,7 @@ export class AwsLauncher implements Launcher {
       open = open.filter((instanceId) => alive.has(instanceId));
       if (check === maxChecks) return;
       if (open.length > 0) {
-        await new Promise<void>((resolve) => {
-          this.#clock.setTimer(recheckMs, resolve);
-        });
+        await sleep(this.#clock, recheckMs);
       }
     }
   }

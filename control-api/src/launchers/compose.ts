@@ -5,7 +5,7 @@
  * `no-capacity`.
  */
 import type { Host } from '@skep/p2p-core/host';
-import { KeyedQueue } from '@skep/p2p-core/timing';
+import { KeyedQueue, sleep } from '@skep/p2p-core/timing';
 import {
   LaunchError,
   type LaunchedMachine,
@@ -195,9 +195,7 @@ export class ComposeLauncher implements Launcher {
       if (this.#host.clock.now() > deadline) {
         throw new LaunchError('not-launched', `timed out waiting for container ${best.name} to become ready`);
       }
-      await new Promise<void>((resolve) => {
-        this.#host.clock.setTimer(readyPollMs, resolve);
-      });
+      await sleep(this.#host.clock, readyPollMs);
     }
   }
 

@@ -1,5 +1,6 @@
 /** Watches Docker's event stream for container exits, and reconnects with backoff if the stream breaks. */
 import type { Clock, Timer } from '@skep/p2p-core/host';
+import { type Backoff, backoffMs } from '@skep/p2p-core/timing';
 import type { ContainerEvent, DockerEngine } from './docker-engine.ts';
 import type { Labels } from './docker-naming.ts';
 
@@ -12,8 +13,7 @@ export interface DeathWatchOptions {
   readonly onConnected: () => void;
 }
 
-const firstRetryMs = 100;
-const maxRetryMs = 5_000;
+const RETRY: Backoff = { firstMs: 100, maxMs: 5_000 };
 /** Also request events from the recent past, to cover the time that it takes to connect. */
 const overlapMs = 2_000;
 
@@ -63,7 +63,7 @@ export class DeathWatch {
 
   #reconnect(): void {
     if (!this.#following) return;
-    const delayMs = Math.min(maxRetryMs, firstRetryMs * 2 ** this.#failures);
+    const delayMs = backoffMs(RETRY, this.#failures);
     this.#failures += 1;
     this.#timer = this.#clock.setTimer(delayMs, () => void this.#follow());
   }

@@ -19,7 +19,7 @@ import {
   type ProcessIdentity,
   signalProcess,
 } from '@skep/p2p-core/process-identity';
-import { KeyedQueue, Semaphore } from '@skep/p2p-core/timing';
+import { type Backoff, backoffMs, KeyedQueue, Semaphore, sleep } from '@skep/p2p-core/timing';
 import {
   LaunchError,
   type LaunchedMachine,
@@ -67,6 +67,7 @@ interface Watched {
 
 const pollMs = 150;
 const claimPollMs = 5;
+const EXIT_POLL: Backoff = { firstMs: 2, maxMs: 50 };
 /** How long a launch waits for the agent to claim its token. */
 const claimTimeoutMs = 15_000;
 const logCheckEveryPolls = 40;
@@ -271,7 +272,7 @@ export class ProcessLauncher implements Launcher {
       if (this.#host.clock.now() > deadline) {
         throw new LaunchError('not-launched', `the agent did not start within ${claimTimeoutMs} ms`);
       }
-      await this.#sleep(claimPollMs);
+      await sleep(this.#host.clock, claimPollMs);
     }
   }
 
@@ -294,7 +295,7 @@ export class ProcessLauncher implements Launcher {
       }
       // The claim file is incomplete. Its writer is either still writing or has died.
       if (claim === 'unreadable' && !this.#hasProcess(machine)) return 'called-off';
-      await this.#sleep(claimPollMs);
+      await sleep(this.#host.clock, claimPollMs);
     }
   }
 
@@ -331,9 +332,9 @@ export class ProcessLauncher implements Launcher {
       // A paused process handles SIGTERM only after it resumes.
       signalProcess(target, 'SIGCONT');
     }
-    for (let waitMs = 2; isAlive(target); waitMs = Math.min(waitMs * 2, 50)) {
+    for (let polls = 0; isAlive(target); polls++) {
       if (clock.now() >= killAtMs) signalProcess(target, 'SIGKILL');
-      await this.#sleep(waitMs);
+      await sleep(clock, backoffMs(EXIT_POLL, polls));
     }
   }
 
@@ -357,11 +358,5 @@ export class ProcessLauncher implements Launcher {
       else if (this.#polls % logCheckEveryPolls === 0) rotateLog(this.#directories.log(machine));
     }
     if (this.#watched.size > 0) this.#timer ??= this.#host.clock.setTimer(pollMs, () => this.#poll());
-  }
-
-  #sleep(delayMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      this.#host.clock.setTimer(delayMs, resolve);
-    });
   }
 }

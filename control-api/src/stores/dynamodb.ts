@@ -22,6 +22,7 @@ import {
 import type { ClusterEvent } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Clock, Random } from '@skep/p2p-core/host';
+import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
 import { type Journal, type JournalHead, journalCapacity } from '../ports/journal.ts';
 import { type Json, type NewEvent, type Row, type Store, StoreError, type Write } from '../ports/store.ts';
 import { headKey, journalPartition, partitionOf, partitionOfAll, sequenceKey } from './dynamodb-keys.ts';
@@ -50,8 +51,7 @@ type Item = Record<string, AttributeValue>;
 const emptyHead: JournalHead = { sequence: 0, lamport: 0 };
 /** With backoff, these attempts take about ten seconds. */
 const maxAttempts = 12;
-const firstWaitMs = 20;
-const maxWaitMs = 2_000;
+const RETRY: Backoff = { firstMs: 20, maxMs: 2_000 };
 const tokenBytes = 16;
 /** The max number of items per BatchWriteItem call. */
 const batchSize = 25;
@@ -282,8 +282,8 @@ export class DynamoDbStore implements Store, Journal {
   }
 
   #wait(attempt: number): Promise<void> {
-    const ceilingMs = Math.min(maxWaitMs, firstWaitMs * 2 ** attempt);
-    return new Promise((resolve) => this.#clock.setTimer(this.#random.float() * ceilingMs, resolve));
+    // Conflicting writers need to be spread over the whole delay, not only over its second half.
+    return sleep(this.#clock, this.#random.float() * backoffMs(RETRY, attempt));
   }
 
   #token(): string {

@@ -6,7 +6,7 @@
 import { join } from 'node:path';
 import { type ApiClient, hasEnded, type RunRecord, type RunView } from '@skep/contract';
 import type { Host } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import { SerialQueue, sleep } from '@skep/p2p-core/timing';
 import { type ExperimentListener, type ExperimentProgress, runExperiment } from '../experiment.ts';
 import { generatedContent } from '../generated-content.ts';
 import { analyse } from '../statistics/analyse.ts';
@@ -56,7 +56,7 @@ export class RunQueue {
   readonly #stop = new AbortController();
   readonly #simulator: SimWorker | undefined;
   #changed = Promise.withResolvers<void>();
-  #lastChange: Promise<unknown> = Promise.resolve();
+  readonly #changes = new SerialQueue();
   #working: Promise<void> | undefined;
   #turn: Turn | undefined;
 
@@ -84,9 +84,7 @@ export class RunQueue {
 
   /** Applies changes to the jobs one at a time, so that an older state never overwrites a newer one. */
   change<T>(apply: () => Promise<T>): Promise<T> {
-    const result = this.#lastChange.then(apply).finally(() => this.#changed.resolve());
-    this.#lastChange = result.catch(() => undefined);
-    return result;
+    return this.#changes.run(apply).finally(() => this.#changed.resolve());
   }
 
   /** Stops the runs even if it then rejects because the store failed: machines cost money. */

@@ -11,6 +11,7 @@ import {
   type ScenarioPlan,
 } from '@skep/contract';
 import type { Clock } from '@skep/p2p-core/host';
+import { SerialQueue } from '@skep/p2p-core/timing';
 import { type DownloadStart, DownloadTracker } from '../downloads.ts';
 import { HealingWatch } from '../healing-watch.ts';
 import { samplesOf } from '../samples.ts';
@@ -58,7 +59,7 @@ export class Observer {
   readonly #zeroMs: number;
   readonly #zeroWallMs: number;
   #view: ClusterView;
-  #polling: Promise<unknown> = Promise.resolve();
+  readonly #polls = new SerialQueue();
   #sampledAtMs = 0;
   #indexedSinceMs: number | undefined;
 
@@ -85,8 +86,8 @@ export class Observer {
 
   /** Updates the view. Returns false if the control API did not answer. Throws InconclusiveRun. */
   poll(): Promise<boolean> {
-    // Polls take turns, so that an older view never replaces a newer one.
-    const polling = this.#polling.then(async () => {
+    // Polls run one at a time, so that an older view never replaces a newer one.
+    return this.#polls.run(async () => {
       const view = await this.#parts.subject.poll();
       if (view === undefined) return false;
       const atMs = this.now();
@@ -101,8 +102,6 @@ export class Observer {
       this.audit.observe(view.nodes, atMs);
       return true;
     });
-    this.#polling = polling;
-    return polling;
   }
 
   /** Takes a sample and returns its time, or undefined if the control API did not answer. */

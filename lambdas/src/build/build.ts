@@ -14,7 +14,7 @@ import { DescribeImagesCommand, type ECRClient, ImageNotFoundException } from '@
 import { type BuildAnswer, type BuildRequest, buildVariables } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Clock, Compute } from '@skep/p2p-core/host';
-import { pause } from '../async.ts';
+import { sleep } from '@skep/p2p-core/timing';
 
 export interface BuildComponents {
   readonly clock: Clock;
@@ -55,7 +55,7 @@ export class ImageBuilds {
     if (image !== undefined) return { state: 'built', image };
     let build = await this.#joinOrStart(sourceHash);
     while (build.buildStatus === 'IN_PROGRESS' && clock.now() + pollMs <= deadlineMs) {
-      await pause(clock, pollMs);
+      await sleep(clock, pollMs);
       const { builds = [] } = await this.#components.codeBuild.send(
         new BatchGetBuildsCommand({ ids: [build.id!] }),
       );

@@ -1,8 +1,8 @@
 /** Asks the control API to create a cluster, then polls the table until every node is serving. */
 import { type ClusterSpec, Generation, NodeState, SlotName, type StandUpAnswer } from '@skep/contract';
 import type { Store } from '@skep/control-api';
+import { sleep } from '@skep/p2p-core/timing';
 import * as z from 'zod';
-import { pause } from '../async.ts';
 import type { LaunchAgreements } from '../launches/agreement.ts';
 import { type OrderComponents, OrderError, placeOrder } from '../orders.ts';
 
@@ -41,7 +41,7 @@ export async function createCluster(
     const slots = await slotStatuses(store, uid);
     const complete = slots.length > 0 && slots.every(({ state }) => state === 'serving');
     if (complete || clock.now() + pollMs > deadlineMs) return { cluster: spec.name, uid, complete, slots };
-    await pause(clock, pollMs);
+    await sleep(clock, pollMs);
   }
 }
 

@@ -13,7 +13,7 @@ import {
 } from '@skep/contract';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Clock, Compute, Random } from '@skep/p2p-core/host';
-import { backOffMs, mapConcurrently, pause } from '../async.ts';
+import { backoffMs, mapLimit, sleep } from '@skep/p2p-core/timing';
 import {
   type Instance,
   type InstanceRuns,
@@ -28,6 +28,7 @@ import {
   type LaunchRow,
   marginMs,
 } from '../launches/agreement.ts';
+import { AWS_RETRY } from '../retry.ts';
 import { placeOf } from './place.ts';
 
 export interface LaunchComponents {
@@ -105,7 +106,7 @@ export class Launches {
 
   /** Returns one outcome per machine, in input order. Never rejects: errors become outcomes. */
   launch(orders: readonly MachineOrder[]): Promise<LaunchOutcome[]> {
-    return mapConcurrently(orders, maxConcurrency, async (order) => {
+    return mapLimit(orders, maxConcurrency, async (order) => {
       const { token } = order.machine;
       try {
         return { token, ...(await this.#launch(order)) } as LaunchOutcome;
@@ -229,7 +230,7 @@ export class Launches {
       const isRetryable =
         last.kind === 'unknown' || last.kind === 'throttled' || last.kind === 'no-free-address';
       if (!isRetryable) break;
-      await pause(clock, backOffMs(random, failures));
+      await sleep(clock, backoffMs(AWS_RETRY, failures - 1, random));
     }
     return { last, inDoubt };
   }

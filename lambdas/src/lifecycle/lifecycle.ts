@@ -5,8 +5,9 @@
 import { BuildAnswer, ClusterSpec, LifecycleProperties, StandUpAnswer, TeardownAnswer } from '@skep/contract';
 import { type AwsFunctions, FunctionError } from '@skep/control-api/launchers/aws-functions';
 import type { Clock, Http, Random } from '@skep/p2p-core/host';
+import { backoffMs, sleep } from '@skep/p2p-core/timing';
 import * as z from 'zod';
-import { backOffMs, pause } from '../async.ts';
+import { AWS_RETRY } from '../retry.ts';
 import type { PrivateNames } from './private-names.ts';
 
 /** https://docs.aws.amazon.com/AWSCloudFormation/latest/UserGuide/crpg-ref-requests.html */
@@ -157,9 +158,9 @@ async function call<Answer extends z.ZodType>(
       return await functions.call(name, request, answer);
     } catch (error) {
       const isRetryable = error instanceof FunctionError && error.code === 'no-answer';
-      const waitMs = backOffMs(random, failures);
+      const waitMs = backoffMs(AWS_RETRY, failures - 1, random);
       if (!isRetryable || clock.now() + waitMs >= deadlineMs) throw error;
-      await pause(clock, waitMs);
+      await sleep(clock, waitMs);
     }
   }
 }
@@ -206,7 +207,7 @@ async function sendResponse(
       throw new Error(`CloudFormation's response URL returned ${response.status}`);
     } catch (error) {
       if (attempt === maxResponseAttempts) throw error;
-      await pause(clock, backOffMs(random, attempt));
+      await sleep(clock, backoffMs(AWS_RETRY, attempt - 1, random));
     }
   }
 }

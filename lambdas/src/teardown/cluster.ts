@@ -3,7 +3,7 @@
  * new launches, terminates the instances, then polls until nothing is left.
  */
 import type { TeardownAnswer } from '@skep/contract';
-import { mapConcurrently, pause } from '../async.ts';
+import { mapLimit, sleep } from '@skep/p2p-core/timing';
 import { isEnding, type NetworkInterfaces } from '../ec2/instances.ts';
 import type { VersionedRow } from '../launches/agreement.ts';
 import { concludeLaunch, endLaunch } from './launch-end.ts';
@@ -34,7 +34,7 @@ export class ClusterTeardown {
         return { state: 'gone', left, gone: [] };
       }
       if (clock.now() + pollMs > deadlineMs) return { state: 'ending', left, gone: [] };
-      await pause(clock, pollMs);
+      await sleep(clock, pollMs);
     }
   }
 
@@ -61,7 +61,7 @@ export class ClusterTeardown {
   async #endLaunches(clusterUid: string | undefined): Promise<ReadonlyMap<string, VersionedRow>> {
     const { agreements } = this.#components;
     const keys = [...(await agreements.list(clusterUid)).keys()];
-    const ends = await mapConcurrently(keys, maxConcurrency, (key) => endLaunch(agreements, key));
+    const ends = await mapLimit(keys, maxConcurrency, (key) => endLaunch(agreements, key));
     return new Map(keys.map((key, index) => [key, ends[index]!]));
   }
 
@@ -70,7 +70,7 @@ export class ClusterTeardown {
     const open = [...rows].filter(([, { row }]) => row.state === 'ending');
     const tokenOf = (key: string) => key.slice(key.lastIndexOf('/') + 1);
     const found = await this.#components.instances.find(open.map(([key]) => ({ token: tokenOf(key) })));
-    const outcomes = await mapConcurrently(open, maxConcurrency, async ([key, current]) => {
+    const outcomes = await mapLimit(open, maxConcurrency, async ([key, current]) => {
       const token = tokenOf(key);
       const own = found.filter(({ machine }) => machine?.token === token);
       return (await concludeLaunch(this.#components, key, current, own)) ? [] : [token];
@@ -81,7 +81,7 @@ export class ClusterTeardown {
   async #endInterfaces(clusterUid: string | undefined): Promise<string[]> {
     const { interfaces } = this.#components;
     const found = await interfaces.list(clusterUid);
-    const left = await mapConcurrently(found, maxConcurrency, ({ networkInterfaceId, inUse }) =>
+    const left = await mapLimit(found, maxConcurrency, ({ networkInterfaceId, inUse }) =>
       inUse ? Promise.resolve(`${networkInterfaceId} is in use`) : interfaces.delete(networkInterfaceId),
     );
     return left.filter((each) => each !== undefined);

@@ -4,7 +4,7 @@
  */
 import { formatMachineId, type MachineToken, type TeardownAnswer, tableKeys } from '@skep/contract';
 import type { Clock } from '@skep/p2p-core/host';
-import { pause } from '../async.ts';
+import { sleep } from '@skep/p2p-core/timing';
 import { type Instance, type Instances, isEnding } from '../ec2/instances.ts';
 import type { LaunchAgreements } from '../launches/agreement.ts';
 import { concludeLaunch, endLaunch } from './launch-end.ts';
@@ -42,7 +42,7 @@ export class MachineTeardown {
       if (left.length === 0) return { state: 'gone', left: [], gone };
       if (clock.now() + pollMs > deadlineMs)
         return { state: 'ending', left: remaining.map(({ message }) => message), gone };
-      await pause(clock, pollMs);
+      await sleep(clock, pollMs);
     }
   }
 

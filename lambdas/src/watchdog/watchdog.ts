@@ -7,8 +7,8 @@
 import { type ApiClient, type RedeploymentView, tableKeys, type WatchdogAnswer } from '@skep/contract';
 import type { Store } from '@skep/control-api';
 import type { Clock } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 import * as z from 'zod';
-import { pause } from '../async.ts';
 
 /** A temporary control API that does not listen on the network. */
 export interface FallbackApi {
@@ -54,7 +54,7 @@ export async function runWatchdog(
   await api.start();
   try {
     while (clock.now() + pollMs <= deadlineMs) {
-      await pause(clock, pollMs);
+      await sleep(clock, pollMs);
       const now = await silence(clock, store);
       if (now !== undefined && now < goneAfterMs) break;
     }

@@ -3,7 +3,7 @@
  * hashes verify the content afterwards.
  */
 import { generateFile, type Host } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
 
 export interface ContentFetchOptions {
   readonly url: string;
@@ -28,8 +28,7 @@ export function contentSourceOf(
 
 /** Max consecutive failures without progress. */
 const maxFailures = 8;
-const firstRetryMs = 500;
-const maxRetryMs = 30_000;
+const RETRY: Backoff = { firstMs: 500, maxMs: 30_000 };
 /** These statuses mean that the URL is wrong or has expired. */
 const permanentStatuses = new Set([400, 401, 403, 404, 410]);
 
@@ -57,7 +56,7 @@ export async function fetchContent(host: Host, options: ContentFetchOptions): Pr
       if (error instanceof PermanentError) throw error;
       failures = (await lengthOf(host, path)) > have ? 1 : failures + 1;
       if (failures >= maxFailures) throw error;
-      await sleep(host.clock, Math.min(maxRetryMs, firstRetryMs * 2 ** failures), signal);
+      await sleep(host.clock, backoffMs(RETRY, failures), signal);
     }
   }
 }

@@ -3,14 +3,13 @@ import type { TorrentHolding } from '@skep/contract';
 import { rateLimitsOf } from '@skep/contract/cluster';
 import type { Node, Torrent } from '@skep/p2p-core';
 import type { Host } from '@skep/p2p-core/host';
-import { sleep } from '@skep/p2p-core/timing';
+import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
 import { DiskCheck } from '../clients/disk-check.ts';
 import { countersOf } from '../clients/skep.ts';
 import type { Holder } from './torrents.ts';
 
-/** Delay before the first retry of a failed torrent. It doubles with each retry. */
-const firstRetryMs = 2_000;
-const maxRetryMs = 60_000;
+/** Resumes a torrent that has failed. */
+const RETRY: Backoff = { firstMs: 2_000, maxMs: 60_000 };
 
 /** With `seedForMs`, a leech leaves the swarm that long after its download. It keeps reporting the result. */
 export function nodeHolder({ host, node }: { host: Host; node: Node }, seedForMs?: number): Holder {
@@ -41,13 +40,13 @@ export function nodeHolder({ host, node }: { host: Host; node: Node }, seedForMs
 
     /** Disk errors may be temporary. Wrong content stays wrong and is slow to hash, so it gets no retry. */
     async function followWithRetries(torrent: Torrent, signal: AbortSignal): Promise<void> {
-      for (let waitMs = firstRetryMs; ; waitMs = Math.min(2 * waitMs, maxRetryMs)) {
+      for (let retries = 0; ; retries++) {
         try {
           return await follow(torrent, signal);
         } catch {
           if (torrent.status().error?.code.startsWith('content-')) return;
         }
-        await sleep(host.clock, waitMs, signal);
+        await sleep(host.clock, backoffMs(RETRY, retries), signal);
         torrent.resume();
       }
     }

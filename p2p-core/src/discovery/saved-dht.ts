@@ -1,11 +1,11 @@
 /** Keeps a node's DHT state in a file, so that the node can return without bootstrap nodes, even after a crash. */
 import type { Host, Timer } from '../host/host.ts';
+import { type Backoff, backoffMs } from '../timing/backoff.ts';
 import type { Dht } from './dht/index.ts';
 import { withoutIds } from './dht/networks.ts';
 
 /** The pause doubles after each save, because a routing table changes most at the start. */
-const FIRST_PAUSE_MS = 5_000;
-const MAX_PAUSE_MS = 10 * 60_000;
+const PAUSE: Backoff = { firstMs: 5_000, maxMs: 10 * 60_000 };
 const MAX_FILE_BYTES = 1 << 20;
 
 export class SavedDht {
@@ -29,11 +29,11 @@ export class SavedDht {
   }
 
   /** Saves the state of `dht` from time to time until `close`. */
-  watch(dht: Dht, pauseMs = FIRST_PAUSE_MS): void {
+  watch(dht: Dht, saves = 0): void {
     this.#dht = dht;
-    this.#timer = this.#host.clock.setTimer(pauseMs, () => {
+    this.#timer = this.#host.clock.setTimer(backoffMs(PAUSE, saves), () => {
       this.#saving = this.#save(dht);
-      this.watch(dht, Math.min(2 * pauseMs, MAX_PAUSE_MS));
+      this.watch(dht, saves + 1);
     });
   }
 

@@ -7,6 +7,8 @@
 import { reachOf } from '../host/address.ts';
 import type { Address } from '../host/host.ts';
 import type { Route } from '../host/uplink.ts';
+import { type Backoff, backoffMs } from '../timing/backoff.ts';
+import { SerialQueue } from '../timing/serial-queue.ts';
 import { sleep } from '../timing/sleep.ts';
 import type { PeerSourceKind } from '../torrent/peer-source.ts';
 import type { Grant, Mapper, MapperHost, Protocol } from './mapper.ts';
@@ -16,8 +18,7 @@ import { upnpMapper } from './upnp.ts';
 const LIFETIME_SECONDS = 7_200;
 /** Max interval between attempts. It bounds the outage after a router restart or a change of network. */
 const MAX_INTERVAL_MS = 5 * 60_000;
-/** The wait after a failure. It doubles each time. */
-const FIRST_RETRY_MS = 10_000;
+const RETRY: Backoff = { firstMs: 10_000, maxMs: MAX_INTERVAL_MS };
 const MIN_INTERVAL_MS = 2_000;
 /** Max delay that removing the mappings adds to `close`. */
 const REMOVE_TIMEOUT_MS = 500;
@@ -67,10 +68,10 @@ export class PortMapping implements PortMappingStatus {
       start: (feed) => {
         const start = () => kind.start({ ...feed, listenPort: this.publicPort });
         let source = start();
-        let restarted = Promise.resolve();
+        const restarts = new SerialQueue();
         const restart = () => {
           // Wait for the `stopped` announce, or it could remove the new entry from the tracker.
-          restarted = restarted.then(async () => {
+          void restarts.run(async () => {
             await source.stop();
             if (this.#onPortChange.has(restart)) source = start();
           });
@@ -120,7 +121,7 @@ export class PortMapping implements PortMappingStatus {
       const seconds = await this.#renew();
       if (this.publicPort !== before) for (const restart of this.#onPortChange) restart();
       failures = seconds === undefined ? failures + 1 : 0;
-      const wantedMs = seconds === undefined ? FIRST_RETRY_MS * 2 ** (failures - 1) : seconds * 500;
+      const wantedMs = seconds === undefined ? backoffMs(RETRY, failures - 1) : seconds * 500;
       const waitMs = Math.min(MAX_INTERVAL_MS, Math.max(MIN_INTERVAL_MS, wantedMs));
       await sleep(this.#host.clock, waitMs, signal).catch(() => undefined);
     }

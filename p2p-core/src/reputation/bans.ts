@@ -1,4 +1,6 @@
 /** A node's bans. Each repeated ban lasts twice as long. After a ban, the peer is on parole for a week. */
+
+import { backoffMs } from '../timing/backoff.ts';
 import type { PeerName } from './peer-name.ts';
 
 const FIRST_BAN_MS = 3_600_000;
@@ -26,7 +28,7 @@ export class Bans {
   add(peer: PeerName, reason: string, nowMs: number): Ban | undefined {
     if (this.isBanned(peer, nowMs)) return undefined;
     const count = this.hasRecord(peer, nowMs) ? this.#last.get(peer)!.count + 1 : 1;
-    const lengthMs = Math.min(MAX_BAN_MS, FIRST_BAN_MS * 2 ** (count - 1));
+    const lengthMs = backoffMs({ firstMs: FIRST_BAN_MS, maxMs: MAX_BAN_MS }, count - 1);
     const ban = { peer, reason, count, sinceMs: nowMs, untilMs: nowMs + lengthMs };
     this.put(ban);
     return ban;

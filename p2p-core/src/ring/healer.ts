@@ -8,6 +8,9 @@
  * Requests are paced to stay below the control API's rate limits. Otherwise the retries for a few hundred dead
  * peers would use up the leader's limit, and it could not renew its lease.
  */
+
+import { backoffMs } from '../timing/backoff.ts';
+import { type Rate, TokenBucket } from '../timing/token-bucket.ts';
 import type { DeathCause } from './member.ts';
 import type { RingTiming } from './timing.ts';
 
@@ -43,16 +46,16 @@ export interface HealerOutput {
 /** Maximum number of deaths to track. Further deaths wait until there is room. */
 const MAX_CASES = 4_096;
 const MAX_IN_FLIGHT = 16;
-/** The pace of requests: a burst of 24, then 8 per second. */
-const REQUEST_INTERVAL_MS = 125;
-const BURST_MS = 23 * REQUEST_INTERVAL_MS;
+/** A request costs many tokens, so that refills are whole numbers and cause no rounding errors. */
+const REQUEST_COST = 1_000;
+const REQUEST_RATE: Rate = { perSecond: 8 * REQUEST_COST, burst: 24 * REQUEST_COST };
 const NOTHING: readonly HealerOutput[] = [];
 
 interface Case {
   death: SlotDeath;
   inFlight: number | undefined;
   nextAskMs: number;
-  pauseMs: number;
+  retries: number;
 }
 
 export class Healer {
@@ -62,7 +65,8 @@ export class Healer {
   #term: number | undefined;
   #request = 0;
   #inFlight = 0;
-  /** The earliest time at which the pace allows another request. */
+  readonly #requests = new TokenBucket(REQUEST_RATE, Number.NEGATIVE_INFINITY);
+  /** The earliest time at which the rate allows another request. */
   #allowedMs = Number.NEGATIVE_INFINITY;
 
   /** `isInRing` tells whether a slot belongs to the ring. Those slots go first. */
@@ -100,7 +104,8 @@ export class Healer {
     const outputs: HealerOutput[] = [];
     for (const item of this.#due(now)) {
       if (this.#inFlight >= MAX_IN_FLIGHT || now < this.#allowedMs) break;
-      this.#allowedMs = Math.max(this.#allowedMs, now - BURST_MS) + REQUEST_INTERVAL_MS;
+      this.#requests.spend(REQUEST_COST, now);
+      this.#allowedMs = now + this.#requests.waitMs(REQUEST_COST, now);
       this.#request += 1;
       this.#inFlight += 1;
       item.inFlight = this.#request;
@@ -119,9 +124,9 @@ export class Healer {
       if (item.inFlight !== request) continue;
       item.inFlight = undefined;
       this.#inFlight -= 1;
-      const [, longestMs] = this.#timing.redeployRetryMs;
-      item.nextAskMs = now + (answer?.accepted ? this.#timing.redeployReminderMs : item.pauseMs);
-      item.pauseMs = Math.min(longestMs, item.pauseMs * 2);
+      const [firstMs, maxMs] = this.#timing.redeployRetryMs;
+      const pauseMs = backoffMs({ firstMs, maxMs }, item.retries++);
+      item.nextAskMs = now + (answer?.accepted ? this.#timing.redeployReminderMs : pauseMs);
       return item.death;
     }
     return undefined;
@@ -147,8 +152,7 @@ export class Healer {
       }
       if (item === undefined && this.#cases.size >= MAX_CASES) continue;
       if (item?.inFlight !== undefined) this.#inFlight -= 1;
-      const [pauseMs] = this.#timing.redeployRetryMs;
-      this.#cases.set(death.slot, { death, inFlight: undefined, nextAskMs: now, pauseMs });
+      this.#cases.set(death.slot, { death, inFlight: undefined, nextAskMs: now, retries: 0 });
     }
     for (const [slot, item] of this.#cases) {
       if (present.has(slot)) continue;

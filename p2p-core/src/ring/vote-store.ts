@@ -7,6 +7,7 @@
  * The store also counts process starts, so that datagram sequence numbers keep increasing after a restart.
  */
 import { type Host, HostError } from '../host/index.ts';
+import { SerialQueue } from '../timing/serial-queue.ts';
 import {
   type BencodeDict,
   bytesOf,
@@ -27,7 +28,7 @@ export class VoteStore {
   readonly #host: Pick<Host, 'files' | 'compute'>;
   readonly #path: string;
   readonly #markerPath: string;
-  #writing: Promise<void> = Promise.resolve();
+  readonly #writes = new SerialQueue();
 
   /** Stores its files in `<stateDirectory>/ring`. Their names include the slot and generation. */
   constructor(host: Pick<Host, 'files' | 'compute'>, options: { stateDirectory: string; self: MemberId }) {
@@ -64,17 +65,15 @@ export class VoteStore {
 
   /** Resolves once the record would survive a power loss. Writes run in call order. */
   save(record: VoteRecord): Promise<void> {
-    const done = this.#writing.then(async () => {
+    return this.#writes.run(async () => {
       await this.#host.files.makeDirectory(this.#markerPath);
       await this.#host.files.writeAtomic(this.#path, this.#format(record));
     });
-    this.#writing = done.catch(() => {});
-    return done;
   }
 
   /** Resolves once all pending writes have finished. */
   settled(): Promise<void> {
-    return this.#writing;
+    return this.#writes.idle;
   }
 
   #format({ term, votedFor }: VoteRecord): Uint8Array {

@@ -4,6 +4,7 @@ import { formatAddress } from '../host/address.ts';
 import type { Address, Host, Timer } from '../host/host.ts';
 import { shuffle } from '../host/random.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
+import { type Backoff, backoffMs } from '../timing/backoff.ts';
 import type { TorrentState } from '../torrent/status.ts';
 import { batches } from './batches.ts';
 import { rethrowBugs } from './errors.ts';
@@ -12,7 +13,7 @@ import { decodeHashes, encodeHashes, MAX_LISTED, MAX_UPLOAD_BYTES } from './mess
 
 const CHECK_INTERVAL_MS = 1_000;
 const RENEWAL_INTERVAL_MS = 6 * 3_600_000;
-const MAX_BACKOFF_MS = 60_000;
+const RETRY: Backoff = { firstMs: CHECK_INTERVAL_MS, maxMs: 60_000 };
 /** Number of index nodes that must acknowledge a torrent. */
 const COPIES = 2;
 /** Errors about one torrent. Sending it again would not help. */
@@ -31,7 +32,7 @@ interface Target {
   readonly removed: AbortController;
   /** The time of this index node's last answer about each torrent. */
   readonly answeredAtMs: WeakMap<TorrentInfo, number>;
-  backoffMs: number;
+  failures: number;
   retryAtMs: number;
 }
 
@@ -72,7 +73,7 @@ export class Announcer {
         address,
         removed,
         answeredAtMs: new WeakMap(),
-        backoffMs: 0,
+        failures: 0,
         retryAtMs: -Infinity,
       });
     }
@@ -101,11 +102,10 @@ export class Announcer {
       if (due.length === 0) continue;
       try {
         await this.#announce(target, due);
-        target.backoffMs = 0;
+        target.failures = 0;
       } catch (error) {
         rethrowBugs(error);
-        target.backoffMs = Math.min(target.backoffMs * 2 || CHECK_INTERVAL_MS, MAX_BACKOFF_MS);
-        target.retryAtMs = clock.now() + (target.backoffMs * (1 + random.float())) / 2;
+        target.retryAtMs = clock.now() + backoffMs(RETRY, target.failures++, random);
       }
     }
     this.#isBusy = false;

@@ -1,6 +1,7 @@
 /** The HTTP calls of an index node. No call accepts rows: a sender must show the info dictionary. */
 import type { Address, Host, HttpHandler } from '../host/host.ts';
 import { MetainfoError, parseInfo, type TorrentInfo } from '../metainfo/index.ts';
+import { SerialQueue } from '../timing/serial-queue.ts';
 import { ERROR_STATUS, IndexError, rethrowBugs } from './errors.ts';
 import { readBody } from './http.ts';
 import {
@@ -17,9 +18,11 @@ import {
   PREFIX_BYTES,
   type Progress,
 } from './messages.ts';
-import { PacedTurns } from './paced-turns.ts';
 import type { Quota } from './quota.ts';
 import type { IndexStore } from './store.ts';
+
+/** The limit on connections is not enough, because a caller can hang up and leave its write waiting. */
+const MAX_WAITING_WRITES = 128;
 
 interface Components {
   readonly host: Host;
@@ -30,11 +33,9 @@ interface Components {
 
 /** Creates the handler. It answers an announcement or upload only after the store has written it to disk. */
 export function createHandler(components: Components): HttpHandler {
-  // Reads have their own turns, so that they do not wait for a slow disk.
-  const { clock } = components.host;
-  const turns = { reads: new PacedTurns(clock), writes: new PacedTurns(clock) };
+  const writes = new SerialQueue();
   return (request, remote) =>
-    route({ ...components, ...turns }, request, remote).catch((error: unknown) => {
+    route({ ...components, writes }, request, remote).catch((error: unknown) => {
       rethrowBugs(error);
       if (error instanceof IndexError)
         return new Response(error.message, { status: ERROR_STATUS[error.code] });
@@ -45,7 +46,7 @@ export function createHandler(components: Components): HttpHandler {
 }
 
 async function route(
-  { host, store, quota, progress, reads, writes }: Components & Record<'reads' | 'writes', PacedTurns>,
+  { host, store, quota, progress, writes }: Components & { writes: SerialQueue },
   request: Request,
   remote: Address,
 ): Promise<Response> {
@@ -53,43 +54,43 @@ async function route(
   if (request.headers.has('origin'))
     throw new IndexError('bad-message', 'Index nodes do not serve web pages.');
   const { pathname, searchParams: query } = new URL(request.url);
-  const { signal } = request;
   const { isCaughtUp } = progress;
   const read = (maxBytes: number) => readBody(host.clock, request, maxBytes);
+  const write = <T>(work: () => Promise<T>) => {
+    if (writes.length >= MAX_WAITING_WRITES)
+      throw new IndexError('unavailable', 'The index node is busy. Try another one.');
+    return writes.run(work);
+  };
   const width = numberIn(query, 'width') === PREFIX_BYTES ? PREFIX_BYTES : HASH_BYTES;
 
   switch (`${request.method} ${pathname}`) {
     case 'POST /announce': {
       const infoHashes = decodeHashes(await read(MAX_LIST_BYTES), MAX_LISTED);
       const renewals = infoHashes.map((infoHash) => ({ infoHash, ageMs: 0 }));
-      return answer(encodeHashes(await writes.run(signal, () => store.merge(renewals))));
+      return answer(encodeHashes(await write(() => store.merge(renewals))));
     }
     case 'POST /info':
       await quota.run(
         remote.host,
         () => read(MAX_UPLOAD_BYTES),
         (bytes) =>
-          writes.run(signal, () => {
+          write(() => {
             quota.admit(remote.host, host.compute.hash('sha1', bytes), bytes.length);
             return store.add([parsePublicInfo(host, bytes)]);
           }),
       );
       return new Response(null, { status: 204 });
     case 'GET /search':
-      return reads.run(signal, () =>
-        answer(
-          encodeResults({ ...store.search(query.get('q') ?? '', numberIn(query, 'before')), isCaughtUp }),
-        ),
+      return answer(
+        encodeResults({ ...store.search(query.get('q') ?? '', numberIn(query, 'before')), isCaughtUp }),
       );
     case 'GET /changes': {
       const position = { store: query.get('store') ?? '', after: numberIn(query, 'after') ?? 0 };
-      return reads.run(signal, () =>
-        answer(encodeChanges({ ...store.changes(position), isCaughtUp }, width)),
-      );
+      return answer(encodeChanges({ ...store.changes(position), isCaughtUp }, width));
     }
     case 'POST /rows': {
       const infoHashes = decodeHashes(await read(MAX_LIST_BYTES), MAX_FETCHED, width);
-      return reads.run(signal, () => answer(encodeRows(store.rows(infoHashes))));
+      return answer(encodeRows(store.rows(infoHashes)));
     }
     default:
       return new Response('An index node has no such call.', { status: 404 });

@@ -17,6 +17,7 @@ import {
   type SqlValue,
 } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
+import { SerialQueue } from '../timing/serial-queue.ts';
 import { batches } from './batches.ts';
 import { IndexError } from './errors.ts';
 import { type Change, type ChangePage, digestOf, MAX_LISTED, type Position, UID_BYTES } from './messages.ts';
@@ -143,7 +144,8 @@ export class IndexStore {
   readonly #now: () => number;
   #rowCount: number;
   #sweptAt: number;
-  #lastTurn: Promise<unknown> = Promise.resolve();
+  /** Runs writers one at a time, so that their reads stay true until their commits. */
+  readonly #writers = new SerialQueue();
 
   constructor({ host, database }: { host: Host; database: Database }, options: IndexStoreOptions) {
     this.#database = database;
@@ -213,7 +215,7 @@ export class IndexStore {
 
   /** Replaces the list of torrents that searches hide. Their rows stay, so an operator can undo a block. */
   setBlocked(infoHashes: readonly Uint8Array[]): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#writers.run(async () => {
       const wanted = new Set(infoHashes.map(toHex));
       const old = this.#database.read('SELECT lower(hex(hash)) AS hex FROM blocked');
       if (old.length === wanted.size && old.every(({ hex }) => wanted.has(String(hex)))) return;
@@ -275,7 +277,7 @@ export class IndexStore {
     const unique = [...new Map(updates.map((update) => [toHex(update.infoHash), update])).values()];
     const missing: Uint8Array[] = [];
     for (const batch of batches(unique, ROWS_PER_COMMIT))
-      missing.push(...(await this.#inTurn(() => this.#commit(batch))));
+      missing.push(...(await this.#writers.run(() => this.#commit(batch))));
     return missing;
   }
 
@@ -286,7 +288,7 @@ export class IndexStore {
 
   /** Call this only after merging all changes up to the cursor. */
   saveCursor(partner: string, { store, after, sweptAt }: Cursor): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#writers.run(async () => {
       if (sweptAt === this.#sweptAt)
         await this.#database.write([['REPLACE INTO cursors VALUES (?, ?, ?)', partner, store, after]]);
     });
@@ -297,9 +299,9 @@ export class IndexStore {
     if (Math.abs(this.#now() - this.#sweptAt) < EXPIRY_MS) return;
     for (let after: number | undefined = 0; after !== undefined; ) {
       const from: number = after;
-      after = await this.#inTurn(() => this.#sweepBatch(from));
+      after = await this.#writers.run(() => this.#sweepBatch(from));
     }
-    await this.#inTurn(async () => {
+    await this.#writers.run(async () => {
       const now = this.#now();
       await this.#database.write([
         ['DELETE FROM cursors'],
@@ -313,7 +315,7 @@ export class IndexStore {
 
   /** Waits for the queued commits, and closes the database. */
   close(): Promise<void> {
-    return this.#inTurn(async () => this.#database.close());
+    return this.#writers.run(async () => this.#database.close());
   }
 
   async #commit(updates: readonly Update[]): Promise<Uint8Array[]> {
@@ -384,13 +386,6 @@ export class IndexStore {
   /** Reads the column `n` of the first row, or 0. */
   #number(sql: string, ...values: SqlValue[]): number {
     return Number(this.#database.read(sql, ...values)[0]?.n ?? 0);
-  }
-
-  /** Runs writers one at a time, so that their reads stay true until their commits. */
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#lastTurn.then(work);
-    this.#lastTurn = result.catch(() => {});
-    return result;
   }
 }
 

@@ -21,3 +21,16 @@ export async function forEachLimit<T>(
   await Promise.all(Array.from({ length: Math.min(limit, all.length) }, workNext));
   if (errors.length > 0) throw errors[0];
 }
+
+/** Like `forEachLimit`, but returns the results in the order of `items`. */
+export async function mapLimit<T, Result>(
+  items: readonly T[],
+  limit: number,
+  work: (item: T) => Promise<Result>,
+): Promise<Result[]> {
+  const results: Result[] = [];
+  await forEachLimit(items.entries(), limit, async ([index, item]) => {
+    results[index] = await work(item);
+  });
+  return results;
+}

@@ -1,6 +1,12 @@
 /** Runs tasks one at a time, in order of arrival. A task that fails does not stop the later ones. */
 export class SerialQueue {
   #idle: Promise<void> = Promise.resolve();
+  #length = 0;
+
+  /** The number of tasks that are waiting or running. */
+  get length(): number {
+    return this.#length;
+  }
 
   /** Resolves when all tasks queued so far have settled. Never rejects. */
   get idle(): Promise<void> {
@@ -10,8 +16,9 @@ export class SerialQueue {
   /** Runs `task` after the earlier tasks have settled, and returns its result. */
   run<T>(task: () => T | Promise<T>): Promise<T> {
     const result = this.#idle.then(task);
-    const ignore = () => {};
-    this.#idle = result.then(ignore, ignore);
+    this.#length++;
+    const settle = () => void this.#length--;
+    this.#idle = result.then(settle, settle);
     return result;
   }
 }
@@ -25,9 +32,8 @@ export class KeyedQueue {
     const queue = this.#queues.get(key) ?? new SerialQueue();
     this.#queues.set(key, queue);
     const result = queue.run(task);
-    const { idle } = queue;
-    void idle.then(() => {
-      if (queue.idle === idle) this.#queues.delete(key);
+    void queue.idle.then(() => {
+      if (queue.length === 0) this.#queues.delete(key);
     });
     return result;
   }

@@ -4,6 +4,7 @@
  */
 import { formatAddress } from '../host/address.ts';
 import type { Address } from '../host/host.ts';
+import { backoffMs } from '../timing/backoff.ts';
 import type { PeerFailure } from './status.ts';
 
 const FIRST_RETRY_MS = 1_000;
@@ -129,7 +130,7 @@ export class PeerBook {
     entry.failure = outcome.failure;
     entry.failures = outcome.failure === undefined ? 0 : entry.failures + 1;
     const maxMs = this.#entries.size <= SMALL_SWARM_SIZE ? SMALL_SWARM_MAX_RETRY_MS : MAX_RETRY_MS;
-    const waitMs = Math.min(maxMs, FIRST_RETRY_MS * 2 ** entry.failures);
+    const waitMs = backoffMs({ firstMs: FIRST_RETRY_MS, maxMs }, entry.failures);
     entry.nextTryMs = nowMs + waitMs * (0.5 + jitter);
   }
 

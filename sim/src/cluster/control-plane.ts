@@ -2,13 +2,13 @@
 import { type ApiClient, createApiClient } from '@skep/contract';
 import { createControlApi } from '@skep/control-api';
 import type { Host, HttpHandler } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 import type { RandomStream, SimHost, SimWorld } from '../host/index.ts';
 import { type Distribution, drawMs } from './distribution.ts';
 import type { Fleet } from './fleet.ts';
 import type { WorldHooks } from './hooks.ts';
 import { SimLauncher } from './launcher.ts';
 import type { DurableRows } from './store.ts';
-import { sleepOn } from './watched-host.ts';
 import type { Layer } from './wire.ts';
 
 export interface ControlOptions {
@@ -133,7 +133,7 @@ export class ControlPlane {
         this.#components.log(
           `the control API could not start: ${error instanceof Error ? error.message : error}`,
         );
-        await sleepOn(host, startRetryMs);
+        await sleep(host.clock, startRetryMs);
       }
     }
   }
@@ -165,7 +165,7 @@ export class ControlPlane {
     const { latencyMs } = this.#options;
     if (latencyMs === undefined) return handler;
     return async (request, remote) => {
-      await sleepOn(host, drawMs(this.#components.random, latencyMs));
+      await sleep(host.clock, drawMs(this.#components.random, latencyMs));
       return handler(request, remote);
     };
   }

@@ -13,6 +13,7 @@ import {
   type SlotAddresses,
 } from '@skep/control-api';
 import type { Host } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 import { drawMs } from './distribution.ts';
 import type { Fleet, FleetMachine } from './fleet.ts';
 
@@ -75,7 +76,7 @@ export class SimLauncher implements Launcher {
     }
     const isLost = roll < launchFailureRate + unknownOutcomeRate || this.#fleet.hasOutage('unknown');
     if (isLost) throw notLaunched(ref, 'the response was lost');
-    while (machine.state === 'booting') await this.#sleep(pollMs);
+    while (machine.state === 'booting') await sleep(this.#host.clock, pollMs);
     if (machine.evidence === 'called off')
       throw new LaunchError('called-off', 'the launch was cancelled during boot');
     if (machine.state === 'exited') this.#reportExit(machine);
@@ -84,7 +85,7 @@ export class SimLauncher implements Launcher {
 
   async stop(ref: MachineRef, { graceMs }: { graceMs: number }): Promise<void> {
     const stopMs = drawMs(this.#fleet.random, this.#fleet.options.stopMs ?? [0, 0]);
-    if (stopMs > 0) await this.#sleep(stopMs);
+    if (stopMs > 0) await sleep(this.#host.clock, stopMs);
     if (this.#fleet.hasOutage('fail'))
       throw new LaunchError('not-launched', 'the runner is unavailable; try again');
     const machine = this.#fleet.cancel(ref.token);
@@ -93,7 +94,7 @@ export class SimLauncher implements Launcher {
     const killAtMs = this.#host.clock.now() + graceMs;
     while (machine.state !== 'exited') {
       if (this.#host.clock.now() >= killAtMs) this.#fleet.crash(machine);
-      await this.#sleep(pollMs);
+      await sleep(this.#host.clock, pollMs);
     }
   }
 
@@ -147,12 +148,10 @@ export class SimLauncher implements Launcher {
   }
 
   #responseDelay(): Promise<void> {
-    return this.#sleep(drawMs(this.#fleet.random, this.#fleet.options.responseMs ?? [pollMs, pollMs]));
-  }
-
-  /** Never resolves if the control API process dies first. */
-  #sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#host.clock.setTimer(ms, resolve));
+    return sleep(
+      this.#host.clock,
+      drawMs(this.#fleet.random, this.#fleet.options.responseMs ?? [pollMs, pollMs]),
+    );
   }
 }
 

@@ -12,6 +12,7 @@ import {
   type Write,
 } from '@skep/control-api';
 import type { Host } from '@skep/p2p-core/host';
+import { sleep } from '@skep/p2p-core/timing';
 import { RandomStream } from '../host/index.ts';
 
 export interface DurableRowsOptions {
@@ -65,12 +66,12 @@ export class DurableRows {
       commit: async (writes, events = []) => {
         const fails = this.#random.chance(failureRate);
         const backMs = this.#latencyMs();
-        await sleep(host, this.#latencyMs());
+        await sleep(host.clock, this.#latencyMs());
         if (fails && backMs * 2 < this.maxLatencyMs) throw lost();
         await this.#untilReached(host);
         const made = await rows.commit(writes, events);
         if (made) for (const listener of this.#listeners) listener({ writes, events });
-        await sleep(host, backMs);
+        await sleep(host.clock, backMs);
         if (fails) throw lost();
         return made;
       },
@@ -88,7 +89,7 @@ export class DurableRows {
       const outage = this.#outages.find(({ untilMs }) => untilMs > host.clock.now());
       if (outage === undefined) return;
       if (outage.way === 'fail') throw new StoreError('the store cannot be reached');
-      await sleep(host, outage.untilMs - host.clock.now());
+      await sleep(host.clock, outage.untilMs - host.clock.now());
     }
   }
 
@@ -101,10 +102,6 @@ export class DurableRows {
     const [min, max] = this.#options.latencyMs ?? [0.2, 4];
     return this.#random.between(min, max);
   }
-}
-
-function sleep(host: Host, ms: number): Promise<void> {
-  return new Promise((resolve) => host.clock.setTimer(ms, resolve));
 }
 
 function lost(): StoreError {

@@ -86,8 +86,3 @@ export function watchedHost(host: Host, watcher: HostWatcher, ringPort?: number)
 export function partsOf({ clock, random, net, http, files, databases, payload, compute }: Host): Host {
   return { clock, random, net, http, files, databases, payload, compute };
 }
-
-/** Sleeps on the host's clock. Never resolves if the process dies first. */
-export function sleepOn(host: Pick<Host, 'clock'>, ms: number): Promise<void> {
-  return new Promise((resolve) => host.clock.setTimer(ms, resolve));
-}

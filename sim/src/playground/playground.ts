@@ -4,8 +4,8 @@
  */
 import type { ClusterSpec } from '@skep/contract';
 import { describeContent } from '@skep/experiments';
+import { sleep } from '@skep/p2p-core/timing';
 import { ClusterWorld } from '../cluster/index.ts';
-import { sleepOn } from '../cluster/watched-host.ts';
 import type { ApiCall, Change } from './changes.ts';
 
 export interface PlaygroundSetup {
@@ -108,7 +108,7 @@ export class Playground {
     const cluster = this.#cluster;
     const { adminHost } = cluster.control;
     const seeds = Array.from({ length: seeders }, (_, index) => ({ slot: `peer-${index + 1}`, contentRoot }));
-    while (cluster.unhealed() !== undefined) await sleepOn(adminHost, pollMs);
+    while (cluster.unhealed() !== undefined) await sleep(adminHost.clock, pollMs);
     const hosts = seeds.flatMap(({ slot }) => cluster.hostOf(slot) ?? []);
     // The person has already removed a seeder.
     if (hosts.length < seeders) return;
@@ -119,7 +119,7 @@ export class Playground {
     // Nodes report their pieces only while somebody watches. Watch always, so that a page makes no difference.
     while (await cluster.client.listLinks({ params: { ...params, infoHash } }).catch(() => undefined)) {
       this.#isWatching = true;
-      await sleepOn(adminHost, renewWatchMs);
+      await sleep(adminHost.clock, renewWatchMs);
     }
   }
 }

@@ -10,6 +10,7 @@
  */
 import type { Random } from '../../host/host.ts';
 import { shuffle } from '../../host/random.ts';
+import { backoffMs } from '../../timing/backoff.ts';
 import type { AnnounceEvent } from './messages.ts';
 
 /** An announce to send. Pass the same object to `succeeded` or `failed`. */
@@ -125,7 +126,7 @@ export class AnnounceSchedule {
     this.#dueAt = now;
     if (this.#cursor < this.#order().length) return;
     const { firstRetryMs, maxRetryMs } = this.#options;
-    const pauseMs = Math.min(maxRetryMs, firstRetryMs * 2 ** Math.min(this.#failedRounds, 30));
+    const pauseMs = backoffMs({ firstMs: firstRetryMs, maxMs: maxRetryMs }, this.#failedRounds);
     this.#cursor = 0;
     this.#failedRounds++;
     this.#dueAt = now + pauseMs * (0.75 + this.#random.float() / 2);

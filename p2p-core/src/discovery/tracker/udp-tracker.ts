@@ -4,6 +4,7 @@
  */
 import { addressFamily, decodeCompactAddresses } from '../../host/address.ts';
 import { type Address, type Host, HostError, type UdpSocket } from '../../host/host.ts';
+import { type Backoff, backoffMs } from '../../timing/backoff.ts';
 import {
   type AnnounceRequest,
   type AnnounceResponse,
@@ -29,7 +30,7 @@ import {
 export type UdpTrackerHost = Pick<Host, 'clock' | 'net' | 'random'>;
 
 /** The wait doubles after each lost request. BEP 15 starts at 15 s, which would delay a download noticeably. */
-const FIRST_WAIT_MS = 1_000;
+const RESEND: Backoff = { firstMs: 1_000, maxMs: Infinity };
 /** Keeps a request within one packet. */
 const MAX_URL_DATA_BYTES = 1_020;
 const URL_PARTS =
@@ -136,7 +137,7 @@ async function call(
   let asked: Address;
   const attempt = (hosts: readonly string[], tries: number): void => {
     if (isOver) return;
-    retry = clock.setTimer(FIRST_WAIT_MS * 2 ** tries, () => attempt(hosts, tries + 1));
+    retry = clock.setTimer(backoffMs(RESEND, tries), () => attempt(hosts, tries + 1));
     // Stay with an address that has answered.
     if (tries === 0 || mayAsk) asked = { host: hosts[tries % hosts.length]!, port: target.port };
     mayAsk = true;

@@ -1,5 +1,6 @@
 /** Helpers for network tests. */
 
+import { sleep } from '../../timing/sleep.ts';
 import type { HostError, Network, TcpConnection, TcpHandler, TcpListener } from '../host.ts';
 import { HostError as HostErrorClass } from '../host.ts';
 import type { HostWorld } from './index.ts';
@@ -111,7 +112,7 @@ export async function unusedPort(net: Network, host: string): Promise<number> {
 
 /** Waits for `delayMs` on the world's clock. */
 export function pause(world: HostWorld, delayMs: number): Promise<void> {
-  return new Promise((resolve) => world.machines[0].host.clock.setTimer(delayMs, resolve));
+  return sleep(world.machines[0].host.clock, delayMs);
 }
 
 /** Returns the code of the HostError that `attempt` rejects with, or `no error`. Rethrows other errors. */

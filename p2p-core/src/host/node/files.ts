@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { type BigIntStats, constants } from 'node:fs';
 import { dirname, join, resolve as resolvePath } from 'node:path';
+import { KeyedQueue } from '../../timing/serial-queue.ts';
 import type { FileEntry, FileLock, FileStat, Files, NameRules } from '../host.ts';
 import { HostError } from '../host.ts';
 import type { BlockingIo } from './blocking-io.ts';
@@ -20,7 +21,7 @@ export class NodeFiles implements Files {
   }
 
   /** The last pending write for each path. The next write waits for it. */
-  readonly #writes = new Map<string, Promise<void>>();
+  readonly #writes = new KeyedQueue();
 
   read(path: string, maxBytes: number): Promise<Uint8Array> {
     return translated(`reading ${path}`, async () => {
@@ -143,17 +144,8 @@ export class NodeFiles implements Files {
     return translated(`locking ${path}`, () => lockPath(path));
   }
 
-  async #inOrder(path: string, action: string, work: () => Promise<void>): Promise<void> {
-    const key = resolvePath(path);
-    const before = this.#writes.get(key) ?? Promise.resolve();
-    const turn = before.then(() => translated(action, work));
-    const settled = turn.catch(() => {});
-    this.#writes.set(key, settled);
-    try {
-      await turn;
-    } finally {
-      if (this.#writes.get(key) === settled) this.#writes.delete(key);
-    }
+  #inOrder(path: string, action: string, work: () => Promise<void>): Promise<void> {
+    return this.#writes.run(resolvePath(path), () => translated(action, work));
   }
 }
 

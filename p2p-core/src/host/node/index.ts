@@ -59,8 +59,6 @@ export interface NodeHostOptions {
    * @default true if the environment has SKEP_OFFLINE=1
    */
   readonly isOffline?: boolean;
-  /** The fraction of time that handling TCP input may take. HTTP does not count. @default 1 */
-  readonly inputShare?: number;
 }
 
 export interface NodeHost extends Host {
@@ -73,8 +71,8 @@ export interface NodeHost extends Host {
   close(): Promise<void>;
 }
 
-/** Shared by all Hosts in this thread that have no `inputShare`. */
-const sharedReadTurns = new ReadTurns();
+/** Shared by all Hosts in this thread. */
+const readTurns = new ReadTurns();
 
 /** Creates a Host for this machine. Only sockets, servers, timers and pending work keep the process alive. */
 export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
@@ -92,7 +90,7 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
   const sockets: TcpContext = {
     buffers: new ReadBuffers(),
     memory: new HeldMemory(),
-    readTurns: options.inputShare === undefined ? sharedReadTurns : new ReadTurns(options.inputShare),
+    readTurns,
     guard,
     report,
     open: new Set(),

@@ -88,64 +88,30 @@ test('timers still fire while many connections resume their input', async () => 
   await host.close();
 });
 
-test('input takes only its share of the time, also over new connections', async () => {
-  const host = createNodeHost({ inputShare: 0.25 });
-  let busyMs = 0;
-  const listener = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, () => ({
-    onBytes: (view) => {
-      const untilMs = performance.now() + 10;
-      while (performance.now() < untilMs);
-      // On a busy machine, a measured time would include the turns of other processes.
-      busyMs += 10;
-      return view.length;
-    },
-    onClose: () => {},
-  }));
-  const flood = new Uint8Array(30_000_000);
-  const sockets: Socket[] = [];
-  const startMs = performance.now();
-  while (sockets.length < 10) {
-    sockets.push(
-      connect(listener.local)
-        .on('error', () => {})
-        .end(flood),
-    );
-    await new Promise((resolve) => setTimeout(resolve, 150));
-  }
-  const share = busyMs / (performance.now() - startMs);
+test('several busy connections do not starve a later one', async () => {
+  const host = createNodeHost();
+  const laterRead = Promise.withResolvers<number>();
+  let [accepted, busyReads] = [0, 0];
+  const listener = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, () => {
+    accepted++;
+    return {
+      onBytes: (view) => {
+        if (view[0] === 1) laterRead.resolve(busyReads);
+        else if (++busyReads === 5) sockets.at(-1)!.write(Uint8Array.of(1));
+        const untilMs = performance.now() + 60;
+        while (performance.now() < untilMs);
+        return view.length;
+      },
+      onClose: () => {},
+    };
+  });
+  const sockets: Socket[] = Array.from({ length: 4 }, () => connect(listener.local).on('error', () => {}));
+  await expect.poll(() => accepted).toBe(4);
+  for (const socket of sockets.slice(0, -1)) socket.write(new Uint8Array(8_000_000));
+  expect(await laterRead.promise).toBeLessThan(15);
   for (const socket of sockets) socket.destroy();
   await host.close();
-  expect(share).toBeGreaterThan(0);
-  expect(share).toBeLessThan(0.45);
 });
-
-test.each([1, 0.5])(
-  'several busy connections do not starve a later one, at a share of %s',
-  async (inputShare) => {
-    const host = createNodeHost({ inputShare });
-    const laterRead = Promise.withResolvers<number>();
-    let [accepted, busyReads] = [0, 0];
-    const listener = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, () => {
-      accepted++;
-      return {
-        onBytes: (view) => {
-          if (view[0] === 1) laterRead.resolve(busyReads);
-          else if (++busyReads === 5) sockets.at(-1)!.write(Uint8Array.of(1));
-          const untilMs = performance.now() + 60;
-          while (performance.now() < untilMs);
-          return view.length;
-        },
-        onClose: () => {},
-      };
-    });
-    const sockets: Socket[] = Array.from({ length: 4 }, () => connect(listener.local).on('error', () => {}));
-    await expect.poll(() => accepted).toBe(4);
-    for (const socket of sockets.slice(0, -1)) socket.write(new Uint8Array(8_000_000));
-    expect(await laterRead.promise).toBeLessThan(15);
-    for (const socket of sockets) socket.destroy();
-    await host.close();
-  },
-);
 
 test('two busy connections do not take all turns from the other busy ones', async () => {
   const host = createNodeHost();

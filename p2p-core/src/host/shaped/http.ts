@@ -2,6 +2,8 @@
  * Applies network conditions to HTTP. A Host's HTTP may bypass its `Network`, so this file delays whole
  * requests and response chunks instead of TCP streams. They wait while the path is cut.
  */
+
+import { sleep } from '../../timing/sleep.ts';
 import type {
   Address,
   Http,
@@ -164,7 +166,7 @@ class Route {
     const atMs = clock.now() + this.#shape.drawDelayMs(this.#path) + this.#lossMs();
     this.#lastOutMs = Math.max(this.#lastOutMs, atMs);
     const waitMs = this.#lastOutMs - clock.now();
-    if (waitMs > 0) await new Promise<void>((resolve) => clock.setTimer(waitMs, resolve));
+    if (waitMs > 0) await sleep(clock, waitMs);
     await this.#waitWhileCut('isCutOut');
   }
 

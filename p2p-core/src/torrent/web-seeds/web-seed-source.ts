@@ -3,6 +3,7 @@ import { redactMessage, redactUrl } from '../../discovery/tracker/redaction.ts';
 import type { Host } from '../../host/host.ts';
 import { overStream } from '../../host/transport.ts';
 import type { TorrentInfo } from '../../metainfo/index.ts';
+import { type Backoff, backoffMs } from '../../timing/backoff.ts';
 import type { HandshakeFlags } from '../../wire/peer-messages.ts';
 import { PeerConnection } from '../peer-connection.ts';
 import type { PeerSourceKind, SourceFeed } from '../peer-source.ts';
@@ -11,8 +12,7 @@ import { WebSeedError } from './http-range.ts';
 import { WebSeedStream } from './web-seed-stream.ts';
 
 const MAX_CONNECTED = 4;
-const FIRST_RETRY_MS = 2_000;
-const MAX_RETRY_MS = 10 * 60_000;
+const RETRY: Backoff = { firstMs: 2_000, maxMs: 10 * 60_000 };
 /** If a server lacks this many files in a row, its URL is probably wrong. */
 const MAX_MISSES = 20;
 /** A connection that delivers nothing for this long makes room for another web seed, or asks for missing files again. */
@@ -97,7 +97,7 @@ class WebSeed {
       onFailure: (error, file) => {
         this.status = { url, state: 'failed', message: redactMessage(this.#url, error.message) };
         const { status = 0, retryAfterMs = 0 } = error instanceof WebSeedError ? error : {};
-        this.#nextTryMs = clock.now() + Math.min(MAX_RETRY_MS, retryAfterMs);
+        this.#nextTryMs = clock.now() + Math.min(RETRY.maxMs, retryAfterMs);
         if (file === undefined || (status !== 404 && status !== 410)) return;
         this.status = { url, state: 'failed', message: `The web seed lacks ${info.files[file]!.path}.` };
         wantsRestart = ++this.#misses < MAX_MISSES;
@@ -117,7 +117,7 @@ class WebSeed {
             state: 'failed',
             message: 'The files of the web seed differ from the torrent.',
           };
-        const waitMs = wantsRestart ? 0 : Math.min(MAX_RETRY_MS, FIRST_RETRY_MS * 2 ** this.#failures);
+        const waitMs = wantsRestart ? 0 : backoffMs(RETRY, this.#failures);
         this.#nextTryMs = Math.max(this.#nextTryMs, clock.now() + waitMs);
         const current = wantsRestart ? this.#feed.downloading() : undefined;
         if (current !== undefined) this.connect(current, clock.now());

@@ -1,6 +1,7 @@
 /** Test helpers for ShapedHost: two simulated machines and connections between them. */
 import type { Host, HostError, TcpConnection } from '@skep/p2p-core/host';
 import { ShapedHost } from '@skep/p2p-core/host/shaped';
+import { sleep } from '@skep/p2p-core/timing';
 import { SimWorld } from '../sim-world.ts';
 
 export const A = '10.0.0.1';
@@ -26,7 +27,7 @@ export async function bench(
   const world = new SimWorld({ seed, network: { latencyMs } });
   const [a, b] = [A, B].map((address) => new ShapedHost(world.createHost({ address })));
   const now = () => world.nowMs;
-  const pause = (ms: number) => new Promise<void>((resolve) => void a!.clock.setTimer(ms, resolve));
+  const pause = (ms: number) => sleep(a!.clock, ms);
   await world.complete(body({ world, a: a!, b: b!, now, pause }));
   return world;
 }
