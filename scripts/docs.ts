@@ -6,6 +6,7 @@ import {
   type Endpoint,
   type EndpointName,
   endpoints,
+  eventTables,
   Fault,
   type Metric,
   NodeSelector,
@@ -63,6 +64,18 @@ function metricList(metrics: Readonly<Record<string, Metric>>): string {
       '- ',
     ),
   );
+  return items.join('\n');
+}
+
+function eventList(table: Readonly<Record<string, z.ZodType>>): string {
+  const items = Object.entries(table).map(([kind, data]) => {
+    const { properties = {}, required = [] } = z.toJSONSchema(data);
+    const fields = Object.keys(properties).map((name) => code(required.includes(name) ? name : `${name}?`));
+    return wrap(
+      `**${code(kind)}**${fields.length > 0 ? ` (${fields.join(', ')})` : ''}: ${data.description}`,
+      '- ',
+    );
+  });
   return items.join('\n');
 }
 
@@ -128,6 +141,7 @@ export async function renderReference(): Promise<Map<string, string>> {
     faults: fieldList(Fault),
     'cluster-spec': fieldList(ClusterSpec),
     scenario: fieldList(Scenario),
+    ...Object.fromEntries(Object.entries(eventTables).map(([name, table]) => [name, eventList(table)])),
   };
   const fill = (_: string, start: string, name: string) => {
     if (sections[name] === undefined) throw new Error(`Unknown generated section: ${name}`);

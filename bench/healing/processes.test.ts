@@ -5,9 +5,9 @@ import { describePhases, phasesOf, phasesTable } from './processes.ts';
 const fault = { atMs: 10_000, slot: 'bootstrap-2', generation: 3, term: 7 };
 
 let sequence = 0;
-function event(atMs: number, kind: string, rest: Partial<ClusterEvent> = {}): ClusterEvent {
+function event(atMs: number, kind: ClusterEvent['kind'], rest: object): ClusterEvent {
   sequence += 1;
-  return { sequence, cluster: 'chaos', atMs, kind, lamport: sequence, data: {}, ...rest };
+  return { sequence, cluster: 'chaos', atMs, kind, lamport: sequence, data: {}, ...rest } as ClusterEvent;
 }
 
 const redeployment: RedeploymentView = {

@@ -1,5 +1,6 @@
 /** Extracts healing times from the journal and formats them for `npm run soak -- chaos`. */
-import { type ClusterEvent, formatMachineId, type RedeploymentView } from '@skep/contract';
+import type { ClusterEvent, RedeploymentView } from '@skep/contract';
+import { inOrderOfTime, type Life, storyOf } from '@skep/contract/story';
 import { percentile } from './percentiles.ts';
 
 /** Time of each phase in ms since the fault. Absent if the phase did not happen. */
@@ -69,24 +70,15 @@ export function phasesOf(
   redeployment: RedeploymentView | undefined,
   lookupAtMs: number | undefined,
 ): Phases {
-  const name = formatMachineId(fault);
-  const first = (matches: (event: ClusterEvent) => boolean): number | undefined => {
-    const times = events.filter(matches).map(({ atMs, happenedAtMs }) => happenedAtMs ?? atMs);
-    return times.length === 0 ? undefined : Math.min(...times);
-  };
+  const { lives, leaderships } = storyOf(inOrderOfTime(events));
+  const became = (life: Life) =>
+    lives.get(fault.slot)?.find((each) => each.life === life && each.generation === fault.generation)?.atMs;
   const { times } = redeployment ?? {};
-  const { term } = fault;
+  const { term = Infinity } = fault;
   const atMs: Record<Exclude<keyof Phases, 'apiMs' | 'zombieMs'>, number | undefined> = {
-    suspectMs: first(({ kind, data }) => kind === 'member-suspected' && data.member === name),
-    detectMs: first(
-      ({ kind, data, slot, generation }) =>
-        (kind === 'member-dead' && data.member === name) ||
-        (kind === 'node-dead' && slot === fault.slot && generation === fault.generation),
-    ),
-    electMs:
-      term === undefined
-        ? undefined
-        : first(({ kind, data }) => kind === 'lease-granted' && Number(data.term) > term),
+    suspectMs: became('suspected'),
+    detectMs: became('dead'),
+    electMs: leaderships.find((each) => each.term > term)?.atMs,
     acceptMs: times?.acceptedMs,
     stopMs: times?.goneMs,
     launchMs: times?.launchedMs,

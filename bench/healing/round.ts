@@ -85,7 +85,7 @@ export async function runRound(fault: FaultName, options: RingWorldOptions): Pro
     suspectedMs: since(earliest(held)),
     agreedMs: since(agreement(logged, options.members - 1, name, versionWithout)),
     electedMs: targetsLeader ? since(first('elected')) : undefined,
-    leadsMs: targetsLeader ? since(first('lease-granted')) : undefined,
+    leadsMs: targetsLeader ? since(first('agent-lease-granted')) : undefined,
     acceptedMs: since(accepted.find((event) => event.slot === slot)?.virtualMs),
     replacedMs: since(replacedMs),
     falseReplacements: accepted.filter((event) => event.slot !== slot).length,

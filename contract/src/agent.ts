@@ -98,7 +98,11 @@ export type JoinRequest = z.infer<typeof JoinRequest>;
 
 export const JoinAnswer = z.object({ machine: MachineId }).meta({ id: 'JoinAnswer' });
 
-/** An event at a node, with its Lamport timestamp. Each machine numbers its events 1, 2, 3 and so on. */
+/**
+ * An event at a node, with its Lamport timestamp. Each machine numbers its events 1, 2, 3 and so on.
+ * The control API drops an event that is not a `NodeEvent`. If it rejected the whole report instead, the node
+ * would send the same event forever.
+ */
 export const AgentEvent = z
   .object({
     sequence: z.int().min(1),

@@ -5,6 +5,7 @@
 
 import * as z from 'zod';
 import { ClientName, RunningClient, Shaping } from './clients.ts';
+import { eventFields, isJournalEvent, isRunAction, type JournalEvent, type RunAction } from './events.ts';
 import { Generation, InfoHash, SlotName } from './identity.ts';
 import { RunnerName } from './runner-name.ts';
 
@@ -23,20 +24,13 @@ export const bundleFormat = 1;
 
 /** Milliseconds since the cluster became ready, by the runner's clock. Negative during startup. */
 const RunTimeMs = z.number();
-const Facts = z.record(z.string(), z.union([z.string(), z.number(), z.boolean()]));
 
 /** An event from the cluster's journal, or an action of the run such as injecting a fault. */
+export type RunEvent = { atMs: number; source: 'cluster' | 'run' } & (JournalEvent | RunAction);
 export const RunEvent = z
-  .strictObject({
-    atMs: RunTimeMs,
-    source: z.enum(['cluster', 'run']),
-    kind: z.string(),
-    slot: SlotName.optional(),
-    generation: Generation.optional(),
-    data: Facts,
-  })
-  .meta({ id: 'RunEvent' });
-export type RunEvent = z.infer<typeof RunEvent>;
+  .strictObject({ atMs: RunTimeMs, source: z.enum(['cluster', 'run']), ...eventFields })
+  .refine((event) => isJournalEvent(event) || isRunAction(event), 'unknown kind of event, or wrong data')
+  .meta({ id: 'RunEvent' }) as z.ZodType<RunEvent>;
 
 /** A snapshot of one node, as reported by the control API. */
 export const RunSample = z
@@ -95,7 +89,10 @@ export const FaultRecord = z.strictObject({
 });
 export type FaultRecord = z.infer<typeof FaultRecord>;
 
-/** The replacement of one machine. The steps follow each other from `atMs`. Unfinished steps are absent. */
+/**
+ * The replacement of one machine. The steps follow each other from `atMs`. Unfinished steps are absent.
+ * If the new machine is replaced before it serves, the record lasts until one of its successors serves.
+ */
 export const RedeploymentRecord = z.strictObject({
   slot: SlotName,
   /** Generation of the new machine. */

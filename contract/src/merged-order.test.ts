@@ -5,9 +5,9 @@ import { Causes, causesOf, mergedOrder, originOf } from './merged-order.ts';
 
 interface EventInput {
   readonly at?: string;
-  readonly kind: string;
+  readonly kind: ClusterEvent['kind'];
   readonly lamport: number;
-  readonly data?: ClusterEvent['data'];
+  readonly data?: object;
 }
 
 let sequence = 0;
@@ -24,7 +24,7 @@ function event({ at, kind, lamport, data = {} }: EventInput): ClusterEvent {
     lamport,
     data,
     ...(slot === undefined ? {} : { slot, generation: Number(generation) }),
-  };
+  } as ClusterEvent;
 }
 
 const a = 'bootstrap-1@1';
@@ -89,13 +89,7 @@ describe('the merged order', () => {
       event({ kind: 'lease-lost', at: a, lamport: 7 }),
       event({ kind: 'elected', at: b, lamport: 3 }),
     ];
-    expect(
-      mergedOrder(events).map(({ lamport, kind, ...rest }) => [
-        lamport,
-        originOf({ lamport, kind, ...rest }),
-        kind,
-      ]),
-    ).toEqual([
+    expect(mergedOrder(events).map((each) => [each.lamport, originOf(each), each.kind])).toEqual([
       [3, b, 'elected'],
       [7, a, 'elected'],
       [7, a, 'lease-lost'],

@@ -5,11 +5,11 @@
  * cause before its effects (Communications of the ACM 21(7), 1978). Events with equal timestamps are
  * concurrent, and their origin breaks the tie.
  */
-import { type ClusterEvent, eventKinds } from './events.ts';
+import { type ClusterEvent, type JournalEvent, reporterOf } from './events.ts';
 import { controlApiNode } from './fault.ts';
 
 /** The fields that determine an event's order and causes. */
-export type StampedEvent = Pick<ClusterEvent, 'kind' | 'slot' | 'generation' | 'lamport' | 'data'>;
+export type StampedEvent = JournalEvent & { readonly lamport: number };
 
 /** A cause and its effect, as indexes into a list of events. */
 export interface Causation {
@@ -17,11 +17,9 @@ export interface Causation {
   readonly to: number;
 }
 
-const ofControlApi: ReadonlySet<string> = new Set(eventKinds);
-
 /** The source of an event's timestamp: `control-api` or a machine such as `bootstrap-2@1`. */
-export function originOf({ kind, slot, generation }: StampedEvent): string {
-  return ofControlApi.has(kind) || slot === undefined ? controlApiNode : `${slot}@${generation}`;
+export function originOf(event: JournalEvent): string {
+  return reporterOf(event) === 'control-api' ? controlApiNode : `${event.slot}@${event.generation}`;
 }
 
 /** Sorts events by Lamport timestamp, then origin, then journal sequence. */
@@ -102,7 +100,7 @@ function nameOf({ kind, slot, generation, data }: StampedEvent, origin: string):
     case 'lease-granted':
       return `lease ${data.term}`;
     case 'node-dead':
-      return `death ${slot}@${generation} ${short(data.evidence)}`;
+      return `death ${slot}@${generation} ${data.evidence.slice(0, maxTextLength)}`;
     case 'redeployment-asked':
       return `asked ${data.term} ${data.slot}@${data.generation} ${origin}`;
     case 'redeployment-accepted':
@@ -142,7 +140,7 @@ function causeNames({ kind, slot, generation, data }: StampedEvent, origin: stri
     case 'redeployment-accepted':
       return [`asked ${data.term} ${slot}@${data.from} ${data.by}`];
     case 'configuration-adopted':
-      return [`ring ${data.version}`, ...machinesOf(data.added).map((machine) => `admitted ${machine}`)];
+      return [`ring ${data.version}`, ...(data.added?.split(' ') ?? []).map((name) => `admitted ${name}`)];
     case 'generation-over':
       return [`admitted ${slot}@${data.newGeneration}`];
     case 'node-launched':
@@ -159,14 +157,6 @@ function causeNames({ kind, slot, generation, data }: StampedEvent, origin: stri
 
 /** Agents truncate event text to this length. */
 const maxTextLength = 400;
-
-function machinesOf(list: unknown): string[] {
-  return typeof list === 'string' ? list.split(' ') : [];
-}
-
-function short(text: unknown): string {
-  return String(text).slice(0, maxTextLength);
-}
 
 function compare(one: string, other: string): number {
   return one < other ? -1 : Number(one > other);

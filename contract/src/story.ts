@@ -1,10 +1,12 @@
 /**
- * Turns a cluster's events into the life of each node, the leaders, the faults and the healings. A live cluster and
- * a recorded run have the same events, so the dashboard shows both in the same way. `/metrics` uses it too.
+ * Turns a cluster's events into the life of each node, the leaders, the faults and the healings. The dashboard,
+ * the demo, `/metrics`, the space-time diagram and the results of a run all use it, so they agree.
+ * It imports only types, which keeps zod out of the dashboard.
  */
-import type { RunEvent } from './bundle.ts';
+import type { RedeploymentRecord } from './bundle.ts';
+import type { JournalEvent, RunAction } from './events.ts';
 
-export type StoryEvent = Omit<RunEvent, 'source'>;
+export type StoryEvent = (JournalEvent | RunAction) & { readonly atMs: number };
 
 /** A `killed` node is dead, but no other node has noticed. An `ending` node's machine is being replaced. */
 export type Life =
@@ -63,6 +65,8 @@ export interface Healing {
   readonly cause: string;
   readonly fromMs: number;
   readonly steps: Partial<Record<Step, number>>;
+  /** The ring member that first noticed the death. Absent if the control API was first. */
+  noticedBy?: string | undefined;
   /** When the slot served again, or when the healing was called off. */
   endMs?: number;
   /** When the control API first refused the replacement because its budget was used up. */
@@ -90,15 +94,46 @@ export function storyOf(events: readonly StoryEvent[]): Story {
   return teller.story;
 }
 
+/** Dates each of a journal's events by when it happened, not when it was recorded, and sorts them. */
+export function inOrderOfTime(
+  events: readonly (StoryEvent & { readonly happenedAtMs?: number | undefined })[],
+): StoryEvent[] {
+  return events
+    .map((event) => ({ ...event, atMs: event.happenedAtMs ?? event.atMs }))
+    .sort((one, other) => one.atMs - other.atMs);
+}
+
+/** Splits each healing that replaced a machine into consecutive steps. */
+export function redeploymentsOf({ healings, leaderships }: Story): RedeploymentRecord[] {
+  const replacing = healings.filter(({ steps }) => steps.decided !== undefined);
+  return replacing
+    .sort((one, other) => one.steps.decided! - other.steps.decided!)
+    .map(({ slot, generation, cause, fromMs, steps }) => {
+      const { decided = 0, noticed = decided, joined, serving } = steps;
+      const atMs = cause === 'unknown' ? noticed : fromMs;
+      // A follower's replacement also waits for an election, if the leader died at the same time.
+      const leadership = leaderships.findLast((each) => each.leader !== undefined && each.atMs <= decided);
+      const elected = Math.max(noticed, leadership?.atMs ?? noticed);
+      return {
+        slot,
+        generation: generation + 1,
+        atMs,
+        detectMs: noticed - atMs,
+        electMs: elected - noticed,
+        ...(joined === undefined ? {} : { replaceMs: joined - elected }),
+        ...(joined === undefined || serving === undefined ? {} : { joinMs: serving - joined }),
+      };
+    });
+}
+
 /** Splits a name such as `bootstrap-2@3`. */
-export function machineOf(name: unknown): { slot: string; generation: number } {
-  const [slot = '', generation] = String(name).split('@');
+export function machineOf(name: string): { slot: string; generation: number } {
+  const [slot = '', generation] = name.split('@');
   return { slot, generation: Number(generation) };
 }
 
 /** The nodes that a fault event names. It names only the first few of a long list. */
-export const faultNodesOf = ({ data }: StoryEvent): string[] =>
-  String(data.nodes).match(/[a-z]+-(\d+|api)/g) ?? [];
+export const faultNodesOf = (nodes: string): string[] => nodes.match(/[a-z]+-(\d+|api)/g) ?? [];
 
 class Teller {
   readonly story: Story = {
@@ -114,7 +149,7 @@ class Teller {
   #nowMs = 0;
 
   read(event: StoryEvent): void {
-    const { kind, data, atMs, slot = '', generation = 1 } = event;
+    const { kind, data, atMs, slot, generation } = event;
     const { faults, torrents } = this.story;
     this.#nowMs = atMs;
     if (kind === 'cluster-created') this.#create(data);
@@ -134,22 +169,19 @@ class Teller {
     else if (kind === 'node-removed') this.#leave(slot, 'removed');
     else if (kind === 'node-killed') this.#fault({ kind: 'crash', slots: [slot] }, 0);
     else if (kind === 'node-dead') this.#died({ slot, generation });
-    else if (kind.startsWith('member-') && kind !== 'member-refuted' && this.#isSilenced(slot)) return;
-    else if (kind === 'member-dead') this.#died(machineOf(data.member));
-    else if (kind === 'member-suspected') this.#suspect(machineOf(data.member));
+    else if (kind === 'member-dead' && !this.#isSilenced(slot)) this.#died(machineOf(data.member), slot);
+    else if (kind === 'member-suspected' && !this.#isSilenced(slot)) this.#suspect(machineOf(data.member));
     else if (kind === 'member-refuted') this.#refute(machineOf(data.member));
-    else if (kind === 'redeployment-accepted') this.#replace(slot, generation, String(data.cause));
+    else if (kind === 'redeployment-accepted') this.#replace(slot, generation, data.cause);
     else if (kind === 'generation-gone') this.#gone(slot, generation);
-    else if (kind === 'lease-granted') this.#lead(event.slot ?? 'watchdog', Number(data.term));
+    else if (kind === 'lease-granted') this.#lead(slot ?? 'watchdog', data.term);
     else if (kind === 'lease-lost' && data.term === this.story.leaderships.at(-1)?.term) this.#depose(slot);
-    else if (kind === 'torrent-added')
-      torrents.set(String(data.infoHash), { fromMs: atMs, untilMs: Infinity });
+    else if (kind === 'torrent-added') torrents.set(data.infoHash, { fromMs: atMs, untilMs: Infinity });
     else if (kind === 'torrent-removed') {
-      const infoHash = String(data.infoHash);
+      const { infoHash } = data;
       torrents.set(infoHash, { fromMs: torrents.get(infoHash)?.fromMs ?? -Infinity, untilMs: atMs });
     } else if (kind === 'fault-injected') {
-      const fault = { id: String(data.fault), kind: String(data.kind), slots: faultNodesOf(event) };
-      this.#fault(fault, Number(data.forMs));
+      this.#fault({ id: data.fault, kind: data.kind, slots: faultNodesOf(data.nodes) }, data.forMs);
     } else if (kind === 'fault-ended') {
       const fault = faults.findLast(({ id }) => id === data.fault);
       if (fault) fault.untilMs = Math.min(fault.untilMs, atMs);
@@ -171,9 +203,9 @@ class Teller {
     changes.push({ atMs: this.#nowMs, life, generation });
   }
 
-  #create(counts: StoryEvent['data']): void {
-    for (const [role, count] of Object.entries({ ...counts, peer: counts.peers, peers: 0 }))
-      for (let number = 1; number <= Number(count); number++) this.#set(`${role}-${number}`, 'starting');
+  #create({ bootstrap, index = 0, peers }: Extract<JournalEvent, { kind: 'cluster-created' }>['data']): void {
+    for (const [role, count] of Object.entries({ bootstrap, index, peer: peers }))
+      for (let number = 1; number <= count; number++) this.#set(`${role}-${number}`, 'starting');
   }
 
   #advance(slot: string, generation: number, life: Life, step?: Step): void {
@@ -214,7 +246,7 @@ class Teller {
   #healing(slot: string, cause = 'unknown'): Healing {
     const known = this.#open.get(slot);
     if (known !== undefined) return known;
-    const { faults, leaderships, healings } = this.story;
+    const { lives, faults, leaderships, healings } = this.story;
     const { life, generation, atMs } = this.#current(slot);
     const suspectedMs = life === 'suspected' ? atMs : undefined;
     const fault = faults.findLast(
@@ -224,7 +256,10 @@ class Teller {
         slots.includes(slot) &&
         untilMs > (suspectedMs ?? this.#nowMs),
     );
-    const fromMs = Math.min(fault?.fromMs ?? Infinity, suspectedMs ?? this.#nowMs);
+    // A long fault can outlast several machines of a slot. It hits each of them at its birth.
+    const bornMs = lives.get(slot)?.findLast((each) => each.life === 'ending')?.atMs ?? -Infinity;
+    const hitMs = fault === undefined ? Infinity : Math.max(fault.fromMs, bornMs);
+    const fromMs = Math.min(hitMs, suspectedMs ?? this.#nowMs);
     const wasLeader = leaderships.findLast((each) => each.atMs <= fromMs)?.leader === slot;
     const steps: Healing['steps'] = suspectedMs === undefined ? {} : { suspected: suspectedMs };
     const successor = leaderships.find((each) => each.atMs > fromMs && (each.leader ?? slot) !== slot);
@@ -250,9 +285,11 @@ class Teller {
     );
   }
 
-  #died(machine: { slot: string; generation: number }): void {
+  #died(machine: { slot: string; generation: number }, noticedBy?: string): void {
     if (!this.#isCurrent(machine)) return;
-    this.#healing(machine.slot).steps.noticed ??= this.#nowMs;
+    const healing = this.#healing(machine.slot);
+    if (healing.steps.noticed === undefined) healing.noticedBy = noticedBy;
+    healing.steps.noticed ??= this.#nowMs;
     this.#set(machine.slot, 'dead', machine.generation);
     this.#depose(machine.slot);
   }

@@ -25,17 +25,17 @@ const events = () =>
   world.client(viewerToken).listEvents({ params: { cluster: 'bees' }, query: { limit: 1_000 } });
 
 it('limits the journal space of one machine and accepts its events again later', async () => {
-  const data = Object.fromEntries(Array.from({ length: 20 }, (_, key) => [`k${key}`, 'x'.repeat(400)]));
+  const data = { address: 'x'.repeat(400), reason: 'x'.repeat(400), forMs: 1 };
   let taken = 0;
   for (let round = 0; round < 20; round++) {
     const reported = Array.from({ length: 100 }, (_, index): AgentEvent => {
-      return { sequence: taken + index + 1, lamport: 1, kind: 'noise', data };
+      return { sequence: taken + index + 1, lamport: 1, kind: 'peer-banned', data };
     });
     taken = (await peer.report('serving', { events: reported })).eventsTaken;
   }
   expect(JSON.stringify(await events()).length).toBeLessThan(700_000);
   await world.advance(60_000);
-  const event: AgentEvent = { sequence: taken + 1, lamport: 1, kind: 'downloaded', data: {} };
+  const event: AgentEvent = { sequence: taken + 1, lamport: 1, kind: 'peer-banned', data };
   expect((await peer.report('serving', { events: [event] })).eventsTaken).toBe(taken + 1);
 });
 
@@ -43,7 +43,7 @@ it('accepts a burst of only a few thousand small events', async () => {
   let taken = 0;
   for (let round = 0; round < 100; round++) {
     const reported = Array.from({ length: 100 }, (_, index): AgentEvent => {
-      return { sequence: taken + index + 1, lamport: 1, kind: 'noise', data: {} };
+      return { sequence: taken + index + 1, lamport: 1, kind: 'client-failed', data: { message: '' } };
     });
     taken = (await peer.report('serving', { events: reported })).eventsTaken;
   }
@@ -60,17 +60,30 @@ it('limits the refusal events that one machine causes', async () => {
 });
 
 it('does not accept ring events, terms or redeployment requests from a peer', async () => {
-  const forged = ['elected', 'agent-lease-granted', 'member-dead', 'downloaded'].map(
-    (kind, index): AgentEvent => ({ sequence: index + 1, lamport: 1, kind, data: {} }),
-  );
-  expect((await peer.report('serving', { events: forged, term: 7 })).eventsTaken).toBe(4);
-  const reported = (await events()).filter(({ slot }) => slot === 'peer-1').map(({ kind }) => kind);
-  expect(reported).toContain('downloaded');
-  for (const kind of ['elected', 'agent-lease-granted']) expect(reported).not.toContain(kind);
+  const forged: AgentEvent[] = [
+    { sequence: 1, lamport: 1, kind: 'elected', data: { term: 7 } },
+    { sequence: 2, lamport: 1, kind: 'agent-lease-granted', data: { term: 7, durationMs: 1 } },
+    { sequence: 3, lamport: 1, kind: 'client-failed', data: { message: 'allowed' } },
+  ];
+  const { length } = await events();
+  expect((await peer.report('serving', { events: forged, term: 7 })).eventsTaken).toBe(3);
+  expect((await events()).slice(length).map(({ kind }) => kind)).toEqual(['client-failed', 'events-lost']);
   expect(await world.node('bees', 'peer-1')).not.toHaveProperty('term');
   const before = (await events()).length;
   await expect(peer.redeploy('bootstrap-1', 1, 1)).rejects.toMatchObject({ problem: { code: 'forbidden' } });
   expect(await events()).toHaveLength(before);
+});
+
+it.each<[string, string, AgentEvent['data']]>([
+  ['a kind of the control API', 'lease-granted', { term: 9 }],
+  ['an unknown kind', 'constructor', {}],
+  ['a missing field', 'member-dead', { cause: 'silence' }],
+  ['a field of the wrong type', 'configuration-adopted', { version: 1, added: 5 }],
+  ['an unknown field', 'elected', { term: 1, padding: 'x' }],
+])('records an event with %s as lost', async (_, kind, data) => {
+  const { length } = await events();
+  await leader.report('serving', { events: [{ sequence: 1, lamport: 1, kind, data }] });
+  expect((await events()).slice(length)).toMatchObject([{ kind: 'events-lost', data: { count: 1 } }]);
 });
 
 it('rejects a report with too many fields before validating them', async () => {

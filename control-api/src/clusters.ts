@@ -194,7 +194,10 @@ export class Clusters {
       const nameKey = `name/${name}`;
       const nameRow = await this.#store.get(nameKey);
       const aboutKey = record.key('about', single);
-      const decision: Decision<undefined> = { answer: undefined, events: [{ kind: 'cluster-deleted' }] };
+      const decision: Decision<undefined> = {
+        answer: undefined,
+        events: [{ kind: 'cluster-deleted' as const, data: {} }],
+      };
       const committed = await this.#commit(record, name, decision, [
         { key: aboutKey, expectedVersion: record.version(aboutKey), remove: true },
         { key: nameKey, expectedVersion: nameRow?.version ?? 0, remove: true },
@@ -281,7 +284,6 @@ export class Clusters {
       ...eventTimes(ageMs, atMs, record),
       // Do not store a time that `mergeLamport` ignored: a restart restores the clock from the journal.
       lamport: Math.min(event.lamport ?? record.lamport, record.lamport),
-      data: event.data ?? {},
     };
   }
 

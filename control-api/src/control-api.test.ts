@@ -215,20 +215,22 @@ describe('reports', () => {
   it('add each event to the journal once and cannot forge control API events', async () => {
     const { 'peer-1': peer } = await createServing();
     const events: AgentEvent[] = [
-      { sequence: 1, lamport: 41, kind: 'downloaded', data: { bytes: 5 } },
+      { sequence: 1, lamport: 41, kind: 'client-failed', data: { message: 'gone' } },
       { sequence: 2, lamport: 42, kind: 'cluster-deleted', data: {} },
     ];
     expect((await peer!.report('serving', { events })).eventsTaken).toBe(2);
     expect((await peer!.report('serving', { events })).eventsTaken).toBe(2);
     const kinds = await world.kinds('bees');
-    expect(kinds.filter((kind) => kind === 'downloaded peer-1@1')).toHaveLength(1);
-    expect(kinds).toContain('agent-cluster-deleted peer-1@1');
-    expect((await peer!.report()).lamport).toBeGreaterThanOrEqual(42);
+    expect(kinds.filter((kind) => kind === 'client-failed peer-1@1')).toHaveLength(1);
+    expect(kinds.join()).not.toContain('cluster-deleted');
+    expect((await peer!.report()).lamport).toBeGreaterThanOrEqual(41);
   });
 
   it('record in the journal that the agent dropped events', async () => {
     const { 'peer-1': peer } = await createServing();
-    await peer!.report('serving', { events: [{ sequence: 3, lamport: 1, kind: 'downloaded', data: {} }] });
+    await peer!.report('serving', {
+      events: [{ sequence: 3, lamport: 1, kind: 'client-failed', data: { message: '' } }],
+    });
     expect(await world.kinds('bees')).toContain('events-lost peer-1@1');
   });
 
@@ -246,7 +248,9 @@ describe('reports', () => {
   it('cannot inflate the Lamport clock in one jump or in many steps', async () => {
     const { 'peer-1': peer } = await createServing();
     const push = (lamport: number, sequence: number) =>
-      peer!.report('serving', { events: [{ sequence, lamport, kind: 'forged', data: {} }] });
+      peer!.report('serving', {
+        events: [{ sequence, lamport, kind: 'client-failed', data: { message: '' } }],
+      });
     await push(Number.MAX_SAFE_INTEGER, 1);
     await world.restart();
     const { lamport } = await peer!.report();

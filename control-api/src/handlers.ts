@@ -240,7 +240,12 @@ export function createHandlers(components: HandlerComponents, options: HandlerOp
       const machine = currentMachine(record, slot);
       const killedMs = now();
       await launcher.kill(refOf(record, machine));
-      const event = { kind: 'node-killed', slot: slot.slot, generation: machine.generation };
+      const event = {
+        kind: 'node-killed',
+        slot: slot.slot,
+        generation: machine.generation,
+        data: {},
+      } as const;
       // The kill has happened, so it must not fail for the lack of its event.
       await clusters
         .transact(record, (_, at) => ({ answer: undefined, events: [{ ...event, ageMs: at - killedMs }] }))

@@ -85,7 +85,7 @@ describe('Lamport time over HTTP', () => {
 
   it('records when a delayed event happened', async () => {
     await world.advance(3_000);
-    const event = { sequence: 1, lamport: 5, kind: 'elected', data: {} };
+    const event = { sequence: 1, lamport: 5, kind: 'elected', data: { term: 1 } };
     await leader.report('serving', { events: [{ ...event, ageMs: 2_500 }] });
     await leader.report('serving', { events: [{ ...event, sequence: 2 }] });
     const [late, ageless] = (await events()).filter(({ kind }) => kind === 'elected');
@@ -95,7 +95,7 @@ describe('Lamport time over HTTP', () => {
   });
 
   it('never dates an event before the creation of its cluster', async () => {
-    const event = { sequence: 1, lamport: 5, kind: 'elected', data: {}, ageMs: 1e15 };
+    const event = { sequence: 1, lamport: 5, kind: 'elected', data: { term: 1 }, ageMs: 1e15 };
     await leader.report('serving', { events: [event] });
     const { createdAtMs } = await world.client(viewerToken).getCluster({ params: { cluster: 'bees' } });
     const recorded = (await events()).find(({ kind }) => kind === 'elected');

@@ -1,18 +1,17 @@
 /** Derives a cluster's healings from its journal, in the same way as the dashboard. */
-import { type ClusterEvent, eventKinds, isRingEvent } from '@skep/contract';
-import { type Healing, storyOf } from '@skep/contract/story';
+import { type ClusterEvent, reporterOf } from '@skep/contract';
+import { type Healing, inOrderOfTime, storyOf } from '@skep/contract/story';
 import type { Clock } from '@skep/p2p-core/host';
 import { sleep } from '@skep/p2p-core/timing';
 import type { ClusterRecord } from './cluster-record.ts';
 import type { Journal } from './ports/journal.ts';
 
 const maxEvents = 10_000;
-/** A page blocks the main thread, and a hostile peer's events can have 45 kB each. */
+/** Reading a page blocks the main thread. */
 const pageLength = 100;
-const ownKinds = new Set<string>(eventKinds);
 
-/** The events of peers say nothing about healing, and a hostile peer can make them large. */
-const isUseful = ({ kind }: ClusterEvent) => ownKinds.has(kind) || isRingEvent(kind);
+/** The events of peers say nothing about healing. */
+const isUseful = (event: ClusterEvent) => reporterOf(event) !== 'node';
 
 export class RecentHealings {
   readonly #journal: Journal;
@@ -37,7 +36,6 @@ export class RecentHealings {
       if (after < sequence) await sleep(this.#clock, 0);
     }
     this.#known.set(record, { after, events });
-    const timed = events.map((event) => ({ ...event, atMs: event.happenedAtMs ?? event.atMs }));
-    return storyOf(timed.sort((one, other) => one.atMs - other.atMs)).healings;
+    return storyOf(inOrderOfTime(events)).healings;
   }
 }

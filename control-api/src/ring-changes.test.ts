@@ -28,7 +28,7 @@ describe('the ring over the API', () => {
   const changes = async () => {
     const events = await world.client(viewerToken).listEvents({ params, query: { limit: 1_000 } });
     return events
-      .filter(({ kind }) => kind === 'ring-changed')
+      .filter((event) => event.kind === 'ring-changed')
       .map(({ slot, data }) => `${slot} ${data.change}`);
   };
 

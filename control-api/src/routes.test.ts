@@ -359,7 +359,13 @@ describe('the event stream', () => {
       const found = await read(uid, after, limit);
       if (append && found.length === 0) {
         append = false;
-        const event = { cluster: 'bees', atMs: 0, kind: 'between', lamport: 1, data: {} };
+        const event = {
+          cluster: 'between',
+          atMs: 0,
+          kind: 'cluster-deleting',
+          lamport: 1,
+          data: {},
+        } as const;
         await world.store.commit([], [{ clusterUid: uid, ...event }]);
       }
       return found;

@@ -177,7 +177,7 @@ class Experiment {
     const timeline = new Timeline({ plan, subject, observer, content, draw, onFault }, clock);
     try {
       await observer.readEvents();
-      observer.emit('cluster-serving', { nodes: view.nodes.length });
+      observer.emit({ kind: 'cluster-serving', data: { nodes: view.nodes.length } });
       timeline.start();
       this.#outcomes = await this.#watch(observer, timeline);
     } finally {

@@ -2,7 +2,7 @@
  * One machine of a cluster: a BitTorrent node with its services and its link to the control API.
  * This is the production entry point; every runner, the simulator included, starts nodes here.
  */
-import type { AgentConfig, Command, Report, ReportAnswer } from '@skep/contract';
+import type { AgentConfig, Command, NodeEvent, Report, ReportAnswer } from '@skep/contract';
 import { createNode, type Node, type NodeOptions } from '@skep/p2p-core';
 import type { Host, HttpServer } from '@skep/p2p-core/host';
 import { ShapedHost } from '@skep/p2p-core/host/shaped';
@@ -16,13 +16,7 @@ import type { Log } from './log.ts';
 import type { Programs } from './programs/programs.ts';
 import { createServices, type Services } from './services/index.ts';
 import { policyOf, reputationTable } from './services/reputation.ts';
-import {
-  combinedReport,
-  type EventData,
-  type EventStamp,
-  type Service,
-  type ServiceContext,
-} from './services/service.ts';
+import { combinedReport, type EventStamp, type Service, type ServiceContext } from './services/service.ts';
 import { torrentDetails } from './torrent-details.ts';
 
 /**
@@ -146,7 +140,7 @@ class Machine implements Agent {
         lamport: this.#lamport,
         client: () => this.#link.client,
         state: () => this.#state,
-        emit: (kind, data, stamp) => this.#emit(kind, data, stamp),
+        emit: (event, stamp) => this.#emit(event, stamp),
         reportNow: () => this.#link.reportNow(),
         checkReady: () => this.#serveIfReady(),
         onReplaced: () => this.#end('over', 'replaced by a newer generation'),
@@ -225,10 +219,10 @@ class Machine implements Agent {
     this.#link.reportNow();
   }
 
-  #emit(kind: string, data: EventData, stamp: EventStamp | undefined): void {
+  #emit(event: NodeEvent, stamp: EventStamp | undefined): void {
     const { lamport, atMs } = stamp ?? { lamport: this.#lamport.tick(), atMs: this.#host.clock.now() };
-    this.#outbox.add({ kind, lamport, data }, atMs);
-    this.#log.info(kind, data);
+    this.#outbox.add({ ...event, lamport }, atMs);
+    this.#log.info(event.kind, event.data);
   }
 
   // ---- Shutdown

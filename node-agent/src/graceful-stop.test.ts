@@ -14,8 +14,8 @@ it.each([1, 2, 3])('a stopping leader transfers leadership before it exits (seed
   expect(leader.evidence).toBe('exit code 0');
   // The old leader must report both the transfer and the new leader before it exits.
   const events = world.ledger.events.filter((event) => originOf(event) === name);
-  const { to } = events.find(({ kind }) => kind === 'leader-transfer')!.data;
-  const { leader: successor } = events.findLast(({ kind }) => kind === 'leader-changed')!.data;
+  const { to } = events.find((event) => event.kind === 'leader-transfer')!.data;
+  const { leader: successor } = events.findLast((event) => event.kind === 'leader-changed')!.data;
   expect(successor).toBe(to);
   await world.world.run({ untilMs: stopAtMs + 5_000, until: () => world.leader !== leader.ref.slot });
   expect(world.ledger.lease!.holder).toEqual({ kind: 'machine', ...parseMachineId(String(successor)) });

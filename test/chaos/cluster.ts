@@ -20,6 +20,8 @@ import {
   type ClusterSpec,
   type ClusterView,
   createApiClient,
+  formatMachineId,
+  type MachineId,
   type NodeView,
   parseMachineId,
   type RedeploymentView,
@@ -298,4 +300,13 @@ export class ChaosCluster {
     rmSync(this.scratch, { recursive: true, force: true, maxRetries: 5 });
     return { processes, files };
   }
+}
+
+/** Whether the event is about the machine, or names it as a leader, a candidate or a requester. */
+export function showsActivityOf(machine: MachineId, { kind, slot, generation, data }: ClusterEvent): boolean {
+  const name = formatMachineId(machine);
+  if (slot === machine.slot && generation === machine.generation) return true;
+  if (kind === 'leader-changed') return data.leader === name;
+  if (kind === 'vote-granted') return data.candidate === name;
+  return (kind === 'redeployment-accepted' || kind === 'redeployment-refused') && data.by === name;
 }

@@ -232,9 +232,9 @@ describe('leadership', () => {
       await cluster.signalAll(victims, 'SIGKILL');
       const taken = await cluster.event(
         'the watchdog to take the lease',
-        ({ kind, data }) => kind === 'lease-granted' && data.holder === 'watchdog',
+        ({ kind, slot }) => kind === 'lease-granted' && slot === undefined,
       );
-      expect(taken.data.term).toBe(term + 1);
+      expect(taken.data).toEqual({ term: term + 1, holder: 'watchdog' });
       // The ring then takes the lease back with a higher term.
       const next = await cluster.awaitLeader(term + 1);
       expect(next.term).toBeGreaterThan(term + 1);

@@ -7,7 +7,7 @@ import { fromHex } from '@skep/p2p-core/bytes';
 import { isAlive, type ProcessIdentity, signalProcess } from '@skep/p2p-core/process-identity';
 import { lookUpThrough } from 'skep/demo/lookup';
 import { type Phases, type ProcessFault, phasesOf } from '../../bench/healing/processes.ts';
-import { ChaosCluster, type Leftovers, type Spec } from './cluster.ts';
+import { ChaosCluster, type Leftovers, type Spec, showsActivityOf } from './cluster.ts';
 import { shareContent } from './content.ts';
 import type { Random } from './random.ts';
 import { pause, until } from './waiting.ts';
@@ -291,11 +291,7 @@ export class ChaosRounds {
     const violations = victims.map(async ({ slot, generation }) => {
       const name = `${slot}@${generation}`;
       const log = await this.#cluster.log(slot, generation);
-      const zombieEvents = since.filter(
-        (event) =>
-          (event.slot === slot && event.generation === generation) ||
-          [event.data.leader, event.data.holder, event.data.candidate, event.data.by].includes(name),
-      );
+      const zombieEvents = since.filter((event) => showsActivityOf({ slot, generation }, event));
       return [
         ...(log.includes('"message":"ended","reason":"over"')
           ? []

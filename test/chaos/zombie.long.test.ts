@@ -6,7 +6,7 @@ import { fromHex } from '@skep/p2p-core/bytes';
 import { isAlive } from '@skep/p2p-core/process-identity';
 import { lookUpThrough } from 'skep/demo/lookup';
 import { afterEach, describe, expect, it } from 'vitest';
-import { ChaosCluster } from './cluster.ts';
+import { ChaosCluster, showsActivityOf } from './cluster.ts';
 import { shareContent } from './content.ts';
 import { errorCodeOf } from './error-code.ts';
 import { until } from './waiting.ts';
@@ -86,11 +86,7 @@ describe('a leader that resumes after it was replaced', () => {
 
     // No new event comes from the zombie, or names it as leader, candidate or requester.
     const since = (await cluster.readEvents()).filter(({ sequence }) => sequence > from);
-    const name = `${slot}@1`;
-    expect(since.filter((event) => event.slot === slot && event.generation === 1)).toEqual([]);
-    expect(
-      since.filter(({ data }) => [data.leader, data.holder, data.candidate, data.by].includes(name)),
-    ).toEqual([]);
+    expect(since.filter((event) => showsActivityOf({ slot, generation: 1 }, event))).toEqual([]);
     expect(await cluster.awaitLeader()).toEqual(leader);
     expect(await cluster.redeployments()).toHaveLength(1);
     const running = cluster

@@ -64,7 +64,7 @@ describe('the dashboard', { timeout: 180_000 }, () => {
     await keyboard.press('Tab');
     await keyboard.press('Enter');
     await tab.sees('.card h2', /^Healed bootstrap-\d/);
-    const newLeader = (await journal()).findLast(({ kind }) => kind === 'lease-granted')!;
+    const newLeader = (await journal()).findLast((event) => event.kind === 'lease-granted')!;
     expect(newLeader.data.term).toBeGreaterThan(1);
     await tab.sees('.stage header', `${newLeader.slot} leads.`);
 

@@ -85,8 +85,8 @@ describe('a healthy cluster', { timeout: timeoutMs }, () => {
     const world = await simulate({ seed: 5, cluster });
     for (let run = 0; run < 7; run++) expect(problems(await runSelfTests(world))).toEqual([]);
     await world.pass(2_000);
-    const forgotten = world.cluster.ledger.events.find(({ kind }) => kind === 'tests-started')!;
-    const params = { cluster: world.cluster.spec.name, test: String(forgotten.data.test) };
+    const forgotten = world.cluster.ledger.events.find((event) => event.kind === 'tests-started')!;
+    const params = { cluster: world.cluster.spec.name, test: forgotten.data.test };
     await expect(ask(world, (client) => client.getTests({ params }))).rejects.toMatchObject({ status: 404 });
   });
 

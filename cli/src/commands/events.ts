@@ -102,10 +102,10 @@ async function drawEvents(
 }
 
 /** An event with the machine or service that recorded it, and the sequence numbers of its known causes. */
-export interface MergedEvent extends ClusterEvent {
+export type MergedEvent = ClusterEvent & {
   readonly origin: string;
   readonly causes: readonly number[];
-}
+};
 
 /** Sorts events into a total order that does not depend on their order of arrival. */
 export function mergedLog(events: readonly ClusterEvent[]): readonly MergedEvent[] {
@@ -133,8 +133,7 @@ function timeOf(atMs: number): string {
 }
 
 function machineOf({ slot, generation }: ClusterEvent): string {
-  if (slot === undefined) return '';
-  return generation === undefined ? slot : `${slot}@${generation}`;
+  return slot === undefined ? '' : `${slot}@${generation}`;
 }
 
 function what({ kind, data }: ClusterEvent): string {

@@ -12,6 +12,7 @@ import {
   type NodeView,
   parseMachineId,
 } from '@skep/contract';
+import { inOrderOfTime, storyOf } from '@skep/contract/story';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 import { encodeMetainfo } from '@skep/p2p-core/metainfo';
@@ -31,7 +32,6 @@ import {
   progressSummary,
   torrentErrorOf,
 } from './downloads.ts';
-import { advanceHealing, beginHealing, type Healing } from './healing.ts';
 import { lookUpThrough } from './lookup.ts';
 import { type DemoSearch, searchThroughReplacement } from './search.ts';
 
@@ -107,7 +107,9 @@ export class Demo {
   readonly result: DemoResult = { nodes: 0, bytes: 0, downloads: [], healing: {}, ok: false };
   readonly #parts: DemoParts;
   readonly #options: DemoOptions;
-  #healing: Healing | undefined;
+  readonly #events: ClusterEvent[] = [];
+  /** Wall-clock time just before the request to kill the leader. */
+  #killedAtMs = 0;
   #nodes: NodeView[] = [];
   #content!: DemoContent;
   #offered!: OfferedContent;
@@ -136,7 +138,7 @@ export class Demo {
         clock: this.#parts.host.clock,
         signal: AbortSignal.any([signal, following.signal]),
         after: 0,
-        onEvent: (event) => this.#onEvent(event),
+        onEvent: (event) => this.#events.push(event),
       });
       // Ignore errors here. If the event stream fails, the step that waits for events times out.
       events.catch(() => undefined);
@@ -286,50 +288,48 @@ export class Demo {
     );
     const { slot, generation } = leader;
     this.#print(`Killing the leader (${slot}, term ${term}) ${this.#stage.howKilled}`);
-    const kill = { slot, generation, atMs: host.clock.wallTime(), term };
-    this.#healing = beginHealing(kill);
+    this.#killedAtMs = host.clock.wallTime();
     await this.#retry(`the control API to kill ${slot}`, async () => {
       const victim = (await session.nodes()).find((node) => node.slot === slot);
       // Check the generation, so that a retry after a lost response does not kill the replacement.
-      if (victim?.generation === kill.generation && victim.state !== 'dead') {
+      if (victim?.generation === generation && victim.state !== 'dead') {
         await session.api.killNode({ params: { cluster, slot } });
       }
       return true;
     });
+    const times = this.result.healing;
     const awaited = () => {
-      const { detectedMs, electedMs, refusal } = this.#healing!;
-      if (detectedMs === undefined) return `the cluster to detect the failure of ${slot}`;
-      if (electedMs === undefined) return 'a new leader';
+      if (times.detectedMs === undefined) return `the cluster to detect the failure of ${slot}`;
+      if (times.electedMs === undefined) return 'a new leader';
+      const refusal = this.#events.findLast((event) => event.kind === 'redeployment-refused')?.data.code;
       return `the redeployment of ${slot}${refusal === undefined ? '' : ` (last rejection: ${refusal})`}`;
     };
     return this.#poll(healingMs, awaited, async () => {
-      if (this.#healing?.redeployedMs === undefined || this.#healing.electedMs === undefined)
-        return undefined;
+      this.#showHealing(leader, term);
+      if (times.redeployedMs === undefined || times.electedMs === undefined) return undefined;
       const nodes = await this.#refreshNodes();
       return nodes.find(
-        (node) => node.slot === slot && node.generation > kill.generation && node.state === 'serving',
+        (node) => node.slot === slot && node.generation > generation && node.state === 'serving',
       );
     });
   }
 
-  #onEvent(event: ClusterEvent): void {
-    const before = this.#healing;
-    if (before === undefined) return;
-    const after = advanceHealing(before, event);
-    if (after === before) return;
-    this.#healing = after;
-    const { detectedMs, electedMs, redeployedMs, kill } = after;
-    Object.assign(this.result.healing, definedOnly({ detectedMs, electedMs, redeployedMs }));
-    if (before.detectedMs !== detectedMs) this.#printStep('detected', detectedMs, `by ${after.detectedBy}`);
-    if (before.electedMs !== electedMs)
-      this.#printStep('elected', electedMs, `${after.leader} is the leader for term ${after.term}`);
-    if (before.redeployedMs !== redeployedMs) {
-      this.#printStep(
-        'redeployed',
-        redeployedMs,
-        `${kill.slot} is serving again as generation ${after.newGeneration}`,
-      );
-    }
+  /** Records and prints the steps that have happened since the last call. `term` is the victim's term. */
+  #showHealing({ slot, generation }: MachineId, term: number): void {
+    const { healings, leaderships, lives } = storyOf(inOrderOfTime(this.#events));
+    const { steps = {}, noticedBy = 'the control API' } =
+      healings.findLast((each) => each.slot === slot && each.generation === generation) ?? {};
+    const successor = leaderships.find((each) => each.term > term);
+    const newGeneration = lives.get(slot)?.at(-1)?.generation;
+    const show = (step: 'detected' | 'elected' | 'redeployed', atMs: number | undefined, how: string) => {
+      if (atMs === undefined || this.result.healing[`${step}Ms`] !== undefined) return;
+      const afterMs = Math.max(0, atMs - this.#killedAtMs);
+      this.result.healing[`${step}Ms`] = afterMs;
+      this.#printStep(step, afterMs, how);
+    };
+    show('detected', steps.noticed, `by ${noticedBy}`);
+    show('elected', successor?.atMs, `${successor?.leader} is the leader for term ${successor?.term}`);
+    show('redeployed', steps.serving, `${slot} is serving again as generation ${newGeneration}`);
   }
 
   async #lookUp(replaced: NodeView): Promise<void> {
@@ -387,7 +387,7 @@ export class Demo {
   }
 
   #lookedUp(through: NodeView): void {
-    const firstLookupMs = this.#parts.host.clock.wallTime() - this.#healing!.kill.atMs;
+    const firstLookupMs = this.#parts.host.clock.wallTime() - this.#killedAtMs;
     this.result.healing.firstLookupMs = firstLookupMs;
     this.#printStep('first lookup', firstLookupMs, `found peers through the new ${through.slot}`);
   }
@@ -442,8 +442,4 @@ function leaderOf({ lease }: ClusterView): { leader: MachineId; term: number } |
   const { held, holder, term } = lease;
   const leader = parseMachineId(holder);
   return held && leader !== undefined ? { leader, term } : undefined;
-}
-
-function definedOnly<T extends object>(fields: T): Partial<T> {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as Partial<T>;
 }

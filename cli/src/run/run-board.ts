@@ -5,7 +5,7 @@ import type { Board, BoardRow } from '../terminal/board.ts';
 import { formatDuration, printable } from '../terminal/format.ts';
 
 /** The kinds of cluster events to print. */
-const printedKinds: ReadonlySet<string> = new Set([
+const printedKinds: ReadonlySet<RunEvent['kind']> = new Set([
   'node-dead',
   'lease-granted',
   'redeployment-accepted',
@@ -61,7 +61,7 @@ export class RunBoard {
 }
 
 export function describeRunEvent({ atMs, slot, generation, kind, data }: RunEvent): string {
-  const machine = slot === undefined ? '' : `  ${slot}${generation === undefined ? '' : `@${generation}`}`;
+  const machine = slot === undefined ? '' : `  ${slot}@${generation}`;
   const facts = Object.entries(data).map(([key, value]) => `${key}=${String(value).slice(0, 60)}`);
   return printable(
     `  ${`${(atMs / 1_000).toFixed(1)}s`.padStart(8)}${machine}  ${kind}  ${facts.join(' ')}`.trimEnd(),

@@ -2,7 +2,7 @@
  * A decision is a pure function from (state, request, now) to row changes, events and an answer.
  * `Clusters.transact` commits the result by compare-and-set, and repeats the decision after a conflict.
  */
-import type { ProblemCode, RingConfiguration } from '@skep/contract';
+import type { JournalEvent, ProblemCode, RingConfiguration } from '@skep/contract';
 import { commitLimits } from '../ports/store.ts';
 import {
   type AboutRow,
@@ -46,15 +46,11 @@ export type Change = {
 }[TableName];
 
 /** An event before the commit adds its cluster and times. Only agent events have `lamport` and `ageMs`. */
-export interface DecidedEvent {
-  readonly kind: string;
-  readonly slot?: string;
-  readonly generation?: number;
+export type DecidedEvent = JournalEvent & {
   readonly lamport?: number;
   /** How long ago it happened. */
-  readonly ageMs?: number;
-  readonly data?: Readonly<Record<string, string | number | boolean>>;
-}
+  readonly ageMs?: number | undefined;
+};
 
 export interface Refusal {
   readonly code: ProblemCode;

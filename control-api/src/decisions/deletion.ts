@@ -32,7 +32,7 @@ export function decideDelete(state: ClusterState, now: number): Decided<undefine
   return {
     answer: undefined,
     changes: changes.slice(0, maxChanges),
-    events: isBegun ? [] : [{ kind: 'cluster-deleting' }],
+    events: isBegun ? [] : [{ kind: 'cluster-deleting', data: {} }],
   };
 }
 

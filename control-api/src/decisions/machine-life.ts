@@ -172,7 +172,7 @@ export function decideStopped(state: ClusterState, effect: EffectRow, now: numbe
   return {
     answer: undefined,
     changes: [remove('effects', key), put.machine({ ...machine, state: 'stopped', gone: true }), ...changes],
-    events: [{ kind, slot, generation }, ...events],
+    events: [{ kind, slot, generation, data: {} }, ...events],
   };
 }
 

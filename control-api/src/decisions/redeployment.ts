@@ -80,7 +80,7 @@ export function decideRedeployment(
     ...refuse(...args),
     events: [
       {
-        kind: 'redeployment-refused',
+        kind: 'redeployment-refused' as const,
         slot: input.slot,
         generation: input.generation,
         data: { code: args[0], term: input.term, by },

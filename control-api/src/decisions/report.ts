@@ -2,13 +2,12 @@
  * Persists the machine state and the events in a report. Each event enters the journal once. Most reports
  * need no write, because rates and progress are kept only in memory.
  */
-import { eventKinds, isRingEvent, type Report } from '@skep/contract';
+import { isNodeEvent, type Report } from '@skep/contract';
 import { commitLimits } from '../ports/store.ts';
 import { type Change, type ClusterState, type DecidedEvent, type Decision, put, refuse } from './decision.ts';
 import { reached } from './redeployment-progress.ts';
 import { type MachineRow, machineKey } from './rows.ts';
 
-const reservedKinds: ReadonlySet<string> = new Set(eventKinds);
 /** The order of reported states. `dead` is absent, so a delayed report cannot revive a dead machine. */
 const stateOrder: readonly MachineRow['state'][] = ['launching', 'joined', 'serving', 'stopping'];
 
@@ -82,23 +81,16 @@ export function decideReport(
   const becomes = stateAfter(machine, report);
   if (becomes === machine.state && eventsTaken === machine.eventsTaken) return { answer: { eventsTaken } };
   const isBootstrap = state.slots.get(slot)?.role === 'bootstrap';
-  // Only bootstrap nodes may report ring events.
-  const accepted = fresh.filter(({ kind }) => isBootstrap || !isRingEvent(kind.replace(/^agent-/, '')));
-  const events: DecidedEvent[] = accepted.map(({ kind, lamport, ageMs, data }) => ({
-    // Prefix reserved kinds, so that an agent cannot forge the control API's events.
-    kind: reservedKinds.has(kind) ? `agent-${kind}` : kind,
-    slot,
-    generation,
-    lamport,
-    ...(ageMs === undefined ? {} : { ageMs }),
-    data,
-  }));
-  // An agent drops its oldest events when its outbox is full.
-  const lost = eventsTaken - machine.eventsTaken - fresh.length;
+  // Readers trust the journal's types, so an event of a forged kind or with wrong data must not enter it.
+  const events: DecidedEvent[] = fresh
+    .filter((event) => isNodeEvent(event, isBootstrap))
+    .map(({ sequence: _, ...event }) => ({ ...event, slot, generation }));
+  // This also counts the events that the agent dropped because its outbox was full.
+  const lost = eventsTaken - machine.eventsTaken - events.length;
   if (lost > 0) events.push({ kind: 'events-lost', slot, generation, data: { count: lost } });
   const changes: Change[] = [put.machine({ ...machine, state: becomes, eventsTaken })];
   if (becomes === 'serving' && machine.state !== 'serving') {
-    events.push({ kind: 'node-serving', slot, generation });
+    events.push({ kind: 'node-serving', slot, generation, data: {} });
     const progress = reached(state, slot, generation, { servingMs: now }, now);
     changes.push(...progress.changes);
     events.push(...progress.events);

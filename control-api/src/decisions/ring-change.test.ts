@@ -89,7 +89,7 @@ describe('a bootstrap slot that is added', () => {
     const machine = currentMachine(state, state.slots.get('bootstrap-4')!);
     state.apply({ table: 'machines', id: 'bootstrap-4@1', value: { ...machine, state: at } });
     const { events } = decideRingStep(state, reports, drainMs, t0);
-    expect(events?.[0]?.data?.change).toBe(change);
+    expect(events?.find((event) => event.kind === 'ring-changed')?.data.change).toBe(change);
   });
 
   it('makes all members vote only above the highest reported term', () => {

@@ -81,7 +81,7 @@ export function decideAddNode(
     return {
       answer: slot,
       changes: [put.about(next), ...firstMachine(about.spec, slot, now)],
-      events: [{ kind: 'node-added', slot: slot.slot, generation: 1 }],
+      events: [{ kind: 'node-added', slot: slot.slot, generation: 1, data: {} }],
     };
   }
   const inProgress = changing(state);
@@ -105,7 +105,10 @@ export function decideAddNode(
   return {
     answer: slot,
     changes: [put.about(numbered), ...firstMachine(about.spec, slot, now), put.ring(next)],
-    events: [{ kind: 'node-added', slot: slot.slot, generation: 1 }, ringChanged(next, member, 'admitted')],
+    events: [
+      { kind: 'node-added', slot: slot.slot, generation: 1, data: {} },
+      ringChanged(next, member, 'admitted'),
+    ],
   };
 }
 
@@ -289,7 +292,7 @@ function deleteSlot(state: ClusterState, { slot, generation }: SlotRow): Decided
   return {
     answer: undefined,
     changes: [remove('slots', slot), ...machines.map(([key]) => remove('machines', key))],
-    events: [{ kind: 'node-removed', slot, generation }],
+    events: [{ kind: 'node-removed', slot, generation, data: {} }],
   };
 }
 

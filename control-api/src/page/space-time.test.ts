@@ -2,10 +2,9 @@
 import type { ClusterEvent } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
 import { adminToken, createWorld, viewerToken } from '../testing/world.ts';
-import { lanesOf, livesOf } from './lives.ts';
 import { spaceTimeDiagram } from './space-time.ts';
 
-type EventSpec = readonly [kind: string, machine?: string, data?: ClusterEvent['data']];
+type EventSpec = readonly [kind: ClusterEvent['kind'], machine?: string, data?: object];
 
 /** Builds events in merged order, with consecutive Lamport timestamps. */
 function log(...details: readonly EventSpec[]): ClusterEvent[] {
@@ -19,7 +18,7 @@ function log(...details: readonly EventSpec[]): ClusterEvent[] {
       lamport: index + 1,
       data,
       ...(slot === undefined ? {} : { slot, generation: Number(generation) }),
-    };
+    } as ClusterEvent;
   });
 }
 
@@ -41,49 +40,40 @@ function checkWellFormed(xml: string): void {
   expect(rest.trim()).toBe('');
 }
 
-describe('machine lifetimes', () => {
-  it('run from launch to exit, with a "fenced" phase between replacement and confirmed stop', () => {
+/** The style of each line of a lane, with the rows in which it begins and ends. */
+function linesIn(svg: string, lane: number): [string, number, number][] {
+  const rowOf = (y: string) => Math.round((Number(y) - 170) / 20);
+  return [...svg.matchAll(/<line class="(alive|starting|fenced)" x1="(\d+)" y1="(\d+)" x2="\2" y2="(\d+)"/g)]
+    .filter(([, , x]) => Number(x) === 204 + 44 * lane)
+    .map(([, style, , from, to]) => [style!, rowOf(from!), rowOf(to!)]);
+}
+
+describe('the line of a slot', () => {
+  it('runs from launch to exit, and is "fenced" between a replacement and the confirmed stop', () => {
     const events = log(
       ['node-launched', 'bootstrap-1@1'],
       ['node-joined', 'bootstrap-1@1'],
-      ['node-serving', 'bootstrap-1@1'],
       ['redeployment-accepted', 'bootstrap-1@2'],
       ['generation-gone', 'bootstrap-1@1'],
-      ['node-launched', 'bootstrap-1@2'],
       ['node-joined', 'bootstrap-1@2'],
-      ['node-dead', 'bootstrap-1@2'],
-      ['redeployment-accepted', 'bootstrap-1@3'],
+      ['node-dead', 'bootstrap-1@2', { evidence: '' }],
+      ['elected', 'bootstrap-1@2'],
     );
-    expect(
-      livesOf(events).map(({ generation, phase, fromRow, toRow }) => [generation, phase, fromRow, toRow]),
-    ).toEqual([
-      [1, 'starting', 0, 1],
-      [1, 'alive', 1, 3],
-      [1, 'fenced', 3, 4],
-      [2, 'starting', 3, 6],
-      [2, 'alive', 6, 7],
-      [3, 'starting', 8, 9],
+    expect(linesIn(spaceTimeDiagram(events, 'bees'), 1)).toEqual([
+      ['starting', 0, 1],
+      ['alive', 1, 2],
+      ['fenced', 2, 3],
+      ['starting', 3, 4],
+      ['alive', 4, 5],
     ]);
   });
 
-  it('start at row -1 if they predate the log, and do not restart after an exit', () => {
-    const events = log(
-      ['elected', 'bootstrap-2@4', { term: 1 }],
-      ['node-dead', 'bootstrap-2@4', { evidence: 'exited' }],
-      ['member-suspected', 'bootstrap-2@4', { member: 'bootstrap-1@1' }],
-      ['redeployment-accepted', 'bootstrap-1@2', { from: 1 }],
-    );
-    expect(livesOf(events)).toEqual([
-      { slot: 'bootstrap-2', generation: 4, phase: 'alive', fromRow: -1, toRow: 1 },
-      { slot: 'bootstrap-1', generation: 1, phase: 'alive', fromRow: -1, toRow: 3 },
-      { slot: 'bootstrap-1', generation: 1, phase: 'fenced', fromRow: 3, toRow: 4 },
-      { slot: 'bootstrap-1', generation: 2, phase: 'starting', fromRow: 3, toRow: 4 },
-    ]);
-  });
-
-  it('have one lane per slot, sorted by role and number, after the control API’s lane', () => {
-    const events = log(['elected', 'bootstrap-10@1'], ['elected', 'peer-1@1'], ['elected', 'bootstrap-9@2']);
-    expect(lanesOf(events)).toEqual(['control-api', 'bootstrap-9', 'bootstrap-10', 'peer-1']);
+  it('begins at the top if its machine is older than the log', () => {
+    const events = log(['elected', 'bootstrap-10@1'], ['node-dead', 'bootstrap-9@4', { evidence: '' }]);
+    const svg = spaceTimeDiagram(events, 'bees');
+    // Lanes are sorted by number, so bootstrap-9 comes first.
+    expect(linesIn(svg, 1)).toEqual([['alive', -1, 1]]);
+    expect(linesIn(svg, 2)).toEqual([['alive', -1, 2]]);
   });
 });
 
@@ -111,7 +101,7 @@ describe('the diagram', () => {
   it('escapes text from machines and truncates it to one line', () => {
     const hostile = '</text><script>alert(1)</script>&"\u0000\u202e\ud800';
     const svg = spaceTimeDiagram(
-      log(['agent-story', 'peer-1@1', { name: hostile, long: 'x'.repeat(400) }]),
+      log(['peer-banned', 'peer-1@1', { address: hostile, reason: 'x'.repeat(400) }]),
       hostile,
       hostile,
     );
@@ -150,6 +140,6 @@ describe('the diagram', () => {
 });
 
 it('stays small if a machine fills its events with text', () => {
-  const data = Object.fromEntries(Array.from({ length: 32 }, (_, key) => [key, '&'.repeat(400)]));
-  expect(spaceTimeDiagram(log(['noise', 'peer-1@1', data]), 'bees').length).toBeLessThan(10_000);
+  const data = { address: '&'.repeat(400), reason: '&'.repeat(400) };
+  expect(spaceTimeDiagram(log(['peer-banned', 'peer-1@1', data]), 'bees').length).toBeLessThan(10_000);
 });

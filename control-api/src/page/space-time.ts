@@ -5,7 +5,7 @@
  * The SVG is self-contained and follows the viewer's light or dark theme. All text from machines is escaped.
  */
 import { type ClusterEvent, causesOf, controlApiNode, mergedOrder, originOf } from '@skep/contract';
-import { type Life, lanesOf, livesOf } from './lives.ts';
+import { type Change, type Life, storyOf } from '@skep/contract/story';
 
 type Subject = 'membership' | 'death' | 'leadership' | 'redeployment' | 'other';
 
@@ -16,6 +16,14 @@ const subjects: readonly (readonly [Subject, RegExp])[] = [
   ['redeployment', /^(redeployment|generation)-/],
 ];
 
+/** The style of a slot's line in each life. A slot without a running machine has no line. */
+const lineStyles: Partial<Record<Life, string>> = {
+  starting: 'starting',
+  joining: 'alive',
+  serving: 'alive',
+  ending: 'fenced',
+};
+
 const rowHeight = 20;
 const headHeight = 150;
 const timeX = 16;
@@ -23,7 +31,6 @@ const stampX = 150;
 const firstLaneX = 180;
 const textWidth = 660;
 const maxTextLength = 100;
-/** An event can hold 15,000 characters. Escaping thousands of those would block the control API for seconds. */
 const maxTooltipLength = 600;
 /** Arrows that span more rows than this are drawn faintly. */
 const nearRows = 40;
@@ -63,15 +70,19 @@ export function spaceTimeDiagram(events: readonly ClusterEvent[], cluster: strin
       `<rect class="band" x="0" y="${rowY(row) - rowHeight / 2}" width="${width}" height="${rowHeight}"/>`,
     );
   }
+  // The row serves as the time. The ring's suspicions are left out, because they need real times.
+  const { lives } = storyOf(
+    ordered.flatMap((event, row) => (originOf(event) === controlApiNode ? { ...event, atMs: row } : [])),
+  );
   for (const lane of lanes) {
     const x = laneX(lane);
     const y = headHeight;
     parts.push(
       `<text transform="translate(${x} ${y - 4}) rotate(-50)">${escaped(lane)}</text>`,
-      vertical(lane === controlApiNode ? 'alive' : 'guide', x, rowY(-0.6), rowY(ordered.length - 0.4)),
+      vertical('guide', x, rowY(-0.6), rowY(ordered.length - 0.4)),
+      ...lifeLines(lives.get(lane) ?? [], x, rowY, ordered.length),
     );
   }
-  for (const life of livesOf(ordered)) parts.push(lifeLine(life, laneX(life.slot), rowY, ordered.length));
   for (const { from, to } of causesOf(ordered)) {
     // Skip arrows from joins: the machine's line already shows when it joined.
     if (ordered[from]!.kind === 'node-joined') continue;
@@ -95,6 +106,12 @@ export function spaceTimeDiagram(events: readonly ClusterEvent[], cluster: strin
   });
   const size = `width="${width}" height="${height}" viewBox="0 0 ${width} ${height}"`;
   return `<svg xmlns="http://www.w3.org/2000/svg" ${size} role="img"><title>${escaped(cluster)}: space-time diagram</title><style>${style}</style>\n${parts.join('\n')}\n</svg>\n`;
+}
+
+/** The diagram's columns: the control API, then the slots by role and number. */
+function lanesOf(events: readonly ClusterEvent[]): string[] {
+  const slots = new Set(events.flatMap(({ slot }) => slot ?? []));
+  return [controlApiNode, ...[...slots].sort(new Intl.Collator('en', { numeric: true }).compare)];
 }
 
 function subjectOf({ kind }: ClusterEvent): Subject {
@@ -149,15 +166,20 @@ function vertical(className: string, x: number, y1: number, y2: number): string 
   return `<line class="${className}" x1="${x}" y1="${y1}" x2="${x}" y2="${y2}"/>`;
 }
 
-function lifeLine(
-  { slot, generation, phase, fromRow, toRow }: Life,
+/** Draws the line of one lane. The `atMs` of a change is its row. */
+function lifeLines(
+  changes: readonly Change[],
   x: number,
   rowY: (row: number) => number,
   rows: number,
-): string {
-  const from = rowY(Math.max(fromRow, -0.6));
-  const to = rowY(Math.min(toRow, rows - 0.4));
-  return `<g><title>${escaped(`${slot}@${generation}`)}</title>${vertical(phase, x, from, to)}</g>`;
+): string[] {
+  // Unless the log shows its start, a machine was already running.
+  const isNew = ['starting', 'failed', 'joining'].includes(changes[0]?.life ?? '');
+  const all = isNew ? changes : [{ atMs: -0.6, life: 'serving' } as const, ...changes];
+  return all.flatMap(({ atMs, life }, index) => {
+    const style = lineStyles[life];
+    return style ? vertical(style, x, rowY(atMs), rowY(all[index + 1]?.atMs ?? rows - 0.4)) : [];
+  });
 }
 
 interface Point {
@@ -183,7 +205,7 @@ function timeOf({ happenedAtMs, atMs }: ClusterEvent): string {
 
 /** Returns the label of the machine that the event concerns. */
 function machineOf({ slot, generation }: ClusterEvent): string {
-  return slot === undefined ? '' : `${slot}@${generation ?? '?'} `;
+  return slot === undefined ? '' : `${slot}@${generation} `;
 }
 
 function dataOf({ data }: ClusterEvent): string {

@@ -8,6 +8,7 @@ export interface StoreWorld {
   close(): void | Promise<void>;
 }
 
+/** A store does not read an event's kind, so the tests use it as a label. */
 export function event(clusterUid: string, kind: string, lamport = 1): NewEvent {
   return {
     clusterUid,
@@ -18,7 +19,7 @@ export function event(clusterUid: string, kind: string, lamport = 1): NewEvent {
     generation: 2,
     lamport,
     data: { term: 3 },
-  };
+  } as NewEvent;
 }
 
 function rowsOf(count: number, put: string | number = 1): readonly Write[] {
@@ -176,7 +177,7 @@ export function describeStore(name: string, make: () => StoreWorld | Promise<Sto
         [{ key: 'a', expectedVersion: 0, put: 'ü'.repeat(commitLimits.valueBytes / 2) }],
         [],
       ],
-      ['bytes in one event', [], [{ ...event('u', 'x'), data: { x: 'x'.repeat(commitLimits.valueBytes) } }]],
+      ['bytes in one event', [], [event('u', 'x'.repeat(commitLimits.valueBytes))]],
       [
         'clusters with events',
         [],

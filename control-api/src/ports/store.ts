@@ -6,6 +6,7 @@
  * three stores (memory, SQLite, DynamoDB) can do this in one transaction. Storing events as rows and copying
  * them to the journal later (the outbox pattern) would double every write and need deduplication.
  */
+import type { JournalEvent } from '@skep/contract';
 
 export type Json = string | number | boolean | null | readonly Json[] | { readonly [key: string]: Json };
 
@@ -28,19 +29,15 @@ export interface Write {
 }
 
 /** An event to append. The journal assigns its sequence number. */
-export interface NewEvent {
+export type NewEvent = JournalEvent & {
   readonly clusterUid: string;
   readonly cluster: string;
   /** Milliseconds since the Unix epoch. */
   readonly atMs: number;
   /** When the event happened, if known. In that case `atMs` is the time when it was recorded. */
   readonly happenedAtMs?: number;
-  readonly kind: string;
-  readonly slot?: string;
-  readonly generation?: number;
   readonly lamport: number;
-  readonly data: Readonly<Record<string, string | number | boolean>>;
-}
+};
 
 /** Limits for one commit. All stores enforce them, so that every commit fits into a DynamoDB transaction. */
 export const commitLimits = {

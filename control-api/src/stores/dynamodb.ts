@@ -118,7 +118,7 @@ export class DynamoDbStore implements Store, Journal {
     const items = this.#query(journalPartition(clusterUid), { ...between(after + 1), Limit: limit });
     for await (const item of items) {
       const first = number(item, 'first');
-      const packed = JSON.parse(text(item, 'events')) as Omit<ClusterEvent, 'sequence'>[];
+      const packed = JSON.parse(text(item, 'events')) as ClusterEvent[];
       const events = packed.map((event, index): ClusterEvent => ({ ...event, sequence: first + index }));
       found.push(...events.filter(({ sequence }) => sequence > after));
       if (found.length >= limit) break;

@@ -74,7 +74,7 @@ export class MemoryStore implements Store, Journal {
     }
     log.sequence += 1;
     log.lamport = Math.max(log.lamport, event.lamport);
-    log.events.push({ ...event, data: { ...event.data }, sequence: log.sequence });
+    log.events.push({ ...structuredClone(event), sequence: log.sequence });
     // Trim in batches, because shifting the whole array for every event would be slow.
     if (log.events.length > journalCapacity * 1.1) log.events.splice(0, log.events.length - journalCapacity);
   }

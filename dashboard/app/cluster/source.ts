@@ -113,10 +113,11 @@ export class LiveSource implements Source {
     }
   }
 
-  #onEvent({ sequence, atMs, happenedAtMs = atMs, kind, slot, generation, data }: ClusterEvent): void {
+  #onEvent(event: ClusterEvent): void {
+    const { sequence, atMs, happenedAtMs = atMs, kind } = event;
     if (sequence > this.#lastSequence + 1) this.recording.gapsMs.push(atMs);
     this.#lastSequence = sequence;
-    this.recording.addEvent({ atMs: happenedAtMs, kind, slot, generation, data });
+    this.recording.addEvent({ ...event, atMs: happenedAtMs });
     if (kind === 'torrent-added' && this.#offsetMs !== undefined) void this.refreshTorrents().catch(() => {});
   }
 

@@ -74,13 +74,11 @@ interface Context {
 /** The form of `skep events`. */
 function rawText({ slot, generation, kind, data }: StoryEvent): string {
   const facts = Object.entries(data).map(([name, value]) => `${name}=${value}`);
-  return [...(slot ? [`${slot}@${generation ?? 1}`] : []), kind, ...facts].join(' ');
+  return [...(slot ? [`${slot}@${generation}`] : []), kind, ...facts].join(' ');
 }
 
 function wordsOf(event: StoryEvent, context: Context): Words | undefined {
-  const { kind, slot, generation = 1, data, atMs } = event;
-  const member = machineOf(data.member).slot;
-  const torrent = context.nameOf(String(data.infoHash));
+  const { kind, slot, generation, data, atMs } = event;
   switch (kind) {
     case 'cluster-created':
       return ['new', 'The cluster was created.'];
@@ -101,38 +99,35 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
         ? ['ok', `${slot} asks the others for their votes.`]
         : undefined;
     case 'vote-granted':
-      return ['ok', `${slot} votes for ${machineOf(data.candidate).slot} in term ${data.term}.`];
+      return ['ok', `${slot} votes for ${slotOf(data.candidate)} in term ${data.term}.`];
     case 'node-killed':
-      return faultLine('crash', [slot!], 0, context.leaderHitMs.has(atMs));
+      return faultLine('crash', [slot], 0, context.leaderHitMs.has(atMs));
     case 'fault-injected':
-      return faultLine(
-        String(data.kind),
-        faultNodesOf(event),
-        Number(data.forMs),
-        context.leaderHitMs.has(atMs),
-      );
+      return faultLine(data.kind, faultNodesOf(data.nodes), data.forMs, context.leaderHitMs.has(atMs));
     case 'fault-ended':
       return data.kind === 'crash' || data.kind === 'restart'
         ? undefined
         : ['ok', `The ${data.kind} fault ${data.cancelled ? 'was ended early' : 'is over'}.`];
     case 'member-suspected':
       return context.isFirst(`suspected ${data.member}`)
-        ? ['doubt', `${slot} suspects ${member}: no answer.`]
+        ? ['doubt', `${slot} suspects ${slotOf(data.member)}: no answer.`]
         : undefined;
     case 'member-refuted':
       context.forget(`dead ${data.member}`);
-      return context.forget(`suspected ${data.member}`) ? ['ok', `${member} answers again.`] : undefined;
+      return context.forget(`suspected ${data.member}`)
+        ? ['ok', `${slotOf(data.member)} answers again.`]
+        : undefined;
     case 'member-dead':
       if (!context.isFirst(`dead ${data.member}`)) return undefined;
       return data.cause === 'silence'
-        ? ['dead', `${slot} declares ${member} dead: it was silent for too long.`]
-        : ['dead', `${slot} noticed that ${member} is dead.`];
+        ? ['dead', `${slot} declares ${slotOf(data.member)} dead: it was silent for too long.`]
+        : ['dead', `${slot} noticed that ${slotOf(data.member)} is dead.`];
     case 'node-dead':
       return context.isFirst(`dead ${slot}@${generation}`)
         ? ['dead', `${slot} has exited: ${data.evidence}.`]
         : undefined;
     case 'redeployment-accepted':
-      return ['new', `${requesterOf(String(data.by))} asked for a new ${slot}.`];
+      return ['new', `${requesterOf(data.by)} asked for a new ${slot}.`];
     case 'redeployment-refused':
       return data.code === 'budget-exhausted' && context.isFirst(`refused ${slot}@${generation}`)
         ? ['doubt', `${slot} must wait: there were too many replacements in the last minute.`]
@@ -152,22 +147,24 @@ function wordsOf(event: StoryEvent, context: Context): Words | undefined {
         : ['ok', `${slot} serves again after ${formatDuration(atMs - fromMs)}.`];
     }
     case 'torrent-added':
-      return ['seed', `${torrent} was added.`];
+      return ['seed', `${context.nameOf(data.infoHash)} was added.`];
     case 'torrent-removed':
-      return ['gone', `${torrent} was removed.`];
+      return ['gone', `${context.nameOf(data.infoHash)} was removed.`];
     case 'content-complete':
-      return ['done', `${slot} has a verified copy of ${torrent}.`];
+      return ['done', `${slot} has a verified copy of ${context.nameOf(data.infoHash)}.`];
     case 'peer-banned':
       return ['cut', `${slot} banned a peer. ${data.reason}`];
     case 'events-lost':
-      return ['doubt', `${countOf(Number(data.count), 'event')} of ${slot} did not arrive.`];
+      return ['doubt', `${countOf(data.count, 'event')} of ${slot} did not arrive.`];
     default:
       return undefined;
   }
 }
 
+const slotOf = (machine: string) => machineOf(machine).slot;
+
 function requesterOf(name: string): string {
-  if (name.includes('@')) return machineOf(name).slot;
+  if (name.includes('@')) return slotOf(name);
   return name === 'watchdog' ? 'The control API' : name === 'operator' ? 'An operator' : 'A fault';
 }
 

@@ -31,7 +31,8 @@ it('still knows the leader after it has dropped old events', () => {
     generation: 1,
     data: { term: 3 },
   });
-  for (let atMs = 1; atMs < 50_000; atMs++) recording.addEvent({ atMs, kind: 'note', data: {} });
+  for (let atMs = 1; atMs < 50_000; atMs++)
+    recording.addEvent({ atMs, kind: 'peers-added', data: { count: 1 } });
   expect(recording.gapsMs).not.toEqual([]);
   expect(recording.story.leaderships.at(-1)).toMatchObject({ leader: 'bootstrap-2', term: 3 });
 });

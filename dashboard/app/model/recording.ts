@@ -84,12 +84,8 @@ export class Recording {
       event,
     );
     if (event.kind === 'events-lost') this.gapsMs.push(event.atMs);
-    if (event.kind === 'torrent-added' && !this.torrents.has(String(event.data.infoHash)))
-      this.setTorrent({
-        infoHash: String(event.data.infoHash),
-        name: String(event.data.name),
-        lengthBytes: 0,
-      });
+    if (event.kind === 'torrent-added' && !this.torrents.has(event.data.infoHash))
+      this.setTorrent({ ...event.data, lengthBytes: 0 });
     if (this.#events.length > maxEvents) {
       const dropped = this.#events.splice(0, maxEvents / 3);
       this.gapsMs.push(this.#events[0]!.atMs);

@@ -47,7 +47,7 @@ const verdicts = (folder: StudyFolder) => folder.finished().map(({ record }) => 
 function save(folder: StudyFolder, index: number, verdict: Verdict, problem?: string) {
   const run = folder.study.runs[index]!;
   const bundle = folder.begin(run);
-  bundle.event({ atMs: 0, source: 'run', kind: 'large', data: { text: 'x'.repeat(70_000) } });
+  bundle.event({ atMs: 0, source: 'run', kind: 'condition-met', data: { condition: 'x'.repeat(70_000) } });
   const record = inconclusiveRecord(folder.study, run, '');
   return bundle.finish({ ...record, verdict, problem, metrics: { downloadMedian: 5 } });
 }

@@ -31,7 +31,7 @@ export function measurementsOf(observer: Observer): Measurements {
   const { downloads, traffic, faults, healing } = observer;
   const durationMs = Math.round(observer.now());
   const metrics = runMetricsOf(observer);
-  const redeployments = observer.redeployments.records(faults);
+  const redeployments = observer.redeployments();
   return withoutUndefined({
     durationMs,
     metrics,
@@ -55,7 +55,7 @@ export function measurementsOf(observer: Observer): Measurements {
             faults: faults.length,
             lastFaultEndedMs: Math.round(healing.lastEndMs),
             healedAfterMs: metrics.healingTime,
-            redeployments: redeployments.length,
+            redeployments: metrics.redeployments!,
           }),
   });
 }
@@ -69,7 +69,7 @@ export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
     .flatMap(({ lastMs = Infinity, boundMs }) => (boundMs === undefined ? [] : lastMs / boundMs));
   const isSeeder = (slot: string, infoHash: string) =>
     downloads.some(({ start }) => start.content.infoHash === infoHash && start.seeders.includes(slot));
-  const redeployments = observer.redeployments.records(observer.faults);
+  const redeployments = observer.redeployments();
   const medianOf = (step: 'detectMs' | 'electMs' | 'replaceMs' | 'joinMs') => {
     // The nearest rank would take the faster of two replacements in every step.
     const median = quantile(
@@ -102,8 +102,9 @@ export function runMetricsOf(observer: Observer): RunRecord['metrics'] {
     healElect: medianOf('electMs'),
     healReplace: medianOf('replaceMs'),
     healJoin: medianOf('joinMs'),
-    redeployments: redeployments.length,
-    elections: observer.redeployments.elections,
+    redeployments: observer.events.filter(({ kind }) => kind === 'redeployment-accepted').length,
+    // The watchdog's leases have no slot.
+    elections: observer.events.filter(({ kind, slot }) => kind === 'lease-granted' && slot).length,
     ...observer.attacks.metrics(),
     ...clientMetricsOf(observer),
   } satisfies Record<RunMetricName, number | undefined>);

@@ -6,10 +6,14 @@ import {
   type Fault,
   type FaultRecord,
   formatMetric,
+  type RedeploymentRecord,
+  type RunAction,
   type RunEvent,
   type RunSample,
+  reporterOf,
   type ScenarioPlan,
 } from '@skep/contract';
+import { inOrderOfTime, redeploymentsOf, type StoryEvent, storyOf } from '@skep/contract/story';
 import type { Clock } from '@skep/p2p-core/host';
 import { SerialQueue } from '@skep/p2p-core/timing';
 import { type DownloadStart, DownloadTracker } from '../downloads.ts';
@@ -18,7 +22,6 @@ import { samplesOf } from '../samples.ts';
 import { InconclusiveRun, messageOf, type Subject } from '../subject.ts';
 import { AttackWatch } from './attacks.ts';
 import { Audit } from './audit.ts';
-import { RedeploymentLog } from './redeployments.ts';
 import { measure } from './sampled-metrics.ts';
 import { Traffic } from './traffic.ts';
 
@@ -49,7 +52,6 @@ export class Observer {
   readonly clientVersions = new Map<ClientName, string | undefined>();
   readonly traffic = new Traffic();
   readonly attacks: AttackWatch = new AttackWatch(this);
-  readonly redeployments = new RedeploymentLog();
   /** The size of the swarm at each sample. Empty in a run without churn. */
   readonly population = { leeches: [] as number[], seeders: [] as number[] };
   readonly healing: HealingWatch;
@@ -58,6 +60,8 @@ export class Observer {
   readonly #parts: ObserverParts;
   readonly #zeroMs: number;
   readonly #zeroWallMs: number;
+  /** The events of the control API and the ring. `atMs` is the time at which an event happened. */
+  readonly #events: StoryEvent[] = [];
   #view: ClusterView;
   readonly #polls = new SerialQueue();
   #sampledAtMs = 0;
@@ -126,25 +130,43 @@ export class Observer {
 
   /** Passes on the journal's new events. Returns false if the control API did not answer. */
   readEvents(): Promise<boolean> {
-    return this.#parts.subject.readEvents(({ atMs, happenedAtMs = atMs, kind, slot, generation, data }) => {
-      const event: RunEvent = {
-        atMs: Math.round(atMs - this.#zeroWallMs),
-        kind,
-        ...(slot === undefined ? {} : { slot }),
-        ...(generation === undefined ? {} : { generation }),
-        data,
-        source: 'cluster',
-      };
-      this.#store((collector) => collector.onEvent(event));
-      if (kind === 'events-lost')
-        this.audit.flag(`${slot} lost ${data.count} events before it could report them.`);
-      this.redeployments.observe({ ...event, atMs: Math.round(happenedAtMs - this.#zeroWallMs) });
+    return this.#parts.subject.readEvents((entry) => {
+      const {
+        sequence: _sequence,
+        cluster: _cluster,
+        lamport: _lamport,
+        atMs,
+        happenedAtMs,
+        ...event
+      } = entry;
+      const runTimeOf = (wallMs: number) => Math.round(wallMs - this.#zeroWallMs);
+      this.#store((collector) => collector.onEvent({ atMs: runTimeOf(atMs), ...event, source: 'cluster' }));
+      if (event.kind === 'events-lost')
+        this.audit.flag(`${event.slot} lost ${event.data.count} events before it could report them.`);
+      if (reporterOf(event) !== 'node')
+        this.#events.push({ ...event, atMs: runTimeOf(happenedAtMs ?? atMs) });
     });
   }
 
+  /** The events of the control API and the ring since the cluster became ready. */
+  get events(): readonly StoryEvent[] {
+    return this.#events.filter(({ atMs }) => atMs > 0);
+  }
+
+  /** The steps of each replacement since the cluster became ready. */
+  redeployments(): RedeploymentRecord[] {
+    // The run's own record replaces the journal's, which names only the first few nodes of a fault.
+    const faults = this.faults.map(({ atMs, kind, nodes, forMs }): StoryEvent => {
+      return { atMs, kind: 'fault-injected', data: { fault: '', kind, nodes: nodes.join(', '), forMs } };
+    });
+    const others = this.#events.filter(({ kind }) => kind !== 'fault-injected');
+    const records = redeploymentsOf(storyOf(inOrderOfTime([...faults, ...others])));
+    return records.filter(({ atMs }) => atMs >= 0);
+  }
+
   /** Records an action of the run. */
-  emit(kind: string, data: RunEvent['data'], atMs = this.now()): void {
-    this.#store((collector) => collector.onEvent({ atMs: Math.round(atMs), source: 'run', kind, data }));
+  emit(action: RunAction, atMs = this.now()): void {
+    this.#store((collector) => collector.onEvent({ atMs: Math.round(atMs), source: 'run', ...action }));
   }
 
   trackDownloads(start: DownloadStart): void {

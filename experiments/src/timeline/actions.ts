@@ -4,7 +4,6 @@ import type {
   ExpectationOutcome,
   Fault,
   FaultPlan,
-  RunEvent,
   ScenarioPlan,
   TimelineEntry,
 } from '@skep/contract';
@@ -58,7 +57,7 @@ export function perform<Name extends ActionName>(
 }
 
 async function addPeers(count: number, { observer, subject }: ActionContext): Promise<void> {
-  observer.emit('peers-added', { count });
+  observer.emit({ kind: 'peers-added', data: { count } });
   for (let added = 0; added < count; added++) await subject.addPeer();
   await observer.poll();
 }
@@ -82,8 +81,7 @@ async function addContent(name: string, run: ActionContext): Promise<void> {
   observer.trackDownloads({ plan, content, seeders, leeches, addedAtMs, boundMs });
   const { infoHash, lengthBytes } = content;
   observer.emit(
-    'content-added',
-    { content: name, infoHash, lengthBytes, seeders: seeders.join(' ') },
+    { kind: 'content-added', data: { content: name, infoHash, lengthBytes, seeders: seeders.join(' ') } },
     addedAtMs,
   );
 }
@@ -101,7 +99,7 @@ async function injectFault(plan: FaultPlan, run: ActionContext): Promise<void> {
   const inject = async () => {
     const fault = resolveFault(plan, observer.view, run.draw, run.label);
     observer.trackFault(fault);
-    observer.emit('fault', eventDataOf(fault));
+    observer.emit({ kind: 'fault', data: eventDataOf(fault) });
     run.onFault?.(fault);
     const id = await run.subject.inject(fault);
     observer.audit.expectConfirmation(fault, id, observer.view.nodes, observer.now());
@@ -117,7 +115,7 @@ async function injectFault(plan: FaultPlan, run: ActionContext): Promise<void> {
   });
 }
 
-function eventDataOf(fault: object): RunEvent['data'] {
+function eventDataOf(fault: object): Record<string, string | number | boolean> {
   return Object.fromEntries(
     Object.entries(fault).map(([key, value]) => [key, Array.isArray(value) ? value.join(' ') : value]),
   );

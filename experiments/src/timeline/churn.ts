@@ -27,7 +27,7 @@ async function visit(plan: ChurnPlan, endMs: number, run: ActionContext): Promis
       ? Infinity
       : observer.now() + drawExponential(run.draw, `${run.label}/${name}`, meanMs);
   const slot = await subject.addPeer();
-  observer.emit('peer-arrived', { slot });
+  observer.emit({ kind: 'peer-arrived', data: { slot } });
   await observer.poll();
 
   const stayUntilMs = Math.min(endMs, drawDeadline('stay', plan.stayMs));
@@ -40,6 +40,6 @@ async function visit(plan: ChurnPlan, endMs: number, run: ActionContext): Promis
   if (leaveAtMs >= endMs) return;
   await run.sleep(leaveAtMs - observer.now());
   observer.audit.expectDeparture(slot);
-  observer.emit('peer-left', { slot, finished });
+  observer.emit({ kind: 'peer-left', data: { slot, finished } });
   await subject.removePeer(slot);
 }

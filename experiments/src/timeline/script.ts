@@ -24,7 +24,10 @@ export async function runScript(plan: ScriptPlan, run: ActionContext): Promise<v
     }
     for (const { slot, outcome, checks } of test.results) {
       const { detail = '', output = '' } = checks[0] ?? {};
-      observer.emit('script-result', { script: plan.file, test: test.id, slot, outcome, detail, output });
+      observer.emit({
+        kind: 'script-result',
+        data: { script: plan.file, test: test.id, slot, outcome, detail, output },
+      });
     }
     run.judge(scriptOutcome(title, test.results));
   });

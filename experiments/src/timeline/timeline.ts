@@ -50,7 +50,7 @@ export class Timeline {
     );
     for (const step of due) {
       this.#waiting.delete(step);
-      observer.emit('condition-met', { condition: describeCondition(step.entry.when!) });
+      observer.emit({ kind: 'condition-met', data: { condition: describeCondition(step.entry.when!) } });
     }
     this.#schedule(due.map((step) => ({ ...step, atMs: nowMs + (step.entry.afterMs ?? 0) })));
   }

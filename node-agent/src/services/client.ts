@@ -76,7 +76,7 @@ export class ClientService implements Service {
   #fail(error: unknown): void {
     if (this.#end.signal.aborted) return;
     const message = (error instanceof Error ? error.message : String(error)).slice(0, 400);
-    this.#context.emit('client-failed', { message });
+    this.#context.emit({ kind: 'client-failed', data: { message } });
     this.#context.onFailed(message);
   }
 }

@@ -45,7 +45,7 @@ export function createReputationService({
       if (nowMs >= window.endMs) window = { endMs: nowMs + banEvents.perMs, bans: 0 };
       window.bans += 1;
       if (window.bans <= banEvents.max)
-        emit('peer-banned', { ...describeBan(peer, reason), forMs: untilMs - sinceMs });
+        emit({ kind: 'peer-banned', data: { ...describeBan(peer, reason), forMs: untilMs - sinceMs } });
     }),
   ];
   return {

@@ -1,5 +1,5 @@
 /** Runs a bootstrap node's ring member, and sends its lease and redeployment requests to the control API. */
-import type { Command, MachineId, Report, RingConfiguration } from '@skep/contract';
+import type { Command, MachineId, NodeEvent, Report, RingConfiguration } from '@skep/contract';
 import type { AgentClient } from '@skep/contract/agent-endpoints';
 import { ApiError } from '@skep/contract/api-error';
 import { formatMachineId } from '@skep/contract/identity';
@@ -14,7 +14,7 @@ import {
   type RingKeys,
   type SlotDeath,
 } from '@skep/p2p-core/ring';
-import type { EventData, Service, ServiceContext } from './service.ts';
+import type { Service, ServiceContext } from './service.ts';
 
 type FormRing = Extract<Command, { kind: 'form-ring' }>;
 type ApplyDeaths = Extract<Command, { kind: 'apply-deaths' }>;
@@ -59,10 +59,10 @@ export function createRingService(context: ServiceContext): RingService | undefi
     graceMs: config.graceMs,
     lamport: context.lamport,
     client: context.client,
-    onEvent: ({ type, lamport, atMs, ...rest }) => {
-      context.emit(type, flat(rest), { lamport, atMs });
-      if (type === 'generation-over') context.onReplaced();
-      else if (urgent.has(type)) context.reportNow();
+    onEvent: (event) => {
+      context.emit(nodeEventOf(event), event);
+      if (event.type === 'generation-over') context.onReplaced();
+      else if (urgent.has(event.type)) context.reportNow();
     },
   });
 }
@@ -234,15 +234,29 @@ function namesOf(
   return names.length === 0 ? {} : { [field]: names.join(' ') };
 }
 
-/** Flattens a ring event, because event data allows only strings, numbers and booleans. */
-function flat(fact: object): EventData {
-  const data: EventData = {};
-  for (const [key, value] of Object.entries(fact)) {
-    if (typeof value === 'string') data[key] = value.slice(0, 400);
-    else if (typeof value === 'number' || typeof value === 'boolean') data[key] = value;
-    else if (value !== null && typeof value === 'object' && 'slot' in value && 'generation' in value) {
-      data[key] = `${value.slot}@${value.generation}`;
+type Named<Value> = Value extends MachineId ? string : Value;
+/** The type of `flat`'s result. It lets the compiler compare each ring event with its kind in the contract. */
+type Flat<Event> = Event extends { type: infer Kind }
+  ? {
+      kind: Kind;
+      data: { [Key in keyof Event as Exclude<Key, 'type' | 'lamport' | 'atMs'>]: Named<Event[Key]> };
     }
+  : never;
+
+/** Flattens a ring event, because event data allows only short strings, numbers and booleans. */
+function flat({ type, lamport: _lamport, atMs: _atMs, ...fields }: RingEvent): Flat<RingEvent> {
+  const data: Record<string, string | number> = {};
+  for (const [key, value] of Object.entries<string | number | MachineId | undefined>(fields)) {
+    if (typeof value === 'string') data[key] = value.slice(0, 400);
+    else if (value !== undefined) data[key] = typeof value === 'object' ? formatMachineId(value) : value;
   }
-  return data;
+  return { kind: type, data } as Flat<RingEvent>;
+}
+
+/** Renames the two kinds that the control API also uses for its own events. */
+function nodeEventOf(ringEvent: RingEvent): NodeEvent {
+  const event = flat(ringEvent);
+  if (event.kind === 'lease-granted') return { ...event, kind: 'agent-lease-granted' };
+  if (event.kind === 'lease-refused') return { ...event, kind: 'agent-lease-refused' };
+  return event;
 }

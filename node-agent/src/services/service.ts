@@ -1,5 +1,5 @@
 /** The interface between the agent and its services. `index.ts` lists the services. */
-import type { AgentConfig, AgentEvent, Command, Report } from '@skep/contract';
+import type { AgentConfig, Command, NodeEvent, Report } from '@skep/contract';
 import type { AgentClient } from '@skep/contract/agent-endpoints';
 import type { Node } from '@skep/p2p-core';
 import type { Host } from '@skep/p2p-core/host';
@@ -39,7 +39,7 @@ export interface ServiceContext {
   readonly client: () => AgentClient;
   readonly state: () => Report['state'];
   /** Logs an event and queues it for the next report. The default stamp is the current time. */
-  readonly emit: (kind: string, data: EventData, stamp?: EventStamp) => void;
+  readonly emit: (event: NodeEvent, stamp?: EventStamp) => void;
   /** Sends a report without waiting for the report interval. */
   readonly reportNow: () => void;
   /** Makes the agent check again whether all services are ready. */
@@ -49,8 +49,6 @@ export interface ServiceContext {
   /** Stops the agent because a service cannot go on. */
   readonly onFailed: (why: string) => void;
 }
-
-export type EventData = AgentEvent['data'];
 
 export interface EventStamp {
   readonly lamport: number;

@@ -1,11 +1,11 @@
 /** Adds and removes torrents as commanded, and reports their state. */
-import type { Command, TorrentHolding, TorrentSettings } from '@skep/contract';
+import type { Command, NodeEvent, TorrentHolding, TorrentSettings } from '@skep/contract';
 import type { AddOptions } from '@skep/p2p-core';
 import { fromBase64 } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
 import { type Metainfo, parseMetainfo } from '@skep/p2p-core/metainfo';
 import { type ContentSource, contentSourceOf } from './content-fetch.ts';
-import type { EventData, Service, ServiceContext } from './service.ts';
+import type { Service, ServiceContext } from './service.ts';
 
 export type HoldTorrent = Extract<Command, { kind: 'hold-torrent' }>;
 
@@ -38,7 +38,7 @@ interface Fetching {
 
 export interface TorrentServiceOptions {
   readonly dataDirectory: string;
-  readonly onEvent: (kind: string, data: EventData) => void;
+  readonly onEvent: (event: NodeEvent) => void;
 }
 
 export function createTorrentService(context: ServiceContext, holder: Holder): Service {
@@ -46,8 +46,8 @@ export function createTorrentService(context: ServiceContext, holder: Holder): S
     { host: context.host, holder },
     {
       dataDirectory: context.config.dataDirectory,
-      onEvent: (kind, data) => {
-        context.emit(kind, data);
+      onEvent: (event) => {
+        context.emit(event);
         context.reportNow();
       },
     },
@@ -164,7 +164,7 @@ export class TorrentService implements Service {
 
   async #add(infoHash: string, options: AddOptions): Promise<void> {
     const holding = await this.#holder(infoHash, options, (result) =>
-      this.#options.onEvent('content-complete', { infoHash, ...result }),
+      this.#options.onEvent({ kind: 'content-complete', data: { infoHash, ...result } }),
     );
     this.#held.set(infoHash, holding);
     const settings = this.#wanted.find((command) => command.infoHash === infoHash)?.settings;

@@ -15,7 +15,7 @@ export function oneVotePerTerm(): Invariant {
       const isOwn = kind === 'election-started' && data.phase === 'vote';
       if (kind !== 'vote-granted' && !isOwn) return undefined;
       const voter = `${slot}@${generation}`;
-      const candidate = isOwn ? voter : String(data.candidate);
+      const candidate = kind === 'vote-granted' ? data.candidate : voter;
       const key = `${voter} in term ${data.term}`;
       const before = votes.get(`${clusterUid} ${key}`);
       votes.set(`${clusterUid} ${key}`, candidate);
@@ -45,7 +45,7 @@ export function votesAreAboveAdmission(): Invariant {
     onEvent(_world, { clusterUid, kind, slot, generation, data }) {
       if (kind !== 'vote-granted') return undefined;
       const admittedAtTerm = admitted.get(`${clusterUid} ${slot}@${generation}`);
-      if (admittedAtTerm === undefined || Number(data.term) > admittedAtTerm) return undefined;
+      if (admittedAtTerm === undefined || data.term > admittedAtTerm) return undefined;
       return `${slot}@${generation} voted in term ${data.term}, but was admitted in term ${admittedAtTerm}`;
     },
   };
@@ -61,7 +61,7 @@ export function oneElectedPerTerm(): Invariant {
   return {
     id: 'at most one leader is elected per term',
     onEvent(world, { clusterUid, kind, slot, generation, data }) {
-      if (kind !== 'elected' || slot === undefined || generation === undefined) return undefined;
+      if (kind !== 'elected') return undefined;
       const winner = { slot, generation };
       const term = `${clusterUid} ${data.term}`;
       const others = (elected.get(term) ?? []).filter((other) => !isSame(other, winner));

@@ -131,7 +131,7 @@ describe('a timeline', slow, () => {
     };
     const { events, verdict } = await run(scenario);
     expect(verdict).toBe('passed');
-    const departures = events.filter(({ kind }) => kind === 'peer-left');
+    const departures = events.filter((event) => event.kind === 'peer-left');
     expect(new Set(departures.map(({ data }) => data.finished))).toEqual(new Set([true, false]));
     expect((await run(scenario)).events).toEqual(events);
   });
@@ -280,7 +280,13 @@ describe('a sabotaged run', slow, () => {
       'a node loses events',
       withApi((api) => ({
         listEvents: async (input) =>
-          (await api.listEvents(input)).map((event) => ({ ...event, kind: 'events-lost' })),
+          (await api.listEvents(input)).map((event) => ({
+            ...event,
+            kind: 'events-lost',
+            slot: 'peer-1',
+            generation: 1,
+            data: { count: 1 },
+          })),
       })),
       /before it could report/,
     ],

@@ -17,7 +17,7 @@ const inView =
 const skipEvents: Lie = (api) => ({
   listEvents: async (input) =>
     (await api.listEvents(input)).map((event) =>
-      event.slot === 'peer-3' ? { ...event, kind: 'events-lost' } : event,
+      event.slot === 'peer-3' ? { ...event, kind: 'events-lost', data: { count: 1 } } : event,
     ),
 });
 const wrongContent = inView(({ torrents }) => ({

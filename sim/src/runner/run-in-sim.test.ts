@@ -110,7 +110,7 @@ describe('a run in the simulator', () => {
       const scenario = { cluster: { ...cluster, peers: 8 }, timeline, expect: { healed: { within: '60s' } } };
       const drawn = async (seed: string) => {
         const { events, record } = await run(scenario, seed);
-        return { nodes: events.find(({ kind }) => kind === 'fault')?.data.nodes, hash: record.traceHash };
+        return { nodes: events.find((event) => event.kind === 'fault')?.data.nodes, hash: record.traceHash };
       };
       const runs = [await drawn('1'), await drawn('1'), await drawn('2'), await drawn('3')];
       expect(runs[0]).toEqual(runs[1]);
