@@ -143,7 +143,7 @@ function compiledPaths(paths: Record<string, string>, prefix: string): Record<st
   );
 }
 
-/** Adds the Docker build context of the image, and the cdk.json that `skep deploy` uses. */
+/** Adds the Docker build context of the image, and the cdk.json that `skep aws deploy` uses. */
 async function addDeploymentFiles(): Promise<void> {
   const { FileSystem } = await import('aws-cdk-lib');
   const { sourceFilter } = await import('@skep/infra/image-builder');

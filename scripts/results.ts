@@ -61,7 +61,7 @@ function run(plan: ScenarioPlan, out: string): string {
 
 /** Copies the main figure and those that compare clients. Returns their file names. */
 function copyFigures(name: string, folder: string, summary: StudySummary, scratch: string): string[] {
-  const args = ['report', folder, '--out', join(scratch, 'report.html'), '--figures', scratch];
+  const args = ['study', 'report', folder, '--out', join(scratch, 'report.html'), '--figures', scratch];
   const { figures } = skep<{ figures: string[] }>(...args);
   const metric = summary.keyMetrics[0]?.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
   const main =

@@ -198,19 +198,22 @@ describe('the installed packages', { timeout: 180_000 }, () => {
     expect(output.split('\n')).toEqual(Array(7).fill('function'));
   });
 
-  it('run `skep deploy` as far as the CDK’s bootstrap check', async () => {
-    await expect(skep('deploy', '--yes', '--region', 'eu-central-1')).rejects.toThrow();
+  it('run `skep aws deploy` as far as the CDK’s bootstrap check', async () => {
+    await expect(skep('aws', 'deploy', '--yes', '--region', 'eu-central-1')).rejects.toThrow();
     expect(read(scratch, 'state/deployments/Skep.log')).toContain('Synthesis time');
     expect(requests.join('\n')).toContain('/cdk-bootstrap/');
   });
 
-  it.each(['aws-cdk', '@skep/infra'])('say what to install if `skep deploy` cannot find %s', async (name) => {
-    const folder = join(project, 'node_modules', name);
-    renameSync(folder, `${folder}-hidden`);
-    try {
-      await expect(skep('deploy')).rejects.toThrow('npm install aws-cdk path/to/skep-infra');
-    } finally {
-      renameSync(`${folder}-hidden`, folder);
-    }
-  });
+  it.each(['aws-cdk', '@skep/infra'])(
+    'say what to install if `skep aws deploy` cannot find %s',
+    async (name) => {
+      const folder = join(project, 'node_modules', name);
+      renameSync(folder, `${folder}-hidden`);
+      try {
+        await expect(skep('aws', 'deploy')).rejects.toThrow('npm install aws-cdk path/to/skep-infra');
+      } finally {
+        renameSync(`${folder}-hidden`, folder);
+      }
+    },
+  );
 });

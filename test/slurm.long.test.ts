@@ -83,5 +83,5 @@ it('the documented job array gives the same results as one computer', { timeout:
   for (const name of ['runs.csv', 'summary.json', 'report.html']) {
     expect(read(`runs/tiny-study-sim/${name}`)).toBe(read(`alone/tiny-study-sim/${name}`));
   }
-  expect((await skep('merge', at('runs/tiny-study-sim'), '--out', at('runs'))).code).toBe(0);
+  expect((await skep('study', 'merge', at('runs/tiny-study-sim'), '--out', at('runs'))).code).toBe(0);
 });

@@ -17,37 +17,23 @@ const groups: Readonly<Record<string, Readonly<Record<string, Loader>>>> = {
     nodes: async () => (await import('./commands/nodes.ts')).nodesCommand,
     search: async () => (await import('./commands/search.ts')).searchCommand,
     block: async () => (await import('./commands/block.ts')).blockCommand,
-    redeployments: async () => (await import('./commands/redeployments.ts')).redeploymentsCommand,
     kill: async () => (await import('./commands/kill.ts')).killCommand,
     fault: async () => (await import('./commands/fault.ts')).faultCommand,
-    faults: async () => (await import('./commands/fault.ts')).faultsCommand,
     logs: async () => (await import('./commands/logs.ts')).logsCommand,
-    reputation: async () => (await import('./commands/reputation.ts')).reputationCommand,
     events: async () => (await import('./commands/events.ts')).eventsCommand,
     test: async () => (await import('./commands/test.ts')).testCommand,
-  },
-  'On AWS:': {
-    cost: async () => (await import('./commands/cost.ts')).costCommand,
-    deploy: async () => (await import('./commands/deploy.ts')).deployCommand,
-    connect: async () => (await import('./commands/connect.ts')).connectCommand,
-    build: async () => (await import('./commands/build.ts')).buildCommand,
-    destroy: async () => (await import('./commands/destroy.ts')).destroyCommand,
+    aws: async () => (await import('./commands/aws.ts')).awsCommand,
   },
   'Experiments:': {
     run: async () => (await import('./commands/run.ts')).runCommand,
-    merge: async () => (await import('./commands/merge.ts')).mergeCommand,
     scenario: async () => (await import('./commands/scenario.ts')).scenarioCommand,
-    report: async () => (await import('./commands/report.ts')).reportCommand,
-    compare: async () => (await import('./commands/compare.ts')).compareCommand,
-    fidelity: async () => (await import('./commands/fidelity.ts')).fidelityCommand,
-    sim: async () => (await import('./commands/sim.ts')).simCommand,
+    study: async () => (await import('./commands/study.ts')).studyCommand,
   },
   'BitTorrent, without a cluster:': {
     torrent: async () => (await import('./commands/torrent.ts')).torrentCommand,
     seed: async () => (await import('./commands/seed.ts')).seedCommand,
     get: async () => (await import('./commands/get.ts')).getCommand,
     ui: async () => (await import('./commands/ui.ts')).uiCommand,
-    tracker: async () => (await import('./commands/tracker.ts')).trackerCommand,
     dht: async () => (await import('./commands/dht.ts')).dhtCommand,
   },
   'This computer:': {
@@ -76,7 +62,16 @@ export async function createProgram(perform: Perform, args: readonly string[]): 
     for (const make of makers) program.addCommand(make(perform).helpGroup(heading));
   }
   prepare(program);
+  if (!isKnown) suggestSubcommands(program, first);
   return program;
+}
+
+/** Makes the error for `skep deploy` point to `skep aws deploy`. Commander suggests only top-level commands. */
+function suggestSubcommands(program: Command, name: string): void {
+  const parents = program.commands.filter(({ commands }) => commands.some((each) => each.name() === name));
+  if (parents.length === 0) return;
+  const choices = parents.map((parent) => `\`skep ${parent.name()} ${name}\``);
+  program.showSuggestionAfterError(false).showHelpAfterError(`(Did you mean ${choices.join(' or ')}?)`);
 }
 
 /** Applies the settings recursively, because commands added with `addCommand` do not inherit them. */

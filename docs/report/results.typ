@@ -290,7 +290,7 @@ dead after #value(..ring(3)) in a ring of 3, #value(..ring(9)) in a ring of 9, a
 
 == Cost on AWS
 
-@costs comes from `skep cost` and its price table of #data.costs.first().prices.compiled. It is an estimate, not a bill.
+@costs comes from `skep aws cost` and its price table of #data.costs.first().prices.compiled. It is an estimate, not a bill.
 Each node is one small instance with a disk and a public address. The table leaves out taxes and traffic
 between zones. These instances cost extra if their processors stay busy; the last column shows the worst case.
 
@@ -301,6 +301,6 @@ between zones. These instances cost extra if their processors stay busy; the las
   ),
   caption: [
     Estimated cost with three bootstrap nodes and a control API. The command is
-    `npx skep cost spec.yaml --region us-east-1`, where the file sets `peers`.
+    `npx skep aws cost spec.yaml --region us-east-1`, where the file sets `peers`.
   ],
 ) <costs>

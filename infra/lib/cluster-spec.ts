@@ -1,5 +1,5 @@
 /**
- * The cluster spec, in the format that `skep up` and `skep cost` read.
+ * The cluster spec, in the format that `skep up` and `skep aws cost` read.
  *
  * This schema validates only the values that the constructs need; the control API validates the rest. It
  * lists all field names so that a typo fails before deployment. A test compares the names with the contract.

@@ -80,7 +80,7 @@ function costOf(peers: number) {
   try {
     const spec = join(folder, 'spec.yaml');
     writeFileSync(spec, `peers: ${peers}\n`);
-    return { peers, ...resultOf<object>('cli/bin/skep.js', ['cost', spec, '--region', 'us-east-1']) };
+    return { peers, ...resultOf<object>('cli/bin/skep.js', ['aws', 'cost', spec, '--region', 'us-east-1']) };
   } finally {
     rmSync(folder, { recursive: true });
   }

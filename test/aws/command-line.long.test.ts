@@ -1,5 +1,5 @@
 /**
- * Runs `skep deploy`, `demo --runner aws`, `run --runner aws`, `connect`, `test`, `build` and `destroy`
+ * Runs `skep aws deploy`, `demo --runner aws`, `run --runner aws`, `connect`, `test`, `build` and `destroy`
  * against an emulated account. fake-tunnel.js replaces Session Manager.
  */
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -48,12 +48,12 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     it(
       'deploy requires a bootstrapped account and a confirmation',
       async () => {
-        const early = await skep('deploy', '--stack', stack, '--yes', ...user.context);
+        const early = await skep('aws', 'deploy', '--stack', stack, '--yes', ...user.context);
         expect(early).toMatchObject({
           code: 5,
           stderr: expect.stringMatching(/npx cdk bootstrap aws:\/\/000000000000\/eu-central-1/),
         });
-        const unconfirmed = await skep('deploy', '--stack', stack, ...user.context);
+        const unconfirmed = await skep('aws', 'deploy', '--stack', stack, ...user.context);
         expect(unconfirmed).toMatchObject({ code: 2, stderr: expect.stringMatching(/Use --yes/) });
       },
       stepMs,
@@ -63,7 +63,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
       'deploy stops the CDK on Ctrl-C and reports the state of the stack',
       async () => {
         const deploying = startCli(
-          ['deploy', '--stack', stack, '--yes', ...user.context],
+          ['aws', 'deploy', '--stack', stack, '--yes', ...user.context],
           user.state,
           user.environment,
         );
@@ -87,7 +87,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
       async () => {
         await user.bootstrap();
         const { code, stdout, stderr } = await skep(
-          ...['deploy', '--stack', stack, '--yes', '--json', '--ttl', '2h', ...user.context],
+          ...['aws', 'deploy', '--stack', stack, '--yes', '--json', '--ttl', '2h', ...user.context],
           ...['--context', 'cluster=false'],
         );
         expect({ code, stderr }).toMatchObject({
@@ -181,7 +181,11 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
     it(
       'connect, test and build work on the deployed stack',
       async () => {
-        const connected = startCli(['connect', '--stack', stack, '--json'], user.state, user.environment);
+        const connected = startCli(
+          ['aws', 'connect', '--stack', stack, '--json'],
+          user.state,
+          user.environment,
+        );
         running.push(connected);
         const { api } = JSON.parse(await connected.line());
         await user.createCluster(api, { name: 'bees', bootstrap: 1, peers: 1 });
@@ -191,7 +195,7 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
         ]);
         const tested = await runJson('test', '--stack', stack, '--cluster', 'bees');
         expect(tested.results.map(({ slot }: { slot: string }) => slot)).toEqual(['bootstrap-1', 'peer-1']);
-        expect(await runJson('build', '--stack', stack, '--wait')).toMatchObject({
+        expect(await runJson('aws', 'build', '--stack', stack, '--wait')).toMatchObject({
           state: 'built',
           image: expect.stringMatching(/@sha256:[0-9a-f]{64}$/),
         });
@@ -205,10 +209,10 @@ describe.skipIf(!isRequired && !(hasEngine() && hasMiniStack()))(
       'destroy removes the stack, its cluster and a study in progress, and finds no leftovers',
       async () => {
         (await startRun(`${scenario}for: 4m`, '--repeats', '2')).child.kill('SIGKILL');
-        expect(await runJson('destroy', '--stack', stack, '--yes')).toMatchObject({ stack, left: [] });
+        expect(await runJson('aws', 'destroy', '--stack', stack, '--yes')).toMatchObject({ stack, left: [] });
         expect(user.machines()).toEqual([]);
         expect(existsSync(join(user.state, 'deployments', `${stack}.json`))).toBe(false);
-        expect(await skep('destroy', '--stack', stack, '--yes')).toMatchObject({ code: 3 });
+        expect(await skep('aws', 'destroy', '--stack', stack, '--yes')).toMatchObject({ code: 3 });
       },
       stepMs,
     );

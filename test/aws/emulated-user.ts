@@ -23,7 +23,7 @@ export interface EmulatedUser {
   /** The command line's state directory. */
   readonly state: string;
   readonly environment: Readonly<Record<string, string>>;
-  /** The `--context` arguments that `skep deploy` needs for this account. */
+  /** The `--context` arguments that `skep aws deploy` needs for this account. */
   readonly context: readonly string[];
   /** Runs `cdk bootstrap`. */
   bootstrap(): Promise<void>;

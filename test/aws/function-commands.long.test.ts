@@ -1,4 +1,4 @@
-/** Tests `skep build` and `skep test --stack` against MiniStack, with fake Lambda functions. */
+/** Tests `skep aws build` and `skep test --stack` against MiniStack, with fake Lambda functions. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -24,7 +24,7 @@ const image = `bees@sha256:${'0'.repeat(64)}`;
 const building: z.input<typeof BuildAnswer> = { state: 'building', buildId: 'bees:1', ...logPlace };
 
 describe.skipIf(!hasMiniStack() && mayBeMissing)(
-  'skep build, skep test --stack (MiniStack, from test/aws/install-emulators)',
+  'skep aws build, skep test --stack (MiniStack, from test/aws/install-emulators)',
   () => {
     let directory: string;
     let ministack: Emulator;
@@ -83,7 +83,7 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)(
       const logEvents = lines.map((message, index) => ({ timestamp: Date.now() + index, message }));
       await logs.send(new PutLogEventsCommand({ logGroupName, logStreamName, logEvents }));
 
-      const { code, stdout, stderr } = await run('build', '--stack', 'Bees', '--wait');
+      const { code, stdout, stderr } = await run('aws', 'build', '--stack', 'Bees', '--wait');
       expect({ code, stderr }).toMatchObject({ code: 0, stderr: expect.stringContaining('Step 1/9') });
       expect(JSON.parse(stdout)).toEqual({ stack: 'Bees', sourceHash: 'abc', state: 'built', image });
       expect(stderr.match(/Step 2/g)).toHaveLength(1);
@@ -92,14 +92,16 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)(
 
     it('reports a running build, a failed build, a function error and an invalid response', async () => {
       await deployed('Goes', 'BuildFunction', builder(building));
-      expect(JSON.parse((await run('build', '--stack', 'Goes')).stdout)).toMatchObject({ state: 'building' });
+      expect(JSON.parse((await run('aws', 'build', '--stack', 'Goes')).stdout)).toMatchObject({
+        state: 'building',
+      });
 
       await deployed(
         'Fails',
         'BuildFunction',
         builder({ state: 'failed', message: 'no space left on device' }),
       );
-      const failed = await run('build', '--stack', 'Fails', '--wait');
+      const failed = await run('aws', 'build', '--stack', 'Fails', '--wait');
       expect(failed).toMatchObject({
         code: 1,
         stderr: expect.stringMatching(/The build failed: no space left/),
@@ -107,14 +109,14 @@ describe.skipIf(!hasMiniStack() && mayBeMissing)(
 
       const throws = "exports.handler = async () => { throw new Error('table is gone') };";
       await deployed('Throws', 'BuildFunction', throws);
-      const threw = await run('build', '--stack', 'Throws');
+      const threw = await run('aws', 'build', '--stack', 'Throws');
       expect(threw).toMatchObject({
         code: 1,
         stderr: expect.stringMatching(/failed: table is gone.*aws logs tail/),
       });
 
       await deployed('Old', 'BuildFunction', builder({ status: 'SUCCEEDED' }));
-      const old = await run('build', '--stack', 'Old');
+      const old = await run('aws', 'build', '--stack', 'Old');
       expect(old).toMatchObject({ code: 1, stderr: expect.stringMatching(/Deploy the stack again/) });
     });
 

@@ -1,4 +1,4 @@
-/** Tests the final check of `skep destroy`, which finds leftover resources by their stack tag. */
+/** Tests the final check of `skep aws destroy`, which finds leftover resources by their stack tag. */
 import {
   CreateVolumeCommand,
   CreateVpcCommand,

@@ -198,11 +198,15 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
       expect(events).toEqual(
         expect.arrayContaining(['cluster-created', 'node-dead', 'redeployment-complete']),
       );
-      expect((await run('redeployments')).stdout).toMatch(/bootstrap-2@2 +complete +evidence .* complete \d/);
-      expect((await run('redeployments', 'cancel', 'bootstrap-2@2')).stdout).toContain('already complete');
+      expect((await run('nodes', 'redeployments')).stdout).toMatch(
+        /bootstrap-2@2 +complete +evidence .* complete \d/,
+      );
+      expect((await run('nodes', 'redeployments', 'cancel', 'bootstrap-2@2')).stdout).toContain(
+        'already complete',
+      );
       const redeploy = await run('nodes', 'redeploy', 'bootstrap-2', '--json');
       expect(JSON.parse(redeploy.stdout)).toMatchObject({ id: 'bootstrap-2@3', cause: 'operator' });
-      expect((await run('redeployments', 'cancel', 'bootstrap-2@9')).code).toBe(3);
+      expect((await run('nodes', 'redeployments', 'cancel', 'bootstrap-2@9')).code).toBe(3);
       const logs = await run('logs', 'bootstrap-2', '--generation', '1', '--json');
       expect(JSON.parse(logs.stdout).log).toContain('listening');
       const fault = await run('fault', '{kind: pause, nodes: [peer-1], forMs: 600000}', '--json');
@@ -211,9 +215,9 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
       while (!(await paused()));
       // Rejected: a partition needs a cluster in which each machine has its own address.
       expect((await run('fault', '{kind: partition, nodes: [peer-1], way: both, forMs: 9}')).code).toBe(5);
-      expect((await run('faults')).stdout).toMatch(/1 +pause of peer-1 +active, 9 min/);
-      expect((await run('faults', '--end', '1')).stdout).toBe('fault 1 is cancelled\n');
-      expect((await run('faults', '--end', '2')).code).toBe(3);
+      expect((await run('fault', 'list')).stdout).toMatch(/1 +pause of peer-1 +active, 9 min/);
+      expect((await run('fault', 'cancel', '1')).stdout).toBe('fault 1 is cancelled\n');
+      expect((await run('fault', 'cancel', '2')).code).toBe(3);
     } finally {
       const down = await run('down', 'lab', '--json');
       expect(JSON.parse(down.stdout)).toEqual({ cluster: 'lab', controlApiStopped: true });
@@ -268,7 +272,14 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
         return runCli([...args, ...where], join(directory, 'elsewhere'), { TMPDIR: scratch });
       };
       const viewer = join('control-api', 'viewer-token');
-      const reading = [['status'], ['nodes'], ['logs', 'peer-1'], ['events'], ['redeployments'], ['faults']];
+      const reading = [
+        ['status'],
+        ['nodes'],
+        ['logs', 'peer-1'],
+        ['events'],
+        ['nodes', 'redeployments'],
+        ['fault', 'list'],
+      ];
       const read = await Promise.all(reading.map((args) => elsewhere(viewer, ...args)));
       const shown = [
         /lab +active/,
@@ -282,7 +293,7 @@ describe.skipIf(process.platform !== 'linux')('a cluster created with skep up', 
         shown.map((what) => ({ code: 0, stdout: expect.stringMatching(what) })),
       );
       expect((await elsewhere(viewer, 'test')).code).toBe(5);
-      expect((await elsewhere('admin-token', 'faults', '--end', '1')).code).toBe(0);
+      expect((await elsewhere('admin-token', 'fault', 'cancel', '1')).code).toBe(0);
       expect((await elsewhere('admin-token', 'test')).code).toBe(0);
       const hasLeftovers = () => {
         try {

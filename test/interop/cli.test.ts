@@ -128,7 +128,9 @@ class Fixture {
       return { file, forLeech: file, skepArgs: ['--no-dht'], client: { port }, waitForSeed };
     }
     if (method === ENCRYPTED) {
-      const { urls } = JSON.parse(await this.skep('tracker', '--host', host, '--port', '0').line());
+      const { urls } = JSON.parse(
+        await this.skep('torrent', 'tracker', '--host', host, '--port', '0').line(),
+      );
       await create('--tracker', urls[0], '--force');
       const hasSeed = async () => (await scrape(nodeHost, urls[1], fromHex(infoHash)!)).seeds > 0;
       return {

@@ -61,7 +61,10 @@ interop.for<[string, RouterOptions, RegExp, string[]]>([
     const at = ['--host', addresses.internet, '--port', '6969'];
     // Any torrent makes a DHT node.
     const other = join(directory, 'miniupnpd.conf');
-    await skep('internet', flags === dht ? ['seed', other, ...at, ...dht] : ['tracker', ...at]).line();
+    await skep(
+      'internet',
+      flags === dht ? ['seed', other, ...at, ...dht] : ['torrent', 'tracker', ...at],
+    ).line();
     const seed = skep('home', ['seed', content, '--port', '6881', '--json', ...flags]);
     let stderr = '';
     seed.child.stderr!.on('data', (text) => {

@@ -79,7 +79,7 @@ export class AwsAccount {
       throw new CliError(
         'not-found',
         exitCodes.notFound,
-        `There is no stack ${stack} in ${await this.region()}. Check --stack and --region, or create it with \`skep deploy\`.`,
+        `There is no stack ${stack} in ${await this.region()}. Check --stack and --region, or create it with \`skep aws deploy\`.`,
       );
     }
     const outputs = found.Outputs ?? [];

@@ -146,7 +146,7 @@ export class AwsSession {
     if (this.#deployStarted) {
       const { ownStack } = this.#options;
       await this.#attempt(
-        `The stack ${ownStack} may still exist. Run \`skep destroy --stack ${ownStack}\``,
+        `The stack ${ownStack} may still exist. Run \`skep aws destroy --stack ${ownStack}\``,
         () => this.#destroyStack(),
       );
     }

@@ -45,7 +45,7 @@ describe('cdkError', () => {
       [
         'Cluster/Running: VcpuLimitExceeded: you have requested more vCPU capacity than your current limit of 32',
       ],
-      /Service Quotas.*skep destroy --stack Skep --region eu-west-1/,
+      /Service Quotas.*skep aws destroy --stack Skep --region eu-west-1/,
     ],
     [
       'cdk',

@@ -53,7 +53,7 @@ export function cdkError(failure: CdkFailure): CliError {
 
 function nextSteps({ failures, stack, region, logFile }: CdkFailure): string {
   if (failures.length === 0) return `The CDK's output is in ${logFile}.`;
-  return `CloudFormation rolls back its changes. To remove the whole stack, run \`skep destroy --stack ${stack} --region ${region}\`. The CDK's output is in ${logFile}.`;
+  return `CloudFormation rolls back its changes. To remove the whole stack, run \`skep aws destroy --stack ${stack} --region ${region}\`. The CDK's output is in ${logFile}.`;
 }
 
 /** Returns the last line that is not part of a stack trace. */

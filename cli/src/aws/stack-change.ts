@@ -45,7 +45,7 @@ export async function changeStack(context: Context, change: StackChange): Promis
       progress.phase === 'resources'
         ? `CloudFormation is still working on the stack ${stack}. To check its status:\n` +
             `  aws cloudformation describe-stacks --stack-name ${stack} --region ${region}\n` +
-            `To remove it: skep destroy --stack ${stack} --region ${region}`
+            `To remove it: skep aws destroy --stack ${stack} --region ${region}`
         : 'Stopped before CloudFormation reported any changes.',
     );
     throw interrupts.signal.reason;

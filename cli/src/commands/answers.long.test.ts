@@ -27,18 +27,34 @@ function scenario(name: string, up: string): string {
 test('compare finds slower links, and report rebuilds the same report', async () => {
   const fast = await skep('run', scenario('fast', '8 Mbit/s'), '--repeats', '6', '--out', out);
   const slow = await skep('run', scenario('slow', '500 kbit/s'), '--repeats', '6', '--out', out);
-  expect((await skep('compare', fast.folder, slow.folder)).code).toBe(1);
-  expect((await skep('compare', slow.folder, fast.folder, '--metric', 'downloadLast')).code).toBe(0);
+  expect((await skep('study', 'compare', fast.folder, slow.folder)).code).toBe(1);
+  expect((await skep('study', 'compare', slow.folder, fast.folder, '--metric', 'downloadLast')).code).toBe(0);
 
-  const again = await skep('report', fast.folder, '--out', join(out, 'again.html'), '--figures', out);
+  const again = await skep(
+    'study',
+    'report',
+    fast.folder,
+    '--out',
+    join(out, 'again.html'),
+    '--figures',
+    out,
+  );
   expect(readFileSync(again.report, 'utf8')).toBe(readFileSync(fast.report, 'utf8'));
   expect(readFileSync(join(out, 'completion.svg'), 'utf8')).toMatch(/^<svg xmlns/);
 }, 180_000);
 
 test('fidelity puts the simulator and processes side by side', async () => {
-  const result = await skep('fidelity', scenario('both', '8 Mbit/s'), '--repeats', '1', '--out', out);
+  const result = await skep(
+    'study',
+    'fidelity',
+    scenario('both', '8 Mbit/s'),
+    '--repeats',
+    '1',
+    '--out',
+    out,
+  );
   expect(result.code).toBe(0);
   expect(result.summary.sentence).toMatch(/s \(sim\), .*s \(process\)/);
   expect(readFileSync(result.report, 'utf8')).toContain('How well do sim and process agree on both?');
-  expect((await skep('compare', ...result.studies)).code).toBe(9);
+  expect((await skep('study', 'compare', ...result.studies)).code).toBe(9);
 }, 180_000);

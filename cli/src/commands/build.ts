@@ -43,7 +43,7 @@ async function build(context: Context, flags: BuildFlags): Promise<undefined> {
       clock: host.clock,
       signal: interrupts.signal,
       timeoutMs: flags.timeout * 1000,
-      awaited: () => 'the build, which is still running. Check it with `skep build`',
+      awaited: () => 'the build, which is still running. Check it with `skep aws build`',
     };
     answer = await within(timing, async (signal) => {
       let log: BuildLog | undefined;

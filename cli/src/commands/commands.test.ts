@@ -72,17 +72,18 @@ describe('invalid arguments', () => {
     [['demo', '--peers', '1'], /whole number from 2/],
     [['get'], /missing required argument 'torrent'/],
     [['nosuch'], /unknown command 'nosuch'/],
+    [['deploy'], /unknown command 'deploy'\n\(Did you mean `skep aws deploy`\?\)/],
     [['fault', '{kind: flood, nodes: [peer-1]}'], /Invalid fault at kind/],
     [['fault', '{kind: pause, nodes: [peer-1]}'], /Invalid fault at forMs/],
     [['fault', '{kind: [}'], /neither YAML nor JSON/],
-    [['faults', '--end', 'x'], /whole number from 1/],
+    [['fault', 'cancel', 'x'], /whole number from 1/],
     [['nodes', 'add', '--role', 'queen'], /Allowed choices are bootstrap, index, peer/],
     [['nodes', 'redeploy'], /missing required argument 'node'/],
-    [['redeployments', 'cancel'], /missing required argument 'id'/],
-    [['cost', '--ttl', '5'], /Use a duration such as 30m, 8h or 2d/],
-    [['cost', '--region', 'Frankfurt'], /Use a region name such as eu-central-1/],
+    [['nodes', 'redeployments', 'cancel'], /missing required argument 'id'/],
+    [['aws', 'cost', '--ttl', '5'], /Use a duration such as 30m, 8h or 2d/],
+    [['aws', 'cost', '--region', 'Frankfurt'], /Use a region name such as eu-central-1/],
     [['up', '--image', 'x'], /--image requires --runner docker/],
-    [['cost', '--control-instance-type', 'm5.large'], /no instance type m5.large.*t4g.small/],
+    [['aws', 'cost', '--control-instance-type', 'm5.large'], /no instance type m5.large.*t4g.small/],
     [['nodes', 'remove'], /missing required argument 'node'/],
   ] as const)('%s reports a usage error as text and as JSON', async (args, message) => {
     await expectFailure(args, 2, message);
@@ -238,6 +239,11 @@ describe('usage', () => {
       expect(help.stdout).toMatch(/Usage: skep .+/);
       expect(help.stdout).toContain('Exit status:');
     }
+  });
+
+  it('--help lists at most 24 commands besides help', async () => {
+    const commands = (await run('--help')).stdout.match(/^ {2}(?!help)[a-z]+/gm);
+    expect(commands?.length).toBeLessThanOrEqual(24);
   });
 
   it.each([

@@ -1,5 +1,5 @@
 /**
- * `skep connect` keeps a tunnel open to the control API of an AWS deployment. Other commands use the tunnel,
+ * `skep aws connect` keeps a tunnel open to the control API of an AWS deployment. Other commands use the tunnel,
  * and read the admin token from a file that only the user can read.
  */
 import { Command } from 'commander';

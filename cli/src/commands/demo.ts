@@ -38,7 +38,7 @@ export function demoCommand(perform: Perform): Command {
     .option('--keep', 'keep the logs on disk')
     .option(
       '--context <key=value>',
-      'AWS only: CDK context value, as for skep deploy; repeatable',
+      'AWS only: CDK context value, as for skep aws deploy; repeatable',
       parseContext,
     )
     .option('-y, --yes', 'AWS only: accept the cost without confirmation')

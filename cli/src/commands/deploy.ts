@@ -97,8 +97,8 @@ function report({ output }: Context, deployed: Report): void {
   const { stack, region, expiresAt, tookMs } = deployed;
   output.result(deployed);
   output.line(`Deployed ${stack} to ${region} in ${formatDuration(tookMs)}. It expires at ${expiresAt}.`);
-  output.line(`  To use it:     skep connect --stack ${stack}`);
-  output.line(`  To remove it:  skep destroy --stack ${stack}`);
+  output.line(`  To use it:     skep aws connect --stack ${stack}`);
+  output.line(`  To remove it:  skep aws destroy --stack ${stack}`);
 }
 
 function defined(values: Readonly<Record<string, string | undefined>>): Record<string, string> {

@@ -1,4 +1,4 @@
-/** `skep fault` injects a fault. `skep faults` lists and cancels faults. */
+/** `skep fault` injects a fault. Its subcommands list and cancel faults. */
 import { Fault, type FaultView } from '@skep/contract';
 import { Command } from 'commander';
 import * as yaml from 'yaml';
@@ -27,9 +27,12 @@ The last four kinds require a \`network\` field in the cluster spec; \`network: 
 
 export function faultCommand(perform: Perform): Command {
   return withClusterOptions(new Command('fault'))
-    .description('Inject a fault, such as a crash or a network partition')
+    .description('Inject a fault, such as a crash or a network partition, or list or cancel faults')
     .argument('<fault>', "for example '{kind: pause, nodes: [peer-1], forMs: 5000}'")
     .addHelpText('after', faultHelp + exitCodeHelp)
+    .enablePositionalOptions()
+    .addCommand(listCommand(perform))
+    .addCommand(cancelCommand(perform))
     .action((text: string, flags: ClusterFlags & { json?: boolean }) =>
       perform(flags, async (context) => {
         const body = await readFault(context, text);
@@ -39,7 +42,7 @@ export function faultCommand(perform: Perform): Command {
         context.output.result(view);
         const end =
           view.state === 'active'
-            ? `It expires in ${formatDuration(view.untilMs - view.injectedAtMs)}. Cancel it with \`skep faults --end ${view.id}\`.`
+            ? `It expires in ${formatDuration(view.untilMs - view.injectedAtMs)}. Cancel it with \`skep fault cancel ${view.id}\`.`
             : 'Watch the effects with `skep events -f`.';
         context.output.line(`Injected fault ${view.id} (${describe(view)}). ${end}`);
         return undefined;
@@ -47,23 +50,15 @@ export function faultCommand(perform: Perform): Command {
     );
 }
 
-export function faultsCommand(perform: Perform): Command {
-  return withClusterOptions(new Command('faults'))
+function listCommand(perform: Perform): Command {
+  return withClusterOptions(new Command('list'))
     .description('List the faults of a cluster, newest first')
-    .option('--end <id>', 'cancel this fault', parseInteger(1, 999_999_999))
     .addHelpText('after', exitCodeHelp)
-    .action((flags: ClusterFlags & { json?: boolean; end?: number }) =>
+    .action((flags: ClusterFlags & { json?: boolean }) =>
       perform(flags, async (context) => {
         const { output, host } = context;
         const connection = await connect(context, flags);
         const { name: cluster } = await chooseCluster(connection, flags.cluster);
-        if (flags.end !== undefined) {
-          const params = { cluster, fault: String(flags.end) };
-          const view = await connection.api.cancelFault({ params });
-          output.result(view);
-          output.line(`fault ${view.id} is ${view.state}`);
-          return undefined;
-        }
         const views = await connection.api.listFaults({ params: { cluster } });
         output.result(views);
         if (views.length === 0) output.line('No faults. Inject one with `skep fault`.');
@@ -73,6 +68,23 @@ export function faultsCommand(perform: Perform): Command {
             views.map((view) => rowOf(view, host.clock.wallTime())),
           ))
             output.line(line);
+        return undefined;
+      }),
+    );
+}
+
+function cancelCommand(perform: Perform): Command {
+  return withClusterOptions(new Command('cancel'))
+    .description('End a fault early')
+    .argument('<id>', 'the id that `skep fault list` shows', parseInteger(1, 999_999_999))
+    .addHelpText('after', exitCodeHelp)
+    .action((id: number, flags: ClusterFlags & { json?: boolean }) =>
+      perform(flags, async (context) => {
+        const connection = await connect(context, flags);
+        const { name: cluster } = await chooseCluster(connection, flags.cluster);
+        const view = await connection.api.cancelFault({ params: { cluster, fault: String(id) } });
+        context.output.result(view);
+        context.output.line(`fault ${view.id} is ${view.state}`);
         return undefined;
       }),
     );

@@ -107,7 +107,7 @@ function sideBySide(folders: readonly StudyFolder[], variant: string, flags: Fid
     return { ...results, name: folder.study.manifest.runner, plan: { ...plan, question, expect } };
   });
   const command = shellCommand([
-    ...['skep', 'fidelity', join(basename(folders[0]!.path), bundleFiles.scenario)],
+    ...['skep', 'study', 'fidelity', join(basename(folders[0]!.path), bundleFiles.scenario)],
     ...['--runners', runners.join(), '--repeats', String(repeats)],
     ...(flags.variant === undefined ? [] : ['--variant', variant]),
     ...(image === undefined ? [] : ['--image', image]),

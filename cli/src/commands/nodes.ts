@@ -6,18 +6,21 @@ import { type ClusterFlags, chooseCluster, connect, withClusterOptions } from '.
 import { exitCodeHelp } from '../exit-codes.ts';
 import { formatDuration, formatPercent, formatTable, printable } from '../terminal/format.ts';
 import { addNodeCommand, removeNodeCommand } from './nodes-changes.ts';
-import { redeployNodeCommand } from './redeployments.ts';
+import { redeploymentsCommand, redeployNodeCommand } from './redeployments.ts';
+import { reputationCommand } from './reputation.ts';
 
 export function nodesCommand(perform: Perform): Command {
   return (
     withClusterOptions(new Command('nodes'))
-      .description('List, add, remove or redeploy the nodes of a cluster')
+      .description('List, inspect, add, remove or redeploy the nodes of a cluster')
       .addHelpText('after', exitCodeHelp)
       // Options after a subcommand belong to that subcommand.
       .enablePositionalOptions()
       .addCommand(addNodeCommand(perform))
       .addCommand(removeNodeCommand(perform))
       .addCommand(redeployNodeCommand(perform))
+      .addCommand(redeploymentsCommand(perform))
+      .addCommand(reputationCommand(perform))
       .action((flags: ClusterFlags & { json?: boolean }) =>
         perform(flags, async (context) => {
           const cluster = await chooseCluster(await connect(context, flags), flags.cluster);

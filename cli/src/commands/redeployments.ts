@@ -1,4 +1,4 @@
-/** `skep redeployments` lists and cancels redeployments. `skep nodes redeploy` requests one. */
+/** `skep nodes redeployments` lists and cancels redeployments. `skep nodes redeploy` requests one. */
 import type { RedeploymentTimes, RedeploymentView } from '@skep/contract';
 import { Command } from 'commander';
 import type { Perform } from '../context.ts';
@@ -67,7 +67,7 @@ export function redeployNodeCommand(perform: Perform): Command {
         const view = await connection.api.redeployNode({ params: { cluster, slot } });
         context.output.result(view);
         context.output.line(
-          `Redeployment ${view.id} has started (step: ${view.state}). Check its progress with \`skep redeployments\`.`,
+          `Redeployment ${view.id} has started (step: ${view.state}). Check its progress with \`skep nodes redeployments\`.`,
         );
         return undefined;
       }),

@@ -1,4 +1,4 @@
-/** Tests `skep run` and `skep sim diff` with a small scenario, in the simulator and on real processes. */
+/** Tests `skep run` and `skep study diff` with a small scenario, in the simulator and on real processes. */
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -80,10 +80,10 @@ describe('in the simulator', { timeout: 120_000 }, () => {
       expectWholeBundle(bundle, small);
     }
     const bundle = (name: string, seed = '7') => join(directory, name, `small-${seed}-sim`);
-    const same = await run('sim', 'diff', bundle('one'), bundle('two'));
+    const same = await run('study', 'diff', bundle('one'), bundle('two'));
     expect(same).toMatchObject({ code: 0, stdout: expect.stringMatching(/^identical: \d+ lines/) });
-    expect((await run('sim', 'diff', trace('one'), trace('two'))).code).toBe(0);
-    const other = await run('sim', 'diff', trace('one'), trace('three'), '--json');
+    expect((await run('study', 'diff', trace('one'), trace('two'))).code).toBe(0);
+    const other = await run('study', 'diff', trace('one'), trace('three'), '--json');
     expect(other.code).toBe(1);
     const { identical, line, before, a, b } = JSON.parse(other.stdout);
     expect(identical).toBe(false);
@@ -171,6 +171,6 @@ describe('rejects', { timeout: 60_000 }, () => {
 
   it('a missing scenario or trace file', async () => {
     expect((await run('run', join(directory, 'none.yaml'))).code).toBe(3);
-    expect((await run('sim', 'diff', join(directory, 'a'), join(directory, 'b'))).code).toBe(3);
+    expect((await run('study', 'diff', join(directory, 'a'), join(directory, 'b'))).code).toBe(3);
   });
 });

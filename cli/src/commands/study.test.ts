@@ -13,7 +13,7 @@ it('a study runs in parts, merges, continues, and any run repeats to the byte fr
   expect(await skep('run', file, ...study, '--variant', 'seeders=1', '--out', at('a'))).toMatchObject({
     code: 0,
   });
-  expect(await skep('merge', at('a'), '--out', at('b'))).toMatchObject({
+  expect(await skep('study', 'merge', at('a'), '--out', at('b'))).toMatchObject({
     code: 9,
     stdout: expect.stringMatching(/missing +seeders=2 with seed 1, 2/),
   });

@@ -29,7 +29,7 @@ import { until } from '../timing.ts';
 import { readScript, scriptHelp, scriptLines } from './test-script.ts';
 
 interface TestFlags extends ClusterFlags, AwsFlags {
-  /** Runs the tests through this AWS stack's Lambda function, without `skep connect`. */
+  /** Runs the tests through this AWS stack's Lambda function, without `skep aws connect`. */
   readonly stack?: string;
   readonly json?: boolean;
   readonly timeout: number;

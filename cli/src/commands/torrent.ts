@@ -24,6 +24,7 @@ import { matcherOf } from './file-patterns.ts';
 import { watchDisk } from './slow-disk.ts';
 import { scrapeCommand } from './torrent-scrape.ts';
 import { noteWarnings, readTorrentSource } from './torrent-source.ts';
+import { trackerCommand } from './tracker.ts';
 
 interface CreateFlags {
   readonly json?: boolean;
@@ -82,10 +83,11 @@ export function torrentCommand(perform: Perform): Command {
       perform(flags, (context) => showTorrent(context, text)),
     );
   return new Command('torrent')
-    .description('Create and inspect .torrent files')
+    .description('Create and inspect .torrent files, or run a tracker')
     .addCommand(create)
     .addCommand(show)
-    .addCommand(scrapeCommand(perform));
+    .addCommand(scrapeCommand(perform))
+    .addCommand(trackerCommand(perform));
 }
 
 const parseTier = (text: string): string[] => text.split(/,(?=\s*[a-z]+:\/\/)/i).map(parseTracker);

@@ -1,4 +1,4 @@
-/** `skep tracker` runs a tracker. */
+/** `skep torrent tracker` runs a tracker. */
 import { toHex } from '@skep/p2p-core/bytes';
 import { startTracker } from '@skep/p2p-core/discovery/tracker';
 import { formatAddress } from '@skep/p2p-core/host';

@@ -80,7 +80,7 @@ export async function connect(context: Context, flags: ApiFlags): Promise<Connec
     throw new CliError(
       'unreachable',
       exitCodes.unreachable,
-      'No control API is running. Start one with `skep up`, connect to AWS with `skep connect`, or use --api URL.',
+      'No control API is running. Start one with `skep up`, connect to AWS with `skep aws connect`, or use --api URL.',
     );
   }
   if (known.length > 1) {

@@ -1,5 +1,5 @@
 /**
- * Lets `skep connect` and `skep demo` share their control API with the user's other commands. The URL and
+ * Lets `skep aws connect` and `skep demo` share their control API with the user's other commands. The URL and
  * token are in the state directory, where only the user can read them.
  */
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
@@ -43,7 +43,7 @@ export function shareApi(stateDirectory: string, owner: ApiOwner, { url, token }
     throw new CliError(
       'connected',
       exitCodes.refused,
-      `Another skep ${owner} is already running, with the control API ${other.url}. Stop it first.`,
+      `Another skep ${owner === 'connect' ? 'aws connect' : owner} is already running, with the control API ${other.url}. Stop it first.`,
     );
   }
   mkdirSync(stateDirectory, { recursive: true, mode: 0o700 });

@@ -129,7 +129,7 @@ export class StudyFolder {
     throw new ResultsError(
       'different-studies',
       `${this.path} and ${other.path} hold different studies: they differ in ${fields.join(' and ')}. ` +
-        'Merge only the parts of one study, or use skep compare.',
+        'Merge only the parts of one study, or use skep study compare.',
     );
   }
 

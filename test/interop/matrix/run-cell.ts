@@ -1,4 +1,4 @@
-/** Runs one cell with the `skep` command, the other client and `skep tracker`. */
+/** Runs one cell with the `skep` command, the other client and `skep torrent tracker`. */
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -60,7 +60,7 @@ class CellRun {
     ];
     for (const [path, length] of Object.entries(FILES))
       write(join(original, NAME, path), randomBytes(length));
-    const { urls } = JSON.parse(await this.#skep('tracker', '--host', host, '--port', '0').line());
+    const { urls } = JSON.parse(await this.#skep('torrent', 'tracker', '--host', host, '--port', '0').line());
     const [udp, http] = urls as [string, string];
     const web = source === 'web-seed' ? await serveFolder(original, { host }) : undefined;
     if (web !== undefined) this.#cleanups.push(web.stop);

@@ -43,7 +43,7 @@ class Cluster:
     ) -> Cluster:
         """Connects to an existing cluster. `close` leaves it running.
 
-        Without `url`, it finds the control API of `skep up`, `skep demo` or `skep connect`. With `url`, the
+        Without `url`, it finds the control API of `skep up`, `skep demo` or `skep aws connect`. With `url`, the
         token comes from `token_file` or SKEP_TOKEN. `name` is optional if there is only one cluster.
         """
         if url is None:

@@ -579,10 +579,10 @@ class ClusterEvent(TypedDict):
     cluster: ClusterName
     atMs: float
     happenedAtMs: NotRequired[float]
+    lamport: int
     kind: str
     slot: NotRequired[SlotName]
     generation: NotRequired[int]
-    lamport: int
     data: dict[str, str | float | bool]
 
 

@@ -19,11 +19,7 @@ interface Pair {
   readonly b: string;
 }
 
-export function simCommand(perform: Perform): Command {
-  return new Command('sim').description('Tools for simulated runs').addCommand(diffCommand(perform));
-}
-
-function diffCommand(perform: Perform): Command {
+export function diffCommand(perform: Perform): Command {
   return new Command('diff')
     .description('Show the first difference between two traces or two bundles')
     .argument('<a>', 'trace file from `skep run --trace`, or bundle folder', absolutePath)
