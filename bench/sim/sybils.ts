@@ -14,8 +14,7 @@ import {
   shuffle,
 } from '@skep/p2p-core/host';
 import { SimWorld } from '@skep/sim';
-import { encodeKrpc } from '../../p2p-core/src/discovery/dht/krpc.ts';
-import { decodeKrpc } from '../../p2p-core/src/discovery/dht/krpc-decoder.ts';
+import { decodeKrpc, encodeKrpc } from '../../p2p-core/src/discovery/dht/krpc.ts';
 
 /**
  * Where the hostile nodes of one key stand:

@@ -45,7 +45,7 @@ describe.skipIf(!isRequired && !hasEngine())('the image (needs a Docker engine)'
       ...['p2p-core', 'package.json', 'server'],
     ]);
     const packages = shell('ls /skep/node_modules').split(/\s+/);
-    expect(packages).toEqual(expect.arrayContaining(['bencode', 'dockerode', 'hono', 'zod']));
+    expect(packages).toEqual(expect.arrayContaining(['dockerode', 'hono', 'zod']));
     for (const name of ['node', 'vitest', 'typescript', '@biomejs', 'commander', 'cpu-features', 'esbuild'])
       expect(packages).not.toContain(name);
     expect(

@@ -4,8 +4,7 @@ import { concatBytes } from '@skep/p2p-core/bytes';
 import { type Address, type Host, HostError, type HttpHandler, type UdpHandler } from '@skep/p2p-core/host';
 import { createDht } from '../../p2p-core/src/discovery/dht/index.ts';
 import { readItem } from '../../p2p-core/src/discovery/dht/item.ts';
-import { encodeKrpc } from '../../p2p-core/src/discovery/dht/krpc.ts';
-import { decodeKrpc } from '../../p2p-core/src/discovery/dht/krpc-decoder.ts';
+import { decodeKrpc, encodeKrpc } from '../../p2p-core/src/discovery/dht/krpc.ts';
 import {
   formatMutableLink,
   parseMutableLink,

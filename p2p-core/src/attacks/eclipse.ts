@@ -4,9 +4,8 @@
  * Source: Steiner et al., "Exploiting KAD: Possible Uses and Misuses", ACM CCR 37(5), 2007.
  */
 import { concatBytes } from '../bytes.ts';
-import { encodeKrpc } from '../discovery/dht/krpc.ts';
-import { decodeKrpc } from '../discovery/dht/krpc-decoder.ts';
-import { BUCKET_SIZE } from '../discovery/dht/routing-table.ts';
+import { BUCKET_SIZE } from '../discovery/dht/contact.ts';
+import { decodeKrpc, encodeKrpc } from '../discovery/dht/krpc.ts';
 import { encodeCompactAddress } from '../host/address.ts';
 import type { UdpSocket } from '../host/host.ts';
 import type { Attack, AttackContext } from './attack.ts';

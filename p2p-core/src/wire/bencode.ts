@@ -7,48 +7,17 @@
  *
  * The decoder accepts unsorted keys, which BEP 3 forbids but real torrents contain. This is safe because the
  * infohash is computed from the original bytes (`ranges`).
- *
- * The encoder is npm `bencode`, which never sees untrusted bytes. The tests also use it as a reference.
  */
-import bencode from 'bencode';
+import { BencodeError, COLON, DICTIONARY, END, INTEGER, LIST, MINUS, NINE, ZERO } from './bencode-syntax.ts';
+
+export * from './bencode-encoder.ts';
+export { BencodeError, type BencodeErrorCode } from './bencode-syntax.ts';
 
 /** A decoded value. Strings stay bytes, because only the caller knows whether a field is text. */
 export type BencodeValue = number | Uint8Array | BencodeValue[] | BencodeDict;
 
 /** A dictionary in input order. Keys are decoded as latin1, one character per byte. */
 export type BencodeDict = Map<string, BencodeValue>;
-
-/** Input of `encodeBencode`. Strings are encoded as UTF-8, and undefined dictionary entries are omitted. */
-export type EncodableValue =
-  | number
-  | string
-  | Uint8Array
-  | readonly EncodableValue[]
-  | ReadonlyMap<string, EncodableValue | undefined>
-  | { readonly [key: string]: EncodableValue | undefined };
-
-export type BencodeErrorCode =
-  | 'truncated'
-  | 'syntax'
-  | 'duplicate-key'
-  | 'integer-range'
-  | 'trailing-bytes'
-  | 'too-deep'
-  | 'too-many-tokens'
-  | 'too-large'
-  | 'not-encodable';
-
-/** The input is invalid or exceeds a limit. `offset` is the byte at which the error was detected. */
-export class BencodeError extends Error {
-  readonly code: BencodeErrorCode;
-  readonly offset: number;
-  constructor(code: BencodeErrorCode, what: string, offset: number) {
-    super(`${what} (at byte ${offset})`);
-    this.name = 'BencodeError';
-    this.code = code;
-    this.offset = offset;
-  }
-}
 
 export interface DecodeLimits {
   /** Max nesting depth of lists and dictionaries. @default 100 */
@@ -85,15 +54,6 @@ const DEFAULT_MAX_BYTES = 10_000_000;
 /** Max number of digits in tolerant mode, including leading zeros. */
 const MAX_INTEGER_LENGTH = 64;
 
-const COLON = 0x3a;
-const MINUS = 0x2d;
-const ZERO = 0x30;
-const NINE = 0x39;
-const DICTIONARY = 0x64;
-const END = 0x65;
-const INTEGER = 0x69;
-const LIST = 0x6c;
-
 /**
  * Decodes one value from the start of `bytes`. Decoded strings are views into `bytes`, so copy them before
  * you reuse the buffer. Throws only BencodeError.
@@ -103,47 +63,80 @@ export function decodeBencode(bytes: Uint8Array, options: DecodeLimits = {}): De
   if (bytes.length > maxBytes) {
     throw new BencodeError('too-large', `${bytes.length} bytes exceed the limit of ${maxBytes}`, 0);
   }
-  const decoder = new Decoder(bytes, options);
-  decoder.decode();
-  if (decoder.end < bytes.length && options.allowTrailing !== true) {
-    throw new BencodeError('trailing-bytes', 'unexpected bytes after the value', decoder.end);
+  const reader = new BencodeReader(bytes, options);
+  const ranges = new Map<string, ByteRange>();
+  const value = reader.readValue(ranges);
+  if (reader.end < bytes.length && options.allowTrailing !== true) {
+    throw new BencodeError('trailing-bytes', 'unexpected bytes after the value', reader.end);
   }
-  return decoder;
+  return { value, end: reader.end, ranges };
 }
 
-class Decoder implements DecodedBencode {
-  value: BencodeValue = 0;
+/**
+ * Reads bencode value by value. Prefer `decodeBencode`, unless messages are so frequent that building their
+ * dictionaries matters. All methods throw only BencodeError.
+ */
+export class BencodeReader {
+  /** Number of bytes consumed. */
   end = 0;
   readonly #bytes: Uint8Array;
+  /** Read once, because these getters of a Uint8Array are slow. */
+  readonly #buffer: ArrayBufferLike;
+  readonly #byteOffset: number;
   readonly #maxDepth: number;
   readonly #isTolerant: boolean;
   #tokensLeft: number;
-  /** Offsets of the top-level dictionary's values, in input order. */
-  readonly #topStarts: number[] = [];
-  readonly #topEnds: number[] = [];
 
   constructor(bytes: Uint8Array, options: DecodeLimits) {
     this.#bytes = bytes;
+    this.#buffer = bytes.buffer;
+    this.#byteOffset = bytes.byteOffset;
     this.#maxDepth = options.maxDepth ?? DEFAULT_MAX_DEPTH;
     this.#isTolerant = options.tolerant ?? false;
     this.#tokensLeft = options.maxTokens ?? DEFAULT_MAX_TOKENS;
   }
 
-  /** Built on demand, because most callers do not need it. */
-  get ranges(): ReadonlyMap<string, ByteRange> {
-    const ranges = new Map<string, ByteRange>();
-    if (this.value instanceof Map) {
-      let index = 0;
-      for (const key of this.value.keys()) {
-        ranges.set(key, { start: this.#topStarts[index]!, end: this.#topEnds[index]! });
-        index++;
-      }
-    }
-    return ranges;
+  /** Steps into a dictionary. Returns false and reads nothing if the next value has another type. */
+  enterDictionary(): boolean {
+    if (this.#bytes[this.end] !== DICTIONARY) return false;
+    this.end++;
+    return true;
   }
 
-  decode(): void {
+  /** Reads the next key of the entered dictionary, or leaves the dictionary and returns undefined at its end. */
+  nextKey(): string | undefined {
+    if (this.#bytes[this.end] !== END) return this.#readKey();
+    this.end++;
+    return undefined;
+  }
+
+  /** Like `readValue`, but returns a byte string as latin1 text, and undefined for other types. */
+  readLatin1(): string | undefined {
+    if (this.#isAtString()) return this.#readKey();
+    this.readValue();
+    return undefined;
+  }
+
+  /** Returns the next value without decoding it. */
+  readBencoded(): Uint8Array {
+    const start = this.end;
+    this.readValue();
+    return this.#bytes.subarray(start, this.end);
+  }
+
+  /** Reads the next value. If it is a dictionary, adds the input range of each of its values to `ranges`. */
+  readValue(ranges?: Map<string, ByteRange>): BencodeValue {
+    return this.#isAtString() ? this.#readString() : this.#readNested(ranges);
+  }
+
+  #isAtString(): boolean {
+    return this.#bytes[this.end]! <= NINE;
+  }
+
+  #readNested(ranges: Map<string, ByteRange> | undefined): BencodeValue {
     const bytes = this.#bytes;
+    /** Where the current value of the outermost dictionary starts. */
+    let start = 0;
     // The stack of enclosing containers, with the pending key of each dictionary.
     const parents: (BencodeValue[] | BencodeDict)[] = [];
     const parentKeys: (string | undefined)[] = [];
@@ -170,7 +163,7 @@ class Decoder implements DecodedBencode {
         }
         if (dict !== undefined && key === undefined) {
           key = this.#readKey();
-          if (parents.length === 0) this.#topStarts.push(this.end);
+          if (parents.length === 0) start = this.end;
           continue;
         }
         if (byte === DICTIONARY || byte === LIST) {
@@ -193,20 +186,18 @@ class Decoder implements DecodedBencode {
 
       if (dict !== undefined && this.#isTolerant && dict.has(key!)) {
         key = undefined;
-        if (parents.length === 0) this.#topStarts.pop();
       } else if (dict !== undefined) {
         const sizeBefore = dict.size;
         dict.set(key!, value);
         if (dict.size === sizeBefore) {
           throw new BencodeError('duplicate-key', 'a dictionary has the same key twice', this.end);
         }
+        if (parents.length === 0) ranges?.set(key!, { start, end: this.end });
         key = undefined;
-        if (parents.length === 0) this.#topEnds.push(this.end);
       } else if (list !== undefined) {
         list.push(value);
       } else {
-        this.value = value;
-        return;
+        return value;
       }
     }
   }
@@ -223,7 +214,7 @@ class Decoder implements DecodedBencode {
     const start = this.end;
     this.end += length;
     // Avoid `subarray`. For a Buffer it returns another Buffer, whose `slice` would not give callers a copy.
-    return new Uint8Array(this.#bytes.buffer, this.#bytes.byteOffset + start, length);
+    return new Uint8Array(this.#buffer, this.#byteOffset + start, length);
   }
 
   /** Reads `<digits>:` and checks that the input has that many bytes left. */
@@ -335,51 +326,6 @@ function latin1TextUncached(bytes: Uint8Array, start: number, end: number): stri
     text += String.fromCharCode(...bytes.subarray(chunk, Math.min(chunk + CHUNK_BYTES, end)));
   }
   return text;
-}
-
-// ---------------------------------------------------------------- encoding
-
-/**
- * Encodes a value, with keys sorted by their bytes as BEP 3 requires. Keys are latin1, as in the decoder, so
- * decoded values round-trip. Throws BencodeError `not-encodable` for numbers that are not safe integers, keys
- * that are not latin1, and unsupported types.
- */
-export function encodeBencode(value: EncodableValue): Uint8Array {
-  return bencode.encode(forEncoder(value));
-}
-
-/** Rejects values that npm `bencode` would silently accept or change, and converts keys for it. */
-function forEncoder(value: EncodableValue | undefined): unknown {
-  if (typeof value === 'string' || value instanceof Uint8Array) return value;
-  if (typeof value === 'number') {
-    if (Number.isSafeInteger(value)) return value;
-    throw new BencodeError('not-encodable', `${value} is not an integer that bencode can hold`, 0);
-  }
-  if (Array.isArray(value)) return value.map(forEncoder);
-  if (typeof value !== 'object' || value === null) {
-    throw new BencodeError('not-encodable', `a value of type ${typeof value} has no encoding`, 0);
-  }
-  const entries = value instanceof Map ? value.entries() : Object.entries(value);
-  const dict = new Map<unknown, unknown>();
-  for (const [key, entry] of entries) {
-    if (entry !== undefined) dict.set(keyForEncoder(key), forEncoder(entry));
-  }
-  return dict;
-}
-
-function keyForEncoder(key: string): string | Uint8Array {
-  let ascii = true;
-  for (let index = 0; index < key.length; index++) {
-    const code = key.charCodeAt(index);
-    if (code > 0xff)
-      throw new BencodeError('not-encodable', `the key ${JSON.stringify(key)} is not latin1`, 0);
-    if (code > 0x7f) ascii = false;
-  }
-  if (ascii) return key;
-  // Pass the key as bytes, because npm `bencode` would write a string as UTF-8. Override `toString`, which it
-  // uses to sort keys.
-  const bytes = Uint8Array.from(key, (character) => character.charCodeAt(0));
-  return Object.assign(bytes, { toString: () => key });
 }
 
 // Typed readers. Each returns undefined if the value has a different type.

@@ -1,10 +1,10 @@
 /** Tests node ids that are bound to addresses (BEP 42), and the limits per address and subnet. */
 import { describe, expect, it } from 'vitest';
-import { concatBytes, fromHex } from '../../bytes.ts';
+import { fromHex } from '../../bytes.ts';
 import { encodeCompactAddress } from '../../host/address.ts';
-import { AddressVote, bindId, isBoundAt, isBoundTo } from './bound-id.ts';
+import { AddressVote, bindId, isBoundTo } from './bound-id.ts';
 import { createDht, type Dht, type DhtOptions } from './dht.ts';
-import { familyOf } from './endpoint.ts';
+import { readId } from './node-id.ts';
 import { RoutingTable } from './routing-table.ts';
 import { World } from './testing/world.ts';
 
@@ -22,10 +22,8 @@ describe('a bound id', () => {
   ])('for %s is %s', (host, hex) => {
     const id = fromHex(hex)!;
     const wrong = id.with(2, id[2]! ^ 8);
-    const listed = (id: Uint8Array) => concatBytes([id, encodeCompactAddress({ host, port: 1 })]);
     expect(bindId(wrong, host)).toEqual(id);
     expect([id, wrong].map((each) => isBoundTo(each, host))).toEqual([true, false]);
-    expect([id, wrong].map((each) => isBoundAt(listed(each), 0, familyOf(host)))).toEqual([true, false]);
   });
 
   it('is not required of local addresses', () => {
@@ -129,8 +127,8 @@ it.each([
   ['one private /24', (index: number) => `10.0.0.${index}`, 8],
   ['one private IPv6 network', (index: number) => `fd00::${index}`, 8],
 ])('a routing table limits the nodes of %s', (_, hostOf, size) => {
-  const table = new RoutingTable(new Uint8Array(20), 0, familyOf(hostOf(1)));
+  const table = new RoutingTable(new Uint8Array(20), 0);
   for (let port = 1; port <= 8; port++)
-    table.recordResponse(anyId.with(19, port), { host: hostOf(port), port }, 0);
+    table.recordResponse(readId(anyId.with(19, port)), { host: hostOf(port), port }, 0);
   expect(table.size).toBe(size);
 });

@@ -4,45 +4,36 @@
  */
 import { crc32c } from '../../crc32c.ts';
 import { parseIp } from '../../host/address.ts';
-import {
-  type Family,
-  familyOf,
-  hostKeyAt,
-  hostKeyOf,
-  isLocal,
-  isSendable,
-  unpackEndpoint,
-} from './endpoint.ts';
+import { familyOf, hostKeyAt, hostKeyOf, isLocal, isSendable, unpackEndpoint } from './endpoint.ts';
 import { subnetOf } from './host-limit.ts';
-import { ID_LENGTH, readWord, writeWord } from './node-id.ts';
+import { type NodeId, readId, readWord, writeWord } from './node-id.ts';
 
 const MASKS = { 4: [0x03, 0x0f, 0x3f, 0xff], 6: [0x01, 0x03, 0x07, 0x0f, 0x1f, 0x3f, 0x7f, 0xff] };
 const FREE_BITS = 0x7ff;
 
-function checksum(ip: Uint8Array, at: number, family: Family, lastIdByte: number): number {
-  const masked = MASKS[family].map((mask, index) => ip[at + index]! & mask);
-  masked[0]! |= (lastIdByte & 7) << 5;
+/** The checksum whose first 21 bits an id must have. Only 3 bits of `idEnd` count. */
+function checksum(host: string, idEnd: number): number {
+  const ip = parseIp(host)!;
+  const masked = MASKS[familyOf(host)].map((mask, index) => ip[index]! & mask);
+  masked[0]! |= (idEnd & 7) << 5;
   return crc32c(masked);
 }
 
 /** Returns a copy of a 20-byte id with the first 21 bits that BEP 42 demands of the IP address `host`. */
 export function bindId(id: Uint8Array, host: string): Uint8Array {
   const bound = new Uint8Array(id);
-  const prefix = checksum(parseIp(host)!, 0, familyOf(host), id[ID_LENGTH - 1]!);
-  writeWord((prefix & ~FREE_BITS) | (readWord(id, 0) & FREE_BITS), bound, 0);
+  writeWord((checksum(host, id.at(-1)!) & ~FREE_BITS) | (readWord(id, 0) & FREE_BITS), bound, 0);
   return bound;
 }
 
-/** Whether a node at the IP address `host` may have this id (BEP 42). A local address may have any id. */
+/** Whether a node at the IP address `host` may have this 20-byte id (BEP 42). A local address may have any id. */
 export function isBoundTo(id: Uint8Array, host: string): boolean {
-  return isLocal(hostKeyOf(host)) || readWord(bindId(id, host), 0) === readWord(id, 0);
+  return isBound(readId(id), host);
 }
 
-/** Like `isBoundTo`, for the compact node info at offset `at`. */
-export function isBoundAt(nodes: Uint8Array, at: number, family: Family): boolean {
-  const ipAt = at + ID_LENGTH;
-  if (isLocal(hostKeyAt(nodes, ipAt, family))) return true;
-  return ((checksum(nodes, ipAt, family, nodes[ipAt - 1]!) ^ readWord(nodes, at)) & ~FREE_BITS) === 0;
+/** Like `isBoundTo`, for a NodeId. */
+export function isBound(id: NodeId, host: string): boolean {
+  return isLocal(hostKeyOf(host)) || ((checksum(host, id.at(-1)!) ^ id[0]!) & ~FREE_BITS) === 0;
 }
 
 /** The first result needs few voters, so that a node has the right id before many others know it. */

@@ -10,10 +10,10 @@
  */
 import { formatAddress } from '../../host/address.ts';
 import type { Address } from '../../host/host.ts';
+import { BUCKET_SIZE } from './contact.ts';
 import type { DhtNode, Question } from './dht-node.ts';
 import type { Candidate } from './lookup.ts';
-import { distanceOf, readWord } from './node-id.ts';
-import { BUCKET_SIZE } from './routing-table.ts';
+import { distanceOf, type NodeId, readId } from './node-id.ts';
 import type { LookupTask } from './running-lookup.ts';
 import { afterAll, spreadStarts, type WalkPlan, walk } from './walk.ts';
 
@@ -64,8 +64,9 @@ export function findNeighbours(node: DhtNode, seeds: readonly Address[]): () => 
 
 /** The 8 nodes of the routing table that are nearest to `target`. */
 function nearestKnown(node: DhtNode, target: Uint8Array): WalkPlan['known'] {
-  const contacts = node.nearestContacts(target).slice(0, BUCKET_SIZE);
-  return contacts.map(({ id, address }) => ({ address, distance: distanceOf(id, target) }));
+  const targetId = readId(target);
+  const contacts = node.table.closest(targetId, BUCKET_SIZE);
+  return contacts.map(({ id, address }) => ({ address, distance: distanceOf(id, targetId) }));
 }
 
 /** The distance of the 8th nearest node. */
@@ -75,8 +76,8 @@ function reachOf(nodes: WalkPlan['known']): number {
 
 /** The expected distance from any target to its 8th nearest node, or undefined in a small DHT. */
 function expectedDistance(node: DhtNode): number | undefined {
-  const { ownId } = node.table;
-  const neighbours = node.nearestContacts(ownId);
+  const ownId = readId(node.table.ownId);
+  const neighbours = node.table.closest(ownId, 2 * BUCKET_SIZE);
   if (neighbours.length < BUCKET_SIZE) return undefined;
   const spacingUpTo = (count: number) => distanceOf(neighbours[count - 1]!.id, ownId) / count;
   const ofFew = spacingUpTo(BUCKET_SIZE);
@@ -136,9 +137,9 @@ class Check {
       return;
     }
     const depth = Math.clz32(expected * 2 ** 32);
-    const center = readWord(this.#task.target, 0);
+    const center = readId(this.#task.target);
     // The crowd is near enough to these regions to capture their lookups too.
-    const avoids = (idStart: number) => ((idStart ^ center) >>> 0) / 2 ** 32 < CROWDED_BELOW * expected;
+    const avoids = (id: NodeId) => distanceOf(id, center) < CROWDED_BELOW * expected;
     const end = afterAll(REGIONS.length, () => this.#finish(nearest, found));
     for (const offset of REGIONS) {
       const bit = depth + offset;
@@ -174,7 +175,7 @@ class Check {
           nearest.push({
             address,
             token: response.token?.slice(),
-            distance: distanceOf(response.id, target),
+            distance: distanceOf(readId(response.id), readId(target)),
           });
           task.onResponse?.(response);
         }

@@ -4,20 +4,20 @@
  */
 
 import type { Address, Clock, Host, UdpSocket } from '../../host/host.ts';
-import { AddressVote, bindId, isBoundTo } from './bound-id.ts';
-import { type Family, familyOf, hostKeyOf, NO_HOST } from './endpoint.ts';
+import { AddressVote, bindId, isBound, isBoundTo } from './bound-id.ts';
+import { BUCKET_SIZE } from './contact.ts';
+import { type Family, familyOf, hostKeyOf, isSameAddress, NO_HOST } from './endpoint.ts';
 import type { ItemStore } from './item-store.ts';
-import { type KrpcError, type KrpcResponse, NODE_INFO6_LENGTH, type QueryBody } from './krpc.ts';
-import { decodeKrpc } from './krpc-decoder.ts';
+import { decodeKrpc, type KrpcError, type KrpcResponse, type QueryBody } from './krpc.ts';
 import { Lookup } from './lookup.ts';
-import { randomNodeId } from './node-id.ts';
+import { type NodeId, randomNodeId, readId } from './node-id.ts';
 import { PeerStore, type PeerStoreOptions } from './peer-store.ts';
 import { RateLimiter, type RateLimits } from './rate-limiter.ts';
+import { removeUnordered } from './remove-unordered.ts';
 import { Responder } from './responder.ts';
-import { BUCKET_SIZE, RoutingTable } from './routing-table.ts';
+import { RoutingTable } from './routing-table.ts';
 import { type ResponseHandler, Rpc, type RpcOwner } from './rpc.ts';
 import { type LookupTask, RunningLookup } from './running-lookup.ts';
-import { type DhtContact, readContacts } from './survey.ts';
 import { Tokens } from './tokens.ts';
 import { WalkResults } from './walk-results.ts';
 
@@ -61,9 +61,6 @@ export interface DhtNodeOptions {
 /** Max concurrent verification pings. It limits the traffic that queries from unknown nodes can trigger. */
 const MAX_VERIFICATIONS = 32;
 
-/** Scratch buffer for the first nodes of a lookup. */
-const startNodes = new Uint8Array(2 * BUCKET_SIZE * NODE_INFO6_LENGTH);
-
 export class DhtNode implements RpcOwner {
   readonly family: Family;
   /** A new id replaces the table. */
@@ -81,8 +78,8 @@ export class DhtNode implements RpcOwner {
   readonly #clock: Clock;
   /** Called when the routing table may have grown. Set only while a caller waits for the first node. */
   onNode: (() => void) | undefined = undefined;
-  readonly #verifications = new Verifications();
-  #pingQuery: QueryBody;
+  /** Addresses with a pending ping that verifies that the node is alive. */
+  readonly #verifications: Address[] = [];
   #isClosed = false;
 
   constructor(components: DhtNodeComponents, options: DhtNodeOptions) {
@@ -92,7 +89,7 @@ export class DhtNode implements RpcOwner {
     this.#components = components;
     this.#options = options;
     this.family = options.family;
-    this.table = new RoutingTable(options.nodeId, host.clock.now(), this.family);
+    this.table = new RoutingTable(options.nodeId, host.clock.now());
     this.peers = new PeerStore(host, options.peerStore, this.family);
     this.walkResults = new WalkResults(host.clock);
     this.#responder = new Responder(
@@ -101,7 +98,6 @@ export class DhtNode implements RpcOwner {
     );
     this.#limiter = new RateLimiter(host, options.rateLimits);
     this.#rpc = new Rpc({ clock: host.clock, random: host.random, owner: this });
-    this.#pingQuery = { ...this.#queryFields(), method: 'ping' };
   }
 
   get outstanding(): number {
@@ -134,20 +130,26 @@ export class DhtNode implements RpcOwner {
       return;
     }
     this.send(answer, from);
-    if (message.kind === 'query' && !message.readOnly) this.#recordSender(message.id, from, nowMs);
+    if (message.kind === 'query' && !message.readOnly) this.#recordSender(readId(message.id), from, nowMs);
   }
 
   /** Pings a node and records the result in the routing table. */
   ping(address: Address): void {
-    if (!this.#verifications.begin(address)) return;
-    if (!this.#rpc.query(address, this.#pingQuery, this.#verifications, address))
-      this.#verifications.end(address);
+    const pending = this.#verifications;
+    if (pending.length >= MAX_VERIFICATIONS || pending.some((other) => isSameAddress(other, address))) return;
+    const end = () => removeUnordered(pending, address);
+    if (this.#rpc.query(address, this.#ping(), { onResponse: end, onFailure: end })) pending.push(address);
   }
 
   /** Pings a node and calls `onDone` once, asynchronously. The response is undefined after a failure. */
   pingWithResult(address: Address, onDone: (response?: KrpcResponse) => void): void {
-    const handler: ResponseHandler<undefined> = { onResponse: onDone, onFailure: () => onDone() };
-    if (!this.#rpc.query(address, this.#pingQuery, handler, undefined)) this.#clock.setTimer(0, onDone);
+    if (
+      !this.#rpc.query(address, this.#ping(), {
+        onResponse: onDone,
+        onFailure: () => onDone(),
+      })
+    )
+      this.#clock.setTimer(0, onDone);
   }
 
   /**
@@ -159,7 +161,7 @@ export class DhtNode implements RpcOwner {
     question: Question,
     onDone: (response?: KrpcResponse, error?: KrpcError) => void,
   ): void {
-    const body = { ...this.#queryFields(), ...question };
+    const body = this.#queryOf(question);
     let pending = 0;
     let isSettled = false;
     const settle = (response?: KrpcResponse, error?: KrpcError): void => {
@@ -170,44 +172,32 @@ export class DhtNode implements RpcOwner {
     };
     const attempt = (retries: number): void => {
       pending++;
-      const handler: ResponseHandler<undefined> = {
+      const handler: ResponseHandler = {
         onResponse: (response) => settle(response),
         onSlow: () => {
           if (retries > 0 && !isSettled) attempt(retries - 1);
         },
-        onFailure: (_, error) => settle(undefined, error),
+        onFailure: (error) => settle(undefined, error),
       };
-      const isSent = this.#rpc.query(address, body, handler, undefined);
+      const isSent = this.#rpc.query(address, body, handler);
       if (!isSent) this.#clock.setTimer(0, settle);
     };
     attempt(1);
   }
 
-  /** Up to 16 nodes of the routing table, nearest to `target` first. */
-  nearestContacts(target: Uint8Array): DhtContact[] {
-    const length = this.table.writeClosest(target, 2 * BUCKET_SIZE, startNodes);
-    return readContacts(startNodes.subarray(0, length), this.family);
-  }
-
   /** Whether the node deals with a node that has this id and address. */
-  accepts(id: Uint8Array, address: Address): boolean {
-    return !this.#options.enforcesIds || isBoundTo(id, address.host);
+  accepts(id: NodeId, address: Address): boolean {
+    return !this.#options.enforcesIds || isBound(id, address.host);
   }
 
   /** Starts a lookup and returns a function that cancels it. The callbacks run asynchronously. */
   lookup(task: LookupTask): () => void {
     const { target, seeds, maxQueries, keepsTokens, avoids } = task;
-    const { family, enforcesIds } = this.#options;
-    const lookup = new Lookup(target, {
-      ownId: this.table.ownId,
-      family,
-      enforcesIds,
-      maxQueries,
-      keepsTokens,
-      avoids,
-    });
+    const { enforcesIds } = this.#options;
+    const ownId = readId(this.table.ownId);
+    const lookup = new Lookup(readId(target), { ownId, enforcesIds, maxQueries, keepsTokens, avoids });
     if (seeds !== undefined) lookup.addSeeds(seeds);
-    lookup.addNodes(startNodes, this.table.writeQueryable(target, 2 * BUCKET_SIZE, startNodes));
+    lookup.addNodes(this.table.queryable(readId(target), 2 * BUCKET_SIZE));
     const running = new RunningLookup({ rpc: this.#rpc, lookup }, task, this.#lookupQuery(task));
     // Start asynchronously, so that no callback runs before this method returns.
     const start = this.#clock.setTimer(0, () => running.advance());
@@ -230,7 +220,9 @@ export class DhtNode implements RpcOwner {
     this.#socket.send(datagram, to);
   }
 
-  onAnswered({ id, ip }: KrpcResponse, from: Address, nowMs: number): void {
+  onAnswered(response: KrpcResponse, from: Address, nowMs: number): void {
+    const { ip } = response;
+    const id = readId(response.id);
     if (ip !== undefined && this.vote.count(ip, from.host, nowMs)) this.#bindId(nowMs);
     if (!this.accepts(id, from)) return;
     const questionable = this.table.recordResponse(id, from, nowMs);
@@ -243,65 +235,35 @@ export class DhtNode implements RpcOwner {
     if (toPing !== undefined) this.ping(toPing);
   }
 
-  #queryFields(): { kind: 'query'; id: Uint8Array; readOnly: boolean } {
-    return { kind: 'query', id: this.table.ownId, readOnly: this.#options.readOnly };
+  #ping(): QueryBody {
+    return { kind: 'query', id: this.table.ownId, readOnly: this.#options.readOnly, method: 'ping' };
+  }
+
+  #queryOf(question: Question): QueryBody {
+    return { kind: 'query', id: this.table.ownId, readOnly: this.#options.readOnly, ...question };
   }
 
   #lookupQuery({ method, target, scrape }: LookupTask): QueryBody {
-    if (method === 'get_peers') return { ...this.#queryFields(), method, infoHash: target, scrape };
+    if (method === 'get_peers') return this.#queryOf({ method, infoHash: target, scrape });
     // The other family may have no bootstrap node of its own.
     const needsOthers =
       method === 'find_node' && this.#components.tableOf(this.family === 4 ? 6 : 4)?.hasAtLeast(1) === false;
-    return { ...this.#queryFields(), method, target, want: needsOthers ? [4, 6] : undefined };
+    return this.#queryOf({ method, target, want: needsOthers ? [4, 6] : undefined });
   }
 
   /** Takes a new id if the current one does not match the external address (BEP 42). */
   #bindId(nowMs: number): void {
     const host = this.vote.winner!;
     if (this.#options.hasFixedId || isBoundTo(this.table.ownId, host)) return;
-    const known = readContacts(this.table.export(), this.family);
-    this.table = new RoutingTable(
-      bindId(randomNodeId(this.#components.host.random), host),
-      nowMs,
-      this.family,
-    );
+    const known = this.table.contacts();
+    this.table = new RoutingTable(bindId(randomNodeId(this.#components.host.random), host), nowMs);
     for (const { id, address } of known) this.table.recordResponse(id, address, nowMs);
-    this.#pingQuery = { ...this.#queryFields(), method: 'ping' };
     this.#components.onNewId();
   }
 
   /** The source address of a query is easy to forge, so a new node must answer a ping to enter the table. */
-  #recordSender(id: Uint8Array, from: Address, nowMs: number): void {
+  #recordSender(id: NodeId, from: Address, nowMs: number): void {
     if (this.table.recordQuery(id, from, nowMs)) return;
     if (this.table.wants(id, from, nowMs) && this.accepts(id, from)) this.ping(from);
-  }
-}
-
-/**
- * Addresses with a pending ping that verifies a node is alive. There are few, so an array is faster than a
- * Set.
- */
-class Verifications implements ResponseHandler<Address> {
-  readonly #addresses: Address[] = [];
-
-  /** Returns false if the address already has a pending ping, or if the limit is reached. */
-  begin(address: Address): boolean {
-    const addresses = this.#addresses;
-    if (addresses.length >= MAX_VERIFICATIONS) return false;
-    for (const { host, port } of addresses) if (port === address.port && host === address.host) return false;
-    addresses.push(address);
-    return true;
-  }
-
-  end(address: Address): void {
-    this.#addresses.splice(this.#addresses.indexOf(address), 1);
-  }
-
-  onResponse(_response: KrpcResponse, address: Address): void {
-    this.end(address);
-  }
-
-  onFailure(address: Address): void {
-    this.end(address);
   }
 }

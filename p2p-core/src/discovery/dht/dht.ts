@@ -17,10 +17,10 @@ import type { LookupTask } from './running-lookup.ts';
 import { SwarmCount, type SwarmSize } from './scrape.ts';
 import {
   type DhtContact,
-  readContacts,
   readSurveyAnswer,
   type SurveyAnswer,
   type SurveyQuery,
+  toDhtContact,
 } from './survey.ts';
 
 export interface DhtOptions {
@@ -273,7 +273,7 @@ class SocketDht implements Dht {
   }
 
   contacts(): DhtContact[] {
-    return this.#networks.nodes.flatMap(({ table, family }) => readContacts(table.export(), family));
+    return this.#networks.nodes.flatMap(({ table }) => table.contacts().map(toDhtContact));
   }
 
   startAddresses(): Address[] {

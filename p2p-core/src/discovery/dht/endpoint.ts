@@ -22,21 +22,33 @@ export const LOCALHOST = 0x7f00_0001;
 /** Marks an invalid address. It equals the broadcast address, which no node can have. */
 export const NO_HOST = -1;
 
-let lastHost = '';
-let lastIp = NO_HOST;
+const lastParsed = { host: '', key: NO_HOST };
 
 /**
- * Returns the host key of a canonical IP literal, or NO_HOST. Caches the last result,
- * because handling one datagram parses the same address several times.
+ * Returns the host key of a canonical IP literal, or NO_HOST. Caches the last result, because handling one datagram
+ * asks for the same address several times.
  */
 export function hostKeyOf(host: string): number {
-  if (host !== lastHost) {
-    const ipv6 = familyOf(host) === 6 ? parseIp(host) : undefined;
-    lastIp = ipv6 === undefined ? parseIpv4(host) : hostKeyAt(ipv6, 0, 6);
-    lastHost = host;
+  if (host !== lastParsed.host) {
+    lastParsed.host = host;
+    lastParsed.key = parseHostKey(host);
   }
-  return lastIp;
+  return lastParsed.key;
 }
+
+function parseHostKey(host: string): number {
+  const ipv4 = parseIpv4(host);
+  if (ipv4 !== NO_HOST || familyOf(host) === 4) return ipv4;
+  const ipv6 = parseIp(host);
+  return ipv6 === undefined ? NO_HOST : hostKeyAt(ipv6, 0, 6);
+}
+
+/** Whether the host is a canonical IP literal and the port is 1 to 65535. */
+export function isValidAddress({ host, port }: Address): boolean {
+  return port >= 1 && port <= 65_535 && hostKeyOf(host) !== NO_HOST;
+}
+
+export const isSameAddress = (a: Address, b: Address): boolean => a.port === b.port && a.host === b.host;
 
 /** The host key of the address at offset `at`. */
 export function hostKeyAt(bytes: Uint8Array, at: number, family: Family): number {
@@ -90,20 +102,21 @@ function parseIpv4(host: string): number {
   return octets === 4 ? ip : NO_HOST;
 }
 
-/**
- * Writes the address and port at offset `at` in network byte order. Returns false and writes nothing if the
- * host is not a canonical IP literal or the port is not 1 to 65535.
- */
-export function packEndpoint({ host, port }: Address, target: Uint8Array, at: number): boolean {
-  const ip = hostKeyOf(host);
-  if (ip === NO_HOST || !(port >= 1 && port <= 65535)) return false;
-  const family = familyOf(host);
-  if (family === 4) writeWord(ip, target, at);
-  else target.set(parseIp(host)!, at);
-  const end = at + endpointLength(family);
+/** Writes an IP address and a port in compact form at offset `at`. An IPv4 address is a number. */
+export function packEndpoint(ip: number | Uint8Array, port: number, target: Uint8Array, at: number): void {
+  if (typeof ip === 'number') writeWord(ip, target, at);
+  else target.set(ip, at);
+  const end = at + endpointLength(typeof ip === 'number' ? 4 : 6);
   target[end - 2] = port >> 8;
   target[end - 1] = port & 0xff;
-  return true;
+}
+
+/** The compact form of a valid address. */
+export function compactEndpoint({ host, port }: Address): Uint8Array {
+  const family = familyOf(host);
+  const bytes = new Uint8Array(endpointLength(family));
+  packEndpoint(family === 4 ? hostKeyOf(host) : parseIp(host)!, port, bytes, 0);
+  return bytes;
 }
 
 /** Reads the compact endpoint at offset `at`. */
@@ -113,7 +126,7 @@ export function unpackEndpoint(bytes: Uint8Array, at: number, family: Family): A
 }
 
 /** The port of the endpoint at `at`. */
-export function portAt(bytes: Uint8Array, at: number, family: Family): number {
+function portAt(bytes: Uint8Array, at: number, family: Family): number {
   const end = at + endpointLength(family);
   return (bytes[end - 2]! << 8) | bytes[end - 1]!;
 }
@@ -124,7 +137,7 @@ const hostIps = new Int32Array(HOSTS);
 const hostTexts: string[] = new Array(HOSTS).fill('0.0.0.0');
 
 /** Formats a numeric IPv4 address as text. */
-export function hostOf(ip: number): string {
+function hostOf(ip: number): string {
   const cell = Math.imul(ip, 0x9e3779b1) >>> 18;
   if (hostIps[cell] !== ip) {
     hostIps[cell] = ip;

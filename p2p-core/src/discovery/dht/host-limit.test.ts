@@ -4,8 +4,8 @@ import { concatBytes } from '../../bytes.ts';
 import { encodeCompactAddress } from '../../host/address.ts';
 import type { Address } from '../../host/host.ts';
 import { createDht, type Dht } from './dht.ts';
-import { encodeKrpc } from './krpc.ts';
-import { decodeKrpc } from './krpc-decoder.ts';
+import { decodeKrpc, encodeKrpc } from './krpc.ts';
+import { readId } from './node-id.ts';
 import { QUESTIONABLE_AFTER_MS, RoutingTable } from './routing-table.ts';
 import { World } from './testing/world.ts';
 
@@ -74,7 +74,7 @@ describe('many DHT nodes at one IP address', () => {
 
   const tableOf = (host: string) => {
     const table = new RoutingTable(new Uint8Array(20), 0);
-    for (let port = 1; port <= 5; port++) table.recordResponse(key.with(19, port), { host, port }, 0);
+    for (let port = 1; port <= 5; port++) table.recordResponse(readId(key.with(19, port)), { host, port }, 0);
     return table;
   };
 
@@ -85,12 +85,12 @@ describe('many DHT nodes at one IP address', () => {
   it('replace an entry of their address only if it is bad, silent or has their port', () => {
     const host = '10.6.6.6';
     const table = tableOf(host);
-    expect(table.wants(key, { host, port: 9 }, 0)).toBe(false);
-    expect(table.wants(key, { host, port: 1 }, 0)).toBe(true);
-    expect(table.wants(key, { host, port: 9 }, QUESTIONABLE_AFTER_MS)).toBe(true);
+    expect(table.wants(readId(key), { host, port: 9 }, 0)).toBe(false);
+    expect(table.wants(readId(key), { host, port: 1 }, 0)).toBe(true);
+    expect(table.wants(readId(key), { host, port: 9 }, QUESTIONABLE_AFTER_MS)).toBe(true);
     for (let count = 0; count < 2; count++) table.failed({ host, port: 1 });
-    table.recordResponse(key, { host, port: 9 }, 0);
-    expect(table.recordQuery(key, { host, port: 9 }, 0)).toBe(true);
-    expect(table.recordQuery(key.with(19, 1), { host, port: 1 }, 0)).toBe(false);
+    table.recordResponse(readId(key), { host, port: 9 }, 0);
+    expect(table.recordQuery(readId(key), { host, port: 9 }, 0)).toBe(true);
+    expect(table.recordQuery(readId(key.with(19, 1)), { host, port: 1 }, 0)).toBe(false);
   });
 });

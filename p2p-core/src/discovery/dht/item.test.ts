@@ -5,8 +5,7 @@ import { decodeBencode, encodeBencode } from '../../wire/bencode.ts';
 import { createDht, type Dht } from './dht.ts';
 import { checkItem, type DhtItem, signItem, targetOf } from './item.ts';
 import { ITEM_LIFETIME_MS, ItemStore, MAX_CHECKS_PER_SUBNET, MAX_ITEMS } from './item-store.ts';
-import { encodeKrpc, type KrpcMessage } from './krpc.ts';
-import { decodeKrpc } from './krpc-decoder.ts';
+import { decodeKrpc, encodeKrpc, type KrpcMessage } from './krpc.ts';
 import {
   formatMutableLink,
   parseMutableLink,

@@ -1,7 +1,6 @@
 import { expect, it } from 'vitest';
 import { createDht } from './dht.ts';
-import { encodeKrpc } from './krpc.ts';
-import { decodeKrpc } from './krpc-decoder.ts';
+import { decodeKrpc, encodeKrpc } from './krpc.ts';
 import { World } from './testing/world.ts';
 
 it('finds a peer although one host has offered many ports as start addresses', async () => {

@@ -5,12 +5,12 @@
 import type { Address, Clock, Random, Timer } from '../../host/host.ts';
 import { shuffle } from '../../host/random.ts';
 import { findNeighbours } from './checked-lookup.ts';
+import { BUCKET_SIZE } from './contact.ts';
 import type { DhtNode } from './dht-node.ts';
 import { hostKeyOf } from './endpoint.ts';
 import { isHostFull } from './host-limit.ts';
 import type { KrpcResponse } from './krpc.ts';
 import { randomIdSharingPrefix } from './node-id.ts';
-import { BUCKET_SIZE } from './routing-table.ts';
 
 const FIRST_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 30_000;

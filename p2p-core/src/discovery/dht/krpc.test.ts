@@ -1,9 +1,8 @@
-/** Tests the KRPC codec with the BEP 5 examples, the general bencode decoder and malformed input. */
+/** Tests the KRPC codec with the BEP 5 examples, generated messages and malformed input. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type BencodeDict, decodeBencode } from '../../wire/bencode.ts';
-import { encodeKrpc, type KrpcMessage, type KrpcQuery, type KrpcResponse } from './krpc.ts';
-import { decodeKrpc } from './krpc-decoder.ts';
+import { decodeKrpc, encodeKrpc, type KrpcMessage, type KrpcQuery, type KrpcResponse } from './krpc.ts';
 
 const latin1 = (text: string): Uint8Array => Uint8Array.from(text, (letter) => letter.charCodeAt(0));
 const id = latin1('abcdefghij0123456789');

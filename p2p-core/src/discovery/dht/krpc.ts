@@ -1,13 +1,20 @@
-/**
- * Message types and encoder for KRPC, the protocol of the mainline DHT (BEP 5, "KRPC Protocol").
- *
- * Messages are small and have a fixed shape, and a busy node handles tens of thousands per second. KRPC
- * therefore has its own codec that builds no dictionaries. Tests compare it with wire/bencode.ts.
- */
+/** The messages of KRPC, the protocol of the mainline DHT (BEP 5, "KRPC Protocol"), and their encoding. */
+import {
+  Bencoded,
+  BencodeEncoder,
+  BencodeError,
+  BencodeReader,
+  type BencodeValue,
+  bytesOf,
+  type DecodeLimits,
+  type EncodableValue,
+  integerOf,
+  listOf,
+  textOf,
+} from '../../wire/bencode.ts';
+import { BUCKET_SIZE, type Contact, nodeInfoLength, readContacts } from './contact.ts';
 import type { Family } from './endpoint.ts';
 import { ID_LENGTH } from './node-id.ts';
-
-export type KrpcMethod = KrpcQuery['method'];
 
 interface QueryFields {
   readonly kind: 'query';
@@ -135,231 +142,305 @@ export interface RejectedQuery {
 export type KrpcMessage = KrpcQuery | KrpcResponse | KrpcError;
 
 /** Error codes of BEP 5, "Errors". */
-export const KRPC_GENERIC_ERROR = 201;
 export const KRPC_PROTOCOL_ERROR = 203;
-export const KRPC_METHOD_UNKNOWN = 204;
-
-/** Compact node info: 20 bytes of id, 6 of address (BEP 5, "Contact Encoding"). */
-export const NODE_INFO_LENGTH = 26;
-export const NODE_INFO6_LENGTH = 38;
-
-export const nodeInfoLength = (family: Family): number =>
-  family === 4 ? NODE_INFO_LENGTH : NODE_INFO6_LENGTH;
-
-export const nodesOf = (response: KrpcResponse, family: Family): Uint8Array | undefined =>
-  family === 4 ? response.nodes : response.nodes6;
+const KRPC_METHOD_UNKNOWN = 204;
 
 /** Bytes of a Bloom filter (BEP 33). */
 export const FILTER_LENGTH = 256;
 
 /** We send other nodes' transaction ids and tokens back to them. These limits keep our messages small. */
-export const MAX_TRANSACTION_ID_LENGTH = 32;
-export const MAX_TOKEN_LENGTH = 64;
-export const MAX_VALUES = 256;
+const MAX_TRANSACTION_ID_LENGTH = 32;
+const MAX_TOKEN_LENGTH = 64;
+const MAX_VALUES = 256;
+const MAX_ERROR_LENGTH = 200;
+/** Fits our largest message, a response with 8 nodes of each family and an item of 1,000 bytes. */
+const MAX_MESSAGE_LENGTH = 2048;
 
 /** The `v` field, which identifies the client: two letters and a version (BEP 5). */
 const CLIENT_VERSION = 'SK01';
-// Concatenated once, so that V8 does not have to flatten a new string for each message.
-const QUERY_END = `1:v4:${CLIENT_VERSION}1:y1:qe`;
-const RESPONSE_END = `1:v4:${CLIENT_VERSION}1:y1:re`;
-const ERROR_END = `1:v4:${CLIENT_VERSION}1:y1:ee`;
-const METHOD_FIELDS: Readonly<Record<KrpcMethod, string>> = {
-  get_peers: 'e1:q9:get_peers',
-  find_node: 'e1:q9:find_node',
-  ping: 'e1:q4:ping',
-  announce_peer: 'e1:q13:announce_peer',
-  sample_infohashes: 'e1:q17:sample_infohashes',
-  get: 'e1:q3:get',
-  put: 'e1:q3:put',
-};
 
-/** The most frequent methods come first. */
-export const METHODS = Object.keys(METHOD_FIELDS) as readonly KrpcMethod[];
-
-/** Fits our largest message, a response with 8 nodes of each family and an item of 1,000 bytes. */
-const SCRATCH_LENGTH = 2048;
-const scratch = new Uint8Array(SCRATCH_LENGTH);
-let length = 0;
-
-/** Cached views of `scratch`, indexed by length. Creating a view costs as much as encoding a ping. */
-const views: (Uint8Array | undefined)[] = new Array(SCRATCH_LENGTH + 1).fill(undefined);
-
-function ascii(text: string): void {
-  for (let index = 0; index < text.length; index++) scratch[length++] = text.charCodeAt(index);
+/** Decodes the first 8 nodes of one family that a response lists. */
+export function listedContacts(response: KrpcResponse, family: Family): Contact[] {
+  const nodes = family === 4 ? response.nodes : response.nodes6;
+  return nodes === undefined ? [] : readContacts(nodes, family, BUCKET_SIZE);
 }
 
-/** Writes a byte string. `assertFits` has already checked its length. */
-function byteString(bytes: Uint8Array): void {
-  const size = bytes.length;
-  if (size >= 1_000) scratch[length++] = 0x30 + ((size / 1_000) | 0);
-  if (size >= 100) scratch[length++] = 0x30 + (((size / 100) | 0) % 10);
-  if (size >= 10) scratch[length++] = 0x30 + (((size / 10) | 0) % 10);
-  scratch[length++] = 0x30 + (size % 10);
-  scratch[length++] = 0x3a;
-  if (bytes.length > 24) {
-    scratch.set(bytes, length);
-    length += bytes.length;
-  } else {
-    for (let index = 0; index < bytes.length; index++) scratch[length++] = bytes[index]!;
-  }
-}
+// ---------------------------------------------------------------- encoding
 
-/** Writes a key and its byte string, if there is one. */
-function optionalBytes(key: string, bytes: Uint8Array | undefined): void {
-  if (bytes === undefined) return;
-  ascii(key);
-  byteString(bytes);
-}
-
-function writeSignature({ seq, signature }: KrpcItem): void {
-  if (seq !== undefined) ascii(`3:seqi${seq}e`);
-  optionalBytes('3:sig', signature);
-}
-
-function writeValue({ value }: KrpcItem): void {
-  if (value === undefined) return;
-  ascii('1:v');
-  scratch.set(value, length);
-  length += value.length;
-}
-
-function assertFits(message: KrpcResponse | KrpcError | QueryBody, transactionId: Uint8Array): void {
-  let total = 200 + transactionId.length;
-  if (message.kind === 'error') total += message.message.length;
-  if (message.kind === 'query' && message.method === 'announce_peer') total += message.token.length;
-  if (message.kind === 'query' && message.method === 'put')
-    total += message.token.length + sizeOf(message.item);
-  if (message.kind === 'response') {
-    total += (message.nodes?.length ?? 0) + (message.nodes6?.length ?? 0) + (message.token?.length ?? 0);
-    if (message.item !== undefined) total += sizeOf(message.item);
-    if (message.filters !== undefined) total += 2 * FILTER_LENGTH;
-    total += message.sample?.infoHashes.length ?? 0;
-    if (message.values !== undefined) for (const value of message.values) total += value.length + 3;
-  }
-  if (total > SCRATCH_LENGTH)
-    throw new RangeError(
-      `This DHT message may need ${total} bytes, but the limit is ${SCRATCH_LENGTH}. Send less data.`,
-    );
-}
-
-/** An upper bound for the encoded fields of an item. */
-function sizeOf({ value, salt }: KrpcItem): number {
-  return 160 + (value?.length ?? 0) + (salt?.length ?? 0);
-}
+const encoder = new BencodeEncoder();
 
 /**
  * Encodes a message into a shared buffer. Send or copy the result before the next call; Host sockets make
- * their own copy. Throws RangeError if the message may exceed 2,048 bytes.
+ * their own copy. Throws RangeError if the message exceeds 2,048 bytes.
  */
 export function encodeKrpc(message: KrpcMessage): Uint8Array {
-  if (message.kind === 'query') return encodeQuery(message, message.transactionId);
-  assertFits(message, message.transactionId);
-  length = 0;
-  if (message.kind === 'response') writeResponse(message);
-  else writeError(message);
-  return written();
+  const t = message.transactionId;
+  if (message.kind === 'query') return encodeQuery(message, t);
+  if (message.kind === 'error')
+    return encode({ e: [message.code, message.message], t, v: CLIENT_VERSION, y: 'e' });
+  return encode({ ip: message.ip, r: valuesOf(message), t, v: CLIENT_VERSION, y: 'r' });
 }
 
 /** Like `encodeKrpc`, but takes the transaction id separately. */
-export function encodeQuery(query: QueryBody, transactionId: Uint8Array): Uint8Array {
-  assertFits(query, transactionId);
-  length = 0;
-  writeQuery(query, transactionId);
-  return written();
+export function encodeQuery(query: QueryBody, t: Uint8Array): Uint8Array {
+  return encode({
+    a: argumentsOf(query),
+    q: query.method,
+    ro: flag(query.readOnly),
+    t,
+    v: CLIENT_VERSION,
+    y: 'q',
+  });
 }
 
-function written(): Uint8Array {
-  let view = views[length];
-  if (view === undefined) {
-    view = scratch.subarray(0, length);
-    views[length] = view;
-  }
-  return view;
+function encode(message: EncodableValue): Uint8Array {
+  const datagram = encoder.encode(message);
+  if (datagram.length <= MAX_MESSAGE_LENGTH) return datagram;
+  throw new RangeError(
+    `This DHT message has ${datagram.length} bytes, but the limit is ${MAX_MESSAGE_LENGTH}. Send less data.`,
+  );
 }
 
-function writeQuery(query: QueryBody, transactionId: Uint8Array): void {
-  ascii('d1:ad');
-  if (query.method === 'put' && query.cas !== undefined) ascii(`3:casi${query.cas}e`);
-  ascii('2:id');
-  byteString(query.id);
+const flag = (isSet: boolean | undefined) => (isSet ? 1 : undefined);
+
+function argumentsOf(query: QueryBody): EncodableValue {
+  const { id } = query;
+  const want = query.want?.map((family) => `n${family}`);
   switch (query.method) {
-    case 'get':
-      if (query.seq !== undefined) ascii(`3:seqi${query.seq}e`);
-      optionalBytes('6:target', query.target);
-      break;
+    case 'ping':
+      return { id };
     case 'find_node':
     case 'sample_infohashes':
-      optionalBytes('6:target', query.target);
-      break;
+      return { id, target: query.target, want };
+    case 'get':
+      return { id, seq: query.seq, target: query.target, want };
     case 'get_peers':
-      optionalBytes('9:info_hash', query.infoHash);
-      if (query.noSeed) ascii('6:noseedi1e');
-      if (query.scrape) ascii('6:scrapei1e');
-      break;
-    case 'announce_peer':
-      if (query.impliedPort) ascii('12:implied_porti1e');
-      optionalBytes('9:info_hash', query.infoHash);
-      ascii(`4:porti${query.port}e`);
-      if (query.seed) ascii('4:seedi1e');
-      optionalBytes('5:token', query.token);
-      break;
-    case 'put':
-      optionalBytes('1:k', query.item.publicKey);
-      if (query.item.salt?.length) optionalBytes('4:salt', query.item.salt);
-      writeSignature(query.item);
-      optionalBytes('5:token', query.token);
-      writeValue(query.item);
-      break;
+      return { id, info_hash: query.infoHash, noseed: flag(query.noSeed), scrape: flag(query.scrape), want };
+    case 'announce_peer': {
+      const { impliedPort, infoHash, port, seed, token } = query;
+      return { id, implied_port: flag(impliedPort), info_hash: infoHash, port, seed: flag(seed), token };
+    }
+    case 'put': {
+      const { cas, item, token } = query;
+      return { cas, id, salt: item.salt?.length ? item.salt : undefined, token, ...itemFields(item) };
+    }
   }
-  if (query.want !== undefined) ascii(`4:wantl${query.want.map((family) => `2:n${family}`).join('')}e`);
-  ascii(METHOD_FIELDS[query.method]);
-  if (query.readOnly) ascii('2:roi1e');
-  ascii('1:t');
-  byteString(transactionId);
-  ascii(QUERY_END);
 }
 
-function writeResponse(response: KrpcResponse): void {
-  const { sample, item, filters } = response;
-  ascii('d');
-  optionalBytes('2:ip', response.ip);
-  ascii('1:rd');
-  optionalBytes('4:BFpe', filters?.leeches);
-  optionalBytes('4:BFsd', filters?.seeds);
-  ascii('2:id');
-  byteString(response.id);
-  // Bencode sorts keys, so the fields of a sample or an item are not next to each other.
-  if (sample?.intervalSeconds !== undefined) ascii(`8:intervali${sample.intervalSeconds}e`);
-  optionalBytes('1:k', item?.publicKey);
-  optionalBytes('5:nodes', response.nodes);
-  optionalBytes('6:nodes6', response.nodes6);
-  if (sample !== undefined) {
-    if (sample.stored !== undefined) ascii(`3:numi${sample.stored}e`);
-    ascii('7:samples');
-    byteString(sample.infoHashes);
-  }
-  if (item !== undefined) writeSignature(item);
-  optionalBytes('5:token', response.token);
-  if (item !== undefined) writeValue(item);
-  if (response.values !== undefined) {
-    ascii('6:valuesl');
-    for (const value of response.values) byteString(value);
-    ascii('e');
-  }
-  ascii('e1:t');
-  byteString(response.transactionId);
-  ascii(RESPONSE_END);
+function valuesOf({ id, nodes, nodes6, token, values, sample, item, filters }: KrpcResponse): EncodableValue {
+  const common = { id, nodes, nodes6, token, values };
+  if (!sample && !item && !filters) return common;
+  return {
+    ...common,
+    ...(sample && { interval: sample.intervalSeconds, num: sample.stored, samples: sample.infoHashes }),
+    ...(item && itemFields(item)),
+    ...(filters && { BFpe: filters.leeches, BFsd: filters.seeds }),
+  };
 }
 
-/** Writes the message as Latin-1. Our own error messages are all ASCII. */
-function writeError(error: KrpcError): void {
-  ascii(`d1:eli${error.code}e${error.message.length}:`);
-  ascii(error.message);
-  ascii('e1:t');
-  byteString(error.transactionId);
-  ascii(ERROR_END);
+function itemFields({ publicKey, seq, signature, value }: KrpcItem) {
+  return { k: publicKey, seq, sig: signature, v: value && new Bencoded(value) };
 }
 
-export function isId(bytes: Uint8Array | undefined): bytes is Uint8Array {
-  return bytes !== undefined && bytes.length === ID_LENGTH;
+// ---------------------------------------------------------------- decoding
+
+/** Other clients accept leading zeros too. The size of a datagram limits the depth. */
+const LIMITS: DecodeLimits = { tolerant: true, maxDepth: Infinity };
+
+/**
+ * The known fields of a query's arguments or a response's values, with unchecked types. An object with fixed
+ * properties is much faster than a dictionary. `v` stays bencoded, because hashes cover it as sent (BEP 44).
+ */
+type Body = ReturnType<typeof emptyBody>;
+
+function emptyBody() {
+  const none = undefined as BencodeValue | undefined;
+  // biome-ignore format: the fields of BEP 5, 32, 33, 44 and 51 have one line each
+  return {
+    id: none, target: none, info_hash: none, token: none, port: none, implied_port: none, nodes: none, values: none,
+    want: none, nodes6: none,
+    seed: none, noseed: none, scrape: none, BFsd: none, BFpe: none,
+    v: none, k: none, salt: none, sig: none, seq: none, cas: none,
+    samples: none, num: none, interval: none,
+  };
 }
+
+interface Message {
+  transactionId?: Uint8Array;
+  type?: string;
+  method?: string;
+  readOnly?: boolean;
+  ip?: BencodeValue;
+  error?: BencodeValue[];
+  body?: Body;
+}
+
+/**
+ * Decodes a datagram. Returns a RejectedQuery for a query that needs an error response, and undefined for
+ * other invalid input. Like other clients, it ignores unknown keys and invalid optional fields. Byte fields are
+ * views of `datagram`. Never throws.
+ */
+export function decodeKrpc(datagram: Uint8Array): KrpcMessage | RejectedQuery | undefined {
+  const reader = new BencodeReader(datagram, LIMITS);
+  let message: Message;
+  try {
+    message = readMessage(reader);
+  } catch (error) {
+    if (error instanceof BencodeError) return undefined;
+    throw error;
+  }
+  const { transactionId, type, body } = message;
+  if (reader.end < datagram.length) return undefined;
+  if (!transactionId?.length || transactionId.length > MAX_TRANSACTION_ID_LENGTH) return undefined;
+  if (type === 'e') return readError(transactionId, message.error ?? []);
+  if (type === 'q') return body && readQuery(transactionId, message, body);
+  return type === 'r' ? body && readResponse(transactionId, message, body) : undefined;
+}
+
+function readMessage(reader: BencodeReader): Message {
+  const message: Message = {};
+  if (!reader.enterDictionary()) return message;
+  for (let key = reader.nextKey(); key !== undefined; key = reader.nextKey()) {
+    if (key === 't') message.transactionId = bytesOf(reader.readValue());
+    else if (key === 'y') message.type = reader.readLatin1();
+    else if (key === 'q') message.method = reader.readLatin1();
+    else if (key === 'ro') message.readOnly = reader.readValue() === 1;
+    else if (key === 'ip') message.ip = reader.readValue();
+    else if (key === 'e') message.error = listOf(reader.readValue());
+    else if ((key === 'a' || key === 'r') && reader.enterDictionary()) message.body = readBody(reader);
+    else reader.readValue();
+  }
+  return message;
+}
+
+function readBody(reader: BencodeReader): Body {
+  const body = emptyBody();
+  for (let key = reader.nextKey(); key !== undefined; key = reader.nextKey()) {
+    const value = key === 'v' ? reader.readBencoded() : reader.readValue();
+    if (Object.hasOwn(body, key)) body[key as keyof Body] = value;
+  }
+  return body;
+}
+
+function readError(transactionId: Uint8Array, [code, text]: BencodeValue[]): KrpcError {
+  const message = String.fromCharCode(...(bytesOf(text)?.subarray(0, MAX_ERROR_LENGTH) ?? []));
+  return { kind: 'error', transactionId, code: integerOf(code) ?? 0, message };
+}
+
+function readQuery(
+  transactionId: Uint8Array,
+  message: Message,
+  body: Body,
+): KrpcQuery | RejectedQuery | undefined {
+  const { method, readOnly = false } = message;
+  if (method === undefined) return undefined;
+  const reject = (reason: string, code = KRPC_PROTOCOL_ERROR): RejectedQuery => ({
+    kind: 'rejected',
+    transactionId,
+    code,
+    reason,
+  });
+  const id = sized(body.id, ID_LENGTH);
+  if (id === undefined) return reject('id must have 20 bytes');
+  const kind = 'query';
+  switch (method) {
+    case 'ping':
+      return { kind, method, transactionId, id, readOnly };
+    case 'find_node':
+    case 'sample_infohashes':
+    case 'get': {
+      const target = sized(body.target, ID_LENGTH);
+      if (target === undefined) return reject('target must have 20 bytes');
+      const want = readWant(body);
+      if (method !== 'get') return { kind, method, transactionId, id, readOnly, want, target };
+      return { kind, method, transactionId, id, readOnly, want, target, seq: integerOf(body.seq) };
+    }
+    case 'get_peers': {
+      const infoHash = sized(body.info_hash, ID_LENGTH);
+      if (infoHash === undefined) return reject('info_hash must have 20 bytes');
+      const scrape = readFlag(body.scrape);
+      const noSeed = readFlag(body.noseed);
+      return { kind, method, transactionId, id, readOnly, want: readWant(body), infoHash, scrape, noSeed };
+    }
+    case 'announce_peer': {
+      const infoHash = sized(body.info_hash, ID_LENGTH);
+      if (infoHash === undefined) return reject('info_hash must have 20 bytes');
+      const token = readToken(body);
+      if (token === undefined) return reject('announce_peer needs the token of a get_peers response');
+      const impliedPort = readFlag(body.implied_port) ?? false;
+      const port = impliedPort ? 0 : (integerOf(body.port) ?? 0);
+      if (!impliedPort && (port < 1 || port > 65_535)) return reject('port must be 1 to 65535');
+      const seed = readFlag(body.seed);
+      return { kind, method, transactionId, id, readOnly, infoHash, token, port, impliedPort, seed };
+    }
+    case 'put': {
+      const token = readToken(body);
+      if (token === undefined) return reject('put needs the token of a get response');
+      const salt = bytesOf(body.salt);
+      // An empty salt is the same as none (BEP 44).
+      const item = { ...readItemFields(body), salt: salt?.length ? salt : undefined };
+      return { kind, method, transactionId, id, readOnly, token, item, cas: integerOf(body.cas) };
+    }
+    default:
+      return reject('Method Unknown', KRPC_METHOD_UNKNOWN);
+  }
+}
+
+function readResponse(transactionId: Uint8Array, message: Message, body: Body): KrpcResponse | undefined {
+  const id = sized(body.id, ID_LENGTH);
+  if (id === undefined) return undefined;
+  const infoHashes = records(body.samples, ID_LENGTH);
+  const seeds = sized(body.BFsd, FILTER_LENGTH);
+  const leeches = sized(body.BFpe, FILTER_LENGTH);
+  const { ip } = message;
+  return {
+    kind: 'response',
+    transactionId,
+    id,
+    nodes: records(body.nodes, nodeInfoLength(4)),
+    nodes6: records(body.nodes6, nodeInfoLength(6)),
+    values: listOf(body.values)?.filter(isEndpoint).slice(0, MAX_VALUES),
+    token: readToken(body),
+    sample: infoHashes && {
+      infoHashes,
+      stored: integerOf(body.num),
+      intervalSeconds: integerOf(body.interval),
+    },
+    ip: isEndpoint(ip) ? ip : undefined,
+    item: body.v !== undefined || integerOf(body.seq) !== undefined ? readItemFields(body) : undefined,
+    filters: seeds && leeches && { seeds, leeches },
+  };
+}
+
+function readItemFields(body: Body): KrpcItem {
+  return {
+    value: bytesOf(body.v),
+    publicKey: bytesOf(body.k),
+    seq: integerOf(body.seq),
+    signature: bytesOf(body.sig),
+  };
+}
+
+function readWant(body: Body): Family[] | undefined {
+  const names = listOf(body.want)?.map(textOf);
+  const want = names && ([4, 6] as const).filter((family) => names.includes(`n${family}`));
+  return want?.length ? want : undefined;
+}
+
+function readToken(body: Body): Uint8Array | undefined {
+  const token = bytesOf(body.token);
+  return token !== undefined && token.length <= MAX_TOKEN_LENGTH ? token : undefined;
+}
+
+const readFlag = (value: BencodeValue | undefined) => (integerOf(value) ? true : undefined);
+
+/** A byte string of exactly `length` bytes. */
+const sized = (value: BencodeValue | undefined, length: number) =>
+  value instanceof Uint8Array && value.length === length ? value : undefined;
+
+/** A byte string that consists of whole records of `length` bytes. */
+const records = (value: BencodeValue | undefined, length: number) =>
+  value instanceof Uint8Array && value.length % length === 0 ? value : undefined;
+
+const isEndpoint = (value: BencodeValue | undefined): value is Uint8Array =>
+  value instanceof Uint8Array && (value.length === 6 || value.length === 18);

@@ -2,8 +2,10 @@
 import { describe, expect, it } from 'vitest';
 import { formatAddress } from '../../host/address.ts';
 import type { Address } from '../../host/host.ts';
-import { packEndpoint } from './endpoint.ts';
+import { readContacts } from './contact.ts';
+import { compactEndpoint } from './endpoint.ts';
 import { type Candidate, Lookup } from './lookup.ts';
+import { readId } from './node-id.ts';
 import { seededRandom } from './testing/world.ts';
 
 const target = new Uint8Array(20);
@@ -17,14 +19,14 @@ function nodes(...distances: number[]): Uint8Array {
   const bytes = new Uint8Array(distances.length * 26);
   for (const [index, distance] of distances.entries()) {
     bytes.set(idAt(distance), index * 26);
-    packEndpoint(addressAt(distance), bytes, index * 26 + 20);
+    bytes.set(compactEndpoint(addressAt(distance)), index * 26 + 20);
   }
   return bytes;
 }
 
 function start(...distances: number[]): Lookup {
-  const lookup = new Lookup(target, { ownId, keepsTokens: true });
-  lookup.addNodes(nodes(...distances), distances.length * 26);
+  const lookup = new Lookup(readId(target), { ownId: readId(ownId), keepsTokens: true });
+  lookup.addNodes(readContacts(nodes(...distances), 4));
   return lookup;
 }
 
@@ -40,7 +42,12 @@ const distances = (candidates: readonly Candidate[]): number[] => candidates.map
 
 function answer(lookup: Lookup, candidate: Candidate, ...named: number[]): void {
   const distance = distanceOf(candidate);
-  lookup.answered(candidate, idAt(distance), nodes(...named), Uint8Array.of(distance));
+  lookup.answered(
+    candidate,
+    readId(idAt(distance)),
+    readContacts(nodes(...named), 4, 8),
+    Uint8Array.of(distance),
+  );
 }
 
 describe('a lookup', () => {
@@ -101,7 +108,7 @@ describe('a lookup', () => {
     lookup.addSeeds([addressAt(99)]);
     const [seed, near] = askAll(lookup);
     answer(lookup, near!);
-    lookup.answered(seed!, idAt(40), nodes(), undefined);
+    lookup.answered(seed!, readId(idAt(40)), readContacts(nodes(), 4, 8), undefined);
     expect(lookup.done).toBe(true);
     expect(distances(lookup.nearest())).toEqual([99, 50]);
   });
@@ -120,7 +127,7 @@ describe('a lookup', () => {
   it('ranks a node by the id it reports itself, not the id others report', () => {
     const lookup = start(1, 9);
     const [misreported, honest] = askAll(lookup);
-    lookup.answered(misreported!, idAt(200), nodes(), undefined);
+    lookup.answered(misreported!, readId(idAt(200)), readContacts(nodes(), 4, 8), undefined);
     answer(lookup, honest!);
     expect(distances(lookup.nearest())).toEqual([9, 1]);
   });
@@ -129,8 +136,9 @@ describe('a lookup', () => {
     const lookup = start(100);
     const [liar] = askAll(lookup);
     const named = nodes(1, 2, 3, 4, 5, 6, 7, 8);
-    for (let at = 0; at < named.length; at += 26) packEndpoint({ host: '8.8.8.8', port: 53 }, named, at + 20);
-    lookup.answered(liar!, idAt(100), named, undefined);
+    for (let at = 0; at < named.length; at += 26)
+      named.set(compactEndpoint({ host: '8.8.8.8', port: 53 }), at + 20);
+    lookup.answered(liar!, readId(idAt(100)), readContacts(named, 4, 8), undefined);
     expect(askAll(lookup).map(({ address }) => formatAddress(address))).toEqual(['8.8.8.8:53']);
   });
 
@@ -138,7 +146,7 @@ describe('a lookup', () => {
     const lookup = start();
     const named = nodes(1, 2, 3, 4, 5, 6, 7, 8);
     for (let at = 20; at < named.length; at += 26) named.set([10, 6, 6, 6], at);
-    lookup.addNodes(named, named.length);
+    lookup.addNodes(readContacts(named, 4));
     for (const silent of askAll(lookup)) lookup.failed(silent);
     for (const candidate of askAll(lookup)) answer(lookup, candidate);
     expect(lookup.done).toBe(true);
@@ -159,9 +167,14 @@ describe('a lookup', () => {
           named.set(random.bytes(20), at);
           named.fill(0, at, at + Math.min(queries >> 2, 16));
           ids.set(port, named.slice(at, at + 20));
-          packEndpoint({ host: `10.9.${port >> 8}.${port & 255}`, port: port++ }, named, at + 20);
+          named.set(compactEndpoint({ host: `10.9.${port >> 8}.${port & 255}`, port: port++ }), at + 20);
         }
-        lookup.answered(candidate, ids.get(candidate.address.port)!, named, undefined);
+        lookup.answered(
+          candidate,
+          readId(ids.get(candidate.address.port)!),
+          readContacts(named, 4, 8),
+          undefined,
+        );
       }
     expect(lookup.done).toBe(true);
     expect(queries).toBeLessThanOrEqual(100);
@@ -175,7 +188,7 @@ describe('a lookup', () => {
     named.set([224, 0, 0, 1, 1, 1], 46);
     named.set([10, 0, 0, 3, 0, 0], 72);
     named.set(ownId, 78);
-    lookup.answered(asked!, idAt(100), named, undefined);
+    lookup.answered(asked!, readId(idAt(100)), readContacts(named, 4, 8), undefined);
     expect(askAll(lookup)).toEqual([]);
   });
 });

@@ -11,27 +11,13 @@
  *
  * Slow queries do not count towards the parallelism limit. When no new candidates remain, the nearest slow
  * nodes are retried once, because a datagram may have been lost.
- *
- * Most candidates are never queried. To reduce garbage collection, they are rows in one Int32Array, sorted by
- * distance to the target (id xor target).
  */
 import type { Address } from '../../host/host.ts';
-import { isBoundAt, isBoundTo } from './bound-id.ts';
-import {
-  type Family,
-  familyOf,
-  hostKeyAt,
-  hostKeyOf,
-  hostOf,
-  isSendable,
-  NO_HOST,
-  portAt,
-  unpackEndpoint,
-} from './endpoint.ts';
+import { isBound } from './bound-id.ts';
+import { BUCKET_SIZE, type Contact } from './contact.ts';
+import { hostKeyOf, isSameAddress, isValidAddress } from './endpoint.ts';
 import { isHostFull, isSubnetFull, subnetOf } from './host-limit.ts';
-import { nodeInfoLength } from './krpc.ts';
-import { ID_LENGTH, ID_WORDS, readIdWords, readWord } from './node-id.ts';
-import { BUCKET_SIZE } from './routing-table.ts';
+import { compareDistance, distanceOf, isSameId, type NodeId } from './node-id.ts';
 
 /** A node that the lookup queries. */
 export interface Candidate {
@@ -42,30 +28,27 @@ export interface Candidate {
   readonly distance: number;
 }
 
-class QueriedNode implements Candidate {
-  readonly row: number;
-  readonly address: Address;
-  token: Uint8Array | undefined = undefined;
-  distance = 1;
-  isRetried = false;
+interface Entry extends Candidate {
+  /** The id that others have listed, or the node's own once it has responded. Start addresses have none. */
+  id: NodeId | undefined;
+  readonly hostKey: number;
+  state: 'new' | 'asked' | 'slow' | 'answered' | 'failed';
+  queries: number;
+  token: Uint8Array | undefined;
+  distance: number;
+}
 
-  constructor(row: number, address: Address) {
-    this.row = row;
-    this.address = address;
-  }
+function entryOf(id: NodeId | undefined, address: Address, hostKey: number): Entry {
+  return { id, address, hostKey, state: 'new', queries: 0, token: undefined, distance: 1 };
 }
 
 export interface LookupOptions {
   /** Our own id, which is excluded from the candidates. */
-  readonly ownId: Uint8Array;
-  /** Default 4. */
-  readonly family?: Family;
+  readonly ownId: NodeId;
   /** Ignore nodes whose ids do not match their addresses (BEP 42). */
   readonly enforcesIds?: boolean;
-  /** Rejects a listed node by the first 32 bits of its id. */
-  readonly avoids?: (idStart: number) => boolean;
-  /** Max concurrent queries, excluding slow ones (Kademlia's alpha). Default 3. */
-  readonly parallelism?: number;
+  /** Rejects a listed node by its id. */
+  readonly avoids?: (id: NodeId) => boolean;
   /** Max total queries. Default 100. */
   readonly maxQueries?: number | undefined;
   /** Keep the tokens from responses, for a later announce. */
@@ -75,68 +58,24 @@ export interface LookupOptions {
 /** Only the nearest candidates are kept. Failed ones stay listed, so that responses cannot add them again. */
 const MAX_CANDIDATES = 96;
 
-const FRESH = 0;
-const ASKED = 1;
-const SLOW = 2;
-const ANSWERED = 3;
-const FAILED = 4;
-
-// Layout of `#words`: the target, the distance of our own id, row offsets sorted by distance, then the rows.
-const TARGET = 0;
-const OWN = TARGET + ID_WORDS;
-const ORDER = OWN + ID_WORDS;
-const FIRST_ROW = 112;
-const FIRST_ROWS = 64;
-
-// Layout of a row: distance (5 words), host key, port and state.
-const IP = ID_WORDS;
-const PORT = IP + 1;
-const STATE = IP + 2;
-const ROW_WORDS = 8;
-
-/** Scratch space for the distance being processed. Methods are synchronous, so all lookups share it. */
-const distance = new Int32Array(ID_WORDS);
+/** Max concurrent queries, excluding slow ones (Kademlia's alpha). */
+const PARALLELISM = 3;
+const DEFAULT_MAX_QUERIES = 100;
 
 export class Lookup {
-  readonly target: Uint8Array;
-  readonly #parallelism: number;
-  readonly #maxQueries: number;
-  readonly #keepsTokens: boolean;
-  readonly #enforcesIds: boolean;
-  readonly #family: Family;
-  readonly #avoids: LookupOptions['avoids'];
-  /** The addresses in an IPv6 lookup, by row. */
-  readonly #ipv6: Map<number, string> | undefined;
-  #words = new Int32Array(FIRST_ROW + FIRST_ROWS * ROW_WORDS);
-  /** Length of the sorted list of rows. */
-  #count = 0;
-  /** Offset of the first unused row. */
-  #nextRow = FIRST_ROW;
-  /** Offset of a reusable row, or 0. */
-  #freeRow = 0;
-  readonly #seeds: number[] = [];
-  readonly #asked: QueriedNode[] = [];
+  readonly #target: NodeId;
+  readonly #options: LookupOptions;
+  /** The candidates with an id, nearest first. */
+  readonly #ranked: Entry[] = [];
+  readonly #seeds: Entry[] = [];
+  /** Every node that was queried, even if it has left `#ranked`. */
+  readonly #asked: Entry[] = [];
   #queries = 0;
   #inFlight = 0;
-  #answers = 0;
 
-  constructor(target: Uint8Array, options: LookupOptions) {
-    this.target = target;
-    this.#parallelism = options.parallelism ?? 3;
-    this.#maxQueries = options.maxQueries ?? 100;
-    this.#keepsTokens = options.keepsTokens ?? false;
-    this.#enforcesIds = options.enforcesIds ?? false;
-    this.#avoids = options.avoids;
-    this.#family = options.family ?? 4;
-    this.#ipv6 = this.#family === 6 ? new Map() : undefined;
-    readIdWords(target, 0, this.#words);
-    this.#readDistance(options.ownId, 0);
-    this.#words.set(distance, OWN);
-  }
-
-  /** How many nodes have answered. */
-  get answers(): number {
-    return this.#answers;
+  constructor(target: NodeId, options: LookupOptions) {
+    this.#target = target;
+    this.#options = options;
   }
 
   /** Number of queries sent, including retries. */
@@ -144,295 +83,172 @@ export class Lookup {
     return this.#queries;
   }
 
-  /** Adds candidates from the first `length` bytes of compact node info. Skips invalid addresses. */
-  addNodes(nodes: Uint8Array, length: number): void {
-    const family = this.#family;
-    const step = nodeInfoLength(family);
-    for (let at = 0; at + step <= length; at += step)
-      if (isSendable(nodes, at + ID_LENGTH, family) && (!this.#enforcesIds || isBoundAt(nodes, at, family)))
-        this.#add(nodes, at);
+  /** Adds candidates, unless they are known, have our id, or are too far away. */
+  addNodes(contacts: readonly Contact[]): void {
+    for (const { id, address, hostKey } of contacts)
+      if (this.#mayHaveId(id, address) && !this.#options.avoids?.(id))
+        this.#rank(entryOf(id, address, hostKey));
   }
 
   /** Adds start addresses whose ids are unknown. They are queried first. */
-  addSeeds(addresses: Iterable<Address>): void {
-    for (const { host, port } of addresses) {
-      if (this.#seeds.length === MAX_CANDIDATES) return;
-      const ip = hostKeyOf(host);
-      if (ip === NO_HOST || familyOf(host) !== this.#family || !(port >= 1 && port <= 65_535)) continue;
-      const row = this.#newRow(ip, port);
-      this.#ipv6?.set(row, host);
-      this.#seeds.push(row);
-    }
+  addSeeds(addresses: readonly Address[]): void {
+    for (const address of addresses.filter(isValidAddress).slice(0, MAX_CANDIDATES))
+      this.#seeds.push(entryOf(undefined, address, hostKeyOf(address.host)));
   }
 
-  /**
-   * Returns the next node to query and marks it as in flight. Returns undefined if none can be queried now.
-   */
+  /** Returns the next node to query and marks it as in flight. Returns undefined if none can be queried now. */
   next(): Candidate | undefined {
-    if (this.#inFlight >= this.#parallelism) return undefined;
-    const row = this.#pick();
-    if (row < 0) return undefined;
-    let asked = this.#askedAt(row);
-    if (asked === undefined) {
-      const words = this.#words;
-      asked = new QueriedNode(row, {
-        host: this.#ipv6?.get(row) ?? hostOf(words[row + IP]!),
-        port: words[row + PORT]!,
-      });
-      this.#asked.push(asked);
-    } else asked.isRetried = true;
-    this.#words[row + STATE] = ASKED;
+    const entry = this.#inFlight < PARALLELISM ? this.#pick() : undefined;
+    if (entry === undefined) return undefined;
+    if (entry.queries++ === 0) this.#asked.push(entry);
     this.#queries++;
-    this.#inFlight++;
-    return asked;
+    this.#setState(entry, 'asked');
+    return entry;
   }
 
   /** True when no node is left to query and only slow queries are pending. */
   get done(): boolean {
-    return this.#inFlight === 0 && this.#pick() < 0;
+    return this.#inFlight === 0 && this.#pick() === undefined;
   }
 
   /** Whether a slow node would be among the k nearest if it responded. */
   get hasSlowNodes(): boolean {
-    const words = this.#words;
     let live = 0;
-    for (let index = 0; index < this.#count && live < BUCKET_SIZE; index++) {
-      const state = words[words[ORDER + index]! + STATE];
-      if (state === SLOW) return true;
-      if (state === ANSWERED) live++;
+    for (const { state } of this.#ranked) {
+      if (state === 'slow') return true;
+      if (state === 'answered' && ++live === BUCKET_SIZE) return false;
     }
-    return live < BUCKET_SIZE && this.#seeds.some((seed) => words[seed + STATE] === SLOW);
+    return this.#seeds.some(({ state }) => state === 'slow');
   }
 
-  /** Records a response. `id` is the responder's id and `nodes` is compact node info. */
+  /** Records a response. `id` is the responder's id, and `listed` has the nodes that it names. */
   answered(
     candidate: Candidate,
-    id: Uint8Array,
-    nodes: Uint8Array | undefined,
+    id: NodeId,
+    listed: readonly Contact[],
     token: Uint8Array | undefined,
   ): void {
-    const asked = candidate as QueriedNode;
-    const { row } = asked;
-    const state = this.#words[row + STATE];
-    if (state !== ASKED && state !== SLOW) return;
-    if (this.#isOverHostLimit(row)) {
-      this.#markFailed(row);
-      return;
-    }
-    const listedBytes = Math.min(nodes?.length ?? 0, BUCKET_SIZE * nodeInfoLength(this.#family));
-    if (this.#enforcesIds && !isBoundTo(id, asked.address.host)) {
+    const entry = candidate as Entry;
+    if (entry.state !== 'asked' && entry.state !== 'slow') return;
+    if (this.#isOverHostLimit(entry)) {
+      this.#setState(entry, 'failed');
+    } else if (!this.#mayHaveId(id, entry.address)) {
+      this.#setState(entry, 'failed');
       // A bootstrap node may have any id, and its nodes are still useful.
-      this.#markFailed(row);
-      if (nodes !== undefined && this.#seeds.includes(row)) this.addNodes(nodes, listedBytes);
-      return;
+      if (this.#seeds.includes(entry)) this.addNodes(listed);
+    } else {
+      this.#setState(entry, 'answered');
+      if (this.#options.keepsTokens) entry.token = token?.slice();
+      entry.distance = distanceOf(id, this.#target);
+      if (entry.id === undefined || !isSameId(entry.id, id)) this.#changeId(entry, id);
+      this.addNodes(listed);
     }
-    if (state === ASKED) this.#inFlight--;
-    this.#answers++;
-    this.#words[row + STATE] = ANSWERED;
-    if (this.#keepsTokens) asked.token = token?.slice();
-    this.#readDistance(id, 0);
-    asked.distance = (distance[0]! >>> 0) / 2 ** 32;
-    if (this.#seeds.includes(row) || this.#compare(row) !== 0) this.#moveTo(row);
-    if (nodes !== undefined) this.addNodes(nodes, listedBytes);
   }
 
   /** Lets another query start in place of a slow one. A late response still counts. */
   slow(candidate: Candidate): void {
-    const { row } = candidate as QueriedNode;
-    if (this.#words[row + STATE] !== ASKED) return;
-    this.#inFlight--;
-    this.#words[row + STATE] = SLOW;
+    const entry = candidate as Entry;
+    if (entry.state === 'asked') this.#setState(entry, 'slow');
   }
 
   /** Records an error response or a timeout. */
   failed(candidate: Candidate): void {
-    const { row } = candidate as QueriedNode;
-    if (this.#words[row + STATE] !== ANSWERED) this.#markFailed(row);
+    const entry = candidate as Entry;
+    if (entry.state !== 'answered') this.#setState(entry, 'failed');
   }
 
   /** Returns the k nearest nodes that have responded, nearest first. */
   nearest(): Candidate[] {
-    const answered: Candidate[] = [];
-    for (let index = 0; index < this.#count && answered.length < BUCKET_SIZE; index++) {
-      const row = this.#words[ORDER + index]!;
-      if (this.#words[row + STATE] === ANSWERED) answered.push(this.#askedAt(row)!);
-    }
-    return answered;
+    return this.#ranked.filter(({ state }) => state === 'answered').slice(0, BUCKET_SIZE);
+  }
+
+  #setState(entry: Entry, state: Entry['state']): void {
+    if (entry.state === 'asked') this.#inFlight--;
+    if (state === 'asked') this.#inFlight++;
+    entry.state = state;
+  }
+
+  #mayHaveId(id: NodeId, address: Address): boolean {
+    return !this.#options.enforcesIds || isBound(id, address.host);
   }
 
   // -------------------------------------------------------------- selection
 
-  /**
-   * Returns the row to query next, or -1. Start addresses come first, then new nodes among the k nearest,
-   * then one retry for each slow node.
-   */
-  #pick(): number {
-    if (this.#queries >= this.#maxQueries) return -1;
+  /** Start addresses come first, then new nodes among the k nearest, then one retry for each slow node. */
+  #pick(): Entry | undefined {
+    if (this.#queries >= (this.#options.maxQueries ?? DEFAULT_MAX_QUERIES)) return undefined;
     for (const seed of this.#seeds) if (this.#isQueryable(seed)) return seed;
-    const words = this.#words;
     let live = 0;
-    let slow = -1;
-    for (let index = 0; index < this.#count && live < BUCKET_SIZE; index++) {
-      const row = words[ORDER + index]!;
-      if (this.#isQueryable(row)) return row;
-      const state = words[row + STATE];
-      if (slow < 0 && state === SLOW && !this.#askedAt(row)!.isRetried) slow = row;
-      if (state === ANSWERED || state === ASKED) live++;
+    let retry: Entry | undefined;
+    for (const entry of this.#ranked) {
+      if (this.#isQueryable(entry)) return entry;
+      if (deservesRetry(entry)) retry ??= entry;
+      if ((entry.state === 'answered' || entry.state === 'asked') && ++live === BUCKET_SIZE) break;
     }
-    if (slow >= 0 || this.#answers > 0) return slow;
+    if (retry !== undefined || this.#asked.some(({ state }) => state === 'answered')) return retry;
     // Start addresses have no rank yet. They get their retry only if the lookup would otherwise fail.
-    return this.#seeds.find((seed) => words[seed + STATE] === SLOW && !this.#askedAt(seed)!.isRetried) ?? -1;
+    return this.#seeds.find(deservesRetry);
   }
 
-  /**
-   * Whether the row is still to be queried. Marks it as failed if its address was queried under another id.
-   */
-  #isQueryable(row: number): boolean {
-    const words = this.#words;
-    if (words[row + STATE] !== FRESH) return false;
-    for (const other of this.#asked) {
-      if (words[other.row + IP] !== words[row + IP] || words[other.row + PORT] !== words[row + PORT])
-        continue;
-      if (this.#ipv6 !== undefined && this.#ipv6.get(row) !== other.address.host) continue;
-      words[row + STATE] = FAILED;
-      return false;
-    }
-    return !this.#isOverHostLimit(row);
+  /** Whether the node is still to be queried. Marks it as failed if its address was queried under another id. */
+  #isQueryable(entry: Entry): boolean {
+    if (entry.state !== 'new') return false;
+    const isRepeat = this.#asked.some(
+      ({ hostKey, address }) => hostKey === entry.hostKey && isSameAddress(address, entry.address),
+    );
+    if (isRepeat) this.#setState(entry, 'failed');
+    return !isRepeat && !this.#isOverHostLimit(entry);
   }
 
   /** Counts responses, not queries. Otherwise a liar could exclude an honest host by listing its closed ports. */
-  #isOverHostLimit(row: number): boolean {
-    const words = this.#words;
-    const ip = words[row + IP]!;
-    const subnet = subnetOf(ip);
+  #isOverHostLimit(entry: Entry): boolean {
+    const subnet = subnetOf(entry.hostKey);
     let ofHost = 0;
     let ofSubnet = 0;
-    for (const other of this.#asked) {
-      const otherIp = words[other.row + IP]!;
-      if ((otherIp ^ ip) >>> 8 !== 0 || words[other.row + STATE] !== ANSWERED) continue;
-      if (otherIp === ip) ofHost++;
-      if (subnetOf(otherIp) === subnet) ofSubnet++;
+    for (const { hostKey, state } of this.#asked) {
+      if (state !== 'answered' || subnetOf(hostKey) !== subnet) continue;
+      ofSubnet++;
+      if (hostKey === entry.hostKey) ofHost++;
     }
-    return (isHostFull(ip, ofHost) || isSubnetFull(ip, ofSubnet)) && !this.#seeds.includes(row);
+    return (
+      (isHostFull(entry.hostKey, ofHost) || isSubnetFull(entry.hostKey, ofSubnet)) &&
+      !this.#seeds.includes(entry)
+    );
   }
 
-  #askedAt(row: number): QueriedNode | undefined {
-    for (const asked of this.#asked) if (asked.row === row) return asked;
-    return undefined;
-  }
+  // -------------------------------------------------------------- ranking
 
-  // -------------------------------------------------------------- candidates
-
-  /** Adds the compact node at offset `at`, unless it is known, has our id, or is too far away. */
-  #add(nodes: Uint8Array, at: number): void {
-    if (this.#avoids?.(readWord(nodes, at))) return;
-    this.#readDistance(nodes, at);
-    const index = this.#indexOfDistance();
-    if (index < 0) return;
-    const family = this.#family;
-    const row = this.#newRow(hostKeyAt(nodes, at + ID_LENGTH, family), portAt(nodes, at + ID_LENGTH, family));
-    this.#ipv6?.set(row, unpackEndpoint(nodes, at + ID_LENGTH, 6).host);
-    this.#insertAt(index, row);
-  }
-
-  /**
-   * Moves a row to `distance`, which comes from the node's own response. If another row has the same id, the
-   * first one to respond keeps it.
-   */
-  #moveTo(row: number): void {
-    this.#removeAt(this.#indexOfRow(row));
-    for (let index = 0; index < this.#count; index++) {
-      const other = this.#words[ORDER + index]!;
-      if (this.#compare(other) !== 0) continue;
-      if (this.#words[other + STATE] === ANSWERED) return;
-      this.#removeAt(index);
-      this.#markFailed(other);
+  /** Ranks a node by the id from its own response. If two nodes have the same id, the first to respond keeps it. */
+  #changeId(entry: Entry, id: NodeId): void {
+    const ranked = this.#ranked;
+    if (ranked.includes(entry)) ranked.splice(ranked.indexOf(entry), 1);
+    const rival = ranked.find((other) => isSameId(other.id!, id));
+    if (rival?.state === 'answered') return;
+    if (rival !== undefined) {
+      ranked.splice(ranked.indexOf(rival), 1);
+      this.#setState(rival, 'failed');
     }
-    const index = this.#indexOfDistance();
-    if (index >= 0) this.#insertAt(index, row);
+    entry.id = id;
+    this.#rank(entry);
   }
 
-  #markFailed(row: number): void {
-    if (this.#words[row + STATE] === ASKED) this.#inFlight--;
-    this.#words[row + STATE] = FAILED;
-  }
-
-  #readDistance(ids: Uint8Array, at: number): void {
-    readIdWords(ids, at, distance);
-    for (let word = 0; word < ID_WORDS; word++) distance[word]! ^= this.#words[TARGET + word]!;
-  }
-
-  /** Compares `distance` with a row's distance, or with OWN. Negative means that `distance` is nearer. */
-  #compare(row: number): number {
-    const words = this.#words;
-    for (let word = 0; word < ID_WORDS; word++) {
-      const mine = distance[word]!;
-      const others = words[row + word]!;
-      if (mine !== others) return (mine >>> 0) - (others >>> 0);
-    }
-    return 0;
-  }
-
-  /** Returns the insertion index for `distance`, or -1 if it is a duplicate, our own, or too far away. */
-  #indexOfDistance(): number {
-    const words = this.#words;
+  /** Inserts an entry by binary search, unless its id is taken or is ours. Drops the farthest of too many. */
+  #rank(entry: Entry): void {
+    const id = entry.id!;
+    if (isSameId(id, this.#options.ownId)) return;
+    const ranked = this.#ranked;
     let low = 0;
-    let high = this.#count;
-    // Fast path: late in a lookup, most new nodes are farther away than every candidate.
-    if (high === MAX_CANDIDATES && this.#compare(words[ORDER + high - 1]!) > 0) return -1;
+    let high = ranked.length;
     while (low < high) {
       const middle = (low + high) >> 1;
-      const order = this.#compare(words[ORDER + middle]!);
-      if (order === 0) return -1;
+      const order = compareDistance(this.#target, id, ranked[middle]!.id!);
+      if (order === 0) return;
       if (order < 0) high = middle;
       else low = middle + 1;
     }
-    return low === MAX_CANDIDATES || this.#compare(OWN) === 0 ? -1 : low;
-  }
-
-  #indexOfRow(row: number): number {
-    for (let index = 0; index < this.#count; index++) if (this.#words[ORDER + index] === row) return index;
-    return -1;
-  }
-
-  #removeAt(index: number): void {
-    if (index < 0) return;
-    this.#words.copyWithin(ORDER + index, ORDER + index + 1, ORDER + this.#count--);
-  }
-
-  /** Stores `distance` in the row and inserts the row into the sorted list. */
-  #insertAt(index: number, row: number): void {
-    this.#words.set(distance, row);
-    if (this.#count === MAX_CANDIDATES) this.#drop(this.#words[ORDER + --this.#count]!);
-    this.#words.copyWithin(ORDER + index + 1, ORDER + index, ORDER + this.#count++);
-    this.#words[ORDER + index] = row;
-  }
-
-  #drop(row: number): void {
-    const state = this.#words[row + STATE];
-    // Do not reuse the row of a queried node, because its response may still arrive.
-    if (state === FRESH) this.#freeRow = row;
-    else if (state !== ANSWERED) this.#markFailed(row);
-  }
-
-  /** Allocates a row without setting its distance. */
-  #newRow(ip: number, port: number): number {
-    let row = this.#freeRow;
-    this.#freeRow = 0;
-    if (row === 0) {
-      row = this.#nextRow;
-      this.#nextRow += ROW_WORDS;
-      if (row === this.#words.length) this.#grow();
-    }
-    this.#words[row + IP] = ip;
-    this.#words[row + PORT] = port;
-    this.#words[row + STATE] = FRESH;
-    return row;
-  }
-
-  #grow(): void {
-    const words = new Int32Array(this.#words.length * 2 - FIRST_ROW);
-    words.set(this.#words);
-    this.#words = words;
+    ranked.splice(low, 0, entry);
+    if (ranked.length > MAX_CANDIDATES) this.failed(ranked.pop()!);
   }
 }
+
+const deservesRetry = ({ state, queries }: Entry): boolean => state === 'slow' && queries === 1;

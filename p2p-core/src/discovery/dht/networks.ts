@@ -2,7 +2,6 @@
  * IPv4 and IPv6 are separate DHTs, each with its own id, routing table and peers (BEP 32). This class joins those
  * that the socket serves, and runs every lookup in all of them.
  */
-import { concatBytes } from '../../bytes.ts';
 import type { Address, Host, UdpSocket } from '../../host/host.ts';
 import {
   type BencodeDict,
@@ -14,18 +13,17 @@ import {
 } from '../../wire/bencode.ts';
 import { bindId, isBoundTo } from './bound-id.ts';
 import { checkedLookup } from './checked-lookup.ts';
+import { BUCKET_SIZE, type Contact, readContacts, writeContacts } from './contact.ts';
 import type { DhtOptions } from './dht.ts';
 import { DhtNode, type Question } from './dht-node.ts';
 import { type Family, familyOf } from './endpoint.ts';
 import { ItemStore } from './item-store.ts';
 import { Joining } from './joining.ts';
-import { type KrpcResponse, nodeInfoLength } from './krpc.ts';
+import { type KrpcResponse, listedContacts } from './krpc.ts';
 import type { Candidate } from './lookup.ts';
 import { ID_LENGTH, randomIdSharingPrefix, randomNodeId } from './node-id.ts';
 import type { RateLimits } from './rate-limiter.ts';
-import { BUCKET_SIZE } from './routing-table.ts';
 import type { LookupTask } from './running-lookup.ts';
-import { listedContacts, readContacts } from './survey.ts';
 
 export interface StoreResult {
   /** Number of nodes that stored the entry. */
@@ -46,8 +44,8 @@ const MAX_RESTORED_NODES = 128;
 interface Network {
   readonly node: DhtNode;
   readonly joining: Joining;
-  /** Compact node info from the snapshot. */
-  readonly restored: Uint8Array;
+  /** The nodes from the snapshot. */
+  readonly restored: readonly Contact[];
 }
 
 export class Networks {
@@ -85,11 +83,7 @@ export class Networks {
         },
       );
       const listed = bytesOf(saved?.get(`nodes${family}`)) ?? NO_NODES;
-      const restored = listed.slice(
-        0,
-        Math.min(Math.floor(listed.length / nodeInfoLength(family)), MAX_RESTORED_NODES) *
-          nodeInfoLength(family),
-      );
+      const restored = readContacts(listed, family, MAX_RESTORED_NODES);
       const joining: Joining = new Joining(
         {
           clock: host.clock,
@@ -100,7 +94,7 @@ export class Networks {
         options.bootstrap.filter(
           ({ host, port }) => familyOf(host) === family && (port !== local.port || host !== local.host),
         ),
-        readContacts(restored, family).map(({ address }) => address),
+        restored.map(({ address }) => address),
       );
       return { node, joining, restored };
     });
@@ -193,10 +187,8 @@ export class Networks {
     for (const { node, restored } of this.#networks) {
       const { table, family } = node;
       fields.set(`id${family}`, table.ownId);
-      fields.set(
-        `nodes${family}`,
-        concatBytes([table.export(), table.hasAtLeast(BUCKET_SIZE) ? NO_NODES : restored]),
-      );
+      const contacts = [...table.contacts(), ...(table.hasAtLeast(BUCKET_SIZE) ? [] : restored)];
+      fields.set(`nodes${family}`, writeContacts(contacts, family));
     }
     return encodeBencode(fields);
   }

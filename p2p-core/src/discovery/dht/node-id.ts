@@ -1,21 +1,36 @@
 /**
  * Kademlia node ids: 160-bit points under the XOR metric (BEP 5, "Overview"; Maymounkov and Mazières 2002).
- * Hot paths pack ids into arrays of 32-bit words and compare them in place.
  */
 import type { Random } from '../../host/host.ts';
 
 export const ID_LENGTH = 20;
 export const ID_BITS = ID_LENGTH * 8;
-/** Length of an id in 32-bit words. The most significant word comes first. */
-export const ID_WORDS = ID_LENGTH / 4;
+
+/**
+ * An id as five signed 32-bit words, the most significant first. Tables and lookups hold many ids, and this form
+ * needs less than half the memory of a Uint8Array.
+ */
+export type NodeId = readonly number[];
 
 export function randomNodeId(random: Random): Uint8Array {
   return random.bytes(ID_LENGTH);
 }
 
-/** Copies the 20-byte id at offset `at` to the start of `words`. */
-export function readIdWords(bytes: Uint8Array, at: number, words: Int32Array): void {
-  for (let word = 0; word < ID_WORDS; word++) words[word] = readWord(bytes, at + word * 4);
+/** Reads the 20 bytes at offset `at`. */
+export function readId(bytes: Uint8Array, at = 0): NodeId {
+  return [
+    readWord(bytes, at),
+    readWord(bytes, at + 4),
+    readWord(bytes, at + 8),
+    readWord(bytes, at + 12),
+    readWord(bytes, at + 16),
+  ];
+}
+
+/** Writes 20 bytes at offset `at`, and returns `bytes`. */
+export function writeId(id: NodeId, bytes: Uint8Array = new Uint8Array(ID_LENGTH), at = 0): Uint8Array {
+  for (let index = 0; index < id.length; index++) writeWord(id[index]!, bytes, at + 4 * index);
+  return bytes;
 }
 
 /** Reads a signed 32-bit big-endian word. */
@@ -32,18 +47,27 @@ export function writeWord(word: number, bytes: Uint8Array, at: number): void {
 }
 
 /** The distance between two ids, as a share of the id space. It uses only their first 32 bits. */
-export function distanceOf(left: Uint8Array, right: Uint8Array): number {
-  return ((readWord(left, 0) ^ readWord(right, 0)) >>> 0) / 2 ** 32;
+export function distanceOf(left: NodeId, right: NodeId): number {
+  return ((left[0]! ^ right[0]!) >>> 0) / 2 ** 32;
 }
 
-/** Counts the common leading bits (0 to 160) of the ids at `left[0]` and `right[rightAt]`. */
-export function sharedPrefixBits(left: Int32Array, right: Int32Array, rightAt: number): number {
-  for (let word = 0; word < ID_WORDS; word++) {
-    const difference = left[word]! ^ right[rightAt + word]!;
-    if (difference !== 0) return word * 32 + Math.clz32(difference);
+/** Negative if `left` is nearer to the target than `right`, and 0 if they are the same id. */
+export function compareDistance(target: NodeId, left: NodeId, right: NodeId): number {
+  for (let index = 0; index < target.length; index++) {
+    if (left[index] === right[index]) continue;
+    return (left[index]! ^ target[index]!) >>> 0 < (right[index]! ^ target[index]!) >>> 0 ? -1 : 1;
   }
+  return 0;
+}
+
+/** Counts the common leading bits, 0 to 160. */
+export function sharedPrefixBits(left: NodeId, right: NodeId): number {
+  for (let index = 0; index < left.length; index++)
+    if (left[index] !== right[index]) return index * 32 + Math.clz32(left[index]! ^ right[index]!);
   return ID_BITS;
 }
+
+export const isSameId = (left: NodeId, right: NodeId): boolean => sharedPrefixBits(left, right) === ID_BITS;
 
 /**
  * A random id that shares exactly `prefixBits` leading bits with `ownId` (0 to 159): a target for refreshing

@@ -78,7 +78,7 @@ export class PeerSearch {
       },
     });
     if (repeat?.fromOthersOnly === true) return;
-    for (const { peers } of networks.nodes) report(peers.sampleAddresses(infoHash, clock.now()));
+    for (const { peers } of networks.nodes) report(peers.sample(infoHash, clock.now()));
   }
 
   #scheduleNext(found: number): void {

@@ -10,7 +10,7 @@ const peer = (index: number): { host: string; port: number } => ({
 });
 const make = (options = {}): PeerStore => new PeerStore({ random: seededRandom(1) }, options);
 const texts = (store: PeerStore, index: number, nowMs: number): string[] =>
-  store.sampleAddresses(hash(index), nowMs).map(formatAddress).sort();
+  store.sample(hash(index), nowMs).map(formatAddress).sort();
 
 describe('the peer store', () => {
   it('returns each announced peer once', () => {
@@ -25,7 +25,7 @@ describe('the peer store', () => {
     const store = make();
     for (let port = 1; port <= 400; port++) store.announce(hash(0), { ...peer(99), port }, 0);
     for (let index = 0; index < 10; index++) store.announce(hash(0), peer(index), 0);
-    const hosts = store.sampleAddresses(hash(0), 0).map(({ host }) => host);
+    const hosts = store.sample(hash(0), 0).map(({ host }) => host);
     expect([hosts.length, new Set(hosts).size]).toEqual([50, 11]);
   });
 

@@ -4,22 +4,14 @@
  * The store has a limit per infohash and a total limit. At a limit, a new peer evicts a peer of the host with
  * the most entries. If the new peer's host has about as many entries, it replaces one of its own, or is
  * rejected if it has none. A flooding host therefore cannot evict the peers of other hosts.
- *
- * A node may store thousands of peers, so they are kept in the compact form that responses use.
  */
 import { fromHex, toHex } from '../../bytes.ts';
+import { parseIp } from '../../host/address.ts';
 import type { Address, Compute, Random } from '../../host/host.ts';
 import { randomInt } from '../../host/random.ts';
-import {
-  endpointLength,
-  type Family,
-  familyOf,
-  hostKeyAt,
-  LOCALHOST,
-  packEndpoint,
-  unpackEndpoint,
-} from './endpoint.ts';
+import { type Family, familyOf, hostKeyOf, isSameAddress, isValidAddress, LOCALHOST } from './endpoint.ts';
 import type { KrpcResponse } from './krpc.ts';
+import { removeUnordered } from './remove-unordered.ts';
 import { filterBitsOf, PeerFilter } from './scrape.ts';
 
 export interface PeerStoreOptions {
@@ -30,86 +22,20 @@ export interface PeerStoreOptions {
 }
 
 /** A response with 50 peers and 8 nodes stays below 800 bytes, which avoids IP fragmentation. */
-export const MAX_SAMPLED_PEERS = 50;
+const MAX_SAMPLED_PEERS = 50;
 const MAX_SAMPLED_IPV6_PEERS = 20;
 
 /** These take as many bytes as 50 peers, so a forged query gains no more from them than from get_peers. */
 const MAX_SAMPLED_INFO_HASHES = 20;
 
-const NONE: readonly Uint8Array[] = [];
-
-/** All loopback addresses count as one host, because any local program can use any of them. */
-function hostAt(endpoints: Uint8Array, at: number, family: Family): number {
-  const key = hostKeyAt(endpoints, at, family);
-  return key >>> 24 === 127 ? LOCALHOST : key;
-}
-
-class Swarm {
-  readonly #family: Family;
-  readonly #step: number;
-  endpoints: Uint8Array;
-  readonly announcedAtMs: number[] = [];
-  readonly isSeed: boolean[] = [];
-  /** Each peer's result of `filterBitsOf`, or -1 until the first scrape. The cache keeps scrapes cheap. */
-  readonly filterBits: number[] = [];
-  count = 0;
-
-  constructor(family: Family) {
-    this.#family = family;
-    this.#step = endpointLength(family);
-    this.endpoints = new Uint8Array(4 * this.#step);
-  }
-
-  find(endpoint: Uint8Array): number {
-    const { endpoints } = this;
-    const step = this.#step;
-    for (let index = 0, at = 0; index < this.count; index++, at += step) {
-      let same = 0;
-      while (same < step && endpoints[at + same] === endpoint[same]) same++;
-      if (same === step) return index;
-    }
-    return -1;
-  }
-
-  /** Adds a peer and returns its index. */
-  add(endpoint: Uint8Array): number {
-    const at = this.count * this.#step;
-    if (at === this.endpoints.length) {
-      const endpoints = new Uint8Array(at * 2);
-      endpoints.set(this.endpoints);
-      this.endpoints = endpoints;
-    }
-    this.endpoints.set(endpoint, at);
-    this.filterBits[this.count] = -1;
-    return this.count++;
-  }
-
-  /** Removes a peer and moves the last peer into the gap. */
-  remove(index: number): void {
-    const last = --this.count;
-    this.announcedAtMs[index] = this.announcedAtMs[last]!;
-    this.isSeed[index] = this.isSeed[last]!;
-    this.filterBits[index] = this.filterBits[last]!;
-    this.endpoints.copyWithin(index * this.#step, last * this.#step, (last + 1) * this.#step);
-  }
-
-  endpointOf(index: number): Uint8Array {
-    return this.endpoints.slice(index * this.#step, (index + 1) * this.#step);
-  }
-
-  ipOf(index: number): number {
-    return hostAt(this.endpoints, index * this.#step, this.#family);
-  }
-
-  /** Returns the index of this host's least recently announced peer, or -1. */
-  oldestOf(ip: number): number {
-    let oldest = -1;
-    for (let index = 0; index < this.count; index++) {
-      if (this.ipOf(index) !== ip) continue;
-      if (oldest < 0 || this.announcedAtMs[index]! < this.announcedAtMs[oldest]!) oldest = index;
-    }
-    return oldest;
-  }
+interface StoredPeer {
+  readonly address: Address;
+  /** The host that the limits charge. All loopback addresses count as one, because any local program can use them. */
+  readonly owner: number;
+  announcedAtMs: number;
+  isSeed: boolean;
+  /** The result of `filterBitsOf`, from the first scrape. The cache keeps scrapes cheap. */
+  filterBits?: number;
 }
 
 /** Counts the peers of each host and tracks the highest count. */
@@ -149,15 +75,13 @@ export class PeerStore {
   readonly #maxPeersPerInfoHash: number;
   readonly #maxPeers: number;
   readonly #lifetimeMs: number;
-  readonly #swarms = new Map<string, Swarm>();
+  readonly #swarms = new Map<string, StoredPeer[]>();
   readonly #hosts = new HostCounts();
   readonly #family: Family;
-  readonly #packed: Uint8Array;
   #peerCount = 0;
 
   constructor({ random }: { random: Random }, options: PeerStoreOptions = {}, family: Family = 4) {
     this.#family = family;
-    this.#packed = new Uint8Array(endpointLength(family));
     this.#random = random;
     this.#maxPeersPerInfoHash = options.maxPeersPerInfoHash ?? 500;
     this.#maxPeers = options.maxPeers ?? 20_000;
@@ -173,26 +97,29 @@ export class PeerStore {
   }
 
   /** Renews a peer, or adds it if there is room. Ignores invalid addresses and those of the other family. */
-  announce(infoHash: Uint8Array, peer: Address, nowMs: number, isSeed = false): void {
-    if (familyOf(peer.host) !== this.#family || !packEndpoint(peer, this.#packed, 0)) return;
+  announce(infoHash: Uint8Array, address: Address, nowMs: number, isSeed = false): void {
+    if (familyOf(address.host) !== this.#family || !isValidAddress(address)) return;
     const key = toHex(infoHash);
-    const swarm = this.#swarms.get(key) ?? new Swarm(this.#family);
-    let index = swarm.find(this.#packed);
-    if (index < 0) {
-      const ip = hostAt(this.#packed, 0, this.#family);
-      if (swarm.count >= this.#maxPeersPerInfoHash && !this.#makeRoomIn(key, swarm, ip)) return;
-      if (this.#peerCount >= this.#maxPeers && !this.#makeRoom(ip)) return;
-      this.#swarms.set(key, swarm);
-      index = swarm.add(this.#packed);
-      this.#peerCount++;
-      this.#hosts.change(ip, 1);
+    const swarm = this.#swarms.get(key) ?? [];
+    const known = swarm.find((peer) => isSameAddress(peer.address, address));
+    if (known !== undefined) {
+      known.announcedAtMs = nowMs;
+      known.isSeed = isSeed;
+      return;
     }
-    swarm.announcedAtMs[index] = nowMs;
-    swarm.isSeed[index] = isSeed;
+    const hostKey = hostKeyOf(address.host);
+    const owner = hostKey >>> 24 === 127 ? LOCALHOST : hostKey;
+    if (swarm.length >= this.#maxPeersPerInfoHash && !this.#evict([[key, swarm]], countHosts(swarm), owner))
+      return;
+    if (this.#peerCount >= this.#maxPeers && !this.#evict(this.#swarms, this.#hosts, owner)) return;
+    swarm.push({ address, owner, announcedAtMs: nowMs, isSeed });
+    this.#swarms.set(key, swarm);
+    this.#peerCount++;
+    this.#hosts.change(owner, 1);
   }
 
   /**
-   * Returns a random sample of up to `limit` unexpired peers in compact form. It repeats an IP address only if
+   * Returns a random sample of up to `limit` unexpired peers. It repeats an IP address only if
    * there is room, so an address with many ports cannot hide the others.
    */
   sample(
@@ -200,49 +127,41 @@ export class PeerStore {
     nowMs: number,
     limit: number = this.#family === 4 ? MAX_SAMPLED_PEERS : MAX_SAMPLED_IPV6_PEERS,
     omitsSeeds = false,
-  ): readonly Uint8Array[] {
-    const swarm = this.#currentSwarm(infoHash, nowMs);
-    if (swarm === undefined) return NONE;
-    const order = Uint16Array.from({ length: swarm.count }, (_, index) => index);
-    const firstByIp = new Map<number, number>();
-    const repeats: number[] = [];
-    for (let index = 0; index < swarm.count && firstByIp.size < limit; index++) {
-      const pick = index + randomInt(this.#random, swarm.count - index);
-      const peer = order[pick]!;
-      order[pick] = order[index]!;
-      if (omitsSeeds && swarm.isSeed[peer]) continue;
-      const ip = hostKeyAt(swarm.endpoints, peer * this.#packed.length, this.#family);
-      if (firstByIp.has(ip)) repeats.push(peer);
-      else firstByIp.set(ip, peer);
+  ): Address[] {
+    const undrawn = [...this.#currentSwarm(infoHash, nowMs)];
+    const firstByHost = new Map<number, Address>();
+    const repeats: Address[] = [];
+    for (let index = 0; index < undrawn.length && firstByHost.size < limit; index++) {
+      const pick = index + randomInt(this.#random, undrawn.length - index);
+      const { address, isSeed } = undrawn[pick]!;
+      undrawn[pick] = undrawn[index]!;
+      if (omitsSeeds && isSeed) continue;
+      const hostKey = hostKeyOf(address.host);
+      if (firstByHost.has(hostKey)) repeats.push(address);
+      else firstByHost.set(hostKey, address);
     }
-    return [...firstByIp.values(), ...repeats].slice(0, limit).map((peer) => swarm.endpointOf(peer));
-  }
-
-  /** Like `sample`, but returns decoded addresses. */
-  sampleAddresses(infoHash: Uint8Array, nowMs: number): Address[] {
-    return this.sample(infoHash, nowMs).map((endpoint) => unpackEndpoint(endpoint, 0, this.#family));
+    return [...firstByHost.values(), ...repeats].slice(0, limit);
   }
 
   /** Returns Bloom filters of a torrent's seeds and leeches (BEP 33), or undefined if it has no peers. */
   scrape(infoHash: Uint8Array, nowMs: number, compute: Compute): KrpcResponse['filters'] {
     const swarm = this.#currentSwarm(infoHash, nowMs);
-    if (swarm === undefined) return undefined;
+    if (swarm.length === 0) return undefined;
     const seeds = new PeerFilter();
     const leeches = new PeerFilter();
-    for (let index = 0; index < swarm.count; index++) {
-      if (swarm.filterBits[index] === -1)
-        swarm.filterBits[index] = filterBitsOf(compute, swarm.endpointOf(index).subarray(0, -2));
-      (swarm.isSeed[index] ? seeds : leeches).add(swarm.filterBits[index]!);
+    for (const peer of swarm) {
+      peer.filterBits ??= filterBitsOf(compute, parseIp(peer.address.host)!);
+      (peer.isSeed ? seeds : leeches).add(peer.filterBits);
     }
     return { seeds: seeds.bytes, leeches: leeches.bytes };
   }
 
-  #currentSwarm(infoHash: Uint8Array, nowMs: number): Swarm | undefined {
-    if (this.#peerCount === 0) return undefined;
+  #currentSwarm(infoHash: Uint8Array, nowMs: number): StoredPeer[] {
+    if (this.#peerCount === 0) return [];
     const key = toHex(infoHash);
-    const swarm = this.#swarms.get(key);
-    if (swarm !== undefined) this.#expireSwarm(key, swarm, nowMs);
-    return swarm?.count ? swarm : undefined;
+    const swarm = this.#swarms.get(key) ?? [];
+    this.#expireSwarm(key, swarm, nowMs);
+    return swarm;
   }
 
   /**
@@ -250,7 +169,7 @@ export class PeerStore {
    * calls list the whole store.
    */
   nextInfoHashes(): Uint8Array {
-    const next: [string, Swarm][] = [];
+    const next: [string, StoredPeer[]][] = [];
     for (const entry of this.#swarms) if (next.push(entry) === MAX_SAMPLED_INFO_HASHES) break;
     for (const [key, swarm] of next) {
       this.#swarms.delete(key);
@@ -264,41 +183,38 @@ export class PeerStore {
     for (const [key, swarm] of this.#swarms) this.#expireSwarm(key, swarm, nowMs);
   }
 
-  #expireSwarm(key: string, swarm: Swarm, nowMs: number): void {
-    const deadlineMs = nowMs - this.#lifetimeMs;
-    for (let index = swarm.count - 1; index >= 0; index--) {
-      if (swarm.announcedAtMs[index]! > deadlineMs) continue;
-      this.#remove(key, swarm, index);
-    }
+  #expireSwarm(key: string, swarm: StoredPeer[], nowMs: number): void {
+    const expired = swarm.filter(({ announcedAtMs }) => announcedAtMs <= nowMs - this.#lifetimeMs);
+    for (const peer of expired.reverse()) this.#remove(key, swarm, peer);
   }
 
-  #remove(key: string, swarm: Swarm, index: number): void {
-    this.#hosts.change(swarm.ipOf(index), -1);
-    swarm.remove(index);
+  #remove(key: string, swarm: StoredPeer[], peer: StoredPeer): void {
+    removeUnordered(swarm, peer);
+    this.#hosts.change(peer.owner, -1);
     this.#peerCount--;
-    if (swarm.count === 0) this.#swarms.delete(key);
+    if (swarm.length === 0) this.#swarms.delete(key);
   }
 
-  /** Tries to evict a peer from a full swarm for the host `ip`. Returns true on success. */
-  #makeRoomIn(key: string, swarm: Swarm, ip: number): boolean {
-    const hosts = new HostCounts();
-    for (let index = 0; index < swarm.count; index++) hosts.change(swarm.ipOf(index), 1);
-    const evictionHost = hosts.evictionHostFor(ip);
-    if (evictionHost === undefined) return false;
-    this.#remove(key, swarm, swarm.oldestOf(evictionHost));
-    return true;
-  }
-
-  /** Tries to evict a peer from the full store for the host `ip`. Returns true on success. */
-  #makeRoom(ip: number): boolean {
-    const evictionHost = this.#hosts.evictionHostFor(ip);
-    if (evictionHost === undefined) return false;
-    for (const [key, swarm] of this.#swarms) {
-      const oldest = swarm.oldestOf(evictionHost);
-      if (oldest < 0) continue;
-      this.#remove(key, swarm, oldest);
+  /** Tries to make room in `swarms` for a peer of `newOwner`. `hosts` counts their peers. Returns true on success. */
+  #evict(swarms: Iterable<[string, StoredPeer[]]>, hosts: HostCounts, newOwner: number): boolean {
+    const loser = hosts.evictionHostFor(newOwner);
+    if (loser === undefined) return false;
+    for (const [key, swarm] of swarms) {
+      const peers = swarm.filter(({ owner }) => owner === loser);
+      if (peers.length === 0) continue;
+      this.#remove(
+        key,
+        swarm,
+        peers.reduce((a, b) => (b.announcedAtMs < a.announcedAtMs ? b : a)),
+      );
       return true;
     }
     return false;
   }
+}
+
+function countHosts(swarm: readonly StoredPeer[]): HostCounts {
+  const hosts = new HostCounts();
+  for (const { owner } of swarm) hosts.change(owner, 1);
+  return hosts;
 }

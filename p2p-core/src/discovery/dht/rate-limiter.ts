@@ -3,8 +3,9 @@
  * attacker could forge a source address and flood a victim with our responses.
  *
  * Each source hashes to a cell in a fixed-size table. The cell holds the theoretical arrival time of the
- * generic cell rate algorithm (ITU-T I.371), which is equivalent to a token bucket. Sources in the same cell
- * share one limit. The hash seed is secret, so an attacker cannot choose collisions.
+ * generic cell rate algorithm (ITU-T I.371), which is a token bucket in one number. Sources in the same cell
+ * share one limit. The hash seed is secret, so an attacker cannot choose collisions. The table takes 2 KiB. With a
+ * `TokenBucket` per cell and limit, it would take more memory than the rest of a simulated node.
  *
  * One limit applies per address and port. A higher one applies per IP address: many nodes may share an
  * address, but an attacker must not escape the limit by changing ports.

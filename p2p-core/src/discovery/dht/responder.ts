@@ -3,7 +3,8 @@
  * queries get a response, so an attacker cannot start an endless exchange between two nodes.
  */
 import type { Address, Compute } from '../../host/host.ts';
-import { endpointLength, type Family, hostKeyOf, isLocal, packEndpoint } from './endpoint.ts';
+import { BUCKET_SIZE, nodeInfoLength, writeContacts } from './contact.ts';
+import { compactEndpoint, type Family, hostKeyOf, isLocal } from './endpoint.ts';
 import type { Refusal } from './item.ts';
 import type { ItemStore } from './item-store.ts';
 import {
@@ -11,11 +12,11 @@ import {
   KRPC_PROTOCOL_ERROR,
   type KrpcQuery,
   type KrpcResponse,
-  nodeInfoLength,
   type RejectedQuery,
 } from './krpc.ts';
+import { readId } from './node-id.ts';
 import type { PeerStore } from './peer-store.ts';
-import { BUCKET_SIZE, type RoutingTable } from './routing-table.ts';
+import type { RoutingTable } from './routing-table.ts';
 import type { Tokens } from './tokens.ts';
 
 export interface ResponderComponents {
@@ -27,18 +28,11 @@ export interface ResponderComponents {
   readonly tableOf: (family: Family) => RoutingTable | undefined;
 }
 
-/**
- * Views of one buffer, indexed by node count. Creating a view costs more than filling the buffer. A response is
- * filled and encoded within one synchronous call, so all nodes of a process share them.
- */
-function viewsOf(family: Family): Uint8Array[] {
-  const nodes = new Uint8Array(BUCKET_SIZE * nodeInfoLength(family));
-  return Array.from({ length: BUCKET_SIZE + 1 }, (_, count) =>
-    nodes.subarray(0, count * nodeInfoLength(family)),
-  );
-}
-const closestViews = { 4: viewsOf(4), 6: viewsOf(6) };
-const senders = { 4: new Uint8Array(endpointLength(4)), 6: new Uint8Array(endpointLength(6)) };
+/** Allocating these for each response is slow. A response is encoded at once, so all responders share them. */
+const nodeBuffers = {
+  4: new Uint8Array(BUCKET_SIZE * nodeInfoLength(4)),
+  6: new Uint8Array(BUCKET_SIZE * nodeInfoLength(6)),
+};
 
 type Draft = { -readonly [Field in keyof KrpcResponse]: KrpcResponse[Field] };
 
@@ -56,21 +50,12 @@ export class Responder {
   /** The datagram to send back, valid until the next message is encoded. */
   answer(query: KrpcQuery | RejectedQuery, from: Address, nowMs: number): Uint8Array {
     const { transactionId } = query;
-    const sender = senders[this.#family];
-    // The same properties as in the decoder, because V8 is faster with uniform objects.
     const response: Draft = {
       kind: 'response',
       transactionId,
       id: this.#components.tableOf(this.#family)!.ownId,
-      nodes: undefined,
-      nodes6: undefined,
-      values: undefined,
-      token: undefined,
-      sample: undefined,
       // A local address is of no use for choosing an id (BEP 42).
-      ip: !isLocal(hostKeyOf(from.host)) && packEndpoint(from, sender, 0) ? sender : undefined,
-      item: undefined,
-      filters: undefined,
+      ip: isLocal(hostKeyOf(from.host)) ? undefined : compactEndpoint(from),
     };
     const refusal = query.kind === 'rejected' ? query : this.#fill(response, query, from, nowMs);
     if (refusal === undefined) return encodeKrpc(response);
@@ -100,7 +85,7 @@ export class Responder {
         if (query.scrape) response.filters = peers.scrape(query.infoHash, nowMs, compute);
         else {
           const values = peers.sample(query.infoHash, nowMs, undefined, query.noSeed);
-          if (values.length > 0) response.values = values;
+          if (values.length > 0) response.values = values.map(compactEndpoint);
         }
         response.token = tokens.issue(from.host, nowMs);
         break;
@@ -132,8 +117,7 @@ export class Responder {
   }
 
   #closest(target: Uint8Array, family: Family): Uint8Array | undefined {
-    const views = closestViews[family];
-    const length = this.#components.tableOf(family)?.writeClosest(target, BUCKET_SIZE, views[BUCKET_SIZE]!);
-    return length === undefined ? undefined : views[length / nodeInfoLength(family)];
+    const table = this.#components.tableOf(family);
+    return table && writeContacts(table.closest(readId(target), BUCKET_SIZE), family, nodeBuffers[family]);
   }
 }

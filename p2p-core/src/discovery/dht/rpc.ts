@@ -4,18 +4,16 @@
  */
 import type { Address, Clock, Random, Timer } from '../../host/host.ts';
 import { encodeQuery, type KrpcError, type KrpcResponse, type QueryBody } from './krpc.ts';
-import { type Transaction, Transactions } from './transactions.ts';
+import { Transactions } from './transactions.ts';
 
-/**
- * Receives the results of queries. `subject` is the value passed to `Rpc.query`, and identifies the query.
- */
-export interface ResponseHandler<S> {
+/** Receives the results of one query. */
+export interface ResponseHandler {
   /** `response` holds views of the datagram, valid during the call only. */
-  onResponse(response: KrpcResponse, subject: S): void;
+  onResponse(response: KrpcResponse): void;
   /** The response is taking longer than usual, but may still arrive. */
-  onSlow?(subject: S): void;
+  onSlow?(): void;
   /** The node returned an error, or the query timed out after 4 seconds. */
-  onFailure(subject: S, error?: KrpcError): void;
+  onFailure(error?: KrpcError): void;
 }
 
 export interface RpcComponents {
@@ -36,7 +34,7 @@ export interface RpcOwner {
 export class Rpc {
   readonly #clock: Clock;
   readonly #owner: RpcOwner;
-  readonly #transactions: Transactions<ResponseHandler<unknown>>;
+  readonly #transactions: Transactions<ResponseHandler>;
   #timer: Timer | undefined;
   #timerAtMs = Number.POSITIVE_INFINITY;
   #isClosed = false;
@@ -56,15 +54,10 @@ export class Rpc {
    * Sends a query. Returns false and never calls `handler` if 512 queries are pending, this Rpc is closed, or
    * the address is invalid.
    */
-  query<S>(address: Address, body: QueryBody, handler: ResponseHandler<S>, subject: S): boolean {
+  query(address: Address, body: QueryBody, handler: ResponseHandler): boolean {
     if (this.#isClosed) return false;
     const nowMs = this.#clock.now();
-    const transactionId = this.#transactions.begin(
-      address,
-      handler as ResponseHandler<unknown>,
-      nowMs,
-      subject,
-    );
+    const transactionId = this.#transactions.begin(address, handler, nowMs);
     if (transactionId === undefined) return false;
     this.#owner.send(encodeQuery(body, transactionId), address);
     this.#wakeBy(nowMs + this.#transactions.slowAfterMs, nowMs);
@@ -79,8 +72,8 @@ export class Rpc {
     if (this.#transactions.outstanding > 0) this.#wakeBy(nowMs + this.#transactions.slowAfterMs, nowMs);
     if (answer.kind === 'response') {
       this.#owner.onAnswered(answer, from, nowMs);
-      transaction.context.onResponse(answer, transaction.subject);
-    } else transaction.context.onFailure(transaction.subject, answer);
+      transaction.context.onResponse(answer);
+    } else transaction.context.onFailure(answer);
     return true;
   }
 
@@ -105,14 +98,12 @@ export class Rpc {
     this.#timerAtMs = Number.POSITIVE_INFINITY;
     const nowMs = this.#clock.now();
     const { slow, failed } = this.#transactions.expire(nowMs);
-    for (const { context, subject } of slow) context.onSlow?.(subject);
-    for (const transaction of failed) this.#fail(transaction);
+    for (const { context } of slow) context.onSlow?.();
+    for (const { address, context } of failed) {
+      context.onFailure();
+      this.#owner.onUnanswered(address);
+    }
     const deadlineMs = this.#transactions.nextDeadlineMs();
     if (deadlineMs !== undefined) this.#wakeBy(deadlineMs, nowMs);
-  }
-
-  #fail({ address, context, subject }: Transaction<ResponseHandler<unknown>>): void {
-    context.onFailure(subject);
-    this.#owner.onUnanswered(address);
   }
 }

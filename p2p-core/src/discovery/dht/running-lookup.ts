@@ -1,9 +1,10 @@
 /** Drives the state machine in lookup.ts: sends its queries and reports the results to it. */
 import type { Address } from '../../host/host.ts';
 import { familyOf } from './endpoint.ts';
-import { type KrpcResponse, nodesOf, type QueryBody } from './krpc.ts';
+import { type KrpcResponse, listedContacts, type QueryBody } from './krpc.ts';
 import type { Candidate, Lookup, LookupOptions } from './lookup.ts';
-import type { ResponseHandler, Rpc } from './rpc.ts';
+import { readId } from './node-id.ts';
+import type { Rpc } from './rpc.ts';
 
 export interface LookupTask {
   /** 20 bytes. */
@@ -30,7 +31,7 @@ export interface LookupTask {
   onDone(nearest: Candidate[]): void;
 }
 
-export class RunningLookup implements ResponseHandler<Candidate> {
+export class RunningLookup {
   readonly #rpc: Rpc;
   readonly #lookup: Lookup;
   readonly #task: LookupTask;
@@ -46,10 +47,10 @@ export class RunningLookup implements ResponseHandler<Candidate> {
 
   /** Sends as many queries as the lookup allows, and calls `onDone` if it has finished. */
   advance(): void {
+    if (this.#isFinished) return;
     const lookup = this.#lookup;
-    for (let next = lookup.next(); next !== undefined; next = lookup.next())
-      if (!this.#rpc.query(next.address, this.#query, this, next)) lookup.failed(next);
-    if (this.#isFinished || !lookup.done || (this.#task.isPatient?.() && lookup.hasSlowNodes)) return;
+    for (let next = lookup.next(); next !== undefined; next = lookup.next()) this.#ask(next);
+    if (!lookup.done || (this.#task.isPatient?.() && lookup.hasSlowNodes)) return;
     this.#isFinished = true;
     this.#task.onDone(lookup.nearest());
   }
@@ -59,21 +60,25 @@ export class RunningLookup implements ResponseHandler<Candidate> {
     this.#isFinished = true;
   }
 
-  onResponse(response: KrpcResponse, candidate: Candidate): void {
-    if (this.#isFinished) return;
-    const nodes = nodesOf(response, familyOf(candidate.address.host));
-    this.#lookup.answered(candidate, response.id, nodes, response.token);
-    this.#task.onResponse?.(response);
-    if (!this.#isFinished) this.advance();
-  }
-
-  onSlow(candidate: Candidate): void {
-    this.#lookup.slow(candidate);
-    if (!this.#isFinished) this.advance();
-  }
-
-  onFailure(candidate: Candidate): void {
-    this.#lookup.failed(candidate);
-    if (!this.#isFinished) this.advance();
+  #ask(candidate: Candidate): void {
+    const lookup = this.#lookup;
+    const isSent = this.#rpc.query(candidate.address, this.#query, {
+      onResponse: (response) => {
+        if (this.#isFinished) return;
+        const listed = listedContacts(response, familyOf(candidate.address.host));
+        lookup.answered(candidate, readId(response.id), listed, response.token);
+        this.#task.onResponse?.(response);
+        this.advance();
+      },
+      onSlow: () => {
+        lookup.slow(candidate);
+        this.advance();
+      },
+      onFailure: () => {
+        lookup.failed(candidate);
+        this.advance();
+      },
+    });
+    if (!isSent) lookup.failed(candidate);
   }
 }

@@ -32,7 +32,7 @@ it('omits seeds on request, including a leech that has become one', () => {
     [1, true],
   ] as const)
     store.announce(infoHash, { host: '1.1.1.1', port }, 0, isSeed);
-  expect(store.sample(infoHash, 0, 50, true)).toEqual([Uint8Array.of(1, 1, 1, 1, 0, 2)]);
+  expect(store.sample(infoHash, 0, 50, true)).toEqual([{ host: '1.1.1.1', port: 2 }]);
 });
 
 it('counts each seed and leech of a DHT once', async () => {

@@ -3,8 +3,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { toHex } from '../../bytes.ts';
 import { encodeBencode } from '../../wire/bencode.ts';
 import { createDht } from './dht.ts';
-import { encodeKrpc, type KrpcResponse } from './krpc.ts';
-import { decodeKrpc } from './krpc-decoder.ts';
+import { decodeKrpc, encodeKrpc, type KrpcResponse } from './krpc.ts';
 import { readSurveyAnswer, type SurveyAnswer } from './survey.ts';
 import { World } from './testing/world.ts';
 

@@ -1,9 +1,9 @@
 /** The queries that a crawler sends to single nodes, and their decoded answers (BEP 5 and BEP 51). */
 import type { Address } from '../../host/host.ts';
-import { type Family, isSendable, unpackEndpoint } from './endpoint.ts';
-import { type KrpcResponse, nodeInfoLength, nodesOf } from './krpc.ts';
-import { ID_LENGTH } from './node-id.ts';
-import { BUCKET_SIZE } from './routing-table.ts';
+import type { Contact } from './contact.ts';
+import type { Family } from './endpoint.ts';
+import { type KrpcResponse, listedContacts } from './krpc.ts';
+import { ID_LENGTH, writeId } from './node-id.ts';
 
 export interface DhtContact {
   /** 20 bytes. */
@@ -39,28 +39,14 @@ export function readSurveyAnswer(response: KrpcResponse, family: Family): Survey
   const packed = sample?.infoHashes ?? new Uint8Array(0);
   const length = Math.min(packed.length / ID_LENGTH, MAX_INFO_HASHES);
   return {
-    nodes: listedContacts(response, family),
+    nodes: listedContacts(response, family).map(toDhtContact),
     infoHashes: Array.from({ length }, (_, index) => copyId(packed, index * ID_LENGTH)),
     stored: Math.max(sample?.stored ?? 0, length),
     intervalMs: 1_000 * Math.max(0, Math.min(sample?.intervalSeconds ?? Infinity, MAX_INTERVAL_SECONDS)),
   };
 }
 
-/** Copies the first 8 nodes of one family from a response. */
-export function listedContacts(response: KrpcResponse, family: Family): DhtContact[] {
-  const nodes = nodesOf(response, family)?.subarray(0, BUCKET_SIZE * nodeInfoLength(family));
-  return nodes === undefined ? [] : readContacts(nodes, family);
-}
-
-/** Decodes compact node info. Skips addresses that are not unicast destinations. */
-export function readContacts(nodes: Uint8Array, family: Family): DhtContact[] {
-  const contacts: DhtContact[] = [];
-  const step = nodeInfoLength(family);
-  for (let at = 0; at + step <= nodes.length; at += step)
-    if (isSendable(nodes, at + ID_LENGTH, family))
-      contacts.push({ id: copyId(nodes, at), address: unpackEndpoint(nodes, at + ID_LENGTH, family) });
-  return contacts;
-}
+export const toDhtContact = ({ id, address }: Contact): DhtContact => ({ id: writeId(id), address });
 
 function copyId(bytes: Uint8Array, at: number): Uint8Array {
   return new Uint8Array(bytes.subarray(at, at + ID_LENGTH));

@@ -6,9 +6,10 @@
  * long timeout, the query has failed.
  */
 import type { Address, Random } from '../../host/host.ts';
-import { hostKeyOf, NO_HOST } from './endpoint.ts';
+import { hostKeyOf, isSameAddress, NO_HOST } from './endpoint.ts';
+import { readWord, writeWord } from './node-id.ts';
 
-export const TRANSACTION_ID_LENGTH = 4;
+const TRANSACTION_ID_LENGTH = 4;
 
 export const RESPONSE_TIMEOUT_MS = 4_000;
 
@@ -31,8 +32,6 @@ export interface Transaction<T> {
   readonly key: number;
   readonly address: Address;
   readonly context: T;
-  /** A value from the caller that identifies this query. */
-  readonly subject: unknown;
   readonly sentAtMs: number;
   isSlow: boolean;
 }
@@ -42,20 +41,11 @@ export interface Expired<T> {
   readonly failed: readonly Transaction<T>[];
 }
 
-const NOTHING: Expired<never> = { slow: [], failed: [] };
-
-/** Scratch buffer for the result of `begin`, which the caller encodes immediately. */
-const newId = new Uint8Array(TRANSACTION_ID_LENGTH);
-
 export class Transactions<T> {
   readonly #random: Random;
-  /**
-   * Oldest first. There are usually few, so an array is fastest. A Map with constant inserts and deletes
-   * would also leave chains of old hash tables for the garbage collector.
-   */
+  /** Oldest first. */
   readonly #outstanding: Transaction<T>[] = [];
-  #drawn: Uint8Array = new Uint8Array(0);
-  #nextDrawn = 0;
+  readonly #unusedKeys: number[] = [];
   #smoothedMs = 0;
   #variationMs = 0;
   #slowAfterMs = INITIAL_SLOW_AFTER_MS;
@@ -74,26 +64,27 @@ export class Transactions<T> {
   }
 
   /**
-   * Opens a transaction and returns its id, which is random so that attackers cannot guess it. The next call
-   * overwrites the buffer. Returns undefined if too many are open or the address is invalid.
+   * Opens a transaction and returns its id, which is random so that attackers cannot guess it.
+   * Returns undefined if too many are open or the address is invalid.
    */
-  begin(address: Address, context: T, nowMs: number, subject?: unknown): Uint8Array | undefined {
+  begin(address: Address, context: T, nowMs: number): Uint8Array | undefined {
     if (this.#outstanding.length >= MAX_OUTSTANDING || hostKeyOf(address.host) === NO_HOST) return undefined;
-    do this.#drawId();
-    while (this.#indexOf(numberOf(newId)) >= 0);
-    const key = numberOf(newId);
-    this.#outstanding.push({ key, address, context, subject, sentAtMs: nowMs, isSlow: false });
-    return newId;
+    const key = this.#drawKey();
+    this.#outstanding.push({ key, address, context, sentAtMs: nowMs, isSlow: false });
+    const id = new Uint8Array(TRANSACTION_ID_LENGTH);
+    writeWord(key, id, 0);
+    return id;
   }
 
   /** Closes and returns the transaction that matches a response, if there is one. */
   match(id: Uint8Array, from: Address, nowMs: number): Transaction<T> | undefined {
     if (id.length !== TRANSACTION_ID_LENGTH) return undefined;
-    const index = this.#indexOf(numberOf(id));
+    const key = readWord(id, 0);
+    const index = this.#outstanding.findIndex(
+      (other) => other.key === key && isSameAddress(other.address, from),
+    );
     if (index < 0) return undefined;
-    const transaction = this.#outstanding[index]!;
-    if (transaction.address.host !== from.host || transaction.address.port !== from.port) return undefined;
-    this.#remove(index);
+    const transaction = this.#outstanding.splice(index, 1)[0]!;
     this.#measure(nowMs - transaction.sentAtMs);
     return transaction;
   }
@@ -110,8 +101,6 @@ export class Transactions<T> {
 
   /** Closes timed-out transactions, marks newly slow ones, and returns both. */
   expire(nowMs: number): Expired<T> {
-    const deadlineMs = this.nextDeadlineMs();
-    if (deadlineMs === undefined || nowMs < deadlineMs) return NOTHING;
     const slow: Transaction<T>[] = [];
     const failed: Transaction<T>[] = [];
     for (const transaction of this.#outstanding) {
@@ -130,28 +119,13 @@ export class Transactions<T> {
     this.#outstanding.length = 0;
   }
 
-  #indexOf(key: number): number {
-    const outstanding = this.#outstanding;
-    for (let index = 0; index < outstanding.length; index++)
-      if (outstanding[index]!.key === key) return index;
-    return -1;
-  }
-
-  /** Avoids `splice`, which allocates an array for the removed elements. */
-  #remove(index: number): void {
-    const outstanding = this.#outstanding;
-    for (let later = index + 1; later < outstanding.length; later++)
-      outstanding[later - 1] = outstanding[later]!;
-    outstanding.pop();
-  }
-
-  #drawId(): void {
-    if (this.#nextDrawn === this.#drawn.length) {
-      this.#drawn = this.#random.bytes(BATCH * TRANSACTION_ID_LENGTH);
-      this.#nextDrawn = 0;
+  #drawKey(): number {
+    if (this.#unusedKeys.length === 0) {
+      const bytes = this.#random.bytes(BATCH * TRANSACTION_ID_LENGTH);
+      for (let at = bytes.length - 4; at >= 0; at -= 4) this.#unusedKeys.push(readWord(bytes, at));
     }
-    for (let index = 0; index < TRANSACTION_ID_LENGTH; index++)
-      newId[index] = this.#drawn[this.#nextDrawn++]!;
+    const key = this.#unusedKeys.pop()!;
+    return this.#outstanding.some((other) => other.key === key) ? this.#drawKey() : key;
   }
 
   /**
@@ -169,8 +143,4 @@ export class Transactions<T> {
     const waitMs = this.#smoothedMs + Math.max(4 * this.#variationMs, MIN_MARGIN_MS);
     this.#slowAfterMs = Math.min(Math.max(waitMs, MIN_SLOW_AFTER_MS), MAX_SLOW_AFTER_MS);
   }
-}
-
-function numberOf(id: Uint8Array): number {
-  return id[0]! | (id[1]! << 8) | (id[2]! << 16) | (id[3]! << 24);
 }

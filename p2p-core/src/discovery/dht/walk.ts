@@ -2,13 +2,12 @@
  * In a normal lookup, one liar can replace all candidates with its accomplices. Walks start from different nodes and
  * share no responses, so a liar misleads only one of them (S/Kademlia, Baumgart and Mies 2007).
  */
-import { formatAddress } from '../../host/address.ts';
 import type { Address } from '../../host/host.ts';
+import { BUCKET_SIZE } from './contact.ts';
 import type { DhtNode } from './dht-node.ts';
+import { listedContacts } from './krpc.ts';
 import type { Candidate, LookupOptions } from './lookup.ts';
-import { distanceOf, readWord } from './node-id.ts';
-import { BUCKET_SIZE } from './routing-table.ts';
-import { listedContacts, readContacts } from './survey.ts';
+import { distanceOf, type NodeId, readId } from './node-id.ts';
 
 const MAX_WALK_QUERIES = 8;
 /** Within this multiple of the known nodes' distance, an honest node may well list nothing new. */
@@ -20,7 +19,7 @@ export interface WalkPlan {
   readonly starts: readonly Address[];
   /** The nearest nodes so far. No walk visits them. */
   readonly known: readonly Pick<Candidate, 'address' | 'distance'>[];
-  /** Rejects a node by the first 32 bits of its id. */
+  /** Rejects a node by its id. */
   readonly avoids?: LookupOptions['avoids'];
 }
 
@@ -34,32 +33,37 @@ export function walk(
   { target, starts, known, avoids }: WalkPlan,
   onDone: (found: Candidate[]) => void,
 ): () => void {
-  const visited = new Set(known.map(({ address }) => formatAddress(address)));
+  /** The visited ports of each host. */
+  const visited = new Map<string, number[]>();
+  const visit = ({ host, port }: Address) => visited.set(host, [port, ...(visited.get(host) ?? [])]);
+  for (const { address } of known) visit(address);
   const vicinity = VICINITY * Math.max(0, ...known.map(({ distance }) => distance));
   const found: Candidate[] = [];
+  const targetId = readId(target);
+  const distanceTo = (id: NodeId) => distanceOf(id, targetId);
   let isCancelled = false;
   const end = afterAll(starts.length, () =>
     onDone(found.sort((a, b) => a.distance - b.distance).slice(0, BUCKET_SIZE)),
   );
-  const accepts = (id: Uint8Array, address: Address) =>
-    node.accepts(id, address) && !avoids?.(readWord(id, 0));
+  const accepts = (id: NodeId, address: Address) => node.accepts(id, address) && !avoids?.(id);
   const step = (choices: readonly Address[], queriesLeft: number): void => {
-    const address = choices.find((choice) => !visited.has(formatAddress(choice)));
+    const address = choices.find(({ host, port }) => !visited.get(host)?.includes(port));
     if (address === undefined || queriesLeft === 0) {
       end();
       return;
     }
-    visited.add(formatAddress(address));
+    visit(address);
     node.ask(address, { method: 'find_node', target }, (response) => {
       if (isCancelled) return;
       // A timeout takes seconds, so it counts as half of the walk.
       if (response === undefined) return step(choices, Math.max(0, queriesLeft - MAX_WALK_QUERIES / 2));
-      if (!accepts(response.id, address)) return step(choices, queriesLeft - 1);
-      const distance = distanceOf(response.id, target);
+      const id = readId(response.id);
+      if (!accepts(id, address)) return step(choices, queriesLeft - 1);
+      const distance = distanceTo(id);
       found.push({ address, distance, token: undefined });
       const nearer = listedContacts(response, node.family)
-        .filter((listed) => distanceOf(listed.id, target) < distance && accepts(listed.id, listed.address))
-        .sort((a, b) => distanceOf(a.id, target) - distanceOf(b.id, target))
+        .filter((listed) => distanceTo(listed.id) < distance && accepts(listed.id, listed.address))
+        .sort((a, b) => distanceTo(a.id) - distanceTo(b.id))
         .map((listed) => listed.address);
       step(distance > vicinity ? [...nearer, ...choices] : nearer, queriesLeft - 1);
     });
@@ -72,7 +76,7 @@ export function walk(
 
 /** Up to 8 addresses from all parts of the routing table. Another `turn` gives other addresses. */
 export function spreadStarts(node: DhtNode, turn = 0): Address[] {
-  const all = readContacts(node.table.export(), node.family);
+  const all = node.table.contacts();
   const stride = Math.ceil(all.length / BUCKET_SIZE);
   return all.filter((_, index) => (index + turn) % stride === 0).map(({ address }) => address);
 }
