@@ -69,12 +69,12 @@ export const nodeDecoders: Record<string, Decoder> = {
   'resume-state': {
     samples: [
       bencoded({
-        version: 2,
+        version: 3,
         have: filled(2),
         uploaded: 1,
         downloaded: 2,
         peers: [filled(6), filled(18)],
-        identities: ['i'],
+        files: [{ path: 'a', kind: 'synced', identity: '1:2' }],
         proven: 1,
       }),
     ],

@@ -66,6 +66,10 @@ export class Bitfield {
     this.#count = this.size;
   }
 
+  clone(): Bitfield {
+    return Bitfield.from(this.toBytes(), this.size)!;
+  }
+
   /** Returns a copy in wire format. */
   toBytes(): Uint8Array {
     return this.#bytes.slice();

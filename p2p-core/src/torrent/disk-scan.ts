@@ -4,9 +4,12 @@ import { isTextOf } from '../host/relative-target.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import { forEachLimit } from '../timing/for-each-limit.ts';
 import type { FilePlace } from './file-places.ts';
-import type { FileStats, ForeignFile } from './known-pieces.ts';
+import type { ForeignFile } from './known-pieces.ts';
 
 const STAT_CONCURRENCY = 16;
+
+/** File stats by index in `info.files`. A missing file is undefined. */
+type FileStats = readonly (FileStat | undefined)[];
 
 /** With `ignoreErrors`, an inaccessible file counts as missing. Otherwise it rejects with HostError. */
 export async function statFiles(

@@ -1,6 +1,6 @@
 /** Detects edits that other programs made to an unfinished download between two runs. */
-import type { FilePlace } from './file-places.ts';
-import type { FileStats, ForeignFile } from './known-pieces.ts';
+import { piecesOf } from './file-places.ts';
+import type { FileOnDisk } from './known-pieces.ts';
 import type { PieceHasher } from './piece-hasher.ts';
 
 /** The smallest unit of data that a file system can lose. */
@@ -14,54 +14,45 @@ interface Pieces {
 }
 
 /**
- * Returns the `changed` files that contain data from another program. `places` lists all of the torrent's
- * files.
+ * Returns the `changed` files that contain data from another program. `files` lists all of the torrent's
+ * files. Both lists are in the torrent's order.
  *
  * A piece with a wrong hash is either edited or just unfinished. It counts as unfinished if its range in one
  * of its files was never written. After a clean shutdown, such a range is all zeros or extends past the end
  * of the file. After a crash or power loss, it may be partly written, so one sector of zeros is enough.
  */
-export async function editedFiles(
+export async function editedFiles<File extends FileOnDisk>(
   hasher: PieceHasher,
-  { places, changed }: { readonly places: readonly FilePlace[]; readonly changed: readonly FilePlace[] },
-  files: FileStats,
+  files: readonly File[],
+  changed: readonly File[],
   { have, pieceLength, isClosed }: Pieces,
-): Promise<ForeignFile[]> {
+): Promise<File[]> {
   const hasOtherData = async (piece: number, from: number): Promise<boolean> => {
-    for (let next = from; next < places.length; next++) {
-      const { index, start, length, firstPiece } = places[next]!;
+    for (let next = from; next < files.length; next++) {
+      const { stat, start, length, firstPiece } = files[next]!;
       if (firstPiece > piece) break;
       const begin = Math.max(piece * pieceLength, start);
       const end = Math.min((piece + 1) * pieceLength, start + length);
       if (begin >= end) continue;
       const isLacking =
-        end > start + (files[index]?.sizeBytes ?? 0) ||
+        end > start + (stat?.sizeBytes ?? 0) ||
         (isClosed ? await hasher.isZero(begin, end - begin) : await hasZeroSector(hasher, start, begin, end));
       if (isLacking) return false;
     }
     return true;
   };
   const judged = new Map<number, boolean>();
-  const edited: ForeignFile[] = [];
-  const isChanged = new Set(changed);
-  /** Index in `places` of the first file that overlaps the current piece. */
+  const edited: File[] = [];
+  /** Index in `files` of the first file that overlaps the current piece. */
   let from = 0;
-  for (const place of places) {
-    if (!isChanged.has(place)) continue;
-    const { index, path, start, length, firstPiece, endPiece } = place;
-    let matchingBytes = 0;
-    let isEdited = false;
-    for (let piece = firstPiece; piece < endPiece; piece++) {
-      const begin = Math.max(piece * pieceLength, start);
-      if (have.has(piece)) matchingBytes += Math.min((piece + 1) * pieceLength, start + length) - begin;
-      else if (!isEdited) {
-        while (places[from]!.endPiece <= piece) from++;
-        if (!judged.has(piece)) judged.set(piece, await hasOtherData(piece, from));
-        isEdited = judged.get(piece)!;
-      }
+  for (const file of changed)
+    for (const piece of piecesOf(file).filter((piece) => !have.has(piece))) {
+      while (files[from]!.endPiece <= piece) from++;
+      if (!judged.has(piece)) judged.set(piece, await hasOtherData(piece, from));
+      if (!judged.get(piece)) continue;
+      edited.push(file);
+      break;
     }
-    if (isEdited) edited.push({ path, length, sizeBytes: files[index]?.sizeBytes ?? 0, matchingBytes });
-  }
   return edited;
 }
 

@@ -1,5 +1,6 @@
 /** Maps each file of a torrent to the pieces that it overlaps. */
 import type { TorrentInfo } from '../metainfo/index.ts';
+import type { Bitfield } from './bitfield.ts';
 
 export interface FilePlace {
   /** Index in `info.files`. */
@@ -24,4 +25,25 @@ export function placeFiles({ files, pieceLength }: Pick<TorrentInfo, 'files' | '
     start += length;
   }
   return places;
+}
+
+/** The indices of the pieces that overlap a file. */
+export function piecesOf({ firstPiece, endPiece }: FilePlace): number[] {
+  return Array.from({ length: endPiece - firstPiece }, (_, index) => firstPiece + index);
+}
+
+/** Whether `have` contains every piece of a file. */
+export function isComplete({ firstPiece, endPiece }: FilePlace, have: Bitfield): boolean {
+  for (let piece = firstPiece; piece < endPiece; piece++) if (!have.has(piece)) return false;
+  return true;
+}
+
+/** Counts the bytes of a file that are in the pieces of `have`. */
+export function matchingBytesOf(file: FilePlace, have: Bitfield, pieceLength: number): number {
+  let bytes = 0;
+  for (const piece of piecesOf(file).filter((piece) => have.has(piece)))
+    bytes +=
+      Math.min((piece + 1) * pieceLength, file.start + file.length) -
+      Math.max(piece * pieceLength, file.start);
+  return bytes;
 }

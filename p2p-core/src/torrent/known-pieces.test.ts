@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import type { FileStat } from '../host/host.ts';
 import { Bitfield } from './bitfield.ts';
-import { placeFiles } from './file-places.ts';
+import { matchingBytesOf, placeFiles } from './file-places.ts';
+import type { FileRecord } from './file-state.ts';
 import { classifyFiles, knownPieces } from './known-pieces.ts';
 
 /** Pieces have 10 bytes. Piece 0 is in `a`; piece 1 spans `a`, the padding and `b`; 2 and 3 are in `b`. */
@@ -23,13 +24,25 @@ const file = (sizeBytes: number, identity: string): FileStat => ({
   isExecutable: false,
   identity,
 });
-const whole = [file(15, 'a:1'), file(0, 'none1'), undefined, file(20, 'b:1')];
+const whole = [file(15, 'a:1'), file(0, 'none:1'), undefined, file(20, 'b:1')];
 const have = (...pieces: number[]) => {
   const field = new Bitfield(4);
   for (const piece of pieces) field.set(piece);
   return field;
 };
 const with3 = (b: FileStat | undefined) => [...whole.slice(0, 3), b];
+const onDisk = (stats: (FileStat | undefined)[]) =>
+  places.map((place) => ({ ...place, stat: stats[place.index] }));
+/** The records of files with these identities, in the torrent's order. */
+function records(identities: (string | undefined)[] = []): Map<string, FileRecord> {
+  const files = new Map<string, FileRecord>();
+  for (const { index, path } of places) {
+    const identity = identities[index];
+    if (identity !== undefined)
+      files.set(path, identity === 'missing' ? { kind: 'missing' } : { kind: 'synced', identity });
+  }
+  return files;
+}
 
 test('padding is not listed as a file, but shifts later offsets', () => {
   expect(
@@ -42,8 +55,8 @@ test('padding is not listed as a file, but shifts later offsets', () => {
 });
 
 describe('with recorded identities', () => {
-  const recorded = { have: have(0, 1, 2), identities: ['a:1', 'none1', 'missing', 'b:1'] };
-  const check = (b: FileStat | undefined) => knownPieces(places, with3(b), info, recorded);
+  const recorded = { have: have(0, 1, 2), files: records(['a:1', 'none:1', 'missing', 'b:1']) };
+  const check = (b: FileStat | undefined) => knownPieces(onDisk(with3(b)), info, recorded);
 
   test('recorded pieces of unchanged files are trusted', () => {
     expect(check(file(20, 'b:1'))).toEqual({ known: [0, 1, 2], unverified: [] });
@@ -64,16 +77,16 @@ describe('with recorded identities', () => {
 });
 
 test('an identity without an inode is not trusted', () => {
-  const recorded = { have: have(0, 1, 2, 3), identities: ['a:1', 'none1', 'missing', ':1'] };
-  expect(knownPieces(places, with3(file(20, ':1')), info, recorded)).toEqual({
+  const recorded = { have: have(0, 1, 2, 3), files: records(['a:1', 'none:1', 'missing', ':1']) };
+  expect(knownPieces(onDisk(with3(file(20, ':1'))), info, recorded)).toEqual({
     known: [0],
     unverified: [1, 2, 3],
   });
 });
 
 test('without a resume state, all pieces in existing files are hashed', () => {
-  expect(knownPieces(places, whole, info, undefined)).toEqual({ known: [], unverified: [0, 1, 2, 3] });
-  expect(knownPieces(places, with3(undefined), info, undefined)).toEqual({ known: [], unverified: [0] });
+  expect(knownPieces(onDisk(whole), info, undefined)).toEqual({ known: [], unverified: [0, 1, 2, 3] });
+  expect(knownPieces(onDisk(with3(undefined)), info, undefined)).toEqual({ known: [], unverified: [0] });
 });
 
 test('a piece that contains only padding is hashed', () => {
@@ -82,23 +95,20 @@ test('a piece that contains only padding is hashed', () => {
     pieceCount: 5,
     files: [...info.files, { path: '.pad', length: 13, isPadding: true as const }],
   };
-  expect(knownPieces(placeFiles(padded), [], padded, undefined)).toEqual({ known: [], unverified: [4] });
+  expect(knownPieces(onDisk([]), padded, undefined)).toEqual({ known: [], unverified: [4] });
 });
 
 describe('existing files', () => {
   /** Classifies the files as if all their pieces were hashed, and only those in `valid` matched. */
-  const classify = (b: FileStat | undefined, valid: number[], identities?: string[], had: number[] = []) => {
-    const files = with3(b);
-    const { unverified: hashed } = knownPieces(places, files, info, undefined);
+  const classify = (b: FileStat | undefined, valid: number[], identities?: string[]) => {
+    const files = onDisk(with3(b));
+    const { unverified: hashed } = knownPieces(files, info, undefined);
     const pieces = { have: have(...valid), hashed: new Set(hashed), pieceLength: 10 };
-    const { foreign, unverified, changed } = classifyFiles(
-      places,
-      files,
-      pieces,
-      identities && { have: have(...had), identities },
+    const { foreign, unverified, changed } = classifyFiles(files, pieces, ({ path }) =>
+      records(identities).get(path),
     );
     return [
-      foreign.map(({ path, matchingBytes }) => [path, matchingBytes]),
+      foreign.map((each) => [each.path, matchingBytesOf(each, pieces.have, 10)]),
       unverified.map(({ path }) => path),
       ...changed.map(({ path }) => path),
     ];
@@ -124,8 +134,8 @@ describe('existing files', () => {
   test('a corrupt piece is not blamed on a file that shares it with an unfinished file', () => {
     const files = [file(15, 'a:1'), undefined, undefined, file(20, 'b:1')];
     const pieces = { have: have(0), hashed: new Set([0, 1]), pieceLength: 10 };
-    const recorded = { have: have(), identities: [undefined, 'missing', 'missing', 'b:1'] };
-    const { foreign, unverified } = classifyFiles(places, files, pieces, recorded);
+    const saved = records([undefined, 'missing', 'missing', 'b:1']);
+    const { foreign, unverified } = classifyFiles(onDisk(files), pieces, ({ path }) => saved.get(path));
     expect([foreign, unverified.map(({ path }) => path)]).toEqual([[], ['a']]);
   });
 
@@ -137,16 +147,15 @@ describe('existing files', () => {
 
   test('an empty file belongs to Skep only if the resume state lists it', () => {
     expect(classify(file(0, 'b:1'), [0])).toEqual([[['b', 0]], ['a']]);
-    expect(classify(file(0, 'b:1'), [0], ['a:1', 'none1', 'missing', 'missing'])).toEqual([[], []]);
+    expect(classify(file(0, 'b:1'), [0], ['a:1', 'none:1', 'missing', 'missing'])).toEqual([[], []]);
   });
 
   test('a listed file belongs to Skep unless it is too long, or was replaced and has no valid piece', () => {
-    const listed = (b: string) => ['a:1', 'none1', 'missing', b];
+    const listed = (b: string) => ['a:1', 'none:1', 'missing', b];
     expect(classify(file(20, 'b:1'), [0], listed('b:1'))).toEqual([[], []]);
-    expect(classify(file(20, 'c:1'), [0, 3], listed('b:1'), [3])).toEqual([[], [], 'b']);
+    expect(classify(file(20, 'c:1'), [0, 3], listed('b:1'))).toEqual([[], [], 'b']);
     // A file with the same inode belongs to Skep, whether or not the resume state recorded a piece of it.
     expect(classify(file(20, 'b:2'), [0], listed('b:1'))).toEqual([[], [], 'b']);
-    expect(classify(file(20, 'b:2'), [0], listed('b:1'), [3])).toEqual([[], [], 'b']);
     for (const [size, identity, before] of [
       [20, 'c:1', 'b:1'],
       [25, 'b:2', 'b:1'],

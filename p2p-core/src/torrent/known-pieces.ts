@@ -7,8 +7,10 @@
  */
 import type { FileStat } from '../host/host.ts';
 import { Bitfield } from './bitfield.ts';
-import type { FilePlace } from './file-places.ts';
+import { type FilePlace, isComplete, matchingBytesOf, piecesOf } from './file-places.ts';
+import { type FileRecord, hasIdentity, inodeOf, isUnchanged, recordedInode } from './file-state.ts';
 import type { ResumeSnapshot } from './resume.ts';
+import type { SavedFiles } from './resume-journal.ts';
 
 /**
  * Block size of the file system. Skep creates files at their full length, and a power loss can truncate them
@@ -16,48 +18,23 @@ import type { ResumeSnapshot } from './resume.ts';
  */
 const BLOCK_BYTES = 4_096;
 
-/** The part of `ResumeSnapshot` that describes the files. */
-export interface RecordedFiles {
-  readonly have: Bitfield;
-  /** One for each file of the torrent, in order. */
-  readonly identities: readonly (string | undefined)[];
-  readonly isClosed?: boolean;
-  readonly hasDiskFailed?: boolean | undefined;
+/** A file of the torrent with its stat, which is undefined if the file is missing. */
+export interface FileOnDisk extends FilePlace {
+  readonly stat: FileStat | undefined;
 }
-
-/** Recorded as the identity of a file that belongs to another program. */
-export const FOREIGN = '';
-
-export function recordedFiles(
-  have: Bitfield,
-  snapshot: Pick<ResumeSnapshot, 'identities' | 'isClosed' | 'hasDiskFailed'>,
-): RecordedFiles {
-  const { identities, isClosed, hasDiskFailed } = snapshot;
-  return {
-    have: Bitfield.from(have.toBytes(), have.size)!,
-    identities: identities.map((identity) => (identity === FOREIGN ? undefined : identity)),
-    isClosed,
-    hasDiskFailed,
-  };
-}
-
-/** Current file stats, by index in `info.files`. A missing file is undefined. */
-export type FileStats = readonly (FileStat | undefined)[];
 
 export function knownPieces(
-  places: readonly FilePlace[],
-  files: FileStats,
+  files: readonly FileOnDisk[],
   { pieceCount, pieceLength }: { readonly pieceCount: number; readonly pieceLength: number },
-  recorded: RecordedFiles | undefined,
+  saved: Pick<SavedFiles, 'have' | 'files'> | undefined,
 ): { known: number[]; unverified: number[] } {
   const changed = new Bitfield(pieceCount);
   const missing = new Bitfield(pieceCount);
   const inFiles = new Bitfield(pieceCount);
-  for (const { firstPiece, endPiece } of places)
+  for (const { firstPiece, endPiece } of files)
     for (let piece = firstPiece; piece < endPiece; piece++) inFiles.set(piece);
-  for (const { index, start, length, firstPiece, endPiece } of places) {
-    const now = files[index];
-    if (now !== undefined && isUnchanged(recorded?.identities[index], now)) continue;
+  for (const { path, start, length, firstPiece, endPiece, stat: now } of files) {
+    if (now !== undefined && isUnchanged(saved?.files.get(path), now)) continue;
     const end = start + Math.min(length, now?.sizeBytes ?? 0);
     for (let piece = firstPiece; piece < endPiece; piece++) {
       changed.set(piece);
@@ -69,37 +46,32 @@ export function knownPieces(
   for (let piece = 0; piece < pieceCount; piece++) {
     if (changed.has(piece)) {
       if (!missing.has(piece)) unverified.push(piece);
-    } else if (recorded?.have.has(piece)) known.push(piece);
+    } else if (saved?.have.has(piece)) known.push(piece);
     // A piece that contains only padding needs no file, so it can always be hashed.
     else if (!inFiles.has(piece)) unverified.push(piece);
   }
   return { known, unverified };
 }
 
-/** Returns the recorded identities, except for files that changed after completion: those are user edits. */
-export function identitiesBeforeEdits(
-  places: readonly FilePlace[],
-  files: FileStats,
-  { have, identities }: RecordedFiles,
-): (string | undefined)[] {
-  const kept = [...identities];
-  for (const { index, firstPiece, endPiece } of places) {
-    let wasComplete = identities[index] !== files[index]?.identity;
-    for (let piece = firstPiece; piece < endPiece; piece++) wasComplete &&= have.has(piece);
-    if (wasComplete) kept[index] = undefined;
-  }
-  return kept;
+/** Limits a result of `knownPieces` to the wanted pieces. After a doubtful run, all of them must be hashed. */
+export function wantedPieces(
+  found: { known: number[]; unverified: number[] },
+  wanted: Bitfield,
+  snapshot: Pick<ResumeSnapshot, 'isVerified' | 'hasDiskFailed'> | undefined,
+): { known: number[]; unverified: number[] } {
+  const known = found.known.filter((piece) => wanted.has(piece));
+  const unverified = found.unverified.filter((piece) => wanted.has(piece));
+  // True if the previous run was killed after the last piece but before the final check.
+  const isUnchecked = known.length === wanted.count && snapshot?.isVerified === false;
+  if (!isUnchecked && snapshot?.hasDiskFailed !== true) return { known, unverified };
+  return { known: [], unverified: [...known, ...unverified].sort((a, b) => a - b) };
 }
 
-/** Records the inodes of the copies that Skep made of its own files, so that it still recognizes them. */
-export function followCopies(recorded: RecordedFiles, originals: FileStats, now: FileStats): RecordedFiles {
-  const identities = recorded.identities.map((identity, index) => {
-    const [original, copy] = [originals[index], now[index]];
-    const isOwn = identity && original && inodeOf(identity) === inodeOf(original.identity);
-    // The copy must count as changed, because the original may hold a user's edits.
-    return isOwn && copy && isReplaced(original, copy) ? `${inodeOf(copy.identity)}:copied` : identity;
-  });
-  return { ...recorded, identities };
+/** Returns a file's saved record, unless the file has changed since it was complete: that is a user's edit. */
+export function recordBeforeEdits(file: FileOnDisk, saved: SavedFiles | undefined): FileRecord | undefined {
+  const record = saved?.files.get(file.path);
+  const isEdited = saved !== undefined && !hasIdentity(record, file.stat) && isComplete(file, saved.have);
+  return isEdited ? undefined : record;
 }
 
 /** A file that exists, differs from the torrent, and must not be written to. */
@@ -120,93 +92,51 @@ export interface ForeignFile {
  *
  * A file belongs to Skep if the resume state lists it, and it has the same inode or some valid pieces.
  */
-export function classifyFiles(
-  places: readonly FilePlace[],
-  files: FileStats,
-  pieces: { readonly have: Bitfield; readonly hashed: ReadonlySet<number>; readonly pieceLength: number },
-  recorded: RecordedFiles | undefined,
-): { foreign: ForeignFile[]; unverified: FilePlace[]; changed: FilePlace[] } {
-  const differing: { place: FilePlace; wrong: readonly number[]; matchingBytes: number }[] = [];
-  const unverified: FilePlace[] = [];
-  const changed: FilePlace[] = [];
+export function classifyFiles<File extends FileOnDisk>(
+  files: readonly File[],
+  {
+    have,
+    hashed,
+    pieceLength,
+  }: { readonly have: Bitfield; readonly hashed: ReadonlySet<number>; readonly pieceLength: number },
+  recordOf: (file: File) => FileRecord | undefined,
+): { foreign: File[]; unverified: File[]; changed: File[] } {
+  const differing: { file: File; wrong: readonly number[] }[] = [];
+  const unverified: File[] = [];
+  const changed: File[] = [];
   /** Files that are missing, or incomplete and unchanged since Skep wrote them. */
-  const unfinished: FilePlace[] = [];
-  for (const place of places) {
-    const { index, start, length, firstPiece, endPiece } = place;
-    const now = files[index];
-    const identity = recorded?.identities[index];
-    if (now === undefined) unfinished.push(place);
-    if (now === undefined || (now.sizeBytes === 0 && (length === 0 || identity !== undefined))) continue;
-    let matchingBytes = 0;
-    const wrong: number[] = [];
-    for (let piece = firstPiece; piece < endPiece; piece++) {
-      const end = Math.min((piece + 1) * pieces.pieceLength, start + length);
-      if (pieces.have.has(piece)) matchingBytes += end - Math.max(piece * pieces.pieceLength, start);
-      else if (pieces.hashed.has(piece)) wrong.push(piece);
-    }
+  const unfinished: File[] = [];
+  for (const file of files) {
+    const { length, stat: now } = file;
+    const record = recordOf(file);
+    if (now === undefined) unfinished.push(file);
+    if (now === undefined || (now.sizeBytes === 0 && (length === 0 || record !== undefined))) continue;
+    const matchingBytes = matchingBytesOf(file, have, pieceLength);
+    const wrong = piecesOf(file).filter((piece) => hashed.has(piece) && !have.has(piece));
     const isWrong = wrong.length > 0 || now.sizeBytes !== length;
     if (!isWrong && matchingBytes === length) continue;
-    if (isUnchanged(identity, now)) {
-      unfinished.push(place);
+    if (isUnchanged(record, now)) {
+      unfinished.push(file);
       continue;
     }
     // After a power loss or a stop during the first piece, only the inode identifies our file.
-    const isSameFile = inodeOf(now.identity) === inodeOf(identity ?? '');
+    const isSameFile = inodeOf(now.identity) === recordedInode(record);
     // A file that is too long is not ours, because Skep never exceeds the length in the torrent.
     const mayBeCut = now.sizeBytes === length || now.sizeBytes % BLOCK_BYTES === 0;
-    const isOwn = identity !== undefined && now.sizeBytes <= length && (mayBeCut || matchingBytes > 0);
-    if (isOwn && (isSameFile || matchingBytes > 0)) changed.push(place);
-    else if (isWrong) differing.push({ place, wrong, matchingBytes });
-    else unverified.push(place);
+    const isOwn = record !== undefined && now.sizeBytes <= length && (mayBeCut || matchingBytes > 0);
+    if (isOwn && (isSameFile || matchingBytes > 0)) changed.push(file);
+    else if (isWrong) differing.push({ file, wrong });
+    else unverified.push(file);
   }
   // Do not blame a file for a bad piece that it shares with an incomplete or wrongly sized file.
   const explained = new Set(
     [...unfinished, ...changed].flatMap((file) => [file.firstPiece, file.endPiece - 1]),
   );
-  for (const { place, wrong } of differing)
-    if (files[place.index]!.sizeBytes !== place.length) for (const piece of wrong) explained.add(piece);
-  const foreign: ForeignFile[] = [];
-  for (const { place, wrong, matchingBytes } of differing) {
-    const { path, length, index } = place;
-    const { sizeBytes } = files[index]!;
-    if (sizeBytes !== length || wrong.some((piece) => !explained.has(piece)))
-      foreign.push({ path, length, sizeBytes, matchingBytes });
-    else unverified.push(place);
-  }
+  const hasWrongSize = (file: File) => file.stat!.sizeBytes !== file.length;
+  for (const { file, wrong } of differing)
+    if (hasWrongSize(file)) for (const piece of wrong) explained.add(piece);
+  const foreign: File[] = [];
+  for (const { file, wrong } of differing)
+    (hasWrongSize(file) || wrong.some((piece) => !explained.has(piece)) ? foreign : unverified).push(file);
   return { foreign, unverified, changed };
-}
-
-/** An identity without an inode is too imprecise to trust. */
-function isUnchanged(recorded: string | undefined, now: FileStat): boolean {
-  return now.identity === recorded && inodeOf(now.identity) !== '' && now.hidesWrites !== true;
-}
-
-export function inodeOf(identity: string): string {
-  return identity.slice(0, identity.indexOf(':'));
-}
-
-/** Whether the file at this path was created, removed or replaced. */
-export function isReplaced(before: FileStat | undefined, now: FileStat | undefined): boolean {
-  return (
-    (before === undefined) !== (now === undefined) ||
-    inodeOf(before?.identity ?? '') !== inodeOf(now?.identity ?? '')
-  );
-}
-
-/**
- * Returns the older pieces of files that Skep has written to. Skep's own writes change a file's identity, so
- * the identity cannot show whether another program edited these pieces.
- */
-export function piecesBesideWritten(
-  places: readonly FilePlace[],
-  have: Bitfield,
-  written: ReadonlySet<number>,
-): Set<number> {
-  const beside = new Set<number>();
-  for (const { firstPiece, endPiece } of places) {
-    const pieces = Array.from({ length: endPiece - firstPiece }, (_, index) => firstPiece + index);
-    if (!pieces.some((piece) => written.has(piece))) continue;
-    for (const piece of pieces) if (have.has(piece) && !written.has(piece)) beside.add(piece);
-  }
-  return beside;
 }

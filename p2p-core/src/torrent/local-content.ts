@@ -7,8 +7,7 @@ import { wireHashOf } from '../metainfo/info.ts';
 import { missingLayers, pieceLayersOf, withPieceLayers } from '../metainfo/piece-hashes.ts';
 import { type BencodeValue, decodeBencode, encodeBencode } from '../wire/bencode.ts';
 import { checkV2Hashes } from './hashes/hybrid-check.ts';
-import { openPieceStore } from './open-piece-store.ts';
-import type { PieceStore } from './piece-store.ts';
+import { PieceStore } from './piece-store.ts';
 import type { ContentChange, SnapshotExtras } from './piece-store-types.ts';
 import { limitRechecks } from './rechecks.ts';
 import { MAX_STATE_BYTES, ResumeFiles } from './resume.ts';
@@ -190,7 +189,7 @@ export class LocalContent {
     this.#fitted = info;
     approve?.(info);
     await this.lock(info.name);
-    const { store, unverified, snapshot } = await openPieceStore(
+    const { store, unverified, snapshot } = await PieceStore.open(
       { host: this.#host, resume: this.#resume },
       { info, contentRoot, readOnly: mode === 'seed', overwrite, select },
     );

@@ -1,11 +1,9 @@
 /** Options and results of `PieceStore`. */
 import type { Address, HostError } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
-import type { FilePlace } from './file-places.ts';
-import type { FileStats, ForeignFile, RecordedFiles } from './known-pieces.ts';
+import type { ForeignFile } from './known-pieces.ts';
 import type { ResumeSnapshot } from './resume.ts';
 import type { FileFilter } from './selection.ts';
-import type { StoredPieces } from './stored-pieces.ts';
 
 export interface PieceStoreOptions {
   readonly info: TorrentInfo;
@@ -16,20 +14,6 @@ export interface PieceStoreOptions {
   readonly readOnly: boolean;
   /** Files of other programs may be replaced. */
   readonly overwrite: boolean;
-}
-
-/** What `openPieceStore` found on disk. */
-export interface FoundPieces {
-  readonly have: StoredPieces;
-  readonly places: readonly FilePlace[];
-  readonly files: FileStats;
-  readonly recorded: RecordedFiles | undefined;
-  readonly hashed: Set<number>;
-  readonly trusted: Set<number>;
-  /** Inode of `contentRoot` at startup, to detect a replaced folder. */
-  readonly rootInode: string | undefined;
-  /** Converts the identities of the store's files to their saved form. */
-  readonly toRecord: (identities: readonly string[]) => Pick<ResumeSnapshot, 'identities' | 'paths'>;
 }
 
 /** The part of a snapshot that the store does not know itself. */

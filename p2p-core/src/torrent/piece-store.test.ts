@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { createNodeHost, type NodeHost } from '../host/node/index.ts';
 import { createMetainfo, type TorrentInfo } from '../metainfo/index.ts';
-import { openPieceStore } from './open-piece-store.ts';
+import { PieceStore } from './piece-store.ts';
 import { ResumeFiles } from './resume.ts';
 
 const PIECE = 16_384;
@@ -32,7 +32,7 @@ afterEach(async () => {
 
 async function open(readOnly = false) {
   const resume = new ResumeFiles(host, { directory: `${root}/state`, infoHash: info.infoHash });
-  const opened = await openPieceStore(
+  const opened = await PieceStore.open(
     { host, resume },
     { info, contentRoot: root, readOnly, overwrite: false },
   );

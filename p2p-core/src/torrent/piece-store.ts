@@ -1,103 +1,141 @@
-/** Tracks and writes a torrent's pieces on disk, and detects when another program changes the files. */
-import { type Content, type Host, HostError, type PieceBuffer, type Protection } from '../host/host.ts';
+/**
+ * Tracks and writes a torrent's pieces on disk, and detects when another program changes the files.
+ *
+ * A download calls `open`, `verify`, `foreignFiles`, `flushExisting` and `createFiles` in this order. Then it calls
+ * `store` for each piece, and `checkpoint` or `scan` from time to time. Each file has one state, which only
+ * `transition` changes. file-state.ts has the rules.
+ */
+import {
+  type Content,
+  type FileStat,
+  type Host,
+  HostError,
+  type PieceBuffer,
+  type Protection,
+} from '../host/host.ts';
 import { pieceHashAt } from '../metainfo/index.ts';
-import { Bitfield } from './bitfield.ts';
+import { SerialQueue } from '../timing/serial-queue.ts';
+import type { Bitfield } from './bitfield.ts';
 import { checkLinks, removeObstacle, statFiles } from './disk-scan.ts';
 import { editedFiles } from './edited-files.ts';
-import type { FilePlace } from './file-places.ts';
+import { type FilePlace, isComplete, matchingBytesOf, piecesOf, placeFiles } from './file-places.ts';
 import {
-  classifyFiles,
-  type FileStats,
-  FOREIGN,
-  type ForeignFile,
-  followCopies,
-  identitiesBeforeEdits,
+  type FileEvent,
+  type FileRecord,
+  type FileState,
+  hasIdentity,
   inodeOf,
   isReplaced,
-  piecesBesideWritten,
-  type RecordedFiles,
-  recordedFiles,
+  nextState,
+  OWN,
+  recordedInode,
+  recordOf,
+  recordToSave,
+} from './file-state.ts';
+import {
+  classifyFiles,
+  type ForeignFile,
+  knownPieces,
+  recordBeforeEdits,
+  wantedPieces,
 } from './known-pieces.ts';
 import { PieceHasher } from './piece-hasher.ts';
-import type {
-  ContentChange,
-  FoundPieces,
-  PieceStoreOptions,
-  ScanOptions,
-  SnapshotExtras,
-} from './piece-store-types.ts';
-import type { ResumeFiles } from './resume.ts';
-import { contentDiffers, contentExists, diskError, lacksData, stateError, unreadable } from './status.ts';
-import type { StoredPieces } from './stored-pieces.ts';
+import { PieceHistory } from './piece-history.ts';
+import type { ContentChange, PieceStoreOptions, ScanOptions, SnapshotExtras } from './piece-store-types.ts';
+import type { ResumeFiles, ResumeSnapshot } from './resume.ts';
+import { ResumeJournal } from './resume-journal.ts';
+import { selectFiles } from './selection.ts';
+import { contentDiffers, contentExists, diskError, lacksData, unreadable } from './status.ts';
+import { StoredPieces } from './stored-pieces.ts';
 
 const NONE: ReadonlySet<number> = new Set();
-/** Recorded as the identity of a missing file. */
-const MISSING = 'missing';
+
+interface TrackedFile extends FilePlace {
+  state: FileState;
+  /** From the last scan, taken before it hashed any pieces. Undefined if the file is missing. */
+  stat: FileStat | undefined;
+  /** Whether `Content.protect` covers the file. */
+  isProtected: boolean;
+}
+
+function transition(file: TrackedFile, event: FileEvent): void {
+  file.state = nextState(file.state, event);
+}
+
+const hasLength = ({ stat, length }: TrackedFile): boolean => stat?.sizeBytes === length;
+
+interface Components {
+  readonly host: Host;
+  readonly content: Content;
+  readonly have: StoredPieces;
+  readonly files: readonly TrackedFile[];
+  readonly history: PieceHistory;
+  readonly journal: ResumeJournal;
+}
+
+/** `rootInode` is the inode of `contentRoot` at startup, to detect a replaced folder. */
+type Options = PieceStoreOptions & { readonly rootInode: string | undefined };
 
 export class PieceStore {
   readonly content: Content;
-  readonly #hasher: PieceHasher;
   /** Verified pieces on disk. `verify` and `scan` update it; after `store`, the caller sets the bit. */
   readonly have: StoredPieces;
   readonly #host: Host;
-  readonly #options: PieceStoreOptions;
-  readonly #resume: ResumeFiles | undefined;
-  readonly #places: readonly FilePlace[];
-  #recorded: RecordedFiles | undefined;
-  /** File stats from the last scan, taken before it hashed any pieces. */
-  #files: FileStats;
-  /** Pieces that Skep wrote since the last scan. */
-  #written = new Set<number>();
+  readonly #options: Options;
+  readonly #files: readonly TrackedFile[];
+  readonly #hasher: PieceHasher;
+  readonly #history: PieceHistory;
+  readonly #journal: ResumeJournal;
+  /** Runs `scan` and `createFiles` one at a time. */
+  readonly #queue = new SerialQueue();
   /** Pieces that are being hashed again. They are not served in the meantime. */
   #rehashing = NONE;
-  /** Tail of the queue that runs `scan` and `createFiles` one at a time. */
-  #last: Promise<unknown> = Promise.resolve();
-  /** Pieces whose validity is known, from hashing or from the resume state. */
-  readonly #hashed: Set<number>;
-  /**
-   * Pieces that are assumed to be valid. A file's identity does not reveal edits that were made while Skep
-   * was writing to it, so these pieces are hashed when the download completes.
-   */
-  readonly #trusted: Set<number>;
-  /** The final check of the completed download has run. */
-  #isChecked = false;
-  /** Pieces that this run wrote. */
-  readonly #stored = new Set<number>();
-  /** Indices of files that belong to another program. */
-  readonly #foreign = new Set<number>();
-  /** Indices of files that are protected with `Content.protect`. */
-  readonly #protected = new Set<number>();
-  /**
-   * Files that may contain user edits, with their earlier identities. The resume state keeps that identity
-   * until the file is complete, so the next run sees a change and overwrites only zeros.
-   */
-  readonly #changedBefore = new Map<FilePlace, string>();
-  readonly #found: Pick<FoundPieces, 'rootInode' | 'toRecord'>;
-  #isSaved = false;
   #isClosed = false;
-  /** A failed write may leave a partial piece. A failed flush may leave data only in the page cache. */
-  #failed: 'write' | 'flush' | undefined;
 
-  /** See `openPieceStore`. */
-  constructor(
-    components: { host: Host; content: Content; resume: ResumeFiles | undefined },
+  /**
+   * Opens a store with the pieces that can be trusted without hashing. The `unverified` pieces may also be on
+   * disk; pass them to `verify`. Rejects with TorrentError if no file is selected.
+   */
+  static async open(
+    { host, resume }: { host: Host; resume: ResumeFiles | undefined },
     options: PieceStoreOptions,
-    found: FoundPieces,
-  ) {
-    this.#host = components.host;
+  ): Promise<{ store: PieceStore; unverified: number[]; snapshot: ResumeSnapshot | undefined }> {
+    const { contentRoot: root, readOnly } = options;
+    const { info, files: selected, wanted } = selectFiles(options.info, options.select);
+    const snapshot = await resume?.load();
+    const places = placeFiles(info);
+    const journal = new ResumeJournal(resume, snapshot, { places, pieceCount: info.pieceCount });
+    const content = await host.payload.openContent({ root, files: info.files, links: info.links, readOnly });
+    const stats = await statFiles(host, root, places);
+    const files = places.map((place) => ({
+      ...place,
+      stat: stats[place.index],
+      state: OWN,
+      isProtected: false,
+    }));
+    const { known, unverified } = wantedPieces(knownPieces(files, info, journal.saved), wanted, snapshot);
+    const have = new StoredPieces({ ...info, files: selected }, wanted);
+    for (const index of known) have.set(index);
+    const history = new PieceHistory(known, unverified);
+    const rootInode = recordedInode(recordOf(await host.files.stat(root)));
+    const store = new PieceStore(
+      { host, content, have, files, history, journal },
+      { ...options, info, rootInode },
+    );
+    return { store, unverified, snapshot };
+  }
+
+  private constructor(components: Components, options: Options) {
     this.content = components.content;
-    this.#resume = components.resume;
+    this.have = components.have;
+    this.#host = components.host;
+    this.#files = components.files;
+    this.#history = components.history;
+    this.#journal = components.journal;
     this.#options = options;
     this.#hasher = new PieceHasher(components, options.info, (piece) =>
-      this.#filesOf([piece]).every((file) => this.#files[file.index]?.sizeBytes === file.length),
+      this.#filesOf([piece]).every(hasLength),
     );
-    this.#places = found.places;
-    this.#files = found.files;
-    this.#recorded = found.recorded;
-    this.#hashed = found.hashed;
-    this.#trusted = found.trusted;
-    this.#found = { rootInode: found.rootInode, toRecord: found.toRecord };
-    this.have = found.have;
   }
 
   /**
@@ -122,19 +160,26 @@ export class PieceStore {
     if (rest.length > 0) this.#hasher.readError = undefined;
     const onlyInMemory = await this.#hasher.validPieces(rest, hooks.isCancelled);
     // Some file systems cannot bypass the cache, so always rewrite after a known failure.
-    const mayLackAll = mayLack && this.#recorded?.hasDiskFailed === true;
+    const { saved } = this.#journal;
+    const mayLackAll = mayLack && saved?.hasDiskFailed === true;
     if ((onlyInMemory.length === 0 && !mayLackAll) || hooks.isCancelled()) return;
-    const isOwn = ({ index }: FilePlace) =>
-      this.#options.overwrite || ![undefined, MISSING].includes(this.#recorded?.identities[index]);
+    const savedInode = ({ path }: FilePlace) => recordedInode(saved?.files.get(path));
     // Rewrite all changed files, because the disk may also have lost file system metadata.
-    const files = this.#filesOf(indices).filter(isOwn);
+    const files = this.#filesOf(indices).filter(
+      (file) => this.#options.overwrite || savedInode(file) !== undefined,
+    );
     if (files.length === 0) return;
+    const originals = new Map(files.map((file) => [file, recordedInode(recordOf(file.stat))]));
     await this.content.rewrite(files.map(({ index }) => index));
     const copied = await this.#hasher.validPieces(onlyInMemory, hooks.isCancelled, 'disk');
     for (const index of copied) this.have.set(index);
-    const originals = this.#files;
     await this.#accept(files);
-    this.#recorded &&= followCopies(this.#recorded, originals, this.#files);
+    // Skep must still recognize the copies. Their records are stale, because an original may hold a user's edits.
+    for (const [file, original] of originals) {
+      const inode = file.stat && inodeOf(file.stat.identity);
+      if (inode && original && inode !== original && savedInode(file) === original)
+        saved?.files.set(file.path, { kind: 'stale', inode });
+    }
   }
 
   /**
@@ -144,41 +189,27 @@ export class PieceStore {
    */
   async foreignFiles(): Promise<ForeignFile[]> {
     if (this.#options.overwrite) return [];
-    const recorded = this.#recorded && {
-      ...this.#recorded,
-      identities: identitiesBeforeEdits(this.#places, this.#files, this.#recorded),
-    };
-    const { foreign, changed } = this.#classifyFiles(this.#places, this.#hashed, recorded);
-    const isClosed = recorded?.isClosed === true;
-    foreign.push(
-      ...(await editedFiles(this.#hasher, { places: this.#places, changed }, this.#files, {
-        ...this.#pieces,
-        isClosed,
-      })),
-    );
-    for (const file of changed) {
-      const identity = recorded?.identities[file.index];
-      if (identity !== undefined) this.#changedBefore.set(file, identity);
-    }
+    const { saved } = this.#journal;
+    const savedRecord = (file: TrackedFile) => recordBeforeEdits(file, saved);
+    const { foreign, changed } = this.#classify(this.#files, this.#history.judged, savedRecord);
+    const pieces = { ...this.#pieces, isClosed: saved?.isClosed === true };
+    foreign.push(...(await editedFiles(this.#hasher, this.#files, changed, pieces)));
+    for (const file of changed) transition(file, { kind: 'resumed', record: savedRecord(file)! });
     this.#protect(changed, 'data');
     if (foreign.length > 0 && this.#hasher.readError !== undefined) throw unreadable(this.#hasher.readError);
-    foreign.push(...(await this.#checkLinks()).obstacles);
-    return foreign;
+    return [...this.#describe(foreign), ...(await this.#checkLinks()).obstacles];
   }
 
-  #classifyFiles(
-    places: readonly FilePlace[],
+  /** Updates the states of `files` with the results of `classifyFiles`. */
+  #classify(
+    files: readonly TrackedFile[],
     hashed: ReadonlySet<number>,
-    recorded: RecordedFiles | undefined,
-  ): { foreign: ForeignFile[]; changed: FilePlace[] } {
+    earlierRecord: (file: TrackedFile) => FileRecord | undefined,
+  ): { foreign: TrackedFile[]; changed: TrackedFile[] } {
     if (this.#options.overwrite) return { foreign: [], changed: [] };
-    const pieces = { ...this.#pieces, hashed };
-    const { foreign, unverified, changed } = classifyFiles(places, this.#files, pieces, recorded);
-    const paths = new Set([...foreign, ...unverified].map(({ path }) => path));
-    for (const { index, path } of places) {
-      if (paths.has(path)) this.#foreign.add(index);
-      else this.#foreign.delete(index);
-    }
+    const { foreign, unverified, changed } = classifyFiles(files, { ...this.#pieces, hashed }, earlierRecord);
+    const differing = new Set([...foreign, ...unverified]);
+    for (const file of files) transition(file, { kind: differing.has(file) ? 'differs' : 'cleared' });
     this.#protect(unverified, 'all');
     return { foreign, changed };
   }
@@ -187,10 +218,21 @@ export class PieceStore {
     return { have: this.have, pieceLength: this.#options.info.pieceLength };
   }
 
-  #protect(files: readonly FilePlace[], protection: Protection): void {
-    const indices = files.map(({ index }) => index);
-    for (const index of indices) this.#protected.add(index);
-    this.content.protect(indices, protection);
+  #describe(files: readonly TrackedFile[]): ForeignFile[] {
+    return files.map((file) => ({
+      path: file.path,
+      length: file.length,
+      sizeBytes: file.stat?.sizeBytes ?? 0,
+      matchingBytes: matchingBytesOf(file, this.have, this.#options.info.pieceLength),
+    }));
+  }
+
+  #protect(files: readonly TrackedFile[], protection: Protection): void {
+    for (const file of files) file.isProtected = true;
+    this.content.protect(
+      files.map(({ index }) => index),
+      protection,
+    );
   }
 
   /**
@@ -198,83 +240,60 @@ export class PieceStore {
    * them. Rejects with TorrentError `content-exists` if a foreign file has appeared since the last scan.
    */
   createFiles(extras: () => SnapshotExtras): Promise<void> {
-    return this.#inOrder(() => this.#createFiles(extras));
+    return this.#queue.run(() => this.#createFiles(extras));
   }
 
   async #createFiles(extras: () => SnapshotExtras): Promise<void> {
     const { obstacles } = await this.#checkLinks();
     if (obstacles.length > 0 && !this.#options.overwrite) throw contentExists(obstacles);
     for (const { path } of obstacles) await removeObstacle(this.#host, this.#options.contentRoot, path);
-    const before = this.#files;
-    const hasLength = ({ index, length }: FilePlace) => before[index]?.sizeBytes === length;
-    const except = new Set(this.#foreign);
-    for (const file of this.#places) if (hasLength(file) && this.#isComplete(file)) except.add(file.index);
+    const resized = this.#files.filter((file) => !hasLength(file));
+    const untouched = this.#files.filter(
+      (file) => file.state.kind === 'foreign' || (hasLength(file) && isComplete(file, this.have)),
+    );
     // Save first, so that the next run recognizes the new files if this one is interrupted.
-    if (this.#recorded === undefined) await this.#save(extras());
+    if (this.#journal.saved === undefined) await this.#save(extras());
     const onCreated = async (created: ReadonlySet<number>): Promise<void> => {
-      const files = await this.#statFiles();
-      const others = this.#places.filter(
-        ({ index }) =>
+      const now = await this.#statFiles();
+      const others = this.#files.filter(
+        ({ index, stat }) =>
           !created.has(index) &&
-          isReplaced(before[index], files[index]) &&
-          (before[index] === undefined || files[index]?.sizeBytes !== 0),
+          isReplaced(stat, now[index]) &&
+          (stat === undefined || now[index]?.sizeBytes !== 0),
       );
       if (others.length > 0 && !this.#options.overwrite) throw contentDiffers(others);
-      this.#files = files.map((file, index) => (created.has(index) ? file : before[index]));
+      for (const file of this.#files) if (created.has(file.index)) file.stat = now[file.index];
       await this.#save(extras());
     };
-    await this.content.createFiles({ except, onCreated });
-    await this.#accept(this.#places.filter((file) => !hasLength(file)));
+    await this.content.createFiles({ except: new Set(untouched.map(({ index }) => index)), onCreated });
+    await this.#accept(resized);
   }
 
   /**
    * Updates the stats of files that Skep resized or rewrote. That may hide edits by other programs, so the
    * final check hashes their pieces again.
    */
-  async #accept(files: readonly FilePlace[]): Promise<void> {
+  async #accept(files: readonly TrackedFile[]): Promise<void> {
     const now = await this.#statFiles();
-    const accepted = [...this.#files];
-    for (const { index, firstPiece, endPiece } of files) {
-      accepted[index] = now[index];
-      for (let piece = firstPiece; piece < endPiece; piece++)
-        if (this.have.has(piece)) this.#trusted.add(piece);
-    }
-    this.#files = accepted;
-  }
-
-  async #save(extras: SnapshotExtras, have: Bitfield = this.have, isLast = false): Promise<void> {
-    const found = {
-      ...this.#found.toRecord(this.#identities),
-      isClosed: isLast && this.#failed === undefined,
-      hasDiskFailed: this.#failed === 'flush',
-    };
-    this.#recorded = recordedFiles(have, found);
-    const isVerified = this.have.isComplete && (this.#isChecked || this.#stored.size === 0);
-    try {
-      await this.#resume?.save({ ...extras, ...found, have: have.toBytes(), isVerified });
-    } catch (error) {
-      throw stateError(error as HostError);
+    for (const file of files) {
+      file.stat = now[file.index];
+      for (const piece of piecesOf(file)) if (this.have.has(piece)) this.#history.noteUnchecked(piece);
     }
   }
 
-  /** The file identities to save in the resume state. */
-  get #identities(): string[] {
-    const identities = this.#options.info.files.map((_, index) =>
-      this.#foreign.has(index) ? FOREIGN : (this.#files[index]?.identity ?? MISSING),
-    );
-    for (const [file, identity] of this.#changedBefore)
-      if (!this.#foreign.has(file.index) && !this.#isComplete(file)) identities[file.index] = identity;
-    return identities;
-  }
-
-  #isComplete({ firstPiece, endPiece }: FilePlace): boolean {
-    for (let piece = firstPiece; piece < endPiece; piece++) if (!this.have.has(piece)) return false;
-    return true;
+  #save(extras: SnapshotExtras, have: Bitfield = this.have, isLast = false): Promise<void> {
+    const files = new Map<string, FileRecord>();
+    for (const file of this.#files) {
+      const record = recordToSave(file.state, file.stat, isComplete(file, this.have));
+      if (record !== undefined) files.set(file.path, record);
+    }
+    const isVerified = this.have.isComplete && !this.#history.needsFinalCheck;
+    return this.#journal.save({ ...extras, have, files, isVerified }, isLast);
   }
 
   /** Paths of the files that lack a piece. */
   get incompleteFiles(): string[] {
-    return this.#places.filter((file) => !this.#isComplete(file)).map(({ path }) => path);
+    return this.#files.filter((file) => !isComplete(file, this.have)).map(({ path }) => path);
   }
 
   /** Whether the piece may be uploaded. */
@@ -286,34 +305,35 @@ export class PieceStore {
   async store(index: number, buffer: PieceBuffer): Promise<'stored' | 'corrupt'> {
     const offset = index * this.#options.info.pieceLength;
     const { algorithm, digest } = pieceHashAt(this.#options.info, index);
-    this.#written.add(index);
+    this.#history.noteWriting(index);
     try {
       const outcome = await this.content.storePiece(buffer, offset, algorithm, digest);
-      if (outcome === 'stored') this.#stored.add(index);
+      if (outcome === 'stored') this.#history.stored.add(index);
       return outcome;
     } catch (error) {
-      const isOther = error instanceof HostError && error.code === 'exists';
-      if (!isOther) this.#failed ??= 'write';
-      if (!isOther) throw error;
-      const others = this.#filesOf([index]).filter((file) => this.#protected.has(file.index));
-      for (const file of others) this.#foreign.add(file.index);
+      if (!(error instanceof HostError && error.code === 'exists')) {
+        this.#journal.noteFailedWrite();
+        throw error;
+      }
+      const others = this.#filesOf([index]).filter((file) => file.isProtected);
+      for (const file of others) transition(file, { kind: 'differs' });
       throw contentDiffers(others);
     } finally {
-      // Add the piece again, because a scan may have reset the set during the write.
-      this.#written.add(index);
-      this.#isSaved = false;
+      // Note the piece again, because a scan may have reset the set during the write.
+      this.#history.noteWriting(index);
+      this.#journal.isDirty = true;
     }
   }
 
-  #filesOf(pieces: readonly number[]): FilePlace[] {
-    return this.#places.filter(({ firstPiece, endPiece }) =>
+  #filesOf(pieces: readonly number[]): TrackedFile[] {
+    return this.#files.filter(({ firstPiece, endPiece }) =>
       pieces.some((piece) => piece >= firstPiece && piece < endPiece),
     );
   }
 
   /** Estimated time to read and hash all pieces that this run wrote. */
   get rereadMs(): number {
-    return this.#hasher.diskMsPerPiece * this.#stored.size;
+    return this.#hasher.diskMsPerPiece * this.#history.stored.size;
   }
 
   /**
@@ -322,13 +342,7 @@ export class PieceStore {
    * Skep's own writes hide other edits to the same file; `checkWritten` and `checkExisting` find those.
    */
   scan(options: ScanOptions): Promise<ContentChange | undefined> {
-    return this.#inOrder(() => this.#scan(options));
-  }
-
-  #inOrder<T>(work: () => Promise<T>): Promise<T> {
-    const result = this.#last.then(work);
-    this.#last = result.catch(() => undefined);
-    return result;
+    return this.#queue.run(() => this.#scan(options));
   }
 
   async #scan({
@@ -336,61 +350,53 @@ export class PieceStore {
     checkWritten,
     checkExisting,
   }: ScanOptions): Promise<ContentChange | undefined> {
-    const written = this.#written;
-    this.#written = new Set();
-    const before = this.#files;
-    const files = await this.#statFiles();
-    this.#files = files;
-    const replaced = this.#places.filter(({ index }) => isReplaced(before[index], files[index]));
-    if (replaced.length > 0) await this.#requireRoot();
-    this.content.reopen(replaced.map(({ index }) => index));
-    const changed = this.#places.filter(({ index, length, firstPiece, endPiece }) => {
-      const [old, now] = [before[index], files[index]];
-      if (now?.identity === old?.identity) return false;
-      if (now?.sizeBytes !== length || isReplaced(old, now)) return true;
-      for (let piece = firstPiece; piece < endPiece; piece++)
-        if (written.has(piece) || this.#written.has(piece)) return false;
-      return true;
-    });
-    for (const file of changed) {
-      const old = this.#changedBefore.get(file) ?? before[file.index]?.identity;
-      if (old === undefined || files[file.index] === undefined) this.#changedBefore.delete(file);
-      else this.#changedBefore.set(file, old);
-    }
-    const suspects = new Set(checkWritten ? this.#stored : NONE);
-    const old = checkExisting
-      ? [this.#trusted, piecesBesideWritten(this.#places, this.have, this.#stored)]
-      : [];
-    for (const pieces of old) for (const piece of pieces) suspects.add(piece);
+    const before = await this.#findChanges();
+    const changed = [...before.keys()];
+    const suspects = new Set([
+      ...(checkWritten ? this.#history.stored : []),
+      ...(checkExisting ? this.#history.olderPieces(this.#files, this.have) : []),
+      ...changed.flatMap(piecesOf).filter((piece) => checkMissing || this.have.has(piece)),
+    ]);
     if (changed.length + suspects.size === 0) {
-      this.#isChecked ||= checkExisting === true;
+      if (checkExisting) this.#history.notePassedFinalCheck();
       return undefined;
     }
-    this.#isSaved = false;
-    for (const { firstPiece, endPiece } of changed)
-      for (let piece = firstPiece; piece < endPiece; piece++)
-        if (checkMissing || this.have.has(piece)) suspects.add(piece);
-    const had = Bitfield.from(this.have.toBytes(), this.have.size)!;
+    this.#journal.isDirty = true;
     this.#hasher.readError = undefined;
     const { lost, restored } = await this.#hashAgain(suspects, checkExisting ? 'disk' : 'memory');
-    this.#isChecked ||= checkExisting === true;
-    const recorded = { have: had, identities: before.map((file) => file?.identity) };
-    const { foreign } = this.#classifyFiles(changed, suspects, recorded);
-    const touched = changed.length > 0 ? changed : this.#filesOf(lost);
-    return {
-      files: touched.map(({ path }) => path),
-      lost,
-      restored,
-      foreign,
-      readError: this.#hasher.readError,
-    };
+    if (checkExisting) this.#history.notePassedFinalCheck();
+    const { foreign } = this.#classify(changed, suspects, (file) => before.get(file));
+    const files = (changed.length > 0 ? changed : this.#filesOf(lost)).map(({ path }) => path);
+    return { files, lost, restored, foreign: this.#describe(foreign), readError: this.#hasher.readError };
+  }
+
+  /** Renews all stats. Returns the files that another program has changed, each with a record if it existed before. */
+  async #findChanges(): Promise<Map<TrackedFile, FileRecord | undefined>> {
+    const isWritten = this.#history.startScan();
+    const now = await this.#statFiles();
+    const before = new Map(this.#files.map((file) => [file, file.stat]));
+    for (const file of this.#files) file.stat = now[file.index];
+    const replaced = this.#files.filter((file) => isReplaced(before.get(file), file.stat));
+    if (replaced.length > 0) await this.#requireRoot();
+    this.content.reopen(replaced.map(({ index }) => index));
+    const changes = new Map<TrackedFile, FileRecord | undefined>();
+    for (const [file, old] of before) {
+      if (file.stat?.identity === old?.identity) continue;
+      const isOwnWrite = hasLength(file) && !isReplaced(old, file.stat) && piecesOf(file).some(isWritten);
+      if (isOwnWrite) continue;
+      const record = old && recordOf(old);
+      if (file.stat === undefined) transition(file, { kind: 'removed' });
+      else if (record !== undefined) transition(file, { kind: 'modified', record });
+      changes.set(file, record);
+    }
+    return changes;
   }
 
   /** Rejects with TorrentError if an unfinished download's folder is gone, replaced or unmounted. */
   async #requireRoot(): Promise<void> {
     if (this.#options.readOnly || this.have.isComplete) return;
     const root = await this.#host.files.stat(this.#options.contentRoot);
-    if (root === undefined || inodeOf(root.identity) !== this.#found.rootInode)
+    if (root === undefined || inodeOf(root.identity) !== this.#options.rootInode)
       throw diskError(new HostError('not-found', 'the folder is gone'));
   }
 
@@ -412,16 +418,13 @@ export class PieceStore {
     this.#rehashing = NONE;
     for (const index of lost) this.have.clear(index);
     for (const index of restored) this.have.set(index);
-    for (const index of suspects) {
-      this.#trusted.delete(index);
-      this.#hashed.add(index);
-    }
+    for (const index of suspects) this.#history.noteHashed(index);
     return { lost, restored };
   }
 
   /** Paths of missing or replaced links, and of files with the wrong length. */
   async pathsToRepair(): Promise<string[]> {
-    const resized = this.#places.filter(({ index, length }) => this.#files[index]?.sizeBytes !== length);
+    const resized = this.#files.filter((file) => !hasLength(file));
     const { missing, obstacles } = await this.#checkLinks();
     return [...resized, ...obstacles].map(({ path }) => path).concat(missing);
   }
@@ -434,23 +437,23 @@ export class PieceStore {
     extras: () => SnapshotExtras,
     { checkMissing, isLast }: { readonly checkMissing: boolean; readonly isLast: boolean },
   ): Promise<ContentChange | undefined> {
-    const isChanged = !this.#isSaved;
-    // Set this first: a piece that is stored during this call clears it, and the next call saves again.
-    this.#isSaved = true;
+    const isChanged = this.#journal.isDirty;
+    // Clear this first: a piece that is stored during this call sets it, and the next call saves again.
+    this.#journal.isDirty = false;
     try {
-      const have = Bitfield.from(this.have.toBytes(), this.have.size)!;
+      const have = this.have.clone();
       const isSynced = !isChanged || this.#options.readOnly || (await this.#sync());
       const change = await this.scan({ checkMissing });
       if (!isSynced) {
-        this.#isSaved = false;
+        this.#journal.isDirty = true;
         return change;
       }
-      if (this.#resume === undefined || !(isChanged || isLast || change !== undefined)) return change;
+      if (!(isChanged || isLast || change !== undefined)) return change;
       for (const index of change?.lost ?? []) have.clear(index);
       await this.#save(extras(), have, isLast);
       return change;
     } catch (error) {
-      this.#isSaved = false;
+      this.#journal.isDirty = true;
       throw error;
     }
   }
@@ -460,9 +463,9 @@ export class PieceStore {
    * before `createFiles`. Rejects with TorrentError if the disk fails.
    */
   async flushExisting(): Promise<void> {
-    const identities = this.#recorded?.identities;
-    const changed = this.#places.filter(
-      ({ index }) => this.#files[index] !== undefined && identities?.[index] !== this.#files[index].identity,
+    const records = this.#journal.saved?.files;
+    const changed = this.#files.filter(
+      ({ path, stat }) => stat !== undefined && !hasIdentity(records?.get(path), stat),
     );
     const files = changed.map(({ index }) => index);
     if (files.length > 0) await this.#sync(files);
@@ -476,9 +479,7 @@ export class PieceStore {
     } catch (error) {
       if (error instanceof HostError && error.code === 'not-found') return false;
       if (error instanceof HostError && error.code === 'unsafe-path') throw diskError(error);
-      this.#failed = 'flush';
-      // Ignore errors here. If the resume state is not writable, the next run reports that.
-      await this.#resume?.recordFailure().catch(() => undefined);
+      await this.#journal.noteFailedFlush();
       throw diskError(error as HostError);
     }
   }
@@ -492,7 +493,7 @@ export class PieceStore {
     return checkLinks(this.#host, this.#options.contentRoot, this.#options.info.links);
   }
 
-  #statFiles(): Promise<FileStats> {
-    return statFiles(this.#host, this.#options.contentRoot, this.#places, this.#options.readOnly);
+  #statFiles() {
+    return statFiles(this.#host, this.#options.contentRoot, this.#files, this.#options.readOnly);
   }
 }

@@ -32,7 +32,11 @@ const snapshot: ResumeSnapshot = {
     { host: '10.0.0.1', port: 6881 },
     { host: '2001:db8::1', port: 7 },
   ],
-  identities: ['12:15:1700000000000000125:9', ''],
+  files: new Map([
+    ['set/a', { kind: 'synced', identity: '12:15:1700000000000000125:9' }],
+    ['set/b', { kind: 'stale', inode: '13' }],
+    ['set/c', { kind: 'missing' }],
+  ]),
   isVerified: true,
   isClosed: true,
   hasDiskFailed: false,

@@ -4,7 +4,7 @@
  * It consists of these files, named after the infohash:
  * - `.info`: the info dictionary, so that a magnet fetches it only once. It is checked against the infohash.
  * - `.layers`: the piece layers of a v2 torrent, for the same reason.
- * - `.resume`: the stored pieces, totals, peers and file identities. It is replaced atomically, and only
+ * - `.resume`: the stored pieces, totals, peers and file records. It is replaced atomically, and only
  *   after the content is synced.
  *
  * If a file's identity differs from the recorded one, its pieces are hashed again (see `known-pieces.ts`).
@@ -15,6 +15,7 @@ import { type Address, type Compute, type Files, HostError } from '../host/host.
 import { MAX_INFO_BYTES, matchesInfoHash } from '../metainfo/info.ts';
 import {
   BencodeError,
+  type BencodeValue,
   bytesOf,
   decodeBencode,
   dictOf,
@@ -23,8 +24,9 @@ import {
   listOf,
   textOf,
 } from '../wire/bencode.ts';
+import type { FileRecord } from './file-state.ts';
 
-const VERSION = 2;
+const VERSION = 3;
 const DIGEST_LENGTH = 20;
 export const MAX_STATE_BYTES = 64 * 1024 * 1024;
 
@@ -34,10 +36,8 @@ export interface ResumeSnapshot {
   readonly uploadedBytes: number;
   readonly downloadedBytes: number;
   readonly peers: readonly Address[];
-  /** The identity of each file of the torrent, in order. */
-  readonly identities: readonly string[];
-  /** The paths that belong to `identities`, if only some files were selected. */
-  readonly paths?: readonly string[] | undefined;
+  /** The files that belong to Skep, by path. */
+  readonly files: ReadonlyMap<string, FileRecord>;
   /** The content was complete and passed the final check. */
   readonly isVerified: boolean;
   /** The run shut down cleanly, so Skep wrote nothing after this snapshot. */
@@ -101,8 +101,7 @@ export class ResumeFiles {
       uploaded: snapshot.uploadedBytes,
       downloaded: snapshot.downloadedBytes,
       peers: snapshot.peers.map(encodeCompactAddress),
-      identities: snapshot.identities,
-      paths: snapshot.paths?.map(encodeFileName),
+      files: Array.from(snapshot.files, ([path, record]) => ({ path: encodeFileName(path), ...record })),
       proven: snapshot.isVerified ? 1 : 0,
       closed: snapshot.isClosed ? 1 : 0,
       failed: snapshot.hasDiskFailed ? 1 : 0,
@@ -145,10 +144,9 @@ export class ResumeFiles {
     if (!equalBytes(this.#compute.hash('sha1', body), bytes.subarray(0, DIGEST_LENGTH))) return undefined;
     const dict = dictOf(decodeBencode(body, { maxBytes: MAX_STATE_BYTES }).value);
     const have = bytesOf(dict?.get('have'));
-    const identities = listOf(dict?.get('identities'))?.map(textOf);
-    const paths = listOf(dict?.get('paths'));
+    const files = listOf(dict?.get('files'));
     const isValid = dict !== undefined && integerOf(dict.get('version')) === VERSION;
-    if (!isValid || have === undefined || identities === undefined) return undefined;
+    if (!isValid || have === undefined || files === undefined) return undefined;
     return {
       have,
       uploadedBytes: Math.max(0, integerOf(dict.get('uploaded')) ?? 0),
@@ -157,11 +155,22 @@ export class ResumeFiles {
         const compact = bytesOf(value);
         return compact === undefined ? [] : decodeCompactAddresses(compact, compact.length === 6 ? 4 : 6);
       }),
-      identities: identities.map((identity) => identity ?? ''),
-      ...(paths && { paths: paths.map((path) => decodeFileName(bytesOf(path) ?? new Uint8Array())) }),
+      files: new Map(files.flatMap(decodeFile)),
       isVerified: integerOf(dict.get('proven')) === 1,
       isClosed: integerOf(dict.get('closed')) === 1,
       hasDiskFailed: integerOf(dict.get('failed')) === 1,
     };
   }
+}
+
+/** Returns the path and record of one file, or nothing if the entry is invalid. */
+function decodeFile(value: BencodeValue): [string, FileRecord][] {
+  const entry = dictOf(value);
+  const name = bytesOf(entry?.get('path'));
+  if (entry === undefined || name === undefined) return [];
+  const path = decodeFileName(name);
+  const [kind, identity, inode] = ['kind', 'identity', 'inode'].map((key) => textOf(entry.get(key)));
+  if (kind === 'synced' && identity !== undefined) return [[path, { kind, identity }]];
+  if (kind === 'stale' && inode !== undefined) return [[path, { kind, inode }]];
+  return kind === 'missing' ? [[path, { kind }]] : [];
 }
