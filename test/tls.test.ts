@@ -3,13 +3,13 @@
  * trusted certificates is process-wide.
  */
 import { once } from 'node:events';
-import { connect, Socket } from 'node:net';
+import { connect } from 'node:net';
 import { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import { serverIdentity } from '@skep/control-api/certificate';
 import type { HttpServer, ServerIdentity } from '@skep/p2p-core/host';
 import { createNodeHost } from '@skep/p2p-core/host/node';
-import { afterAll, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, expect, it } from 'vitest';
 
 const loopback = '127.0.0.1';
 const trusted = await serverIdentity(new Uint8Array(32).fill(1), loopback);
@@ -53,12 +53,6 @@ it('aborts a pending handshake when the server closes', async () => {
   await ended;
 });
 
-it('rejects a key exchange that costs the server much CPU time', async () => {
-  const server = await serve(trusted);
-  const socket = connectTls({ ...server.local, ecdhCurve: 'P-521' });
-  await expect(once(socket, 'secureConnect')).rejects.toThrow(/handshake failure/);
-});
-
 it('closes a connection that sends invalid HTTP and then invalid TLS', async () => {
   const server = await serve(trusted);
   const raw = connect({ ...server.local, allowHalfOpen: true }).on('error', () => undefined);
@@ -73,15 +67,4 @@ it('closes a connection that sends invalid HTTP and then invalid TLS', async () 
     await new Promise((done) => raw.write(new Uint8Array(2 ** 20), done));
   raw.destroy();
   expect(sentMiB).toBeLessThan(200);
-});
-
-it('encrypts a large response in parts, so that a slow reader cannot hold several copies of it', async () => {
-  const text = Array.from({ length: 300_000 }, (_, index) => index).join();
-  const local = { host: loopback, port: 0 };
-  const server = await host.http.serve(local, () => new Response(text), { tls: trusted });
-  const write = vi.spyOn(Socket.prototype, 'write');
-  onTestFinished(() => write.mockRestore());
-  expect((await (await fetchFrom(server, 'https')).text()) === text).toBe(true);
-  const toNetwork = write.mock.calls.filter((_, at) => !('encrypted' in (write.mock.contexts[at] as Socket)));
-  expect(Math.max(...toNetwork.map(([chunk]) => chunk.length))).toBeLessThan(100_000);
 });

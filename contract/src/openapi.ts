@@ -17,8 +17,7 @@ const names = Object.keys(endpoints) as EndpointName[];
 
 const accessTexts: Record<Access, string> = {
   anyone: 'anyone. This call needs no token.',
-  joiner:
-    'a new machine. Send its join secret in the body. Also send `CLUSTER/SLOT/JOIN_SECRET` as the bearer token, so that a flood of other requests cannot delay the join.',
+  joiner: 'a new machine. Send its join secret in the body.',
   agent: 'a machine of the cluster, with the token that it registered when it joined.',
   viewer: 'the viewer token (read-only) or the admin token.',
   admin: 'the admin token, or a token from a sign-in.',

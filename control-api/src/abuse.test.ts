@@ -3,8 +3,7 @@
  * role.
  */
 import type { AgentEvent } from '@skep/contract';
-import { formatJoinTicket } from '@skep/contract/join-ticket';
-import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import { reportOf } from './testing/serving-cluster.ts';
 import { createWorld, type FakeAgent, viewerToken, type World } from './testing/world.ts';
 
@@ -86,14 +85,6 @@ it.each<[string, string, AgentEvent['data']]>([
   expect((await events()).slice(length)).toMatchObject([{ kind: 'events-lost', data: { count: 1 } }]);
 });
 
-it('rejects a report with too many fields before validating them', async () => {
-  const data = Object.fromEntries(Array.from({ length: 60_000 }, (_, at) => [`k${at}`, at]));
-  const event = { sequence: 1, lamport: 1, kind: 'noise', data } as unknown as AgentEvent;
-  await expect(peer.report('serving', { events: [event] })).rejects.toMatchObject({
-    problem: { code: 'bad-request', detail: 'an object has more than 64 fields' },
-  });
-});
-
 it('rate-limits a flooding machine without affecting others', async () => {
   const flood = Array.from({ length: 2_500 }, () => peer.report().catch((error) => error.problem?.code));
   expect((await Promise.all(flood)).filter((code) => code === 'too-many-requests').length).toBeGreaterThan(
@@ -129,6 +120,13 @@ it('rate-limits a bootstrap node that keeps acquiring higher terms', async () =>
   await peer.report();
 });
 
+it("counts the bytes of a body against the machine's rate limit", async () => {
+  const body = JSON.stringify(reportOf('peer-1', 1, 'serving')).padEnd(1_000_000);
+  const responses = await Promise.all(Array.from({ length: 30 }, () => postReport(body)));
+  expect(responses.filter(({ status }) => status === 429).length).toBeGreaterThan(9);
+  await leader.report();
+});
+
 it('does not charge a flood of requests to the next generation', async () => {
   world.launcher.crash(peer.launched.machine, 'killed by SIGKILL');
   await world.advance(10);
@@ -139,14 +137,6 @@ it('does not charge a flood of requests to the next generation', async () => {
   const flood = Array.from({ length: 2_500 }, () => peer.report().catch((error) => error.problem?.code));
   expect(new Set(await Promise.all(flood))).toContain('too-many-requests');
   await next.report();
-});
-
-it('rejects a body with too many objects before parsing it', async () => {
-  const body = `[${Array(125_000).fill('{"":{}}').join()}]`;
-  const headers = { authorization: `Bearer ${peer.token}` };
-  const request = new Request('http://10.9.9.9/v1/clusters/bees/reports', { method: 'POST', headers, body });
-  const response = await world.api.handler(request, { host: '127.0.0.1', port: 1 });
-  expect(await response.json()).toMatchObject({ detail: 'the body has more than 20000 objects and lists' });
 });
 
 it.each([
@@ -192,12 +182,6 @@ function postReport(body: unknown) {
   return world.api.handler(request, { host: '127.0.0.1', port: 1 });
 }
 
-it('validates only a few invalid reports of one machine, even if they arrive together', async () => {
-  const responses = await Promise.all(Array.from({ length: 200 }, () => postReport({})));
-  expect(responses.filter(({ status }) => status !== 429).length).toBeLessThan(20);
-  await leader.report();
-});
-
 it('does not list the errors of a large invalid report', async () => {
   const problem = await (await postReport({ torrents: Array(5_000).fill(0) })).json();
   expect(problem).toMatchObject({ code: 'bad-request' });
@@ -220,17 +204,6 @@ it('rejects a value that overflows the stack of the validator as a bad request',
   const body = JSON.stringify(valid).replace('"?"', `{"length":${nested}}`);
   expect((await postReport(body)).status).toBe(400);
 });
-
-it.each(['/v1/clusters/%ffx', '/healthz?%ff', `/healthz?${'a&'.repeat(2_000)}`])(
-  'rejects a URL that is slow to decode (%#)',
-  async (path) => {
-    const response = await world.api.handler(new Request(`http://10.9.9.9${path}`), {
-      host: '127.0.0.1',
-      port: 1,
-    });
-    expect(await response.json()).toMatchObject({ status: 400, detail: expect.stringContaining('URL') });
-  },
-);
 
 it('rejects a token whose cluster was replaced while the body arrived', async () => {
   const { readable: body, writable } = new TransformStream<Uint8Array>();
@@ -262,28 +235,6 @@ it('rejects a token whose cluster was replaced while the body arrived', async ()
   expect((await response).status).toBe(401);
 });
 
-it('limits the unfinished bodies of one machine, even if they arrive slowly', async () => {
-  const senders: ReadableStreamDefaultController[] = [];
-  const statuses: number[] = [];
-  for (let count = 0; count < 20; count++) {
-    const request = new Request('http://10.9.9.9/v1/clusters/bees/reports', {
-      method: 'POST',
-      headers: { authorization: `Bearer ${peer.token}` },
-      body: new ReadableStream({ start: (sender) => void senders.push(sender) }),
-      duplex: 'half',
-    } as RequestInit);
-    senders[count]!.enqueue(new Uint8Array(1_000_000));
-    const response = world.api.handler(request, { host: '127.0.0.1', port: 1 });
-    void Promise.resolve(response).then(({ status }) => statuses.push(status));
-    await world.advance(600);
-  }
-  expect(statuses).toEqual(Array(12).fill(429));
-  await leader.report();
-  for (const sender of senders) sender.error(new Error('disconnected'));
-  await world.advance(600);
-  await peer.report();
-});
-
 it('shows only the torrents of the cluster, once each, even if a machine reports more', async () => {
   const params = { cluster: 'bees' };
   const metainfo = btoa(`d4:infod6:lengthi5e4:name1:a12:piece lengthi16384e6:pieces20:${'a'.repeat(20)}ee`);
@@ -298,52 +249,4 @@ it('shows only the torrents of the cluster, once each, even if a machine reports
   await world.client('admin-token-of-the-tests').removeTorrent({ params: { ...params, infoHash } });
   await peer.client.report({ params, body: { ...reportOf('peer-1', 1, 'serving'), torrents } });
   expect((await world.node('bees', 'peer-1')).torrents).toEqual([real]);
-});
-
-it('gives one turn to each valid token, however it is written, and none to an invented one', () => {
-  const { callerOf } = world.api;
-  const callers = [leader.token, peer.token, viewerToken].map((token) => callerOf(`Bearer ${token}`));
-  expect(new Set([...callers, undefined]).size).toBe(4);
-  expect(callerOf(`bEARER   ${peer.token}`)).toBe(callers[1]);
-  expect(['Bearer invented', peer.token, ''].map(callerOf)).toEqual([undefined, undefined, undefined]);
-});
-
-it("gives one turn to a slot's current machine, for its join and its token, and none to earlier machines", async () => {
-  const ticketOf = (joinSecret: string, slot = 'peer-1') =>
-    world.api.callerOf(`Bearer ${formatJoinTicket({ cluster: 'bees', slot, joinSecret })}`);
-  const old = peer.launched.config.joinSecret;
-  await world
-    .client('admin-token-of-the-tests')
-    .redeployNode({ params: { cluster: 'bees', slot: 'peer-1' } });
-  await world.advance(5_000);
-  const next = await (await world.agent('peer-1')).serve();
-  const { joinSecret } = next.launched.config;
-  expect(ticketOf(joinSecret)).toBeDefined();
-  expect(world.api.callerOf(`Bearer ${next.token}`)).toBe(ticketOf(joinSecret));
-  expect(world.api.callerOf(`Bearer ${peer.token}`)).toBeUndefined();
-  const others = [ticketOf(old), ticketOf(joinSecret, 'bootstrap-1'), ticketOf(joinSecret, 'peer-9')];
-  expect(others).toEqual([undefined, undefined, undefined]);
-});
-
-it('rests between the costly bodies of one machine, and serves other machines meanwhile', async () => {
-  const { clock } = world.host;
-  const [now, parse] = [clock.now.bind(clock), JSON.parse];
-  let parsed = 0;
-  // Each large body takes 200 ms, as one with thousands of different field names can.
-  vi.spyOn(clock, 'now').mockImplementation(() => now() + 200 * parsed);
-  vi.spyOn(JSON, 'parse').mockImplementation((text) => {
-    if (text.length > 100_000) parsed++;
-    return parse(text);
-  });
-  onTestFinished(() => void vi.restoreAllMocks());
-  const send = ({ token, id }: FakeAgent) => {
-    const body = JSON.stringify(reportOf(id.slot, id.generation, 'serving')).padEnd(200_000);
-    return world.request('POST', '/v1/clusters/bees/reports', { token, body });
-  };
-  const flood = Array.from({ length: 5 }, () => send(peer));
-  await Promise.race(flood);
-  expect(parsed).toBe(1);
-  expect((await send(leader)).status).toBe(200);
-  await world.advance(5_000);
-  expect((await Promise.all(flood)).map(({ status }) => status)).toEqual(Array(5).fill(200));
 });

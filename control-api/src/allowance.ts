@@ -45,36 +45,3 @@ export class Allowance {
     machines.set(machineKey(machine.slot, machine.generation), left);
   }
 }
-
-/** Limits the rest after one piece of work, which may only seem long because the process was suspended. */
-const maxChargedMs = 500;
-
-/**
- * Gives each machine a fifth of the time for blocking work. Size is a poor measure of that work: a megabyte of
- * JSON takes a hundred times longer to parse if all its field names differ.
- */
-export class TimeAllowance {
-  readonly #clock: Clock;
-  readonly #milliseconds: Allowance;
-  readonly #perSecond = 200;
-
-  constructor(clock: Clock) {
-    this.#clock = clock;
-    this.#milliseconds = new Allowance(clock, { perSecond: this.#perSecond, max: 50 });
-  }
-
-  /** Waits until the machine has time left, then runs `work` and charges its duration. */
-  async run<T>(record: ClusterRecord, machine: MachineId, work: () => T): Promise<T> {
-    for (;;) {
-      const waitMs = Math.ceil((-1_000 * this.#milliseconds.left(record, machine)) / this.#perSecond);
-      if (waitMs <= 0) break;
-      await new Promise<void>((resolve) => this.#clock.setTimer(waitMs, resolve));
-    }
-    const startMs = this.#clock.now();
-    try {
-      return work();
-    } finally {
-      this.#milliseconds.spend(record, machine, Math.min(maxChargedMs, this.#clock.now() - startMs));
-    }
-  }
-}

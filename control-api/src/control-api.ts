@@ -23,7 +23,7 @@ import type { Studies } from './ports/studies.ts';
 import { ProblemError } from './problems.ts';
 import { Reconciler } from './reconciler.ts';
 import { RingChanges } from './ring-changes.ts';
-import { createCallerOf, createRoutes } from './routes.ts';
+import { createRoutes } from './routes.ts';
 import { SelfTests } from './self-tests.ts';
 import { SignIns } from './sign-ins.ts';
 import { Silence } from './silence.ts';
@@ -73,8 +73,6 @@ export interface ControlApi {
   readonly handler: HttpHandler;
   /** Like `handler`, without the pages and the OpenAPI document. Only the health check is public. */
   readonly closedHandler: HttpHandler;
-  /** Pass it to `host.http.serve`, so that invented tokens get no turns of their own. */
-  callerOf(authorization: string): string | undefined;
   /**
    * Adopts running machines, resumes pending effects and starts monitoring. Await it before serving requests.
    */
@@ -203,7 +201,6 @@ export async function createControlApi(
   return {
     handler: routes,
     closedHandler: closedRoutes,
-    callerOf: createCallerOf({ compute, clusters, signIns }, options),
     async start() {
       await faults.start();
       await reconciler.start();

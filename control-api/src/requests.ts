@@ -1,5 +1,6 @@
 /** Reads requests within size limits and validates them against the endpoint's schemas. */
 import type { Endpoint } from '@skep/contract';
+import { readAtMost } from '@skep/p2p-core/bytes';
 import * as z from 'zod';
 import { ProblemError } from './problems.ts';
 
@@ -12,29 +13,13 @@ export interface ParsedRequest {
 
 export interface BodyLimits {
   readonly maxBodyBytes: number;
-  /** Charges the caller for work, measured in bytes. Throws if the caller has used up its allowance. */
+  /** Charges an agent for the bytes of its body. Throws if the agent has used up its allowance. */
   readonly charge?: ((bytes: number) => void) | undefined;
-  /** Reserves memory for a part of the body. Throws if the caller already holds too much. */
-  readonly hold: (bytes: number) => void;
-  /** Runs the parsing of a large body when the caller may take more time. @default runs it at once */
-  readonly pace?: ((parse: () => unknown) => Promise<unknown>) | undefined;
-  /** Max fields per object, and max objects and arrays in the body. @default no limit */
-  readonly max?: { readonly fields: number; readonly objects: number } | undefined;
+  /** Lists the validation errors only of small bodies, because a megabyte can contain 500,000 errors. */
+  readonly isUntrusted: boolean;
 }
 
-/**
- * Extra charge to an agent's rate limit for an invalid body. Listing its errors takes much longer than
- * accepting a valid body, and a correct agent sends no invalid bodies.
- */
-const invalidBodyCostBytes = 2_000_000;
-/**
- * Validation errors are listed only for agent bodies up to this size. A megabyte can contain 500,000 errors.
- */
-const maxExplainedBytes = 2_048;
-/** Smaller bodies, such as lease renewals, never wait for `pace`. */
-const maxUnpacedBytes = 16 * 1024;
-const openBrace = 0x7b;
-const openBracket = 0x5b;
+const MAX_EXPLAINED_BYTES = 2_048;
 
 /** Rejects with ProblemError `too-large`, or `bad-request` with the validation errors. */
 export async function parseRequest(
@@ -47,29 +32,20 @@ export async function parseRequest(
   return {
     params: endpoint.params && checked('path', endpoint.params, params),
     query: endpoint.query && checked('query', endpoint.query, query),
-    body: endpoint.body && (await parseInTurn(endpoint.body, await readBody(request, limits), limits)),
+    body: endpoint.body && parseBody(endpoint.body, await readBody(request, limits), limits),
   };
 }
 
-function parseInTurn(schema: z.ZodType, bytes: Uint8Array, limits: BodyLimits): unknown {
-  const parse = () => parseBody(schema, bytes, limits);
-  return limits.pace !== undefined && bytes.length > maxUnpacedBytes ? limits.pace(parse) : parse();
-}
-
-function parseBody(schema: z.ZodType, bytes: Uint8Array, limits: BodyLimits): unknown {
-  // Charging zero bytes only checks the allowance. Other requests may have used it up while this body
-  // arrived.
-  limits.charge?.(0);
+function parseBody(schema: z.ZodType, bytes: Uint8Array, { isUntrusted }: BodyLimits): unknown {
   const invalid = () =>
     new ProblemError({ code: 'bad-request', detail: 'The body is invalid. See /docs for its schema.' });
   try {
-    const value = parseJson(bytes, limits);
-    const isTooLongToExplain = limits.max !== undefined && bytes.length > maxExplainedBytes;
+    const value = parseJson(bytes);
+    const isTooLongToExplain = isUntrusted && bytes.length > MAX_EXPLAINED_BYTES;
     // Unlike `safeParse`, `validate` stops at the first error.
     if (isTooLongToExplain && !z.validate(schema, value)) throw invalid();
     return checked('body', schema, value);
   } catch (error) {
-    limits.charge?.(invalidBodyCostBytes);
     // Zod throws for some values, such as an object whose `length` is deeply nested or cannot become a number.
     throw error instanceof TypeError || error instanceof RangeError ? invalid() : error;
   }
@@ -90,86 +66,27 @@ function checked(part: string, schema: z.ZodType, value: unknown): unknown {
   });
 }
 
-function parseJson(bytes: Uint8Array, { max }: BodyLimits): unknown {
-  if (max !== undefined && countObjects(bytes) > max.objects)
-    throw new ProblemError({
-      code: 'bad-request',
-      detail: `the body has more than ${max.objects} objects and lists`,
-    });
-  const text = new TextDecoder('utf-8').decode(bytes);
-  let value: unknown;
+function parseJson(bytes: Uint8Array): unknown {
   try {
-    value = JSON.parse(text);
+    return JSON.parse(new TextDecoder('utf-8').decode(bytes));
   } catch {
     throw new ProblemError({ code: 'bad-request', detail: 'the body is not valid JSON' });
   }
-  if (max !== undefined && hasLargerObject(value, max.fields))
-    throw new ProblemError({ code: 'bad-request', detail: `an object has more than ${max.fields} fields` });
-  return value;
-}
-
-/**
- * Counts opening braces and brackets, including those in strings. This runs before parsing, which can take
- * most of a second for a megabyte of small objects.
- */
-function countObjects(json: Uint8Array): number {
-  let count = 0;
-  for (const byte of json) if (byte === openBrace || byte === openBracket) count += 1;
-  return count;
-}
-
-/**
- * Whether any object in `value` has more than `maxFields` fields. Checking this in a `JSON.parse` reviver
- * would be many times slower.
- */
-function hasLargerObject(value: unknown, maxFields: number): boolean {
-  const left = [value];
-  while (left.length > 0) {
-    const each = left.pop();
-    if (typeof each !== 'object' || each === null) continue;
-    const values = Object.values(each);
-    if (!Array.isArray(each) && values.length > maxFields) return true;
-    for (const inner of values) if (typeof inner === 'object') left.push(inner);
-  }
-  return false;
 }
 
 /** Counts bytes while reading. Content-Length is untrusted and serves only to reject a request early. */
-async function readBody(
-  request: Request,
-  { maxBodyBytes: maxBytes, charge, hold }: BodyLimits,
-): Promise<Uint8Array> {
+async function readBody(request: Request, { maxBodyBytes, charge }: BodyLimits): Promise<Uint8Array> {
   const tooLarge = () =>
     new ProblemError({
       code: 'too-large',
-      detail: `the body is longer than the ${maxBytes} bytes allowed here`,
+      detail: `the body is longer than the ${maxBodyBytes} bytes allowed here`,
     });
-  if (Number(request.headers.get('content-length') ?? 0) > maxBytes) throw tooLarge();
-  const chunks: Uint8Array[] = [];
-  let length = 0;
-  const reader = request.body?.getReader();
-  while (reader !== undefined) {
-    const { done, value } = await reader.read().catch((error) => {
-      throw new ProblemError(
-        { code: 'bad-request', detail: 'The body is incomplete. Send the request again.' },
-        { cause: error },
-      );
-    });
-    if (done) break;
-    length += value.length;
-    charge?.(value.length);
-    if (length > maxBytes) {
-      await reader.cancel();
-      throw tooLarge();
-    }
-    hold(value.length);
-    chunks.push(value);
-  }
-  const whole = new Uint8Array(length);
-  let offset = 0;
-  for (const chunk of chunks) {
-    whole.set(chunk, offset);
-    offset += chunk.length;
-  }
-  return whole;
+  if (Number(request.headers.get('content-length') ?? 0) > maxBodyBytes) throw tooLarge();
+  const bytes = await readAtMost(request.body, maxBodyBytes, charge).catch((error) => {
+    if (error instanceof ProblemError) throw error;
+    const detail = 'The body is incomplete. Send the request again.';
+    throw new ProblemError({ code: 'bad-request', detail }, { cause: error });
+  });
+  if (bytes === undefined) throw tooLarge();
+  return bytes;
 }

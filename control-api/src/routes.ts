@@ -11,19 +11,15 @@ import {
   lamportOf,
   StudyRefusal,
 } from '@skep/contract';
-import { type JoinTicket, parseJoinTicket } from '@skep/contract/join-ticket';
 import { openApiDocument } from '@skep/contract/openapi';
 import type { Clock, Compute, HttpHandler } from '@skep/p2p-core/host';
 import { Hono } from 'hono';
-import { Allowance, TimeAllowance } from './allowance.ts';
-import { BodyBuffers } from './body-buffers.ts';
-import type { ClusterRecord } from './cluster-record.ts';
+import { Allowance } from './allowance.ts';
 import type { Clusters } from './clusters.ts';
-import { equalSecrets, hashText, joinSecret } from './credentials.ts';
-import { currentMachine } from './decisions/decision.ts';
+import { equalSecrets, hashText } from './credentials.ts';
 import type { MachineRow } from './decisions/rows.ts';
 import type { Call, Handlers } from './handlers.ts';
-import { type Pages, type SwaggerUiFile, swaggerUiFiles } from './page/pages.ts';
+import { inChunks, type Pages, type SwaggerUiFile, swaggerUiFiles } from './page/pages.ts';
 import { StoreError } from './ports/store.ts';
 import { ProblemError, problemResponse, tooMany } from './problems.ts';
 import { parseRequest } from './requests.ts';
@@ -48,7 +44,6 @@ export interface RouteOptions {
   readonly onError: (message: string) => void;
 }
 
-const maxUrlLength = 2_048;
 const defaultBodyBytes = 1024 * 1024;
 const bodyBytes: Partial<Record<EndpointName, number>> = {
   // Small, because the body is read before the sender is authenticated.
@@ -69,11 +64,6 @@ const bodyBytes: Partial<Record<EndpointName, number>> = {
  */
 const requestAllowance = { perSecond: 2_000_000, max: 20_000_000 };
 const requestCost = 40_000;
-/**
- * Limits on an agent's request body, which bound the cost of validation. A report of 1,000 torrents has about
- * 3,000 objects.
- */
-const agentBodyLimits = { fields: 64, objects: 20_000 };
 /** Callers whose requests and responses carry Lamport timestamps. */
 const usesLamport: ReadonlySet<Access> = new Set(['agent', 'joiner']);
 
@@ -83,8 +73,6 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
   const failure = createErrorHandler(options.onError);
   const authorise = authoriser(components, options);
   const requests = new Allowance(components.clock, requestAllowance);
-  const parsing = new TimeAllowance(components.clock);
-  const buffers = new BodyBuffers();
   const methods = new Map<string, string[]>();
 
   for (const [name, endpoint] of Object.entries(endpoints) as [EndpointName, Endpoint][]) {
@@ -105,11 +93,8 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
       const act = async (): Promise<Response> => {
         spend(requestCost);
         const maxBodyBytes = bodyBytes[name] ?? defaultBodyBytes;
-        const pace = record && machine && ((parse: () => unknown) => parsing.run(record, machine, parse));
-        const limits = { maxBodyBytes, charge: spend, pace, max: machine && agentBodyLimits };
-        const parsed = await buffers.during(machine, (hold) =>
-          parseRequest(endpoint, request, params, { ...limits, hold }),
-        );
+        const limits = { maxBodyBytes, charge: spend, isUntrusted: machine !== undefined };
+        const parsed = await parseRequest(endpoint, request, params, limits);
         // Check again: the cluster or the machine may have been replaced while the body arrived.
         const caller = machine && authorise(endpoint.access, request, params.cluster).machine;
         const answer = await handler({ ...parsed, machine: caller, isAdmin, request } as unknown as Call);
@@ -144,22 +129,7 @@ export function createRoutes(components: RouteComponents, options: RouteOptions)
     problemResponse({ code: 'not-found', detail: `Unknown path ${context.req.path}. See /docs.` }),
   );
   app.onError(failure);
-  const detail = `The URL has an invalid percent escape, or more than ${maxUrlLength} characters.`;
-  return (request) =>
-    isValidUrl(request.url) ? app.fetch(request) : problemResponse({ code: 'bad-request', detail });
-}
-
-/**
- * Checks the URL before Hono and URLSearchParams decode it. They catch one exception for each invalid percent
- * escape, which can take 45 ms for one URL.
- */
-function isValidUrl(url: string): boolean {
-  try {
-    decodeURIComponent(url);
-    return url.length <= maxUrlLength;
-  } catch {
-    return false;
-  }
+  return (request) => app.fetch(request);
 }
 
 /** The static documents. They are public because they contain no cluster data. */
@@ -167,10 +137,10 @@ function documentsOf(
   version: string,
   pages: Pages | undefined,
 ): readonly (readonly [path: string, answer: () => Response | Promise<Response>])[] {
-  let document: string | undefined;
+  let document: Uint8Array | undefined;
   const openApi = () => {
-    document ??= JSON.stringify(openApiDocument(version));
-    return new Response(document, { headers: { 'content-type': 'application/json' } });
+    document ??= new TextEncoder().encode(JSON.stringify(openApiDocument(version)));
+    return new Response(inChunks(document), { headers: { 'content-type': 'application/json' } });
   };
   return [
     ['/openapi.json', openApi],
@@ -210,48 +180,6 @@ function createErrorHandler(onError: (message: string) => void): (error: Error) 
 type Caller = { readonly machine?: MachineRow; readonly isAdmin?: boolean };
 
 const bearerToken = (authorization: string) => /^Bearer +([\x21-\x7e]{1,512})$/i.exec(authorization)?.[1];
-
-/** Creates the function for `HttpServerOptions.callerOf`. It names a node by its slot, and others by their token. */
-export function createCallerOf(
-  { compute, clusters, signIns }: Pick<RouteComponents, 'compute' | 'clusters' | 'signIns'>,
-  {
-    adminToken,
-    viewerToken = adminToken,
-    masterSecret,
-  }: Pick<RouteOptions, 'adminToken' | 'viewerToken'> & { readonly masterSecret: Uint8Array },
-): (authorization: string) => string | undefined {
-  const operators = new Set([adminToken, viewerToken].map((token) => hashText(compute, token)));
-  const slotOf = (
-    record: ClusterRecord,
-    hash: string,
-    ticket: JoinTicket | undefined,
-  ): string | undefined => {
-    const name = ticket?.cluster === record.about.name ? ticket.slot : record.machineByToken(hash)?.slot;
-    const slot = name === undefined ? undefined : record.slots.get(name);
-    if (slot === undefined) return undefined;
-    // Only the current machine counts. Otherwise an attacker could collect turns by having its node replaced.
-    const machine = currentMachine(record, slot);
-    const isValid =
-      ticket === undefined
-        ? machine.tokenSha256 === hash
-        : equalSecrets(
-            joinSecret(compute, masterSecret, { ...machine, clusterUid: record.uid }),
-            ticket.joinSecret,
-          );
-    return isValid ? `${record.uid} ${name}` : undefined;
-  };
-  return (authorization) => {
-    const token = bearerToken(authorization);
-    if (token === undefined) return undefined;
-    const hash = hashText(compute, token);
-    if (operators.has(hash) || signIns.hasSession(hash)) return hash;
-    const ticket = parseJoinTicket(token);
-    return clusters
-      .all()
-      .map((record) => slotOf(record, hash, ticket))
-      .find((caller) => caller !== undefined);
-  };
-}
 
 /** Creates the access check. It throws ProblemError on failure. */
 function authoriser({ compute, clusters, signIns }: RouteComponents, options: RouteOptions) {

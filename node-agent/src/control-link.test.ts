@@ -110,14 +110,6 @@ describe('the link to the control API', () => {
     expect(reports.length).toBeLessThanOrEqual(11);
   });
 
-  it('joins with a ticket, so that it does not queue with strangers', async () => {
-    const tokens: (string | null)[] = [];
-    onRequest = (request) => tokens.push(request.headers.get('authorization'));
-    link.start();
-    await world.run({ untilMs: 100 });
-    expect(tokens[0]).toBe(`Bearer bees/peer-1/${'ab'.repeat(32)}`);
-  });
-
   it('sends Lamport timestamps and merges those in responses', async () => {
     const stamps: number[] = [];
     onRequest = (request) => stamps.push(lamportOf(request.headers)!);

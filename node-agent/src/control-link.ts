@@ -7,7 +7,6 @@ import type { Command, Fetch, MachineId, Report, ReportAnswer } from '@skep/cont
 import { type AgentClient, agentEndpoints } from '@skep/contract/agent-endpoints';
 import { ApiError } from '@skep/contract/api-error';
 import { createClient } from '@skep/contract/client';
-import { formatJoinTicket } from '@skep/contract/join-ticket';
 import { lamportHeader, lamportOf } from '@skep/contract/lamport';
 import { Problem } from '@skep/contract/problem';
 import { toHex as hex } from '@skep/p2p-core/bytes';
@@ -152,7 +151,7 @@ export class ControlLink {
     // A slot keeps its disk. A hijacked earlier machine cannot guess this name, so it cannot plant a token.
     const path = `${this.#options.tokenDirectory}/token-${sha256(joinSecret).slice(0, 32)}`;
     const token = await savedToken(host.files, host.random, path);
-    await this.#clientWith(formatJoinTicket({ cluster, slot: machine.slot, joinSecret })).join({
+    await this.#clientWith(undefined).join({
       params: { cluster },
       body: {
         machine,

@@ -62,6 +62,38 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   return whole;
 }
 
+/**
+ * Reads a whole stream, such as an HTTP body. If it has more than `maxBytes`, cancels it and returns undefined.
+ * `onChunk` receives the length of each chunk, and may throw to stop the reading.
+ */
+export async function readAtMost(
+  stream: ReadableStream<Uint8Array> | null,
+  maxBytes: number,
+  onChunk?: (bytes: number) => void,
+): Promise<Uint8Array | undefined> {
+  // A list of chunks would be simpler, but tiny chunks would take a hundred times more memory than their bytes.
+  let buffer = new Uint8Array(0);
+  let length = 0;
+  const reader = stream?.getReader();
+  try {
+    for (let part = await reader?.read(); part?.value !== undefined; part = await reader?.read()) {
+      const end = length + part.value.length;
+      onChunk?.(part.value.length);
+      if (end > maxBytes) return undefined;
+      if (end > buffer.length) {
+        const larger = new Uint8Array(Math.min(maxBytes, Math.max(end, 2 * length)));
+        larger.set(buffer);
+        buffer = larger;
+      }
+      buffer.set(part.value, length);
+      length = end;
+    }
+    return buffer.subarray(0, length);
+  } finally {
+    reader?.cancel().catch(() => {});
+  }
+}
+
 const utf8Encoder = new TextEncoder();
 const utf8Decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 /** An invalid UTF-8 byte is decoded as the lone surrogate `ESCAPE + byte`. */

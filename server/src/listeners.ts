@@ -11,7 +11,6 @@ import {
   type Host,
   type HttpHandler,
   type HttpServer,
-  type HttpServerOptions,
   type ServerIdentity,
 } from '@skep/p2p-core/host';
 import type { NodeHost } from '@skep/p2p-core/host/node';
@@ -24,33 +23,16 @@ export interface TlsEndpoint {
 }
 
 const wildcardHosts = new Set(['0.0.0.0', '::']);
-/**
- * Max delay of a response with `Retry-After`. The server holds such a response until the client may retry,
- * which slows down even clients that ignore the header.
- */
-const maxRejectionDelayMs = 30_000;
-/**
- * Each delayed response occupies one of the server's 4,096 connections. Above this limit there is no delay.
- */
-const maxDelayedRejections = 2_048;
 
 export class Listeners {
   readonly #host: Host;
   readonly #handler: HttpHandler;
   readonly #servers = new Set<HttpServer>();
   readonly #endpoint: TlsEndpoint | undefined;
-  readonly #callerOf: HttpServerOptions['callerOf'];
   #main: Address | undefined;
-  #delayedRejections = 0;
 
-  constructor(
-    host: Host,
-    handler: HttpHandler,
-    endpoint?: TlsEndpoint,
-    callerOf?: HttpServerOptions['callerOf'],
-  ) {
+  constructor(host: Host, handler: HttpHandler, endpoint?: TlsEndpoint) {
     this.#host = host;
-    this.#callerOf = callerOf;
     this.#handler = handler;
     this.#endpoint = endpoint;
   }
@@ -76,8 +58,7 @@ export class Listeners {
 
   /** Listens at a Unix domain socket. Rejects with `HostError`. */
   async listenAtFile(host: NodeHost, path: string, handler: HttpHandler): Promise<void> {
-    const options = { callerOf: this.#callerOf };
-    this.#servers.add(await host.serveSocketFile(path, this.#delayRejections(handler), options));
+    this.#servers.add(await host.serveSocketFile(path, handler));
   }
 
   /** Listens without TLS on the main port of another local IP address. Rejects with `HostError`. */
@@ -101,24 +82,10 @@ export class Listeners {
   }
 
   async #serve(address: Address, endpoint?: Partial<TlsEndpoint>): Promise<HttpServer> {
-    const options = { tls: endpoint?.identity, callerOf: this.#callerOf };
-    const handler = this.#delayRejections(endpoint?.handler ?? this.#handler);
-    const server = await this.#host.http.serve(address, handler, options);
+    const handler = endpoint?.handler ?? this.#handler;
+    const server = await this.#host.http.serve(address, handler, { tls: endpoint?.identity });
     this.#servers.add(server);
     return server;
-  }
-
-  #delayRejections(handler: HttpHandler): HttpHandler {
-    return async (request, from) => {
-      const response = await handler(request, from);
-      const waitMs = Math.min(maxRejectionDelayMs, Number(response.headers.get('retry-after')) * 1_000);
-      if (waitMs > 0 && this.#delayedRejections < maxDelayedRejections) {
-        this.#delayedRejections += 1;
-        await sleep(this.#host.clock, waitMs, request.signal).catch(() => undefined);
-        this.#delayedRejections -= 1;
-      }
-      return response;
-    };
   }
 }
 

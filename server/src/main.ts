@@ -136,7 +136,6 @@ async function main(): Promise<void> {
     host,
     onceStarted('handler'),
     tls && { identity: tls.identity, handler: onceStarted(tlsHandler) },
-    (authorization) => api.callerOf(authorization),
   );
   const runner = await createRunner(host, {
     env,

@@ -46,7 +46,7 @@ export function createPages(
 }
 
 /** Streams a file, so that a slow client costs one chunk of memory instead of a full copy. */
-function inChunks(bytes: Uint8Array): ReadableStream<Uint8Array> {
+export function inChunks(bytes: Uint8Array): ReadableStream<Uint8Array> {
   let at = 0;
   return new ReadableStream(
     {

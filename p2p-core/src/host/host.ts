@@ -268,13 +268,8 @@ export interface HttpInit {
 export interface HttpServerOptions {
   /** Serves HTTPS only. @default plain HTTP */
   readonly tls?: ServerIdentity;
-  /** Bounds a real server's memory. At the limit, a new connection replaces an idle one. @default 4096 */
+  /** Bounds a real server's memory. At the limit, the server closes new connections. @default 4096 */
   readonly maxConnections?: number;
-  /**
-   * Names the caller with this `authorization` header, or returns undefined for a stranger. On a real server, callers
-   * take turns, and the strangers of one address share a turn. It must not throw. @default all are strangers
-   */
-  readonly callerOf?: (authorization: string) => string | undefined;
 }
 
 /** The server's TLS key and certificate, in PEM format. */

@@ -38,7 +38,6 @@ test.each([
   'TRACE / HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n',
   'GET //// HTTP/1.1\r\nHost: [\r\nConnection: close\r\n\r\n',
   'nonsense\r\n\r\n',
-  `GET /?${'&'.repeat(256)} HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n`,
 ])('rejects %j with 400 without calling the handler', async (request) => {
   const server = await serve(() => {
     throw new Error('reached');
@@ -57,12 +56,12 @@ test('disconnects a client that pipelines too many requests', async () => {
   // The limit also applies if the first request has a body.
   const withBody = 'POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 2\r\n\r\nhi';
   expect(await exchange(server, withBody + request.repeat(1_000))).toBe('');
-  expect(served.length).toBeLessThan(20);
-  const few = exchange(server, `${request.repeat(2)}GET / HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n`);
+  expect(served).toHaveLength(2);
+  const few = exchange(server, `${request}GET / HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n`);
   const answerAll = setInterval(() => {
     for (const answer of served.splice(0)) answer();
   }, 5);
-  expect((await few).match(/late/g)).toHaveLength(3);
+  expect((await few).match(/late/g)).toHaveLength(2);
   clearInterval(answerAll);
 });
 
@@ -73,42 +72,6 @@ test.each(['Host: h\r\nExpect: z', 'No-Host: h'])(
     expect(await exchange(server, `GET / HTTP/1.1\r\n${headers}\r\n\r\n`.repeat(1_000))).toBe('');
   },
 );
-
-test('yields to the event loop between requests that arrive together', async () => {
-  const order: string[] = [];
-  const server = await serve(() => {
-    order.push('request');
-    setImmediate(() => order.push('turn'));
-    return new Response('');
-  });
-  const head = 'GET / HTTP/1.1\r\nHost: h\r\n';
-  await exchange(server, `${head}\r\n${head}Connection: close\r\n\r\n`);
-  expect(order.slice(0, 3)).toEqual(['request', 'turn', 'request']);
-});
-
-test.each([`/ HTTP/1.1\r\nHost: ${'%E8%AA%9E'.repeat(100)}`, `http://${'%E8%AA%9E'.repeat(100)}/ HTTP/1.1`])(
-  'rejects a host name that is slow to parse (%#)',
-  async (head) => {
-    const server = await serve(() => new Response(''));
-    expect(await exchange(server, `GET ${head}\r\nConnection: close\r\n\r\n`)).toMatch(/^HTTP\/1\.1 400 /);
-  },
-);
-
-test('disconnects a client that sends a body in too many tiny chunks', async () => {
-  const read: string[] = [];
-  const server = await serve(async (request) => {
-    read.push(await request.text());
-    return new Response('done');
-  });
-  const head = 'POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\nConnection: close\r\n\r\n';
-  const inChunks = (chunk: string, count: number) =>
-    `${head}${`${chunk.length.toString(16)}\r\n${chunk}\r\n`.repeat(count)}0\r\n\r\n`;
-  expect(await exchange(server, inChunks('x', 100))).toContain('done');
-  expect(await exchange(server, inChunks('x'.repeat(100), 5_000))).toContain('done');
-  expect(read.map(({ length }) => length)).toEqual([100, 500_000]);
-  expect(await exchange(server, inChunks('x', 50_000))).toBe('');
-  expect(read).toHaveLength(2);
-});
 
 test('reports no error if the client disconnects while sending its body', async () => {
   const server = await serve(() => new Response('never'));
@@ -171,23 +134,6 @@ test('aborts the request signal when the client disconnects', async () => {
   await ended;
 });
 
-test('closes a connection that sends tiny chunks, even if the handler has not read any', async () => {
-  const server = await serve(() => new Promise(() => {}));
-  const head = 'POST / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n';
-  expect(await exchange(server, head + '1\r\nx\r\n'.repeat(1_000))).toBe('');
-});
-
-test('drops pipelined requests instead of building a long queue', async () => {
-  let handled = 0;
-  const server = await serve(() => new Response(String(++handled)));
-  const head = 'GET / HTTP/1.1\r\nHost: h\r\n';
-  const burst = `${`${head}\r\n`.repeat(7)}${head}Connection: close\r\n\r\n`;
-  await Promise.all(Array.from({ length: 100 }, () => exchange(server, burst)));
-  expect(handled).toBeLessThan(400);
-  const single = Array.from({ length: 100 }, () => exchange(server, `${head}Connection: close\r\n\r\n`));
-  for (const response of await Promise.all(single)) expect(response).toContain('200 OK');
-});
-
 test('does not keep hundreds of headers of one request', async () => {
   let kept = 0;
   const server = await serve(({ headers }) => {
@@ -197,72 +143,6 @@ test('does not keep hundreds of headers of one request', async () => {
   const headers = Array.from({ length: 900 }, (_, index) => `x${index}: y\r\n`).join('');
   await exchange(server, `GET / HTTP/1.1\r\nHost: h\r\nConnection: close\r\n${headers}\r\n`);
   expect(kept).toBeLessThan(100);
-});
-
-test('limits the pipelined requests of all connections together', async () => {
-  let handled = 0;
-  let onHandled = (): void => {};
-  const server = await serve(() => {
-    if (++handled % 8 === 0) onHandled();
-    return new Promise(() => {});
-  });
-  for (let count = 0; count < 40; count++) {
-    await new Promise<unknown>((resolve) => {
-      onHandled = () => resolve(undefined);
-      void exchange(server, 'GET / HTTP/1.1\r\nHost: h\r\n\r\n'.repeat(8)).then(resolve);
-    });
-  }
-  expect(handled).toBeLessThan(200);
-});
-
-test('a known caller does not wait for a backlog of requests with invented tokens', async () => {
-  const served: (string | null)[] = [];
-  const handler: HttpHandler = ({ headers }) => {
-    served.push(headers.get('authorization'));
-    return new Response();
-  };
-  const callerOf = (token: string) => (token === 'leader' ? token : undefined);
-  const server = await host.http.serve({ host: LOOPBACK, port: 0 }, handler, { callerOf });
-  const sockets = Array.from({ length: 51 }, () => connect(server.local).on('error', () => {}));
-  const sendAll = (tokenOf: (place: number) => string) =>
-    Promise.all(
-      sockets.map((socket, place) => {
-        socket.write(`GET / HTTP/1.1\r\nHost: h\r\nAuthorization: ${tokenOf(place)}\r\n\r\n`);
-        return new Promise((resolve) => socket.once('data', resolve));
-      }),
-    );
-  // After this round, the server has accepted all connections.
-  await sendAll(() => 'nobody');
-  served.length = 0;
-  await sendAll((place) => (place === 25 ? 'leader' : `guess ${place}`));
-  await expect.poll(() => served).toHaveLength(51);
-  expect(served.indexOf('leader')).toBeLessThan(5);
-  for (const socket of sockets) socket.destroy();
-});
-
-test('accepts waiting connections between slow requests', async () => {
-  const sockets: Socket[] = [];
-  const open = (): void => {
-    const socket = connect(server.local.port, LOOPBACK).on('error', () => {});
-    sockets.push(socket);
-    socket.resume().write('GET / HTTP/1.1\r\nHost: h\r\n\r\n');
-  };
-  let handled = 0;
-  let handledBeforeLast: number | undefined;
-  const callerOf = (token: string) => {
-    handledBeforeLast = handled;
-    return token;
-  };
-  const handler = async () => {
-    await Promise.resolve();
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
-    return new Response(String(++handled));
-  };
-  const server = await host.http.serve({ host: LOOPBACK, port: 0 }, handler, { callerOf });
-  for (let count = 0; count < 100; count++) open();
-  await exchange(server, 'GET / HTTP/1.1\r\nHost: h\r\nAuthorization: last\r\nConnection: close\r\n\r\n');
-  expect(handledBeforeLast).toBeLessThan(60);
-  for (const socket of sockets) socket.destroy();
 });
 
 test('survives a client that sends CONNECT behind a request and then resets the connection', async () => {
@@ -289,23 +169,53 @@ test('survives a client that sends CONNECT behind a request and then resets the 
   expect(errors).toEqual([]);
 });
 
-test.each([
-  { caller: 'a stranger', header: 'Accept: */*', kept: 16 },
-  { caller: 'a known caller', header: 'Authorization: a', kept: 18 },
-])('keeps $kept of 18 large responses that $caller does not read', async ({ header, kept }) => {
-  const body = new Uint8Array(7 * 2 ** 20);
-  const signals: AbortSignal[] = [];
-  const handler: HttpHandler = ({ signal }) => {
-    signals.push(signal);
-    return new Response(body);
+test('memory stays bounded when many clients send endless bodies and never read endless responses', async () => {
+  const chunk = new Uint8Array(2 ** 16);
+  let handled = 0;
+  let producedBytes = 0;
+  const endless = () =>
+    new ReadableStream({
+      pull(controller) {
+        producedBytes += chunk.length;
+        controller.enqueue(chunk);
+      },
+    });
+  const handler: HttpHandler = ({ method }) => {
+    handled++;
+    return method === 'GET' ? new Response(endless()) : new Promise(() => {});
   };
-  const server = await host.http.serve({ host: LOOPBACK, port: 0 }, handler, { callerOf: (token) => token });
-  for (let count = 0; count < 18; count++) {
-    const socket = connect(server.local.port, LOOPBACK).on('error', () => {});
-    onTestFinished(() => void socket.destroy());
-    socket.write(`GET / HTTP/1.1\r\nHost: h\r\n${header}\r\n\r\n`);
-    await once(socket, 'readable');
+  const { local } = await host.http.serve({ host: LOOPBACK, port: 0 }, handler, { maxConnections: 4 });
+  const upload = new Uint8Array(64 * 2 ** 20);
+  let uploaded = 0;
+  const sockets: Socket[] = [];
+  onTestFinished(() => {
+    for (const socket of sockets) socket.destroy();
+  });
+  for (let count = 0; count < 20; count++) {
+    const socket = connect(local).on('error', () => {});
+    sockets.push(socket);
+    await once(socket, 'connect');
+    if (count % 2 === 0) socket.write('GET / HTTP/1.1\r\nHost: h\r\n\r\n');
+    else {
+      socket.write(`POST / HTTP/1.1\r\nHost: h\r\nContent-Length: ${upload.length}\r\n\r\n`);
+      socket.write(upload, (error) => error ?? uploaded++);
+    }
   }
-  const expected = signals.map((_, index) => index < 18 - kept);
-  await vi.waitFor(() => expect(signals.map(({ aborted }) => aborted)).toEqual(expected));
+  await vi.waitUntil(() => sockets.filter(({ destroyed }) => destroyed).length === 16, 5_000);
+  await sleep(300);
+  expect([handled, uploaded]).toEqual([4, 0]);
+  // The kernel's buffers take a few megabytes of each response.
+  expect(producedBytes).toBeLessThan(32 * 2 ** 20);
+});
+
+test('idle connections leave room for new clients', async () => {
+  const server = await host.http.serve({ host: LOOPBACK, port: 0 }, () => new Response(), {
+    maxConnections: 4,
+  });
+  for (let count = 0; count < 10; count++) {
+    const socket = connect(server.local);
+    onTestFinished(() => void socket.destroy());
+    socket.write('GET / HTTP/1.1\r\nHost: h\r\n\r\n');
+    expect(String(await once(socket, 'data'))).toContain('200 OK');
+  }
 });

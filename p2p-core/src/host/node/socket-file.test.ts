@@ -1,9 +1,10 @@
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it } from 'vitest';
 import type { HttpHandler } from '../host.ts';
 import { createNodeHost } from './index.ts';
 
@@ -43,42 +44,17 @@ describe('HTTP over a socket file', () => {
     ]);
   });
 
-  it('keeps its connection, so that a flood of new connections cannot delay a request', async () => {
+  it('uses one connection for consecutive requests', async () => {
     const { host, path } = hostWithSocketIn();
-    await host.serveSocketFile(path, (_, remote) => new Response(String(remote.port)));
-    const connectionNumber = async () => {
-      const number = await (await host.http.fetch(origin)).text();
+    let connections = 0;
+    const server = createServer((_, response) => response.end()).on('connection', () => connections++);
+    await once(server.listen(path), 'listening');
+    cleanups.push(() => server.close());
+    for (let count = 0; count < 3; count++) {
+      await (await host.http.fetch(origin)).text();
       await new Promise(setImmediate);
-      return number;
-    };
-    expect([await connectionNumber(), await connectionNumber()]).toEqual(['1', '1']);
-  });
-
-  it('keeps the connection of an aborted long poll, and uses its connections in turn', async () => {
-    const { host, path } = hostWithSocketIn();
-    const [arrived, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-    await host.serveSocketFile(path, async ({ url }, remote) => {
-      if (url.endsWith('/poll')) {
-        arrived.resolve();
-        await released.promise;
-      }
-      return new Response(String(remote.port));
-    });
-    const connectionNumber = async () => {
-      const number = await (await host.http.fetch(origin)).text();
-      await new Promise(setImmediate);
-      return number;
-    };
-    await connectionNumber();
-    const interrupt = new AbortController();
-    const poll = host.http.fetch(`${origin}/poll`, { signal: interrupt.signal });
-    await arrived.promise;
-    interrupt.abort();
-    await expect(poll).rejects.toMatchObject({ code: 'closed' });
-    expect(await connectionNumber()).toBe('2');
-    released.resolve();
-    const twoNumbers = async () => [await connectionNumber(), await connectionNumber()].sort();
-    await vi.waitFor(async () => expect(await twoNumbers()).toEqual(['1', '2']), 3_000);
+    }
+    expect(connections).toBe(1);
   });
 
   it.runIf(process.platform === 'linux')('waits for room in a full accept queue', async () => {
@@ -87,19 +63,6 @@ describe('HTTP over a socket file', () => {
     const flood = Array.from({ length: 600 }, () => connect(path).on('error', () => {}));
     cleanups.push(() => flood.map((socket) => socket.destroy()));
     expect((await host.http.fetch(origin)).status).toBe(201);
-  });
-
-  it('keeps the idle connection of a known caller while strangers fill the server', async () => {
-    const { host, path } = hostWithSocketIn();
-    const options = { maxConnections: 4, callerOf: (authorization: string) => authorization };
-    await host.serveSocketFile(path, (_, remote) => new Response(String(remote.port)), options);
-    const ask = async () => (await host.http.fetch(origin, { headers: { authorization: 'node' } })).text();
-    await ask();
-    await new Promise(setImmediate);
-    const flood = Array.from({ length: 8 }, () => connect(path).on('error', () => {}));
-    cleanups.push(() => flood.map((socket) => socket.destroy()));
-    await Promise.all(flood.slice(0, 4).map((socket) => once(socket.resume(), 'close')));
-    expect(await ask()).toBe('1');
   });
 
   it('replaces the file of a killed server, and admits only its owner', async () => {
