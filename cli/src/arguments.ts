@@ -1,7 +1,7 @@
 /** Parsers of option values for commander. Each throws `InvalidArgumentError` for invalid input. */
 import { isAbsolute, resolve } from 'node:path';
 import type { Address } from '@skep/p2p-core/host';
-import { parseAddress, parseUrl, repairUrl } from '@skep/p2p-core/host';
+import { parseAddress } from '@skep/p2p-core/host';
 import { InvalidArgumentError } from 'commander';
 import { realPath, workingFolder } from './exact-names.ts';
 
@@ -89,8 +89,8 @@ export function parseHttpUrl(text: string): string {
  * because other clients may read the URL from the .torrent file or magnet link.
  */
 export function parseTracker(given: string): string {
-  const text = repairUrl(given.trim());
-  if (!/^[a-z]+:\/\/[^/]/i.test(text) || parseUrl(text) === null)
+  const text = given.trim();
+  if (!/^[a-z]+:\/\/[^/]/i.test(text) || !URL.canParse(text))
     throw new InvalidArgumentError('Use a URL such as http://HOST/announce or udp://HOST:PORT.');
   return text;
 }

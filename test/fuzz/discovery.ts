@@ -19,7 +19,6 @@ import {
   startTracker,
   TrackerError,
 } from '../../p2p-core/src/discovery/tracker/index.ts';
-import { LenientResponse } from '../../p2p-core/src/host/node/lenient-response.ts';
 import { decodeNatPmp, decodePcp } from '../../p2p-core/src/port-mapping/pcp.ts';
 import { decodeLocation, decodeServices } from '../../p2p-core/src/port-mapping/upnp.ts';
 import type { Decoder } from './judge.ts';
@@ -212,21 +211,6 @@ export const discoveryDecoders: Record<string, Decoder> = {
       const isConnected = input.subarray(0, 8).every((byte) => byte === 0);
       assert.ok(isConnected || answer.length <= input.length, 'The tracker amplifies forged requests.');
       return answer[3]! < 3;
-    },
-  },
-  'lenient-http-response': {
-    samples: [
-      'HTTP/1.1 200 OK\r\nContent-Length: 2\r\nSet-Cookie: a=b\r\n  c\r\n\r\nde',
-      'HTTP/1.1 100 Continue\n\nHTTP 1.0 200\nTransfer-Encoding: chunked\n\n1;x\r\nd\r\n0x1\r\ne\r\n0\r\n\r\n',
-      'HTTP/1.1 302 Found\r\nLocation: /a\r\nContent-Range: bytes 0-1/2\r\njunk\r\nd1:ai1ee',
-    ],
-    error: HostError,
-    check(input) {
-      const response = new LenientResponse();
-      partsOf(input).some((part) => response.push(Buffer.from(part)));
-      response.end();
-      assert.ok((response.body?.length ?? 0) <= input.length, 'The body is longer than the input.');
-      return response.body;
     },
   },
   'local-discovery': {

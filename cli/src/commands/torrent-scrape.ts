@@ -1,7 +1,6 @@
 /** `skep torrent scrape` asks a torrent's trackers for its numbers of peers. It announces nothing. */
 import { toHex } from '@skep/p2p-core/bytes';
 import { redactMessage, redactUrl, scrape, TrackerError } from '@skep/p2p-core/discovery/tracker';
-import { repairUrl } from '@skep/p2p-core/host';
 import { Command } from 'commander';
 import { collected, parseInteger, parseTracker } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
@@ -39,7 +38,7 @@ async function scrapeAll(
   const source = await readTorrentSource(host, text);
   const infoHash = infoHashOf(source);
   const own = source.kind === 'magnet' ? source.magnet.trackers : source.metainfo.trackers.flat();
-  const urls = [...new Set([...(flags.tracker ?? []), ...own.map(repairUrl)])];
+  const urls = [...new Set([...(flags.tracker ?? []), ...own])];
   if (urls.length === 0)
     throw new CliError('usage', exitCodes.usage, 'The torrent names no tracker. Add one with --tracker.');
   const options = { timeoutMs: flags.timeout * 1_000, signal: interrupts.signal };

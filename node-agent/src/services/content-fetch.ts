@@ -4,6 +4,7 @@
  */
 import { generateFile, type Host } from '@skep/p2p-core/host';
 import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
+import { webFetch } from '@skep/p2p-core/web';
 
 export interface ContentFetchOptions {
   readonly url: string;
@@ -69,7 +70,8 @@ async function lengthOf(host: Host, path: string): Promise<number> {
 async function fetchFrom(host: Host, options: ContentFetchOptions, from: number): Promise<void> {
   const { url, path, lengthBytes, onProgress, signal } = options;
   const headers: Record<string, string> = from === 0 ? {} : { range: `bytes=${from}-` };
-  const response = await host.http.fetch(url, { headers, timeoutMs: Number.POSITIVE_INFINITY, signal });
+  const init = { headers, timeoutMs: Number.POSITIVE_INFINITY, signal, isFromUser: true };
+  const response = await webFetch(host.http, url, init);
   const { status, body } = response;
   if (!response.ok || body === null) {
     await body?.cancel();

@@ -1,8 +1,4 @@
-import dns from 'node:dns';
-import { once } from 'node:events';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { type Address, type Host, HostError } from '../host/host.ts';
 import { createNodeHost } from '../host/node/index.ts';
 import { type EncodableValue, encodeBencode } from '../wire/bencode.ts';
@@ -32,27 +28,6 @@ function start(host: Host, tiers: string[][], onPeers: (peers: readonly Address[
     totals: () => ({ uploadedBytes: 0, downloadedBytes: 0, leftBytes: 1 }),
   });
 }
-
-test('looks up the name of a tracker or peer that ends in a number', async () => {
-  const host = createNodeHost({ isOffline: false });
-  onTestFinished(() => host.close());
-  const answer = encodeBencode({ peers: [{ ip: 'seed.2', port: 1 }] });
-  const server = createServer((_, outgoing) => outgoing.end(answer)).listen(0, '127.0.0.1');
-  onTestFinished(() => void server.close());
-  await once(server, 'listening');
-  const lookup = vi.spyOn(dns, 'lookup').mockImplementation((...args: unknown[]) => {
-    setImmediate(args.at(-1) as (...result: unknown[]) => void, null, [{ address: '127.0.0.1', family: 4 }]);
-  });
-  onTestFinished(() => lookup.mockRestore());
-  const resolve = vi.spyOn(host.net, 'resolve').mockResolvedValue([]);
-  const url = `http://tracker.1:${(server.address() as AddressInfo).port}`;
-  const source = start(host, [[`${url}/announce`]]);
-  await expect
-    .poll(() => source.trackers?.()[0], { timeout: 10_000 })
-    .toMatchObject({ url, state: 'working' });
-  await source.stop();
-  expect([lookup.mock.calls[0]?.[0], resolve.mock.calls[0]?.[0]]).toEqual(['tracker.1', 'seed.2']);
-});
 
 test('resolves peer host names from a tracker', async () => {
   const peers = [

@@ -1,5 +1,5 @@
 /** Uses a torrent's trackers as a peer source. */
-import { addressFamily, repairUrl } from '../host/address.ts';
+import { addressFamily } from '../host/address.ts';
 import type { Address, Host } from '../host/host.ts';
 import type { PeerSourceKind } from '../torrent/peer-source.ts';
 import type { TrackerStatus } from '../torrent/status.ts';
@@ -23,16 +23,15 @@ export function trackerSource(
   tiers: readonly (readonly string[])[],
   localHost?: string,
 ): PeerSourceKind {
-  const trackers = tiers.map((tier) => tier.map(repairUrl));
   return {
     isPublic: false,
     start: (feed) => {
-      const states = new Map(trackers.flat().map((url) => [url, initialState(url)]));
+      const states = new Map(tiers.flat().map((url) => [url, initialState(url)]));
       const announcer = new TrackerAnnouncer(host, {
         infoHash: feed.infoHash,
         peerId: feed.peerId,
         port: feed.listenPort,
-        trackers,
+        trackers: tiers,
         localHost,
         counts: () => {
           const { leftBytes = UNKNOWN_LEFT_BYTES, ...done } = feed.totals();

@@ -146,30 +146,3 @@ export function reachOf(ip: string): number {
     ? 1
     : 2;
 }
-
-/** A label that `parseUrl` appends to a host name that `URL` rejects. */
-const EXTRA_LABEL = '.skep-extra-label';
-
-/**
- * Like `URL.parse`, but also accepts host names that end in a number, such as `tracker.1`. Read the host of
- * the result with `hostOf`.
- */
-export function parseUrl(text: string, base?: string): URL | null {
-  const untilHost = /^(?:https?:)?\/\/(?:[^/?#]*@)?(?=[\d.]*[a-z_-])[\w.-]+(?=[:/?#]|$)/i;
-  return URL.parse(text, base) ?? URL.parse(text.replace(untilHost, `$&${EXTRA_LABEL}`), base);
-}
-
-/** The host of a result of `parseUrl`, with its port (`host`) or without (`hostname`). */
-export function hostOf(url: URL, part: 'host' | 'hostname' = 'host'): string {
-  return url[part].replace(EXTRA_LABEL, '');
-}
-
-/**
- * Rewrites spellings that other clients accept and `URL` does not: a backslash in the credentials, as in
- * `DOMAIN\user`, and an IPv4 address or a host name in brackets.
- */
-export function repairUrl(url: string): string {
-  return url
-    .replace(/^[^/]*\/\/[^/?#]*@/, (start) => start.replaceAll('\\', '%5C'))
-    .replace(/^([^/]*\/\/(?:[^/?#]*@)?)\[([\w.-]+)\](?=[:/?]|$)/, '$1$2');
-}

@@ -222,9 +222,11 @@ export interface OutgoingBlock {
 
 export interface Http {
   /**
-   * Like the standard `fetch`, but follows redirects only to http and https URLs, and rejects with HostError.
-   * The code is `untrusted` if the server's certificate fails verification. The caller must read or cancel
-   * the body.
+   * Sends one request and decompresses its response. Ignores credentials in the URL, and returns a redirect as
+   * the response; `webFetch` handles both. The caller must read or cancel the body.
+   *
+   * Rejects with HostError, which names no more of the URL than its origin. The code is `untrusted` if the
+   * server's certificate fails verification.
    */
   fetch(url: string, init?: HttpInit): Promise<Response>;
   /** Starts an HTTP server. Supports streaming response bodies. Rejects with `address-in-use`. */
@@ -238,31 +240,14 @@ export interface HttpInit {
   /** Timeout for the whole request, including the response body. Use Infinity for streams. @default 30000 */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
-  /** `manual` returns a redirect as the response. The lenient client always follows. @default 'follow' */
-  readonly redirect?: 'follow' | 'manual';
   /** On a real Host, sends the request to this Unix domain socket instead of the URL's address. */
   readonly socketFile?: string;
-  /**
-   * On a real Host, connects from the same address as TCP connections do, so that the request cannot bypass a VPN.
-   * Use it only for GET with `redirect: 'manual'`, and without compression.
-   */
+  /** On a real Host, connects from the same address as TCP connections do, so that it cannot bypass a VPN. */
   readonly isFromOutgoingHost?: boolean;
-  /**
-   * Uses a lenient client, for trackers, which often violate the HTTP standard. This client:
-   * - accepts malformed responses, credentials in the URL and ports that browsers forbid;
-   * - supports only GET and reads at most 2 MiB of the response;
-   * - includes only the host of the URL in errors;
-   * - rejects requests and redirects to loopback addresses unless the path starts with `/announce`, because
-   *   torrents are untrusted (libtorrent's `ssrf_mitigation`).
-   */
-  readonly isLenient?: boolean;
-  /** Makes the lenient client use only this address family for a host name. @default any */
+  /** On a real Host, uses only this address family for a host name. @default any */
   readonly family?: 4 | 6 | undefined;
-  /**
-   * Recognizes a complete body. The lenient client calls it when the server pauses, because some servers send
-   * no valid length and keep the connection open.
-   */
-  readonly isComplete?: (body: Uint8Array) => boolean;
+  /** Receives each IP address that the request may go to, in canonical form. Throws HostError to refuse it. */
+  readonly checkAddress?: (ip: string) => void;
 }
 
 export interface HttpServerOptions {

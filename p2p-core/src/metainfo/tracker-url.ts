@@ -1,6 +1,5 @@
 /** Reads the URLs of trackers and web seeds in torrents and magnet links. */
 import { decodeFileName, encodeFileName, toHex } from '../bytes.ts';
-import { parseUrl } from '../host/address.ts';
 
 /** Common web servers accept no longer request line. */
 const MAX_URL_BYTES = 8192;
@@ -14,5 +13,5 @@ export function decodeTrackerUrl(bytes: Uint8Array | undefined): string | undefi
   const text = decodeFileName(bytes).trim();
   if (text.isWellFormed()) return text;
   const url = text.replace(/\p{Cs}/gu, (byte) => `%${toHex(encodeFileName(byte)).toUpperCase()}`);
-  return parseUrl(url) === null ? undefined : url;
+  return URL.canParse(url) ? url : undefined;
 }

@@ -120,7 +120,7 @@ async function call(
 }
 
 async function fetchText({ http }: MapperHost, url: string, init: HttpInit) {
-  const { ok, body } = await http.fetch(url, { ...init, redirect: 'manual', timeoutMs: TIMEOUT_MS });
+  const { ok, body } = await http.fetch(url, { ...init, timeoutMs: TIMEOUT_MS });
   let text = '';
   for await (const chunk of body?.pipeThrough(new TextDecoderStream()) ?? []) {
     text += chunk;

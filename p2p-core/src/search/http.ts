@@ -24,8 +24,6 @@ export async function call(
   try {
     const response = await http.fetch(`http://${formatAddress(address)}${path}`, {
       ...(body && { method: 'POST', body }),
-      // A hijacked index node must not send its callers to services that only they can reach.
-      redirect: 'manual',
       timeoutMs: Infinity,
       signal: timeout.signal,
     });

@@ -1,8 +1,10 @@
-/** Downloads .torrent files from web servers. */
-import { concatBytes } from '../bytes.ts';
+/** Downloads from web servers. */
+import { readAtMost } from '../bytes.ts';
 import { type Host, HostError, type HttpInit } from '../host/host.ts';
 import { MAX_TORRENT_BYTES } from '../metainfo/metainfo.ts';
-import { guardedFetch } from './guarded-fetch.ts';
+import { webFetch } from './web-fetch.ts';
+
+export { type WebInit, webFetch } from './web-fetch.ts';
 
 /**
  * Returns the bytes at a URL that the user chose, or the magnet link to which it redirects. Rejects with HostError
@@ -13,22 +15,17 @@ export async function fetchTorrent(
   url: string,
   init: Pick<HttpInit, 'signal' | 'timeoutMs'> = {},
 ): Promise<Uint8Array | string> {
-  const response = await guardedFetch(host, url, { timeoutMs: 60_000, ...init, isFromUser: true });
-  const { ok, status, headers } = response;
-  const reader = response.body?.getReader();
-  const chunks: Uint8Array[] = [];
-  try {
-    if (/^magnet:/i.test(headers.get('location') ?? '')) return headers.get('location')!;
+  const response = await webFetch(host.http, url, { timeoutMs: 60_000, ...init, isFromUser: true });
+  const { ok, status, headers, body } = response;
+  if (!ok) {
+    await body?.cancel();
+    const location = headers.get('location') ?? '';
+    if (/^magnet:/i.test(location)) return location;
     const code = status === 404 ? 'not-found' : 'refused';
-    if (!ok)
-      throw new HostError(code, `The server answered with HTTP status ${status}. Check the torrent's URL.`);
-    for (let bytes = 0; bytes <= MAX_TORRENT_BYTES; bytes += chunks.at(-1)!.length) {
-      const chunk = (await reader?.read())?.value;
-      if (chunk === undefined) return concatBytes(chunks);
-      chunks.push(chunk);
-    }
-    throw new HostError('too-large', "The URL's content is too large for a .torrent file. Check the URL.");
-  } finally {
-    void reader?.cancel().catch(() => {});
+    throw new HostError(code, `The server answered with HTTP status ${status}. Check the torrent's URL.`);
   }
+  const bytes = await readAtMost(body, MAX_TORRENT_BYTES);
+  if (bytes === undefined)
+    throw new HostError('too-large', "The URL's content is too large for a .torrent file. Check the URL.");
+  return bytes;
 }

@@ -37,6 +37,12 @@ export class HttpExchange implements TcpHandler {
   /** Connects to `host`, which is the server's resolved address, and sends the request. */
   start(net: SimNetwork, host: string): void {
     if (this.#phase === 'done') return;
+    try {
+      this.#init.checkAddress?.(host);
+    } catch (error) {
+      this.fail(error as HostError);
+      return;
+    }
     const { protocol, port, pathname, search, host: authority } = this.#url;
     const remote = { host, port: port === '' ? (protocol === 'https:' ? 443 : 80) : Number(port) };
     const { method = 'GET', headers = {}, body } = this.#init;

@@ -15,40 +15,21 @@ import type { SimNetwork } from './sockets.ts';
 import type { TcpEndpoint } from './tcp.ts';
 
 const DEFAULT_TIMEOUT_MS = 30_000;
-const MAX_REDIRECTS = 20;
-const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 
 export class SimHttp implements Http {
   readonly #process: SimProcess;
   readonly #net: SimNetwork;
-  readonly #now: () => number;
 
-  constructor(components: { process: SimProcess; net: SimNetwork; now: () => number }) {
+  constructor(components: { process: SimProcess; net: SimNetwork }) {
     this.#process = components.process;
     this.#net = components.net;
-    this.#now = components.now;
   }
 
   async fetch(url: string, init: HttpInit = {}): Promise<Response> {
-    const deadlineMs = this.#now() + (init.timeoutMs ?? DEFAULT_TIMEOUT_MS);
-    let target = httpUrl(url);
-    let request = init;
-    for (let redirects = 0; ; redirects++) {
-      const response = await this.#exchange(target, request, deadlineMs - this.#now());
-      const location = response.headers.get('location');
-      if (!REDIRECTS.has(response.status) || location === null || init.redirect === 'manual') return response;
-      await response.body?.cancel();
-      if (redirects === MAX_REDIRECTS)
-        throw new HostError(
-          'unreachable',
-          `${url} redirects more than ${MAX_REDIRECTS} times. Check the URL.`,
-        );
-      target = httpUrl(location, target);
-      if (response.status < 307 && request.method !== 'HEAD') {
-        const { body: _body, ...rest } = request;
-        request = { ...rest, method: 'GET' };
-      }
-    }
+    const target = URL.parse(url);
+    if (target?.protocol !== 'http:' && target?.protocol !== 'https:')
+      throw new HostError('unreachable', 'Skep supports only HTTP and HTTPS URLs. Check the URL.');
+    return await this.#exchange(target, init, init.timeoutMs ?? DEFAULT_TIMEOUT_MS);
   }
 
   /** Ignores the `tls` option. Simulated traffic is not encrypted, and clients trust every server. */
@@ -85,7 +66,7 @@ export class SimHttp implements Http {
       const exchange = new HttpExchange({ process: this.#process, onDone }, url, init, { resolve, reject });
       const timeout = this.#process.later(Math.max(0, timeoutMs), () =>
         exchange.fail(
-          new HostError('timeout', `${url.host} took more than ${init.timeoutMs ?? timeoutMs} ms.`),
+          new HostError('timeout', `${url.host} took more than ${timeoutMs} ms.`),
         ),
       );
       signal?.addEventListener('abort', onAbort);
@@ -96,11 +77,4 @@ export class SimHttp implements Http {
       );
     });
   }
-}
-
-function httpUrl(text: string, base?: URL): URL {
-  const url = URL.parse(text, base?.href);
-  if (url === null || (url.protocol !== 'http:' && url.protocol !== 'https:'))
-    throw new HostError('unreachable', `${text} is not an HTTP or HTTPS URL. Check the URL.`);
-  return url;
 }

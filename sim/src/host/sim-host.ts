@@ -93,7 +93,7 @@ export class SimHost implements Host {
 
   get http(): Http {
     const { process } = this.#context;
-    this.#http ??= new SimHttp({ process, net: this.#network, now: this.#world.now });
+    this.#http ??= new SimHttp({ process, net: this.#network });
     return this.#http;
   }
 

@@ -2,9 +2,10 @@
  * Sends one announce or scrape to an HTTP tracker (BEP 3, 48; compact peer lists from BEP 23 and 7). Trackers
  * are untrusted, so the response size is limited and every field is validated.
  */
-import { concatBytes } from '../../bytes.ts';
-import { decodeCompactAddresses, formatIp, isHostName, parseIp, parseUrl } from '../../host/address.ts';
+import { readAtMost } from '../../bytes.ts';
+import { decodeCompactAddresses, formatIp, isHostName, parseIp } from '../../host/address.ts';
 import type { Address, Http } from '../../host/host.ts';
+import { webFetch } from '../../web/web-fetch.ts';
 import {
   type BencodeDict,
   type BencodeValue,
@@ -72,23 +73,19 @@ async function call<T>(
   options: CallOptions,
 ): Promise<T> {
   const timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS;
-  const headers = { 'User-Agent': USER_AGENT };
+  // Announces are minutes apart, and some trackers mark the end of a response only by closing the connection.
+  const headers = { 'user-agent': USER_AGENT, 'accept-encoding': 'gzip', connection: 'close' };
+  const { signal, family } = options;
   let response: Response;
-  let body: Uint8Array;
+  let body: Uint8Array | undefined;
   try {
-    response = await http.fetch(target, {
-      timeoutMs,
-      signal: options.signal,
-      headers,
-      isLenient: true,
-      family: options.family,
-      isComplete: (bytes) => decodeResponse(bytes) !== undefined,
-    });
-    body = await readBounded(response);
+    response = await webFetch(http, target, { timeoutMs, signal, headers, family, isFromOutgoingHost: true });
+    body = await readAtMost(response.body, MAX_RESPONSE_BYTES);
   } catch (error) {
-    if (error instanceof TrackerError) throw error;
     throw unreachable(error);
   }
+  if (body === undefined)
+    throw new TrackerError('too-large', `The tracker's response is larger than ${MAX_RESPONSE_BYTES} bytes.`);
   try {
     const answer = parse(body);
     if (response.ok) return answer;
@@ -124,7 +121,7 @@ export function announceUrl(url: string, request: AnnounceRequest): string {
 
 /** Whether this client can announce to `url`. */
 export function isHttpTracker(url: string): boolean {
-  return /^\s*https?:\/\//i.test(url) && parseUrl(url) !== null;
+  return /^\s*https?:\/\//i.test(url) && URL.canParse(url);
 }
 
 /** Throws TrackerError `malformed`, or `refused` if the response has a failure reason. */
@@ -221,27 +218,6 @@ function readCount(answer: BencodeDict, field: string): number | undefined {
 function readText(answer: BencodeDict, field: string): string | undefined {
   const bytes = bytesOf(answer.get(field));
   return bytes && displayText(bytes);
-}
-
-/** Reads the body. Cancels the download and throws if it exceeds MAX_RESPONSE_BYTES. */
-async function readBounded(response: Response): Promise<Uint8Array> {
-  if (response.body === null) return new Uint8Array();
-  const reader: ReadableStreamDefaultReader<Uint8Array> = response.body.getReader();
-  const parts: Uint8Array[] = [];
-  let length = 0;
-  for (;;) {
-    const { done, value } = await reader.read();
-    if (done) return concatBytes(parts);
-    length += value.length;
-    if (length > MAX_RESPONSE_BYTES) {
-      await reader.cancel();
-      throw new TrackerError(
-        'too-large',
-        `The tracker's response is larger than ${MAX_RESPONSE_BYTES} bytes.`,
-      );
-    }
-    parts.push(value);
-  }
 }
 
 /** Percent-encodes raw bytes. `encodeURIComponent` would convert them to UTF-8 first. */

@@ -1,17 +1,16 @@
 /** Hides the secrets of tracker URLs. */
-import { hostOf, parseUrl } from '../../host/address.ts';
 
 /** Keeps only scheme, host and port. The other parts may identify an account on a private tracker. */
 export function redactUrl(url: string): string {
-  const parsed = parseUrl(url);
-  return parsed?.host ? `${parsed.protocol}//${hostOf(parsed)}` : 'unreadable URL';
+  const parsed = URL.parse(url);
+  return parsed?.host ? `${parsed.protocol}//${parsed.host}` : 'unreadable URL';
 }
 
 /**
  * Redacts credentials, because some trackers quote the request. Long path or query parts count as passkeys.
  */
 export function redactMessage(url: string, message: string): string {
-  const parsed = parseUrl(url);
+  const parsed = URL.parse(url);
   if (parsed === null) return message;
   const keys = `${parsed.pathname}${parsed.search}`.split(/[/?&=]/).filter((part) => part.length >= 16);
   const secrets = [parsed.username, parsed.password, ...keys].filter((part) => part !== '');

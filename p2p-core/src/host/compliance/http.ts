@@ -1,6 +1,6 @@
 /** Compliance tests for Http. */
 import { describe, expect } from 'vitest';
-import type { HttpHandler, HttpServer } from '../host.ts';
+import { HostError, type HttpHandler, type HttpServer } from '../host.ts';
 import type { HostWorld, WorldTest } from './index.ts';
 import { codeOf, pattern, sameBytes, unusedPort } from './probe.ts';
 
@@ -36,24 +36,21 @@ export function describeHttp(test: WorldTest): void {
       await server.close();
     });
 
-    test('follows a redirect unless the caller wants to see it', async (world) => {
-      const { http } = world.machines[1].host;
-      const { server, url } = await serve(
-        world,
-        ({ url }) =>
-          new Response(null, { status: url.endsWith('/end') ? 204 : 307, headers: { location: '/end' } }),
-      );
-      expect((await http.fetch(url)).status).toBe(204);
-      const response = await http.fetch(url, { redirect: 'manual' });
+    test('returns a redirect as the response', async (world) => {
+      const headers = { location: '/end' };
+      const { server, url } = await serve(world, () => new Response(null, { status: 307, headers }));
+      const response = await world.machines[1].host.http.fetch(url);
       expect([response.status, await response.text()]).toEqual([307, '']);
       await server.close();
     });
 
-    test('a lenient GET returns the status and body', async (world) => {
-      const { http } = world.machines[1].host;
-      const { server, url } = await serve(world, ({ url }) => new Response(url, { status: 404 }));
-      const response = await http.fetch(`${url}/announce?b=%ff`, { isLenient: true });
-      expect([response.status, await response.text()]).toEqual([404, `${url}/announce?b=%ff`]);
+    test('sends nothing to an address that the caller refuses', async (world) => {
+      const { server, url } = await serve(world, () => expect.unreachable());
+      const checkAddress = (ip: string) => {
+        throw new HostError('blocked', ip);
+      };
+      const request = world.machines[1].host.http.fetch(url, { checkAddress });
+      await expect(request).rejects.toMatchObject({ code: 'blocked', message: world.machines[0].address });
       await server.close();
     });
 
@@ -101,11 +98,10 @@ export function describeHttp(test: WorldTest): void {
       await server.close();
     });
 
-    test('the timeout of a lenient request does not reveal the path, which may be a passkey', async (world) => {
+    test('a timeout does not reveal the path, which may be a passkey', async (world) => {
       const { server, url } = await serve(world, () => new Promise<Response>(() => {}));
       const request = world.machines[1].host.http.fetch(`${url}/announce/passkey`, {
         timeoutMs: 50,
-        isLenient: true,
       });
       await expect(request).rejects.toMatchObject({
         code: 'timeout',

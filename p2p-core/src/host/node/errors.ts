@@ -10,13 +10,9 @@ const NO_TLS = [
 const CODES: Readonly<Record<string, readonly [HostErrorCode, string]>> = {
   ECONNREFUSED: ['refused', 'connection refused; check the address and that the server is running'],
   ETIMEDOUT: ['timeout', 'timed out; check that the machine is up and reachable'],
-  UND_ERR_CONNECT_TIMEOUT: ['timeout', 'timed out; check that the machine is up and reachable'],
-  UND_ERR_HEADERS_TIMEOUT: ['timeout', 'timed out waiting for the response'],
-  UND_ERR_BODY_TIMEOUT: ['timeout', 'timed out reading the response body'],
   ECONNRESET: ['reset', 'the other side dropped the connection; try again'],
   ECONNABORTED: ['reset', 'the connection was aborted; try again'],
   EPIPE: ['reset', 'the other side dropped the connection; try again'],
-  UND_ERR_SOCKET: ['reset', 'the other side dropped the connection; try again'],
   EHOSTUNREACH: ['unreachable', 'no route to the host; check the network'],
   ENETUNREACH: ['unreachable', 'no route to the host; check the network'],
   ERR_IP_BLOCKED: ['blocked', 'SKEP_OFFLINE blocks public addresses; unset it to connect'],
@@ -60,7 +56,6 @@ const CODES: Readonly<Record<string, readonly [HostErrorCode, string]>> = {
   EIO: ['io', 'the disk failed'],
   EBADMSG: ['io', 'the file system is damaged; repair it, for instance with fsck'],
   EUCLEAN: ['io', 'the file system is damaged; repair it, for instance with fsck'],
-  ERR_BUFFER_TOO_LARGE: ['too-large', 'the response is too large'],
   EMFILE: ['io', 'too many open files; raise the limit (ulimit -n)'],
   ENFILE: ['io', 'the system has too many open files'],
   EISDIR: ['io', 'expected a file but found a folder; remove or rename it'],
@@ -89,7 +84,7 @@ export function hostErrorFrom(error: unknown, action: string): HostError {
   });
 }
 
-/** Finds the system error code. Also searches nested errors, because `fetch` and `connect` wrap them. */
+/** Finds the system error code. Also searches nested errors, because `connect` wraps them. */
 function errnoOf(error: unknown): string | undefined {
   for (let depth = 0; depth < 4 && typeof error === 'object' && error !== null; depth++) {
     const name = 'errno' in error ? UNNAMED[Number(error.errno)] : undefined;

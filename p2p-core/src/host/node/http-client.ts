@@ -1,144 +1,182 @@
-/** Wraps `fetch` to add an overall timeout and to reject with HostErrors. */
-import type { HttpInit } from '../host.ts';
-import { HostError } from '../host.ts';
+/**
+ * Sends one HTTP request with node:http. Node's `fetch` cannot choose the source address, check the server's
+ * address or use a socket file, and it rejects the ports and malformed headers of some trackers and routers.
+ */
+import type { Agent, ClientRequest, IncomingMessage, RequestOptions } from 'node:http';
+import { isIP, type Socket } from 'node:net';
+import { pipeline, type Readable } from 'node:stream';
+import { HostError, type HttpInit } from '../host.ts';
 import { hostErrorFrom } from './errors.ts';
-import { endsOf, fetchLeniently, type HttpClientOptions } from './lenient-client.ts';
-import { checkedLookup, fetchLocal } from './offline.ts';
-import { fetchFromFile, partsOf, type ResponseParts } from './socket-file.ts';
+import { refusePublicAddress, refusePublicLookup } from './offline.ts';
+import { connectToFile } from './socket-file.ts';
+import { plainAddress } from './tcp.ts';
+
+export interface HttpClientOptions {
+  /** Blocks public addresses. */
+  readonly isOffline: boolean;
+  /** Source IP address for requests with `isFromOutgoingHost`. */
+  readonly outgoingHost: string | undefined;
+  /** See `NodeHostOptions.socketFile`. */
+  readonly socketFile?: { readonly origin: string; readonly path: string } | undefined;
+}
 
 const DEFAULT_TIMEOUT_MS = 30_000;
+/** Shorter than the 5 s after which Node's server closes an idle connection. */
+const IDLE_MS = 4_000;
+/** Some web firewalls reject requests without these headers. */
+const DEFAULT_HEADERS = { accept: '*/*', 'user-agent': 'Skep' };
 /** The Response constructor rejects a body for these statuses. */
-const BODILESS = new Set([101, 204, 205, 304]);
+const BODILESS = new Set([204, 205, 304]);
 
-export async function fetchUrl(
-  url: string,
-  init: HttpInit = {},
-  options: HttpClientOptions,
-): Promise<Response> {
-  // Name only the host in errors, because a tracker URL may contain a password.
-  const exchange = new Exchange(init.isLenient ? (URL.parse(url)?.host ?? 'the server') : url, init);
-  try {
-    const response = await send(url, init, exchange.signal, options);
-    const body =
-      response.body === null || BODILESS.has(response.status) ? null : exchange.guard(response.body);
-    if (body === null) exchange.end();
-    const { status, statusText, headers } = response;
-    return new Response(body, { status, statusText: statusText.replace(/[^ -~]/g, ''), headers });
-  } catch (error) {
-    throw exchange.fail(error);
-  }
-}
+/** Connection pools by protocol or socket file. Their idle connections do not keep the process alive. */
+const agents = new Map<string, Agent>();
 
-function send(url: string, init: HttpInit, signal: AbortSignal, options: HttpClientOptions) {
-  if (init.isLenient) return fetchLeniently(url, init, signal, options);
-  const { socketFile, isOffline } = options;
-  const path =
-    init.socketFile ?? (socketFile && new URL(url).origin === socketFile.origin && socketFile.path);
-  if (path) return fetchFromFile(path, url, init, signal);
-  if (init.isFromOutgoingHost && options.outgoingHost !== undefined)
-    return getFromOutgoingHost(new URL(url), init, signal, options);
-  return (isOffline ? fetchLocal : fetch)(url, {
-    method: init.method ?? 'GET',
-    headers: { ...init.headers },
-    body: (init.body ?? null) as NonNullable<RequestInit['body']>,
-    redirect: init.redirect ?? 'follow',
-    signal,
-  });
-}
+/** Implements `Http.fetch`. */
+export async function fetchUrl(text: string, init: HttpInit = {}, options: HttpClientOptions): Promise<Response> {
+  const url = URL.parse(text);
+  if (url?.protocol !== 'http:' && url?.protocol !== 'https:')
+    throw new HostError('unreachable', 'Skep supports only HTTP and HTTPS URLs. Check the URL.');
+  // Errors name only the origin, because the rest of a URL may be a secret.
+  const action = `fetching ${url.origin}`;
+  const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = init;
+  const aborted = () => new HostError('closed', `the caller aborted the request to ${url.origin}`);
+  if (signal?.aborted) throw aborted();
 
-/** Uses `node:http`, because `fetch` has no option for the source address. */
-async function getFromOutgoingHost(
-  url: URL,
-  { headers = {} }: HttpInit,
-  signal: AbortSignal,
-  { isOffline, outgoingHost }: HttpClientOptions,
-): Promise<ResponseParts> {
-  const lookup = isOffline ? await checkedLookup(url.hostname, signal) : undefined;
-  const { get } =
-    url.protocol === 'https:'
-      ? process.getBuiltinModule('node:https')
-      : process.getBuiltinModule('node:http');
-  const options = { ...endsOf(url, outgoingHost), headers, lookup, signal };
-  return partsOf(
-    await new Promise((resolve, reject) =>
-      get(url, options, resolve)
-        .on('error', reject)
-        // After status 101, Node closes the connection without an error.
-        .on('close', () => reject(new HostError('reset', 'The server sent no usable response.'))),
-    ),
-  );
-}
-
-/** Tracks the timeout and cancellation of one request and converts its errors. */
-class Exchange {
-  readonly #url: string;
-  readonly #controller = new AbortController();
-  readonly #caller: AbortSignal | undefined;
-  readonly #timer: NodeJS.Timeout | undefined;
-  readonly #onAbort = (): void => {
-    this.#controller.abort(new HostError('closed', `the caller aborted the request to ${this.#url}`));
+  let request: ClientRequest | undefined;
+  let body: Readable | undefined;
+  const head = Promise.withResolvers<IncomingMessage>();
+  const fail = (error: unknown): void => {
+    head.reject(error);
+    body?.destroy(hostErrorFrom(error, action));
+    request?.destroy();
+  };
+  const onAbort = () => fail(aborted());
+  const onTimeout = () => {
+    const advice = 'check that it is up, or allow more time';
+    fail(new HostError('timeout', `${url.origin} did not answer within ${timeoutMs} ms; ${advice}`));
+  };
+  const timer = timeoutMs < 2 ** 31 ? setTimeout(onTimeout, timeoutMs) : undefined;
+  signal?.addEventListener('abort', onAbort);
+  const end = (): void => {
+    clearTimeout(timer);
+    signal?.removeEventListener('abort', onAbort);
   };
 
-  constructor(url: string, init: HttpInit) {
-    this.#url = url;
-    this.#caller = init.signal;
-    const timeoutMs = init.timeoutMs ?? DEFAULT_TIMEOUT_MS;
-    if (timeoutMs < 2 ** 31)
-      this.#timer = setTimeout(() => {
-        const message = `${url} did not answer within ${timeoutMs} ms; check that it is up, or allow more time`;
-        this.#controller.abort(new HostError('timeout', message));
-      }, timeoutMs);
-    if (this.#caller?.aborted) this.#onAbort();
-    else this.#caller?.addEventListener('abort', this.#onAbort, { once: true });
-  }
-
-  get signal(): AbortSignal {
-    return this.#controller.signal;
-  }
-
-  end(): void {
-    clearTimeout(this.#timer);
-    this.#caller?.removeEventListener('abort', this.#onAbort);
-  }
-
-  /** Cleans up and returns the error to throw. A timeout or abort takes precedence over `error`. */
-  fail(error: unknown): HostError {
-    this.end();
-    const reason: unknown = this.#controller.signal.reason;
-    if (reason instanceof HostError) return reason;
-    // Close the connection. It is still open if the response has an invalid status.
-    this.#controller.abort();
-    if (isTruncated(error))
-      return new HostError('reset', `${this.#url} sent an incomplete response`, { cause: error });
-    return hostErrorFrom(error, `fetching ${this.#url}`);
-  }
-
-  /** Wraps `body` to convert its errors and to clean up when it finishes. */
-  guard(body: ReadableStream<Uint8Array>): ReadableStream<Uint8Array<ArrayBuffer>> {
-    const reader = body.getReader();
-    return new ReadableStream<Uint8Array<ArrayBuffer>>(
-      {
-        pull: async (controller) => {
-          try {
-            const { done, value } = await reader.read();
-            if (!done) return controller.enqueue(value as Uint8Array<ArrayBuffer>);
-            this.end();
-            controller.close();
-          } catch (error) {
-            controller.error(this.fail(error));
-          }
-        },
-        cancel: async (reason) => {
-          this.end();
-          await reader.cancel(reason).catch(() => {});
-        },
-      },
-      { highWaterMark: 0 },
-    );
+  try {
+    request = send(url, init, options).on('response', head.resolve).on('error', head.reject);
+    // After status 101, Node closes the connection without an error.
+    request.on('close', () => head.reject(new HostError('reset', `${url.origin} sent no usable response`)));
+    const incoming = await head.promise;
+    const status = incoming.statusCode!;
+    const responseInit = { status, headers: headersOf(incoming) };
+    if (BODILESS.has(status)) {
+      incoming.resume().on('close', end);
+      return new Response(null, responseInit);
+    }
+    // The reader of the body receives its errors, but the reader may start later.
+    body = decompressed(incoming).on('error', () => {}).on('close', end);
+    return new Response(streamOf(body, action), responseInit);
+  } catch (error) {
+    end();
+    request?.destroy();
+    throw hostErrorFrom(error, action);
   }
 }
 
-/** `fetch` throws `terminated`, sometimes without a code, if the connection drops during the body. */
-function isTruncated(error: unknown): boolean {
-  return error instanceof TypeError && error.message === 'terminated';
+function send(url: URL, init: HttpInit, { isOffline, outgoingHost, socketFile }: HttpClientOptions) {
+  const host = url.hostname.replace(/^\[|\]$/g, '');
+  const file = init.socketFile ?? (url.origin === socketFile?.origin ? socketFile.path : undefined);
+  const check = (ip: string): void => {
+    if (isOffline) refusePublicAddress(ip);
+    init.checkAddress?.(plainAddress(ip, 0).host);
+  };
+  if (isIP(host) !== 0) check(host);
+  else if (isOffline) refusePublicLookup(host);
+  const { method, body } = init;
+  const length = body === undefined ? {} : { 'content-length': Buffer.byteLength(body) };
+  const request = moduleOf(url).request({
+    host,
+    port: url.port,
+    path: url.pathname + url.search,
+    method,
+    headers: { ...DEFAULT_HEADERS, ...init.headers, ...length },
+    agent: agentFor(url, file),
+    family: init.family,
+    ...(init.isFromOutgoingHost && sourceFor(host, outgoingHost)),
+    // Some trackers and routers end their header lines with a bare line feed.
+    insecureHTTPParser: true,
+  });
+  if (isIP(host) === 0) request.on('socket', (socket) => checkAddresses(socket, check));
+  return request.end(body);
+}
+
+/**
+ * Checks the addresses that the socket really uses, before it sends anything. A separate lookup would not do,
+ * because a name server can change its answer.
+ */
+function checkAddresses(socket: Socket, check: (ip: string) => void): void {
+  const closeIfRefused = (ip: string | undefined): void => {
+    try {
+      if (ip !== undefined) check(ip);
+    } catch (error) {
+      socket.destroy(error as Error);
+    }
+  };
+  if (socket.connecting) socket.on('lookup', (_error, ip) => closeIfRefused(ip));
+  else closeIfRefused(socket.remoteAddress);
+}
+
+/** Returns no source address if it has another address family than `host`. */
+function sourceFor(host: string, outgoingHost = ''): RequestOptions {
+  const family = isIP(outgoingHost);
+  return family !== 0 && [0, family].includes(isIP(host)) ? { localAddress: outgoingHost, family } : {};
+}
+
+/** Uses `getBuiltinModule`, because an `import` would slow the start of programs that send no request. */
+function moduleOf({ protocol }: URL) {
+  return protocol === 'https:' ? process.getBuiltinModule('node:https') : process.getBuiltinModule('node:http');
+}
+
+function agentFor(url: URL, file: string | undefined): Agent {
+  const key = file ?? url.protocol;
+  const known = agents.get(key);
+  if (known !== undefined) return known;
+  const agent = new (moduleOf(url).Agent)({ keepAlive: true, timeout: IDLE_MS });
+  if (file !== undefined)
+    agent.createConnection = (_options, done) => {
+      connectToFile(file).then((socket) => done?.(null, socket), done as (error: Error) => void);
+      return undefined;
+    };
+  agents.set(key, agent);
+  return agent;
+}
+
+function headersOf({ rawHeaders }: IncomingMessage): Headers {
+  const headers = new Headers();
+  for (let at = 0; at < rawHeaders.length; at += 2) {
+    try {
+      headers.append(rawHeaders[at]!, rawHeaders[at + 1]!);
+    } catch {
+      // The lenient parser accepts header lines that `Headers` rejects.
+    }
+  }
+  return headers;
+}
+
+function decompressed(incoming: IncomingMessage): Readable {
+  if (!/^(x-)?gzip$|^deflate$/i.test(incoming.headers['content-encoding'] ?? '')) return incoming;
+  return pipeline(incoming, process.getBuiltinModule('node:zlib').createUnzip(), () => {});
+}
+
+/** Reads `body` only as fast as the caller does, and converts its errors to HostErrors. */
+function streamOf(body: Readable, action: string): ReadableStream<Uint8Array> {
+  const chunks: AsyncIterator<Buffer> = body[Symbol.asyncIterator]();
+  const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+    const { done, value } = await chunks.next().catch((error) => {
+      throw hostErrorFrom(error, action);
+    });
+    if (done) controller.close();
+    else controller.enqueue(new Uint8Array(value.buffer, value.byteOffset, value.length));
+  };
+  return new ReadableStream({ pull, cancel: () => void body.destroy() }, { highWaterMark: 0 });
 }

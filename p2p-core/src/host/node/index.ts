@@ -1,5 +1,4 @@
-/** NodeHost implements the Host interface with Node's sockets, files and fetch. */
-
+/** NodeHost implements the Host interface with Node's sockets and files. */
 import { Semaphore } from '../../timing/semaphore.ts';
 import { HeldMemory } from '../held-memory.ts';
 import type {

@@ -1,9 +1,9 @@
 /** Tests SKEP_OFFLINE. Uses 11.0.0.0/8, a public range in which no host is expected to respond. */
 import dns from 'node:dns';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { HostError, type TcpConnection } from '../host.ts';
+import { type HostError } from '../host.ts';
 import { createNodeHost, isOffline, type NodeHost } from './index.ts';
-import { publicAddresses, refusePublicHost } from './offline.ts';
+import { publicAddresses } from './offline.ts';
 
 let host: NodeHost;
 beforeEach(() => {
@@ -68,49 +68,24 @@ describe('an HTTP request', () => {
     },
   );
 
-  test('follows local redirects and rejects public ones', async () => {
-    const server = await host.http.serve({ host: '127.0.0.1', port: 0 }, async (request) => {
-      const { pathname, origin } = new URL(request.url);
-      if (pathname === '/away') return Response.redirect('https://11.0.0.1/');
-      if (pathname === '/near') return Response.redirect(`${origin}/end`, 303);
-      return new Response(`${request.method} ${await request.text()}`);
-    });
-    const url = `http://127.0.0.1:${server.local.port}`;
-    const near = await host.http.fetch(`${url}/near`, { method: 'POST', body: 'posted' });
-    expect(await near.text()).toBe('GET ');
-    await expect(host.http.fetch(`${url}/away`)).rejects.toThrow('SKEP_OFFLINE');
-  });
 });
 
 describe('a name', () => {
-  const { signal } = new AbortController();
   const servers = dns.getServers();
   afterEach(() => dns.setServers(servers));
 
-  test('that resolves to a public address is rejected', async () => {
-    // The resolver expands 11.1 to 11.0.0.1 without a DNS query.
-    await expect(refusePublicHost('11.1', signal)).rejects.toBeInstanceOf(HostError);
-    await expect(refusePublicHost('127.1', signal)).resolves.toEqual([{ address: '127.0.0.1', family: 4 }]);
-  });
-
-  test.each(['http', 'https'])('of an %s tracker leads only to the checked addresses', async (scheme) => {
-    const accept = vi.fn((connection: TcpConnection) => {
-      connection.destroy();
-      return { onBytes: () => 0, onClose: () => {} };
+  test.each(['http', 'https'])('of an %s server is rejected if it resolves to a public address', async (scheme) => {
+    const lookup = vi.spyOn(dns, 'lookup').mockImplementation((...args: unknown[]) => {
+      setImmediate(args.at(-1) as (...result: unknown[]) => void, null, [{ address: '11.0.0.1', family: 4 }]);
     });
-    const { local } = await host.net.listenTcp({ host: '127.0.0.1', port: 0 }, accept);
-    // Sockets use this function by default. Its answer could differ from the checked one, and be public.
-    const lookup = vi.spyOn(dns, 'lookup');
     onTestFinished(() => lookup.mockRestore());
-    const url = `${scheme}://localhost:${local.port}/announce`;
-    await expect(host.http.fetch(url, { isLenient: true })).rejects.toBeInstanceOf(HostError);
-    expect(accept).toHaveBeenCalledOnce();
-    expect(lookup).not.toHaveBeenCalled();
+    await expect(host.http.fetch(`${scheme}://localhost/`)).rejects.toMatchObject({ code: 'blocked' });
   });
 
   test('is not looked up at a public name server', async () => {
     dns.setServers(['11.0.0.1']);
     await expect(host.net.resolve('tracker.invalid')).rejects.toThrow('SKEP_OFFLINE');
+    await expect(host.http.fetch('http://tracker.invalid/')).rejects.toThrow('SKEP_OFFLINE');
     expect(await host.net.resolve('localhost')).toContain('127.0.0.1');
   });
 });

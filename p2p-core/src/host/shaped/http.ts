@@ -39,11 +39,7 @@ export class ShapedHttp implements Http {
   }
 
   async fetch(url: string, init: HttpInit = {}): Promise<Response> {
-    const exchange = new Exchange(
-      this.#shape,
-      init.isLenient ? (URL.parse(url)?.host ?? 'the server') : url,
-      init,
-    );
+    const exchange = new Exchange(this.#shape, URL.parse(url)?.origin ?? 'the server', init);
     try {
       const route = new Route(this.#shape, await this.#hostOf(url), { signal: exchange.signal, isOwn: true });
       if (!route.isPlainOut) await exchange.race(route.delayOutgoing(HEAD_BYTES + lengthOf(init.body)));

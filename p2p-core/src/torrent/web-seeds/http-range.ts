@@ -1,6 +1,6 @@
 /** Reads a range of a file from a web server whose URL is not trusted. */
 import type { Host } from '../../host/host.ts';
-import { guardedFetch } from '../../web/guarded-fetch.ts';
+import { webFetch } from '../../web/web-fetch.ts';
 
 /** A server that ignores `Range` is still useful near the start of a file. */
 const MAX_SKIPPED_BYTES = 4 * 2 ** 20;
@@ -47,7 +47,7 @@ export async function* readRange(host: Host, { url, start, length }: FileRange, 
 async function* readResponse(host: Host, { url, start, length }: FileRange, signal: AbortSignal) {
   const asked = { range: `bytes=${start}-${start + length - 1}`, 'accept-encoding': 'identity' };
   const init = { headers: asked, signal, timeoutMs: Infinity, isFromOutgoingHost: true };
-  const response = await guardedFetch(host, url, init);
+  const response = await webFetch(host.http, url, init);
   const reader = response.body?.getReader();
   try {
     const { status, headers } = response;

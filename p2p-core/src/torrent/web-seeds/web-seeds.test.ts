@@ -5,7 +5,6 @@ import type { Host } from '../../host/host.ts';
 import type { Metainfo } from '../../metainfo/index.ts';
 import { digests, isDone, LocalSwarm } from '../../testing/local-swarm.ts';
 import { serveFolder } from '../../testing/web-server.ts';
-import { guardedFetch } from '../../web/guarded-fetch.ts';
 import type { Torrent } from '../torrent.ts';
 import { fileUrl } from './web-seed-stream.ts';
 
@@ -141,28 +140,6 @@ test('a torrent cannot send a query to a local program, and its status hides the
   const failure = await failureOf(await start(await swarm.makeContent(FILES), [`${url}admin?reboot=1`]));
   expect(failure).toMatchObject({ url: url.slice(0, -1), message: expect.stringMatching(/has a query/) });
   expect(requests).toEqual([]);
-});
-
-test.each(['[::ffff:7f00:1]', '[::1]', '0.0.0.0', '100.64.0.1', '169.254.169.254'])(
-  'the address %s counts as local',
-  async (address) => {
-    await expect(guardedFetch(swarm.makeHost(), `http://${address}/?a`, {})).rejects.toThrow(/has a query/);
-  },
-);
-
-test('a public web seed cannot redirect to a local program', async () => {
-  const local = await serve();
-  const outside = await serve((_, response) =>
-    Boolean(response.writeHead(302, { location: local.url }).end()),
-  );
-  const real = swarm.makeHost();
-  const net: Host['net'] = Object.create(real.net);
-  net.listenTcp = (...args) => real.net.listenTcp(...args);
-  net.resolve = async (name) => (name === 'localhost' ? ['203.0.113.1'] : [name]);
-  const url = outside.url.replace('127.0.0.1', 'localhost');
-  const torrent = await start(await swarm.makeContent(FILES), [url], { ...real, net });
-  expect((await failureOf(torrent))!.message).toMatch(/redirects to the local network/);
-  expect(local.requests).toEqual([]);
 });
 
 test('a node uses no web seeds by default', async () => {
