@@ -55,7 +55,7 @@ const none: readonly Silent[] = [];
  * Limits the characters of commands sent to one machine. A seed's commands contain its .torrent files, which
  * can be tens of megabytes. A correct agent needs them again only after a change.
  */
-const commandAllowance = { perSecond: 4_000_000, max: 60_000_000 };
+const commandAllowance = { perSecond: 4_000_000, burst: 60_000_000 };
 /** Interval between checks of a machine that has used up its command allowance. */
 const pollMs = 1_000;
 

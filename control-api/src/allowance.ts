@@ -4,44 +4,38 @@
  */
 import type { MachineId } from '@skep/contract';
 import type { Clock } from '@skep/p2p-core/host';
+import { type Rate, TokenBucket } from '@skep/p2p-core/timing';
 import type { ClusterRecord } from './cluster-record.ts';
 import { machineKey } from './decisions/rows.ts';
 
-export interface AllowanceOptions {
-  readonly perSecond: number;
-  readonly max: number;
-}
-
 /** A bucket can go negative, but by no more than it refills in this time. */
-const maxDebtSeconds = 30;
+const MAX_DEBT_SECONDS = 30;
 
 export class Allowance {
   readonly #clock: Clock;
-  readonly #options: AllowanceOptions;
-  /** Each machine's balance and the time of its last update. */
-  readonly #left = new WeakMap<
-    ClusterRecord,
-    Map<string, { readonly amount: number; readonly atMs: number }>
-  >();
+  readonly #rate: Rate;
+  readonly #buckets = new WeakMap<ClusterRecord, Map<string, TokenBucket>>();
 
-  constructor(clock: Clock, options: AllowanceOptions) {
+  constructor(clock: Clock, rate: Rate) {
     this.#clock = clock;
-    this.#options = options;
+    this.#rate = rate;
   }
 
   /** Returns the machine's balance, which is negative if it has overspent. */
-  left(record: ClusterRecord, { slot, generation }: MachineId): number {
-    const { perSecond, max } = this.#options;
-    const known = this.#left.get(record)?.get(machineKey(slot, generation));
-    if (known === undefined) return max;
-    return Math.min(max, known.amount + ((this.#clock.now() - known.atMs) / 1_000) * perSecond);
+  left(record: ClusterRecord, machine: MachineId): number {
+    return this.#bucketOf(record, machine).available(this.#clock.now());
   }
 
   spend(record: ClusterRecord, machine: MachineId, amount: number): void {
-    const machines = this.#left.get(record) ?? new Map();
-    this.#left.set(record, machines);
-    const min = -maxDebtSeconds * this.#options.perSecond;
-    const left = { amount: Math.max(min, this.left(record, machine) - amount), atMs: this.#clock.now() };
-    machines.set(machineKey(machine.slot, machine.generation), left);
+    const maxAmount = this.left(record, machine) + MAX_DEBT_SECONDS * this.#rate.perSecond;
+    this.#bucketOf(record, machine).spend(Math.min(amount, maxAmount), this.#clock.now());
+  }
+
+  #bucketOf(record: ClusterRecord, { slot, generation }: MachineId): TokenBucket {
+    const buckets = this.#buckets.get(record) ?? new Map<string, TokenBucket>();
+    const key = machineKey(slot, generation);
+    const bucket = buckets.get(key) ?? new TokenBucket(this.#rate, this.#clock.now());
+    this.#buckets.set(record, buckets.set(key, bucket));
+    return bucket;
   }
 }

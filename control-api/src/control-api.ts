@@ -89,12 +89,12 @@ export interface ControlApi {
 }
 
 /** Journal characters per machine: a burst of a few thousand events, then about 20 per second. */
-const journalLimit = { perSecond: 4_000, max: 500_000 };
+const journalLimit = { perSecond: 4_000, burst: 500_000 };
 /**
  * Rate limit for one kind of commit of one machine. A commit blocks the cluster's other commits
  * while it waits for the disk.
  */
-const commitLimit = { perSecond: 10, max: 30 };
+const commitLimit = { perSecond: 10, burst: 30 };
 const minSecretBytes = 16;
 /** Retry interval for a deletion that could not be committed. */
 const deletionRetryMs = 500;

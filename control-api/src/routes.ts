@@ -62,7 +62,7 @@ const bodyBytes: Partial<Record<EndpointName, number>> = {
  * 50 small requests or two 1 MB reports per second, and a burst of ten times as many. A correct agent sends
  * only a few requests per second.
  */
-const requestAllowance = { perSecond: 2_000_000, max: 20_000_000 };
+const requestAllowance = { perSecond: 2_000_000, burst: 20_000_000 };
 const requestCost = 40_000;
 /** Callers whose requests and responses carry Lamport timestamps. */
 const usesLamport: ReadonlySet<Access> = new Set(['agent', 'joiner']);
