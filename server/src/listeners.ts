@@ -14,7 +14,6 @@ import {
   type ServerIdentity,
 } from '@skep/p2p-core/host';
 import type { NodeHost } from '@skep/p2p-core/host/node';
-import { sleep } from '@skep/p2p-core/timing';
 
 /** The TLS identity and request handler for machines and other remote clients. */
 export interface TlsEndpoint {

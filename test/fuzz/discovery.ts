@@ -1,7 +1,7 @@
 /** Fuzz targets for the DHT, trackers, local discovery and routers. */
 import assert from 'node:assert/strict';
 import { concatBytes } from '@skep/p2p-core/bytes';
-import { type Address, type Host, HostError, type HttpHandler, type UdpHandler } from '@skep/p2p-core/host';
+import { type Address, type Host, type HttpHandler, type UdpHandler } from '@skep/p2p-core/host';
 import { createDht } from '../../p2p-core/src/discovery/dht/index.ts';
 import { readItem } from '../../p2p-core/src/discovery/dht/item.ts';
 import { decodeKrpc, encodeKrpc } from '../../p2p-core/src/discovery/dht/krpc.ts';
@@ -29,7 +29,6 @@ import {
   filled,
   hex,
   host,
-  partsOf,
   peer,
   roundTrip,
   text,

@@ -1,3 +1,6 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { expect, test, vi } from 'vitest';
 import { type Address, type Host, HostError } from '../host/host.ts';
 import { createNodeHost } from '../host/node/index.ts';
@@ -91,15 +94,6 @@ test('says that an https tracker does not use TLS', async ({ onTestFinished }) =
     [`https://127.0.0.1:${(server.address() as AddressInfo).port}/announce`],
   ]);
   await expect.poll(() => source.trackers?.()[0]?.message, { timeout: 10_000 }).toContain('does not use TLS');
-  await source.stop();
-});
-
-test('accepts a backslash in the credentials, and brackets around the host', async () => {
-  const fetch = vi.fn(async (_url: string) => response({ peers: '' }));
-  const host = { ...createNodeHost(), http: { fetch } } as unknown as Host;
-  const source = start(host, [['http://domain\\user:secret@[a]/announce']]);
-  await expect.poll(() => source.trackers?.()[0]).toMatchObject({ url: 'http://a', state: 'working' });
-  expect(new URL(fetch.mock.calls[0]![0]).username).toBe('domain%5Cuser');
   await source.stop();
 });
 

@@ -30,7 +30,9 @@ test.each([
   ['http://127.0.0.1/admin?a'],
   ['http://127.0.0.1/admin/announce?a'],
   ['http://10.0.0.1/admin?a'],
-  ...['/../', '/%2e%2E/', '\\..\\', '%2f.%2e%2f', '/..;/'].map((up) => [`http://127.0.0.1/announce${up}admin?a`]),
+  ...['/../', '/%2e%2E/', '\\..\\', '%2f.%2e%2f', '/..;/'].map((up) => [
+    `http://127.0.0.1/announce${up}admin?a`,
+  ]),
   ['http://127.0.0.1/announce?a', '/admin?a'],
   ['http://11.0.0.1/', 'http://10.0.0.1/'],
   ['http://11.0.0.1/', 'http://127.0.0.1/announce'],

@@ -31,7 +31,8 @@ export async function webFetch(http: Http, text: string, init: WebInit): Promise
     const checkAddress = (ip: string): void => {
       const distance = distanceOf(ip);
       const refusal = refusalOf(target, distance, redirectedFrom, init.isFromUser);
-      if (refusal) throw new HostError('blocked', `Skep blocked the request to protect local programs: ${refusal}.`);
+      if (refusal)
+        throw new HostError('blocked', `Skep blocked the request to protect local programs: ${refusal}.`);
       nearest = Math.min(nearest, distance);
     };
     const headers = { ...init.headers, ...credentialsOf(target) };
@@ -58,7 +59,12 @@ export async function webFetch(http: Http, text: string, init: WebInit): Promise
  * URL can have a query only if it is a tracker's, because a query can give commands to a router or a program.
  * Returns the reason for a refusal.
  */
-function refusalOf(url: URL, distance: number, redirectedFrom: number, isFromUser = false): string | undefined {
+function refusalOf(
+  url: URL,
+  distance: number,
+  redirectedFrom: number,
+  isFromUser = false,
+): string | undefined {
   if (distance < redirectedFrom)
     return `the server redirects to ${distance === THIS_COMPUTER ? 'this computer' : 'the local network'}`;
   if (distance === INTERNET || url.search === '' || isFromUser) return undefined;

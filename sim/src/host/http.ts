@@ -65,9 +65,7 @@ export class SimHttp implements Http {
       };
       const exchange = new HttpExchange({ process: this.#process, onDone }, url, init, { resolve, reject });
       const timeout = this.#process.later(Math.max(0, timeoutMs), () =>
-        exchange.fail(
-          new HostError('timeout', `${url.host} took more than ${timeoutMs} ms.`),
-        ),
+        exchange.fail(new HostError('timeout', `${url.host} took more than ${timeoutMs} ms.`)),
       );
       signal?.addEventListener('abort', onAbort);
       const name = url.hostname.replace(/^\[|\]$/g, '');

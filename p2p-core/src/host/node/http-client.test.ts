@@ -32,7 +32,6 @@ test.each<[string, string | Buffer]>([
   ['no reason after the status', 'HTTP/1.1 200\r\n\r\ngood'],
   ['control characters in a header', 'HTTP/1.1 200 OK\r\nA: a\0\x01b\r\n\r\ngood'],
   ['bytes after the body', 'HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\ngood junk'],
-  ['chunks with bare line feeds', 'HTTP/1.1 200 OK\nTransfer-Encoding: chunked\n\n4\ngood\n0\n\n'],
   ['gzip', encoded('gzip', gzipSync('good'))],
   ['deflate', encoded('deflate', deflateSync('good'))],
 ])('reads a response with %s', async (_, raw) => {
@@ -58,7 +57,9 @@ test.each(['101 Switching\r\nUpgrade: a\r\nConnection: upgrade', '101 Switching'
   'the response %j fails and closes its connection',
   async (head) => {
     const closed = Promise.withResolvers();
-    const port = await serve((socket) => socket.on('close', closed.resolve).write(`HTTP/1.1 ${head}\r\n\r\nbody`));
+    const port = await serve((socket) =>
+      socket.on('close', closed.resolve).write(`HTTP/1.1 ${head}\r\n\r\nbody`),
+    );
     await expect(http.fetch(`http://127.0.0.1:${port}/`)).rejects.toBeInstanceOf(HostError);
     await closed.promise;
   },

@@ -32,7 +32,11 @@ const BODILESS = new Set([204, 205, 304]);
 const agents = new Map<string, Agent>();
 
 /** Implements `Http.fetch`. */
-export async function fetchUrl(text: string, init: HttpInit = {}, options: HttpClientOptions): Promise<Response> {
+export async function fetchUrl(
+  text: string,
+  init: HttpInit = {},
+  options: HttpClientOptions,
+): Promise<Response> {
   const url = URL.parse(text);
   if (url?.protocol !== 'http:' && url?.protocol !== 'https:')
     throw new HostError('unreachable', 'Skep supports only HTTP and HTTPS URLs. Check the URL.');
@@ -74,7 +78,9 @@ export async function fetchUrl(text: string, init: HttpInit = {}, options: HttpC
       return new Response(null, responseInit);
     }
     // The reader of the body receives its errors, but the reader may start later.
-    body = decompressed(incoming).on('error', () => {}).on('close', end);
+    body = decompressed(incoming)
+      .on('error', () => {})
+      .on('close', end);
     return new Response(streamOf(body, action), responseInit);
   } catch (error) {
     end();
@@ -134,7 +140,9 @@ function sourceFor(host: string, outgoingHost = ''): RequestOptions {
 
 /** Uses `getBuiltinModule`, because an `import` would slow the start of programs that send no request. */
 function moduleOf({ protocol }: URL) {
-  return protocol === 'https:' ? process.getBuiltinModule('node:https') : process.getBuiltinModule('node:http');
+  return protocol === 'https:'
+    ? process.getBuiltinModule('node:https')
+    : process.getBuiltinModule('node:http');
 }
 
 function agentFor(url: URL, file: string | undefined): Agent {

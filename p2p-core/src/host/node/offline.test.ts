@@ -1,7 +1,7 @@
 /** Tests SKEP_OFFLINE. Uses 11.0.0.0/8, a public range in which no host is expected to respond. */
 import dns from 'node:dns';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { type HostError } from '../host.ts';
+import type { HostError } from '../host.ts';
 import { createNodeHost, isOffline, type NodeHost } from './index.ts';
 import { publicAddresses } from './offline.ts';
 
@@ -67,20 +67,24 @@ describe('an HTTP request', () => {
       });
     },
   );
-
 });
 
 describe('a name', () => {
   const servers = dns.getServers();
   afterEach(() => dns.setServers(servers));
 
-  test.each(['http', 'https'])('of an %s server is rejected if it resolves to a public address', async (scheme) => {
-    const lookup = vi.spyOn(dns, 'lookup').mockImplementation((...args: unknown[]) => {
-      setImmediate(args.at(-1) as (...result: unknown[]) => void, null, [{ address: '11.0.0.1', family: 4 }]);
-    });
-    onTestFinished(() => lookup.mockRestore());
-    await expect(host.http.fetch(`${scheme}://localhost/`)).rejects.toMatchObject({ code: 'blocked' });
-  });
+  test.each(['http', 'https'])(
+    'of an %s server is rejected if it resolves to a public address',
+    async (scheme) => {
+      const lookup = vi.spyOn(dns, 'lookup').mockImplementation((...args: unknown[]) => {
+        setImmediate(args.at(-1) as (...result: unknown[]) => void, null, [
+          { address: '11.0.0.1', family: 4 },
+        ]);
+      });
+      onTestFinished(() => lookup.mockRestore());
+      await expect(host.http.fetch(`${scheme}://localhost/`)).rejects.toMatchObject({ code: 'blocked' });
+    },
+  );
 
   test('is not looked up at a public name server', async () => {
     dns.setServers(['11.0.0.1']);
