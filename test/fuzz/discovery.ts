@@ -1,7 +1,7 @@
 /** Fuzz targets for the DHT, trackers, local discovery and routers. */
 import assert from 'node:assert/strict';
 import { concatBytes } from '@skep/p2p-core/bytes';
-import { type Address, type Host, type HttpHandler, type UdpHandler } from '@skep/p2p-core/host';
+import type { Address, Host, HttpHandler, UdpHandler } from '@skep/p2p-core/host';
 import { createDht } from '../../p2p-core/src/discovery/dht/index.ts';
 import { readItem } from '../../p2p-core/src/discovery/dht/item.ts';
 import { decodeKrpc, encodeKrpc } from '../../p2p-core/src/discovery/dht/krpc.ts';
@@ -22,17 +22,7 @@ import {
 import { decodeNatPmp, decodePcp } from '../../p2p-core/src/port-mapping/pcp.ts';
 import { decodeLocation, decodeServices } from '../../p2p-core/src/port-mapping/upnp.ts';
 import type { Decoder } from './judge.ts';
-import {
-  assertAddresses,
-  bencoded,
-  bytes,
-  filled,
-  hex,
-  host,
-  peer,
-  roundTrip,
-  text,
-} from './tools.ts';
+import { assertAddresses, bencoded, bytes, filled, hex, host, peer, roundTrip, text } from './tools.ts';
 
 const id = filled(20);
 const local = { host: '10.0.0.1', port: 6881 };

@@ -106,7 +106,8 @@ function send(url: URL, init: HttpInit, { isOffline, outgoingHost, socketFile }:
     path: url.pathname + url.search,
     method,
     headers: { ...DEFAULT_HEADERS, ...init.headers, ...length },
-    agent: agentFor(url, file),
+    // Node would keep the connection despite the header, because opentracker does not repeat it in its response.
+    agent: init.headers?.connection === 'close' && file === undefined ? false : agentFor(url, file),
     family: init.family,
     ...(init.isFromOutgoingHost && sourceFor(host, outgoingHost)),
     // Some trackers and routers end their header lines with a bare line feed.
