@@ -19,7 +19,6 @@ import {
   type TorrentRow,
 } from './decisions/rows.ts';
 import type { Row } from './ports/store.ts';
-import { upgradeRow } from './row-upgrade.ts';
 
 const tableNames: readonly TableName[] = [
   'about',
@@ -132,7 +131,7 @@ export class ClusterRecord implements ClusterState {
     for (const { key, version, value } of rows) {
       const [table, ...id] = key.slice(ClusterRecord.prefix(this.uid).length).split('/');
       if (!(tableNames as readonly string[]).includes(table!)) continue;
-      this.#set(table as TableName, id.join('/'), upgradeRow(table as TableName, value));
+      this.#set(table as TableName, id.join('/'), value);
       this.#versions.set(key, version);
     }
   }

@@ -1,6 +1,5 @@
 /** Builds API responses from a cluster's rows and its machines' latest reports. */
 import {
-  ClusterSpec,
   type ClusterView,
   type FaultView,
   formatMachineId,
@@ -17,9 +16,6 @@ import type { FaultRow, LeaseRow, RedeploymentRow, SlotRow, TestRow, TorrentRow 
 import { resultsOf } from './decisions/self-tests.ts';
 import type { Liveness } from './liveness.ts';
 import { maxReportGapMs } from './reachability.ts';
-
-/** Drops obsolete fields from specs that an earlier version stored. */
-const StoredSpec = ClusterSpec.strip();
 
 export function leaseView(lease: LeaseRow, now: number): LeaseView {
   return {
@@ -107,7 +103,7 @@ export function clusterView(
     name,
     uid,
     state: stage,
-    spec: StoredSpec.parse(spec),
+    spec,
     createdAtMs,
     lease: leaseView(state.lease, now),
     nodes,

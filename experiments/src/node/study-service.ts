@@ -157,7 +157,7 @@ export class StudyService {
   }
 
   #viewOf(job: Job): StudyView {
-    const { id, name, question = name, runner = this.#options.runner, createdAtMs, verdict } = job;
+    const { id, name, question, runner, createdAtMs, verdict } = job;
     const runs = { queued: 0, running: 0, cancelling: 0, finished: 0, cancelled: 0 };
     for (const { state } of job.runs) runs[state] += 1;
     const state = stateOf(runs);
@@ -214,7 +214,7 @@ export class StudyService {
         );
       }
       const createdAtMs = this.#host.clock.wallTime();
-      const { name, question } = plan.variants[0]!.plan;
+      const { name, question = name } = plan.variants[0]!.plan;
       const { runner } = plan.manifest;
       const job = { id, name, question, runner, createdAtMs, request, runs: queuedRuns(id, plan, request) };
       await this.#store.create(job, plan);

@@ -18,10 +18,7 @@ export interface Archive {
   restore(folder: string): Promise<void>;
 }
 
-// The files of earlier versions have no question and no runner.
-const Job = StudyView.omit({ state: true })
-  .partial({ question: true, runner: true })
-  .extend({ request: NewStudy, runs: z.array(RunView) });
+const Job = StudyView.omit({ state: true }).extend({ request: NewStudy, runs: z.array(RunView) });
 /** A study that the control API has accepted. */
 export type Job = z.infer<typeof Job>;
 

@@ -189,15 +189,6 @@ it.each([1, 16, 17, 19])('finds all %d words that share a long prefix', async (c
   expect(found(store, 'linux')).toEqual(['linux', ...names].reverse());
 });
 
-it('searches a file from before the table `terms` existed', async () => {
-  const { store, open, directory } = await start('precious');
-  await store.close();
-  const file = new DatabaseSync(join(directory, 'index'));
-  file.exec('DROP TABLE terms');
-  file.close();
-  expect(found(await open(), 'preci')).toEqual(['precious']);
-});
-
 it('completes only the first words of a prefix that occurs too often to read', async () => {
   const { open } = await start();
   const store = await open('crowded', { maxPrefixMatches: 30 });

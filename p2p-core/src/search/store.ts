@@ -34,13 +34,12 @@ const ROWS_PER_COMMIT = 100;
 const MAX_INDEXED_PREFIX = 3;
 const MAX_COMPLETIONS = 16;
 
-const CREATE_TERMS = 'CREATE VIRTUAL TABLE terms USING fts5vocab(words, instance)';
 const SCHEMA = [
   `CREATE TABLE torrents (id INTEGER PRIMARY KEY, hash BLOB NOT NULL UNIQUE, change INTEGER NOT NULL UNIQUE,
      announcedAt INTEGER, length INTEGER, fileCount INTEGER, name TEXT, fileNames TEXT)`,
   `CREATE VIRTUAL TABLE words USING fts5(text, content='', contentless_delete=1, detail=none,
      tokenize=ascii, prefix='1 2 3')`,
-  CREATE_TERMS,
+  'CREATE VIRTUAL TABLE terms USING fts5vocab(words, instance)',
   'CREATE TABLE uids (uid TEXT PRIMARY KEY, last INTEGER) WITHOUT ROWID',
   'CREATE TABLE cursors (partner TEXT PRIMARY KEY, store TEXT, after INTEGER) WITHOUT ROWID',
   'CREATE TABLE blocked (hash BLOB PRIMARY KEY) WITHOUT ROWID',
@@ -101,8 +100,6 @@ async function openChecked(host: Host, path: string, options: IndexStoreOptions)
         ...SCHEMA.map((sql) => [sql] as const),
         ['INSERT INTO sweep VALUES (?)', Math.floor(host.clock.wallTime())],
       ]);
-    // Older files lack this table. It only reads `words`, so it needs no rows.
-    if (database.read('PRAGMA table_list(terms)').length === 0) await database.write([[CREATE_TERMS]]);
     return new IndexStore({ host, database: markingDamage(host, database, path) }, options);
   } catch (error) {
     database.close();
