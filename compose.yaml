@@ -15,7 +15,7 @@
 # SKEP_SUBNET       a /22 subnet for the nodes
 # SKEP_SUBNET_REST  the last /26 of that subnet, for containers that have no slot
 x-container: &container
-  image: ${SKEP_IMAGE:-skep:0.1.0}
+  image: ${SKEP_IMAGE:-skep:compose}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
@@ -42,8 +42,7 @@ services:
     <<: *container
     build:
       context: .
-      dockerfile: node-agent/Dockerfile
-      args: { BASE_IMAGE: "${SKEP_BASE_IMAGE:-node:24-slim}", VERSION: 0.1.0 }
+      args: { BASE_IMAGE: "${SKEP_BASE_IMAGE:-node:24-slim}" }
     command: [control-api]
     user: "0:0"
     environment:

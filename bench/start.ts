@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { bundleAgent } from '../control-api/src/launchers/process-agent.ts';
+import { currentBuild } from '../scripts/current-build.ts';
 import { median, skepProgram as skep, threadSecondsOf } from './measure.ts';
 
 const { values } = parseArgs({ options: { rounds: { type: 'string', default: '10' } } });
@@ -18,7 +18,7 @@ const infoHash = 'a'.repeat(40);
 const scratch = mkdtempSync(join(tmpdir(), 'skep-bench-start-'));
 const env = { ...process.env, SKEP_OFFLINE: '1', SKEP_STATE: join(scratch, 'state') };
 /** The bundled agent. It is measured instead of the source, because the process launcher runs it. */
-const agentProgram = await bundleAgent(scratch);
+const agentProgram = join(await currentBuild(), 'agent.cjs');
 
 /** Wall time of a whole process, in milliseconds. */
 function wallMs(args: readonly string[]): number {

@@ -1,9 +1,9 @@
 /**
  * The `prepack` and `postpack` hook of every package that users install. npm runs it in the package's folder.
  *
- * Node does not run TypeScript below node_modules, so `prepare` compiles the package to `dist/package` and
- * points package.json there. No @skep package is on a registry, so the workspaces that the package needs go
- * to `dist/package/node_modules`. `restore` undoes all this; `npm run postpack` also repairs a killed pack.
+ * Node does not run TypeScript below node_modules, so `prepare` writes JavaScript to `dist/package` and points
+ * package.json there. The command gets its build, and a library gets its compiled modules. `restore`
+ * undoes all this; `npm run postpack` also repairs a killed pack.
  */
 import { execFileSync } from 'node:child_process';
 import {
@@ -18,24 +18,22 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { dashboardHtml } from '@skep/dashboard';
-import { writePlayground } from '@skep/playground';
+import { buildCommand, external } from './build.ts';
+import { root, testCode } from './current-build.ts';
 
 interface Workspace {
   readonly folder: string;
   readonly manifest: {
     readonly name: string;
-    readonly version: string;
+    readonly version?: string;
     readonly exports: Record<string, string>;
     readonly bin?: Record<string, string>;
     readonly dependencies?: Record<string, string>;
   };
 }
 
-const root = join(import.meta.dirname, '..');
 const output = './dist/package/';
 const savedManifest = 'package.source.json';
-const testCode = /\.test\.ts$|\/(testing|testdata|fixtures)\/|compliance/;
 
 /**
  * Workspaces that a package must share with the user's code. A simulated Host throws p2p-core's errors, and
@@ -51,24 +49,37 @@ const writeJson = (path: string, value: unknown) =>
 async function prepare(): Promise<void> {
   const manifest: Workspace['manifest'] = readJson('package.json');
   const { workspaces, dependencies } = resolveDependencies(manifest.name);
-  const isLibrary = manifest.bin === undefined;
+  const fields = manifest.bin
+    ? await packCommand(manifest.bin, dependencies)
+    : await packLibrary(manifest, workspaces);
+  cpSync(join(root, 'LICENSE'), 'LICENSE');
+  cpSync('package.json', savedManifest);
+  writeJson('package.json', { ...manifest, dependencies, ...fields, files: ['dist/package'] });
+}
+
+/** Returns the fields that change in package.json. The build contains most of the dependencies. */
+async function packCommand(bin: Record<string, string>, dependencies: Record<string, string>) {
+  await buildCommand(resolve(output));
+  cpSync('bin', `${output}bin`, { recursive: true });
+  const needed = Object.entries(dependencies).filter(([name]) =>
+    external.some((prefix) => name.startsWith(prefix)),
+  );
+  return { exports: {}, bin: compiledPaths(bin, output), dependencies: Object.fromEntries(needed) };
+}
+
+/** Returns the fields that change in package.json. */
+async function packLibrary(manifest: Workspace['manifest'], workspaces: Iterable<Workspace>) {
+  // No @skep package is on a registry, so the library contains the workspaces that it needs.
   for (const workspace of workspaces) {
     const { name } = workspace.manifest;
-    const outDir = resolve(output, name === manifest.name ? '.' : `node_modules/${name}`);
-    compile(workspace, outDir, isLibrary);
-    if (name === '@skep/dashboard') writeFileSync(join(outDir, 'src/page.html'), await dashboardHtml());
-    if (name === '@skep/playground') await writePlayground(join(outDir, 'src/site'));
+    compile(workspace, resolve(output, name === manifest.name ? '.' : `node_modules/${name}`));
   }
-  const exports = isLibrary ? compiledPaths(manifest.exports, output) : {};
+  const exports = compiledPaths(manifest.exports, output);
   if (manifest.name === '@skep/infra') {
     await addDeploymentFiles();
     exports['./cdk.json'] = `${output}cdk.json`;
   }
-  if (manifest.name === 'skep') cpSync(join(root, 'scenarios'), `${output}scenarios`, { recursive: true });
-  cpSync(join(root, 'LICENSE'), 'LICENSE');
-  cpSync('package.json', savedManifest);
-  const bin = manifest.bin && compiledPaths(manifest.bin, output);
-  writeJson('package.json', { ...manifest, exports, bin, dependencies, files: ['dist/package'] });
+  return { exports };
 }
 
 function restore(): void {
@@ -98,7 +109,7 @@ function resolveDependencies(packageName: string) {
 }
 
 /** Compiles a workspace's TypeScript to `outDir` and copies its other files there. Skips test code. */
-function compile({ folder, manifest }: Workspace, outDir: string, declaration: boolean): void {
+function compile({ folder, manifest }: Workspace, outDir: string): void {
   mkdirSync(outDir, { recursive: true });
   const files: string[] = [];
   for (const name of globSync('{bin,lib,src}/**', { cwd: folder })) {
@@ -110,12 +121,11 @@ function compile({ folder, manifest }: Workspace, outDir: string, declaration: b
   const project = join(outDir, 'tsconfig.json');
   writeJson(project, {
     extends: join(root, 'tsconfig.json'),
-    // `npm run check` checks the types. Imported files are needed only to write declarations.
+    // `npm run check` checks the types.
     compilerOptions: {
       noEmit: false,
       noCheck: true,
-      declaration,
-      noResolve: !declaration,
+      declaration: true,
       rootDir: folder,
       outDir,
     },

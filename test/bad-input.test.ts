@@ -2,6 +2,7 @@
  * Tests the real CLI and control API with invalid input and system failures. Each case must produce a clear
  * message and the right status, and must not lose data.
  */
+
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import {
@@ -23,7 +24,9 @@ import { fileURLToPath } from 'node:url';
 import { type EncodableValue, encodeBencode } from '@skep/p2p-core/wire';
 import { type Running, startCli } from 'skep/testing';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { currentBuild } from '../scripts/current-build.ts';
 
+const controlApiProgram = join(await currentBuild(), 'control-api.mjs');
 const isRequired = process.env.SKEP_TEST_ALL === '1';
 const local = ['--host', '127.0.0.1', '--no-dht', '--no-lsd'];
 const unseededMagnet = `magnet:?xt=urn:btih:${'c'.repeat(40)}`;
@@ -327,8 +330,7 @@ interface ControlApi {
 }
 
 function startControlApi(state: string, listen: string): ControlApi {
-  const main = fileURLToPath(import.meta.resolve('@skep/server/main'));
-  const child = spawn(process.execPath, [main], {
+  const child = spawn(process.execPath, [controlApiProgram], {
     env: { ...process.env, SKEP_STATE_DIRECTORY: state, SKEP_LISTEN: listen },
     stdio: ['ignore', 'pipe', 'pipe'],
   });

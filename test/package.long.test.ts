@@ -112,7 +112,13 @@ const skep = (...args: string[]) => run('npx', ['--no', '--', 'skep', ...args]);
 beforeAll(async () => {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   // Packing rewrites package.json for a moment, so it runs in a copy that other tests do not use.
-  const rootFiles = [...globSync('*.json', { cwd: root }), '.dockerignore', '.gitignore', 'LICENSE'];
+  const rootFiles = [
+    ...globSync('*.json', { cwd: root }),
+    'Dockerfile',
+    '.dockerignore',
+    '.gitignore',
+    'LICENSE',
+  ];
   for (const name of [...workspaces, 'scripts', 'scenarios', ...rootFiles]) {
     cpSync(join(root, name), join(clone, name), {
       recursive: true,
@@ -146,6 +152,12 @@ describe('the installed packages', { timeout: 180_000 }, () => {
       );
       expect(JSON.stringify([dependencies, peerDependencies])).not.toContain('@skep/');
     }
+  });
+
+  it('bring no bundler with the command', () => {
+    expect(JSON.parse(read(project, 'node_modules/skep/package.json')).dependencies).not.toHaveProperty(
+      'esbuild',
+    );
   });
 
   it('were packed without a lasting change to the workspaces', () => {

@@ -16,19 +16,17 @@ function keepCompiledCode() {
   if (directory !== undefined) process.env.NODE_COMPILE_CACHE ??= directory;
 }
 
-/** Returns the entry point: the bundle, or with SKEP_DEBUG the sources, for readable stack traces. */
-async function program() {
-  // An installed package contains only compiled code; see scripts/pack.ts.
-  const compiled = new URL('../src/command-line.js', import.meta.url);
-  if (existsSync(compiled)) return compiled.href;
-  const sources = '../src/command-line.ts';
-  if (process.env.SKEP_DEBUG) return sources;
-  const { bundledCommandLine } = await import('../src/bundle.ts');
-  // Fall back to the sources if bundling fails, for example in a read-only folder.
-  return bundledCommandLine().then(
-    (path) => pathToFileURL(path).href,
-    () => sources,
-  );
+/** Returns the folder of the build. An installed package is a build. A clone builds when a source has changed. */
+async function buildFolder() {
+  const installed = dirname(import.meta.dirname);
+  if (existsSync(join(installed, 'skep.mjs'))) return installed;
+  const { currentBuild } = await import('../../scripts/current-build.ts');
+  return currentBuild().catch((error) => {
+    console.error(
+      `skep: Cannot build Skep. Check that you ran npm ci and can write to the clone.\n${error.message}`,
+    );
+    process.exit(1);
+  });
 }
 
 function installedNode() {
@@ -58,7 +56,7 @@ function handOver(program) {
 
 if (Number.parseInt(process.versions.node, 10) >= neededMajor) {
   keepCompiledCode();
-  await import(await program());
+  await import(pathToFileURL(join(await buildFolder(), 'skep.mjs')).href);
 } else {
   const program = installedNode();
   if (program) {

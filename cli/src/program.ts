@@ -1,8 +1,9 @@
 /** The list of commands. To start quickly, `skep` loads only the module of the requested command. */
+
+import { version } from '@skep/p2p-core/version';
 import { Command } from 'commander';
 import type { Perform } from './context.ts';
 import { exitCodeHelp } from './exit-codes.ts';
-import { version } from './version.ts';
 
 type Loader = () => Promise<(perform: Perform) => Command>;
 

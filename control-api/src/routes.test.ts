@@ -186,8 +186,8 @@ describe('the OpenAPI document and the web pages', () => {
         name === 'docs'
           ? readFileSync(new URL('./page/docs.html', import.meta.url), 'utf8')
           : await dashboardHtml();
-      const pages = createPages(world.host.compute, { dashboard: async () => html, docs: html }, () => '');
-      const answer = await pages[name]();
+      const pages = createPages(world.host.compute, { dashboard: html, docs: html }, () => '');
+      const answer = pages[name]();
       expect(await answer.text()).toBe(html);
       const policy = answer.headers.get('content-security-policy')!;
       const [, script] = /<script>([\s\S]*?)<\/script>/.exec(html)!;

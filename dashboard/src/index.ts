@@ -1,26 +1,18 @@
-/**
- * Provides the dashboard as one HTML file. A clone builds it from `../app` on demand. Packs and container images
- * have no build tools, so they contain the result as `page.html`.
- */
-import { existsSync, readFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
+/** Builds the dashboard as one HTML file. Only the build step and tests run this. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { endpoints } from '@skep/contract/endpoints';
+import * as esbuild from 'esbuild';
 
-/** Resolved by name, because this module can be part of a bundle in another folder. */
-const pathOf = (relative: string) => fileURLToPath(new URL(relative, import.meta.resolve('@skep/dashboard')));
+const pathOf = (relative: string) => join(import.meta.dirname, relative);
 
 /** Rejects if the sources have an error. */
-export async function dashboardHtml(): Promise<string> {
-  if (existsSync(pathOf('page.html'))) return readFileSync(pathOf('page.html'), 'utf8');
+export function dashboardHtml(): Promise<string> {
   return bundlePage(pathOf('../app/main.tsx'), pathOf('../app/styles/index.css'));
 }
 
-/**
- * Builds one HTML file from a script that uses the dashboard's parts. It sees each of `constants` as a global.
- * It leaves esbuild's child process running, because other builds may be using it.
- */
+/** Builds one HTML file from a script that uses the dashboard's parts. It sees `constants` as globals. */
 export async function bundlePage(script: string, styles: string, constants: object = {}): Promise<string> {
-  const esbuild = await import('esbuild');
   const routes = Object.entries(endpoints).map(([name, { method, path, response }]) => [
     name,
     { method, path, response: typeof response === 'string' ? response : undefined },

@@ -12,7 +12,7 @@ phases:
   build:
     commands:
       - >-
-        docker build --file node-agent/Dockerfile
+        docker build
         --build-arg BASE_IMAGE="$SKEP_BASE_IMAGE"
         --build-arg VERSION="$SKEP_VERSION"
         --build-arg REVISION="$SKEP_IMAGE_TAG"

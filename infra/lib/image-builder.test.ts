@@ -22,7 +22,7 @@ function source(name: string, files: Record<string, string>): string {
 
 const small = {
   '.dockerignore': '*\n!src\n',
-  'node-agent/Dockerfile': 'FROM scratch\n',
+  Dockerfile: 'FROM scratch\n',
   'src/a.ts': 'export const a = 1;\n',
   'notes.txt': 'not for the image\n',
 };
@@ -65,8 +65,8 @@ describe('an image builder', () => {
     const uploaded = readdirSync(assembly, { withFileTypes: true })
       .filter((entry) => entry.isDirectory())
       .map(({ name }) => join(assembly, name))
-      .find((path) => existsSync(join(path, 'node-agent/Dockerfile')));
-    expect(readdirSync(uploaded!).sort()).toEqual(['.dockerignore', 'node-agent', 'src']);
+      .find((path) => existsSync(join(path, 'Dockerfile')));
+    expect(readdirSync(uploaded!).sort()).toEqual(['.dockerignore', 'Dockerfile', 'src']);
   });
 });
 
@@ -80,11 +80,11 @@ describe('the source', () => {
     expect(hashOf('two', {})).toBe(plain);
     expect(hashOf('three', { 'notes.txt': 'other notes\n' })).toBe(plain);
     expect(hashOf('four', { 'src/a.ts': 'export const a = 2;\n' })).not.toBe(plain);
-    expect(hashOf('five', { 'node-agent/Dockerfile': 'FROM other\n' })).not.toBe(plain);
+    expect(hashOf('five', { Dockerfile: 'FROM other\n' })).not.toBe(plain);
   });
 
   it('is rejected without a .dockerignore', () => {
-    const bare = source('bare', { 'node-agent/Dockerfile': 'FROM scratch\n' });
+    const bare = source('bare', { Dockerfile: 'FROM scratch\n' });
     expect(() => build({ source: bare })).toThrow('.dockerignore cannot be read');
   });
 });

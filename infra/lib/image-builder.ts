@@ -18,7 +18,7 @@ import { deploymentLogs } from './deployment-logs.ts';
 
 export interface ImageBuilderProps {
   /**
-   * Directory with `node-agent/Dockerfile` and a `.dockerignore`, which also selects the files to upload.
+   * Directory with a `Dockerfile` and a `.dockerignore`, which also selects the files to upload.
    * @default - the source that comes with this package
    */
   readonly source?: string;
@@ -43,7 +43,6 @@ const defaultSource = join(
   import.meta.dirname,
   import.meta.url.endsWith('.js') ? '../image-source' : '../..',
 );
-const dockerfile = 'node-agent/Dockerfile';
 const buildTimeout = Duration.minutes(14);
 const untaggedImagesKeptDays = 1;
 const defaultKeptImages = 20;
@@ -155,7 +154,7 @@ export function readBuildSpec(): Record<string, unknown> {
 export function sourceFilter(source: string): CopyOptions {
   return {
     ignoreMode: IgnoreMode.DOCKER,
-    exclude: [...ignoredByDocker(source), `!${dockerfile}`, '!.dockerignore'],
+    exclude: [...ignoredByDocker(source), '!Dockerfile', '!.dockerignore'],
   };
 }
 

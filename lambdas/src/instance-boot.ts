@@ -21,7 +21,7 @@ export const containerOptions = `--read-only --cap-drop ALL --security-opt no-ne
   --tmpfs /tmp:rw,noexec,nosuid,nodev,size=64m --pids-limit 1024 \\
   --log-driver local --log-opt max-size=20m`;
 
-/** Must match the user in node-agent/Dockerfile. */
+/** Must match the user in the Dockerfile. */
 export const containerUid = 10001;
 const dataDirectory = '/var/lib/skep/data';
 export const makeDataDirectory = `install -d -m 0700 -o ${containerUid} -g ${containerUid} ${dataDirectory}`;

@@ -10,6 +10,7 @@
  * A node runs many torrents. They share its TCP port, peer id, rate limits, reputation and DHT. The DHT and
  * uTP use the UDP port with the same number.
  */
+
 import { concatBytes, fromHex, toHex } from './bytes.ts';
 import { createDht, type Dht } from './discovery/dht/index.ts';
 import { dhtSource } from './discovery/dht-source.ts';
@@ -45,6 +46,7 @@ import { TorrentError } from './torrent/status.ts';
 import { FAILED_DIALS } from './torrent/swarm.ts';
 import { Torrent } from './torrent/torrent.ts';
 import { webSeedSource } from './torrent/web-seeds/web-seed-source.ts';
+import { version } from './version.ts';
 import type { HandshakeFlags } from './wire/peer-messages.ts';
 
 export interface NodeOptions {
@@ -73,7 +75,7 @@ export interface NodeOptions {
   readonly downloadBytesPerSecond?: number;
   /** Max number of connected peers per torrent. All torrents share 1,000, unless this is higher. @default 80 */
   readonly maxPeers?: number;
-  /** First bytes of the peer id, at most 20 ASCII characters; the rest is random (BEP 20). @default '-SK0100-' */
+  /** First bytes of the peer id, at most 20 ASCII characters; the rest is random (BEP 20). @default Skep's */
   readonly peerIdPrefix?: string;
   /** Wire extensions (BEP 10) in addition to the built-in ones. @default none */
   readonly extensions?: readonly Extension[];
@@ -156,8 +158,8 @@ export interface Node {
   close(): Promise<void>;
 }
 
-const CLIENT_NAME = 'Skep 0.1.0';
-const PEER_ID_PREFIX = '-SK0100-';
+const CLIENT_NAME = `Skep ${version}`;
+const PEER_ID_PREFIX = `-SK${version.replaceAll('.', '').padEnd(4, '0').slice(0, 4)}-`;
 const PEER_ID_LENGTH = 20;
 const DEFAULT_MAX_PEERS = 80;
 /**

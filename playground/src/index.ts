@@ -1,18 +1,14 @@
-/**
- * Provides the playground as the files of a static site. A clone builds them on demand. Packs have no sources for
- * that, so they contain the result in `site/`.
- */
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+/** Builds the playground as a static site. Only the build step runs this. */
+import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { bundlePage } from '@skep/dashboard';
-import type { BuildOptions, Plugin } from 'esbuild';
+import * as esbuild from 'esbuild';
 
-/** Resolved by name, because this module can be part of a bundle in another folder. */
-const pathOf = (relative: string) =>
-  fileURLToPath(new URL(relative, import.meta.resolve('@skep/playground')));
+const pathOf = (relative: string) => join(import.meta.dirname, relative);
 
 /** Replaces the simulator's two modules that need Node. */
-const withoutNode: Plugin = {
+const withoutNode: esbuild.Plugin = {
   name: 'without-node',
   setup(build) {
     build.onResolve({ filter: /^node:crypto$/ }, () => ({ path: pathOf('../worker/crypto.ts') }));
@@ -27,7 +23,7 @@ const UNUSED = [
   /^(@skep\/contract\/openapi|@noble\/ed25519)$/,
 ];
 
-const withoutUnused: Plugin = {
+const withoutUnused: esbuild.Plugin = {
   name: 'without-unused',
   setup(build) {
     for (const filter of UNUSED) build.onResolve({ filter }, () => ({ path: 'unused', namespace: 'unused' }));
@@ -39,15 +35,11 @@ const withoutUnused: Plugin = {
 };
 
 /**
- * Returns the site's files by name. `index.html` works alone, even without a web server. Only scenarios with index
- * nodes load the others. Rejects if the sources have an error.
+ * Writes the site to a folder. `index.html` works alone, even without a web server. Only scenarios with index nodes
+ * load the other files. Rejects if the sources have an error.
  */
-export async function playgroundFiles(): Promise<Map<string, Uint8Array>> {
-  const site = pathOf('site');
-  if (existsSync(site))
-    return new Map(readdirSync(site).map((name) => [name, readFileSync(`${site}/${name}`)]));
-  const esbuild = await import('esbuild');
-  async function bundle(entry: string, options: BuildOptions) {
+export async function writePlayground(folder: string): Promise<void> {
+  async function bundle(entry: string, options: esbuild.BuildOptions) {
     const { outputFiles } = await esbuild.build({
       entryPoints: [pathOf(entry)],
       ...{ bundle: true, minify: true, target: 'es2024', legalComments: 'eof', logLevel: 'silent' },
@@ -66,17 +58,8 @@ export async function playgroundFiles(): Promise<Map<string, Uint8Array>> {
     SKEP_WORKER: worker.text,
   });
   const wasm = fileURLToPath(import.meta.resolve('@sqlite.org/sqlite-wasm/sqlite3.wasm'));
-  return new Map([
-    ['index.html', new TextEncoder().encode(page)],
-    ['sqlite.js', sqlite.contents],
-    ['sqlite3.wasm', readFileSync(wasm)],
-  ]);
-}
-
-/** Writes the site to a folder, and returns the names of its files. It replaces files with those names. */
-export async function writePlayground(folder: string): Promise<string[]> {
-  const files = await playgroundFiles();
   mkdirSync(folder, { recursive: true });
-  for (const [name, content] of files) writeFileSync(`${folder}/${name}`, content);
-  return [...files.keys()];
+  writeFileSync(join(folder, 'index.html'), page);
+  writeFileSync(join(folder, 'sqlite.js'), sqlite.contents);
+  cpSync(wasm, join(folder, 'sqlite3.wasm'));
 }

@@ -20,7 +20,7 @@ export function openDirectory(host: Host, env: Environment): Home {
   // Record the owner only after opening the store, which takes an exclusive lock.
   writeFileSync(join(directory, 'owner.json'), JSON.stringify(identifyProcess(process.pid)));
   const adminTokenFile = env.SKEP_ADMIN_TOKEN_FILE ?? join(directory, 'admin-token');
-  const viewerTokenFile = env.SKEP_VIEWER_TOKEN_FILE ?? join(directory, 'viewer-token');
+  const viewerTokenFile = join(directory, 'viewer-token');
   const portFile = join(directory, 'port');
   return {
     store,

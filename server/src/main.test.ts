@@ -1,4 +1,5 @@
 /** Tests startup, restart and shutdown of the control API as a real process with the process launcher. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -6,16 +7,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { createApiClient } from '@skep/contract';
 import { identifyProcess } from '@skep/p2p-core/process-identity';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { currentBuild } from '../../scripts/current-build.ts';
 
 // Each test starts several processes, on a machine that may be busy.
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });
 
-const program = fileURLToPath(import.meta.resolve('@skep/server/main'));
-const agentProgram = fileURLToPath(import.meta.resolve('@skep/control-api/testing/agent'));
+const program = join(await currentBuild(), 'control-api.mjs');
 const spec = { name: 'bees', bootstrap: 1, peers: 1 };
 const params = { cluster: 'bees' };
 
@@ -40,7 +40,6 @@ async function start(environment: Record<string, string> = {}) {
       PATH: process.env.PATH,
       SKEP_STATE_DIRECTORY: directory,
       SKEP_LISTEN: '127.0.0.1:0',
-      SKEP_AGENT_PROGRAM: agentProgram,
       ...environment,
     },
   });

@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 /**
- * Runs the control API as a process, configured by environment variables.
+ * Runs the control API as a process, configured by environment variables. It runs only from a build
+ * (scripts/build.ts), because it needs the agent and the pages next to it.
  *
  * State:
  * - SKEP_STORE: `sqlite` (default) or `dynamodb`. With `dynamodb` it uses the table and secrets of an AWS
@@ -8,7 +9,7 @@
  *   SKEP_LISTEN, where only the health check is public.
  * - SKEP_STATE_DIRECTORY: holds the SQLite store, the tokens, the studies, and the files and socket of agent
  *   processes. Each control API needs its own directory.
- * - SKEP_ADMIN_TOKEN_FILE, SKEP_VIEWER_TOKEN_FILE: created if missing. Default: in the state directory.
+ * - SKEP_ADMIN_TOKEN_FILE: created if missing. Default: in the state directory.
  *
  * Network:
  * - SKEP_LISTEN: listen address. Port 0 picks a free port and reuses it after a restart. Default:
@@ -17,8 +18,6 @@
  * - SKEP_PUBLIC_URL: the URL that agents use, if it differs from SKEP_LISTEN. Without it, the Docker runner
  *   also listens at the gateway of each cluster's network.
  * - SKEP_PAGES_OVER_TLS=1: also serve the web pages when SKEP_LISTEN uses TLS.
- * - SKEP_SHAPED=1: add an empty `network` to clusters that have none. Each node then has its own loopback
- *   address and supports every kind of fault.
  * - SKEP_OFFLINE=1: block public addresses, in agents too.
  *
  * Shutdown:
@@ -29,23 +28,17 @@
  *
  * Runner:
  * - SKEP_RUNNER: `process` (default), `docker`, `compose` or `aws`.
- * - SKEP_AGENT_PROGRAM: a program that the process runner starts instead of the standard agent.
  * - SKEP_FIRST_NODE: host and port of the process runner's first node. Further nodes get the next ports.
  *   Default: random ports on 127.0.0.1.
  * - SKEP_IMAGE: container image. Default: skep:VERSION.
- * - SKEP_DOCKER_MEMORY (bytes), SKEP_DOCKER_CPUS: limits per container.
- * - SKEP_DOCKER_ADDRESSES: address range for cluster networks, such as 10.64.0.0/10.
  * - SKEP_DOCKER_OWNER: the name that marks this control API's containers. Default: generated once.
  * - SKEP_CONTENT: JSON array of the files and directories that containers may read.
- * - SKEP_CLUSTER: name of a Compose project's cluster. Default: skep.
  * - SKEP_DEPLOY_FUNCTION, SKEP_TEARDOWN_FUNCTION: the Lambda functions that launch and terminate instances.
  * - SKEP_EVENTS_QUEUE: the queue that reports instance exits.
  * - SKEP_SUBNETS: the subnets for instances, as JSON.
  *
  * Studies:
  * - SKEP_RESULTS_BUCKET: an S3 bucket that keeps a copy of all studies.
- * - SKEP_SIM_WORKER: the program that performs simulated runs. `skep` sets it.
- * - SKEP_SCENARIOS: the directory of the example scenarios. `skep` sets it.
  *
  * Seedbox:
  * - SKEP_SEEDBOX: the network options of a seedbox, as JSON (see files.ts). The control API then runs
@@ -58,16 +51,15 @@
  * the next start adopts them. If deletion takes more than 30 s it exits with 1, and the remaining agents exit
  * once they have had no contact with a control API for `orphanMs`.
  */
-import { readFileSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import type { ApiClient } from '@skep/contract';
 import { createControlApi, createPages, EngineError } from '@skep/control-api';
-import { sharingEsbuild } from '@skep/control-api/launchers/esbuild';
-import { dashboardHtml } from '@skep/dashboard';
 import { StudyService } from '@skep/experiments/node';
 import { formatAddress, HostError, type HttpHandler } from '@skep/p2p-core/host';
 import { createNodeHost } from '@skep/p2p-core/host/node';
+import { version } from '@skep/p2p-core/version';
+import { builtFile } from './built-file.ts';
 import { DeploymentTasks } from './deployment-tasks.ts';
 import { addressIn, stateDirectoryIn } from './environment.ts';
 import { openFiles } from './files.ts';
@@ -87,20 +79,18 @@ function log(message: string): void {
   process.stderr.write(`${new Date().toISOString()} ${message}\n`);
 }
 
-/** Reads a file from an installed package. */
-function readText(path: string): string {
-  return readFileSync(fileURLToPath(import.meta.resolve(path)), 'utf8');
-}
+const readBuilt = (name: string) => readFileSync(builtFile(name), 'utf8');
 
 const host = createNodeHost({
   onUncaught: (error) => log(`uncaught: ${String(error)}`),
 });
 
-async function openStudies(api: ApiClient, runner: Runner, version: string): Promise<StudyService> {
+async function openStudies(api: ApiClient, runner: Runner): Promise<StudyService> {
   const directory = join(stateDirectoryIn(env), 'studies');
   const bucket = env.SKEP_RESULTS_BUCKET;
   // Import on demand, because the AWS SDK is slow to load.
   const archive = bucket ? (await import('./s3-archive.ts')).s3Archive(bucket, directory) : undefined;
+  const simWorker = builtFile('sim-worker.mjs');
   return new StudyService(
     { host, api, archive },
     {
@@ -108,8 +98,9 @@ async function openStudies(api: ApiClient, runner: Runner, version: string): Pro
       slowMachines: runner.joinTimeoutMs !== undefined,
       version,
       directory,
-      simWorker: env.SKEP_SIM_WORKER,
-      scenarios: env.SKEP_SCENARIOS,
+      // The container image has no simulator.
+      simWorker: existsSync(simWorker) ? simWorker : undefined,
+      scenarios: builtFile('scenarios'),
       onError: log,
     },
   );
@@ -117,7 +108,6 @@ async function openStudies(api: ApiClient, runner: Runner, version: string): Pro
 
 async function main(): Promise<void> {
   const address = addressIn(env, 'SKEP_LISTEN', { host: loopback, port: defaultPort });
-  const { version } = JSON.parse(readText('@skep/control-api/package.json')) as { version: string };
   const home = await openHome(host, env, log);
   const { store, adminToken, viewerToken, masterSecret, tls } = home;
   const apiCertificate = tls?.identity.certificate;
@@ -139,7 +129,6 @@ async function main(): Promise<void> {
   );
   const runner = await createRunner(host, {
     env,
-    version,
     serveAt: env.SKEP_PUBLIC_URL
       ? undefined
       : (at) => listeners.listenAlsoAt(at, onceStarted('closedHandler')),
@@ -150,7 +139,7 @@ async function main(): Promise<void> {
   const client = inProcessClient({ handler: onceStarted('handler') }, adminToken);
   const files = await openFiles(host, env, log);
   // A runner that determines the size of its one cluster has no machines for runs.
-  const studies = runner.follow || files.seedbox ? undefined : await openStudies(client, runner, version);
+  const studies = runner.follow || files.seedbox ? undefined : await openStudies(client, runner);
   const api = await createControlApi(
     {
       host,
@@ -161,11 +150,8 @@ async function main(): Promise<void> {
       ...files,
       pages: createPages(
         host.compute,
-        {
-          dashboard: () => sharingEsbuild(dashboardHtml),
-          docs: readText('@skep/control-api/page/docs.html'),
-        },
-        (name) => readText(`swagger-ui-dist/${name}`),
+        { dashboard: readBuilt('dashboard.html'), docs: readBuilt('docs.html') },
+        readBuilt,
       ),
     },
     {
@@ -176,7 +162,6 @@ async function main(): Promise<void> {
       ...(apiCertificate && { apiCertificate }),
       ...(apiSocket && { apiSocket }),
       sharesStore: home.isShared,
-      alwaysShaped: env.SKEP_SHAPED === '1',
       masterSecret,
       ...(runner.joinTimeoutMs && { joinTimeoutMs: runner.joinTimeoutMs }),
       onError: log,

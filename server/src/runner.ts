@@ -6,10 +6,11 @@ import { type ApiClient, NodeSubnet } from '@skep/contract';
 import type { Launcher } from '@skep/control-api';
 import type { DockerLauncherOptions } from '@skep/control-api/launchers/docker';
 import { ProcessLauncher } from '@skep/control-api/launchers/process';
-import { bundleAgent } from '@skep/control-api/launchers/process-agent';
 import { toHex } from '@skep/p2p-core/bytes';
 import type { Host } from '@skep/p2p-core/host';
+import { version } from '@skep/p2p-core/version';
 import * as z from 'zod';
+import { builtFile } from './built-file.ts';
 import { addressIn, type Environment, jsonIn, required, stateDirectoryIn } from './environment.ts';
 
 export interface Runner {
@@ -30,7 +31,6 @@ const instanceJoinMs = 300_000;
 
 export interface RunnerOptions {
   readonly env: Environment;
-  readonly version: string;
   /** Undefined if machines reach the control API through a configured URL. */
   readonly serveAt: DockerLauncherOptions['serveAt'];
   readonly onError: (message: string) => void;
@@ -48,14 +48,11 @@ export async function createRunner(host: Host, options: RunnerOptions): Promise<
 
 function processRunner(host: Host, { env }: RunnerOptions): Runner {
   const directory = stateDirectoryIn(env);
-  const agentProgram = env.SKEP_AGENT_PROGRAM ?? bundleAgent(directory);
-  // Avoid an unhandled rejection. If bundling fails, each launch reports the error.
-  if (typeof agentProgram !== 'string') agentProgram.catch(() => undefined);
   const launcher = new ProcessLauncher(
     { host },
     {
       directory: join(directory, 'machines'),
-      agentProgram,
+      agentProgram: builtFile('agent.cjs'),
       ...(env.SKEP_FIRST_NODE && { firstNode: addressIn(env, 'SKEP_FIRST_NODE', { host: '', port: 0 }) }),
       ...(env.SKEP_EPHEMERAL_ROOT ? { ephemeralRoot: env.SKEP_EPHEMERAL_ROOT } : {}),
       environment: {
@@ -72,7 +69,7 @@ function processRunner(host: Host, { env }: RunnerOptions): Runner {
 }
 
 async function dockerRunner(host: Host, options: RunnerOptions): Promise<Runner> {
-  const { env, version, serveAt } = options;
+  const { env, serveAt } = options;
   const [{ DockerLauncher }, { DockerEngine }] = await Promise.all([
     import('@skep/control-api/launchers/docker'),
     import('@skep/control-api/launchers/docker-engine'),
@@ -82,13 +79,8 @@ async function dockerRunner(host: Host, options: RunnerOptions): Promise<Runner>
     {
       owner: env.SKEP_DOCKER_OWNER ?? ownerIn(stateDirectoryIn(env), host),
       image: env.SKEP_IMAGE ?? `skep:${version}`,
-      limits: {
-        memoryBytes: numberIn(env, 'SKEP_DOCKER_MEMORY', 6 * 1024 ** 2, 'bytes, such as 536870912'),
-        cpus: numberIn(env, 'SKEP_DOCKER_CPUS', 0.01, 'CPU cores, such as 0.5'),
-      },
       environment: env.SKEP_OFFLINE === undefined ? [] : [`SKEP_OFFLINE=${env.SKEP_OFFLINE}`],
       content: env.SKEP_CONTENT === undefined ? [] : jsonIn(env, 'SKEP_CONTENT', z.array(z.string().min(1))),
-      ...(env.SKEP_DOCKER_ADDRESSES === undefined ? {} : { addressRange: env.SKEP_DOCKER_ADDRESSES }),
       ownRanges,
       ...(serveAt === undefined ? {} : { serveAt }),
     },
@@ -103,8 +95,8 @@ async function composeRunner(host: Host, { env, onError }: RunnerOptions): Promi
     import('@skep/control-api/launchers/compose-follower'),
   ]);
   const engine = new DockerEngine();
-  // By default, a container's hostname is its ID.
-  const self = await engine.find(env.SKEP_CONTAINER ?? hostname());
+  // A container's hostname is its ID.
+  const self = await engine.find(hostname());
   const project = self?.labels['com.docker.compose.project'];
   if (project === undefined) {
     throw new Error(
@@ -122,7 +114,7 @@ async function composeRunner(host: Host, { env, onError }: RunnerOptions): Promi
       const follower = new ComposeFollower(
         { host, client, count: async (role) => (await launcher.containers(role)).length },
         {
-          cluster: env.SKEP_CLUSTER ?? 'skep',
+          cluster: 'skep',
           contentRoot: '/content',
           fallbackContent: process.execPath,
           onError,
@@ -168,12 +160,4 @@ function ownerIn(directory: string, host: Host): string {
     renameSync(`${path}.new`, path);
   }
   return readFileSync(path, 'utf8').trim();
-}
-
-function numberIn(env: Environment, name: string, min: number, what: string): number | undefined {
-  const text = env[name];
-  if (text === undefined) return undefined;
-  const value = Number(text);
-  if (!(value >= min)) throw new Error(`${name} is ${text}: set it to a number of ${what} (at least ${min})`);
-  return value;
 }

@@ -1,4 +1,5 @@
 /** Runs studies through the real program, with real agents as processes. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -8,6 +9,7 @@ import { createInterface } from 'node:readline';
 import { type ApiClient, createApiClient, studyEndpoints } from '@skep/contract';
 import { identifyProcess } from '@skep/p2p-core/process-identity';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { currentBuild } from '../../scripts/current-build.ts';
 
 vi.setConfig({ testTimeout: 240_000 });
 
@@ -25,7 +27,7 @@ let baseUrl: string;
 let api: ApiClient;
 
 async function start(): Promise<void> {
-  child = spawn(process.execPath, [join(import.meta.dirname, 'main.ts')], {
+  child = spawn(process.execPath, [join(await currentBuild(), 'control-api.mjs')], {
     stdio: ['pipe', 'pipe', 'inherit'],
     env: {
       ...process.env,

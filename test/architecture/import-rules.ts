@@ -9,12 +9,12 @@ export const allowedImports: Readonly<Record<string, readonly string[]>> = {
   'control-api': ['p2p-core', 'contract'],
   experiments: ['p2p-core', 'contract'],
   dashboard: ['contract'],
-  server: ['p2p-core', 'contract', 'control-api', 'experiments', 'dashboard'],
+  server: ['p2p-core', 'contract', 'control-api', 'experiments'],
   sim: ['p2p-core', 'contract', 'node-agent', 'control-api', 'experiments'],
   playground: ['contract', 'dashboard', 'sim'],
   lambdas: ['p2p-core', 'contract', 'control-api'],
   infra: ['lambdas'],
-  cli: ['p2p-core', 'contract', 'node-agent', 'control-api', 'experiments', 'server', 'sim', 'playground'],
+  cli: ['p2p-core', 'contract', 'node-agent', 'control-api', 'experiments', 'server', 'sim'],
 };
 
 /** Matches tests and their helpers, which may import anything. */

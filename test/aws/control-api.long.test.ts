@@ -2,6 +2,7 @@
  * Runs the control API as a process with its AWS configuration: DynamoDB and Secrets Manager (both emulated)
  * and TLS. Its machines are local processes.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -25,6 +26,7 @@ import { identityOf } from '@skep/control-api/identity';
 import { DynamoDbStore } from '@skep/control-api/stores';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { currentBuild } from '../../scripts/current-build.ts';
 import { until } from '../chaos/waiting.ts';
 import { type Emulator, freePort } from './emulator.ts';
 import type { Instance } from './front/instances.ts';
@@ -33,7 +35,7 @@ import { hasMiniStack, startMiniStack } from './ministack.ts';
 import { createTable } from './table.ts';
 
 const mayBeMissing = process.env.SKEP_TEST_ALL !== '1';
-const controlApi = fileURLToPath(new URL('../../server/src/main.ts', import.meta.url));
+const controlApi = join(await currentBuild(), 'control-api.mjs');
 const agent = fileURLToPath(new URL('../../node-agent/src/main.ts', import.meta.url));
 const adminToken = 'a'.repeat(64);
 const seed = 's'.repeat(64);

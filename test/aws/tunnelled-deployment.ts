@@ -2,6 +2,7 @@
  * A lightweight deployment for CLI tests: moto, a control API that runs machines as processes, and
  * fake-tunnel.js.
  */
+
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,6 +10,7 @@ import { CreateBucketCommand, S3Client } from '@aws-sdk/client-s3';
 import { CreateSecretCommand, SecretsManagerClient } from '@aws-sdk/client-secrets-manager';
 import type { StackOutputs } from 'skep/aws/stack-outputs';
 import { type ControlApiProcess, startControlApi } from 'skep/daemon/control-api-process';
+import { currentBuild } from '../../scripts/current-build.ts';
 import { type Emulator, emulatorRegion } from './emulator.ts';
 import { startMoto } from './moto.ts';
 import { clientOf, createOutputsStack, ownTags, type Value } from './outputs-stack.ts';
@@ -87,14 +89,17 @@ export class TunnelledDeployment {
     installFakeTunnel(join(directory, 'bin'));
     const [moto, controlApi] = await Promise.all([
       startMoto(),
-      startControlApi({
-        stateDirectory: join(directory, 'control-api'),
-        port: 0,
-        adminTokenFile: join(directory, 'token'),
-        logFile: join(directory, 'control-api.log'),
-        exitWithParent: true,
-        runner: { SKEP_RUNNER: 'process' },
-      }),
+      startControlApi(
+        {
+          stateDirectory: join(directory, 'control-api'),
+          port: 0,
+          adminTokenFile: join(directory, 'token'),
+          logFile: join(directory, 'control-api.log'),
+          exitWithParent: true,
+          runner: { SKEP_RUNNER: 'process' },
+        },
+        join(await currentBuild(), 'control-api.mjs'),
+      ),
     ]);
     const { ARN = '' } = await new SecretsManagerClient(clientOf(moto)).send(
       new CreateSecretCommand({ Name: 'admin', SecretString: JSON.stringify({ token }) }),

@@ -1,4 +1,5 @@
 /** A cluster for chaos tests. The control API and each machine run as separate processes. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import {
   closeSync,
@@ -12,7 +13,6 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import {
   type ApiClient,
   ApiError,
@@ -34,6 +34,7 @@ import {
   signalProcess,
 } from '@skep/p2p-core/process-identity';
 import type * as z from 'zod';
+import { currentBuild } from '../../scripts/current-build.ts';
 import { type MachineProcess, machinesBelow } from './processes.ts';
 import { until } from './waiting.ts';
 
@@ -99,7 +100,7 @@ export class ChaosCluster {
   /** Starts the control API. A restart uses the same state and port. */
   async startApi(): Promise<void> {
     const log = openSync(join(this.scratch, 'control-api.log'), 'a');
-    const program = fileURLToPath(import.meta.resolve('@skep/server/main'));
+    const program = join(await currentBuild(), 'control-api.mjs');
     const before = this.#preload === undefined ? [] : ['--import', import.meta.resolve(this.#preload)];
     const child = spawn(process.execPath, [...before, program], {
       stdio: ['pipe', 'pipe', log],

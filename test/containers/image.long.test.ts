@@ -40,12 +40,12 @@ describe.skipIf(!isRequired && !hasEngine())('the image (needs a Docker engine)'
   });
 
   it('contains the runtime packages but no tests or development tools', () => {
-    expect(shell('ls /skep').split(/\s+/)).toEqual([
-      ...['compiled', 'contract', 'control-api', 'dashboard', 'experiments', 'node-agent', 'node_modules'],
-      ...['p2p-core', 'package.json', 'server'],
+    expect(shell('ls /skep | grep -v [.]mjs$').split(/\s+/)).toEqual([
+      ...['agent.cjs', 'compiled', 'dashboard.html', 'docs.html', 'licenses.txt', 'node_modules'],
+      ...['swagger-ui-bundle.js', 'swagger-ui.css'],
     ]);
     const packages = shell('ls /skep/node_modules').split(/\s+/);
-    expect(packages).toEqual(expect.arrayContaining(['dockerode', 'hono', 'zod']));
+    expect(packages).toEqual(expect.arrayContaining(['@aws-sdk', 'dockerode']));
     for (const name of ['node', 'vitest', 'typescript', '@biomejs', 'commander', 'cpu-features', 'esbuild'])
       expect(packages).not.toContain(name);
     expect(
@@ -60,11 +60,20 @@ describe.skipIf(!isRequired && !hasEngine())('the image (needs a Docker engine)'
   });
 
   it('has a compile cache for every program', () => {
-    const missed = (program: string) =>
-      shell(
-        `NODE_DEBUG_NATIVE=COMPILE_CACHE SKEP_CONFIG=/none ${program} 2>&1 | grep -c "no transpile cache"`,
-      );
-    expect(['agent', 'health-check', 'control-api'].map(missed)).toEqual(['0', '0', '0']);
+    for (const program of ['agent', 'health-check', 'control-api']) {
+      const log = shell(`NODE_DEBUG_NATIVE=COMPILE_CACHE SKEP_CONFIG=/none ${program} 2>&1`);
+      expect(log, program).toContain('was accepted');
+      expect(log, program).not.toMatch(/was (rejected|not initialized)/);
+    }
+  });
+
+  it('serves the dashboard and the API reference', () => {
+    const paths = ['/', '/docs', '/docs/swagger-ui-bundle.js'];
+    const request = `for (const path of ${JSON.stringify(paths)})
+      console.log((await fetch("http://127.0.0.1:7700" + path)).status)`;
+    const script = `exec 3< <(control-api); read -u 3; node --input-type=module -e '${request}'`;
+    const state = ['--tmpfs', '/data:uid=10001', '--env', 'SKEP_STATE_DIRECTORY=/data'];
+    expect(run(...state, image, 'bash', '-c', script).stdout).toBe('200\n200\n200\n');
   });
 
   it('runs the agent or the control API, and reports missing settings', () => {

@@ -40,7 +40,7 @@ const unneededPaths = [
 ];
 
 /** The files and workspaces that determine the image's content. */
-const sources = ['package.json', 'package-lock.json', '.dockerignore', 'node-agent/Dockerfile'];
+const sources = ['package.json', 'package-lock.json', '.dockerignore', 'Dockerfile', 'scripts/build.ts'];
 const workspaces = [
   'p2p-core',
   'contract',
@@ -92,9 +92,9 @@ export function fixtureImage(): string {
   if (imageExists(image)) return image;
   const dockerfile = [
     `FROM ${product}`,
-    'COPY --chown=0:0 agent.ts /skep/control-api/src/launchers/fixtures/agent.ts',
+    'COPY --chown=0:0 agent.ts /skep/fake-agent.mts',
     'USER 0',
-    'RUN chmod 755 /skep/control-api/src/launchers/fixtures/agent.ts && ln -sf /skep/control-api/src/launchers/fixtures/agent.ts /usr/local/bin/agent',
+    'RUN chmod 755 /skep/fake-agent.mts && ln -sf /skep/fake-agent.mts /usr/local/bin/agent',
     'USER 10001:10001',
   ];
   const build = ['build', '--quiet', '--file', '-', '--tag', image, join(root, fixture)];
@@ -116,7 +116,7 @@ function sourceHash(): string {
     readdirSync(join(root, workspace), { recursive: true, withFileTypes: true })
       .filter((entry) => entry.isFile())
       .map((entry) => relative(root, join(entry.parentPath, entry.name)))
-      .filter((path) => /^[^/]+\/(package\.json|src\/)/.test(path) && !path.endsWith('.test.ts')),
+      .filter((path) => /^[^/]+\/(package\.json|src\/|app\/)/.test(path) && !path.endsWith('.test.ts')),
   );
   for (const path of [...sources, ...files.sort()]) {
     hash
@@ -149,7 +149,7 @@ function build(flavor: Flavor): string {
     '--build-arg',
     `${name}=${value}`,
   ]);
-  const build = ['build', '--quiet', '--network', 'host', '--file', 'node-agent/Dockerfile', '--tag', image];
+  const build = ['build', '--quiet', '--network', 'host', '--tag', image];
   run('docker', [...build, ...given, '--label', testLabel, '.']);
   // Remove test images that are older than a day. Docker keeps any that a container uses.
   const filters = [`label=${testLabel}`, 'until=24h'].flatMap((filter) => ['--filter', filter]);

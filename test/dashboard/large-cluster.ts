@@ -61,7 +61,7 @@ export async function startLargeCluster() {
   }
 
   const host = createNodeHost();
-  const pages = createPages(host.compute, { dashboard: dashboardHtml, docs: '' }, () => '');
+  const pages = createPages(host.compute, { dashboard: await dashboardHtml(), docs: '' }, () => '');
   await pages.dashboard();
   const server = await host.http.serve({ host: '127.0.0.1', port: 0 }, (request, remote) =>
     new URL(request.url).pathname === '/' ? pages.dashboard() : world.api.handler(request, remote),

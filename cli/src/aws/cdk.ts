@@ -2,6 +2,7 @@
  * Runs the CDK CLI that is installed with Skep, and never downloads it. The CDK gets its own process group,
  * so Ctrl-C reaches only `skep`, which then stops the CDK.
  */
+
 import { spawn } from 'node:child_process';
 import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -11,6 +12,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
+import { isInstalled } from '../programs.ts';
 
 export interface CdkOptions {
   /** Passed to the app with `--context`. */
@@ -94,8 +96,6 @@ function environment({ region }: CdkOptions): NodeJS.ProcessEnv {
 /** Finds the CDK CLI and the folder with cdk.json. Throws a `CliError` that says what to install. */
 export function findCdk(): { program: string; appDirectory: string } {
   const folderOf = (file: string) => dirname(createRequire(import.meta.url).resolve(file));
-  // Only an installed package has .js files. In the repository, this is a .ts source or an .mjs bundle.
-  const isInstalled = import.meta.url.endsWith('.js');
   try {
     return {
       program: join(folderOf('aws-cdk/package.json'), 'bin', 'cdk'),

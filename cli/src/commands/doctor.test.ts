@@ -35,7 +35,7 @@ it('fails if a named runner is not ready', async () => {
   expect(results[0].checks.slice(0, 3)).toMatchObject([
     { state: 'ok' },
     { state: 'ok' },
-    { state: 'missing', fix: 'docker build -f node-agent/Dockerfile -t mine:1 .' },
+    { state: 'missing', fix: 'docker build -t mine:1 .' },
   ]);
 }, 90_000);
 

@@ -36,7 +36,7 @@ export function downCommand(perform: Perform): Command {
         const clusters = await api.listClusters({});
         const stopsDaemon = isOwn && clusters.length === 0;
         const unfinishedStudies = isOwn ? await listUnfinishedStudies(api) : [];
-        if (stopsDaemon) await stopDaemon(directory, own!, host.clock, interrupts.signal);
+        if (stopsDaemon) await stopDaemon(directory, own!, host.clock, interrupts.hurry);
         output.result({
           cluster: name,
           controlApiStopped: stopsDaemon,

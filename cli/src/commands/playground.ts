@@ -1,9 +1,11 @@
 /** `skep playground` serves the playground, or writes it to a folder. */
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { Command } from 'commander';
 import { absolutePath, parsePort } from '../arguments.ts';
 import type { Perform } from '../context.ts';
 import { exitCodeHelp } from '../exit-codes.ts';
-import { servePlayground } from '../playground-server.ts';
+import { playgroundFiles, servePlayground } from '../playground-server.ts';
 import { printable } from '../terminal/format.ts';
 import { aborted } from '../timing.ts';
 
@@ -23,8 +25,10 @@ export function playgroundCommand(perform: Perform): Command {
           await aborted(interrupts.signal);
           return undefined;
         }
-        const { writePlayground } = await import('@skep/playground');
-        output.result({ folder: flags.build, files: await writePlayground(flags.build) });
+        const files = playgroundFiles();
+        mkdirSync(flags.build, { recursive: true });
+        for (const [name, content] of files) writeFileSync(join(flags.build, name), content);
+        output.result({ folder: flags.build, files: [...files.keys()] });
         output.line(`Wrote the playground to ${printable(flags.build)}.`);
         output.line('Open its index.html in a browser, or copy the folder to any web server.');
         return undefined;

@@ -11,6 +11,7 @@ import {
   sizeOf,
   type TorrentFormat,
 } from '@skep/p2p-core/metainfo';
+import { version } from '@skep/p2p-core/version';
 import { Command, Option } from 'commander';
 import { absolutePath, collected, parseHttpUrl, parsePieceLength, parseTracker } from '../arguments.ts';
 import type { Context, Perform } from '../context.ts';
@@ -132,7 +133,7 @@ export async function createWithProgress(
   const { select, unused } = selectorOf(path, flags);
   try {
     const metainfo = await createMetainfo(host, path, {
-      createdBy: 'Skep 0.1.0',
+      createdBy: `Skep ${version}`,
       trackers: flags.tracker ?? [],
       format: flags.format,
       webSeeds: flags.webSeed,

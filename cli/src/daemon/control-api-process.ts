@@ -1,21 +1,27 @@
 /**
- * Starts the control API as a child process. It gets its own process group, so Ctrl-C reaches only `skep`,
+ * Starts and stops the control API as a child process. It gets its own process group, so Ctrl-C reaches only `skep`,
  * which can then stop it gracefully.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
+import type { Clock } from '@skep/p2p-core/host';
+import {
+  identifyProcess,
+  isAlive,
+  type ProcessIdentity,
+  signalProcess,
+} from '@skep/p2p-core/process-identity';
+import { sleep } from '@skep/p2p-core/timing';
 import * as z from 'zod';
 import { type ExitCode, exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
-import { controlApiProgram, scenariosDirectory, simWorkerProgram } from '../programs.ts';
+import { builtFile } from '../programs.ts';
 
 export interface ControlApiLaunch {
   readonly stateDirectory: string;
   /** 0 picks a free port. */
   readonly port: number;
   readonly adminTokenFile: string;
-  /** File with the read-only token, which may appear in printed URLs. */
-  readonly viewerTokenFile?: string;
   /** Receives the process's standard error. */
   readonly logFile: string;
   /** If true, the control API deletes its ephemeral clusters and exits when its standard input closes. */
@@ -27,7 +33,7 @@ export interface ControlApiLaunch {
 }
 
 export interface ControlApiProcess {
-  readonly pid: number;
+  readonly process: ProcessIdentity;
   readonly url: string;
   readonly child: ChildProcess;
 }
@@ -35,12 +41,16 @@ export interface ControlApiProcess {
 const Ready = z.object({ url: z.url({ protocol: /^https?$/ }) });
 
 const readyMs = 20_000;
+const EXIT_MS = 10_000;
 const maxReadyLineLength = 65_536;
 
 /** Resolves when the control API is listening. On failure, kills it and rejects with `CliError`. */
-export async function startControlApi(launch: ControlApiLaunch): Promise<ControlApiProcess> {
+export async function startControlApi(
+  launch: ControlApiLaunch,
+  program = builtFile('control-api.mjs'),
+): Promise<ControlApiProcess> {
   const log = openSync(launch.logFile, 'a', 0o600);
-  const child = spawn(process.execPath, [controlApiProgram()], {
+  const child = spawn(process.execPath, [program], {
     detached: true,
     stdio: [launch.exitWithParent ? 'pipe' : 'ignore', 'pipe', log],
     env: { ...process.env, ...environmentOf(launch) },
@@ -50,7 +60,13 @@ export async function startControlApi(launch: ControlApiLaunch): Promise<Control
   child.stdin?.on('error', () => undefined);
   try {
     const { url } = await readyLine(child, launch);
-    return { pid: child.pid ?? 0, url, child };
+    const identity = identifyProcess(child.pid!);
+    if (identity !== undefined) return { process: identity, url, child };
+    throw new CliError(
+      'control-api',
+      exitCodes.failed,
+      `The control API exited during startup. See ${launch.logFile}.`,
+    );
   } catch (error) {
     child.kill('SIGKILL');
     throw error;
@@ -62,15 +78,22 @@ export async function startControlApi(launch: ControlApiLaunch): Promise<Control
   }
 }
 
+/** Sends SIGTERM and waits for the exit. Sends SIGKILL after ten seconds, or once `hurry` is aborted. */
+export async function stopControlApi(api: ProcessIdentity, clock: Clock, hurry: AbortSignal): Promise<void> {
+  signalProcess(api, 'SIGTERM');
+  const killAt = clock.now() + EXIT_MS;
+  while (isAlive(api)) {
+    if (hurry.aborted || clock.now() > killAt) signalProcess(api, 'SIGKILL');
+    await sleep(clock, 20);
+  }
+}
+
 function environmentOf(launch: ControlApiLaunch): Record<string, string> {
   return {
     SKEP_STATE_DIRECTORY: launch.stateDirectory,
     SKEP_LISTEN: `127.0.0.1:${launch.port}`,
     SKEP_ADMIN_TOKEN_FILE: launch.adminTokenFile,
-    SKEP_SIM_WORKER: simWorkerProgram(),
-    SKEP_SCENARIOS: scenariosDirectory(),
     ...launch.runner,
-    ...(launch.viewerTokenFile === undefined ? {} : { SKEP_VIEWER_TOKEN_FILE: launch.viewerTokenFile }),
     ...(launch.ephemeralRoot === undefined ? {} : { SKEP_EPHEMERAL_ROOT: launch.ephemeralRoot }),
     SKEP_EXIT_WITH_PARENT: launch.exitWithParent ? '1' : '0',
   };

@@ -29,9 +29,10 @@ import { sleep } from '@skep/p2p-core/timing';
 import * as z from 'zod';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
-import { supervisorProgram } from '../programs.ts';
+import { builtFile } from '../programs.ts';
 import { RunnerChoice, runnerEnvironment } from '../runners/choice.ts';
-import { startControlApi } from './control-api-process.ts';
+import { startControlApi, stopControlApi } from './control-api-process.ts';
+import { supervise } from './supervise.ts';
 
 export interface DaemonRecord {
   readonly url: string;
@@ -111,24 +112,27 @@ async function startDaemon(directory: string, runner: RunnerChoice): Promise<Dae
     exitWithParent: false,
     runner: runnerEnvironment(runner),
   });
-  const identity = identifyProcess(api.pid);
-  if (identity === undefined) {
-    throw new CliError(
-      'control-api',
-      exitCodes.failed,
-      `The control API exited during startup. See ${logFile(directory)}.`,
-    );
-  }
-  writePrivately(addressFile(directory), JSON.stringify({ url: api.url, ...identity }));
+  writePrivately(addressFile(directory), JSON.stringify({ url: api.url, ...api.process }));
   ensureSupervisor(directory);
-  return { url: api.url, token, process: identity };
+  return { url: api.url, token, process: api.process };
+}
+
+/** Restarts the daemon after each crash, until it is stopped on purpose. Rejects when `signal` aborts. */
+export function superviseDaemon(directory: string, clock: Clock, signal: AbortSignal): Promise<void> {
+  const daemon = {
+    isWanted: () => isWanted(directory),
+    isRunning: () => readDaemonRecord(directory) !== undefined,
+    restart: () => restartDaemon(directory, clock, signal),
+    onError: (message: string) => console.error(`${new Date(clock.wallTime()).toISOString()} ${message}`),
+  };
+  return supervise(daemon, clock, signal);
 }
 
 /** Starts the supervisor process unless it is already running. */
 function ensureSupervisor(directory: string): void {
   if (readSupervisor(directory) !== undefined) return;
   const log = openSync(logFile(directory), 'a', 0o600);
-  const child = spawn(process.execPath, [supervisorProgram(), directory], {
+  const child = spawn(process.execPath, [builtFile('supervisor.mjs'), directory], {
     detached: true,
     stdio: ['ignore', 'ignore', log],
   });
@@ -155,16 +159,11 @@ export async function stopDaemon(
   directory: string,
   known: DaemonRecord | undefined,
   clock: Clock,
-  signal: AbortSignal,
+  hurry: AbortSignal,
 ): Promise<void> {
-  await locked(directory, clock, signal, async () => {
+  await locked(directory, clock, hurry, async () => {
     const record = known ?? readDaemonRecord(directory);
-    if (record !== undefined) signalProcess(record.process, 'SIGTERM');
-    const killAt = clock.now() + 10_000;
-    while (record !== undefined && isAlive(record.process)) {
-      if (clock.now() > killAt) signalProcess(record.process, 'SIGKILL');
-      await sleep(clock, 50, signal);
-    }
+    if (record !== undefined) await stopControlApi(record.process, clock, hurry);
     for (const file of [addressFile, runnerFile]) rmSync(file(directory), { force: true });
     const supervisor = readSupervisor(directory);
     if (supervisor !== undefined && supervisor.pid !== process.pid) signalProcess(supervisor, 'SIGTERM');

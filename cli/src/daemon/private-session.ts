@@ -15,14 +15,13 @@ import { type RunnerChoice, runnerEnvironment } from '../runners/choice.ts';
 import type { OwnMachines } from '../runners/own-machines.ts';
 import { saveClusterLogs, saveTo } from './cluster-logs.ts';
 import { apiClient } from './connect.ts';
-import { type ControlApiProcess, startControlApi } from './control-api-process.ts';
+import { type ControlApiProcess, startControlApi, stopControlApi } from './control-api-process.ts';
 import { newToken, writePrivately } from './daemon.ts';
 import { shareApi, unshareApi } from './shared-apis.ts';
+import { supervise } from './supervise.ts';
 
 const maxRestarts = 5;
-const restartPauseMs = 100;
 const deleteMs = 20_000;
-const exitMs = 5_000;
 
 export interface SessionOptions {
   /** Name of the cluster; the directory is named after it too. */
@@ -38,7 +37,6 @@ export interface SessionOptions {
 
 export class PrivateSession {
   readonly directory: string;
-  readonly viewerToken = newToken();
   readonly #host: Host;
   readonly #options: SessionOptions;
   readonly #adminToken = newToken();
@@ -47,7 +45,7 @@ export class PrivateSession {
   #process: ControlApiProcess | undefined;
   #api: ApiClient | undefined;
   #restarts = 0;
-  #ending = false;
+  readonly #ending = new AbortController();
   #clusterRequested = false;
 
   constructor(host: Host, options: SessionOptions) {
@@ -58,7 +56,6 @@ export class PrivateSession {
     // Agents that cannot reach the control API read owner.json to check whether this command still runs.
     writePrivately(join(this.directory, 'owner.json'), JSON.stringify(identifyProcess(process.pid)));
     writePrivately(this.#adminTokenFile, this.#adminToken);
-    writePrivately(this.#viewerTokenFile, this.viewerToken);
   }
 
   /** Starts the control API. Rejects with CliError. */
@@ -67,6 +64,14 @@ export class PrivateSession {
     await this.#startApi(0);
     this.#api = apiClient(this.#host, this.url, this.#adminToken);
     this.#share();
+    const api = {
+      isWanted: () => !this.failure.aborted,
+      isRunning: () => this.#process!.child.exitCode === null && this.#process!.child.signalCode === null,
+      restart: () => this.#restart(),
+      onError: this.#options.note,
+    };
+    // The loop rejects only when the session ends.
+    supervise(api, this.#host.clock, this.#ending.signal).catch(() => undefined);
   }
 
   /** Aborted with `CliError` if the control API keeps crashing. */
@@ -121,7 +126,7 @@ export class PrivateSession {
    * remaining processes without waiting.
    */
   async end(hurry: AbortSignal): Promise<void> {
-    this.#ending = true;
+    this.#ending.abort();
     const { clock } = this.#host;
     const { shareIn } = this.#options;
     if (shareIn !== undefined && this.#process !== undefined) unshareApi(shareIn, 'demo', this.url);
@@ -130,7 +135,7 @@ export class PrivateSession {
         await this.nodes().catch(() => undefined);
         await this.#deleteCluster(clock, hurry).catch(() => undefined);
       }
-      await this.#stopApi(clock, hurry).catch(() => undefined);
+      if (this.#process !== undefined) await stopControlApi(this.#process.process, clock, hurry);
     } finally {
       await this.#machines.endAll().catch((error) => this.#options.note(describeFailure(error).message));
       if (!this.#options.keep) rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 });
@@ -151,50 +156,31 @@ export class PrivateSession {
     return join(this.directory, 'admin-token');
   }
 
-  get #viewerTokenFile(): string {
-    return join(this.directory, 'viewer-token');
-  }
-
   async #startApi(port: number): Promise<void> {
     const started = await startControlApi({
       stateDirectory: join(this.directory, 'state'),
       port,
       adminTokenFile: this.#adminTokenFile,
-      viewerTokenFile: this.#viewerTokenFile,
       logFile: this.logFile,
       exitWithParent: true,
       runner: { ...runnerEnvironment(this.#options.runner), ...this.#machines.environment },
       ...(this.isEphemeral ? { ephemeralRoot: this.directory } : {}),
     });
     this.#process = started;
-    if (this.#ending) started.child.kill('SIGKILL');
-    started.child.once('exit', (code, signal) => {
-      if (!this.#ending) void this.#restart(signal ?? `status ${code}`);
-    });
-    if (started.child.exitCode !== null && !this.#ending)
-      void this.#restart(`status ${started.child.exitCode}`);
+    if (this.#ending.signal.aborted) started.child.kill('SIGKILL');
   }
 
-  async #restart(how: string): Promise<void> {
-    const { clock } = this.#host;
+  /** Keeps the port, because the session's client and the dashboard use it. */
+  async #restart(): Promise<void> {
+    const { signalCode, exitCode } = this.#process!.child;
+    const how = signalCode ?? `status ${exitCode}`;
     this.#restarts += 1;
     if (this.#restarts > maxRestarts) {
-      this.#failure.abort(
-        new CliError(
-          'control-api',
-          exitCodes.failed,
-          `The control API keeps crashing (${how}). See ${this.logFile}.`,
-        ),
-      );
-      return;
+      const message = `The control API keeps crashing (${how}). See ${this.logFile}.`;
+      return this.#failure.abort(new CliError('control-api', exitCodes.failed, message));
     }
     this.#options.note(`The control API exited (${how}); starting it again.`);
-    try {
-      await sleep(clock, restartPauseMs * this.#restarts, this.#failure.signal);
-      if (!this.#ending) await this.#startApi(Number(new URL(this.url).port));
-    } catch (error) {
-      if (!this.#ending) await this.#restart(error instanceof Error ? error.message : String(error));
-    }
+    await this.#startApi(Number(new URL(this.url).port));
   }
 
   async #deleteCluster(clock: Clock, hurry: AbortSignal): Promise<void> {
@@ -210,18 +196,5 @@ export class PrivateSession {
     } catch (error) {
       if (!(error instanceof ApiError && error.status === 404)) throw error;
     }
-  }
-
-  /** The control API exits when its standard input closes. */
-  async #stopApi(clock: Clock, hurry: AbortSignal): Promise<void> {
-    const child = this.#process?.child;
-    if (child === undefined) return;
-    child.stdin?.end();
-    const killAt = clock.now() + exitMs;
-    const gone = () => child.exitCode !== null || child.signalCode !== null;
-    while (!gone() && clock.now() < killAt && !hurry.aborted) {
-      await sleep(clock, 20, hurry).catch(() => undefined);
-    }
-    if (!gone()) child.kill('SIGKILL');
   }
 }

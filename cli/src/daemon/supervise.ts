@@ -1,30 +1,38 @@
+/** The one restart loop for local control APIs: the daemon, a service's daemon, and that of a demo or run. */
 import type { Clock } from '@skep/p2p-core/host';
 import { type Backoff, backoffMs, sleep } from '@skep/p2p-core/timing';
 import { describeFailure } from '../failure.ts';
-import { keepBundle } from '../programs.ts';
-import { isWanted, readDaemonRecord, restartDaemon } from './daemon.ts';
+import { keepBuild } from '../programs.ts';
 
-const pollMs = 500;
-const RESTART: Backoff = { firstMs: 2_000, maxMs: 30_000 };
+export interface Supervised {
+  /** False once the control API has been stopped on purpose. */
+  isWanted(): boolean;
+  isRunning(): boolean;
+  /** Starts the control API again. A rejection counts as another crash. */
+  restart(): Promise<unknown>;
+  /** Receives the reason for a failed restart. */
+  onError(message: string): void;
+}
+
+const POLL_MS = 500;
+const RESTART: Backoff = { firstMs: 500, maxMs: 30_000 };
 /** Uptime after which the crash count is reset. */
-const stableMs = 60_000;
+const STABLE_MS = 60_000;
 
-/** Restarts the daemon after each crash, until it is stopped on purpose. Rejects when `signal` aborts. */
-export async function supervise(directory: string, clock: Clock, signal: AbortSignal): Promise<void> {
+/** Restarts a control API after each crash, for as long as it is wanted. Rejects when `signal` aborts. */
+export async function supervise(api: Supervised, clock: Clock, signal: AbortSignal): Promise<void> {
   let crashes = 0;
   let startedMs = clock.now();
 
-  while (isWanted(directory)) {
-    keepBundle(new Date(clock.wallTime()));
-    if (readDaemonRecord(directory) === undefined) {
-      crashes = clock.now() - startedMs > stableMs ? 1 : crashes + 1;
+  while (api.isWanted()) {
+    keepBuild(new Date(clock.wallTime()));
+    if (!api.isRunning()) {
+      crashes = clock.now() - startedMs > STABLE_MS ? 1 : crashes + 1;
       // Restart immediately after the first crash, then back off exponentially.
       if (crashes > 1) await sleep(clock, backoffMs(RESTART, crashes - 2), signal);
-      await restartDaemon(directory, clock, signal).catch((error) =>
-        console.error(`${new Date(clock.wallTime()).toISOString()} ${describeFailure(error).message}`),
-      );
+      await api.restart().catch((error) => api.onError(describeFailure(error).message));
       startedMs = clock.now();
     }
-    await sleep(clock, pollMs, signal);
+    await sleep(clock, POLL_MS, signal);
   }
 }

@@ -3,8 +3,8 @@
  * argument. It exits when the control API is stopped on purpose.
  */
 import { createNodeHost } from '@skep/p2p-core/host/node';
-import { supervise } from './supervise.ts';
+import { superviseDaemon } from './daemon.ts';
 
 const [directory = ''] = process.argv.slice(2);
-await supervise(directory, createNodeHost().clock, new AbortController().signal);
+await superviseDaemon(directory, createNodeHost().clock, new AbortController().signal);
 process.exit();

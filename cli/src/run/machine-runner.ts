@@ -2,10 +2,10 @@
 import { join } from 'node:path';
 import { peersAdded, type RunRecord, type ScenarioPlan } from '@skep/contract';
 import { generatedContent, runExperiment } from '@skep/experiments';
+import { version } from '@skep/p2p-core/version';
 import type { Context } from '../context.ts';
 import { PrivateSession, type SessionOptions } from '../daemon/private-session.ts';
 import { requireSpace } from '../demo/content.ts';
-import { version } from '../version.ts';
 import type { RunOptions } from './run-options.ts';
 
 /** Rejects with `Interrupted`, or with `CliError` if the setup or the control API fails. */

@@ -13,6 +13,7 @@ import {
   type StudyPlan,
 } from '@skep/experiments';
 import type { Host } from '@skep/p2p-core/host';
+import { version } from '@skep/p2p-core/version';
 import type { Context } from '../context.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
@@ -21,7 +22,6 @@ import { clientIssues } from '../runners/client-check.ts';
 import { runnersFor } from '../runners/registry.ts';
 import type { Runner } from '../runners/runner.ts';
 import { countOf, printable } from '../terminal/format.ts';
-import { version } from '../version.ts';
 
 export type FileOptions = Omit<StudyOptions, 'version'>;
 

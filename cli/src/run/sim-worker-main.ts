@@ -1,7 +1,7 @@
 /** A child process that simulates one run after another for `SimWorker`. */
 import type { SimRequest, SimUpdate } from '@skep/experiments/node';
+import { version } from '@skep/p2p-core/version';
 import { runInSim } from '@skep/sim';
-import { version } from '../version.ts';
 
 // A terminal or a scheduler signals the whole group. If this process ended first, it would look like a crash.
 for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => {});

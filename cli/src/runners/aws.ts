@@ -1,3 +1,4 @@
+import { isInstalled } from '../programs.ts';
 import { estimateOnAws, priceOnAws } from './estimates.ts';
 import { aptInstall, type Requirement, succeeds } from './requirement.ts';
 import type { Runner } from './runner.ts';
@@ -8,8 +9,7 @@ const pluginFolder = `session-manager-downloads/plugin/latest/ubuntu_${process.a
 const requirements: readonly Requirement[] = [
   {
     name: 'the CDK',
-    // Only an installed package has .js files.
-    fix: import.meta.url.endsWith('.js') ? 'npm install aws-cdk path/to/skep-infra-*.tgz' : 'npm ci',
+    fix: isInstalled ? 'npm install aws-cdk path/to/skep-infra-*.tgz' : 'npm ci',
     check: () =>
       import('../aws/cdk.ts')
         .then(({ findCdk }) => findCdk())

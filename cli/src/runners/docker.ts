@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { probeKernel } from '@skep/control-api/traffic-control';
 import { identifyProcess, isAlive } from '@skep/p2p-core/process-identity';
+import { version } from '@skep/p2p-core/version';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
-import { version } from '../version.ts';
 import { localRunner } from './local.ts';
 import type { OwnMachines } from './own-machines.ts';
 import { aptInstall, type Requirement, succeeds } from './requirement.ts';
@@ -23,7 +23,7 @@ export const dockerRunner = localRunner({
     },
     {
       name: `the image ${image}`,
-      fix: `docker build -f node-agent/Dockerfile -t ${image} .`,
+      fix: `docker build -t ${image} .`,
       check: engineAccepts('image', 'inspect', '--', image),
     },
     {
@@ -38,8 +38,8 @@ export const dockerRunner = localRunner({
     support: { loopback: false, kernel: probeKernel() },
     shell: ['docker', 'run', '--rm', '--pull=never', '--network=none', '--', image, 'sh'],
     advice: (packages) =>
-      `The image ${image} lacks ${packages}. Run \`docker build -f node-agent/Dockerfile ` +
-      '--build-arg CLIENTS=1 -t skep:clients .`, then use --image skep:clients.',
+      `The image ${image} lacks ${packages}. Run ` +
+      '`docker build --build-arg CLIENTS=1 -t skep:clients .`, then use --image skep:clients.',
   }),
   ownMachines: () => new OwnContainers(),
 });

@@ -21,17 +21,6 @@ const requirements: readonly Requirement[] = [
     fix: 'export SKEP_STATE="$PWD/skep-state"',
     check: (env, signal) => succeeds(canWrite, stateDirectory(env))(env, signal),
   },
-  {
-    name: 'esbuild, which bundles the agent',
-    fix: 'npm install',
-    check: () =>
-      import('esbuild')
-        .then(({ transform }) => transform(''))
-        .then(
-          () => ({ state: 'ok' }),
-          () => ({ state: 'missing' }),
-        ),
-  },
 ];
 
 export const processRunner = localRunner({

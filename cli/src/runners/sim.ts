@@ -1,5 +1,5 @@
-import { simWorkerProgram } from '../programs.ts';
-import { version } from '../version.ts';
+import { version } from '@skep/p2p-core/version';
+import { builtFile } from '../programs.ts';
 import { estimateInSim } from './estimates.ts';
 import type { Runner } from './runner.ts';
 
@@ -11,7 +11,7 @@ export const simRunner: Runner = {
   estimate: estimateInSim,
   async worker() {
     const { SimWorker } = await import('@skep/experiments/node');
-    const worker = new SimWorker({ program: simWorkerProgram(), memoryAdvice: 'use fewer --jobs' });
+    const worker = new SimWorker({ program: builtFile('sim-worker.mjs'), memoryAdvice: 'use fewer --jobs' });
     return {
       run: ({ interrupts }, plan, { seed, listener }) =>
         worker.run({ plan, seed }, listener, interrupts.signal),

@@ -6,9 +6,8 @@ import type { ApiClient } from '@skep/contract';
 import { HostError } from '@skep/p2p-core/host';
 import type { Context } from '../context.ts';
 import { apiClient } from '../daemon/connect.ts';
-import { becomeSupervisor, ensureDaemon, stopDaemon } from '../daemon/daemon.ts';
+import { becomeSupervisor, ensureDaemon, stopDaemon, superviseDaemon } from '../daemon/daemon.ts';
 import { deleteCluster } from '../daemon/delete-cluster.ts';
-import { supervise } from '../daemon/supervise.ts';
 import { exitCodes } from '../exit-codes.ts';
 import { CliError } from '../failure.ts';
 import type { RunnerChoice } from '../runners/choice.ts';
@@ -33,7 +32,7 @@ export async function runService(context: Context, service: Service, choice: Run
     throw new CliError('already-running', exitCodes.machine, message);
   });
   // Stop a daemon that was started by hand, and drop the records that a power cut has left.
-  await stopDaemon(directory, undefined, clock, signal);
+  await stopDaemon(directory, undefined, clock, hurry);
   becomeSupervisor(directory);
   try {
     const { url, token } = await ensureDaemon(directory, choice, clock, signal);
@@ -44,7 +43,7 @@ export async function runService(context: Context, service: Service, choice: Run
     output.line(`The ${service.kind} is serving on ${publicPorts(service)}. ${status}`);
     // systemd listens on a Unix datagram socket, which Node cannot use.
     if (env.NOTIFY_SOCKET) spawnSync('systemd-notify', ['--ready', `--status=${status}`]);
-    await supervise(directory, clock, signal);
+    await superviseDaemon(directory, clock, signal);
   } catch (error) {
     if (!signal.aborted) throw error;
   } finally {

@@ -1,6 +1,6 @@
-/** Builds the CLI bundle once before all tests, so that no test has to wait for the build. */
-import { bundledCommandLine } from '../bundle.ts';
+/** Builds the programs once before all tests, so that no test has to wait for the build. */
+import { currentBuild } from '../../../scripts/current-build.ts';
 
 export default async function setUp(): Promise<void> {
-  await bundledCommandLine();
+  await currentBuild();
 }

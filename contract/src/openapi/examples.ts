@@ -47,7 +47,7 @@ export const parameterExamples = {
 const report = '<!doctype html><title>one-leech</title>…';
 
 export const examples: Examples = {
-  health: { response: { ok: true, version: '0.1.0', wallTimeMs: atMs } },
+  health: { response: { ok: true, version: '1.2.3', wallTimeMs: atMs } },
   join: {
     body: { machine, attempt: 1, joinSecret: secret, tokenSha256: 'a3f19c60'.repeat(8) },
     response: { machine },

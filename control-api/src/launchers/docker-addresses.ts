@@ -17,7 +17,7 @@ const dynamicSize = 2 ** (32 - dynamicPrefixLength);
 /** Offset 0 is the network address and offset 1 is the gateway. */
 const firstSlot = 2;
 const slotsPerSubnet = subnetSize - dynamicSize - firstSlot;
-const defaultRange = '10.64.0.0/10';
+const CLUSTER_RANGE = '10.64.0.0/10';
 
 export interface Subnet {
   readonly cidr: string;
@@ -43,8 +43,6 @@ export function overlap(one: string, other: string): boolean {
 }
 
 export interface DockerAddressOptions {
-  /** The CIDR range to allocate subnets from. @default 10.64.0.0/10 */
-  readonly range?: string;
   /** Returns all IPv4 ranges that are currently in use. */
   readonly inUse: () => Promise<readonly string[]>;
   /** Returns the cluster's subnet if its network already exists. */
@@ -100,7 +98,7 @@ export class DockerAddresses {
   /** Returns the first free subnet, starting from a random position. */
   #pickSubnet(inUse: readonly string[], takenHosts: ReadonlySet<string>): string {
     const used = [...inUse, ...[...takenHosts].map((host) => `${host}/32`)];
-    const range = ipv4Range(this.#options.range ?? defaultRange);
+    const range = ipv4Range(CLUSTER_RANGE);
     const count = Math.floor((range.last - range.first + 1) / subnetSize);
     const start = count === 0 ? 0 : randomInt(this.#random, count);
     for (let index = 0; index < count; index++) {
@@ -109,7 +107,7 @@ export class DockerAddresses {
     }
     throw new LaunchError(
       'no-free-address',
-      `there is no free /${prefixLength} subnet in ${this.#options.range ?? defaultRange}: remove Docker networks that are not needed`,
+      `there is no free /${prefixLength} subnet in ${CLUSTER_RANGE}: remove Docker networks that are not needed`,
     );
   }
 }

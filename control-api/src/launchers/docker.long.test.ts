@@ -170,7 +170,7 @@ describe.skipIf(!isRequired && !hasEngine())(
       inWorld(
         async ({ launcher }) => {
           await expect(launcher.start()).rejects.toThrow(
-            'there is no Docker image skep-none:1: build it with `docker build -f node-agent/Dockerfile -t skep-none:1 .`',
+            'there is no Docker image skep-none:1: build it with `docker build -t skep-none:1 .`',
           );
         },
         { image: 'skep-none:1' },

@@ -46,8 +46,6 @@ export interface DockerLauncherOptions {
   readonly environment?: readonly string[];
   /** Files and directories to mount read-only, at the same paths as on the Docker host. */
   readonly content?: readonly string[];
-  /** The CIDR range to allocate cluster subnets from. @default 10.64.0.0/10 */
-  readonly addressRange?: string;
   /** Returns this computer's IPv4 ranges, which clusters must not use. */
   readonly ownRanges?: () => readonly string[];
   /**
@@ -86,7 +84,6 @@ export class DockerLauncher implements Launcher {
     const { owner, image, limits = {}, environment = [], content = [] } = options;
     this.#parts = { owner, image, limits, environment, content };
     this.#addresses = new DockerAddresses(components.host, {
-      ...(options.addressRange === undefined ? {} : { range: options.addressRange }),
       inUse: async () => [
         ...(options.ownRanges?.() ?? []),
         ...(await this.#engine.networks()).flatMap(({ subnets }) => subnets),
@@ -111,7 +108,7 @@ export class DockerLauncher implements Launcher {
     const { image } = this.#options;
     if (!(await this.#engine.hasImage(image))) {
       throw new EngineError(
-        `there is no Docker image ${image}: build it with \`docker build -f node-agent/Dockerfile -t ${image} .\``,
+        `there is no Docker image ${image}: build it with \`docker build -t ${image} .\``,
         404,
       );
     }

@@ -41,7 +41,7 @@ export interface ProcessLauncherOptions {
   /** Root directory for the machines' configurations, logs and data. */
   readonly directory: string;
   /** Path of the agent script for Node to run. */
-  readonly agentProgram: string | Promise<string>;
+  readonly agentProgram: string;
   /** @default 127.0.0.1 */
   readonly host?: string;
   /** Gives slots consecutive ports from this address on, instead of random ports on `host`. */
@@ -225,9 +225,8 @@ export class ProcessLauncher implements Launcher {
 
   /** Spawns an agent and returns the process that claimed the token, which may be a different one. */
   async #spawn(machine: MachineRef): Promise<ProcessIdentity> {
-    const program = await this.#options.agentProgram;
     const log = openSync(this.#directories.log(machine), 'a', ownerOnly);
-    const child = spawn(process.execPath, [...agentFlags, program], {
+    const child = spawn(process.execPath, [...agentFlags, this.#options.agentProgram], {
       cwd: this.#directories.machine(machine),
       detached: true,
       stdio: ['ignore', log, log],

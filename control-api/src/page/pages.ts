@@ -5,7 +5,7 @@
 import type { Compute } from '@skep/p2p-core/host';
 
 export interface Pages {
-  readonly dashboard: () => Promise<Response>;
+  readonly dashboard: () => Response;
   readonly docs: () => Response;
   /** Serves a Swagger UI asset. */
   readonly swaggerUi: (name: SwaggerUiFile) => Response;
@@ -23,7 +23,7 @@ const chunkBytes = 64 * 1_024;
 /** Creates the pages from HTML, which may have inline scripts and styles. `readSwaggerUi` loads an asset. */
 export function createPages(
   compute: Pick<Compute, 'hash'>,
-  html: { readonly dashboard: () => Promise<string>; readonly docs: string },
+  html: { readonly dashboard: string; readonly docs: string },
   readSwaggerUi: (name: SwaggerUiFile) => string,
 ): Pages {
   // The assets are large, so load them on first use and cache them.
@@ -33,12 +33,8 @@ export function createPages(
     files.set(name, bytes);
     return bytes;
   };
-  let dashboard: Promise<() => Response> | undefined;
   return {
-    async dashboard() {
-      dashboard ??= html.dashboard().then((text) => page(compute, text));
-      return (await dashboard)();
-    },
+    dashboard: page(compute, html.dashboard),
     docs: page(compute, html.docs, { script: "'self'", style: "'self' 'unsafe-inline'" }),
     swaggerUi: (name) =>
       new Response(inChunks(fileOf(name)), { headers: { 'content-type': swaggerUiFiles[name] } }),

@@ -5,6 +5,7 @@
 import { readAtMost } from '../../bytes.ts';
 import { decodeCompactAddresses, formatIp, isHostName, parseIp } from '../../host/address.ts';
 import type { Address, Http } from '../../host/host.ts';
+import { version } from '../../version.ts';
 import { webFetch } from '../../web/web-fetch.ts';
 import {
   type BencodeDict,
@@ -40,7 +41,7 @@ const RESPONSE_LIMITS = {
 /** Max host names per peer list, so that a tracker cannot trigger thousands of DNS lookups. */
 const MAX_NAMES = 8;
 const MAX_TRACKER_ID_BYTES = 256;
-const USER_AGENT = 'Skep/0.1.0';
+const USER_AGENT = `Skep/${version}`;
 
 /** Rejects with TrackerError. */
 export async function announceOverHttp(

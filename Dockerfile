@@ -1,5 +1,5 @@
 # One image for all roles. The command `agent` (the default) runs a node; `control-api` runs the control API.
-# Build from the repository root: docker build -f node-agent/Dockerfile -t skep:0.1.0 .
+# Build it with the command that `skep doctor --runner docker` prints, or see docs/how-to/use-docker.md.
 #
 # The image runs as an unprivileged user (10001) and writes only to /data, so it works with --read-only and
 # --cap-drop ALL. It contains no secrets, configuration or development dependencies.
@@ -7,23 +7,11 @@
 # Any Debian image with Node 24 and npm.
 ARG BASE_IMAGE=node:24-slim
 
-FROM ${BASE_IMAGE} AS dashboard
-ENV NODE_USE_SYSTEM_CA=1
-WORKDIR /skep
-COPY package.json package-lock.json ./
-COPY p2p-core/package.json p2p-core/
-COPY contract/package.json contract/
-COPY dashboard/package.json dashboard/
-RUN npm ci --workspace dashboard --workspace contract
-COPY contract contract
-COPY dashboard dashboard
-RUN node -e "import('@skep/dashboard').then(async (it) => fs.writeFileSync('page.html', await it.dashboardHtml()))"
-
 FROM ${BASE_IMAGE} AS build
 # Use the system's CA certificates, so that a base image can supply the certificate of a proxy.
 ENV NODE_USE_SYSTEM_CA=1
 RUN apt-get update -qq && apt-get install -y -qq --no-install-recommends tini >/dev/null
-WORKDIR /skep
+WORKDIR /source
 COPY package.json package-lock.json ./
 COPY p2p-core/package.json p2p-core/
 COPY contract/package.json contract/
@@ -32,27 +20,20 @@ COPY control-api/package.json control-api/
 COPY experiments/package.json experiments/
 COPY dashboard/package.json dashboard/
 COPY server/package.json server/
-# Remove files that are not needed at run time: TypeScript, source maps and docs (three quarters of the size),
-# code for other runtimes and for bundlers, and the Swagger UI bundles that we do not serve.
-RUN npm ci --omit=dev --omit=optional --workspace node-agent --workspace server \
-  && rm package-lock.json \
-  && find node_modules -type f -regex '.*\.\([cm]?ts\|map\|md\)' -delete \
-  && rm -r node_modules/bare-* node_modules/swagger-ui-dist/swagger-ui-es-bundle* \
-  && find node_modules/zod -name '*.cjs' -delete \
-  && rm -r node_modules/hono/dist/cjs node_modules/yaml/browser node_modules/@aws-sdk/client-*/dist-es \
-    node_modules/swagger-ui-dist/swagger-ui.js node_modules/swagger-ui-dist/swagger-ui-standalone-preset.js
-COPY p2p-core p2p-core
-COPY contract contract
-COPY node-agent node-agent
-COPY control-api control-api
-COPY experiments experiments
-COPY dashboard/src dashboard/src
-COPY --from=dashboard /skep/page.html dashboard/src/
-COPY server server
+# Keep the packages that scripts/build.ts does not bundle. Remove their files that are not needed at run time:
+# TypeScript, source maps and docs (three quarters of the size), and code for other runtimes and for bundlers.
+RUN npm ci --omit=dev --omit=optional --workspace server \
+  && mkdir /skep && mv node_modules /skep && cd /skep/node_modules \
+  && rm -r @skep hono preact* swagger-ui-dist yaml zod bare-* @aws-sdk/client-*/dist-es \
+  && find . -type f -regex '.*\.\([cm]?ts\|map\|md\)' -delete
+RUN npm ci --omit=dev --workspace server --workspace node-agent --workspace dashboard
+COPY . .
+RUN node scripts/build.ts /skep
 # Fill Node's compile cache now, because it is read-only at run time. The cache is per user, so setpriv runs
 # the programs as user 10001. They exit immediately because they have no configuration.
+WORKDIR /skep
 RUN mkdir -m 700 /data && mkdir -m 777 compiled \
-  && programs="node-agent/src/main.ts node-agent/src/health-check.ts server/src/main.ts" \
+  && programs="agent.cjs health-check.mjs control-api.mjs" \
   && chmod +x $programs \
   && for program in $programs; do \
     NODE_COMPILE_CACHE=/skep/compiled setpriv --reuid 10001 --regid 10001 --clear-groups node $program >/dev/null 2>&1 || true; \
@@ -72,9 +53,9 @@ RUN [ -z "$CLIENTS" ] || { apt-get update -qq \
 COPY --from=build /usr/bin/tini-static /usr/bin/tini
 COPY --from=build --chown=10001:10001 /data /data
 COPY --from=build --chown=0:0 /skep /skep
-RUN ln -s /skep/node-agent/src/main.ts /usr/local/bin/agent \
-  && ln -s /skep/node-agent/src/health-check.ts /usr/local/bin/health-check \
-  && ln -s /skep/server/src/main.ts /usr/local/bin/control-api
+RUN ln -s /skep/agent.cjs /usr/local/bin/agent \
+  && ln -s /skep/health-check.mjs /usr/local/bin/health-check \
+  && ln -s /skep/control-api.mjs /usr/local/bin/control-api
 ENV NODE_ENV=production NODE_COMPILE_CACHE=/skep/compiled
 USER 10001:10001
 WORKDIR /data

@@ -1,0 +1,97 @@
+/**
+ * The one build step. It bundles Skep's programs and pages into one folder, where they find each other by name.
+ * A clone runs it on demand (current-build.ts), the `skep` package contains its result (pack.ts), and the
+ * Dockerfile runs this file with the folder as its argument.
+ *
+ * Without bundles, Node would spend a third of each program's startup time on finding and loading modules.
+ */
+import { cpSync, globSync, readFileSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { basename, join, relative } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { swaggerUiFiles } from '@skep/control-api/pages';
+import { dashboardHtml } from '@skep/dashboard';
+import * as esbuild from 'esbuild';
+import { root } from './current-build.ts';
+
+/** Packages that are not bundled: they are large and rarely used. */
+export const external = ['@aws-sdk', '@peculiar/x509', 'dockerode', 'reflect-metadata'];
+
+const serverPrograms = {
+  'control-api': '@skep/server/main',
+  'health-check': '@skep/node-agent/health-check',
+};
+const commandPrograms = {
+  skep: 'skep/command-line',
+  supervisor: 'skep/supervisor',
+  'sim-worker': 'skep/sim-worker',
+};
+
+const pathOf = (specifier: string) => fileURLToPath(import.meta.resolve(specifier));
+
+/** Builds the `skep` command and everything that it runs or serves. Rejects if a source has an error. */
+export async function buildCommand(folder: string): Promise<void> {
+  const { writePlayground } = await import('@skep/playground');
+  await Promise.all([
+    build(folder, { ...serverPrograms, ...commandPrograms }),
+    writePlayground(join(folder, 'playground')),
+  ]);
+  cpSync(join(root, 'scenarios'), join(folder, 'scenarios'), { recursive: true });
+  // Stop esbuild's child process, which would otherwise run until this process exits.
+  await esbuild.stop();
+}
+
+/** Builds `programs`, the agent and the pages of the control API. */
+async function build(folder: string, programs: Record<string, string>): Promise<void> {
+  const shared = {
+    bundle: true,
+    platform: 'node',
+    target: 'node24',
+    external,
+    absWorkingDir: root,
+    logLevel: 'silent',
+    metafile: true,
+  } as const;
+  const [dashboard, ...bundles] = await Promise.all([
+    dashboardHtml(),
+    esbuild.build({
+      ...shared,
+      entryPoints: Object.entries(programs).map(([out, specifier]) => ({ in: pathOf(specifier), out })),
+      outdir: folder,
+      outExtension: { '.js': '.mjs' },
+      format: 'esm',
+      splitting: true,
+      // Define `require`, which ES modules lack. Bundled CommonJS packages need it for Node's own modules.
+      banner: {
+        js: "import { createRequire as requireFrom } from 'node:module';const require = requireFrom(import.meta.url);",
+      },
+    }),
+    esbuild.build({
+      ...shared,
+      entryPoints: [pathOf('@skep/node-agent/main')],
+      outfile: join(folder, 'agent.cjs'),
+      // CommonJS starts about 20 ms faster than an ES module, but it has no `import.meta`.
+      format: 'cjs',
+      logOverride: { 'empty-import-meta': 'error' },
+      // Each agent keeps the program's text in memory. Names stay, for stack traces.
+      ...{ minifyWhitespace: true, lineLimit: 120, legalComments: 'none' },
+    }),
+  ]);
+  writeFileSync(join(folder, 'dashboard.html'), dashboard);
+  const { resolve } = createRequire(pathOf('@skep/server/main'));
+  const swaggerUi = Object.keys(swaggerUiFiles).map((name) => resolve(`swagger-ui-dist/${name}`));
+  for (const path of [pathOf('@skep/control-api/page/docs.html'), ...swaggerUi])
+    cpSync(path, join(folder, basename(path)));
+  const inputs = bundles.flatMap(({ metafile }) => Object.keys(metafile.inputs));
+  const licenses = licensesOf([...inputs, ...swaggerUi.map((path) => relative(root, path))]);
+  writeFileSync(join(folder, 'licenses.txt'), licenses);
+}
+
+/** Returns the licences of the bundled packages, which each copy of their code must include. */
+function licensesOf(inputs: readonly string[]): string {
+  const packages = new Set(inputs.flatMap((path) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []));
+  const files = [...packages].sort().flatMap((path) => globSync(`${path}/LICEN[CS]E*`, { cwd: root }));
+  return files.map((file) => `${file}\n\n${readFileSync(join(root, file), 'utf8')}\n`).join('\n');
+}
+
+if (import.meta.main) await build(process.argv[2]!, serverPrograms);

@@ -1,0 +1,82 @@
+/**
+ * Keeps the build of a clone up to date. Each build has its own folder in `cli/dist`, because running programs
+ * may still load files of an older one.
+ */
+import { randomBytes } from 'node:crypto';
+import {
+  globSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join, relative } from 'node:path';
+
+interface BuildRecord {
+  /** Relative to `cli/dist`. */
+  readonly folder: string;
+  /** Relative to the repository root. Folders are listed too, so that a new file starts a build. */
+  readonly sources: readonly string[];
+}
+
+export const root = dirname(import.meta.dirname);
+export const testCode = /\.test\.ts$|\/(testing|testdata|fixtures)(\/|$)|compliance/;
+
+const dist = join(root, 'cli/dist');
+const recordFile = join(dist, 'bundle.json');
+/** npm's hidden lockfile represents all dependencies. */
+const sourcePatterns = [
+  '*/{src,app,worker}/**',
+  '*/package.json',
+  'scenarios/**',
+  relative(root, join(import.meta.dirname, 'build.ts')),
+  'node_modules/.package-lock.json',
+];
+/** How long to keep old builds. `keepBuild` in the command resets the age of a build that is in use. */
+const KEPT_MS = 7 * 24 * 3_600_000;
+
+/** Returns the folder of the build, after a new build if a source has changed. Rejects if that build fails. */
+export async function currentBuild(): Promise<string> {
+  return join(dist, currentFolder() ?? (await rebuild()));
+}
+
+function currentFolder(): string | undefined {
+  try {
+    const { folder, sources } = JSON.parse(readFileSync(recordFile, 'utf8')) as BuildRecord;
+    const builtMs = statSync(recordFile).mtimeMs;
+    const isCurrent = sources.every((path) => statSync(join(root, path)).mtimeMs < builtMs);
+    return isCurrent ? folder : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+async function rebuild(): Promise<string> {
+  const startedAt = new Date();
+  const folder = randomBytes(8).toString('hex');
+  const sources = globSync(sourcePatterns, { cwd: root }).filter((path) => !testCode.test(path));
+  mkdirSync(join(dist, folder), { recursive: true });
+  // Import on demand, because most starts need no build.
+  const { buildCommand } = await import('./build.ts');
+  await buildCommand(join(dist, folder));
+  const draft = join(dist, `${folder}.json`);
+  writeFileSync(draft, JSON.stringify({ folder, sources } satisfies BuildRecord));
+  // Use the start time, so that a file edited during the build triggers another build.
+  utimesSync(draft, startedAt, startedAt);
+  renameSync(draft, recordFile);
+  removeOldBuilds();
+  return folder;
+}
+
+function removeOldBuilds(): void {
+  for (const name of readdirSync(dist)) {
+    const path = join(dist, name);
+    // Another build may be renaming or removing the file.
+    const modifiedMs = statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? Date.now();
+    if (Date.now() - modifiedMs > KEPT_MS) rmSync(path, { recursive: true, force: true });
+  }
+}

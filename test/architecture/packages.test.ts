@@ -1,0 +1,30 @@
+/** Checks the manifests of the packages, and what `npm ci` runs. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { version } from '@skep/p2p-core/version';
+import { expect, it } from 'vitest';
+
+const read = (path: string) => readFileSync(join(import.meta.dirname, '../..', path), 'utf8');
+const { workspaces, allowScripts } = JSON.parse(read('package.json'));
+const locked: [string, { hasInstallScript?: true; deprecated?: string }][] = Object.entries(
+  JSON.parse(read('package-lock.json')).packages,
+);
+
+it('only the packages that users install have a version, and it is the same', () => {
+  for (const folder of ['.', ...workspaces]) {
+    const manifest = JSON.parse(read(`${folder}/package.json`));
+    expect(manifest.version, folder).toBe(manifest.scripts?.prepack && version);
+  }
+  expect(read('bindings/python/pyproject.toml')).toContain(`\nversion = "${version}"\n`);
+});
+
+it('each install script is allowed or denied, and none is telemetry', () => {
+  const withScripts = locked.filter(([, { hasInstallScript }]) => hasInstallScript);
+  const names = withScripts.map(([path]) => path.split('node_modules/').at(-1));
+  expect(new Set(names)).toEqual(new Set(Object.keys(allowScripts)));
+  expect(names).not.toContain('@scarf/scarf');
+});
+
+it('no dependency is deprecated', () => {
+  expect(locked.filter(([, { deprecated }]) => deprecated)).toEqual([]);
+});
