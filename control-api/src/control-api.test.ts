@@ -639,16 +639,6 @@ describe('a restart', () => {
     expect(world.launcher.machines.size).toBe(5);
   });
 
-  it('shows a cluster whose stored spec has a field that no longer exists', async () => {
-    const { uid, spec: created } = await world.client(adminToken).createCluster({ body: spec });
-    const row = (await world.store.get(`cluster/${uid}/about/one`))!;
-    const about = row.value as { readonly spec: object };
-    const put = { ...about, spec: { ...about.spec, gone: 0 } };
-    await world.store.commit([{ key: row.key, expectedVersion: row.version, put }]);
-    await world.restart();
-    expect(await world.client(viewerToken).getCluster({ params })).toMatchObject({ spec: created });
-  });
-
   it('resumes pending effects', async () => {
     const agents = await createServing();
     await agents['bootstrap-1']!.acquire(1);

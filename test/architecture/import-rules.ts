@@ -44,7 +44,12 @@ const forbidden: IForbiddenRuleType[] = [
     from: { ...product, path: inAnyOf([name]) },
     to: { path: inAnyOf([...workspaces, 'test', 'bench']), pathNot: inAnyOf([name, ...allowed]) },
   })),
-  { name: 'import-workspaces-by-name', from: product, to: { dependencyTypes: ['local'], pathNot: '^$1/' } },
+  {
+    name: 'import-workspaces-by-name',
+    // In a clone, the command's starter imports the build step.
+    from: { ...product, pathNot: [testCode, '^cli/bin/'] },
+    to: { dependencyTypes: ['local'], pathNot: '^$1/' },
+  },
   { name: 'unresolved', from: product, to: { couldNotResolve: true } },
   {
     name: 'node-modules-only-in-hosts',
