@@ -33,7 +33,7 @@ export function isBoundTo(id: Uint8Array, host: string): boolean {
 
 /** Like `isBoundTo`, for a NodeId. */
 export function isBound(id: NodeId, host: string): boolean {
-  return isLocal(hostKeyOf(host)) || ((checksum(host, id.at(-1)!) ^ id[0]!) & ~FREE_BITS) === 0;
+  return isLocal(hostKeyOf(host)) || ((checksum(host, id.w4) ^ id.w0) & ~FREE_BITS) === 0;
 }
 
 /** The first result needs few voters, so that a node has the right id before many others know it. */

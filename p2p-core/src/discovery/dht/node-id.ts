@@ -8,9 +8,17 @@ export const ID_BITS = ID_LENGTH * 8;
 
 /**
  * An id as five signed 32-bit words, the most significant first. Tables and lookups hold many ids, and this form
- * needs less than half the memory of a Uint8Array.
+ * is one small object, whereas a Uint8Array is three.
  */
-export type NodeId = readonly number[];
+export interface NodeId {
+  readonly w0: number;
+  readonly w1: number;
+  readonly w2: number;
+  readonly w3: number;
+  readonly w4: number;
+}
+
+const wordsOf = ({ w0, w1, w2, w3, w4 }: NodeId): number[] => [w0, w1, w2, w3, w4];
 
 export function randomNodeId(random: Random): Uint8Array {
   return random.bytes(ID_LENGTH);
@@ -18,18 +26,22 @@ export function randomNodeId(random: Random): Uint8Array {
 
 /** Reads the 20 bytes at offset `at`. */
 export function readId(bytes: Uint8Array, at = 0): NodeId {
-  return [
-    readWord(bytes, at),
-    readWord(bytes, at + 4),
-    readWord(bytes, at + 8),
-    readWord(bytes, at + 12),
-    readWord(bytes, at + 16),
-  ];
+  return {
+    w0: readWord(bytes, at),
+    w1: readWord(bytes, at + 4),
+    w2: readWord(bytes, at + 8),
+    w3: readWord(bytes, at + 12),
+    w4: readWord(bytes, at + 16),
+  };
 }
 
 /** Writes 20 bytes at offset `at`, and returns `bytes`. */
 export function writeId(id: NodeId, bytes: Uint8Array = new Uint8Array(ID_LENGTH), at = 0): Uint8Array {
-  for (let index = 0; index < id.length; index++) writeWord(id[index]!, bytes, at + 4 * index);
+  writeWord(id.w0, bytes, at);
+  writeWord(id.w1, bytes, at + 4);
+  writeWord(id.w2, bytes, at + 8);
+  writeWord(id.w3, bytes, at + 12);
+  writeWord(id.w4, bytes, at + 16);
   return bytes;
 }
 
@@ -48,26 +60,34 @@ export function writeWord(word: number, bytes: Uint8Array, at: number): void {
 
 /** The distance between two ids, as a share of the id space. It uses only their first 32 bits. */
 export function distanceOf(left: NodeId, right: NodeId): number {
-  return ((left[0]! ^ right[0]!) >>> 0) / 2 ** 32;
+  return ((left.w0 ^ right.w0) >>> 0) / 2 ** 32;
 }
 
 /** Negative if `left` is nearer to the target than `right`, and 0 if they are the same id. */
 export function compareDistance(target: NodeId, left: NodeId, right: NodeId): number {
-  for (let index = 0; index < target.length; index++) {
-    if (left[index] === right[index]) continue;
-    return (left[index]! ^ target[index]!) >>> 0 < (right[index]! ^ target[index]!) >>> 0 ? -1 : 1;
-  }
-  return 0;
+  return (
+    compareWords(target.w0, left.w0, right.w0) ||
+    compareWords(target.w1, left.w1, right.w1) ||
+    compareWords(target.w2, left.w2, right.w2) ||
+    compareWords(target.w3, left.w3, right.w3) ||
+    compareWords(target.w4, left.w4, right.w4)
+  );
+}
+
+function compareWords(target: number, left: number, right: number): number {
+  if (left === right) return 0;
+  return (left ^ target) >>> 0 < (right ^ target) >>> 0 ? -1 : 1;
 }
 
 /** Counts the common leading bits, 0 to 160. */
 export function sharedPrefixBits(left: NodeId, right: NodeId): number {
-  for (let index = 0; index < left.length; index++)
-    if (left[index] !== right[index]) return index * 32 + Math.clz32(left[index]! ^ right[index]!);
-  return ID_BITS;
+  if (left.w0 !== right.w0) return Math.clz32(left.w0 ^ right.w0);
+  const [ours, theirs] = [wordsOf(left), wordsOf(right)];
+  const index = ours.findIndex((word, at) => word !== theirs[at]);
+  return index < 0 ? ID_BITS : index * 32 + Math.clz32(ours[index]! ^ theirs[index]!);
 }
 
-export const isSameId = (left: NodeId, right: NodeId): boolean => sharedPrefixBits(left, right) === ID_BITS;
+export const isSameId = (left: NodeId, right: NodeId): boolean => compareDistance(left, left, right) === 0;
 
 /**
  * A random id that shares exactly `prefixBits` leading bits with `ownId` (0 to 159): a target for refreshing

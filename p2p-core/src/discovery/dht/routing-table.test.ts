@@ -25,7 +25,7 @@ function fullFarBucket(): { table: RoutingTable; ids: NodeId[] } {
 }
 
 const distance = (left: NodeId, right: NodeId): Uint8Array =>
-  writeId(left.map((word, index) => word ^ right[index]!));
+  writeId(left).map((byte, index) => byte ^ writeId(right)[index]!);
 
 const contents = (table: RoutingTable) => table.contacts().map(({ id, address }) => ({ id, address }));
 
@@ -164,7 +164,7 @@ describe('the routing table', () => {
         }
         const ids = table.contacts().map(({ id }) => id);
         expect(ids.length).toBe(table.size);
-        expect(new Set(ids.map(String)).size).toBe(ids.length);
+        expect(new Set(ids.map((id) => writeId(id).join())).size).toBe(ids.length);
         expect(new Set(table.contacts().map(({ address }) => formatAddress(address))).size).toBe(ids.length);
         for (let depth = 0; depth < 14; depth++) {
           const target = idAtDepth(seededRandom(seed + depth), own, depth);

@@ -34,6 +34,8 @@ interface Bucket {
   nodes: Entry[];
   readonly replacements: Entry[];
   changedAtMs: number;
+  /** No node in use is stale before this time, so most messages need not look at the nodes. 0 means unknown. */
+  freshUntilMs: number;
 }
 
 const isBad = (entry: Entry): boolean => entry.failures >= BAD_AFTER_FAILURES;
@@ -45,6 +47,13 @@ const leastRecent = (entries: Entry[]): Entry =>
   entries.reduce((a, b) => (b.lastSeenMs < a.lastSeenMs ? b : a));
 const mostRecent = (entries: Entry[]): Entry =>
   entries.reduce((a, b) => (b.lastSeenMs > a.lastSeenMs ? b : a));
+
+function hasStaleNode(bucket: Bucket, nowMs: number): boolean {
+  if (nowMs < bucket.freshUntilMs) return false;
+  if (bucket.nodes.some((entry) => isStale(entry, nowMs))) return true;
+  bucket.freshUntilMs = leastRecent(bucket.nodes).lastSeenMs + QUESTIONABLE_AFTER_MS;
+  return false;
+}
 
 /** Marks an entry as alive if it has this address. Returns whether it did. */
 function refresh(entry: Entry | undefined, address: Address, nowMs: number): boolean {
@@ -66,7 +75,7 @@ export class RoutingTable {
   constructor(ownId: Uint8Array, nowMs: number) {
     this.ownId = ownId;
     this.#ownId = readId(ownId);
-    this.#buckets = [{ nodes: [], replacements: [], changedAtMs: nowMs }];
+    this.#buckets = [{ nodes: [], replacements: [], changedAtMs: nowMs, freshUntilMs: 0 }];
   }
 
   get bucketCount(): number {
@@ -81,7 +90,11 @@ export class RoutingTable {
   /** A faster form of `size >= count`. */
   hasAtLeast(count: number): boolean {
     let found = 0;
-    return this.#buckets.some(({ nodes }) => nodes.some((entry) => !isBad(entry) && ++found >= count));
+    for (const { nodes, freshUntilMs } of this.#buckets) {
+      found += freshUntilMs > 0 ? nodes.length : nodes.filter((entry) => !isBad(entry)).length;
+      if (found >= count) return true;
+    }
+    return false;
   }
 
   /** Nodes in use in the bucket at this depth. */
@@ -125,14 +138,15 @@ export class RoutingTable {
     if (stale !== undefined) this.#remove(stale);
     else if (rivals !== undefined) return undefined;
     return this.#insert(
-      { id, idStart: id[0]!, address, hostKey, failures: 0, lastSeenMs: Math.floor(nowMs) },
+      { id, idStart: id.w0, address, hostKey, failures: 0, lastSeenMs: Math.floor(nowMs) },
       nowMs,
     );
   }
 
   /** Refreshes a node that queried us. Returns false if no entry has this id and address. */
   recordQuery(id: NodeId, address: Address, nowMs: number): boolean {
-    return refresh(this.#entryWithId(id), address, nowMs);
+    const mayBeKnown = this.#subnetCounts.has(subnetOf(hostKeyOf(address.host)));
+    return mayBeKnown && refresh(this.#entryWithId(id), address, nowMs);
   }
 
   /**
@@ -143,7 +157,7 @@ export class RoutingTable {
   wants(id: NodeId, address: Address, nowMs: number): boolean {
     const bucket = this.#bucketOf(id);
     const isFull = bucket.nodes.length === BUCKET_SIZE && !this.#canSplit(bucket);
-    if (isFull && !bucket.nodes.some((entry) => isStale(entry, nowMs))) return false;
+    if (isFull && !hasStaleNode(bucket, nowMs)) return false;
     if (!isValidAddress(address) || isSameId(id, this.#ownId)) return false;
     const known = this.#entryWithId(id);
     if (known !== undefined && !isBad(known)) return false;
@@ -156,7 +170,9 @@ export class RoutingTable {
     const entry = this.#entryAt(address);
     if (entry === undefined) return undefined;
     entry.failures++;
-    const { replacements } = this.#bucketOf(entry.id);
+    const bucket = this.#bucketOf(entry.id);
+    const { replacements } = bucket;
+    bucket.freshUntilMs = 0;
     if (!isBad(entry)) return replacements.includes(entry) ? undefined : entry.address;
     // Keep a bad node that has no replacement: it may be our own link that failed.
     if (replacements.length > 0) this.#remove(entry);
@@ -185,7 +201,7 @@ export class RoutingTable {
     const isNearer = (a: Entry, b: Entry): boolean =>
       a.idStart === b.idStart
         ? compareDistance(target, a.id, b.id) < 0
-        : (a.idStart ^ target[0]!) >>> 0 < (b.idStart ^ target[0]!) >>> 0;
+        : (a.idStart ^ target.w0) >>> 0 < (b.idStart ^ target.w0) >>> 0;
     // An insertion sort is several times faster than `Array.sort` for so few entries.
     const collect = ({ nodes }: Bucket): void => {
       for (const entry of nodes) {
@@ -199,7 +215,7 @@ export class RoutingTable {
     collect(this.#buckets[home]!);
     if (found.length < count) this.#buckets.slice(home + 1).forEach(collect);
     for (let depth = home - 1; depth >= 0 && found.length < count; depth--) collect(this.#buckets[depth]!);
-    return found.slice(0, count);
+    return found.length > count ? found.slice(0, count) : found;
   }
 
   #depthOf(id: NodeId): number {
@@ -216,7 +232,7 @@ export class RoutingTable {
 
   #entryWithId(id: NodeId): Entry | undefined {
     const { nodes, replacements } = this.#bucketOf(id);
-    const hasId = (entry: Entry) => entry.idStart === id[0] && isSameId(entry.id, id);
+    const hasId = (entry: Entry) => entry.idStart === id.w0 && isSameId(entry.id, id);
     return nodes.find(hasId) ?? replacements.find(hasId);
   }
 
@@ -266,8 +282,8 @@ export class RoutingTable {
       isFull ? replacements.indexOf(leastRecent(replacements)) : replacements.length,
       entry,
     );
-    const oldest = leastRecent(nodes);
-    return isQuestionable(oldest, nowMs) ? oldest.address : undefined;
+    // The bucket has no bad node, so a stale one is questionable.
+    return hasStaleNode(bucket, nowMs) ? leastRecent(nodes).address : undefined;
   }
 
   /** Adds a bucket, and moves into it the nodes of the last one that share more bits with our id. */
@@ -275,7 +291,7 @@ export class RoutingTable {
     const goesDeeper = ({ id }: Entry) => sharedPrefixBits(this.#ownId, id) >= this.#buckets.length;
     const nodes = last.nodes.filter(goesDeeper);
     last.nodes = last.nodes.filter((entry) => !goesDeeper(entry));
-    this.#buckets.push({ nodes, replacements: [], changedAtMs: nowMs });
+    this.#buckets.push({ nodes, replacements: [], changedAtMs: nowMs, freshUntilMs: 0 });
   }
 
   /** Puts an entry at `index`. An entry that was there leaves the table. */
@@ -287,7 +303,9 @@ export class RoutingTable {
 
   /** Removes an entry. If it was in use, the newest replacement takes its place. */
   #remove(entry: Entry): void {
-    const { nodes, replacements } = this.#bucketOf(entry.id);
+    const bucket = this.#bucketOf(entry.id);
+    const { nodes, replacements } = bucket;
+    bucket.freshUntilMs = 0;
     this.#count(entry, -1);
     if (replacements.includes(entry)) removeUnordered(replacements, entry);
     else if (replacements.length === 0) removeUnordered(nodes, entry);

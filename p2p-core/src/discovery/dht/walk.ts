@@ -35,7 +35,7 @@ export function walk(
 ): () => void {
   /** The visited ports of each host. */
   const visited = new Map<string, number[]>();
-  const visit = ({ host, port }: Address) => visited.set(host, [port, ...(visited.get(host) ?? [])]);
+  const visit = ({ host, port }: Address) => visited.get(host)?.push(port) ?? visited.set(host, [port]);
   for (const { address } of known) visit(address);
   const vicinity = VICINITY * Math.max(0, ...known.map(({ distance }) => distance));
   const found: Candidate[] = [];
