@@ -7,12 +7,13 @@
  */
 import { cpSync, globSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { basename, join, relative } from 'node:path';
+import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { swaggerUiFiles } from '@skep/control-api/pages';
 import { dashboardHtml } from '@skep/dashboard';
 import * as esbuild from 'esbuild';
-import { root } from './current-build.ts';
+
+const root = dirname(import.meta.dirname);
 
 /** Packages that are not bundled: they are large and rarely used. */
 export const external = ['@aws-sdk', '@peculiar/x509', 'dockerode', 'reflect-metadata'];
