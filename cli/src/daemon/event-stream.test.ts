@@ -2,7 +2,7 @@ import { createApiClient } from '@skep/contract';
 import { expect, it } from 'vitest';
 import { followEvents } from './event-stream.ts';
 
-const event = (sequence: number, kind = 'node-dead') =>
+const event = (sequence: number, kind = 'cluster-deleted') =>
   `event: event\ndata: ${JSON.stringify({ sequence, cluster: 'demo', atMs: 1, kind, lamport: 1, data: {} })}\n\n`;
 
 /** Follows a fake control API that sends one response per connection. `gone` refuses the connection. */
