@@ -31,6 +31,7 @@ x-node: &node
   tmpfs: ["/tmp:rw,noexec,nosuid,nodev,size=16m", "/config:rw,noexec,nosuid,nodev,size=1m,uid=10001,gid=10001,mode=700"]
   environment: { SKEP_CONFIG: /config/agent.json, SKEP_AWAIT_CONFIG: "1", SKEP_OFFLINE: "${SKEP_OFFLINE:-}" }
   depends_on: { control-api: { condition: service_healthy } }
+  # Each node takes this limit as its memory budget.
   mem_limit: 512m
   cpus: 1
   pids_limit: 256

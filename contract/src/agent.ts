@@ -51,6 +51,8 @@ export const AgentConfig = z
     healthPort: z.int().min(1).max(65535),
     /** Directory for the slot's data. Some runners keep it for the next generation. */
     dataDirectory: z.string().min(1),
+    /** The memory limit of the machine's container. The node derives its own limits from it. Default 512 MiB. */
+    memoryBytes: z.int().min(1).optional(),
     reportIntervalMs: z.int().min(50),
     graceMs: z.int().min(500),
     orphanMs: z.int().min(1_000),

@@ -88,7 +88,8 @@ class Machine implements Agent {
     const { log, programs, eigenTrust, startAttackingNode, watch = (host) => host } = components;
     this.#healthHost = components.host;
     // Injected faults affect all traffic except health checks, including calls to the control API.
-    this.#shapedHost = config.shaped === true ? new ShapedHost(components.host) : undefined;
+    this.#shapedHost =
+      config.shaped === true ? new ShapedHost(components.host, {}, config.memoryBytes) : undefined;
     const host = watch(this.#shapedHost ?? components.host);
     this.#host = host;
     this.#log = log;
@@ -125,6 +126,7 @@ class Machine implements Agent {
       dht: { bootstrap: [] },
       reputation: this.#policy,
       dataDirectory: config.dataDirectory,
+      memoryBytes: config.memoryBytes,
       uploadBytesPerSecond: config.uploadBytesPerSecond || Infinity,
       downloadBytesPerSecond: config.downloadBytesPerSecond || Infinity,
     });

@@ -72,6 +72,7 @@ async function main(): Promise<void> {
   const config = readConfig(configPath);
   const host = createNodeHost({
     onUncaught: (error) => fail('uncaught error in a Host callback', error),
+    memoryBytes: config.memoryBytes,
     ...(config.apiCertificate === undefined ? {} : { trustedCertificates: [config.apiCertificate] }),
     ...(config.apiSocket && {
       socketFile: { origin: new URL(config.apiUrl).origin, path: config.apiSocket },

@@ -21,6 +21,7 @@ import { trackerSource, trackerTiers } from './discovery/tracker-source.ts';
 import { Connector, type EncryptionPolicy } from './encryption/connector.ts';
 import { addressFamily, reachOf } from './host/address.ts';
 import type { Address, Host, TcpConnection, TcpHandler, Timer } from './host/host.ts';
+import { type MemoryBudget, memoryBudget } from './memory-budget.ts';
 import { type Metainfo, parseMagnet, type TorrentInfo } from './metainfo/index.ts';
 import { wireHashOf } from './metainfo/info.ts';
 import { PeerPort, type TransportPolicy } from './peer-port.ts';
@@ -31,17 +32,14 @@ import { Reputation, type ReputationView } from './reputation/reputation.ts';
 import { TokenBucket } from './timing/token-bucket.ts';
 import { priorityAmong } from './torrent/canonical-priority.ts';
 import { type ChokePolicy, defaultChokePolicy } from './torrent/choke-policy.ts';
-import { createClaimMemory } from './torrent/early-claims.ts';
 import type { Extension } from './torrent/extensions/extension.ts';
 import { BUILT_IN_EXTENSIONS } from './torrent/extensions/index.ts';
 import { skCredit } from './torrent/extensions/sk-credit.ts';
 import { utPex } from './torrent/extensions/ut-pex.ts';
 import { PeerConnection } from './torrent/peer-connection.ts';
-import { PeerQuota } from './torrent/peer-quota.ts';
-import { PieceBudget } from './torrent/piece-budget.ts';
 import { byteRate, type RateLimits } from './torrent/rate.ts';
-import { LongQueues } from './torrent/request-queue.ts';
 import { type FileFilter, filterOf } from './torrent/selection.ts';
+import { createSharedLimits, type SharedLimits } from './torrent/shared-limits.ts';
 import { TorrentError } from './torrent/status.ts';
 import { FAILED_DIALS } from './torrent/swarm.ts';
 import { Torrent } from './torrent/torrent.ts';
@@ -73,8 +71,10 @@ export interface NodeOptions {
   /** Payload rate limits for all torrents together. @default unlimited */
   readonly uploadBytesPerSecond?: number;
   readonly downloadBytesPerSecond?: number;
-  /** Max number of connected peers per torrent. All torrents share 1,000, unless this is higher. @default 80 */
+  /** Max connected peers per torrent. `memoryBytes` limits their total, unless this is higher. @default 80 */
   readonly maxPeers?: number;
+  /** The memory that the process may use, which sets all limits. Give it to the Host too. @default 512 MiB */
+  readonly memoryBytes?: number | undefined;
   /** First bytes of the peer id, at most 20 ASCII characters; the rest is random (BEP 20). @default Skep's */
   readonly peerIdPrefix?: string;
   /** Wire extensions (BEP 10) in addition to the built-in ones. @default none */
@@ -201,11 +201,9 @@ class TorrentNode implements Node {
   readonly #supports: HandshakeFlags;
   readonly #uploadLimit: TokenBucket;
   readonly #downloadLimit: TokenBucket;
-  readonly #peerQuota: PeerQuota;
+  readonly #budget: MemoryBudget;
+  readonly #sharedLimits: SharedLimits;
   readonly #dialBudget: TokenBucket;
-  readonly #claimMemory = createClaimMemory();
-  readonly #pieceBudget = new PieceBudget();
-  readonly #longQueues = new LongQueues();
   readonly #pendingConnections = new Set<PeerConnection>();
   readonly #port: PeerPort;
   #dht: Dht | undefined;
@@ -219,8 +217,10 @@ class TorrentNode implements Node {
   constructor(host: Host, options: NodeOptions) {
     this.#host = host;
     this.#options = options;
-    this.#peerQuota = new PeerQuota(options.maxPeers ?? DEFAULT_MAX_PEERS);
-    this.#port = new PeerPort(host, options.transport ?? 'tcp');
+    this.#budget = memoryBudget(options.memoryBytes);
+    const { maxPeers = DEFAULT_MAX_PEERS } = options;
+    this.#sharedLimits = createSharedLimits(this.#budget, maxPeers, this.torrents);
+    this.#port = new PeerPort(host, options.transport ?? 'tcp', this.#budget);
     this.#connector = new Connector(host, options.encryption ?? 'off', this.#port.networks);
     const policy = policyOf(options);
     this.reputation = new Reputation({ clock: host.clock, policy });
@@ -260,12 +260,13 @@ class TorrentNode implements Node {
     const [snapshot, reputation] = await Promise.all([this.#savedDht?.load(), this.#load('reputation')]);
     if (reputation !== undefined) this.reputation.restore(reputation);
     const given = this.#options.dht === false ? [] : (this.#options.dht?.bootstrap ?? []);
+    const peerStore = { maxPeers: this.#budget.dhtPeers };
     const bootstrap = given.filter(isLiteral);
     await this.#port.open(this.#options.listen, this.#options.dht !== false, (tcp) => this.#accept(tcp));
     if (this.#options.dht !== false)
       this.#dht = await createDht(
         { host: this.#port.dhtHost },
-        { local: this.listen, bootstrap, readOnly, enforceNodeIds, snapshot },
+        { local: this.listen, bootstrap, readOnly, enforceNodeIds, snapshot, peerStore },
       );
     if (this.#dht !== undefined) this.#savedDht?.watch(this.#dht);
     this.#resolveNames(
@@ -333,11 +334,8 @@ class TorrentNode implements Node {
         connector: this.#connector,
         uploadLimit: this.#uploadLimit,
         downloadLimit: this.#downloadLimit,
-        peerQuota: this.#peerQuota,
         dialBudget: this.#dialBudget,
-        claimMemory: this.#claimMemory,
-        pieceBudget: this.#pieceBudget,
-        longQueues: this.#longQueues,
+        ...this.#sharedLimits,
         sources: [
           ...[
             ...tiers.map((tier) => trackerSource(this.#host, [tier], this.listen.host)),

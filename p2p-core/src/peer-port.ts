@@ -11,6 +11,7 @@ import {
   type UdpSocket,
 } from './host/host.ts';
 import { withNetwork, withTransport } from './host/transport.ts';
+import { type MemoryBudget, memoryBudget } from './memory-budget.ts';
 import { UtpSocket } from './utp/socket.ts';
 
 /**
@@ -31,12 +32,14 @@ export class PeerPort {
   readonly networks: Network[] = [];
   readonly #host: Host;
   readonly #transport: TransportPolicy;
+  readonly #budget: MemoryBudget;
   readonly #listeners: TcpListener[] = [];
   #utp: UtpSocket | undefined;
   #socket: UdpSocket | undefined;
   #onDhtMessage: UdpHandler | undefined;
 
-  constructor(host: Host, transport: TransportPolicy) {
+  constructor(host: Host, transport: TransportPolicy, budget = memoryBudget()) {
+    this.#budget = budget;
     this.#host = host;
     this.#transport = transport;
     this.dhtHost = withNetwork(host, {
@@ -78,7 +81,7 @@ export class PeerPort {
       break;
     }
     if (this.#transport === 'tcp') return;
-    this.#utp = new UtpSocket(this.#host, this.#socket!);
+    this.#utp = new UtpSocket(this.#host, this.#socket!, this.#budget);
     const overUtp = withTransport(this.#host, this.#utp).net;
     this.#add(overUtp, await overUtp.listenTcp(this.local, accept));
   }

@@ -389,7 +389,8 @@ describe('hostile packets', () => {
       }
     }
     expect(answers.find(({ type }) => type === RESET)?.connectionId).toBe(0);
-    expect(answers.at(-1)!.connectionId).toBeGreaterThan(50);
+    // Each holds about 2 MB, so more than ten fit into 24 MiB. The ids count in twos.
+    expect(answers.at(-1)!.connectionId).toBeGreaterThan(20);
   });
 
   test('data and resets with a wrong acknowledgement number have no effect', async () => {

@@ -4,6 +4,7 @@ import { soakChaos } from './chaos.ts';
 import { soakFuzz } from './fuzz.ts';
 import { soakIndex } from './index.ts';
 import { soakInterop } from './interop.ts';
+import { soakMemory } from './memory.ts';
 import { soakModel } from './model.ts';
 import { soakRing } from './ring.ts';
 import { soakSim } from './sim.ts';
@@ -54,6 +55,11 @@ const searches: Readonly<Record<string, Search>> = {
       'feed mutated input to each decoder of untrusted bytes, for N minutes of processor time each',
     options: '[--minutes N] [--decoder NAME]... [--seed SEED]',
     run: soakFuzz,
+  },
+  memory: {
+    description: 'fill all memory limits of a real node at once, and check that it stays within its budget',
+    options: '[--mebibytes BUDGET] [--seconds N]',
+    run: soakMemory,
   },
   api: {
     description:

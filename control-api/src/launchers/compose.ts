@@ -143,20 +143,26 @@ export class ComposeLauncher implements Launcher {
     if (known !== undefined) {
       const found = await this.#living(known);
       // An earlier launch picked this container but failed before it sent the configuration.
-      if (found !== undefined && (await this.#isWaiting(found))) await this.#sendConfig(request, known);
+      if (found !== undefined && (await this.#isWaiting(found)))
+        await this.#sendConfig(request, known, found);
       return this.#adopt(known);
     }
     const disk = await this.#diskFor(request);
-    const { id, startedAt } = await this.#choose(request);
+    const container = await this.#choose(request);
+    const { id, startedAt } = container;
     const record: LaunchedRecord = { kind: 'launched', machine, containerId: id, startedAt, disk };
     await this.#records.add(record);
-    await this.#sendConfig(request, record);
+    await this.#sendConfig(request, record, container);
     return this.#adopt(record);
   }
 
-  async #sendConfig({ config }: LaunchRequest, { containerId, disk }: LaunchedRecord): Promise<void> {
-    const text = JSON.stringify(composeConfig(config, disk));
-    const status = await this.#engine.execute(containerId, writeConfigCommand, text);
+  async #sendConfig(
+    { config }: LaunchRequest,
+    { disk }: LaunchedRecord,
+    { id, memoryBytes }: ContainerDetails,
+  ): Promise<void> {
+    const text = JSON.stringify(composeConfig(config, disk, memoryBytes));
+    const status = await this.#engine.execute(id, writeConfigCommand, text);
     if (status !== 0)
       throw new LaunchError('not-launched', 'could not write the configuration to the container');
   }

@@ -1,12 +1,13 @@
 /** Container settings for a machine: minimal privileges, and limits on memory, CPU, processes and logs. */
 import type { AgentConfig } from '@skep/contract';
+import { DEFAULT_MEMORY_BYTES } from '@skep/p2p-core/memory-budget';
 import type { ContainerCreateOptions } from 'dockerode';
 import type { LaunchRequest, MachineRef } from '../ports/launcher.ts';
 import type { ArchiveEntry } from './docker-archive.ts';
 import { type Labels, labels, machineLabels, networkName } from './docker-naming.ts';
 
 export interface ContainerLimits {
-  /** @default 512 MiB */
+  /** The node gets the same number as its memory budget. @default 512 MiB */
   readonly memoryBytes?: number | undefined;
   /** Number of CPU cores, such as 0.5. @default 1 */
   readonly cpus?: number | undefined;
@@ -17,7 +18,6 @@ const userId = 10001;
 /** Mount point of the slot's volume, which holds the slot's data and one directory per machine. */
 export const diskDirectory = '/data';
 const dataDirectory = `${diskDirectory}/slot`;
-const defaultMemoryBytes = 512 * 1024 ** 2;
 const defaultCpus = 1;
 const maxProcesses = 256;
 const maxLogBytes = '8m';
@@ -40,7 +40,7 @@ export function containerOf(
   { machine, config }: LaunchRequest,
   disk: string,
 ): ContainerCreateOptions {
-  const memoryBytes = limits.memoryBytes ?? defaultMemoryBytes;
+  const memoryBytes = limits.memoryBytes ?? DEFAULT_MEMORY_BYTES;
   const network = networkName(machine.clusterUid);
   return {
     Image: image,
@@ -110,10 +110,14 @@ export function cleanerOf(image: string, disk: string, withLabels: Labels): Cont
  * Returns the files to copy to the machine's disk. They contain the join secret, so only the owner can read
  * them.
  */
-export function configFiles({ machine, config, ephemeral }: LaunchRequest): ArchiveEntry[] {
+export function configFiles(
+  { machine, config, ephemeral }: LaunchRequest,
+  { memoryBytes }: ContainerLimits,
+): ArchiveEntry[] {
   const fullConfig: AgentConfig = {
     ...config,
     dataDirectory,
+    memoryBytes,
     ...(ephemeral ? { ephemeralDirectory: dataDirectory } : {}),
   };
   const folder = folderOf(machine);
@@ -124,9 +128,16 @@ export function configFiles({ machine, config, ephemeral }: LaunchRequest): Arch
   ];
 }
 
-/** Returns the configuration for a Compose container. `disk` is a directory in the shared volume. */
-export function composeConfig(config: LaunchRequest['config'], disk: string): AgentConfig {
-  return { ...config, dataDirectory: `${diskDirectory}/${disk}` };
+/**
+ * Returns the configuration for a Compose container. `disk` is a directory in the shared volume. `memoryBytes` is
+ * the container's limit, or 0 if it has none.
+ */
+export function composeConfig(
+  config: LaunchRequest['config'],
+  disk: string,
+  memoryBytes: number,
+): AgentConfig {
+  return { ...config, memoryBytes: memoryBytes || undefined, dataDirectory: `${diskDirectory}/${disk}` };
 }
 
 /** Describes why a container exited. */

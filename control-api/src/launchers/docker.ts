@@ -163,7 +163,7 @@ export class DockerLauncher implements Launcher {
       const id = found?.id ?? (await this.#create(request));
       if (id === undefined) continue;
       const config = served === undefined ? request.config : { ...request.config, apiUrl: served.url };
-      await this.#engine.putFiles(id, diskDirectory, configFiles({ ...request, config }));
+      await this.#engine.putFiles(id, diskDirectory, configFiles({ ...request, config }, this.#parts.limits));
       await this.#engine.start(id).catch(async (error: unknown) => {
         if (!String(error).includes('Address already in use')) throw error;
         await this.#engine.freeLeakedAddresses(networkName(machine.clusterUid));

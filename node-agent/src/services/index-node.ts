@@ -13,7 +13,10 @@ export function createIndexNodeService({ config, host, loadSearch }: ServiceCont
       const command = commands.find((each) => each.kind === 'serve-index');
       if (command === undefined || isClosed) return;
       if (index === undefined) {
-        const started = await (await loadSearch()).startIndexNode({ host }, { listen: command.listen, path });
+        const started = await (await loadSearch()).startIndexNode(
+          { host },
+          { listen: command.listen, path, memoryBytes: config.memoryBytes },
+        );
         if (isClosed) return started.close();
         index = started;
       }

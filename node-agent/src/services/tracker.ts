@@ -1,10 +1,8 @@
 /** Serves the tracker on the bootstrap nodes of a cluster with a mix of clients. */
 import type { HttpServer } from '@skep/p2p-core/host';
+import { memoryBudget } from '@skep/p2p-core/memory-budget';
 import { Tracker } from '../clients/tracker.ts';
 import type { Service, ServiceContext } from './service.ts';
-
-/** Keeps a flood within the memory of a bootstrap node's container. */
-const maxConnections = 512;
 
 export function createTrackerService({ config, host }: ServiceContext): Service | undefined {
   if (!config.hasClients || config.role !== 'bootstrap') return undefined;
@@ -16,7 +14,7 @@ export function createTrackerService({ config, host }: ServiceContext): Service 
       server ??= await host.http.serve(
         { host: config.listen.host, port: config.healthPort },
         (request) => tracker.answer(request),
-        { maxConnections },
+        { maxConnections: memoryBudget(config.memoryBytes).trackerConnections },
       );
     },
     isReady: () => server !== undefined,

@@ -16,7 +16,7 @@ export class HeldMemory {
   #totalBytes = 0;
 
   /** Most connections stay below `freeBytes`, and need no bookkeeping. */
-  constructor({ maxTotalBytes = 64 * 2 ** 20, freeBytes = 32 * 2 ** 10 } = {}) {
+  constructor(maxTotalBytes: number, freeBytes = 32 * 2 ** 10) {
     this.#maxTotalBytes = maxTotalBytes;
     this.#freeBytes = freeBytes;
   }

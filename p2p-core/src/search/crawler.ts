@@ -9,7 +9,9 @@ import { toHex } from '../bytes.ts';
 import { hostKeyOf } from '../discovery/dht/endpoint.ts';
 import { isHostFull } from '../discovery/dht/host-limit.ts';
 import type { Dht, DhtContact, SurveyAnswer, SurveyQuery } from '../discovery/dht/index.ts';
+import { HeldMemory } from '../host/held-memory.ts';
 import { type Address, formatAddress, type Host, shuffle } from '../host/index.ts';
+import { memoryBudget } from '../memory-budget.ts';
 import { MetainfoError, parseInfo, type TorrentInfo } from '../metainfo/index.ts';
 import { sleep } from '../timing/sleep.ts';
 import { fetchInfo } from './fetch-info.ts';
@@ -57,6 +59,7 @@ export function crawlDht(components: CrawlComponents, options: CrawlOptions): Pr
 }
 
 class Crawl {
+  readonly #memory = new HeldMemory(memoryBudget().metadataBytes);
   readonly #host: Host;
   readonly #dht: Dht;
   readonly #options: CrawlOptions;
@@ -162,7 +165,9 @@ class Crawl {
       peers = await this.#findPeers(infoHash);
     }
     for (const peer of peers.slice(0, MAX_PEERS_PER_TORRENT)) {
-      const bytes = await this.#wait<Uint8Array | undefined>((done) => fetchInfo(host, peer, infoHash, done));
+      const bytes = await this.#wait<Uint8Array | undefined>((done) =>
+        fetchInfo({ host, memory: this.#memory }, peer, infoHash, done),
+      );
       if (bytes === undefined) continue;
       const info = parseValidInfo(host, bytes);
       if (info === undefined || info.private) return;

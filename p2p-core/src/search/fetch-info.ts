@@ -1,4 +1,6 @@
 /** Fetches one info dictionary from one peer (BEP 9). Unlike a torrent, it announces nothing and opens no files. */
+
+import type { HeldMemory } from '../host/held-memory.ts';
 import type { Address, Host } from '../host/host.ts';
 import type { ExtensionPeer } from '../torrent/extensions/extension.ts';
 import { ExtensionRouter } from '../torrent/extensions/router.ts';
@@ -20,7 +22,7 @@ const FETCH_TIMEOUT_MS = 8_000;
  * not supply them. Returns a function that ends the attempt early.
  */
 export function fetchInfo(
-  host: Host,
+  { host, memory }: { host: Host; memory: HeldMemory },
   address: Address,
   infoHash: Uint8Array,
   onDone: (infoBytes: Uint8Array | undefined) => void,
@@ -30,6 +32,7 @@ export function fetchInfo(
   const timer = host.clock.setTimer(FETCH_TIMEOUT_MS, close);
   const extensions = new ExtensionRouter([utMetadata], {
     host,
+    memory,
     infoHash,
     info: () => undefined,
     peers: () => [],

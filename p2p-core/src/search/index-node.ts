@@ -1,5 +1,6 @@
 /** An index node serves one replica of the index over HTTP, and pulls changes from its partners. */
 import type { Address, Host, Timer } from '../host/host.ts';
+import { memoryBudget } from '../memory-budget.ts';
 import { rethrowBugs } from './errors.ts';
 import type { Progress } from './messages.ts';
 import { Quota } from './quota.ts';
@@ -7,8 +8,6 @@ import { Replication } from './replication.ts';
 import { createHandler } from './routes.ts';
 import { type IndexStoreOptions, openIndexStore } from './store.ts';
 
-/** An unread answer can have almost 1 MB, and a container has only 512 MiB. */
-const MAX_CONNECTIONS = 128;
 const SWEEP_CHECK_MS = 1_000;
 
 export interface IndexNodeOptions extends IndexStoreOptions {
@@ -16,6 +15,8 @@ export interface IndexNodeOptions extends IndexStoreOptions {
   readonly listen: Address;
   /** The database file. */
   readonly path: string;
+  /** The memory that the process may use. It limits connections and uploads. @default 512 MiB */
+  readonly memoryBytes?: number | undefined;
 }
 
 export interface IndexStats extends Progress {
@@ -43,10 +44,11 @@ export async function startIndexNode(
 ): Promise<IndexNode> {
   const store = await openIndexStore(host, options.path, options);
   const replication = new Replication({ host, store });
-  const quota = new Quota(host.clock);
+  const budget = memoryBudget(options.memoryBytes);
+  const quota = new Quota(host.clock, budget.indexUploads);
   const handler = createHandler({ host, store, quota, progress: replication });
   const server = await host.http
-    .serve(options.listen, handler, { maxConnections: MAX_CONNECTIONS })
+    .serve(options.listen, handler, { maxConnections: budget.indexConnections })
     .catch(async (error) => {
       await store.close();
       throw error;

@@ -2,6 +2,7 @@
 import { toHex } from '../bytes.ts';
 import { isLoopback } from '../host/address.ts';
 import type { Clock } from '../host/host.ts';
+import { memoryBudget } from '../memory-budget.ts';
 import { subnetOf } from '../reputation/peer-name.ts';
 import { IndexError } from './errors.ts';
 
@@ -11,8 +12,6 @@ const DAILY_LIMIT = { uploads: 1_000, bytes: 64 * 2 ** 20 };
 /** On a busy computer, parsing a larger torrent can silence a node until its cluster replaces it. */
 const MAX_FOREIGN_BYTES = 256 * 1024;
 const MAX_GROUPS = 100_000;
-/** Each running upload can hold 4 MiB. Strangers may use only half of the places. */
-const MAX_RUNNING = 16;
 const MAX_RUNNING_PER_GROUP = 4;
 
 export class Quota {
@@ -24,9 +23,12 @@ export class Quota {
   readonly #usedToday = new Map<string, typeof DAILY_LIMIT>();
   /** The address group of each running upload, or undefined if its sender is exempt. */
   readonly #running: (string | undefined)[] = [];
+  readonly #maxRunning: number;
   #dayStartMs: number;
 
-  constructor(clock: Clock) {
+  /** Senders that are not exempt may run only half of the `maxRunning` uploads. */
+  constructor(clock: Clock, maxRunning = memoryBudget().indexUploads) {
+    this.#maxRunning = maxRunning;
     this.#clock = clock;
     this.#dayStartMs = clock.now();
   }
@@ -65,9 +67,9 @@ export class Quota {
   }
 
   #hasRoomFor(group: string | undefined): boolean {
-    if (group === undefined) return this.#running.length < MAX_RUNNING;
+    if (group === undefined) return this.#running.length < this.#maxRunning;
     const own = this.#running.filter((other) => other === group);
-    return this.#running.length < MAX_RUNNING / 2 && own.length < MAX_RUNNING_PER_GROUP;
+    return this.#running.length < this.#maxRunning / 2 && own.length < MAX_RUNNING_PER_GROUP;
   }
 
   #charge(group: string | undefined, cost: typeof DAILY_LIMIT): void {

@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { type Clock, HostError, type PieceBuffer } from '../host/host.ts';
+import { memoryBudget } from '../memory-budget.ts';
 import { Bitfield } from './bitfield.ts';
 import { Downloads } from './downloads.ts';
 import { createClaimMemory } from './early-claims.ts';
@@ -27,7 +28,7 @@ function setUp(pieceCount = 1, pieceLength = BLOCK_LENGTH) {
     {
       random: { bytes: (n) => new Uint8Array(n), float: () => 0 },
       allocate,
-      budget: new PieceBudget(),
+      budget: new PieceBudget(memoryBudget().pieceBytes),
       have: new Bitfield(pieceCount),
     },
     { pieceCount, pieceLength, length: pieceCount * pieceLength, maxPieces: pieceCount + 1 },
@@ -56,7 +57,7 @@ function setUp(pieceCount = 1, pieceLength = BLOCK_LENGTH) {
       {} as PeerSwarm,
       { ...connection, remoteAddress } as unknown as PeerConnection,
       0,
-      createClaimMemory(),
+      createClaimMemory(Infinity),
     );
     downloads.addPeer(peer, Bitfield.full(pieceCount), { isChoking: false, allowedFast: [] });
     downloads.updateInterest(peer);

@@ -8,7 +8,7 @@ import { Bitfield } from './bitfield.ts';
 const MAX_EARLY_PIECES = 1 << 19;
 
 /** Returns the limit on the early claims of all peers of a node. Claims of up to 16,000 pieces do not count. */
-export const createClaimMemory = () => new HeldMemory({ maxTotalBytes: 8 * 2 ** 20, freeBytes: 2 ** 12 });
+export const createClaimMemory = (maxTotalBytes: number) => new HeldMemory(maxTotalBytes, 2 ** 12);
 
 export class EarlyClaims {
   isChoking = true;

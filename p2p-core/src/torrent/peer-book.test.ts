@@ -29,3 +29,13 @@ test('calls peers with fewer failures first, and then those of higher canonical 
   book.ended({ host: '10.0.0.1', port: 4 }, { failure: 'refused', isSeed: false }, 0, 0);
   expect(book.take(2, false, 60_000, () => true).map(({ port }) => port)).toEqual([3, 2]);
 });
+
+test('shrinks to its share of the node’s addresses when it learns another', () => {
+  let share = 300;
+  const book = new PeerBook(undefined, () => share);
+  for (let port = 1; port <= 400; port++) book.add({ host: '10.0.0.1', port });
+  expect(book.size).toBe(300);
+  share = 100;
+  book.add({ host: '10.0.0.2', port: 1 });
+  expect(book.size).toBe(100);
+});

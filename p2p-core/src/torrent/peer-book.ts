@@ -15,6 +15,8 @@ const MAX_RETRY_MS = 5 * 60_000;
  */
 const SMALL_SWARM_SIZE = 8;
 const SMALL_SWARM_MAX_RETRY_MS = 15_000;
+/** Bounds on the addresses of one torrent, whatever its share of the node's total is. */
+const MIN_KNOWN = 50;
 const MAX_KNOWN = 2_000;
 
 interface Entry {
@@ -38,8 +40,14 @@ export class PeerBook {
   /** Our own addresses. */
   readonly #own = new Set<string>();
   readonly #priorityOf: (address: Address) => number | undefined;
+  readonly #share: () => number;
 
-  constructor(priorityOf: (address: Address) => number | undefined = () => undefined) {
+  /** `share` returns how many addresses the book may hold now. */
+  constructor(
+    priorityOf: (address: Address) => number | undefined = () => undefined,
+    share = () => MAX_KNOWN,
+  ) {
+    this.#share = share;
     this.#priorityOf = priorityOf;
   }
 
@@ -57,7 +65,8 @@ export class PeerBook {
     const known = this.#entries.get(key);
     if (known !== undefined) known.isPublic &&= isPublic;
     if (address.port < 1 || address.port > 65535 || this.#own.has(key) || known !== undefined) return false;
-    if (this.#entries.size >= MAX_KNOWN && !this.#evict()) return false;
+    const maxKnown = Math.max(MIN_KNOWN, Math.min(this.#share(), MAX_KNOWN));
+    while (this.#entries.size >= maxKnown) if (!this.#evict()) return false;
     this.#entries.set(key, {
       address,
       failures: 0,

@@ -3,8 +3,6 @@
  * every torrent, and each connection takes memory. A full node takes connections from its largest torrent.
  */
 
-const MAX_TOTAL_PEERS = 1_000;
-
 interface Member {
   readonly peers: { readonly size: number };
   /** Disconnects one peer, and reports that to `left`. */
@@ -17,9 +15,9 @@ export class PeerQuota {
   readonly #maxPerTorrent: number;
   #free: number;
 
-  constructor(maxPerTorrent: number) {
+  constructor(maxPerTorrent: number, maxTotal: number) {
     this.#maxPerTorrent = maxPerTorrent;
-    this.#free = Math.max(MAX_TOTAL_PEERS, maxPerTorrent);
+    this.#free = Math.max(maxTotal, maxPerTorrent);
   }
 
   /** The number of peers that `member` may add. */

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import type { PieceBuffer } from '../host/host.ts';
+import { memoryBudget } from '../memory-budget.ts';
 import type { Block } from '../wire/peer-messages.ts';
 import { Bitfield } from './bitfield.ts';
 import { Picker } from './picker.ts';
@@ -40,7 +41,12 @@ class World {
       return { length, release: () => this.buffers-- };
     };
     this.picker = new Picker<string>(
-      { random: seededRandom(options.seed ?? 1), allocate, budget: new PieceBudget(), have: this.have },
+      {
+        random: seededRandom(options.seed ?? 1),
+        allocate,
+        budget: new PieceBudget(memoryBudget().pieceBytes),
+        have: this.have,
+      },
       {
         pieceCount: options.pieces,
         pieceLength,

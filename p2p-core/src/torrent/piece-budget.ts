@@ -3,11 +3,10 @@
  * is not enough, because a peer can fill each one by withholding the last block of every piece.
  */
 
-const SHARED_BYTES = 144 * 2 ** 20;
-/** A torrent may hold twice as much as remains free. A stalled torrent therefore leaves room for others. */
-const FREE_FACTOR = 2;
-/** A torrent's first pieces may also use a reserve, up to this total. */
-const MAX_TOTAL_BYTES = 192 * 2 ** 20;
+/** A torrent may hold three times as much as remains free. A stalled torrent therefore leaves room for others. */
+const FREE_FACTOR = 3;
+/** Only a torrent's first pieces may use this fraction of the memory. */
+const RESERVE = 1 / 9;
 const FIRST_PIECES = 2;
 
 interface Holder {
@@ -19,6 +18,12 @@ interface Holder {
 
 export class PieceBudget {
   readonly #holders = new Set<Holder>();
+  readonly #maxBytes: number;
+
+  /** The last piece that starts may exceed `maxBytes`, so that pieces of any size can be fetched. */
+  constructor(maxBytes: number) {
+    this.#maxBytes = maxBytes;
+  }
 
   /**
    * Whether `holder` may start another piece. Its first pieces may take the place of other torrents' idle pieces.
@@ -28,15 +33,16 @@ export class PieceBudget {
     this.#holders.add(holder);
     let usedBytes = 0;
     for (const { bufferedBytes } of this.#holders) usedBytes += bufferedBytes;
-    if (holder.bufferedBytes < FREE_FACTOR * (SHARED_BYTES - usedBytes)) return true;
+    const freeBytes = this.#maxBytes - this.#maxBytes * RESERVE - usedBytes;
+    if (holder.bufferedBytes < FREE_FACTOR * freeBytes) return true;
     if (holder.bufferedPieces >= FIRST_PIECES) return false;
     for (const other of this.#holders) {
       if (other === holder) continue;
       const beforeBytes = other.bufferedBytes;
-      while (usedBytes - beforeBytes + other.bufferedBytes >= MAX_TOTAL_BYTES && other.evictIdle());
+      while (usedBytes - beforeBytes + other.bufferedBytes >= this.#maxBytes && other.evictIdle());
       usedBytes -= beforeBytes - other.bufferedBytes;
     }
-    return usedBytes < MAX_TOTAL_BYTES;
+    return usedBytes < this.#maxBytes;
   }
 
   forget(holder: Holder): void {

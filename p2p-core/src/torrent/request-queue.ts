@@ -39,7 +39,6 @@ const keyOf = ({ index, begin }: Block): number => index * 2 ** 32 + begin;
 
 /** Every peer may queue this many requests, which covers 2 MiB. */
 const SHORT_QUEUE = 128;
-const MAX_LONG_QUEUES = 64;
 
 /**
  * Limits how many peers of a node have a long queue. A request takes about 130 bytes, so the full queues of 1,000
@@ -47,12 +46,17 @@ const MAX_LONG_QUEUES = 64;
  */
 export class LongQueues {
   readonly #queues = new Set<RequestQueue>();
+  readonly #maxCount: number;
+
+  constructor(maxCount: number) {
+    this.#maxCount = maxCount;
+  }
 
   /** Whether `queue` may take another request. A long queue keeps its place until it is short again. */
   admits(queue: RequestQueue): boolean {
     if (queue.length < SHORT_QUEUE || this.#queues.has(queue)) return true;
     for (const other of this.#queues) if (other.length < SHORT_QUEUE) this.#queues.delete(other);
-    if (this.#queues.size < MAX_LONG_QUEUES) this.#queues.add(queue);
+    if (this.#queues.size < this.#maxCount) this.#queues.add(queue);
     return this.#queues.has(queue);
   }
 }

@@ -162,7 +162,7 @@ test('a local attacker cannot delay the next call to a seed by failing under its
   await torrent.waitFor(isDone);
 });
 
-test('all torrents together keep 1,000 connections, and the largest makes room', async () => {
+test('all torrents together keep 1,024 connections, and the largest makes room', async () => {
   const node = await swarm.makeNode({ maxPeers: 999 });
   const add = (digit: string) =>
     node.add({
@@ -173,11 +173,11 @@ test('all torrents together keep 1,000 connections, and the largest makes room',
   const torrents = [await add('a'), await add('b')] as const;
   const counts = () => torrents.map((torrent) => torrent.status().peers.connected);
   for (const torrent of torrents) await torrent.waitFor(({ state }) => state === 'metadata');
-  for (let count = 0; count < 990; count++) await occupy(node, torrents[0].infoHash);
+  for (let count = 0; count < 998; count++) await occupy(node, torrents[0].infoHash);
   for (let count = 0; count < 30; count++) await occupy(node, torrents[1].infoHash);
-  expect(counts()).toEqual([970, 30]);
+  expect(counts()).toEqual([994, 30]);
   await occupy(node, torrents[0].infoHash);
-  expect(counts()).toEqual([970, 30]);
+  expect(counts()).toEqual([994, 30]);
 });
 
 test('false peers in many torrents cause few connection attempts, and a real peer is still reached', async () => {
@@ -217,7 +217,7 @@ test('a node disconnects peers whose piece claims for magnets take too much memo
     const socket = await occupy(node, torrent.infoHash);
     socket.on('error', () => {}).write(encodeMessage({ type: 'have', index: 500_000 }));
   }
-  // Each of these claims takes 64 KiB, so 128 of them fit.
-  await vi.waitFor(() => expect(torrent.status().peers.connected).toBe(129), 10_000);
+  // Each of these claims takes 64 KiB, so 64 of them fit.
+  await vi.waitFor(() => expect(torrent.status().peers.connected).toBe(65), 10_000);
   expect(modest.readableEnded || modest.destroyed).toBe(false);
 });

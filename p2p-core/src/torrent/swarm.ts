@@ -80,6 +80,7 @@ export class Swarm {
       connector: Connector;
       peerQuota: PeerQuota;
       dialBudget: TokenBucket;
+      knownPeersShare: () => number;
       priorityOf: (address: Address) => number | undefined;
       events: SwarmEvents;
     },
@@ -91,7 +92,7 @@ export class Swarm {
     this.#quota = components.peerQuota;
     this.#dials = components.dialBudget;
     this.#priorityOf = components.priorityOf;
-    this.book = new PeerBook(components.priorityOf);
+    this.book = new PeerBook(components.priorityOf, components.knownPeersShare);
     this.#events = components.events;
     this.#options = options;
   }

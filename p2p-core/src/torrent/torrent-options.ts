@@ -1,6 +1,5 @@
 /** Constructor arguments of `Torrent`. */
 import type { Connector } from '../encryption/connector.ts';
-import type { HeldMemory } from '../host/held-memory.ts';
 import type { Address, Host } from '../host/host.ts';
 import type { TorrentInfo } from '../metainfo/index.ts';
 import type { Reputation } from '../reputation/reputation.ts';
@@ -8,14 +7,12 @@ import type { TokenBucket } from '../timing/token-bucket.ts';
 import type { HandshakeFlags } from '../wire/peer-messages.ts';
 import type { ChokePolicy } from './choke-policy.ts';
 import type { Extension } from './extensions/extension.ts';
-import type { PeerQuota } from './peer-quota.ts';
 import type { PeerSourceKind } from './peer-source.ts';
-import type { PieceBudget } from './piece-budget.ts';
-import type { LongQueues } from './request-queue.ts';
 import type { FileFilter } from './selection.ts';
+import type { SharedLimits } from './shared-limits.ts';
 
 /** Dependencies that the node provides. */
-export interface TorrentComponents {
+export interface TorrentComponents extends SharedLimits {
   readonly host: Host;
   /** 20 bytes. */
   readonly peerId: Uint8Array;
@@ -25,12 +22,7 @@ export interface TorrentComponents {
   readonly connector: Connector;
   readonly uploadLimit: TokenBucket;
   readonly downloadLimit: TokenBucket;
-  readonly peerQuota: PeerQuota;
   readonly dialBudget: TokenBucket;
-  /** For the pieces that peers announce before the metadata is known. */
-  readonly claimMemory: HeldMemory;
-  readonly pieceBudget: PieceBudget;
-  readonly longQueues: LongQueues;
   readonly sources: readonly PeerSourceKind[];
   readonly extensions: readonly Extension[];
   readonly chokePolicy: ChokePolicy;

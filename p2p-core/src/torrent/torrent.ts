@@ -104,6 +104,7 @@ export class Torrent implements PeerSwarm {
     this.extensions = new ExtensionRouter(components.extensions, {
       host,
       infoHash: options.infoHash,
+      memory: components.extensionMemory,
       info: () => this.#content.info,
       peers: () => this.#swarm.peers,
       addPeers: (addresses) => this.addPeers(addresses),

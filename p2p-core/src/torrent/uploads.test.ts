@@ -24,14 +24,19 @@ function makeUploads(changes: Partial<UploadComponents> = {}): Uploads {
     random: {} as Random,
     picker: {} as Picker<Peer>,
     suggests: false,
-    longQueues: new LongQueues(),
+    longQueues: new LongQueues(64),
     ...changes,
   });
 }
 
 function unchokedPeer(uploads: Uploads, connection: object): Peer {
   const swarm = { transfer: { uploads }, onInterest() {} };
-  const peer = new Peer(swarm as unknown as PeerSwarm, connection as PeerConnection, 0, createClaimMemory());
+  const peer = new Peer(
+    swarm as unknown as PeerSwarm,
+    connection as PeerConnection,
+    0,
+    createClaimMemory(Infinity),
+  );
   peer.onMessage({ type: 'interested' });
   uploads.unchoke(peer);
   return peer;
@@ -87,7 +92,7 @@ test.each([
     random: {} as Random,
     picker: {} as Picker<Peer>,
     suggests: false,
-    longQueues: new LongQueues(),
+    longQueues: new LongQueues(64),
   });
   const connect = (length: number) => {
     const connection = { tcp: { queuedBytes: 0, highWaterBytes: 1, sendBlocks() {} }, send() {} };
@@ -114,7 +119,7 @@ test.each([
 });
 
 test('lets only 64 peers of a node queue more than 128 requests', () => {
-  const longQueues = new LongQueues();
+  const longQueues = new LongQueues(64);
   const torrents = Array.from({ length: 66 }, () => {
     const uploads = makeUploads({ longQueues });
     return { uploads, peer: unchokedPeer(uploads, { send() {} }) };

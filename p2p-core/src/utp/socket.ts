@@ -9,6 +9,7 @@ import {
   type UdpSocket,
 } from '../host/host.ts';
 import type { ByteStream, StreamHandler, Transport } from '../host/transport.ts';
+import { memoryBudget } from '../memory-budget.ts';
 import { type ConnectionOptions, type SocketContext, UtpConnection } from './connection.ts';
 import {
   decodePacket,
@@ -22,17 +23,12 @@ import {
   timestampOf,
 } from './packet.ts';
 
-/** Above this number of connections, the socket refuses callers. */
-const MAX_CONNECTIONS = 2_048;
 /** Above this number, a new SYN replaces the oldest one. */
 const MAX_HALF_OPEN = 4_096;
 const HALF_OPEN_MS = 20_000;
 const DEFAULT_CONNECT_TIMEOUT_MS = 10_000;
-/** The connections share this equally, within the two bounds below. */
-const RECEIVE_BUFFERS_BYTES = 32 * 2 ** 20;
 const MAX_RECEIVE_BUFFER_BYTES = 2 ** 20;
 const MIN_RECEIVE_BUFFER_BYTES = 16 * 2 ** 10;
-const MAX_HELD_BYTES = 128 * 2 ** 20;
 
 /** A SYN that we have answered. Its source address may be forged. */
 interface HalfOpen {
@@ -46,19 +42,24 @@ const keyOf = ({ host, port }: Address, receiveId: number) => `${receiveId & 0xf
 export class UtpSocket implements Transport {
   readonly #host: Host;
   readonly #context: SocketContext;
+  /** Above this number of connections, the socket refuses callers. */
+  readonly #maxConnections: number;
   readonly #connections = new Map<string, UtpConnection>();
   readonly #halfOpen = new Map<string, HalfOpen>();
   #accept: ((stream: ByteStream) => StreamHandler) | undefined;
 
   /** Pass the messages of `socket` to `receive`. */
-  constructor(host: Host, socket: UdpSocket) {
+  constructor(host: Host, socket: UdpSocket, budget = memoryBudget()) {
     this.#host = host;
+    // Connections in the handshake and closing ones need room too.
+    this.#maxConnections = 2 * budget.peers;
     this.#context = {
       clock: host.clock,
       socket,
-      memory: new HeldMemory({ maxTotalBytes: MAX_HELD_BYTES }),
+      memory: new HeldMemory(budget.utpBytes),
       receiveBufferBytes: () => {
-        const share = Math.floor(RECEIVE_BUFFERS_BYTES / this.#connections.size);
+        // Half of the memory is for receiving, and the connections share it equally.
+        const share = Math.floor(budget.utpBytes / 2 / this.#connections.size);
         return Math.max(MIN_RECEIVE_BUFFER_BYTES, Math.min(share, MAX_RECEIVE_BUFFER_BYTES));
       },
     };
@@ -140,7 +141,7 @@ export class UtpSocket implements Transport {
   }
 
   get #hasRoom(): boolean {
-    return this.#accept !== undefined && this.#connections.size < MAX_CONNECTIONS;
+    return this.#accept !== undefined && this.#connections.size < this.#maxConnections;
   }
 
   #add(key: string, options: Omit<ConnectionOptions, 'onGone'>): UtpConnection {

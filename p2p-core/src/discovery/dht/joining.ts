@@ -4,6 +4,7 @@
  */
 import type { Address, Clock, Random, Timer } from '../../host/host.ts';
 import { shuffle } from '../../host/random.ts';
+import { type Backoff, backoffMs } from '../../timing/backoff.ts';
 import { findNeighbours } from './checked-lookup.ts';
 import { BUCKET_SIZE } from './contact.ts';
 import type { DhtNode } from './dht-node.ts';
@@ -12,8 +13,7 @@ import { isHostFull } from './host-limit.ts';
 import type { KrpcResponse } from './krpc.ts';
 import { randomIdSharingPrefix } from './node-id.ts';
 
-const FIRST_PAUSE_MS = 100;
-const MAX_PAUSE_MS = 30_000;
+const RETRY: Backoff = { firstMs: 100, maxMs: 30_000 };
 
 /** Max start addresses per attempt. A few live nodes are enough to join. */
 const MAX_SEEDS = 16;
@@ -40,7 +40,7 @@ export class Joining {
   readonly #hints: Address[];
   #nextHint: number;
   readonly #waiting = new Set<() => void>();
-  #pauseMs = FIRST_PAUSE_MS;
+  #retries = 0;
   #timer: Timer | undefined;
   #cancelLookup: (() => void) | undefined;
   #hasStartedFill = false;
@@ -59,7 +59,7 @@ export class Joining {
   /** Starts an attempt now and resets the backoff. */
   start(): void {
     if (this.#isClosed) return;
-    this.#pauseMs = FIRST_PAUSE_MS;
+    this.#retries = 0;
     this.#timer?.cancel();
     this.#attempt();
   }
@@ -188,11 +188,10 @@ export class Joining {
         this.#fillFarBuckets();
       },
     });
-    this.#timer = clock.setTimer(this.#pauseMs, () => {
+    this.#timer = clock.setTimer(backoffMs(RETRY, this.#retries++), () => {
       this.#timer = undefined;
       if (this.#needsNodes()) this.#attempt();
     });
-    this.#pauseMs = Math.min(this.#pauseMs * 2, MAX_PAUSE_MS);
   }
 }
 

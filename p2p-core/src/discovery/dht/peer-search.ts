@@ -1,6 +1,7 @@
 /** Peer searches and periodic announcements for one infohash. Both wait until the node has joined the DHT. */
 import { formatAddress } from '../../host/address.ts';
 import type { Address, Clock, Timer } from '../../host/host.ts';
+import { type Backoff, backoffMs } from '../../timing/backoff.ts';
 import { isSendable, unpackEndpoint } from './endpoint.ts';
 import type { Networks } from './networks.ts';
 
@@ -38,12 +39,11 @@ export class PeerSearch {
   readonly #options: PeerSearchOptions;
   #cancelStep: () => void = () => {};
   #isCancelled = false;
-  #delayMs: number;
+  #repeats = 0;
 
   constructor(components: SearchComponents, options: PeerSearchOptions) {
     this.#components = components;
     this.#options = options;
-    this.#delayMs = options.repeat?.firstDelayMs ?? 500;
     this.#cancelStep = components.networks.whenJoined(() => this.#round());
   }
 
@@ -84,9 +84,9 @@ export class PeerSearch {
   #scheduleNext(found: number): void {
     const { repeat } = this.#options;
     if (repeat === undefined) return;
-    const maxDelayMs = repeat.maxDelayMs ?? 60_000;
-    const delayMs = found < repeat.wantedPeers ? Math.min(this.#delayMs, maxDelayMs) : maxDelayMs;
-    this.#delayMs = Math.min(this.#delayMs * 2, maxDelayMs);
+    const backoff = { firstMs: repeat.firstDelayMs ?? 500, maxMs: repeat.maxDelayMs ?? 60_000 };
+    const delayMs = found < repeat.wantedPeers ? backoffMs(backoff, this.#repeats) : backoff.maxMs;
+    this.#repeats++;
     const timer = this.#components.clock.setTimer(delayMs, () => this.#round());
     this.#cancelStep = () => timer.cancel();
   }
@@ -121,7 +121,7 @@ const REANNOUNCE_MS = 15 * 60_000;
 const FIRST_REANNOUNCE_MS = 5_000;
 
 /** First retry delay if no node accepted the announcement. */
-const FIRST_RETRY_MS = 500;
+const RETRY: Backoff = { firstMs: 500, maxMs: 60_000 };
 
 export class Announcement {
   readonly #components: SearchComponents;
@@ -129,7 +129,7 @@ export class Announcement {
   #cancelStep: () => void = () => {};
   #isCancelled = false;
   #delayMs = FIRST_REANNOUNCE_MS;
-  #retryMs = FIRST_RETRY_MS;
+  #retries = 0;
 
   constructor(components: SearchComponents, options: AnnouncementOptions) {
     this.#components = components;
@@ -177,9 +177,9 @@ export class Announcement {
   }
 
   #schedule(accepted: number): void {
-    const delayMs = accepted > 0 ? this.#delayMs : this.#retryMs;
+    const delayMs = accepted > 0 ? this.#delayMs : backoffMs(RETRY, this.#retries);
     if (accepted > 0) this.#delayMs = Math.min(this.#delayMs * 3, REANNOUNCE_MS);
-    this.#retryMs = accepted > 0 ? FIRST_RETRY_MS : Math.min(this.#retryMs * 2, 60_000);
+    this.#retries = accepted > 0 ? 0 : this.#retries + 1;
     const timer: Timer = this.#components.clock.setTimer(delayMs, () => this.#round());
     this.#cancelStep = () => timer.cancel();
   }

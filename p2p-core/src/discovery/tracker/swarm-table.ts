@@ -1,6 +1,7 @@
 /** A tracker's peers by torrent. It does no I/O. */
 import { toHex } from '../../bytes.ts';
 import { encodeCompactAddress, formatAddress, isLoopback } from '../../host/address.ts';
+import { memoryBudget } from '../../memory-budget.ts';
 import { machineOf } from '../../reputation/peer-name.ts';
 import { type AnnounceRequest, type SwarmCounts, TrackerError } from './messages.ts';
 
@@ -12,7 +13,7 @@ const MAX_VISITED = 4 * MAX_RETURNED;
 export interface SwarmTableOptions {
   /** Hex infohashes to accept. @default all */
   readonly allowed?: ReadonlySet<string> | undefined;
-  /** A peer counts once for each of its torrents, and takes about 1 kB. @default 200,000 */
+  /** A peer counts once for each of its torrents, and takes about 1 kB. @default 196,608, which fits into 512 MiB */
   readonly maxPeers?: number;
   /** @default 5,000 */
   readonly maxPeersPerMachine?: number;
@@ -96,7 +97,7 @@ export class SwarmTable {
   }
 
   #requireRoom(machine: string): void {
-    const { maxPeers = 200_000, maxPeersPerMachine = 5_000 } = this.#options;
+    const { maxPeers = memoryBudget().trackerPeers, maxPeersPerMachine = 5_000 } = this.#options;
     if ((this.#countByMachine.get(machine) ?? 0) >= maxPeersPerMachine)
       throw refusal('Your address has too many peers on this tracker.');
     if (this.#peerCount >= maxPeers) throw refusal('The tracker is full. Try again later.');

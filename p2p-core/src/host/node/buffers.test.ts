@@ -4,7 +4,7 @@ import { PiecePool } from './buffers.ts';
 const MIB = 2 ** 20;
 
 test('bursts of pieces of different sizes reuse the same memory', () => {
-  const pool = new PiecePool();
+  const pool = new PiecePool(256 * 2 ** 20);
   const memories = new Set<ArrayBufferLike>();
   for (const length of [MIB, 2 * MIB, 3 * MIB - 1, MIB]) {
     const pieces = Array.from({ length: (192 * MIB) / length }, () => pool.allocate(length));
@@ -15,7 +15,7 @@ test('bursts of pieces of different sizes reuse the same memory', () => {
 });
 
 test('pieces never overlap, even beyond the arena', () => {
-  const pool = new PiecePool();
+  const pool = new PiecePool(256 * 2 ** 20);
   const gap = pool.allocate(20_000);
   const first = pool.allocate(1);
   gap.release();

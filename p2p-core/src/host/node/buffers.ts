@@ -2,18 +2,20 @@
 import type { PieceBuffer } from '../host.ts';
 import { ReadQueue } from './read-queue.ts';
 
-/** Maximum free memory that each pool keeps for reuse. */
-const KEPT_BYTES = 64 * 2 ** 20;
 const MIN_BUFFER_BYTES = 2 ** 14;
-/** Larger than a node's `PieceBudget`, to allow for gaps between pieces. */
-const ARENA_BYTES = 256 * 2 ** 20;
 
 /** Recycles buffers in power-of-two size classes. */
 export class ReadBuffers {
   /** A read for a peer takes its buffer only when it has its turn. */
   readonly turns = new ReadQueue();
   readonly #free = new Map<number, Uint8Array<ArrayBuffer>[]>();
+  readonly #maxKeptBytes: number;
   #keptBytes = 0;
+
+  /** Keeps at most `maxKeptBytes` of free buffers. */
+  constructor(maxKeptBytes: number) {
+    this.#maxKeptBytes = maxKeptBytes;
+  }
 
   /** Returns a buffer of at least `length` bytes. It may contain old data. */
   take(length: number): Uint8Array<ArrayBuffer> {
@@ -25,7 +27,7 @@ export class ReadBuffers {
   }
 
   recycle(memory: Uint8Array<ArrayBuffer>): void {
-    if (this.#keptBytes + memory.byteLength > KEPT_BYTES) return;
+    if (this.#keptBytes + memory.byteLength > this.#maxKeptBytes) return;
     const free = this.#free.get(memory.byteLength);
     if (free === undefined) this.#free.set(memory.byteLength, [memory]);
     else free.push(memory);
@@ -41,7 +43,12 @@ export class PiecePool {
   /** Shared, because V8 would count an ordinary buffer in full and then collect garbage more often. */
   #arena: SharedArrayBuffer | undefined;
   /** One byte for each `MIN_BUFFER_BYTES` of the arena: 1 if a piece uses them. */
-  readonly #used = Buffer.alloc(ARENA_BYTES / MIN_BUFFER_BYTES);
+  readonly #used: Buffer;
+
+  /** A piece that does not fit into the arena gets a buffer of its own. */
+  constructor(arenaBytes: number) {
+    this.#used = Buffer.alloc(Math.ceil(arenaBytes / MIN_BUFFER_BYTES));
+  }
 
   /** The piece may contain old data. */
   allocate(length: number): PooledPiece {
@@ -54,7 +61,7 @@ export class PiecePool {
     const units = Math.ceil(length / MIN_BUFFER_BYTES);
     const at = this.#used.indexOf(new Uint8Array(units));
     if (at < 0) return new Uint8Array(length);
-    this.#arena ??= new SharedArrayBuffer(ARENA_BYTES);
+    this.#arena ??= new SharedArrayBuffer(this.#used.length * MIN_BUFFER_BYTES);
     this.#used.fill(1, at, at + units);
     return new Uint8Array(this.#arena, at * MIN_BUFFER_BYTES, length);
   }

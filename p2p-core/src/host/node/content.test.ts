@@ -23,13 +23,13 @@ import { OpenFiles } from './open-files.ts';
 
 let directory: string;
 let context: ContentContext;
-const pieces = new PiecePool();
+const pieces = new PiecePool(256 * 2 ** 20);
 
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'skep-content-'));
   context = {
     openFiles: new OpenFiles(4),
-    buffers: new ReadBuffers(),
+    buffers: new ReadBuffers(2 ** 23),
     contents: new Set(),
     semaphore: new Semaphore(FILE_TASKS),
   };

@@ -8,7 +8,7 @@ import { createNodeHost } from './index.ts';
 const [message, answer] = [new Uint8Array(2 ** 20), new Uint8Array(2 ** 24)];
 
 test.each(['an unfinished message', 'an unread answer'])(
-  'keeps only 64 connections that each hold 1 MiB of %s',
+  'keeps only 32 connections that each hold 1 MiB of %s',
   async (kind) => {
     const host = createNodeHost();
     const codes: unknown[] = [];
@@ -17,7 +17,7 @@ test.each(['an unfinished message', 'an unread answer'])(
       onBytes: () => 0,
       onClose: (error) => void codes.push(error?.code),
     }));
-    const sockets = Array.from({ length: 68 }, () => connect(local).on('error', () => {}));
+    const sockets = Array.from({ length: 36 }, () => connect(local).on('error', () => {}));
     onTestFinished(async () => {
       for (const socket of sockets) socket.destroy();
       await host.close();

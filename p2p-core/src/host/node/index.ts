@@ -1,4 +1,6 @@
 /** NodeHost implements the Host interface with Node's sockets and files. */
+
+import { memoryBudget } from '../../memory-budget.ts';
 import { Semaphore } from '../../timing/semaphore.ts';
 import { HeldMemory } from '../held-memory.ts';
 import type {
@@ -58,6 +60,8 @@ export interface NodeHostOptions {
    * @default true if the environment has SKEP_OFFLINE=1
    */
   readonly isOffline?: boolean;
+  /** The memory that the process may use. Pass the same number to `createNode`. @default 512 MiB */
+  readonly memoryBytes?: number | undefined;
 }
 
 export interface NodeHost extends Host {
@@ -86,9 +90,10 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
     }
   };
   const blocksPublic = options.isOffline ?? isOffline(process.env);
+  const budget = memoryBudget(options.memoryBytes);
   const sockets: TcpContext = {
-    buffers: new ReadBuffers(),
-    memory: new HeldMemory(),
+    buffers: new ReadBuffers(budget.readBufferBytes),
+    memory: new HeldMemory(budget.tcpBytes),
     readTurns,
     guard,
     report,
@@ -104,7 +109,7 @@ export function createNodeHost(options: NodeHostOptions = {}): NodeHost {
     semaphore: new Semaphore(FILE_TASKS),
   };
   const databases = new NodeDatabases();
-  const pieces = new PiecePool();
+  const pieces = new PiecePool(budget.pieceBytes);
   const servers = new Set<{ close(): Promise<void> }>();
 
   const serve = async (local: Address | string, handler: HttpHandler, options?: HttpServerOptions) => {

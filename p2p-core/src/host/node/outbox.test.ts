@@ -13,7 +13,7 @@ test('merges small messages for a stalled peer and keeps their order', () => {
     readFailed: () => expect.unreachable(),
     emptied: () => {},
   };
-  const outbox = new Outbox(sink, new ReadBuffers());
+  const outbox = new Outbox(sink, new ReadBuffers(2 ** 23));
   const sent: number[] = [];
   for (let count = 0; count < 20_000; count++) {
     const message = Uint8Array.from({ length: 1 + (count % 17) }, (_, at) => (count + at) & 0xff);
@@ -40,7 +40,10 @@ test('one-byte blocks fill the queue before their buffers use more than twice th
       bufferBytes += view!.buffer.byteLength;
     },
   };
-  const outbox = new Outbox({ write() {}, drained() {}, readFailed() {}, emptied() {} }, new ReadBuffers());
+  const outbox = new Outbox(
+    { write() {}, drained() {}, readFailed() {}, emptied() {} },
+    new ReadBuffers(2 ** 23),
+  );
   for (let count = 0; count < 1_000 && outbox.queuedBytes < HIGH_WATER_BYTES; count++)
     outbox.sendBlocks(content as unknown as NodeContent, [
       { header: new Uint8Array(13), offset: 0, length: 1 },
@@ -54,7 +57,7 @@ test('connections that request blocks and hang up leave no backlog of reads', as
     checkRange() {},
     readInto: (...args: unknown[]) => reads.push(args.at(-1) as () => void),
   };
-  const buffers = new ReadBuffers();
+  const buffers = new ReadBuffers(2 ** 23);
   let writes = 0;
   const request = () => {
     const outbox = new Outbox(
@@ -80,7 +83,7 @@ test('a waiting read does not keep a closed connection in memory', async () => {
   setFlagsFromString('--expose-gc');
   const collectGarbage: () => void = runInNewContext('gc');
   const stalled = { checkRange() {}, readInto() {} } as unknown as NodeContent;
-  const buffers = new ReadBuffers();
+  const buffers = new ReadBuffers(2 ** 23);
   const hangUp = () => {
     const sink = { write() {}, drained() {}, readFailed() {}, emptied() {} };
     const outbox = new Outbox(sink, buffers);
@@ -101,7 +104,7 @@ test('a queue that never empties does not keep the messages that it has written'
   const collectGarbage: () => void = runInNewContext('gc');
   const pending: ((lost: boolean) => void)[] = [];
   const write = (_: Uint8Array, done: (lost: boolean) => void) => void pending.push(done);
-  const outbox = new Outbox({ write, drained() {}, readFailed() {}, emptied() {} }, new ReadBuffers());
+  const outbox = new Outbox({ write, drained() {}, readFailed() {}, emptied() {} }, new ReadBuffers(2 ** 23));
   const send = () => {
     const message = new Uint8Array(100_000);
     outbox.send(message);

@@ -1,4 +1,6 @@
+import { memoryBudget } from '../../memory-budget.ts';
 import type { Conditions } from '../conditions.ts';
+import { HeldMemory } from '../held-memory.ts';
 import type {
   Clock,
   Compute,
@@ -32,13 +34,14 @@ export class ShapedHost implements Host {
   readonly compute: Compute;
   readonly #shape: Shape;
 
-  /** Throws RangeError if a condition is out of range. */
-  constructor(host: Host, conditions: Conditions = {}) {
+  /** Throws RangeError if a condition is out of range. `memoryBytes` is the number that `createNode` gets. */
+  constructor(host: Host, conditions: Conditions = {}, memoryBytes?: number) {
     const shape = new Shape(host);
     this.#shape = shape;
     this.clock = new ShapedClock(host.clock, shape);
     this.random = host.random;
-    this.net = new ShapedNetwork({ net: host.net, shape });
+    const memory = new HeldMemory(memoryBudget(memoryBytes).shapedLinkBytes);
+    this.net = new ShapedNetwork({ net: host.net, shape, memory });
     this.http = new ShapedHttp({ http: host.http, net: host.net, shape });
     this.files = new ShapedFiles({ files: host.files, disk: shape.disk });
     this.databases = new ShapedDatabases({ databases: host.databases, disk: shape.disk });

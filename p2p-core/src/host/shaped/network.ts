@@ -1,6 +1,6 @@
 /** Applies delay, loss, cuts and bandwidth limits to a Network. */
 import { addressFamily, formatAddress } from '../address.ts';
-import { HeldMemory } from '../held-memory.ts';
+import type { HeldMemory } from '../held-memory.ts';
 import type {
   Address,
   ConnectOptions,
@@ -25,10 +25,10 @@ export class ShapedNetwork implements Network {
   readonly #shape: Shape;
   readonly #context: TcpContext;
 
-  constructor(components: { net: Network; shape: Shape }) {
+  constructor(components: { net: Network; shape: Shape; memory: HeldMemory }) {
     this.#net = components.net;
     this.#shape = components.shape;
-    this.#context = { shape: this.#shape, open: new Set(), backlog: new Set(), memory: new HeldMemory() };
+    this.#context = { shape: this.#shape, open: new Set(), backlog: new Set(), memory: components.memory };
     this.#shape.onChange(() => {
       for (const connection of [...this.#context.open]) connection.refresh();
     });

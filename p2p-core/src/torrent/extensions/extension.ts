@@ -1,4 +1,6 @@
 /** The interface of a wire extension (BEP 10). To add one, write a file here and list it in `index.ts`. */
+
+import type { HeldMemory } from '../../host/held-memory.ts';
 import type { Address, Host } from '../../host/host.ts';
 import type { TorrentInfo } from '../../metainfo/index.ts';
 import type { BencodeDict } from '../../wire/bencode.ts';
@@ -50,6 +52,8 @@ export interface ExtensionPeer {
 export interface ExtensionContext {
   readonly host: Host;
   readonly infoHash: Uint8Array;
+  /** Limits the large buffers of the extensions of all torrents. Report what the session holds for peers. */
+  readonly memory: HeldMemory;
   /** Undefined while a magnet has no metadata. */
   info(): TorrentInfo | undefined;
   /** All connected peers, including those without this extension. */

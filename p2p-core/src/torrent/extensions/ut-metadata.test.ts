@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { HeldMemory } from '../../host/held-memory.ts';
 import type { ExtensionContext, ExtensionPeer } from './extension.ts';
 import { decodeMetadataMessage, encodeMetadataMessage, utMetadata } from './ut-metadata.ts';
 
@@ -50,7 +51,8 @@ test.each([
   expect(requests).toBe(expected);
 });
 
-test('unfinished metadata takes limited memory over all torrents of a Host', () => {
+test('unfinished metadata takes limited memory over all torrents of a node', () => {
+  const memory = new HeldMemory(64 * 2 ** 20);
   const host = { clock: { now: () => 0 } };
   const data = new Uint8Array(16_384);
   /** Sends 8 MiB of unfinished metadata. Returns a function that lists the requests after one more piece. */
@@ -58,7 +60,12 @@ test('unfinished metadata takes limited memory over all torrents of a Host', () 
     const peer = {} as ExtensionPeer;
     const asked: number[] = [];
     const send = (_: unknown, bytes: Uint8Array) => asked.push(decodeMetadataMessage(bytes)!.piece);
-    const session = utMetadata.start({ host, info: () => undefined, send } as unknown as ExtensionContext);
+    const session = utMetadata.start({
+      host,
+      memory,
+      info: () => undefined,
+      send,
+    } as unknown as ExtensionContext);
     session.onHandshake!(peer, new Map([['metadata_size', 9_000_000]]));
     const answer = () =>
       session.onMessage(

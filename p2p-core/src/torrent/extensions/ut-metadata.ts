@@ -1,6 +1,3 @@
-/** The `ut_metadata` extension (BEP 9). It fetches a missing info dictionary and serves a known one. */
-import { HeldMemory } from '../../host/held-memory.ts';
-import type { Host } from '../../host/host.ts';
 import { type BencodeDict, encodeBencode, integerOf } from '../../wire/bencode.ts';
 import { decodeExtensionDict, integerWithin } from '../../wire/extension-messages.ts';
 import type { Extension, ExtensionContext, ExtensionPeer, ExtensionSession } from './extension.ts';
@@ -11,13 +8,9 @@ export const utMetadata: Extension = {
   start: (context) => new MetadataSession(context),
 };
 
-/** Limits the unfinished metadata of all torrents of a Host, because a peer can fill each torrent's own limit. */
-const memories = new WeakMap<Host, HeldMemory>();
-
 class MetadataSession implements ExtensionSession {
   readonly #context: ExtensionContext;
   readonly #exchange: MetadataExchange<ExtensionPeer>;
-  readonly #memory: HeldMemory;
   readonly #holder = { destroy: () => this.#exchange.restart() };
   /**
    * The fetched info dictionary. Kept even if it is invalid, because a new fetch would return the same bytes.
@@ -27,8 +20,6 @@ class MetadataSession implements ExtensionSession {
   constructor(context: ExtensionContext) {
     this.#context = context;
     this.#exchange = new MetadataExchange(context.host, context.infoHash);
-    this.#memory = memories.get(context.host) ?? new HeldMemory();
-    memories.set(context.host, this.#memory);
   }
 
   get #infoBytes(): Uint8Array | undefined {
@@ -48,7 +39,7 @@ class MetadataSession implements ExtensionSession {
 
   onPeerLeft(peer: ExtensionPeer): void {
     this.#exchange.removePeer(peer);
-    this.#memory.set(this.#holder, this.#exchange.heldBytes);
+    this.#context.memory.set(this.#holder, this.#exchange.heldBytes);
   }
 
   tick(): void {
@@ -76,8 +67,8 @@ class MetadataSession implements ExtensionSession {
       const outcome = this.#exchange.data(peer, message.piece, message.data);
       if (outcome.type === 'ignored') return;
       // Move to the end of the order, so that stalled torrents lose their pieces first.
-      this.#memory.set(this.#holder, 0);
-      this.#memory.set(this.#holder, this.#exchange.heldBytes);
+      this.#context.memory.set(this.#holder, 0);
+      this.#context.memory.set(this.#holder, this.#exchange.heldBytes);
       if (outcome.type === 'complete') {
         this.#fetched = outcome.infoBytes;
         this.#context.provideInfo(outcome.infoBytes);

@@ -1,0 +1,25 @@
+/** The limits that all torrents of a node share. Limits per torrent are not enough, because peers can fill each. */
+import { HeldMemory } from '../host/held-memory.ts';
+import type { MemoryBudget } from '../memory-budget.ts';
+import { createClaimMemory } from './early-claims.ts';
+import { PeerQuota } from './peer-quota.ts';
+import { PieceBudget } from './piece-budget.ts';
+import { LongQueues } from './request-queue.ts';
+
+export type SharedLimits = ReturnType<typeof createSharedLimits>;
+
+export function createSharedLimits(
+  budget: MemoryBudget,
+  maxPeersPerTorrent: number,
+  torrents: { readonly size: number },
+) {
+  return {
+    peerQuota: new PeerQuota(maxPeersPerTorrent, budget.peers),
+    claimMemory: createClaimMemory(budget.earlyClaimBytes),
+    extensionMemory: new HeldMemory(budget.metadataBytes),
+    pieceBudget: new PieceBudget(budget.pieceBytes),
+    longQueues: new LongQueues(budget.longQueues),
+    /** Each torrent may remember an equal share of the addresses. */
+    knownPeersShare: () => budget.knownPeers / torrents.size,
+  };
+}
