@@ -10,7 +10,7 @@ const MiB = 2 ** 20;
 export const DEFAULT_MEMORY_BYTES = 512 * MiB;
 /** Node.js and our code take this much, however small the budget is. */
 const RUNTIME_BYTES = 112 * MiB;
-/** Smaller limits would stop ordinary downloads. Peers can therefore exceed a budget below 256 MiB. */
+/** Smaller limits would stop ordinary downloads. Peers can therefore exceed a budget of 256 MiB or less. */
 const MIN_SHARED_BYTES = 144 * MiB;
 
 /** How the rest is shared, in percent. By default, one percent is 4 MiB. */
