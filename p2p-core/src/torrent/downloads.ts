@@ -6,9 +6,9 @@ import type { Clock, HostError, Timer } from '../host/host.ts';
 import { peerNameOf } from '../reputation/peer-name.ts';
 import { type Block, encodeBlocks, WireError } from '../wire/peer-messages.ts';
 import type { Bitfield } from './bitfield.ts';
-import { type DownloadState, MAX_ALLOWED_FAST } from './download-state.ts';
+import { type DownloadState, type DownloadView, MAX_ALLOWED_FAST } from './download-state.ts';
 import { claimed } from './early-claims.ts';
-import type { Peer } from './peer.ts';
+import type { PeerConnection } from './peer-connection.ts';
 import type { Picker } from './picker.ts';
 import type { Arrival, DepartedPeer, PartialPiece } from './picks.ts';
 import type { PieceStore } from './piece-store.ts';
@@ -28,34 +28,40 @@ const MAX_REFILL_BLOCKS = 64;
 const MAX_STORING_BYTES = 8 * 2 ** 20;
 const MIN_STORING_PIECES = 2;
 
-export interface DownloadEvents {
-  onVerified(index: number, contributors: PartialPiece<Peer>['contributors']): void;
+/** The part of a peer that `Downloads` uses. */
+export interface DownloadPeer<P> extends DepartedPeer {
+  readonly connection: PeerConnection;
+  readonly download: DownloadView<P>;
+}
+
+export interface DownloadEvents<P> {
+  onVerified(index: number, contributors: PartialPiece<P>['contributors']): void;
   /** `culprits` holds the sending connections if one address sent the whole piece, and is empty otherwise. */
-  onCorrupt(index: number, culprits: readonly (Peer | DepartedPeer)[]): void;
+  onCorrupt(index: number, culprits: readonly (P | DepartedPeer)[]): void;
   /** A piece could not be stored, and `resume` will retry it. Not called while downloads are paused. */
   onStoreError(error: HostError | TorrentError): void;
 }
 
-export interface DownloadComponents {
+export interface DownloadComponents<P> {
   readonly clock: Clock;
-  readonly picker: Picker<Peer>;
+  readonly picker: Picker<P>;
   readonly store: PieceStore;
   readonly limit: RateLimit;
-  readonly events: DownloadEvents;
+  readonly events: DownloadEvents<P>;
 }
 
-/** `Peer` exposes only a `DownloadView`. This cast gives this file, and no other, write access. */
-const stateOf = (peer: Peer) => peer.download as DownloadState<Peer>;
-const picksOf = (peer: Peer) => stateOf(peer).picks!;
+/** A peer exposes only a `DownloadView`. This cast gives this file, and no other, write access. */
+const stateOf = <P>(peer: DownloadPeer<P>) => peer.download as DownloadState<P>;
+const picksOf = <P>(peer: DownloadPeer<P>) => stateOf(peer).picks!;
 
-export class Downloads {
+export class Downloads<P extends DownloadPeer<P>> {
   readonly meter: RateMeter;
   /** Bytes of duplicate or unrequested blocks. */
   wastedBytes = 0;
   corruptBytes = 0;
-  readonly #parts: DownloadComponents;
-  readonly #peers = new Set<Peer>();
-  readonly #unstored: PartialPiece<Peer>[] = [];
+  readonly #parts: DownloadComponents<P>;
+  readonly #peers = new Set<P>();
+  readonly #unstored: PartialPiece<P>[] = [];
   #storing = 0;
   #storingBytes = 0;
   #limitTimer: Timer | undefined;
@@ -65,15 +71,15 @@ export class Downloads {
   /** A choke or reject has released blocks that other peers could send. */
   #hasFreedBlocks = false;
   /** Peers that have just rejected a request. `turnEnded` skips them to avoid repeating that request. */
-  readonly #refusing = new Set<Peer>();
+  readonly #refusing = new Set<P>();
   #whenIdle: (() => void)[] = [];
 
-  constructor(components: DownloadComponents) {
+  constructor(components: DownloadComponents<P>) {
     this.#parts = components;
     this.meter = new RateMeter(components.clock.now());
   }
 
-  addPeer(peer: Peer, has: Bitfield, early: { isChoking: boolean; allowedFast: Iterable<number> }): void {
+  addPeer(peer: P, has: Bitfield, early: { isChoking: boolean; allowedFast: Iterable<number> }): void {
     const { picker } = this.#parts;
     const picks = picker.addPeer(peer, has);
     stateOf(peer).picks = picks;
@@ -82,7 +88,7 @@ export class Downloads {
     this.#peers.add(peer);
   }
 
-  removePeer(peer: Peer): void {
+  removePeer(peer: P): void {
     if (!this.#peers.delete(peer)) return;
     this.#refusing.delete(peer);
     this.#parts.picker.removePeer(picksOf(peer));
@@ -105,7 +111,7 @@ export class Downloads {
    * Handles a bitfield, `have-all` (true) or `have-none` (false). Adds to the peer's known pieces, because
    * aria2 sends another bitfield instead of many `have` messages.
    */
-  onClaim(peer: Peer, claim: boolean | Uint8Array): void {
+  onClaim(peer: P, claim: boolean | Uint8Array): void {
     // These five-byte messages add nothing, and must not cost a pass over all pieces.
     if (claim === false || (claim === true && picksOf(peer).has.isFull)) return;
     const has = claimed(claim, picksOf(peer).has.size);
@@ -114,7 +120,7 @@ export class Downloads {
     stateOf(peer).hasNewPieces = true;
   }
 
-  onHave(peer: Peer, index: number): void {
+  onHave(peer: P, index: number): void {
     const picks = picksOf(peer);
     if (index >= picks.has.size)
       throw new WireError('bad-field', 'The peer has a piece that does not exist.');
@@ -123,18 +129,18 @@ export class Downloads {
     stateOf(peer).hasNewPieces = true;
   }
 
-  onAllowedFast(peer: Peer, index: number): void {
+  onAllowedFast(peer: P, index: number): void {
     const { has, allowedFast } = picksOf(peer);
     if (index >= has.size || allowedFast?.has(index) || (allowedFast?.size ?? 0) >= MAX_ALLOWED_FAST) return;
     this.#parts.picker.allow(picksOf(peer), index);
     stateOf(peer).hasNewPieces = true;
   }
 
-  onSuggest(peer: Peer, index: number): void {
+  onSuggest(peer: P, index: number): void {
     if (index < picksOf(peer).has.size) this.#parts.picker.suggested(picksOf(peer), index);
   }
 
-  onNewPieces(peer: Peer): void {
+  onNewPieces(peer: P): void {
     stateOf(peer).hasNewPieces = false;
     if (picksOf(peer).interesting === 0) return;
     this.updateInterest(peer);
@@ -142,7 +148,7 @@ export class Downloads {
   }
 
   /** Sends `interested` or `not-interested` if our interest in the peer has changed. */
-  updateInterest(peer: Peer): void {
+  updateInterest(peer: P): void {
     const state = stateOf(peer);
     const isInteresting = (state.picks?.interesting ?? 0) > 0;
     if (isInteresting === state.amInterested) return;
@@ -153,7 +159,7 @@ export class Downloads {
   // -------------------------------------------------------------- requests
 
   /** Sends requests until the peer's pipeline is full. */
-  fill(peer: Peer): void {
+  fill(peer: P): void {
     const state = stateOf(peer);
     const picks = state.picks!;
     const mayAsk = state.amInterested && (!picks.isChoking || picks.allowedFast !== undefined);
@@ -168,7 +174,7 @@ export class Downloads {
     if (blocks.length > 0) peer.connection.sendBytes(encodeBlocks('request', blocks));
   }
 
-  #pickWithinLimit(peer: Peer, room: number, blocks: Block[]): void {
+  #pickWithinLimit(peer: P, room: number, blocks: Block[]): void {
     const { limit, clock, picker } = this.#parts;
     while (blocks.length < room) {
       const waitMs = limit.waitMs(clock.now());
@@ -205,7 +211,7 @@ export class Downloads {
     for (const peer of this.#peers) this.fill(peer);
   }
 
-  onChoking(peer: Peer, isChoking: boolean): void {
+  onChoking(peer: P, isChoking: boolean): void {
     this.#parts.picker.setChoking(picksOf(peer), isChoking);
     if (isChoking) this.#choked(peer);
     // A peer can send hundreds of unchokes at once, so wait for `turnEnded` before searching for requests.
@@ -213,7 +219,7 @@ export class Downloads {
   }
 
   /** Releases our requests to a peer that choked us. Some peers still send those blocks. */
-  #choked(peer: Peer): void {
+  #choked(peer: P): void {
     // Keep the requests if the peer has the fast extension: it answers each with a block or a reject (BEP 6).
     if (peer.connection.isFast) return;
     if (picksOf(peer).asked.size > 0) this.#noteWait(peer);
@@ -221,11 +227,11 @@ export class Downloads {
     this.#hasFreedBlocks = true;
   }
 
-  #noteWait(peer: Peer): void {
+  #noteWait(peer: P): void {
     stateOf(peer).waitedMs = this.#parts.clock.now() - stateOf(peer).waitingSinceMs;
   }
 
-  rejected(peer: Peer, block: Block): void {
+  rejected(peer: P, block: Block): void {
     if (!this.#parts.picker.rejected(picksOf(peer), block)) return;
     this.#noteWait(peer);
     this.#parts.limit.spend(-block.length, this.#parts.clock.now());
@@ -237,7 +243,7 @@ export class Downloads {
    * Call this after each batch of messages from a peer. Released blocks are reassigned here, and not after
    * each message, because one batch may contain thousands of rejects.
    */
-  turnEnded(sender: Peer): void {
+  turnEnded(sender: P): void {
     if (stateOf(sender).hasNewPieces) this.onNewPieces(sender);
     if (!this.#hasFreedBlocks) return;
     this.#hasFreedBlocks = false;
@@ -247,7 +253,7 @@ export class Downloads {
 
   // -------------------------------------------------------------- blocks
 
-  arriving(peer: Peer, block: Block): Arrival<Peer> {
+  arriving(peer: P, block: Block): Arrival<P> {
     const arrival = this.#isClosed
       ? ({ discard: 'duplicate' } as const)
       : this.#parts.picker.arriving(picksOf(peer), block);
@@ -262,7 +268,7 @@ export class Downloads {
     return arrival;
   }
 
-  arrived(peer: Peer): void {
+  arrived(peer: P): void {
     const { clock, picker } = this.#parts;
     const nowMs = clock.now();
     const length = picksOf(peer).arriving?.length ?? 0;
@@ -285,7 +291,7 @@ export class Downloads {
     return this.#storingBytes > MAX_STORING_BYTES && this.#storing > MIN_STORING_PIECES;
   }
 
-  async #store(piece: PartialPiece<Peer>): Promise<void> {
+  async #store(piece: PartialPiece<P>): Promise<void> {
     const { picker, store, events } = this.#parts;
     this.#storing++;
     this.#storingBytes += piece.length;
@@ -332,7 +338,7 @@ export class Downloads {
 
   /** Times out stalled peers and sends requests to idle ones. Call this every few seconds. */
   tick(nowMs: number): void {
-    const stalled = new Set<Peer>();
+    const stalled = new Set<P>();
     for (const peer of this.#peers) {
       const state = stateOf(peer);
       const { asked, arriving } = picksOf(peer);

@@ -58,8 +58,8 @@ export class Transfer {
   readonly info: TorrentInfo;
   readonly store: PieceStore;
   readonly picker: Picker<Peer>;
-  readonly downloads: Downloads;
-  readonly uploads: Uploads;
+  readonly downloads: Downloads<Peer>;
+  readonly uploads: Uploads<Peer>;
   readonly #parts: TransferComponents;
   readonly #choker: Choker<Peer>;
   readonly #haves: Haves;

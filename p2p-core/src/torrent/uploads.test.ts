@@ -14,7 +14,7 @@ import type { UploadState } from './upload-state.ts';
 import { type UploadComponents, Uploads } from './uploads.ts';
 
 /** Creates the upload side of a seed with one piece. */
-function makeUploads(changes: Partial<UploadComponents> = {}): Uploads {
+function makeUploads(changes: Partial<UploadComponents<Peer>> = {}): Uploads<Peer> {
   return new Uploads({
     onSent() {},
     clock: { now: () => 0 } as Clock,
@@ -29,7 +29,7 @@ function makeUploads(changes: Partial<UploadComponents> = {}): Uploads {
   });
 }
 
-function unchokedPeer(uploads: Uploads, connection: object): Peer {
+function unchokedPeer(uploads: Uploads<Peer>, connection: object): Peer {
   const swarm = { transfer: { uploads }, onInterest() {} };
   const peer = new Peer(
     swarm as unknown as PeerSwarm,

@@ -5,13 +5,13 @@
 import type { Clock, OutgoingBlock, Random, Timer } from '../host/host.ts';
 import { pieceLengthAt, type TorrentInfo } from '../metainfo/index.ts';
 import { type Block, DEFAULT_WIRE_LIMITS, encodePieceHeader, WireError } from '../wire/peer-messages.ts';
-import type { Peer } from './peer.ts';
+import type { PeerConnection } from './peer-connection.ts';
 import type { Picker } from './picker.ts';
 import type { PieceStore } from './piece-store.ts';
 import { type RateLimit, RateMeter } from './rate.ts';
 import type { LongQueues } from './request-queue.ts';
 import { Suggestions } from './suggestions.ts';
-import type { UploadState } from './upload-state.ts';
+import type { UploadState, UploadView } from './upload-state.ts';
 
 /** Max number of queued requests per peer, announced as `reqq`. */
 export const MAX_QUEUED_REQUESTS = 2048;
@@ -20,7 +20,17 @@ const BATCH_BLOCKS = 64;
 const SUGGEST_AHEAD_S = 4;
 const MIN_SUGGEST_AHEAD_BYTES = 256 * 1024;
 
-export interface UploadComponents {
+/** The part of a peer that `Uploads` uses. */
+export interface UploadPeer {
+  readonly connection: PeerConnection;
+  readonly upload: UploadView;
+  readonly isInterested: boolean;
+  readonly isSeed: boolean;
+  uploadRate(nowMs: number): number;
+  reject(blocks: readonly Block[]): void;
+}
+
+export interface UploadComponents<P> {
   readonly clock: Clock;
   readonly info: TorrentInfo;
   readonly store: PieceStore;
@@ -28,31 +38,31 @@ export interface UploadComponents {
   /** Shared by all torrents of the node. */
   readonly longQueues: LongQueues;
   readonly random: Random;
-  readonly picker: Picker<Peer>;
+  readonly picker: Picker<P>;
   /** Whether a seed suggests pieces. */
   readonly suggests: boolean;
-  readonly onSent: (peer: Peer, bytes: number) => void;
+  readonly onSent: (peer: P, bytes: number) => void;
 }
 
-/** `Peer` exposes only an `UploadView`. This cast gives this file, and no other, write access. */
-const stateOf = (peer: Peer) => peer.upload as UploadState;
+/** A peer exposes only an `UploadView`. This cast gives this file, and no other, write access. */
+const stateOf = (peer: UploadPeer) => peer.upload as UploadState;
 
-export class Uploads {
+export class Uploads<P extends UploadPeer> {
   readonly meter: RateMeter;
-  readonly #parts: UploadComponents;
+  readonly #parts: UploadComponents<P>;
   /** Peers with requests waiting, in the order in which they are served next. */
-  readonly #waiting = new Set<Peer>();
+  readonly #waiting = new Set<P>();
   /** Requests for pieces that are being hashed again. */
-  readonly #postponed: [Peer, Block][] = [];
+  readonly #postponed: [P, Block][] = [];
   #limitTimer: Timer | undefined;
-  #suggestions: Suggestions<Peer> | undefined;
+  #suggestions: Suggestions<P> | undefined;
 
-  constructor(components: UploadComponents) {
+  constructor(components: UploadComponents<P>) {
     this.#parts = components;
     this.meter = new RateMeter(components.clock.now());
   }
 
-  choke(peer: Peer): void {
+  choke(peer: P): void {
     if (peer.upload.amChoking) return;
     stateOf(peer).amChoking = true;
     peer.connection.send({ type: 'choke' });
@@ -60,19 +70,19 @@ export class Uploads {
   }
 
   /** Call this only for a peer that is currently choked. */
-  unchoke(peer: Peer): void {
+  unchoke(peer: P): void {
     this.#suggest(peer);
     stateOf(peer).unchoke(this.#parts.clock.now());
     peer.connection.send({ type: 'unchoke' });
   }
 
   /** Records whether the peer reads our data. Call it every few seconds. */
-  trackReads(peer: Peer, nowMs: number): void {
+  trackReads(peer: P, nowMs: number): void {
     stateOf(peer).trackReads(peer.connection.tcp.queuedBytes, nowMs);
   }
 
   /** Queues a request for `pump`, or rejects it. Throws `WireError` if its range is invalid. */
-  request(peer: Peer, block: Block): void {
+  request(peer: P, block: Block): void {
     const { info, store, longQueues } = this.#parts;
     const state = stateOf(peer);
     const isValid =
@@ -115,7 +125,7 @@ export class Uploads {
   }
 
   /** While seeding, suggests the pieces that the peer should request next. */
-  #suggest(peer: Peer): void {
+  #suggest(peer: P): void {
     const { clock, info, store, random, picker, suggests } = this.#parts;
     if (!suggests || !store.have.isFull || !peer.connection.isFast || peer.isSeed) return;
     const { pieceCount, pieceLength } = info;
@@ -136,19 +146,19 @@ export class Uploads {
     this.#suggestions?.renew();
   }
 
-  cancel(peer: Peer, block: Block): void {
+  cancel(peer: P, block: Block): void {
     if (stateOf(peer).requests.cancel(block)) peer.reject([block]);
   }
 
   /** Drops the requests and suggestions of a choked or disconnected peer. */
-  drop(peer: Peer): void {
+  drop(peer: P): void {
     this.#suggestions?.drop(peer);
     this.#waiting.delete(peer);
     peer.reject(stateOf(peer).requests.take());
   }
 
   /** Sends requested blocks until the send queue is full or the rate limit is reached. */
-  pump(peer: Peer): void {
+  pump(peer: P): void {
     // While peers wait for the limit, a well-timed message must not take another peer's turn.
     if (this.#limitTimer !== undefined) return;
     const { clock, limit, store } = this.#parts;
