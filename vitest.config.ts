@@ -1,24 +1,53 @@
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 
-/** Set in CI. Enables the long tests, and makes tests fail instead of skip when a program is missing. */
-const runsAll = process.env.SKEP_TEST_ALL === '1';
+const testsIn = (folders: string) => `{${folders}}/**/*.test.ts`;
+const notSources = ['**/node_modules/**', '**/dist/**'];
+
+/** The projects besides `unit`, which has all other tests. CONTRIBUTING.md says what each one needs. */
+const projects = {
+  smoke: ['test/smoke/*.test.ts'],
+  simulation: [testsIn('sim,test/index,test/model,test/safety,test/simulation'), '**/*.properties.test.ts'],
+  system: [
+    testsIn('test/api,test/aws,test/chaos,test/cli,test/containers'),
+    testsIn('test/dashboard,test/engine,test/fuzz,test/packages,test/server'),
+  ],
+  interop: ['test/interop/**/*.test.ts'],
+};
 
 export default defineConfig({
   test: {
-    include: ['**/*.test.ts'],
-    // The quick tests find most of the bugs that the long tests find.
-    exclude: ['**/node_modules/**', '**/dist/**', ...(runsAll ? [] : ['**/*.long.test.ts'])],
-    // Build the CLI bundle once, before parallel tests start `skep`.
-    globalSetup: 'cli/src/testing/bundle.ts',
-    setupFiles: 'test/compare-bytes.ts',
+    projects: [
+      {
+        extends: true,
+        test: {
+          name: 'unit',
+          include: ['**/*.test.ts'],
+          exclude: Object.values(projects).flat(),
+          // Many unit tests wait for sockets and timers, so it helps to have more workers than cores.
+          maxWorkers: '200%',
+        },
+      },
+      ...Object.entries(projects).map(([name, include]) => ({
+        extends: true as const,
+        // A real cluster needs a core in time, or it replaces its own nodes. So these projects run after `unit`.
+        test: { name, include, maxWorkers: '100%', sequence: { groupOrder: 1 } },
+      })),
+    ],
+    exclude: notSources,
+    // Build once, before parallel tests start `skep`.
+    globalSetup: 'test/setup/build.ts',
+    setupFiles: 'test/setup/compare-bytes.ts',
     testTimeout: 60_000,
     hookTimeout: 60_000,
-    // Many quick tests wait for processes and timers, so it helps to have more workers than CPUs.
-    maxWorkers: runsAll ? 2 : 4,
     // Sharing loaded modules between test files saves about 90 seconds.
     isolate: false,
     // Child processes inherit both: no test contacts a public host, and Node compiles each module only once.
     env: { SKEP_OFFLINE: '1', NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/compiled') },
+    coverage: {
+      include: ['*/{src,lib,app}/**/*.{ts,tsx}'],
+      exclude: ['**/{testing,fixtures,compliance}/**', '**/*-compliance.ts'],
+      reporter: ['text-summary', 'html'],
+    },
   },
 });

@@ -12,6 +12,8 @@ updates:
     ignore:
       - { dependency-name: node, update-types: ['version-update:semver-major'] }
       - { dependency-name: '@types/node', update-types: ['version-update:semver-major'] }
+      # Later versions install a telemetry script.
+      - { dependency-name: swagger-ui-dist }
   - package-ecosystem: pip
     directories: [/bindings/python, /test/aws, /test/api]
     schedule: { interval: monthly }

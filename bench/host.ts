@@ -20,7 +20,7 @@ import { median, sha256Of, writeRandomFile } from './measure.ts';
 const VARIANTS: Readonly<Record<string, Variant>> = { host: throughHost, raw: withoutHost };
 
 /** Runs the comparison, prints it, and resolves to an exit status. */
-export async function run(args: readonly string[]): Promise<number> {
+async function run(args: readonly string[]): Promise<number> {
   const { values } = parseArgs({
     args: [...args],
     options: {

@@ -124,6 +124,7 @@ function compile({ folder, manifest }: Workspace, outDir: string): void {
     // `npm run check` checks the types.
     compilerOptions: {
       noEmit: false,
+      incremental: false,
       noCheck: true,
       declaration: true,
       rootDir: folder,

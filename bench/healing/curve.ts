@@ -43,7 +43,7 @@ export const gracePeriodsMs = [1_000, 2_000, 3_000, 4_000, 5_000, 6_000, 8_000, 
 
 const minuteMs = 60_000;
 const hourMs = 3_600_000;
-export const allConditions: readonly Conditions[] = [
+const allConditions: readonly Conditions[] = [
   { name: '10 % loss', loss: 0.1 },
   { name: '10 % loss, pauses of 2 s', loss: 0.1, pauses: { everyMs: minuteMs, forMs: 2_000 } },
   { name: '30 % loss, pauses of 5 s', loss: 0.3, pauses: { everyMs: minuteMs, forMs: 5_000 } },

@@ -68,7 +68,7 @@ const LAYERS: Readonly<Record<string, RegExp>> = {
 };
 
 /** Runs a swarm until all leeches finish or `untilMs` has passed. */
-export async function swarm(options: SwarmOptions): Promise<SwarmResult> {
+async function swarm(options: SwarmOptions): Promise<SwarmResult> {
   const scene = new Scene(options);
   await scene.build();
   return scene.run();

@@ -107,7 +107,7 @@ export const RedeploymentRecord = z.strictObject({
 export type RedeploymentRecord = z.infer<typeof RedeploymentRecord>;
 
 /** The payload of one peer slot, summed over its machines and files. */
-export const PeerRecord = z.strictObject({
+const PeerRecord = z.strictObject({
   slot: SlotName,
   /** True if the peer started with a file. */
   seeder: z.boolean(),
@@ -116,7 +116,6 @@ export const PeerRecord = z.strictObject({
   uploadedBytes: z.number(),
   downloadedBytes: z.number(),
 });
-export type PeerRecord = z.infer<typeof PeerRecord>;
 
 export const ExpectationOutcome = z.strictObject({
   /** A key of `expect`, such as `downloads`, or the name of a metric or a timeline entry. */

@@ -12,7 +12,7 @@ import { TorrentHolding } from './torrent-holding.ts';
 
 const names = z.array(z.string().min(1).max(64)).min(1).max(8);
 
-export const Placement = z
+const Placement = z
   .strictObject({
     instanceTypes: names.optional().describe('Instance types, in order of preference.'),
     zones: names
@@ -23,7 +23,6 @@ export const Placement = z
       ),
   })
   .meta({ id: 'Placement' });
-export type Placement = z.infer<typeof Placement>;
 
 /** The instance type and zone of one launch attempt. */
 export const MachinePlacement = z

@@ -11,7 +11,7 @@ const term = number;
 const DeathCause = z.enum(['evidence', 'silence']);
 
 /** The data of an event is flat, so that it fits into a log line and a table row. */
-export const EventValue = z.union([z.string(), z.number(), z.boolean()]);
+const EventValue = z.union([z.string(), z.number(), z.boolean()]);
 
 function event<Shape extends z.ZodRawShape>(description: string, data: Shape) {
   return z.object(data).describe(description);

@@ -30,7 +30,7 @@ const Nodes = z.array(FaultNode).min(1).max(maxRemotes).describe('The affected n
 const maxDurationMs = 86_400_000;
 const ForMs = z.int().min(1).max(maxDurationMs).describe('Duration of the fault.');
 
-export const CrashFault = z.strictObject({
+const CrashFault = z.strictObject({
   kind: z.literal('crash').describe("Kills the machine's process immediately."),
   nodes: Nodes,
   power: z
@@ -39,13 +39,13 @@ export const CrashFault = z.strictObject({
     .describe('If true, also discards writes that were not synced to disk, if the runner supports it.'),
 });
 
-export const PauseFault = z.strictObject({
+const PauseFault = z.strictObject({
   kind: z.literal('pause').describe('Freezes the machine, then resumes it.'),
   nodes: Nodes,
   forMs: ForMs,
 });
 
-export const RestartFault = z.strictObject({
+const RestartFault = z.strictObject({
   kind: z
     .literal('restart')
     .describe("Kills the machine and starts the slot's next generation, even if `heal` excludes its role."),
@@ -55,7 +55,7 @@ export const RestartFault = z.strictObject({
     .describe("Whether the new machine keeps or loses the data on the slot's disk."),
 });
 
-export const PartitionFault = z.strictObject({
+const PartitionFault = z.strictObject({
   kind: z
     .literal('partition')
     .describe('Blocks traffic between `nodes` and `from`. Traffic within each group is not affected.'),
@@ -70,7 +70,7 @@ export const PartitionFault = z.strictObject({
   forMs: ForMs,
 });
 
-export const DegradeFault = z
+const DegradeFault = z
   .strictObject({
     kind: z
       .literal('degrade')
@@ -92,14 +92,14 @@ export const DegradeFault = z
     'the fault has no effect: set a field such as delayMs, lossRate or upBytesPerSecond',
   );
 
-export const ClockFault = z.strictObject({
+const ClockFault = z.strictObject({
   kind: z.literal('clock').describe('Shifts the wall clock. Monotonic time is not affected.'),
   nodes: Slots,
   skewMs: SkewMs.describe('Offset added to the wall clock. It may be negative.'),
   forMs: ForMs.default(maxDurationMs).describe('Duration of the fault.'),
 });
 
-export const DiskFault = z
+const DiskFault = z
   .strictObject({
     kind: z.literal('disk').describe('Makes the disk full, slow or unreliable.'),
     nodes: Slots,

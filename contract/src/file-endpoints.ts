@@ -10,9 +10,9 @@ import { PieceMap } from './swarm-detail.ts';
 import { TorrentHolding } from './torrent-holding.ts';
 import { maxUploadPartBytes } from './upload-parts.ts';
 
-export const UploadId = z.string().regex(/^[0-9a-f]{16}$/, 'use 16 hex digits');
+const UploadId = z.string().regex(/^[0-9a-f]{16}$/, 'use 16 hex digits');
 
-export const UploadPart = z
+const UploadPart = z
   .strictObject({
     name: z.string().min(1).max(255).describe('Name of the file, without a folder.'),
     offset: z.int().min(0).describe('Position of this part in the file. Send the parts in order.'),

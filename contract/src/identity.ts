@@ -65,4 +65,3 @@ export const InfoHash = z
   .regex(/^[0-9a-f]{40}$/)
   .meta({ id: 'InfoHash' });
 export const Sha256 = z.string().regex(/^[0-9a-f]{64}$/);
-export const Base64 = z.base64();

@@ -109,7 +109,7 @@ export const DeployRequest = z.discriminatedUnion('action', [
 ]);
 export type DeployRequest = z.infer<typeof DeployRequest>;
 
-export const SlotStatus = z.object({
+const SlotStatus = z.object({
   slot: SlotName,
   state: NodeState,
   generation: Generation,

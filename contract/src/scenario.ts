@@ -95,7 +95,7 @@ export const Expectations = z.strictObject({
 });
 export type Expectations = z.infer<typeof Expectations>;
 
-export const SimulationPlan = z.strictObject({
+const SimulationPlan = z.strictObject({
   boot: z
     .strictObject({ minMs: TimeMs.describe('Min boot time.'), maxMs: TimeMs.describe('Max boot time.') })
     .default({ minMs: 50, maxMs: 1_500 })

@@ -8,7 +8,7 @@ import { RunnerName } from './runner-name.ts';
 import { maxRepeats, VaryParameters } from './scenario-vary.ts';
 import { ScenarioView, StudyAnswer } from './study-answer.ts';
 
-export const StudyId = z.string().regex(/^[a-z0-9]{1,24}$/, 'use 1 to 24 lower-case letters and digits');
+const StudyId = z.string().regex(/^[a-z0-9]{1,24}$/, 'use 1 to 24 lower-case letters and digits');
 const RunId = z.string().regex(/^[a-z0-9]{1,24}-[1-9][0-9]{0,5}$/, 'use STUDY-NUMBER, such as 5f3a9c01-2');
 
 export const NewRun = z

@@ -18,7 +18,7 @@ interface Leftovers {
 /** If creation takes longer than this, the creating process is assumed to have died. */
 const creationTimeoutMs = 600_000;
 
-export function leftoversKey(uid: string): string {
+function leftoversKey(uid: string): string {
   return `gone/${uid}`;
 }
 

@@ -6,7 +6,6 @@ export { Clusters } from './clusters.ts';
 export {
   type ControlApi,
   type ControlApiComponents,
-  type ControlApiOptions,
   createControlApi,
 } from './control-api.ts';
 export { formatActor } from './decisions/actor.ts';
@@ -15,7 +14,7 @@ export type { FileComponents } from './file-handlers.ts';
 export { Heartbeat } from './heartbeat.ts';
 export { EngineError } from './launchers/docker-engine-error.ts';
 export { Orders } from './orders.ts';
-export { createPages, type Pages } from './page/pages.ts';
+export { createPages } from './page/pages.ts';
 export * from './ports/journal.ts';
 export * from './ports/launcher.ts';
 export * from './ports/store.ts';

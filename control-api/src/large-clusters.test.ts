@@ -1,7 +1,6 @@
 /** Operations that span several commits must finish or roll back, wherever the control API crashes. */
 import { ClusterSpec } from '@skep/contract';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { runsAll } from '../../test/thorough.ts';
 import { Clusters } from './clusters.ts';
 import { decideCreateCluster, slotCount } from './decisions/cluster-creation.ts';
 import type { Row, Write } from './ports/store.ts';
@@ -43,14 +42,12 @@ async function dieAt(at: number, made: boolean, meanwhile: () => Promise<unknown
   await world.restart();
 }
 
-/** Crash points before and after each step. Without SKEP_TEST_ALL, only every third one runs. */
+/** Crash points before and after each step. */
 const places = (steps: number) =>
   Array.from({ length: steps }, (_, index) => [
     ['before', index + 1, false] as const,
     ['after', index + 1, true] as const,
-  ])
-    .flat()
-    .filter((_, index) => runsAll || index % 3 === 0);
+  ]).flat();
 
 // Steps: the marker row, five batches of slots, and the final commit.
 describe.each(places(7))('a control API that crashes %s step %i of creating a cluster', (_, step, made) => {

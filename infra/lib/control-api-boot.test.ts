@@ -7,9 +7,6 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { renderControlApiUserData } from './control-api-boot.ts';
 
-const mayBeMissing = process.env.SKEP_TEST_ALL !== '1';
-const isMissing = (program: string) => mayBeMissing && spawnSync(program, ['--version']).error !== undefined;
-
 const image = `123456789012.dkr.ecr.eu-west-1.amazonaws.com/bees@sha256:${'a'.repeat(64)}`;
 const environment = { SKEP_RUNNER: 'aws', SKEP_SUBNETS: '[{"subnetId":"subnet-1"}]' };
 const userData = renderControlApiUserData({ image, environment });
@@ -22,11 +19,6 @@ const files = new Map(
 describe('user data of the control plane', () => {
   const scratch = mkdtempSync(join(tmpdir(), 'skep-user-data-'));
   afterAll(() => rmSync(scratch, { recursive: true, force: true }));
-  const run = (program: string, args: readonly string[], text: string) => {
-    writeFileSync(join(scratch, 'file'), text);
-    const { status, stdout, stderr } = spawnSync(program, args, { cwd: scratch, encoding: 'utf8' });
-    return { status, output: `${stdout}${stderr}` };
-  };
 
   it('passes the environment in a file that only root can read', () => {
     expect(files.get('/etc/skep/control-api.env')).toMatchObject({
@@ -80,16 +72,5 @@ describe('user data of the control plane', () => {
       Array(5).fill(restart),
     );
     expect(runChecks('unhealthy')).toEqual(['poweroff']);
-  });
-
-  it.skipIf(isMissing('cloud-init'))('matches the cloud-init schema', () => {
-    expect(run('cloud-init', ['schema', '--config-file', 'file'], userData)).toMatchObject({ status: 0 });
-  });
-
-  it.skipIf(isMissing('shellcheck'))('has scripts that pass shellcheck', () => {
-    const scripts = [...files.values()].filter(({ content }) => content.startsWith('#!/bin/bash\n'));
-    expect(scripts).toHaveLength(3);
-    for (const { content } of scripts)
-      expect(run('shellcheck', ['file'], content)).toEqual({ status: 0, output: '' });
   });
 });

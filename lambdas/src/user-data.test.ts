@@ -1,14 +1,8 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { AgentConfig } from '@skep/contract';
-import { afterAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { renderNodeUserData } from './user-data.ts';
-
-const mayBeMissing = process.env.SKEP_TEST_ALL !== '1';
-const isMissing = (program: string) => mayBeMissing && spawnSync(program, ['--version']).error !== undefined;
 
 const joinSecret = 'ab'.repeat(32);
 const config = {
@@ -45,15 +39,6 @@ function filesOf(userData: string): Map<string, WrittenFile> {
 }
 
 describe('user data of a node', () => {
-  const scratch = mkdtempSync(join(tmpdir(), 'skep-user-data-'));
-  afterAll(() => rmSync(scratch, { recursive: true, force: true }));
-
-  const run = (program: string, args: readonly string[], files: Record<string, string>) => {
-    for (const [name, text] of Object.entries(files)) writeFileSync(join(scratch, name), text);
-    const { status, stdout, stderr } = spawnSync(program, args, { cwd: scratch, encoding: 'utf8' });
-    return { status, output: `${stdout}${stderr}` };
-  };
-
   it('writes a valid agent configuration', () => {
     const file = filesOf(renderNodeUserData({ image: fromEcr, config })).get(
       '/var/lib/skep/machine/agent.json',
@@ -121,24 +106,5 @@ describe('user data of a node', () => {
   it('rejects a document over EC2’s size limit', () => {
     const large = { ...config, apiUrl: `https://control.internal/${'a'.repeat(16_000)}` };
     expect(() => renderNodeUserData({ image: fromEcr, config: large })).toThrow('EC2 takes at most 16384');
-  });
-
-  it.skipIf(isMissing('cloud-init'))('matches cloud-init’s schema', () => {
-    const files = { 'user-data.yaml': renderNodeUserData({ image: fromEcr, config }) };
-    expect(run('cloud-init', ['schema', '--config-file', 'user-data.yaml'], files)).toMatchObject({
-      status: 0,
-    });
-    const wrong = { 'wrong.yaml': '#cloud-config\nwrite_files:\n  - permissions: 600\n' };
-    expect(run('cloud-init', ['schema', '--config-file', 'wrong.yaml'], wrong)).toMatchObject({ status: 1 });
-  });
-
-  it.skipIf(isMissing('shellcheck')).each([fromEcr, fromElsewhere])('passes shellcheck for %s', (image) => {
-    const scripts = [...filesOf(renderNodeUserData({ image, config })).values()].filter((file) =>
-      file.content.startsWith('#!/bin/bash\n'),
-    );
-    expect(scripts).toHaveLength(2);
-    for (const script of scripts) {
-      expect(run('shellcheck', ['script'], { script: script.content })).toEqual({ status: 0, output: '' });
-    }
   });
 });

@@ -1,4 +1,4 @@
-/** The playground's clusters, and the text beside each. scenarios.long.test.ts checks the main results. */
+/** The playground's clusters, and the text beside each. test/simulation/lessons.test.ts checks the results. */
 import type { PlaygroundSetup } from '@skep/sim';
 
 export interface Scenario {

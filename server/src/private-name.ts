@@ -51,7 +51,7 @@ export async function updateDnsRecord(
 /**
  * Reads this instance's private IPv4 address from the metadata service (IMDSv2). Rejects with `HostError`.
  */
-export async function ownAddress({ fetch }: Host['http'], metadataUrl: string): Promise<string> {
+async function ownAddress({ fetch }: Host['http'], metadataUrl: string): Promise<string> {
   const request = async (path: string, method: string, headers: Record<string, string>): Promise<string> => {
     const response = await fetch(`${metadataUrl}${path}`, { method, headers, timeoutMs: metadataTimeoutMs });
     const text = await response.text();

@@ -38,7 +38,7 @@ function pathOf(command: string): string {
 }
 
 /** Whether `install-emulators` was run. */
-export function isInstalled(command: string): boolean {
+function isInstalled(command: string): boolean {
   return existsSync(join(import.meta.dirname, '.emulators', 'installed.txt')) && existsSync(pathOf(command));
 }
 

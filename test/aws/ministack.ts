@@ -1,5 +1,5 @@
 /** Starts MiniStack, an AWS emulator that can run Lambda functions. */
-import { type Emulator, emulatorRegion, isInstalled, startEmulator } from './emulator.ts';
+import { type Emulator, emulatorRegion, startEmulator } from './emulator.ts';
 
 const command = 'ministack';
 
@@ -8,10 +8,6 @@ export interface MiniStackOptions {
   readonly listenHost?: string;
   /** Extra environment variables for MiniStack. Its Lambda functions inherit them. */
   readonly environment?: Readonly<Record<string, string>>;
-}
-
-export function hasMiniStack(): boolean {
-  return isInstalled(command);
 }
 
 export function startMiniStack(options: MiniStackOptions = {}): Promise<Emulator> {

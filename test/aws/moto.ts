@@ -1,11 +1,7 @@
 /** Starts moto, a second AWS emulator. It is stricter than MiniStack in places, but runs no instances. */
-import { type Emulator, isInstalled, startEmulator } from './emulator.ts';
+import { type Emulator, startEmulator } from './emulator.ts';
 
 const command = 'moto_server';
-
-export function hasMoto(): boolean {
-  return isInstalled(command);
-}
 
 export function startMoto(): Promise<Emulator> {
   return startEmulator({

@@ -143,6 +143,6 @@ export function isRunning(pid: number): boolean {
   }
 }
 
-export function killIfRunning(pid: number): void {
+function killIfRunning(pid: number): void {
   if (isRunning(pid)) process.kill(pid, 'SIGKILL');
 }

@@ -8,7 +8,6 @@ import { findFreePorts } from '@skep/control-api/launchers';
 import { isAlive } from '@skep/p2p-core/process-identity';
 import { afterEach, describe, expect, it } from 'vitest';
 import { copyLiveFolder } from '../../p2p-core/src/testing/copy-live-folder.ts';
-import { runsAll } from '../thorough.ts';
 import { ChaosCluster, type Spec } from './cluster.ts';
 import { errorCodeOf } from './error-code.ts';
 import { formatNodes, settled } from './settled.ts';
@@ -84,117 +83,105 @@ describe('leadership', () => {
     });
   });
 
-  it.runIf(runsAll)(
-    'stops a replaced leader that resumes, and rejects its requests',
-    { timeout },
-    async () => {
-      await start();
-      const old = await cluster.awaitLeader();
-      const frozen = await cluster.signal(old.slot, 'SIGSTOP');
-      await cluster.event(
-        'the silent leader to be replaced',
-        ({ kind, slot }) => kind === 'redeployment-accepted' && slot === old.slot,
-      );
-      const client = cluster.clientOf(old.slot, old.generation);
-      process.kill(frozen.pid, 'SIGCONT');
-      const body = {
-        slot: old.slot,
-        generation: 1,
-        term: old.term,
-        reason: 'requested by a replaced machine',
-      };
-      expect(await errorCodeOf(client.requestRedeployment({ params: cluster.params, body }))).toBe(
-        'generation-over',
-      );
-      await cluster.awaitGone(frozen);
-      await settled(cluster);
-      expect(await replaced()).toEqual([`${old.slot}@1`]);
-      // This log line shows a graceful exit, not a SIGKILL.
-      expect(await cluster.log(old.slot, 1)).toMatch(/"message":"ended","reason":"(over|stopped)"/);
-    },
-  );
+  it('stops a replaced leader that resumes, and rejects its requests', { timeout }, async () => {
+    await start();
+    const old = await cluster.awaitLeader();
+    const frozen = await cluster.signal(old.slot, 'SIGSTOP');
+    await cluster.event(
+      'the silent leader to be replaced',
+      ({ kind, slot }) => kind === 'redeployment-accepted' && slot === old.slot,
+    );
+    const client = cluster.clientOf(old.slot, old.generation);
+    process.kill(frozen.pid, 'SIGCONT');
+    const body = {
+      slot: old.slot,
+      generation: 1,
+      term: old.term,
+      reason: 'requested by a replaced machine',
+    };
+    expect(await errorCodeOf(client.requestRedeployment({ params: cluster.params, body }))).toBe(
+      'generation-over',
+    );
+    await cluster.awaitGone(frozen);
+    await settled(cluster);
+    expect(await replaced()).toEqual([`${old.slot}@1`]);
+    // This log line shows a graceful exit, not a SIGKILL.
+    expect(await cluster.log(old.slot, 1)).toMatch(/"message":"ended","reason":"(over|stopped)"/);
+  });
 
-  it.runIf(runsAll)(
-    'makes a replaced machine exit if it restarts outside the launcher',
-    { timeout },
-    async () => {
-      await start();
-      const nodes = (await cluster.nodes())!;
-      const [first] = nodes as [NodeView];
-      const machineDirectory = join(cluster.dataOf(first.slot), '../1.1');
-      await cluster.signal(first.slot, 'SIGKILL');
-      await cluster.event(
-        'its replacement',
-        ({ kind, slot }) => kind === 'redeployment-complete' && slot === first.slot,
-      );
-      // Simulate a restored snapshot: the same configuration and token, on different ports.
-      const snapshot = join(cluster.scratch, 'ghost');
-      mkdirSync(snapshot);
-      copyLiveFolder(cluster.dataOf(first.slot), join(snapshot, 'data'));
-      const config = JSON.parse(readFileSync(join(machineDirectory, 'agent.json'), 'utf8'));
-      const ports = await findFreePorts(cluster.host.random, '127.0.0.1', 3, new Set());
-      const [port, ringPort, healthPort] = ports!;
-      const changed = {
-        listen: { ...config.listen, port },
-        ringPort,
-        healthPort,
-        dataDirectory: join(snapshot, 'data'),
-      };
-      writeFileSync(join(snapshot, 'agent.json'), JSON.stringify({ ...config, ...changed }));
-      const program = fileURLToPath(import.meta.resolve('@skep/node-agent/main'));
-      const child = spawn(process.execPath, [program], {
-        stdio: ['ignore', 'pipe', 'inherit'],
-        env: { ...process.env, SKEP_CONFIG: join(snapshot, 'agent.json') },
-      });
-      let log = '';
-      child.stdout.setEncoding('utf8').on('data', (text) => {
-        log += text;
-      });
-      expect(await new Promise((resolve) => child.once('close', resolve))).toBe(0);
-      expect(log).toContain('"message":"ended","reason":"over"');
-      await settled(cluster);
-    },
-  );
+  it('makes a replaced machine exit if it restarts outside the launcher', { timeout }, async () => {
+    await start();
+    const nodes = (await cluster.nodes())!;
+    const [first] = nodes as [NodeView];
+    const machineDirectory = join(cluster.dataOf(first.slot), '../1.1');
+    await cluster.signal(first.slot, 'SIGKILL');
+    await cluster.event(
+      'its replacement',
+      ({ kind, slot }) => kind === 'redeployment-complete' && slot === first.slot,
+    );
+    // Simulate a restored snapshot: the same configuration and token, on different ports.
+    const snapshot = join(cluster.scratch, 'ghost');
+    mkdirSync(snapshot);
+    copyLiveFolder(cluster.dataOf(first.slot), join(snapshot, 'data'));
+    const config = JSON.parse(readFileSync(join(machineDirectory, 'agent.json'), 'utf8'));
+    const ports = await findFreePorts(cluster.host.random, '127.0.0.1', 3, new Set());
+    const [port, ringPort, healthPort] = ports!;
+    const changed = {
+      listen: { ...config.listen, port },
+      ringPort,
+      healthPort,
+      dataDirectory: join(snapshot, 'data'),
+    };
+    writeFileSync(join(snapshot, 'agent.json'), JSON.stringify({ ...config, ...changed }));
+    const program = fileURLToPath(import.meta.resolve('@skep/node-agent/main'));
+    const child = spawn(process.execPath, [program], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+      env: { ...process.env, SKEP_CONFIG: join(snapshot, 'agent.json') },
+    });
+    let log = '';
+    child.stdout.setEncoding('utf8').on('data', (text) => {
+      log += text;
+    });
+    expect(await new Promise((resolve) => child.once('close', resolve))).toBe(0);
+    expect(log).toContain('"message":"ended","reason":"over"');
+    await settled(cluster);
+  });
 
-  it.runIf(runsAll)(
-    'reports a replaced machine as gone only after its process exits',
-    { timeout },
-    async () => {
-      await start();
-      const { slot } = await cluster.awaitLeader();
-      const frozen = await cluster.signal(slot, 'SIGSTOP');
-      // A paused process cannot handle SIGTERM, so it stays alive until the launcher sends SIGKILL.
-      let seenBefore = false;
-      const redeployment = await until(
-        'the machine to be gone',
-        async () => {
-          const [begun] = await cluster.redeployments();
-          const alive = isAlive(frozen);
-          if (begun?.times.goneMs !== undefined) {
-            expect(alive, 'reported as gone, but still alive').toBe(false);
-            return begun;
-          }
-          seenBefore ||= begun !== undefined && alive;
-          return undefined;
-        },
-        { state: () => cluster.describe() },
-      );
-      expect(seenBefore).toBe(true);
-      const launched = await cluster.event(
-        'the next generation',
-        (event) => event.kind === 'node-launched' && event.slot === slot && event.generation === 2,
-      );
-      const gone = await cluster.event(
-        'the old generation to be gone',
-        ({ kind }) => kind === 'generation-gone',
-      );
-      expect(gone.sequence).toBeLessThan(launched.sequence);
-      expect(redeployment.times.goneMs).toBeLessThanOrEqual(launched.atMs);
-      await settled(cluster);
-    },
-  );
+  it('reports a replaced machine as gone only after its process exits', { timeout }, async () => {
+    await start();
+    const { slot } = await cluster.awaitLeader();
+    const frozen = await cluster.signal(slot, 'SIGSTOP');
+    // A paused process cannot handle SIGTERM, so it stays alive until the launcher sends SIGKILL.
+    let seenBefore = false;
+    const redeployment = await until(
+      'the machine to be gone',
+      async () => {
+        const [begun] = await cluster.redeployments();
+        const alive = isAlive(frozen);
+        if (begun?.times.goneMs !== undefined) {
+          expect(alive, 'reported as gone, but still alive').toBe(false);
+          return begun;
+        }
+        seenBefore ||= begun !== undefined && alive;
+        return undefined;
+      },
+      { state: () => cluster.describe() },
+    );
+    expect(seenBefore).toBe(true);
+    const launched = await cluster.event(
+      'the next generation',
+      (event) => event.kind === 'node-launched' && event.slot === slot && event.generation === 2,
+    );
+    const gone = await cluster.event(
+      'the old generation to be gone',
+      ({ kind }) => kind === 'generation-gone',
+    );
+    expect(gone.sequence).toBeLessThan(launched.sequence);
+    expect(redeployment.times.goneMs).toBeLessThanOrEqual(launched.atMs);
+    await settled(cluster);
+  });
 
-  it.runIf(runsAll)('does not replace nodes that pause briefly', { timeout }, async () => {
+  it('does not replace nodes that pause briefly', { timeout }, async () => {
     await start({ graceMs: 12_000, peers: 1 });
     const before = formatNodes(await cluster.awaitServing());
     const { slot: leader } = await cluster.awaitLeader();
@@ -221,7 +208,7 @@ describe('leadership', () => {
     expect((await cluster.readEvents()).filter(({ kind }) => kind === 'node-dead')).toEqual([]);
   });
 
-  it.each(runsAll ? [2, 3] : [2])(
+  it.each([2, 3])(
     'heals through the watchdog when %i of 3 bootstrap nodes are killed',
     { timeout },
     async (count) => {
@@ -243,7 +230,7 @@ describe('leadership', () => {
     },
   );
 
-  it.runIf(runsAll)('lets a surviving leader replace all other members', { timeout }, async () => {
+  it('lets a surviving leader replace all other members', { timeout }, async () => {
     await start();
     const { slot, term } = await cluster.awaitLeader();
     const victims = (await cluster.nodes())!

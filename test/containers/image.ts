@@ -53,16 +53,6 @@ const workspaces = [
 
 type Flavor = 'plain' | 'clients';
 
-/** Whether a Docker engine is available. */
-export function hasEngine(): boolean {
-  return spawnSync('docker', ['version'], { stdio: 'ignore' }).status === 0;
-}
-
-/** Whether both a Docker engine and docker-compose are available. */
-export function hasCompose(): boolean {
-  return hasEngine() && spawnSync('docker-compose', ['version'], { stdio: 'ignore' }).status === 0;
-}
-
 /** Returns an unused /22 and its last /26. The choice is random, so that concurrent tests rarely collide. */
 export function freeSubnet(): { subnet: string; rest: string } {
   const ids = execFileSync('docker', ['network', 'ls', '--quiet'], { encoding: 'utf8' }).trim().split('\n');

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { runCli } from '../../cli/src/testing/run-cli.ts';
+import { runCli } from 'skep/testing';
 import { linkIn, startBrowser, Tab } from './browser.ts';
 
 const peers = 19;

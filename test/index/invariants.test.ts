@@ -1,15 +1,11 @@
 /** The short form of `npm run soak -- index`. */
 import { expect, it } from 'vitest';
-import { runsAll } from '../thorough.ts';
 import { INVARIANTS, runWithFaults } from './faulty-run.ts';
 
-it.each(Array.from({ length: runsAll ? 40 : 5 }, (_, at) => at + 1))(
-  'the invariants hold with seed %i',
-  async (seed) => {
-    const { violations, story } = await runWithFaults(seed);
-    expect(violations, story.join('\n')).toEqual([]);
-  },
-);
+it.each(Array.from({ length: 40 }, (_, at) => at + 1))('the invariants hold with seed %i', async (seed) => {
+  const { violations, story } = await runWithFaults(seed);
+  expect(violations, story.join('\n')).toEqual([]);
+});
 
 it('a seed repeats its run', async () => {
   const first = await runWithFaults(1);

@@ -13,7 +13,6 @@ import { scrape } from '@skep/p2p-core/discovery/tracker';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { startCli } from 'skep/testing';
 import { afterAll, beforeAll, describe, expect, type TestContext, test, vi } from 'vitest';
-import { runsAll } from '../thorough.ts';
 import { aria2 } from './clients/aria2.ts';
 import { type Client, type ClientJob, freePort, waitForPort } from './clients/client.ts';
 import { libtorrent } from './clients/libtorrent.ts';
@@ -36,7 +35,6 @@ const TIMEOUT_MS = 300_000;
 /** Transmission trusts a DHT only if it knows more than eight of its nodes. */
 const DHT_NODES = 12;
 
-const mayBeMissing = process.env.SKEP_TEST_ALL !== '1';
 const network = openTestNetwork();
 const { host, clientHost } = network;
 
@@ -178,23 +176,11 @@ const clients = [transmission, libtorrent, aria2];
 const cases = METHODS.flatMap((method) =>
   clients.map((client) => ({ client, method, name: client.name })),
 ).reverse();
-/**
- * Selects the cases that run without SKEP_TEST_ALL. They cover each client and each method, but omit
- * Transmission with the DHT, which takes a minute.
- */
-const isQuick = (client: Client, method: Method) =>
-  client === transmission ? method === '.torrent and a direct peer' : method !== '.torrent and a direct peer';
 
 describe.concurrent.each(cases)('$name, using $method', { timeout: TIMEOUT_MS }, ({ client, method }) => {
-  const isMissing =
-    (!runsAll && !isQuick(client, method)) ||
-    !client.isInstalled() ||
-    (network.isLoopback && !client.acceptsLoopback) ||
-    (method === '.torrent and a tracker' && !opentracker.isInstalled());
-  const interop = test.skipIf(mayBeMissing && isMissing);
   const slug = `${client.name}-${METHODS.indexOf(method)}`;
 
-  interop('downloads from skep seed', async (context) => {
+  test('downloads from skep seed', async (context) => {
     const fixture = new Fixture(`${slug}-down`, context);
     const { file, forLeech, skepArgs, client: job } = await fixture.prepare(method);
     const running = await fixture.start(client, { ...job, torrent: forLeech, directory: fixture.copy });
@@ -205,7 +191,7 @@ describe.concurrent.each(cases)('$name, using $method', { timeout: TIMEOUT_MS },
     fixture.expectCopy(client);
   });
 
-  interop('seeds to skep get', async (context) => {
+  test('seeds to skep get', async (context) => {
     const fixture = new Fixture(`${slug}-up`, context);
     const { file, forLeech, skepArgs, client: job, waitForSeed } = await fixture.prepare(method);
     const running = await fixture.start(client, { ...job, torrent: file, directory: fixture.original });

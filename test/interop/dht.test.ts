@@ -18,10 +18,7 @@ import {
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { encodeBencode } from '@skep/p2p-core/wire';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { LibtorrentDht, python } from './libtorrent-dht.ts';
-
-const isMissing = spawnSync(python, ['-c', 'import libtorrent']).status !== 0;
-const isRequired = process.env.SKEP_TEST_ALL === '1';
+import { LibtorrentDht } from './libtorrent-dht.ts';
 
 function firstPeer(dht: Dht, infoHash: Uint8Array): Promise<{ host: string; port: number }> {
   return new Promise((resolve) => {
@@ -54,13 +51,6 @@ function waitForNodes(dht: Dht, nodes: number): Promise<void> {
 }
 
 describe('DHT with libtorrent', () => {
-  if (isMissing) {
-    it.skipIf(!isRequired)('needs python3-libtorrent, which is missing', () => {
-      throw new Error('python3-libtorrent is missing. Install it, or unset SKEP_TEST_ALL.');
-    });
-    return;
-  }
-
   const host = createNodeHost();
   const nodes: Dht[] = [];
   let libtorrent: LibtorrentDht;

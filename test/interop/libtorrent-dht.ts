@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 
-export const python = '/usr/bin/python3';
+const python = '/usr/bin/python3';
 
 interface Message {
   port?: number;

@@ -7,7 +7,6 @@ import { createNodeHost } from '@skep/p2p-core/host/node';
 import { MetainfoError, parseMagnet, parseMetainfo, sizeOf } from '@skep/p2p-core/metainfo';
 import { BencodeError, decodeBencode } from '@skep/p2p-core/wire';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { libtorrent } from './clients/libtorrent.ts';
 import { rules } from './libtorrent-rules.ts';
 
 const { compute } = createNodeHost();
@@ -74,7 +73,7 @@ test('each documented difference names exactly one input', () => {
     ).toHaveLength(1);
 });
 
-describe.skipIf(process.env.SKEP_TEST_ALL !== '1' && !libtorrent.isInstalled())('like libtorrent', () => {
+describe('like libtorrent', () => {
   let verdicts: unknown[];
   beforeAll(() => {
     const script = join(import.meta.dirname, 'clients/libtorrent_verdicts.py');

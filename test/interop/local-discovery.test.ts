@@ -8,7 +8,6 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { freePort, type RunningClient } from './clients/client.ts';
 import { libtorrent } from './clients/libtorrent.ts';
 
-const interop = test.skipIf(process.env.SKEP_TEST_ALL !== '1' && !libtorrent.isInstalled());
 const host = '127.0.0.1';
 let directory = '';
 let content = '';
@@ -40,14 +39,14 @@ async function startLibtorrent(torrent: string, target: string): Promise<Running
 const state = () => join(directory, 'state');
 const expectCopy = () => expect(readFileSync(join(copy, 'content')).equals(readFileSync(content))).toBe(true);
 
-interop('libtorrent downloads from skep seed', async () => {
+test('libtorrent downloads from skep seed', async () => {
   seed = startCli(['seed', content, '--json'], state());
   const { infoHash } = JSON.parse(await seed.line());
   await (await startLibtorrent(`magnet:?xt=urn:btih:${infoHash}`, copy)).complete;
   expectCopy();
 });
 
-interop('skep get downloads from libtorrent', async () => {
+test('skep get downloads from libtorrent', async () => {
   const file = join(directory, 'content.torrent');
   const made = await runCli(['torrent', 'create', content, '-o', file, '--json'], state());
   await (await startLibtorrent(file, directory)).complete;

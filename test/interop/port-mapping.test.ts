@@ -5,9 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { startCli } from 'skep/testing';
 import { expect, onTestFailed, onTestFinished, test } from 'vitest';
-import { addresses, canBuildRouter, type RouterOptions, startRouter } from './clients/router.ts';
+import { addresses, type RouterOptions, startRouter } from './clients/router.ts';
 
-const interop = test.skipIf(process.env.SKEP_TEST_ALL !== '1' && !canBuildRouter());
 const patiently = { timeout: 30_000, interval: 200 };
 /** The router does not grant Skep's own port, 6881. */
 const otherPorts = ['deny 6881 0.0.0.0/0 0-65535'];
@@ -37,7 +36,7 @@ async function startNetwork(options: RouterOptions) {
 const tracker = [...quiet, '--tracker', `udp://${addresses.internet}:6969`];
 const dht = ['--no-lsd', '--dht-bootstrap', `${addresses.internet}:6969`];
 
-interop.for<[string, RouterOptions, RegExp, string[]]>([
+test.for<[string, RouterOptions, RegExp, string[]]>([
   ['PCP and a tracker', { settings: pcp }, /PCP MAP: added/, tracker],
   // The rule drops requests of version 2, as some old routers do.
   [
@@ -86,7 +85,7 @@ interop.for<[string, RouterOptions, RegExp, string[]]>([
   },
 );
 
-interop('skep ui renews a short mapping, and removes it when it stops', async () => {
+test('skep ui renews a short mapping, and removes it when it stops', async () => {
   const { directory, router, skep } = await startNetwork({
     settings: ['min_lifetime=1', 'max_lifetime=4', ...pcp],
   });
@@ -99,7 +98,7 @@ interop('skep ui renews a short mapping, and removes it when it stops', async ()
   expect(router.countMappings()).toBe(0);
 });
 
-interop('--no-port-mapping, a loopback --host and SKEP_OFFLINE each prevent the request', async () => {
+test('--no-port-mapping, a loopback --host and SKEP_OFFLINE each prevent the request', async () => {
   const { router, content, skep } = await startNetwork({ settings: pcp });
   const seed = (...flags: string[]) => ['seed', content, ...quiet, ...flags];
   await Promise.all([
@@ -115,7 +114,7 @@ interop('--no-port-mapping, a loopback --host and SKEP_OFFLINE each prevent the 
   expect(router.countMappings()).toBe(0);
 });
 
-interop('a silent router causes one line', async () => {
+test('a silent router causes one line', async () => {
   const { content, skep } = await startNetwork({ settings: pcp, inputRule: 'drop' });
   let stderr = '';
   skep('home', ['seed', content, ...quiet]).child.stderr!.on('data', (text) => {

@@ -1,5 +1,5 @@
 /** Tests the tracker client with a real opentracker. */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -8,9 +8,6 @@ import { toHex } from '@skep/p2p-core/bytes';
 import { announce, scrape } from '@skep/p2p-core/discovery/tracker';
 import { createNodeHost } from '@skep/p2p-core/host/node';
 import { afterAll, afterEach, expect, test } from 'vitest';
-
-const isMissing = spawnSync('opentracker', ['-h']).error !== undefined;
-const mayBeMissing = process.env.SKEP_TEST_ALL !== '1';
 
 const host = createNodeHost();
 afterAll(() => host.close());
@@ -71,7 +68,7 @@ const announceOf = (infoHash: Uint8Array, port: number, leftBytes: number) => ({
   leftBytes,
 });
 
-test.skipIf(isMissing && mayBeMissing).each(['http', 'udp'])(
+test.each(['http', 'udp'])(
   'opentracker returns a seed to a leech over %s until the seed stops',
   async (scheme) => {
     const infoHash = Uint8Array.from({ length: 20 }, (_, index) => 0xff - index * 11);

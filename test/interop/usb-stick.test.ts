@@ -6,12 +6,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Running, runCli, startCli } from 'skep/testing';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { isRunnable, killAndWait, pause } from './clients/client.ts';
+import { killAndWait, pause } from './clients/client.ts';
 
 /** The system Python, which can import Debian packages such as python3-fusepy. */
 const python = '/usr/bin/python3';
-const canMount =
-  existsSync('/dev/fuse') && (process.env.SKEP_TEST_ALL === '1' || isRunnable(python, '-c', 'import fusepy'));
 let directory = '';
 let stick = '';
 let driver: ChildProcess;
@@ -43,7 +41,7 @@ async function plugIn(): Promise<void> {
   }
 }
 
-test.runIf(canMount)('creates, downloads and rechecks a torrent on a USB stick', async () => {
+test('creates, downloads and rechecks a torrent on a USB stick', async () => {
   await plugIn();
   const content = join(directory, 'content');
   mkdirSync(content);

@@ -8,7 +8,6 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { freePort, type RunningClient } from './clients/client.ts';
 import { libtorrent } from './clients/libtorrent.ts';
 
-const interop = test.skipIf(process.env.SKEP_TEST_ALL !== '1' && !libtorrent.isInstalled());
 const host = '127.0.0.1';
 const content = randomBytes(3_000_017);
 let directory = '';
@@ -49,7 +48,7 @@ describe.each([
     return port;
   }
 
-  interop('libtorrent downloads from skep seed', async () => {
+  test('libtorrent downloads from skep seed', async () => {
     const port = await freePort(host);
     skep = startCli(['seed', path('content'), '--port', `${port}`, ...flags], path('state'));
     const { infoHash } = JSON.parse(await skep.line());
@@ -57,7 +56,7 @@ describe.each([
     expectCopy();
   });
 
-  interop('skep get downloads from libtorrent', async () => {
+  test('skep get downloads from libtorrent', async () => {
     const file = path('content.torrent');
     await runCli(['torrent', 'create', path('content'), '-o', file], path('state'));
     const peer = `${host}:${await runLibtorrent(file, directory)}`;

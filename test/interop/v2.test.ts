@@ -16,7 +16,6 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { digests, isDone, LocalSwarm } from '../../p2p-core/src/testing/local-swarm.ts';
 import type { HashRange } from '../../p2p-core/src/wire/hash-messages.ts';
 import { decodeMessage, encodeHandshake, encodeMessage } from '../../p2p-core/src/wire/peer-messages.ts';
-import { runsAll } from '../thorough.ts';
 import { freePort, waitForPort } from './clients/client.ts';
 import { libtorrent } from './clients/libtorrent.ts';
 
@@ -72,7 +71,7 @@ async function ask(port: number, infoHash: Uint8Array, ranges: readonly HashRang
   return answers;
 }
 
-describe.skipIf(!runsAll && !libtorrent.isInstalled())('libtorrent', () => {
+describe('libtorrent', () => {
   test.each([
     ['v2', 'content', 16_384],
     ['v2', 'content', 65_536],

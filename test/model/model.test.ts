@@ -3,7 +3,6 @@
  * also removes each safety rule in turn, to prove that the checker detects the resulting violation.
  */
 import { describe, expect, it } from 'vitest';
-import { runsAll } from '../thorough.ts';
 import { explore } from './explore.ts';
 import { allRules, removed } from './rules.ts';
 import { small } from './worlds.ts';
@@ -12,9 +11,7 @@ const limitMs = 120_000;
 const maxStates = 200_000;
 
 describe('a small world', () => {
-  // Quick runs skip the `races` world, which takes as long as all the others together.
-  const searched = Object.entries(small).filter(([name]) => runsAll || name !== 'races');
-  it.each(searched)('(%s) satisfies all invariants', { timeout: limitMs }, (name, world) => {
+  it.each(Object.entries(small))('(%s) satisfies all invariants', { timeout: limitMs }, (name, world) => {
     const { found, complete, states, steps, depth } = explore(world, allRules, maxStates);
     expect(found).toBeUndefined();
     expect(complete).toBe(true);

@@ -66,7 +66,7 @@ export interface Guarantees {
   readonly commitsCompare: 'written-and-relied-on' | 'written' | 'nothing';
 }
 
-export const allGuarantees: Guarantees = {
+const allGuarantees: Guarantees = {
   effectsInOrder: true,
   tokensAreUnique: true,
   cancelIsFinal: true,

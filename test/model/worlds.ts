@@ -26,7 +26,7 @@ const blank: ModelState = {
   vms: new Map(),
 } as unknown as ModelState;
 
-export function worldOf({ bootstrap, peers, from, redeploymentsPerCluster = 100, ...bounds }: Shape): World {
+function worldOf({ bootstrap, peers, from, redeploymentsPerCluster = 100, ...bounds }: Shape): World {
   const spec = ClusterSpec.parse({
     name: 'model',
     bootstrap,

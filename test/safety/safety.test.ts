@@ -5,12 +5,11 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { runsAll } from '../thorough.ts';
 import { allPlanted, type Planted } from './planted.ts';
 import { runSafety, type SafetyResult } from './search.ts';
 
-const seeds = runsAll ? 50 : 4;
-const seedsPerTest = Math.min(25, seeds);
+const seeds = 50;
+const seedsPerTest = 25;
 /** A seed needs about 500 ms of CPU. The timeout leaves room for a busy machine. */
 const timeoutMs = 300_000;
 /** Seeds that exposed bugs in longer searches (`npm run soak -- sim`). */
@@ -44,25 +43,21 @@ describe('safety', () => {
     },
   );
 
-  it.runIf(runsAll)(
-    'is tested on runs that include redeployments and elections',
-    {
-      timeout: timeoutMs,
-    },
-    async () => {
-      const results: SafetyResult[] = [];
-      for (let seed = 1; seed <= 10; seed++) results.push(await runSafety(seed));
-      const sum = (count: (result: SafetyResult) => number) =>
-        results.reduce((total, result) => total + count(result), 0);
-      expect(sum(({ redeployments }) => redeployments)).toBeGreaterThan(10);
-      expect(results.filter(({ redeployments }) => redeployments > 0).length).toBeGreaterThan(5);
-      const elections = ({ story }: SafetyResult) => story.filter((line) => / elected /.test(line)).length;
-      expect(sum(elections)).toBeGreaterThan(15);
-    },
-  );
+  it('is tested on runs that include redeployments and elections', {
+    timeout: timeoutMs,
+  }, async () => {
+    const results: SafetyResult[] = [];
+    for (let seed = 1; seed <= 10; seed++) results.push(await runSafety(seed));
+    const sum = (count: (result: SafetyResult) => number) =>
+      results.reduce((total, result) => total + count(result), 0);
+    expect(sum(({ redeployments }) => redeployments)).toBeGreaterThan(10);
+    expect(results.filter(({ redeployments }) => redeployments > 0).length).toBeGreaterThan(5);
+    const elections = ({ story }: SafetyResult) => story.filter((line) => / elected /.test(line)).length;
+    expect(sum(elections)).toBeGreaterThan(15);
+  });
 });
 
-describe.runIf(runsAll)('a planted fault', () => {
+describe('a planted fault', () => {
   /**
    * For each fault: the first seed to try (chosen to keep the search short) and the invariants that may fail.
    */

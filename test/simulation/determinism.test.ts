@@ -3,7 +3,6 @@ import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeAll, expect, it } from 'vitest';
-import { runsAll } from '../thorough.ts';
 import { type TraceHashes, traceHashes } from './trace-hashes.ts';
 
 const timeoutMs = 120_000;
@@ -34,14 +33,10 @@ it('repeats the same traces in the same process', { timeout: timeoutMs }, async 
   expect(await traceHashes()).toEqual(expected);
 });
 
-it.runIf(runsAll)(
-  'repeats the same traces at UTC+14 with a Turkish locale',
-  { timeout: timeoutMs },
-  async () => {
-    const environment = { TZ: 'Pacific/Kiritimati', LANG: 'tr_TR.UTF-8', LC_ALL: 'tr_TR.UTF-8' };
-    expect(await hashesInChildProcess(environment)).toEqual(expected);
-  },
-);
+it('repeats the same traces at UTC+14 with a Turkish locale', { timeout: timeoutMs }, async () => {
+  const environment = { TZ: 'Pacific/Kiritimati', LANG: 'tr_TR.UTF-8', LC_ALL: 'tr_TR.UTF-8' };
+  expect(await hashesInChildProcess(environment)).toEqual(expected);
+});
 
 it('repeats the same traces at UTC-3:30, under load, with a small heap', { timeout: timeoutMs }, async () => {
   for (let count = 0; count < 2; count++) {

@@ -3,7 +3,6 @@ import { type ApiClient, ApiError } from '@skep/contract';
 import type { HostError } from '@skep/p2p-core/host';
 import { ClusterWorld, type ClusterWorldOptions, safetyInvariants } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
-import { runsAll } from '../thorough.ts';
 
 const timeoutMs = 60_000;
 const params = { cluster: 'bees' };
@@ -78,7 +77,7 @@ describe('the ring', () => {
     timeoutMs,
   );
 
-  it.each(runsAll ? [1, 2, 3, 4, 5, 6] : [1, 2])(
+  it.each([1, 2, 3, 4, 5, 6])(
     'grows and shrinks while nodes and the control API crash (seed %i)',
     async (seed) => {
       const cluster = await serving({ seed, spec: { bootstrap: 3, peers: 1 }, network: { lossRate: 0.05 } });

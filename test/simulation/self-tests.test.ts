@@ -5,7 +5,6 @@
 import { hasPassed, type SelfTestRun } from '@skep/contract';
 import { type ClusterFault, type Simulation, simulate } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
-import { runsAll } from '../thorough.ts';
 
 const timeoutMs = 60_000;
 const cluster = { bootstrap: 3, index: 1, peers: 2 };
@@ -47,28 +46,25 @@ function selfTestFiles(world: Simulation): string[] {
 }
 
 describe('a healthy cluster', { timeout: timeoutMs }, () => {
-  it.each(runsAll ? [1, 2, 3] : [1])(
-    'passes on every node and leaves no files behind (seed %i)',
-    async (seed) => {
-      const world = await simulate({ seed, cluster });
-      const run = await runSelfTests(world);
-      expect(problems(run)).toEqual([]);
-      expect(hasPassed(run)).toBe(true);
-      expect(run.results.map(({ slot }) => slot)).toEqual(nodes);
-      for (const { checks } of run.results)
-        expect(checks.map(({ name }) => name)).toEqual(['ring', 'dht', 'transfer', 'disk', 'clock']);
-      expect(run.results[0]!.checks.map(({ detail }) => detail)).toEqual([
-        '2 other members of the ring answered.',
-        '5 nodes accepted an announcement, and a lookup found it.',
-        expect.stringMatching(/^6 pieces downloaded from bootstrap-2@1 and verified in \d+ ms\.$/),
-        expect.stringMatching(/^256 KiB written, synced, read back and removed; \d+ MiB are free\.$/),
-        expect.stringMatching(/^The wall clock is \d+ ms (behind|ahead of) the control API’s, ± \d+ ms\.$/),
-      ]);
-      await world.pass(2_000);
-      expect(selfTestFiles(world)).toEqual([]);
-      expect(world.violations).toEqual([]);
-    },
-  );
+  it.each([1, 2, 3])('passes on every node and leaves no files behind (seed %i)', async (seed) => {
+    const world = await simulate({ seed, cluster });
+    const run = await runSelfTests(world);
+    expect(problems(run)).toEqual([]);
+    expect(hasPassed(run)).toBe(true);
+    expect(run.results.map(({ slot }) => slot)).toEqual(nodes);
+    for (const { checks } of run.results)
+      expect(checks.map(({ name }) => name)).toEqual(['ring', 'dht', 'transfer', 'disk', 'clock']);
+    expect(run.results[0]!.checks.map(({ detail }) => detail)).toEqual([
+      '2 other members of the ring answered.',
+      '5 nodes accepted an announcement, and a lookup found it.',
+      expect.stringMatching(/^6 pieces downloaded from bootstrap-2@1 and verified in \d+ ms\.$/),
+      expect.stringMatching(/^256 KiB written, synced, read back and removed; \d+ MiB are free\.$/),
+      expect.stringMatching(/^The wall clock is \d+ ms (behind|ahead of) the control API’s, ± \d+ ms\.$/),
+    ]);
+    await world.pass(2_000);
+    expect(selfTestFiles(world)).toEqual([]);
+    expect(world.violations).toEqual([]);
+  });
 
   it('passes on a slow, lossy network during a download', async () => {
     const world = await simulate({
@@ -81,7 +77,7 @@ describe('a healthy cluster', { timeout: timeoutMs }, () => {
     await film.spread();
   });
 
-  it.runIf(runsAll)('passes repeated runs and discards the oldest result', async () => {
+  it('passes repeated runs and discards the oldest result', async () => {
     const world = await simulate({ seed: 5, cluster });
     for (let run = 0; run < 7; run++) expect(problems(await runSelfTests(world))).toEqual([]);
     await world.pass(2_000);
@@ -162,9 +158,7 @@ describe('a faulty cluster', { timeout: timeoutMs }, () => {
       [/^bootstrap-3 transfer failed: .* index-1@1/, /^index-1 missing$/],
     ],
   ];
-  /** Without SKEP_TEST_ALL, skip the first and last cases, which overlap with the others. */
-  const first = runsAll ? 0 : 1;
-  it.each(faults.slice(first, runsAll ? undefined : -1))('reports %s', async (_what, fault, expected) => {
+  it.each(faults)('reports %s', async (_what, fault, expected) => {
     const world = await simulate({
       seed: 7,
       cluster: { ...cluster, heal, orphanMs: 600_000 },

@@ -1,7 +1,6 @@
 /** With default settings, the ring may suspect a slow node but must not replace it. */
 import { type ClusterFault, type Simulation, simulate } from '@skep/sim';
 import { describe, expect, it } from 'vitest';
-import { runsAll } from '../thorough.ts';
 
 type Faults = readonly { readonly atMs: number; readonly fault: ClusterFault }[];
 
@@ -46,7 +45,7 @@ const isSuspected = ({ world, slot }: { world: Simulation; slot: string }): bool
     ({ kind, data }) => kind === 'member-suspected' && data.member === `${slot}@1`,
   );
 
-describe.each(runsAll ? ['leader', 'follower'] : ['leader'])('a %s', (role) => {
+describe.each(['leader', 'follower'])('a %s', (role) => {
   it.each(Object.keys(slowdowns))('that %s is not replaced', { timeout: timeoutMs }, async (slowdown) => {
     const { world } = await runWithFaults(role, slowdowns[slowdown]!);
     expect(world.slots.map((each) => world.generationOf(each))).toEqual(world.slots.map(() => 1));

@@ -3,7 +3,6 @@ import { type AddOptions, createNode, type Node, type NodeOptions, type Torrent 
 import { createMetainfo, type Metainfo } from '@skep/p2p-core/metainfo';
 import { type SimHost, SimWorld } from '@skep/sim';
 import { describe, expect, test } from 'vitest';
-import { runsAll } from '../thorough.ts';
 
 const PORT = 6881;
 const addressOf = (number: number) => `10.0.0.${number}`;
@@ -136,13 +135,10 @@ async function timesBound(options: Pick<AddOptions, 'suggest'>): Promise<number>
   return (swarm.world.nowMs - begunMs) / boundMs;
 }
 
-test.runIf(runsAll)(
-  'twenty leeches finish near the theoretical minimum only if the seed suggests pieces',
-  async () => {
-    expect(await timesBound({})).toBeLessThan(1.3);
-    expect(await timesBound({ suggest: false })).toBeGreaterThan(1.3);
-  },
-);
+test('twenty leeches finish near the theoretical minimum only if the seed suggests pieces', async () => {
+  expect(await timesBound({})).toBeLessThan(1.3);
+  expect(await timesBound({ suggest: false })).toBeGreaterThan(1.3);
+});
 
 test('a torrent reports a full disk, keeps its pieces, and resumes when there is space', async () => {
   const swarm = new SimSwarm(5);

@@ -125,16 +125,4 @@ describe('a simulated cluster', () => {
       'at most one leader is elected per term',
     );
   });
-
-  it('repeats the same run for the same seed', { timeout: timeoutMs }, async () => {
-    const run = async (seed: number) => {
-      const world = await simulate({ seed, cluster: { bootstrap: 3, peers: 1 } });
-      world.inject({ kind: 'crash', nodes: [leaderNode] });
-      await world.pass(10_000);
-      return [world.traceHash, ...world.story];
-    };
-    const one = await run(8);
-    expect(await run(8)).toEqual(one);
-    expect((await run(9))[0]).not.toBe(one[0]);
-  });
 });

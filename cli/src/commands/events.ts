@@ -108,19 +108,19 @@ export type MergedEvent = ClusterEvent & {
 };
 
 /** Sorts events into a total order that does not depend on their order of arrival. */
-export function mergedLog(events: readonly ClusterEvent[]): readonly MergedEvent[] {
+function mergedLog(events: readonly ClusterEvent[]): readonly MergedEvent[] {
   const ordered = mergedOrder(events);
   const causes = ordered.map((): number[] => []);
   for (const { from, to } of causesOf(ordered)) causes[to]!.push(ordered[from]!.sequence);
   return ordered.map((event, place) => ({ ...event, origin: originOf(event), causes: causes[place]! }));
 }
 
-export function describeEvent(event: ClusterEvent): string {
+function describeEvent(event: ClusterEvent): string {
   return printable(`${timeOf(event.atMs)}  ${machineOf(event).padEnd(15)}  ${what(event)}`);
 }
 
 /** Formats the Lamport timestamp, the time on the control API's clock, the origin and the event. */
-export function describeMerged(event: MergedEvent): string {
+function describeMerged(event: MergedEvent): string {
   const { lamport, origin, happenedAtMs, atMs } = event;
   const machine = machineOf(event);
   const about = machine === '' || machine === origin ? '' : `${machine} `;

@@ -202,7 +202,7 @@ async function awaitServing(
 const isServing = ({ state, silent }: NodeView): boolean => state === 'serving' && silent !== true;
 
 /** Returns one progress row per role. */
-export function servingRows({ nodes }: Pick<ClusterView, 'nodes'>): BoardRow[] {
+function servingRows({ nodes }: Pick<ClusterView, 'nodes'>): BoardRow[] {
   return Role.options.flatMap((role) => {
     const members = nodes.filter((node) => node.role === role);
     if (members.length === 0) return [];

@@ -190,7 +190,7 @@ function otherRunner({ name, image, content = [], seedbox }: RunnerChoice): CliE
   );
 }
 
-export const logFile = (directory: string): string => join(directory, 'control-api.log');
+const logFile = (directory: string): string => join(directory, 'control-api.log');
 const addressFile = (directory: string): string => join(directory, 'control-api.json');
 const runnerFile = (directory: string): string => join(directory, 'runner.json');
 const supervisorFile = (directory: string): string => join(directory, 'supervisor.json');

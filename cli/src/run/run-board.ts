@@ -60,7 +60,7 @@ export class RunBoard {
   }
 }
 
-export function describeRunEvent({ atMs, slot, generation, kind, data }: RunEvent): string {
+function describeRunEvent({ atMs, slot, generation, kind, data }: RunEvent): string {
   const machine = slot === undefined ? '' : `  ${slot}@${generation}`;
   const facts = Object.entries(data).map(([key, value]) => `${key}=${String(value).slice(0, 60)}`);
   return printable(

@@ -31,7 +31,7 @@ export interface ComposeLauncherOptions {
 }
 
 /** Labels that compose.yaml sets on services whose containers can become nodes. */
-export const composeLabels = {
+const composeLabels = {
   /** bootstrap, index or peer. */
   role: 'skep.role',
   /**

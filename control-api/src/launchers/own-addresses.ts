@@ -6,7 +6,7 @@ import type { Clock } from '@skep/p2p-core/host';
 import type { SlotAddresses } from '../ports/launcher.ts';
 
 /** The ports of a machine that has its own IP address. */
-export const slotPorts = { listen: 6_881, ring: 6_882, health: 6_883 } as const;
+const slotPorts = { listen: 6_881, ring: 6_882, health: 6_883 } as const;
 
 const reservationMs = 60_000;
 

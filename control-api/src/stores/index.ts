@@ -2,5 +2,3 @@
 
 export { DynamoDbStore } from './dynamodb.ts';
 export { createDynamoDbClient } from './dynamodb-client.ts';
-export { MemoryStore } from './memory.ts';
-export { SqliteStore } from './sqlite.ts';

@@ -10,7 +10,7 @@ const runnerNames: Readonly<Record<string, string>> = {
   aws: 'AWS (costs money)',
 };
 
-export const runnerName = (runner: string) => runnerNames[runner] ?? runner;
+const runnerName = (runner: string) => runnerNames[runner] ?? runner;
 
 export interface Draft {
   readonly title: string;

@@ -27,8 +27,6 @@ export function formatClock(ms: number): string {
 export const countOf = (count: number, one: string, many = `${one}s`) =>
   `${String(count).replace(/\B(?=(\d{3})+$)/g, ',')} ${count === 1 ? one : many}`;
 
-export const capitalised = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
-
 /** Returns a round step that divides `span` into at most `count` parts. */
 export function roundStep(span: number, count: number): number {
   const power = 10 ** Math.floor(Math.log10(span / count));

@@ -14,7 +14,7 @@ export const isPhone = watchMedia('(max-width: 760px)');
 const prefersDark = watchMedia('(prefers-color-scheme: dark)');
 const chosen = signal(localStorage.getItem('skep-theme'));
 
-export const theme = computed(() => chosen.value ?? (prefersDark.value ? 'dark' : 'light'));
+const theme = computed(() => chosen.value ?? (prefersDark.value ? 'dark' : 'light'));
 
 export function toggleTheme(): void {
   chosen.value = theme.value === 'dark' ? 'light' : 'dark';

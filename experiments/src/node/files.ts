@@ -34,7 +34,7 @@ export function draftOf(path: string): string {
 export const numbered = (path: string, number: number): string => (number === 1 ? path : `${path}-${number}`);
 export const jsonText = (value: unknown): string => `${JSON.stringify(value, undefined, 2)}\n`;
 export const remove = (path: string): void => rmSync(path, { recursive: true, force: true });
-export const hasCode = (error: unknown, ...codes: string[]): boolean =>
+const hasCode = (error: unknown, ...codes: string[]): boolean =>
   codes.includes((error as NodeJS.ErrnoException).code ?? '');
 
 /** Readers see the old content or the new one, never a part. */

@@ -44,7 +44,7 @@ export class Ec2Runs implements InstanceRuns {
 }
 
 /** Builds the RunInstances request. It must be deterministic for the client token to work. */
-export function runInput(deployment: string, parameters: RunParameters): RunInstancesCommandInput {
+function runInput(deployment: string, parameters: RunParameters): RunInstancesCommandInput {
   const { machine, frozen, address, instanceType, userData } = parameters;
   const Tags = tagsOf(deployment, parameters);
   return {

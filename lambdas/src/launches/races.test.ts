@@ -4,7 +4,6 @@
  */
 import type { LaunchOutcome, MachineToken } from '@skep/contract';
 import { describe, expect, it } from 'vitest';
-import { runsAll } from '../../../test/thorough.ts';
 import { Launches } from '../deploy/launch.ts';
 import { ClusterTeardown } from '../teardown/cluster.ts';
 import { MachineTeardown } from '../teardown/machines.ts';
@@ -97,7 +96,7 @@ async function race(schedule: Schedule, setup: Race): Promise<RunTrace> {
 const one = { deploys: 1, behaviours: allBehaviours, jumps: 1 };
 
 describe('concurrent deploy and teardown', () => {
-  it.runIf(runsAll).each(['machine', 'cluster'] as const)(
+  it.each(['machine', 'cluster'] as const)(
     'leave no instance in any interleaving (%s)',
     async (teardown) => {
       const orders = await exploreAll((schedule) => race(schedule, { ...one, teardown }));
@@ -109,7 +108,7 @@ describe('concurrent deploy and teardown', () => {
   it.each(['machine', 'cluster'] as const)(
     'leave no instance with three deploys of the same machine (%s)',
     async (teardown) => {
-      for (let seed = 1; seed <= (runsAll ? 1_500 : 200); seed++) {
+      for (let seed = 1; seed <= 1_500; seed++) {
         await race(randomSchedule(seed), { ...one, deploys: 3, jumps: 2, teardown });
       }
     },

@@ -136,7 +136,7 @@ export async function exploreAll(run: (schedule: Schedule) => Promise<RunTrace>)
 }
 
 /** A schedule that follows `choices` and then always takes the first option. */
-export function replay(choices: readonly number[]): Schedule {
+function replay(choices: readonly number[]): Schedule {
   return { name: JSON.stringify(choices), choose: (index) => choices[index] ?? 0 };
 }
 

@@ -1,7 +1,7 @@
 /** Counts the payload that a node has exchanged with each peer, over all torrents. Old bytes count less. */
 import type { PeerName } from './peer-name.ts';
 
-export const HALF_LIFE_MS = 7 * 24 * 3_600_000;
+const HALF_LIFE_MS = 7 * 24 * 3_600_000;
 export const MAX_ACCOUNTS = 10_000;
 
 export interface Account {

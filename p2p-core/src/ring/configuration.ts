@@ -32,7 +32,7 @@ export class RingError extends Error {
 }
 
 /** Bounds the size of the ring's per-member tables. Real rings are much smaller. */
-export const MAX_MEMBERS = 128;
+const MAX_MEMBERS = 128;
 /** Upper limit for terms, versions, generations and incarnations. Normal operation never reaches it. */
 export const MAX_COUNT = 2 ** 48;
 

@@ -31,7 +31,7 @@ import {
 } from '../wire/peer-messages.ts';
 import type { PeerFailure } from './status.ts';
 
-export const HANDSHAKE_TIMEOUT_MS = 10_000;
+const HANDSHAKE_TIMEOUT_MS = 10_000;
 /** Max number of `STATE_MESSAGES` between two calls of `tick`. Honest peers send only a few. */
 export const MAX_STATE_MESSAGES = 1_000;
 const STATE_MESSAGES: ReadonlySet<string> = new Set([

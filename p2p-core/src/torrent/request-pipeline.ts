@@ -8,7 +8,7 @@
 
 const HORIZON_MS = 1_500;
 const ADAPT_EVERY_MS = 500;
-export const MIN_DEPTH = 8;
+const MIN_DEPTH = 8;
 export const MAX_DEPTH = 1024;
 /** Assumed queue size of a peer that announces none (`reqq` in the extension handshake, BEP 10). */
 const DEFAULT_QUEUE_SIZE = 250;

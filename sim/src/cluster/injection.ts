@@ -238,6 +238,6 @@ export class Injection {
 }
 
 /** Formats a fault as one log line. */
-export function describeFault({ kind, ...rest }: ClusterFault): string {
+function describeFault({ kind, ...rest }: ClusterFault): string {
   return `${kind} ${JSON.stringify(rest)}`;
 }

@@ -82,6 +82,6 @@ export class Chunk extends SimEvent {
   }
 }
 
-export function wireBytes(lengthBytes: number): number {
+function wireBytes(lengthBytes: number): number {
   return lengthBytes + Math.ceil(lengthBytes / SEGMENT_BYTES) * SEGMENT_HEADER_BYTES;
 }

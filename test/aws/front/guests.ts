@@ -28,9 +28,9 @@ export interface DockerGuestsOptions {
 }
 
 /** https://docs.aws.amazon.com/AWSEC2/latest/UserGuide/instancedata-data-retrieval.html */
-export const metadataAddress = '169.254.169.254';
+const metadataAddress = '169.254.169.254';
 /** https://docs.aws.amazon.com/vpc/latest/userguide/AmazonDNS-concepts.html */
-export const resolverAddress = '169.254.169.253';
+const resolverAddress = '169.254.169.253';
 
 const tailLines = 2_000;
 const notFound = 404;

@@ -21,7 +21,7 @@ const privileges = [
 ];
 
 /** Returns the machine image and builds it if needed. The base image must exist. */
-export function machineImage(): string {
+function machineImage(): string {
   const files = readdirSync(import.meta.dirname).filter((name) => !name.endsWith('.ts'));
   const hash = createHash('sha256');
   for (const name of files.sort()) hash.update(readFileSync(join(import.meta.dirname, name)));

@@ -1,5 +1,5 @@
 /** Runs Debian's `docker-registry` on a free port, in place of ECR. */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -8,10 +8,6 @@ import { join } from 'node:path';
 import { docker, until } from './machines.ts';
 
 const program = 'docker-registry';
-
-export function hasRegistry(): boolean {
-  return spawnSync(program, ['--help'], { stdio: 'ignore' }).error === undefined;
-}
 
 export class Registry {
   readonly #child: ChildProcess;

@@ -2,14 +2,12 @@
  * Builds a home network from three network namespaces: `home`, a router with NAT and miniupnpd, and `internet`.
  * None of them has a link to this computer's own network, so they can use public addresses.
  */
-import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 export const addresses = { home: '192.168.77.2', lan: '192.168.77.1', wan: '11.0.0.1', internet: '11.0.0.2' };
-
-export const canBuildRouter = () => process.getuid?.() === 0 && !spawnSync('miniupnpd', ['--version']).error;
 
 /**
  * miniupnpd adds its rules to the three empty chains. `home` may call only port 6969, so that a connection

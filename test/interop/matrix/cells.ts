@@ -20,7 +20,7 @@ export interface Cell {
   readonly source: 'tracker' | 'magnet' | 'web-seed';
 }
 
-export const CLIENTS = [libtorrent, qbittorrent, transmission, aria2, rtorrent];
+const CLIENTS = [libtorrent, qbittorrent, transmission, aria2, rtorrent];
 const DIRECTIONS = ['we-seed', 'we-leech'] as const;
 const LINKS = ['tcp', 'utp', 'encrypted'] as const;
 const FORMATS = ['v1', 'hybrid', 'v2'] as const;

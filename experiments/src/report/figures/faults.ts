@@ -6,7 +6,7 @@ import { type Figure, valueCell } from '../figure.ts';
 import { scaleOf } from '../plots/axis.ts';
 import { FaultMarks, type Period, StepBar } from '../plots/strips.ts';
 
-export const faultColour = 'var(--dead)';
+const faultColour = 'var(--dead)';
 const repairColour = 'var(--faint)';
 /** Keeps the report of a run with thousands of faults small. */
 const maxFaults = 100;

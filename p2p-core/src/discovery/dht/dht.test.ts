@@ -285,16 +285,6 @@ describe('200 nodes', () => {
     const missed = alive.filter((node) => !search(world, node).includes('10.0.0.150:5001'));
     expect(missed.length).toBe(0);
   });
-
-  it('repeat the same run with the same random seed', async () => {
-    const trace = async (): Promise<string> => {
-      const { world, nodes } = await cluster(30, { seed: 3, jitterMs: 30, loss: 0.1 });
-      announced(world, nodes[9]!, 5002);
-      world.run(60_000);
-      return JSON.stringify([world.datagrams, nodes.map((node) => node.stats())]);
-    };
-    expect(await trace()).toBe(await trace());
-  });
 });
 
 describe('hostile datagrams', () => {

@@ -53,7 +53,7 @@ export interface TcpContext {
 /** Exposes Node's internal `_handle` for `adopt`. */
 type SocketWithHandle = Socket & { _handle?: { useUserBuffer?: unknown } | null };
 
-export class NodeTcpConnection implements TcpConnection, Reader {
+class NodeTcpConnection implements TcpConnection, Reader {
   readonly remote: Address;
   readonly highWaterBytes = HIGH_WATER_BYTES;
   #local: Address;

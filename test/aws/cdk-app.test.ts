@@ -1,0 +1,102 @@
+/** Runs the app in a child process, as the CDK CLI does. */
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, relative } from 'node:path';
+import { stackOutputs } from 'skep/aws/stack-outputs';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+
+const program = join(import.meta.dirname, '../../infra/bin/skep.ts');
+const timeoutMs = 180_000;
+
+const scratch = mkdtempSync(join(tmpdir(), 'skep-synthesis-'));
+afterAll(() => rmSync(scratch, { recursive: true, force: true }));
+
+interface Run {
+  readonly context: Record<string, string>;
+  readonly cwd?: string;
+  readonly environment?: Record<string, string>;
+}
+
+function synthesise({ context, cwd = tmpdir(), environment = {} }: Run) {
+  const directory = mkdtempSync(join(scratch, 'out-'));
+  const { status, stderr } = spawnSync(process.execPath, [program], {
+    cwd,
+    encoding: 'utf8',
+    env: {
+      // Synthesis must work without Docker and without downloads.
+      PATH: process.env.PATH,
+      CDK_OUTDIR: directory,
+      CDK_CONTEXT_JSON: JSON.stringify(context),
+      npm_config_offline: 'true',
+      DOCKER_HOST: 'tcp://127.0.0.1:9',
+      ...environment,
+    },
+  });
+  return { status, stderr, directory };
+}
+
+/** Reads all files of an assembly, except the one with timings. */
+function contents(directory: string): Record<string, string> {
+  const files = readdirSync(directory, { recursive: true, encoding: 'utf8' })
+    .map((name) => join(directory, name))
+    .filter((path) => statSync(path).isFile())
+    .map((path): [string, string] => [relative(directory, path), readFileSync(path, 'latin1')]);
+  return Object.fromEntries(files.filter(([name]) => name !== 'performance-counters.json'));
+}
+
+/** These tests are slow. The quicker tests in ../../infra/lib cover the templates. */
+describe('the app', () => {
+  const context = { stack: 'Bees', peers: '7', zones: 'eu-central-1a', expiresAt: '2027-01-31T18:00:00Z' };
+  let first: ReturnType<typeof synthesise>;
+  beforeAll(() => {
+    first = synthesise({ context, environment: { TZ: 'Pacific/Auckland', LANG: 'C' } });
+  }, timeoutMs);
+
+  it('produces the same assembly in another directory and time zone', { timeout: timeoutMs }, () => {
+    expect(first).toMatchObject({ status: 0 });
+    const second = synthesise({
+      context,
+      cwd: import.meta.dirname,
+      environment: { TZ: 'America/New_York', LANG: 'de_DE.UTF-8', AWS_REGION: 'us-east-1' },
+    });
+    expect(second).toMatchObject({ status: 0 });
+    const [one, other] = [contents(first.directory), contents(second.directory)];
+    expect(Object.keys(other).sort()).toEqual(Object.keys(one).sort());
+    for (const [name, content] of Object.entries(one)) expect(other[name] === content, name).toBe(true);
+  });
+
+  it('bundles every function with its dependencies', () => {
+    const template = JSON.parse(readFileSync(join(first.directory, 'Skep.template.json'), 'utf8'));
+    const handlers = Object.values<{ Type: string; Properties: { Handler: string } }>(template.Resources)
+      .filter(({ Type }) => Type === 'AWS::Lambda::Function')
+      .map(({ Properties }) => Properties.Handler)
+      .filter((handler) => handler !== 'index.handler');
+    expect(handlers).toHaveLength(7);
+    const asset = readdirSync(first.directory).find(
+      (name) => name.startsWith('asset.') && readdirSync(join(first.directory, name)).includes('reap.mjs'),
+    );
+    for (const handler of handlers) {
+      const program = `./${asset}/${handler.replace('.handler', '.mjs')}`;
+      const loaded = spawnSync(
+        process.execPath,
+        ['--input-type=module', '-e', `console.log(typeof (await import('${program}')).handler)`],
+        { cwd: first.directory, encoding: 'utf8', env: {} },
+      );
+      expect(loaded).toMatchObject({ stdout: 'function\n', stderr: '' });
+    }
+  });
+
+  it('defines the stack outputs that the CLI reads', () => {
+    const template = JSON.parse(readFileSync(join(first.directory, 'Skep.template.json'), 'utf8'));
+    const values = Object.keys(template.Outputs).map((name) => [name, 'some text']);
+    expect(() => stackOutputs('Bees', Object.fromEntries(values))).not.toThrow();
+  });
+});
+
+it('the app reports an invalid context in one line and writes no assembly', { timeout: timeoutMs }, () => {
+  const { status, stderr, directory } = synthesise({ context: { zones: 'Frankfurt' } });
+  expect(status).toBe(1);
+  expect(stderr).toBe('There is no zone Frankfurt. Use a name such as eu-central-1a.\n');
+  expect(readdirSync(directory)).not.toContain('manifest.json');
+});

@@ -1,0 +1,132 @@
+/** Tests `skep aws connect` with moto and a real control API. fake-tunnel.js replaces Session Manager. */
+import { existsSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { type Running, runCli, startCli } from 'skep/testing';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { createOutputsStack } from './outputs-stack.ts';
+import { isRunning, stack, TunnelledDeployment, token, vpc } from './tunnelled-deployment.ts';
+
+vi.setConfig({ testTimeout: 120_000, hookTimeout: 180_000 });
+
+describe('skep aws connect (moto, from test/aws/install-emulators)', () => {
+  let deployment: TunnelledDeployment;
+  let state: string;
+  let directory: string;
+  let environment: Readonly<Record<string, string>>;
+  const running: Running[] = [];
+
+  beforeEach(async () => {
+    deployment = await TunnelledDeployment.start();
+    ({ state, directory, environment } = deployment);
+  });
+  afterEach(async () => {
+    for (const { child, finished } of running.splice(0)) {
+      child.kill('SIGKILL');
+      await finished;
+    }
+    await deployment?.stop();
+  });
+
+  const connect = (...args: string[]): Running => {
+    const started = startCli(['aws', 'connect', '--stack', stack, ...args], state, environment);
+    running.push(started);
+    return started;
+  };
+
+  it('routes other commands to the deployment, reconnects and cleans up on Ctrl-C', async () => {
+    const connected = connect('--json');
+    const connection = JSON.parse(await connected.line());
+    expect(connection).toMatchObject({
+      stack,
+      region: 'eu-central-1',
+      instanceId: expect.stringMatching(/^i-/),
+    });
+    expect(statSync(connection.tokenFile).mode & 0o777).toBe(0o600);
+    expect(readFileSync(connection.tokenFile, 'utf8').trim()).toBe(token);
+
+    const status = await runCli(['status', '--json'], state);
+    expect(JSON.parse(status.stdout)).toEqual({ api: connection.api, page: connection.page, clusters: [] });
+    const byHand = ['status', '--json', '--api', connection.api, '--token-file', connection.tokenFile];
+    expect(JSON.parse((await runCli(byHand, join(directory, 'elsewhere'))).stdout)).toEqual({
+      api: connection.api,
+      page: connection.page,
+      clusters: [],
+    });
+    const page = new URL(connection.page);
+    const viewer = new URLSearchParams(page.hash.slice(1)).get('token') ?? '';
+    const answer = await fetch(`${page.origin}/v1/clusters`, {
+      headers: { authorization: `Bearer ${viewer}` },
+    });
+    expect([viewer === token, answer.status]).toEqual([false, 200]);
+
+    const second = await connect().finished;
+    expect(second).toMatchObject({ code: 5, stderr: expect.stringMatching(/is already running/) });
+    await expect.poll(async () => (await fetch(`${connection.api}/healthz`)).status).toBe(200);
+
+    const first = deployment.tunnels()[0];
+    expect(first?.args).toEqual(
+      expect.arrayContaining(['--target', connection.instanceId, '--region', 'eu-central-1']),
+    );
+    process.kill(first?.pid ?? 0, 'SIGKILL');
+    await expect
+      .poll(
+        () =>
+          fetch(`${connection.api}/healthz`).then(
+            ({ ok }) => ok,
+            () => false,
+          ),
+        { timeout: 60_000 },
+      )
+      .toBe(true);
+
+    connected.child.kill('SIGINT');
+    const { code, stdout, stderr } = await connected.finished;
+    expect({ code, stderr }).toMatchObject({ code: 0, stderr: expect.stringMatching(/opening it again/) });
+    expect(stdout + stderr + readFileSync(join(directory, 'tunnels'), 'utf8')).not.toContain(token);
+    expect(existsSync(connection.tokenFile)).toBe(false);
+    await expect.poll(() => deployment.tunnels().filter(({ pid }) => isRunning(pid))).toEqual([]);
+    expect((await runCli(['status'], state)).code).toBe(4);
+  });
+
+  it('makes other commands require --api if a local control API also runs', async () => {
+    const connection = JSON.parse(await connect('--json').line());
+    const up = await runCli(['up', '--bootstrap', '1', '--peers', '0', '--json'], state);
+    try {
+      const { api } = JSON.parse(up.stdout);
+      const unclear = await runCli(['status'], state);
+      expect(unclear).toMatchObject({
+        code: 2,
+        stderr: expect.stringContaining(`--api ${api} or --api ${connection.api}`),
+      });
+      const clear = await runCli(['status', '--json', '--api', connection.api], state);
+      expect(JSON.parse(clear.stdout).clusters).toEqual([]);
+    } finally {
+      const { api } = JSON.parse(up.stdout);
+      await runCli(['down', '--api', api], state);
+    }
+  });
+
+  it('reports a missing program, stack or instance, and a failed tunnel', async () => {
+    const without = await runCli(['aws', 'connect', '--stack', stack], state, {
+      ...environment,
+      PATH: '/nowhere',
+    });
+    expect(without).toMatchObject({ code: 7, stderr: expect.stringMatching(/AWS CLI \(aws\).*install/) });
+    const elsewhere = await runCli(['aws', 'connect', '--stack', 'Wasps'], state, environment);
+    expect(elsewhere).toMatchObject({
+      code: 3,
+      stderr: expect.stringMatching(/no stack Wasps in eu-central-1/),
+    });
+    const nobody = { ...deployment.outputs, ControlGroup: 'nobody' };
+    await createOutputsStack(deployment.moto, 'Empty', vpc, nobody);
+    const empty = await runCli(['aws', 'connect', '--stack', 'Empty'], state, environment);
+    expect(empty).toMatchObject({ code: 4, stderr: expect.stringMatching(/No instance .*group nobody/) });
+    const refusing = { ...environment, TUNNEL_LOG: '/nowhere/tunnels' };
+    const refused = await runCli(['aws', 'connect', '--stack', stack], state, refusing);
+    expect(refused).toMatchObject({
+      code: 4,
+      stderr: expect.stringMatching(/^skep: The tunnel to i-\w+ closed/m),
+    });
+    expect(existsSync(join(state, 'connect-token'))).toBe(false);
+  });
+});

@@ -1,0 +1,87 @@
+/** Builds the Skep image and checks its contents, user and entry points. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { beforeAll, describe, expect, it } from 'vitest';
+import { baseImage, productImage } from './image.ts';
+
+/** Python, for test scripts, takes 39 MB of this. */
+const maxBytesAboveBase = 65_000_000;
+const buildMs = 900_000;
+
+describe('the image (needs a Docker engine)', () => {
+  let image: string;
+  beforeAll(() => {
+    image = productImage();
+  }, buildMs);
+
+  const inspect = (name: string) =>
+    JSON.parse(execFileSync('docker', ['image', 'inspect', name], { encoding: 'utf8' }))[0];
+  const run = (...command: string[]) =>
+    spawnSync(
+      'docker',
+      ['run', '--rm', '--read-only', '--cap-drop', 'ALL', '--network', 'none', ...command],
+      {
+        encoding: 'utf8',
+      },
+    );
+  const shell = (script: string) => run('--entrypoint', 'sh', image, '-c', script).stdout.trim();
+
+  it('adds little size to its base and has the expected metadata', () => {
+    const { Size, Config } = inspect(image);
+    expect(Size - inspect(baseImage).Size).toBeLessThan(maxBytesAboveBase);
+    expect(Config).toMatchObject({
+      User: '10001:10001',
+      Entrypoint: ['tini', '--'],
+      Cmd: ['agent'],
+      Healthcheck: { Test: ['CMD', 'health-check'] },
+      Labels: { 'org.opencontainers.image.version': 'test', 'org.opencontainers.image.revision': 'test' },
+    });
+    expect(Config.Volumes).toBeFalsy();
+  });
+
+  it('contains the runtime packages but no tests or development tools', () => {
+    expect(shell('ls /skep | grep -v [.]mjs$').split(/\s+/)).toEqual([
+      ...['agent.cjs', 'compiled', 'dashboard.html', 'docs.html', 'licenses.txt', 'node_modules'],
+      ...['swagger-ui-bundle.js', 'swagger-ui.css'],
+    ]);
+    const packages = shell('ls /skep/node_modules').split(/\s+/);
+    expect(packages).toEqual(expect.arrayContaining(['@aws-sdk', 'dockerode']));
+    for (const name of ['node', 'vitest', 'typescript', '@biomejs', 'commander', 'cpu-features', 'esbuild'])
+      expect(packages).not.toContain(name);
+    expect(
+      shell('find /skep -name "*.test.ts" -o -name "*compliance*" -o -name .npmrc -o -name vitest'),
+    ).toBe('');
+    expect(shell('find / -xdev -name .npmrc 2>/dev/null')).toBe('');
+  });
+
+  it('lets its user write to /data but not to /skep', () => {
+    expect(shell('find /skep -uid 10001 -o -perm /022 ! -type l')).toBe('');
+    expect(shell('stat -c %u /data')).toBe('10001');
+  });
+
+  it('has a compile cache for every program', () => {
+    for (const program of ['agent', 'health-check', 'control-api']) {
+      const log = shell(`NODE_DEBUG_NATIVE=COMPILE_CACHE SKEP_CONFIG=/none ${program} 2>&1`);
+      expect(log, program).toContain('was accepted');
+      expect(log, program).not.toMatch(/was (rejected|not initialized)/);
+    }
+  });
+
+  it('serves the dashboard and the API reference', () => {
+    const paths = ['/', '/docs', '/docs/swagger-ui-bundle.js'];
+    const request = `for (const path of ${JSON.stringify(paths)})
+      console.log((await fetch("http://127.0.0.1:7700" + path)).status)`;
+    const script = `exec 3< <(control-api); read -u 3; node --input-type=module -e '${request}'`;
+    const state = ['--tmpfs', '/data:uid=10001', '--env', 'SKEP_STATE_DIRECTORY=/data'];
+    expect(run(...state, image, 'bash', '-c', script).stdout).toBe('200\n200\n200\n');
+  });
+
+  it('runs the agent or the control API, and reports missing settings', () => {
+    const agent = run(image);
+    expect([agent.status, agent.stdout]).toEqual([1, expect.stringContaining('SKEP_CONFIG must name')]);
+    const controlApi = run(image, 'control-api');
+    expect([controlApi.status, controlApi.stderr]).toEqual([
+      1,
+      expect.stringContaining('SKEP_STATE_DIRECTORY must be set'),
+    ]);
+  });
+});

@@ -1,0 +1,140 @@
+/** Uses the playground in a real browser, and compares its runs with those of the simulator in Node. */
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { Playground } from '@skep/sim';
+import type { Browser } from 'puppeteer-core';
+import { runCli, startCli } from 'skep/testing';
+import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
+import { decodeChanges } from '../../playground/app/link.ts';
+import { scenarios } from '../../playground/app/scenarios.ts';
+import { startBrowser, Tab } from './browser.ts';
+
+vi.setConfig({ testTimeout: 240_000 });
+
+const directory = mkdtempSync(join(tmpdir(), 'skep-playground-'));
+const server = startCli(['playground', '--json'], directory);
+let browser: Browser;
+let url: string;
+let tab: Tab;
+
+beforeAll(async () => {
+  browser = await startBrowser();
+  ({ url } = JSON.parse(await server.line()));
+});
+
+afterEach(async () => {
+  expect(tab.problems).toEqual([]);
+  await tab.page.close();
+});
+
+afterAll(async () => {
+  await browser?.close();
+  server.child.kill('SIGINT');
+  expect((await server.finished).code).toBe(0);
+  rmSync(directory, { recursive: true });
+});
+
+const fields = async () => new URLSearchParams(await tab.page.evaluate(() => location.hash.slice(1)));
+
+/** Stops the run in the tab, and repeats it in Node from the URL alone. */
+async function expectSameRunInNode(): Promise<void> {
+  await tab.page.keyboard.press('ArrowLeft');
+  await vi.waitFor(async () => expect((await fields()).has('t')).toBe(true), { timeout: 45_000 });
+  const [, minutes, seconds, hash] = /(\d+):([\d.]+): (\w+)/.exec(
+    await tab.sees('.lesson p', 'Fingerprint'),
+  )!;
+  const link = await fields();
+  const { setup } = scenarios[link.get('scenario')!]!;
+  const twin = await Playground.open(setup, link.get('seed') ?? '1', decodeChanges(link.get('changes')!));
+  // The page rounds its time to a tenth of a second.
+  const shownMs = 60_000 * Number(minutes) + 1_000 * Number(seconds);
+  const hashes: string[] = [];
+  for (let timeMs = shownMs - 100; timeMs < shownMs + 140; timeMs += 40) {
+    await twin.advanceTo(timeMs);
+    hashes.push(twin.traceHash);
+  }
+  expect(hashes).toContain(hash);
+}
+
+it('heals a killed leader, reruns a change in the past, and gives the same trace as Node', async () => {
+  tab = await Tab.open(browser, `${url}#scenario=election&seed=7&t=8`);
+  await tab.sees('h1', 'All 12 nodes are well');
+  await tab.click('Kill the leader');
+  await tab.sees('.card h2', /^Healed bootstrap-\d/);
+  await expectSameRunInNode();
+
+  // A change before the kill undoes the kill.
+  await tab.page.evaluate(() => location.assign(location.hash.replace(/&t=[\d.]+/, '&t=6')));
+  await tab.sees('.clock', '0:06');
+  await tab.click('peer-2');
+  await tab.click('Slow down');
+  await tab.fill('[name=loss]', '10');
+  await tab.confirm('Slow it down');
+  await tab.sees('.clock', /0:1\d/);
+  await tab.sees('.feed li', 'peer-2');
+  expect((await tab.texts('.feed li')).join()).not.toContain('killed');
+  await expectSameRunInNode();
+  expect(decodeChanges((await fields()).get('changes')!)).toHaveLength(1);
+
+  const shown = '.stage h1, .clock, .feed li';
+  const [link, expected] = [await tab.page.evaluate(() => location.href), await tab.texts(shown)];
+  const other = await Tab.open(browser, link, { isPrivate: true });
+  await other.sees('.feed li', 'peer-2');
+  expect(await other.texts(shown)).toEqual(expected);
+  await other.sees('.stage header', 'downloads of film');
+  await other.click('Files');
+  await other.sees('figcaption', '256 pieces');
+  await other.page.close();
+
+  // Back undoes the last change, and so brings back the kill that it had replaced.
+  await tab.page.bringToFront();
+  await tab.page.evaluate(() => history.back());
+  await tab.sees('.clock', '0:06');
+  expect(decodeChanges((await fields()).get('changes')!)).toMatchObject([
+    { body: expect.stringContaining('crash') },
+  ]);
+});
+
+it('kills the leader once if K is pressed twice', async () => {
+  tab = await Tab.open(browser, `${url}#scenario=election&t=8`);
+  await tab.sees('h1', 'All 12 nodes are well');
+  await tab.page.evaluate(() => {
+    for (const key of 'kk') document.body.dispatchEvent(new KeyboardEvent('keydown', { key, bubbles: true }));
+  });
+  await tab.sees('.card h2', /^Healed bootstrap-\d/);
+  expect(decodeChanges((await fields()).get('changes')!)).toHaveLength(1);
+});
+
+it('loads SQLite for index nodes, and finds a file', async () => {
+  tab = await Tab.open(browser, `${url}#scenario=search&t=8`);
+  await tab.fill('[name=q]', 'film\n');
+  await tab.sees('.search li', 'film');
+  await expectSameRunInNode();
+
+  await tab.page.select('.which', 'silence');
+  await tab.sees('h1', 'All 12 nodes are well');
+  await tab.click('More…');
+  await tab.click('Add an index node');
+  await tab.confirm('Close');
+  await tab.sees('h1', 'All 13 nodes are well');
+});
+
+it('works as one local file of less than 350 kB, and passes axe', async () => {
+  expect((await runCli(['playground', '--build', join(directory, 'site')], directory)).code).toBe(0);
+  const path = join(directory, 'site/index.html');
+  expect(gzipSync(readFileSync(path)).length).toBeLessThan(350_000);
+  tab = await Tab.open(browser, `file://${path}#scenario=silence&t=5`);
+  await tab.sees('h1', 'All 12 nodes are well');
+  for (const width of [390, 1024, 1440]) {
+    await tab.page.setViewport({ width, height: 900 });
+    await vi.waitFor(async () => expect(await tab.flaws(), `${width} px`).toEqual([]), { timeout: 20_000 });
+  }
+  await tab.click('Next lesson');
+  await tab.sees('.lesson h2', '5. How a leader is elected');
+  await tab.page.evaluate(() => location.assign('#changes=cut'));
+  await tab.sees('.problem', 'This link is damaged');
+  await tab.click('Start again');
+  await tab.sees('h1', 'starting');
+});

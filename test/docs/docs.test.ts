@@ -1,0 +1,42 @@
+import { existsSync, globSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect, it } from 'vitest';
+import { renderReference } from '../../scripts/docs.ts';
+
+const root = join(import.meta.dirname, '../..');
+const readProse = (path: string) => readFileSync(path, 'utf8').replace(/```.*?```/gs, '');
+
+/** The anchors that GitHub creates for a page's headings. */
+function anchors(path: string): string[] {
+  const headings = readProse(path).match(/(?<=^#+ ).*/gm) ?? [];
+  return headings.map((heading) =>
+    heading
+      .toLowerCase()
+      .replace(/[^\w -]/g, '')
+      .replaceAll(' ', '-'),
+  );
+}
+
+function isBroken(page: string, link: string): boolean {
+  const [file, anchor] = link.split('#');
+  const target = file ? join(dirname(page), file) : page;
+  if (!existsSync(target)) return true;
+  return anchor !== undefined && target.endsWith('.md') && !anchors(target).includes(anchor);
+}
+
+it('the generated reference is up to date', async () => {
+  for (const [path, text] of await renderReference()) {
+    expect(readFileSync(path, 'utf8'), `${path} is out of date. Run npm run docs.`).toBe(text);
+  }
+});
+
+it('relative links in Markdown files point to existing files and headings', () => {
+  const pages = globSync('**/*.md', { cwd: root, exclude: ['**/node_modules', '**/dist', '**/cdk.out'] });
+  expect(pages).toContain('README.md');
+  const broken = pages.flatMap((page) => {
+    const path = join(root, page);
+    const links = readProse(path).match(/(?<=\]\(|^\[.+\]: |(?:src|href)=")(?!\w+:)[^\s)"]+/gm) ?? [];
+    return links.filter((link) => isBroken(path, link)).map((link) => `${page}: ${link}`);
+  });
+  expect(broken).toEqual([]);
+});

@@ -1,0 +1,62 @@
+/** Runs the library's examples as a user would, and keeps its public names from changing by accident. */
+import { execFile } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, it, onTestFinished } from 'vitest';
+
+const root = join(import.meta.dirname, '../..');
+const examplesOf = (page: string) =>
+  [...readFileSync(join(root, page), 'utf8').matchAll(/```ts\n([\s\S]*?)```/g)].map(([, code]) => code!);
+const examples = [...examplesOf('p2p-core/README.md'), ...examplesOf('docs/how-to/use-the-library.md')];
+const FILES = { 'data.bin': 300_000, 'album/cover.jpg': 70_000, 'album/song.flac': 200_000 };
+const RESULTS = [
+  { file: 'data.bin', output: '300000 bytes, verified' },
+  { file: 'album/cover.jpg', output: '70000 bytes of pictures' },
+  { file: 'data.bin', output: '300000 bytes, verified' },
+];
+
+it.each(examples.map((code, at) => ({ code, at })))('example $at copies its file', async ({ code, at }) => {
+  const { file, output } = RESULTS[at]!;
+  const cwd = mkdtempSync(join(tmpdir(), 'skep-library-'));
+  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  symlinkSync(join(root, 'node_modules'), join(cwd, 'node_modules'));
+  mkdirSync(join(cwd, 'album'));
+  for (const [path, length] of Object.entries(FILES)) writeFileSync(join(cwd, path), randomBytes(length));
+  writeFileSync(join(cwd, 'example.mts'), code.replaceAll('/srv/files', '.').replaceAll('/srv/', ''));
+  const { stdout } = await promisify(execFile)(process.execPath, ['example.mts'], { cwd });
+  expect(stdout.trim()).toBe(output);
+  expect(readdirSync(dirname(join(cwd, 'copy', file)))).toHaveLength(1);
+  expect(readFileSync(join(cwd, 'copy', file))).toEqual(readFileSync(join(cwd, file)));
+});
+
+/** Includes types, which importing the module would not show. */
+function namesOf(path: string): string[] {
+  const text = readFileSync(path, 'utf8');
+  const matches = (pattern: RegExp) => [...text.matchAll(pattern)].map(([, found]) => found!);
+  return [
+    ...matches(/^export (?:async |abstract )?(?:class|const|function\*?|interface|type) (\w+)/gm),
+    ...matches(/^export (?:type )?\{([^}]*)\}/gm).flatMap((list) => list.match(/\w+(?=\s*(,|$))/g)!),
+    ...matches(/^export (?:type )?\* from '(.*)'/gm).flatMap((other) => namesOf(join(dirname(path), other))),
+  ];
+}
+
+it('the stable entry points export the listed names', async () => {
+  const entries = ['', 'discovery/dht', 'discovery/tracker', 'host/node', 'metainfo', 'web', 'wire'];
+  const sections = entries.map((entry) => {
+    const names = [...new Set(namesOf(join(root, 'p2p-core/src', entry, 'index.ts')))].sort();
+    return `${join('@skep/p2p-core', entry)}\n${names.map((name) => `  ${name}\n`).join('')}`;
+  });
+  // Record new names with `vitest run test/packages/library.test.ts --update`. Removing one breaks users' programs.
+  await expect(sections.join('\n')).toMatchFileSnapshot('../../p2p-core/public-names.txt');
+});

@@ -1,0 +1,29 @@
+/** Runs the checks of the Python bindings. */
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { beforeAll, describe, it } from 'vitest';
+
+const project = join(import.meta.dirname, '../../bindings/python');
+const timeout = 900_000;
+
+/** Rejects with the program's output if it fails. */
+async function run(program: string, ...args: string[]): Promise<void> {
+  // After SIGINT, pytest still stops its clusters.
+  const options = { cwd: project, timeout: timeout - 60_000, killSignal: 'SIGINT' } as const;
+  await promisify(execFile)(join(project, program), args, options).catch((error) => {
+    throw new Error(`${error.message}\n${error.stdout}`);
+  });
+}
+
+const pytest = (...args: string[]) =>
+  run('.venv/bin/pytest', '--tb=short', '-p', 'no:cacheprovider', ...args);
+
+// The two halves of pytest overlap, because clusters spend much of their time waiting for timers.
+describe.concurrent('the Python bindings', { timeout }, () => {
+  beforeAll(() => run('scripts/install-tools'), timeout);
+
+  it('pass mypy --strict', () => run('.venv/bin/mypy', '--strict'));
+  it('pass their tests', () => pytest('--ignore', 'tests/test_examples.py'));
+  it('run the example scripts and the notebook', () => pytest('tests/test_examples.py'));
+});

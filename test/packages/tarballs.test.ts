@@ -1,0 +1,231 @@
+/**
+ * Packs the four packages, installs the tarballs into an empty project, and uses them with plain Node.
+ * Third-party dependencies come from npm's cache, or from the registry if they are not cached.
+ */
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  cpSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { delimiter, dirname, join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { promisify } from 'node:util';
+import { ImageBuilder } from '@skep/infra';
+import { App, Stack } from 'aws-cdk-lib';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+
+const root = join(import.meta.dirname, '../..');
+const scratch = mkdtempSync(join(tmpdir(), 'skep-package-'));
+const clone = join(scratch, 'clone');
+const project = join(scratch, 'project');
+const read = (...path: string[]) => readFileSync(join(...path), 'utf8');
+const workspaces: string[] = JSON.parse(read(root, 'package.json')).workspaces;
+
+const projectFiles = {
+  'package.json': JSON.stringify({ type: 'module' }),
+  'tsconfig.json': JSON.stringify({
+    compilerOptions: { module: 'nodenext', types: ['node'], strict: true, noEmit: true },
+    include: ['*.ts'],
+  }),
+  'data.bin': 'bees'.repeat(25_000),
+  'example.ts': /```ts\n(.+?)```/s.exec(read(root, 'p2p-core/README.md'))![1]!,
+  'world.test.ts': `
+    import assert from 'node:assert/strict';
+    import { test } from 'node:test';
+    import { leaderNode, simulate } from '@skep/sim';
+    test('replaces a crashed leader', async () => {
+      const world = await simulate({ seed: 1, cluster: { bootstrap: 3, peers: 2 } });
+      const leader = world.leader!;
+      world.inject({ kind: 'crash', nodes: [leaderNode] });
+      await world.until(() => world.generationOf(leader) === 2);
+      assert.deepEqual(world.violations, []);
+    });
+    // @ts-expect-error The type of "peers" comes from @skep/contract, which is inside the package.
+    export const invalid = () => simulate({ seed: 1, cluster: { peers: 'two' } });`,
+  'app.ts': `
+    import { Cluster } from '@skep/infra';
+    import { App, Stack } from 'aws-cdk-lib';
+    import * as ec2 from 'aws-cdk-lib/aws-ec2';
+    const app = new App({ outdir: '../assembly' });
+    const stack = new Stack(app, 'Bees');
+    const cluster = new Cluster(stack, 'Cluster', {
+      network: {
+        vpc: new ec2.Vpc(stack, 'Vpc'),
+        nodeSubnets: { subnetType: ec2.SubnetType.PRIVATE_WITH_EGRESS },
+        controlSubnets: { subnetType: ec2.SubnetType.PUBLIC },
+      },
+      nodeInstanceType: new ec2.InstanceType('c7g.large'),
+    });
+    app.synth();
+    console.log(cluster.imageBuilder.sourceHash);`,
+};
+
+/** Acts as the registry for @skep packages, and as an AWS account that only answers GetCallerIdentity. */
+const requests: string[] = [];
+const server = createServer(async (request, response) => {
+  const body = await text(request);
+  requests.push(`${request.url} ${body}`);
+  if (body.includes('Action=GetCallerIdentity')) {
+    response.end(`<GetCallerIdentityResponse><GetCallerIdentityResult>
+      <Account>123456789012</Account><Arn>arn:aws:iam::123456789012:user/ada</Arn>
+      </GetCallerIdentityResult></GetCallerIdentityResponse>`);
+  } else response.writeHead(403).end();
+});
+const serverUrl = () => `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+
+/** Resolves with the standard output. Rejects with all output if the command fails. */
+async function run(command: string, args: string[], cwd = project): Promise<string> {
+  // Remove variables that point to this checkout or to the user's AWS account.
+  const inherited = Object.entries(process.env).filter(
+    ([name]) => !/^(NODE_PATH|NODE_COMPILE_CACHE|npm_config_local_prefix|AWS_)/.test(name),
+  );
+  const path = process.env.PATH!.split(delimiter).filter((folder) => !folder.endsWith('node_modules/.bin'));
+  const env = {
+    ...Object.fromEntries(inherited),
+    PATH: [dirname(process.execPath), ...path].join(delimiter),
+    SKEP_STATE: join(scratch, 'state'),
+    XDG_CACHE_HOME: join(scratch, 'cache'),
+    CDK_HOME: join(scratch, 'cdk'),
+    AWS_ENDPOINT_URL: serverUrl(),
+    AWS_ACCESS_KEY_ID: 'test',
+    AWS_SECRET_ACCESS_KEY: 'test',
+  };
+  const { stdout } = await promisify(execFile)(command, args, { cwd, env }).catch((error) => {
+    throw new Error(`${error.message}${error.stdout}`);
+  });
+  return stdout.trim();
+}
+const skep = (...args: string[]) => run('npx', ['--no', '--', 'skep', ...args]);
+
+beforeAll(async () => {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  // Packing rewrites package.json for a moment, so it runs in a copy that other tests do not use.
+  const rootFiles = [
+    ...globSync('*.json', { cwd: root }),
+    'Dockerfile',
+    '.dockerignore',
+    '.gitignore',
+    'LICENSE',
+  ];
+  for (const name of [...workspaces, 'scripts', 'scenarios', ...rootFiles]) {
+    cpSync(join(root, name), join(clone, name), {
+      recursive: true,
+      filter: (path) => !/\/(dist|node_modules)$/.test(path),
+    });
+  }
+  symlinkSync(join(root, 'node_modules'), join(clone, 'node_modules'));
+  const packages = ['skep', '@skep/p2p-core', '@skep/sim', '@skep/infra'];
+  await run('npm', ['pack', '--loglevel=error', ...packages.flatMap((name) => ['-w', name])], clone);
+
+  mkdirSync(project, { recursive: true });
+  for (const [name, content] of Object.entries(projectFiles)) writeFileSync(join(project, name), content);
+  const pinned = ['aws-cdk', 'aws-cdk-lib', 'constructs', '@types/node'].map(
+    (name) => `${name}@${JSON.parse(read(root, 'node_modules', name, 'package.json')).version}`,
+  );
+  const flags = ['--prefer-offline', '--no-audit', '--ignore-scripts', `--@skep:registry=${serverUrl()}`];
+  await run('npm', ['install', ...flags, ...globSync(join(clone, '*.tgz')), ...pinned]);
+}, 600_000);
+
+afterAll(() => {
+  server.close();
+  rmSync(scratch, { recursive: true, force: true });
+}, 300_000);
+
+describe('the installed packages', { timeout: 180_000 }, () => {
+  it('need no @skep package from a registry', () => {
+    expect(requests).toEqual([]);
+    for (const name of ['skep', '@skep/p2p-core', '@skep/sim', '@skep/infra']) {
+      const { dependencies, peerDependencies } = JSON.parse(
+        read(project, 'node_modules', name, 'package.json'),
+      );
+      expect(JSON.stringify([dependencies, peerDependencies])).not.toContain('@skep/');
+    }
+  });
+
+  it('bring no bundler with the command', () => {
+    expect(JSON.parse(read(project, 'node_modules/skep/package.json')).dependencies).not.toHaveProperty(
+      'esbuild',
+    );
+  });
+
+  it('were packed without a lasting change to the workspaces', () => {
+    for (const folder of workspaces) {
+      expect(read(clone, folder, 'package.json')).toBe(read(root, folder, 'package.json'));
+      expect(existsSync(join(clone, folder, 'dist/package'))).toBe(false);
+    }
+  });
+
+  it.concurrent('have types that resolve', async () => {
+    expect(await run('node', [join(root, 'node_modules/typescript/bin/tsc')])).toBe('');
+  });
+
+  it.concurrent('run the demo', async () => {
+    expect(JSON.parse(await skep('demo', '--exit', '--json'))).toMatchObject({ ok: true });
+  });
+
+  it('run a study in worker processes', async () => {
+    const scenario =
+      'name: ab\ncluster: { bootstrap: 1, peers: 1 }\nexpect: { invariants: true }\nrepeats: 2';
+    writeFileSync(join(project, 'study.yaml'), scenario);
+    expect(JSON.parse(await skep('run', 'study.yaml', '--json'))).toMatchObject({ verdict: 'passed' });
+  });
+
+  it('write the playground', async () => {
+    await skep('playground', '--build', 'site');
+    expect(read(project, 'site/index.html')).toContain('How a leader is elected');
+  });
+
+  it('run the example from the library’s README', async () => {
+    await run('node', ['example.ts']);
+    expect(read(project, 'copy/data.bin')).toBe(projectFiles['data.bin']);
+  });
+
+  it('run a test in a simulated world', async () => {
+    expect(await run('node', ['--test', 'world.test.ts'])).toContain('pass 1');
+  });
+
+  it('synthesise a CDK app with the repository’s image source and loadable Lambda bundles', async () => {
+    const stack = new Stack(new App({ outdir: join(scratch, 'reference') }));
+    expect(await run('node', ['app.ts'])).toBe(new ImageBuilder(stack, 'Image').sourceHash);
+
+    // The assembly is outside the project, so the bundles cannot load anything from node_modules.
+    const bundle = dirname(globSync(join(scratch, 'assembly/asset.*/reap.mjs'))[0]!);
+    const handlers = read(scratch, 'assembly/Bees.template.json').matchAll(/"(?!index)([a-z-]+)\.handler"/g);
+    const script = [...handlers].map(
+      ([, name]) => `console.log(typeof (await import('./${name}.mjs')).handler);`,
+    );
+    const output = await run('node', ['--input-type=module', '-e', script.join('')], bundle);
+    expect(output.split('\n')).toEqual(Array(7).fill('function'));
+  });
+
+  it('run `skep aws deploy` as far as the CDK’s bootstrap check', async () => {
+    await expect(skep('aws', 'deploy', '--yes', '--region', 'eu-central-1')).rejects.toThrow();
+    expect(read(scratch, 'state/deployments/Skep.log')).toContain('Synthesis time');
+    expect(requests.join('\n')).toContain('/cdk-bootstrap/');
+  });
+
+  it.each(['aws-cdk', '@skep/infra'])(
+    'say what to install if `skep aws deploy` cannot find %s',
+    async (name) => {
+      const folder = join(project, 'node_modules', name);
+      renameSync(folder, `${folder}-hidden`);
+      try {
+        await expect(skep('aws', 'deploy')).rejects.toThrow('npm install aws-cdk path/to/skep-infra');
+      } finally {
+        renameSync(`${folder}-hidden`, folder);
+      }
+    },
+  );
+});

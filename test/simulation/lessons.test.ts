@@ -1,0 +1,98 @@
+/** Checks the main result that each lesson promises. It does not try every task. */
+import type { ClusterEvent, ClusterView } from '@skep/contract';
+import { Playground } from '@skep/sim';
+import { expect, test, vi } from 'vitest';
+import { scenarios } from '../../playground/app/scenarios.ts';
+
+vi.setConfig({ testTimeout: 240_000 });
+
+const mean = (values: readonly number[]) => values.reduce((sum, value) => sum + value) / values.length;
+
+async function open(id: string) {
+  const playground = await Playground.open(scenarios[id]!.setup, '1');
+  const read = async (path: string) => (await playground.read(`/v1/clusters/hive${path}`)).json();
+  const at = async (seconds: number): Promise<ClusterView> => {
+    await playground.advanceTo(1_000 * seconds);
+    return read('');
+  };
+  return {
+    at,
+    /** The part of the file that each peer has. */
+    sharesAt: async (seconds: number) =>
+      (await at(seconds)).nodes
+        .filter(({ role }) => role === 'peer')
+        .map(({ torrents: [held] }) => (held ? held.haveBytes / held.lengthBytes : 0)),
+    inject: (fault: object) =>
+      void playground.change({
+        method: 'POST',
+        path: '/v1/clusters/hive/faults',
+        body: JSON.stringify(fault),
+      }),
+    async kindsUntil(seconds: number): Promise<string[]> {
+      await at(seconds);
+      const events: ClusterEvent[] = await read('/events?limit=1000');
+      return events.map(({ kind }) => kind);
+    },
+  };
+}
+
+const leaderOf = ({ lease }: ClusterView) => lease.holder!.split('@')[0]!;
+const followerOf = (view: ClusterView) => view.nodes.find(({ slot }) => slot !== leaderOf(view))!.slot;
+
+test('18 copies take about a minute', async () => {
+  expect(Math.min(...(await (await open('spread')).sharesAt(70)))).toBe(1);
+});
+
+test('without the seed, the downloads stop at less than half', async () => {
+  const run = await open('rarest');
+  await run.at(30);
+  run.inject({ kind: 'crash', nodes: ['peer-1'] });
+  const shares = (await run.sharesAt(50)).slice(1);
+  expect(new Set(shares).size).toBe(1);
+  expect(shares[0]).toBeGreaterThan(0.2);
+  expect(shares[0]).toBeLessThan(0.5);
+});
+
+test('the free riders fall behind', async () => {
+  const shares = await (await open('choking')).sharesAt(80);
+  expect(mean(shares.slice(25))).toBeLessThan(0.8 * mean(shares.slice(3, 25)));
+});
+
+test('a pause of 4 s causes only a suspicion, and one of 15 s a replacement', async () => {
+  const run = await open('silence');
+  const nodes = [followerOf(await run.at(6))];
+  run.inject({ kind: 'pause', nodes, forMs: 4_000 });
+  const kinds = await run.kindsUntil(20);
+  expect(kinds).toContain('member-suspected');
+  expect(kinds).not.toContain('redeployment-accepted');
+  run.inject({ kind: 'pause', nodes, forMs: 15_000 });
+  expect(await run.kindsUntil(40)).toContain('redeployment-complete');
+});
+
+test('a leader that is cut off loses its lease to another node', async () => {
+  const run = await open('election');
+  const leader = leaderOf(await run.at(6));
+  run.inject({ kind: 'partition', nodes: [leader], way: 'both', forMs: 15_000 });
+  expect(leaderOf(await run.at(8))).toBe(leader);
+  expect(leaderOf(await run.at(18))).not.toBe(leader);
+});
+
+test('the ring notices a crash in less than a second', async () => {
+  const run = await open('silence');
+  run.inject({ kind: 'crash', nodes: [followerOf(await run.at(6))] });
+  expect(await run.kindsUntil(7)).toContain('member-dead');
+});
+
+test('the defence against fake identities lets the downloads finish within a minute', async () => {
+  const honestShare = async (id: string) => mean((await (await open(id)).sharesAt(60)).slice(3, 15));
+  expect(await honestShare('sybils')).toBeLessThan(0.8);
+  expect(await honestShare('sybils-defended')).toBeGreaterThan(0.95);
+});
+
+test('the control API replaces a ring that has lost its majority', async () => {
+  const run = await open('large');
+  await run.at(5);
+  run.inject({ kind: 'crash', nodes: ['bootstrap-1', 'bootstrap-2', 'bootstrap-3'] });
+  const ring = (await run.at(30)).nodes.slice(0, 3);
+  expect(ring).toMatchObject(Array(3).fill({ generation: 2, state: 'serving' }));
+});
