@@ -3,5 +3,5 @@ import { execFileSync } from 'node:child_process';
 import { shim } from 'skep/testing';
 
 export default function setUp(): void {
-  execFileSync(process.execPath, [shim, '--version']);
+  execFileSync(process.execPath, [shim, '--version'], { stdio: ['ignore', 'ignore', 'inherit'] });
 }

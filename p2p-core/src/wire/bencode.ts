@@ -7,17 +7,48 @@
  *
  * The decoder accepts unsorted keys, which BEP 3 forbids but real torrents contain. This is safe because the
  * infohash is computed from the original bytes (`ranges`).
+ *
+ * The encoder is npm `bencode`, which never sees untrusted bytes. The tests also use it as a reference.
  */
-import { BencodeError, COLON, DICTIONARY, END, INTEGER, LIST, MINUS, NINE, ZERO } from './bencode-syntax.ts';
-
-export * from './bencode-encoder.ts';
-export { BencodeError, type BencodeErrorCode } from './bencode-syntax.ts';
+import bencode from 'bencode';
 
 /** A decoded value. Strings stay bytes, because only the caller knows whether a field is text. */
 export type BencodeValue = number | Uint8Array | BencodeValue[] | BencodeDict;
 
 /** A dictionary in input order. Keys are decoded as latin1, one character per byte. */
 export type BencodeDict = Map<string, BencodeValue>;
+
+/** Input of `encodeBencode`. Strings are encoded as UTF-8, and undefined dictionary entries are omitted. */
+export type EncodableValue =
+  | number
+  | string
+  | Uint8Array
+  | readonly EncodableValue[]
+  | ReadonlyMap<string, EncodableValue | undefined>
+  | { readonly [key: string]: EncodableValue | undefined };
+
+export type BencodeErrorCode =
+  | 'truncated'
+  | 'syntax'
+  | 'duplicate-key'
+  | 'integer-range'
+  | 'trailing-bytes'
+  | 'too-deep'
+  | 'too-many-tokens'
+  | 'too-large'
+  | 'not-encodable';
+
+/** The input is invalid or exceeds a limit. `offset` is the byte at which the error was detected. */
+export class BencodeError extends Error {
+  readonly code: BencodeErrorCode;
+  readonly offset: number;
+  constructor(code: BencodeErrorCode, what: string, offset: number) {
+    super(`${what} (at byte ${offset})`);
+    this.name = 'BencodeError';
+    this.code = code;
+    this.offset = offset;
+  }
+}
 
 export interface DecodeLimits {
   /** Max nesting depth of lists and dictionaries. @default 100 */
@@ -53,6 +84,15 @@ const DEFAULT_MAX_TOKENS = 3_000_000;
 const DEFAULT_MAX_BYTES = 10_000_000;
 /** Max number of digits in tolerant mode, including leading zeros. */
 const MAX_INTEGER_LENGTH = 64;
+
+const COLON = 0x3a;
+const MINUS = 0x2d;
+const ZERO = 0x30;
+const NINE = 0x39;
+const DICTIONARY = 0x64;
+const END = 0x65;
+const INTEGER = 0x69;
+const LIST = 0x6c;
 
 /**
  * Decodes one value from the start of `bytes`. Decoded strings are views into `bytes`, so copy them before
@@ -326,6 +366,51 @@ function latin1TextUncached(bytes: Uint8Array, start: number, end: number): stri
     text += String.fromCharCode(...bytes.subarray(chunk, Math.min(chunk + CHUNK_BYTES, end)));
   }
   return text;
+}
+
+// ---------------------------------------------------------------- encoding
+
+/**
+ * Encodes a value, with keys sorted by their bytes as BEP 3 requires. Keys are latin1, as in the decoder, so
+ * decoded values round-trip. Throws BencodeError `not-encodable` for numbers that are not safe integers, keys
+ * that are not latin1, and unsupported types.
+ */
+export function encodeBencode(value: EncodableValue): Uint8Array {
+  return bencode.encode(forEncoder(value));
+}
+
+/** Rejects values that npm `bencode` would silently accept or change, and converts keys for it. */
+function forEncoder(value: EncodableValue | undefined): unknown {
+  if (typeof value === 'string' || value instanceof Uint8Array) return value;
+  if (typeof value === 'number') {
+    if (Number.isSafeInteger(value)) return value;
+    throw new BencodeError('not-encodable', `${value} is not an integer that bencode can hold`, 0);
+  }
+  if (Array.isArray(value)) return value.map(forEncoder);
+  if (typeof value !== 'object' || value === null) {
+    throw new BencodeError('not-encodable', `a value of type ${typeof value} has no encoding`, 0);
+  }
+  const entries = value instanceof Map ? value.entries() : Object.entries(value);
+  const dict = new Map<unknown, unknown>();
+  for (const [key, entry] of entries) {
+    if (entry !== undefined) dict.set(keyForEncoder(key), forEncoder(entry));
+  }
+  return dict;
+}
+
+function keyForEncoder(key: string): string | Uint8Array {
+  let ascii = true;
+  for (let index = 0; index < key.length; index++) {
+    const code = key.charCodeAt(index);
+    if (code > 0xff)
+      throw new BencodeError('not-encodable', `the key ${JSON.stringify(key)} is not latin1`, 0);
+    if (code > 0x7f) ascii = false;
+  }
+  if (ascii) return key;
+  // Pass the key as bytes, because npm `bencode` would write a string as UTF-8. Override `toString`, which it
+  // uses to sort keys.
+  const bytes = Uint8Array.from(key, (character) => character.charCodeAt(0));
+  return Object.assign(bytes, { toString: () => key });
 }
 
 // Typed readers. Each returns undefined if the value has a different type.

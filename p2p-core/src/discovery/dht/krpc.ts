@@ -1,18 +1,16 @@
 /** The messages of KRPC, the protocol of the mainline DHT (BEP 5, "KRPC Protocol"), and their encoding. */
 import {
-  Bencoded,
-  BencodeEncoder,
   BencodeError,
   BencodeReader,
   type BencodeValue,
   bytesOf,
   type DecodeLimits,
-  type EncodableValue,
   integerOf,
   listOf,
   textOf,
 } from '../../wire/bencode.ts';
 import { BUCKET_SIZE, type Contact, nodeInfoLength, readContacts } from './contact.ts';
+import { Bencoded, DatagramWriter, type Writable } from './datagram-writer.ts';
 import type { Family } from './endpoint.ts';
 import { ID_LENGTH } from './node-id.ts';
 
@@ -167,7 +165,7 @@ export function listedContacts(response: KrpcResponse, family: Family): Contact[
 
 // ---------------------------------------------------------------- encoding
 
-const encoder = new BencodeEncoder();
+const writer = new DatagramWriter(MAX_MESSAGE_LENGTH);
 
 /**
  * Encodes a message into a shared buffer. Send or copy the result before the next call; Host sockets make
@@ -177,13 +175,13 @@ export function encodeKrpc(message: KrpcMessage): Uint8Array {
   const t = message.transactionId;
   if (message.kind === 'query') return encodeQuery(message, t);
   if (message.kind === 'error')
-    return encode({ e: [message.code, message.message], t, v: CLIENT_VERSION, y: 'e' });
-  return encode({ ip: message.ip, r: valuesOf(message), t, v: CLIENT_VERSION, y: 'r' });
+    return writer.write({ e: [message.code, message.message], t, v: CLIENT_VERSION, y: 'e' });
+  return writer.write({ ip: message.ip, r: valuesOf(message), t, v: CLIENT_VERSION, y: 'r' });
 }
 
 /** Like `encodeKrpc`, but takes the transaction id separately. */
 export function encodeQuery(query: QueryBody, t: Uint8Array): Uint8Array {
-  return encode({
+  return writer.write({
     a: argumentsOf(query),
     q: query.method,
     ro: flag(query.readOnly),
@@ -193,17 +191,9 @@ export function encodeQuery(query: QueryBody, t: Uint8Array): Uint8Array {
   });
 }
 
-function encode(message: EncodableValue): Uint8Array {
-  const datagram = encoder.encode(message);
-  if (datagram.length <= MAX_MESSAGE_LENGTH) return datagram;
-  throw new RangeError(
-    `This DHT message has ${datagram.length} bytes, but the limit is ${MAX_MESSAGE_LENGTH}. Send less data.`,
-  );
-}
-
 const flag = (isSet: boolean | undefined) => (isSet ? 1 : undefined);
 
-function argumentsOf(query: QueryBody): EncodableValue {
+function argumentsOf(query: QueryBody): Writable {
   const { id } = query;
   const want = query.want?.map((family) => `n${family}`);
   switch (query.method) {
@@ -227,7 +217,7 @@ function argumentsOf(query: QueryBody): EncodableValue {
   }
 }
 
-function valuesOf({ id, nodes, nodes6, token, values, sample, item, filters }: KrpcResponse): EncodableValue {
+function valuesOf({ id, nodes, nodes6, token, values, sample, item, filters }: KrpcResponse): Writable {
   const common = { id, nodes, nodes6, token, values };
   if (!sample && !item && !filters) return common;
   return {
